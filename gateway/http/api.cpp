@@ -8,12 +8,12 @@ namespace dkv::http {
 namespace {
 
 Answer answer_without_route(std::string_view method, std::string_view path) {
-  std::string allowed = allowed_methods(path);
+  const std::string allowed = allowed_methods(path);
   if (allowed.empty()) return error_answer(404, "unknown_path", "unknown path; GET / lists the endpoints");
   Answer answer = method == "OPTIONS"
                       ? Answer{204, "", "", {}}
                       : error_answer(405, "method_not_allowed", "method not allowed; use one of " + allowed);
-  answer.headers.emplace_back("Allow", std::move(allowed));
+  answer.headers.add("Allow", allowed);
   return answer;
 }
 
@@ -70,17 +70,18 @@ Result<void> Api::check_caller(Request& request, Login& login, bool awaits_body)
   return route->kind == Route::Kind::key ? admit_key(backend_for(request), request, *target) : Result<void>();
 }
 
-KeyApi::Begun Api::begin(const Request& request, const Target& target, bool may_wait) {
+[[gnu::flatten]] KeyApi::Begun Api::begin(const Request& request, const Target& target, bool may_wait,
+                                          std::unique_ptr<KeyRequest> spare) {
   auto refusal = pages_.refusal(request, target);
   auto begun =
-      refusal ? KeyApi::Begun{.answer = std::move(refusal)}
+      refusal ? KeyApi::Begun::refused(std::move(*refusal))
       : target.path.starts_with(kFilePrefix) || request.terraform != TerraformAction::none
           ? begin_file(keys_, {options_, backend_for(request), answers_}, backend_, request, target, may_wait)
-          : keys_.begin(backend_for(request), request, target, may_wait);
+          : keys_.begin(backend_for(request), request, target, may_wait, std::move(spare));
   const std::string_view reader = pages_.reader(request.fields);
   if (begun.answer) let_read(reader, *begun.answer);
   if (!begun.question) return begun;
-  begun.question->page = reader;
+  if (!reader.empty()) begun.question->page = reader;
   if (is_sampling()) {
     const Operation operation = begun.question->operation();
     begun.question->sampled = std::make_shared<SampledRequest>(*sampler_, request.caller, request.address,
@@ -89,10 +90,10 @@ KeyApi::Begun Api::begin(const Request& request, const Target& target, bool may_
   return begun;
 }
 
-Answer Api::finish(const KeyRequest& asked, rpc::Reply&& reply) {
+Answer Api::finish(const KeyRequest& asked, rpc::Reply& reply) {
   if (asked.sampled) asked.sampled->finish(reply);
-  Answer answer = asked.finish(keys_, std::move(reply));
-  let_read(asked.page, answer);
+  Answer answer = asked.finish(keys_, reply);
+  if (!asked.page.empty()) let_read(asked.page, answer);
   return answer;
 }
 
@@ -142,7 +143,7 @@ void Api::add_cors_headers(const Request& request, Answer& answer) const {
   // Only the watch cookie is a credential that browsers add themselves, and it is bound to one origin.
   const auto target = parse_target(request.target);
   if (options_.access != nullptr && target && target->path.starts_with("/v1/watch"))
-    answer.headers.emplace_back("Access-Control-Allow-Credentials", "true");
+    answer.headers.add("Access-Control-Allow-Credentials", "true");
 }
 
 }  // namespace dkv::http

@@ -27,8 +27,9 @@ class Api {
   std::optional<Answer> admit(Request& request, Login& login, bool awaits_body) const;
 
   /// The two halves of a request for one key. See KeyApi.
-  KeyApi::Begun begin(const Request& request, const Target& target, bool may_wait);
-  Answer finish(const KeyRequest& asked, rpc::Reply&& reply);
+  KeyApi::Begun begin(const Request& request, const Target& target, bool may_wait,
+                      std::unique_ptr<KeyRequest> spare = {});
+  Answer finish(const KeyRequest& asked, rpc::Reply& reply);
 
   /// The first half of a batch, or its refusal.
   std::variant<std::unique_ptr<BatchRequest>, Answer> begin_batch(const Request& request,

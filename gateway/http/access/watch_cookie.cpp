@@ -51,11 +51,10 @@ Answer handle_watch_cookie(const Context& context, const Request& request, const
   const std::string_view origin = foreign_origin(request.fields);
   if (origin == "null")
     return error_answer(403, "cross_site", "a page without an origin gets no watch cookie");
-  answer.headers.emplace_back("Set-Cookie",
-                              request.method == "DELETE"
-                                  ? set_cookie_value(origin, "", {})
-                                  : watch_cookie(*context.options.access, *request.caller, request.fields,
-                                                 std::chrono::system_clock::now()));
+  answer.headers.add("Set-Cookie", request.method == "DELETE"
+                                       ? set_cookie_value(origin, "", {})
+                                       : watch_cookie(*context.options.access, *request.caller,
+                                                      request.fields, std::chrono::system_clock::now()));
   return answer;
 }
 

@@ -26,7 +26,7 @@ Answer handle_dashboard_file(const Context&, const Request& request, const Targe
   Answer answer{304,
                 "",
                 "",
-                {{"ETag", std::string(file->etag)},
+                {{"ETag", file->etag},
                  {"Content-Security-Policy", kDashboardPolicy},
                  {"X-Content-Type-Options", "nosniff"}}};
   if (request.fields.if_none_match.value_or("").find(file->etag) != std::string_view::npos) return answer;

@@ -186,7 +186,7 @@ Answer handle_layout(const Context& context, const Request& request, const Targe
   if (error == nullptr)
     return answer_to(Error{Errc::internal, "unexpected reply from the node; see its log"});
   Answer answer = answer_to(*error);
-  if (compat::step_in_progress(*error)) answer.headers.emplace_back("X-In-Progress", "true");
+  if (compat::step_in_progress(*error)) answer.headers.add("X-In-Progress", "true");
   return answer;
 }
 

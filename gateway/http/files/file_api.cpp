@@ -80,10 +80,10 @@ void challenge_for_file(const Request& request, Answer& refusal) {
   refusal.headers = {{"WWW-Authenticate", R"(Basic realm="distri-kv")"}};
 }
 
-KeyApi::Begun begin_file(KeyApi& keys, const Context& context, Backend& backend, const Request& request,
-                         const Target& target, bool may_wait) {
+[[gnu::noinline]] KeyApi::Begun begin_file(KeyApi& keys, const Context& context, Backend& backend,
+                                           const Request& request, const Target& target, bool may_wait) {
   const auto call = FileCall::read(request, target);
-  if (!call) return {.answer = answer_to(call.error())};
+  if (!call) return KeyApi::Begun::refused(answer_to(call.error()));
   auto begun = keys.begin(context.backend, call->request, call->target(), may_wait);
   if (!begun.question) return begun;
   KeyRequest& asked = *begun.question;
@@ -93,7 +93,7 @@ KeyApi::Begun begin_file(KeyApi& keys, const Context& context, Backend& backend,
     // A refusal of the save would come after the resources were created.
     OnceId none{};
     if (const auto allowed = context.backend.admit({OpCode::put, asked.owned->key, {}}, none); !allowed)
-      return {.answer = answer_to(allowed.error())};
+      return KeyApi::Begun::refused(answer_to(allowed.error()));
   }
   if (call->request.is_read()) {
     return {.question = std::make_unique<FileRead>(std::move(asked), request, call->ttl, backend,
@@ -107,7 +107,7 @@ KeyApi::Begun begin_file(KeyApi& keys, const Context& context, Backend& backend,
   Request meant = request;
   meant.method = call->method;
   auto locking = FileLock::parse(std::move(asked), meant, call->lock_id.value_or(""));
-  if (!locking) return {.answer = answer_to(locking.error())};
+  if (!locking) return KeyApi::Begun::refused(answer_to(locking.error()));
   return {.question = std::move(*locking)};
 }
 

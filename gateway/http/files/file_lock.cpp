@@ -85,14 +85,13 @@ void FileLock::set_keys(std::string lock_key) {
       std::make_shared<const Bytes>(Bytes{owned, std::move(lock_key), has_link ? link_prefix_ + id_ : ""});
 }
 
-rpc::Request FileLock::request() const {
-  rpc::Request call = KeyRequest::request();
-  if (step_ == Step::write && is_lock_elsewhere_) return call;
-  call.owner = bytes_;
-  call.atomic = step_ == Step::write && action_ == Action::write;
-  if (!call.atomic) call.operations.clear();
-  call.operations.insert(call.operations.begin(), step_operation());
-  return call;
+void FileLock::fill(rpc::Request& request) const {
+  KeyRequest::fill(request);
+  if (step_ == Step::write && is_lock_elsewhere_) return;
+  request.owner = bytes_;
+  request.atomic = step_ == Step::write && action_ == Action::write;
+  if (!request.atomic) request.operations.clear();
+  request.operations.insert(request.operations.begin(), step_operation());
 }
 
 Operation FileLock::step_operation() const {
@@ -189,9 +188,9 @@ std::optional<FileLock::Step> FileLock::after_write(std::vector<OperationResult>
   return Step::expire_link;
 }
 
-Answer FileLock::finish(KeyApi& keys, rpc::Reply&& reply) const {
+Answer FileLock::finish(KeyApi& keys, rpc::Reply& reply) const {
   if (holder_) return {423, "application/json", *holder_, {}};
-  Answer answer = KeyRequest::finish(keys, std::move(reply));
+  Answer answer = KeyRequest::finish(keys, reply);
   if (action_ == Action::write || answer.status >= 300) return answer;
   return {200, "", "", {}};  // Terraform accepts no other status
 }

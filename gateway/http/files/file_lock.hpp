@@ -31,9 +31,9 @@ class FileLock final : public KeyRequest {
 
   explicit FileLock(KeyRequest write) : KeyRequest(std::move(write)) {}
 
-  rpc::Request request() const override;
+  void fill(rpc::Request& request) const override;
   bool prepare_next_attempt(rpc::Reply& reply) override;
-  Answer finish(KeyApi& keys, rpc::Reply&& reply) const override;
+  Answer finish(KeyApi& keys, rpc::Reply& reply) const override;
 
  private:
   enum class Action : std::uint8_t { lock, unlock, force_unlock, write };

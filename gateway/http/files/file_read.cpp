@@ -25,7 +25,7 @@ FileRead::FileRead(KeyRequest get, const Request& request, Ttl ttl_of_url, Backe
   if (!is_browser && authorize(request.caller, touch_)) touch_.ttl = ttl_of_url;
 }
 
-Answer FileRead::finish(KeyApi& keys, rpc::Reply&& reply) const {
+Answer FileRead::finish(KeyApi& keys, rpc::Reply& reply) const {
   bool may_send_part = !if_range_;
   const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
   if (results != nullptr && results->size() == 1 && results->front().code == Errc::ok) {
@@ -34,11 +34,11 @@ Answer FileRead::finish(KeyApi& keys, rpc::Reply&& reply) const {
     if (found.lease().empty() && found.ttl_ms != 0 && found.ttl_ms < touch_.ttl.ms / 2) extend(found.version);
     may_send_part = may_send_part || *if_range_ == etag(found.version);
   }
-  Answer answer = KeyRequest::finish(keys, std::move(reply));
+  Answer answer = KeyRequest::finish(keys, reply);
   // Otherwise another site could embed a script or an image that the browser's password unlocks.
-  if (has_password_) answer.headers.emplace_back("Cross-Origin-Resource-Policy", "same-origin");
+  if (has_password_) answer.headers.add("Cross-Origin-Resource-Policy", "same-origin");
   if (answer.status != 200) return answer;
-  answer.headers.emplace_back("Accept-Ranges", "bytes");
+  answer.headers.add("Accept-Ranges", "bytes");
   if (may_send_part) apply_range(answer);
   return answer;
 }
@@ -63,13 +63,13 @@ void FileRead::apply_range(Answer& answer) const {
     answer.status = 416;
     answer.content_type = "application/json";
     answer.body = error_json("range_not_satisfiable", "the range selects none of the " + size + " bytes");
-    std::erase_if(answer.headers, [](const auto& header) { return header.first == "Content-Type"; });
+    answer.headers.remove("Content-Type");
   } else {
     answer.status = 206;
     std::string(answer.body, part->first, part->length).swap(answer.body);  // frees the whole value
     span = std::to_string(part->first) + '-' + std::to_string(part->first + part->length - 1);
   }
-  answer.headers.emplace_back("Content-Range", "bytes " + span + '/' + size);
+  answer.headers.add("Content-Range", "bytes " + span + '/' + size);
 }
 
 }  // namespace dkv::http

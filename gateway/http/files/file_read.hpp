@@ -17,7 +17,7 @@ class FileRead final : public KeyRequest {
   FileRead(KeyRequest get, const Request& request, Ttl ttl_of_url, Backend& backend,
            std::chrono::milliseconds timeout);
 
-  Answer finish(KeyApi& keys, rpc::Reply&& reply) const override;
+  Answer finish(KeyApi& keys, rpc::Reply& reply) const override;
 
  private:
   void extend(Position version) const;

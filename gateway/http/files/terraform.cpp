@@ -46,10 +46,9 @@ bool StateGuard::is_needed_for(const Request& request) {
          !fields.idempotency_key;
 }
 
-rpc::Request StateGuard::request() const {
-  rpc::Request call = KeyRequest::request();
-  if (!is_allowed_) call.operations.front() = {OpCode::get, owned->key, {}};
-  return call;
+void StateGuard::fill(rpc::Request& request) const {
+  KeyRequest::fill(request);
+  if (!is_allowed_) request.operations.front() = {OpCode::get, owned->key, {}};
 }
 
 bool StateGuard::prepare_next_attempt(rpc::Reply& reply) {

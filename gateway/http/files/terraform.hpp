@@ -31,7 +31,7 @@ class StateGuard final : public KeyRequest {
 
   explicit StateGuard(KeyRequest write) : KeyRequest(std::move(write)) {}
 
-  rpc::Request request() const override;
+  void fill(rpc::Request& request) const override;
   bool prepare_next_attempt(rpc::Reply& reply) override;
 
  private:

@@ -105,7 +105,7 @@ bool BatchRequest::is_slow_to_finish(const rpc::Reply& reply) const {
   return request_.operations.size() > kMaxInlineResults || bytes > kMaxInlineValueBytes;
 }
 
-Answer BatchRequest::finish(rpc::Reply reply) {
+[[gnu::noinline]] Answer BatchRequest::finish(rpc::Reply reply) {
   if (sampled_) sampled_->finish(reply);
   Answer answer = room_->is_refused ? no_room() : answer_for(std::move(reply));
   let_read(page_origin_, answer);
@@ -130,7 +130,7 @@ Answer BatchRequest::answer_for(rpc::Reply reply) {
   for (const OperationResult& result : results) {
     if (!is_answer(result.code) && result.code != Errc::aborted) answer.status = http_status(result.code);
   }
-  if (answer.status == 429 || answer.status == 503) answer.headers.emplace_back("Retry-After", "1");
+  if (answer.status == 429 || answer.status == 503) answer.headers.add("Retry-After", "1");
   return answer;
 }
 
@@ -140,7 +140,7 @@ Answer BatchRequest::listing_for(const OperationResult& result) const {
   Answer answer = waiting_->listing ? waiting_->listing->answer(keys_only_)
                   : waiting_->known ? Answer{304, "", "", {}}
                                     : json_answer(page_json({}, keys_only_));
-  if (answer.status < 400) answer.headers.emplace_back("ETag", etag(result.version));
+  if (answer.status < 400) answer.headers.add("ETag", etag(result.version));
   return answer;
 }
 

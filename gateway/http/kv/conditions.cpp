@@ -1,6 +1,7 @@
 #include "gateway/http/kv/conditions.hpp"
 
 #include <algorithm>
+#include <charconv>
 
 namespace dkv::http {
 
@@ -62,7 +63,16 @@ std::optional<Condition> Preconditions::for_write(Position present) const {
   return Condition{Condition::Kind::version, present};
 }
 
-std::string etag(const Position& version) { return '"' + to_string(version) + '"'; }
+EtagText::EtagText(const Position& version) {
+  constexpr int kMaxDigits = 20;
+  char* next = text_.data();
+  *next++ = '"';
+  next = std::to_chars(next, next + kMaxDigits, version.epoch.value).ptr;
+  *next++ = '-';
+  next = std::to_chars(next, next + kMaxDigits, version.seq.value).ptr;
+  *next++ = '"';
+  size_ = static_cast<std::size_t>(next - text_.data());
+}
 
 Result<Condition> write_condition(const Fields& fields) {
   if (fields.if_match && fields.if_none_match) {

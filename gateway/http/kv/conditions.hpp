@@ -2,6 +2,7 @@
 // that is to be done once (as in draft-ietf-httpapi-idempotency-key-header).
 #pragma once
 
+#include <array>
 #include <memory>
 #include <optional>
 #include <string>
@@ -15,7 +16,16 @@
 namespace dkv::http {
 
 /// A version as an ETag: "epoch-seq", quotes included.
-std::string etag(const Position& version);
+class EtagText {
+ public:
+  explicit EtagText(const Position& version);
+  std::string_view view() const { return {text_.data(), size_}; }
+
+ private:
+  std::array<char, 43> text_;
+  std::size_t size_;
+};
+inline std::string etag(const Position& version) { return std::string(EtagText(version).view()); }
 
 /// A condition that a primary can check by itself: one version or *. Errors: bad_request for anything else.
 Result<Condition> write_condition(const Fields& fields);

@@ -6,42 +6,94 @@ namespace dkv::http {
 
 namespace {
 
-/// Of a successful answer.
-constexpr std::size_t kMostHeaders = 7;
-
-Answer lease_answer(const OperationResult& result, const KeyRequest& asked) {
+[[gnu::noinline]] Answer lease_answer(const OperationResult& result, const KeyRequest& asked) {
   Answer answer{204, "", "", {}};
   if (asked.code == OpCode::lease_renew)
-    answer.headers.emplace_back("X-TTL-Ms", std::to_string(lease_in(asked.owned->key)->ttl_ms));
+    answer.headers.add("X-TTL-Ms", std::to_string(lease_in(asked.owned->key)->ttl_ms));
   if (asked.code != OpCode::lease_grant) return answer;
   answer = plain(201, result.value);
-  answer.headers.emplace_back("Location", std::string(kLeaseIdPrefix) + result.value);
-  answer.headers.emplace_back("X-TTL-Ms", std::to_string(asked.ttl.ms));
+  answer.headers.add("Location", std::string(kLeaseIdPrefix) + result.value);
+  answer.headers.add("X-TTL-Ms", std::to_string(asked.ttl.ms));
   return answer;
+}
+
+/// Turns a reply that is not one result into a failed one.
+[[gnu::noinline]] OperationResult& make_failure(const KeyRequest& asked, rpc::Reply& reply) {
+  if (!std::holds_alternative<Error>(reply.body)) {
+    // The operation went out: only a read is known to have changed nothing.
+    reply.body = Error{kind_of(asked.code).writes ? Errc::unknown_outcome : Errc::internal,
+                       "unexpected reply from the node; see its log"};
+  }
+  return reply.body.emplace<std::vector<OperationResult>>(results_of(std::move(reply.body), 1)).front();
+}
+
+Answer write_answer(OperationResult& result, const KeyRequest& asked) {
+  Answer answer;
+  answer.status = !asked.report_created ? 204 : result.created ? 201 : 200;
+  if (asked.code != OpCode::remove) answer.headers.add("ETag", EtagText(result.version).view());
+  if (const OperationKind& kind = kind_of(asked.code); kind.answers_value) {
+    answer.status = 200;
+    answer.content_type = kind.takes_amount ? "text/plain" : kUntypedValue;
+    answer.room.emplace();  // the write is done, so its answer must not be refused
+    answer.body = std::move(result.value);
+  }
+  return answer;
+}
+
+Answer read_answer(OperationResult& result, const KeyRequest& asked) {
+  Answer answer;
+  answer.headers.add("ETag", EtagText(result.version).view());
+  if (result.ttl_ms != 0) answer.headers.add("X-TTL-Ms", std::to_string(result.ttl_ms));
+  if (!result.lease().empty()) answer.headers.add("X-Lease", result.lease());
+  if (asked.tags.known.has(result.version)) {
+    answer.status = 304;
+    return answer;
+  }
+  answer.body = std::move(result.value);
+  if (result.content_type) {
+    answer.headers.add("Content-Type", *result.content_type);
+  } else {
+    answer.content_type = kUntypedValue;
+  }
+  // A browser neither guesses that a value is a page, nor lets it do anything if it is shown as one.
+  answer.headers.add("X-Content-Type-Options", "nosniff");
+  answer.headers.add("Content-Security-Policy", "sandbox");
+  return answer;
+}
+
+Answer success_answer(OperationResult& result, const KeyRequest& asked) {
+  if (!kind_of(asked.code).writes) return read_answer(result, asked);
+  if (is_on_lease(asked.code)) return lease_answer(result, asked);
+  return asked.is_simple ? plain(200, "OK") : write_answer(result, asked);
 }
 
 }  // namespace
 
+[[gnu::noinline]] KeyApi::Begun KeyApi::Begun::refused(Answer why) {
+  return {nullptr, std::make_unique<Answer>(std::move(why))};
+}
+
 KeyApi::Begun KeyApi::begin(const AuthorizedBackend& backend, const Request& request, const Target& target,
-                            bool may_wait) {
-  auto asked = std::make_unique<KeyRequest>();
+                            bool may_wait, std::unique_ptr<KeyRequest> spare) {
+  auto asked = spare ? std::move(spare) : std::make_unique<KeyRequest>();
   if (const auto read = read_key_request(*asked, request, target); !read)
-    return {.answer = answer_to(read.error())};
+    return Begun::refused(answer_to(read.error()));
   if (asked->code == OpCode::lease_grant && asked->owned->key.empty()) {
     auto key = shard_names_.key_for_lease(may_wait);
     if (!key && !may_wait) return {};
-    if (!key) return {.answer = answer_to(Error{Errc::unavailable, "the node has no topology yet; retry"})};
+    if (!key)
+      return Begun::refused(answer_to(Error{Errc::unavailable, "the node has no topology yet; retry"}));
     asked->owned->key = std::move(*key);
   }
   Operation operation = asked->operation();
   if (const auto allowed = backend.admit(operation, asked->once); !allowed)
-    return {.answer = answer_to(allowed.error())};
+    return Begun::refused(answer_to(allowed.error()));
   scope_lease(request.caller, operation);
   asked->lease_owner = operation.lease_owner();
   if (const auto fits = check(operation, options_.max_value_bytes); !fits) {
     if (!may_wait && shard_names_.are_old()) return {};
     if (may_wait) shard_names_.refresh_if_old();
-    return {.answer = failure(OperationResult::failed(fits.error().code, fits.error().message), *asked)};
+    return Begun::refused(failure(OperationResult::failed(fits.error().code, fits.error().message), *asked));
   }
   asked->forward = asked->forward || options_.forwards || request.fields.is_stream;
   return {.question = std::move(asked)};
@@ -67,92 +119,43 @@ bool KeyApi::must_forward(const KeyRequest& asked, const rpc::Reply& reply) {
   return results->front().code == Errc::moved || results->front().code == Errc::unavailable;
 }
 
-Answer KeyRequest::finish(KeyApi& keys, rpc::Reply&& reply) const {
-  return keys.finish(*this, std::move(reply));
-}
+Answer KeyRequest::finish(KeyApi& keys, rpc::Reply& reply) const { return keys.finish(*this, reply); }
 
-Answer KeyApi::finish(const KeyRequest& asked, rpc::Reply&& reply) {
-  auto result = result_of(asked, std::move(reply));
-  return result.code == Errc::ok ? done(std::move(result), asked) : failure(result, asked);
-}
-
-OperationResult KeyApi::result_of(const KeyRequest& asked, rpc::Reply&& reply) {
-  if (auto* error = std::get_if<Error>(&reply.body))
-    return OperationResult::failed(error->code, std::move(error->message));
+[[gnu::flatten]] Answer KeyApi::finish(const KeyRequest& asked, rpc::Reply& reply) {
   auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
-  if (results && results->size() == 1) return std::move(results->front());
-  // The operation went out: only a read is known to have changed nothing.
-  const auto code = kind_of(asked.code).writes ? Errc::unknown_outcome : Errc::internal;
-  return OperationResult::failed(code, "unexpected reply from the node; see its log");
+  OperationResult& result =
+      results != nullptr && results->size() == 1 ? results->front() : make_failure(asked, reply);
+  if (result.code == Errc::ok && !kind_of(asked.code).writes && asked.tags.wanted &&
+      !asked.tags.wanted->has(result.version)) {
+    result.code = Errc::condition_failed;
+    result.message = "the record's version does not match If-Match";
+  }
+  Answer answer = result.code == Errc::ok ? success_answer(result, asked) : failure(result, asked);
+  if (result.code == Errc::ok) add_shard(answer, asked);
+  return answer;
 }
 
-Answer KeyApi::done(OperationResult&& result, const KeyRequest& asked) {
-  const OperationKind kind = kind_of(asked.code);
-  if (!kind.writes) return found(std::move(result), asked);
-  if (is_on_lease(asked.code)) return with_shard(lease_answer(result, asked), asked);
-  if (asked.is_simple) return with_shard(plain(200, "OK"), asked);
-  Answer answer{204, "", "", {}};
-  answer.headers.reserve(kMostHeaders);
-  if (asked.code != OpCode::remove) answer.headers.emplace_back("ETag", etag(result.version));
-  if (asked.report_created) answer.status = result.created ? 201 : 200;
-  if (kind.answers_value) {
-    answer.status = 200;
-    answer.content_type = kind.takes_amount ? "text/plain" : kUntypedValue;
-    answer.room.emplace();  // the write is done, so its answer must not be refused
-    answer.body = std::move(result.value);
-  }
-  return with_shard(std::move(answer), asked);
-}
-
-Answer KeyApi::found(OperationResult&& result, const KeyRequest& asked) {
-  if (asked.tags.wanted && !asked.tags.wanted->has(result.version)) {
-    auto other =
-        OperationResult::failed(Errc::condition_failed, "the record's version does not match If-Match");
-    other.version = result.version;
-    return failure(other, asked);
-  }
-  Answer answer{200, kUntypedValue, {}, {}};
-  answer.headers.reserve(kMostHeaders);
-  answer.headers.emplace_back("ETag", etag(result.version));
-  if (result.ttl_ms != 0) answer.headers.emplace_back("X-TTL-Ms", std::to_string(result.ttl_ms));
-  if (!result.lease().empty()) answer.headers.emplace_back("X-Lease", result.lease());
-  if (asked.tags.known.has(result.version)) {
-    answer.status = 304;
-    answer.content_type = {};
-  } else {
-    answer.body = std::move(result.value);
-    if (result.content_type) {
-      answer.content_type = {};
-      answer.headers.emplace_back("Content-Type", *result.content_type);
-    }
-    // A browser neither guesses that a value is a page, nor lets it do anything if it is shown as one.
-    answer.headers.emplace_back("X-Content-Type-Options", "nosniff");
-    answer.headers.emplace_back("Content-Security-Policy", "sandbox");
-  }
-  return with_shard(std::move(answer), asked);
-}
-
-Answer KeyApi::failure(const OperationResult& result, const KeyRequest& asked) {
+[[gnu::noinline]] Answer KeyApi::failure(const OperationResult& result, const KeyRequest& asked) {
   if (result.code == Errc::moved && result.moved) return redirect(*result.moved, asked);
   auto answer = answer_to(Error{result.code, result.message});
   if (answer.status == 307) answer.status = 500;  // moved, but nobody says where to
   if (result.code == Errc::condition_failed && result.version != Position{})
-    answer.headers.emplace_back("ETag", etag(result.version));
-  return with_shard(std::move(answer), asked);
+    answer.headers.add("ETag", etag(result.version));
+  add_shard(answer, asked);
+  return answer;
 }
 
 /// Adds what every answer about a key carries.
-Answer KeyApi::with_shard(Answer&& answer, const KeyRequest& asked) {
-  auto name = shard_names_.of(asked.owned->key);
-  if (!name.empty()) answer.headers.emplace_back("X-Shard", std::move(name));
-  return with_session(std::move(answer), asked.session);
+void KeyApi::add_shard(Answer& answer, const KeyRequest& asked) {
+  if (const auto name = shard_names_.of(asked.owned->key); !name.empty()) answer.headers.add("X-Shard", name);
+  if (asked.session) answer.headers.add("X-Session", session_text(*asked.session));
 }
 
 Answer KeyApi::redirect(const Moved& moved, const KeyRequest& asked) {
   shard_names_.saw_version(moved.topology_version);
   const auto unavailable = [&](std::string why) {
     auto refusal = answer_to(Error{Errc::unavailable, std::move(why)});
-    refusal.headers.emplace_back("X-Shard", moved.shard_name);
+    refusal.headers.add("X-Shard", moved.shard_name);
     return refusal;
   };
   // A redirect to ourselves would loop: two parts of this node disagree for a moment.
@@ -167,8 +170,8 @@ Answer KeyApi::redirect(const Moved& moved, const KeyRequest& asked) {
   auto answer = error_answer(307, "moved",
                              "the key belongs to shard " + moved.shard_name + ", on node " + moved.node_name +
                                  ": follow Location (curl -L), or add forward=true");
-  answer.headers.emplace_back("Location", location);
-  answer.headers.emplace_back("X-Shard", moved.shard_name);
+  answer.headers.add("Location", location);
+  answer.headers.add("X-Shard", moved.shard_name);
   return answer;
 }
 

@@ -16,15 +16,19 @@ class KeyApi {
   KeyApi(ApiOptions options, Backend& backend) : options_(std::move(options)), shard_names_(backend) {}
 
   struct Begun {
+    static Begun refused(Answer why);
+
     std::unique_ptr<KeyRequest> question{};  // send it to the backend, then call finish()
-    std::optional<Answer> answer{};          // the request is invalid or forbidden
+    std::unique_ptr<Answer> answer{};        // the request is invalid or forbidden
   };
   /// Sets neither field if it would have to wait for the topology and `may_wait` is false.
-  Begun begin(const AuthorizedBackend& backend, const Request& request, const Target& target, bool may_wait);
+  /// The question reuses `spare`, which is null or cleared.
+  Begun begin(const AuthorizedBackend& backend, const Request& request, const Target& target, bool may_wait,
+              std::unique_ptr<KeyRequest> spare = {});
   /// Whether the client wants no redirect, and this node has executed nothing because the key's primary is
   /// elsewhere, changing or starting.
   static bool must_forward(const KeyRequest& asked, const rpc::Reply& reply);
-  Answer finish(const KeyRequest& asked, rpc::Reply&& reply);
+  Answer finish(const KeyRequest& asked, rpc::Reply& reply);
 
   /// The redirect for a write whose body the client holds back, so that the body is sent only once. Nothing
   /// unless the node's current topology gives the key to another node. May block.
@@ -33,11 +37,8 @@ class KeyApi {
   ShardNames& shard_names() { return shard_names_; }
 
  private:
-  static OperationResult result_of(const KeyRequest& asked, rpc::Reply&& reply);
-  Answer done(OperationResult&& result, const KeyRequest& asked);
-  Answer found(OperationResult&& result, const KeyRequest& asked);
   Answer failure(const OperationResult& result, const KeyRequest& asked);
-  Answer with_shard(Answer&& answer, const KeyRequest& asked);
+  void add_shard(Answer& answer, const KeyRequest& asked);
   Answer redirect(const Moved& moved, const KeyRequest& asked);
 
   const ApiOptions options_;

@@ -23,10 +23,10 @@ bool is_of_type(std::string_view content_type, std::string_view wanted) {
 
 /// The type that a body is stored with. A form's is what curl says where nobody has told it anything; and
 /// what a value without a type is read as needs no record.
-std::string type_to_keep(const Request& request) {
+std::string_view type_to_keep(const Request& request) {
   const bool says_nothing =
       is_of_type(request.content_type, kFormType) || request.content_type == kUntypedValue;
-  return std::string(says_nothing ? "" : request.content_type);
+  return says_nothing ? "" : request.content_type;
 }
 
 /// Refuses a body that is only a part of a value, or has one inside.
@@ -117,23 +117,29 @@ Result<void> take_mode(KeyRequest& asked, const Parameters& parameters, const Fi
 
 // ---- /v1/kv/{key} ----
 
-/// The operation with this method whose suffix ends `path`. The longest suffix wins.
-Result<OpCode> operation_of(std::string_view method, std::string_view path) {
-  OpCode best{};
-  for (const OpCode code : all_operations()) {
-    const OperationKind kind = kind_of(code);
-    if (kind.http_method == method && path.ends_with(kind.http_suffix) &&
-        kind.http_suffix.size() >= kind_of(best).http_suffix.size())
-      best = code;
-  }
-  if (best != OpCode{}) return best;
+[[gnu::noinline]] Error no_operation(std::string_view method) {
   std::string paths;
   for (const OpCode code : all_operations()) {
     if (kind_of(code).http_method != method) continue;
     paths.append(paths.empty() ? "" : " and ").append("/v1/kv/KEY").append(kind_of(code).http_suffix);
   }
-  return Error{Errc::bad_request,
-               std::string(method) + " applies only to " + paths + "; use PUT to store a value"};
+  return {Errc::bad_request,
+          std::string(method) + " applies only to " + paths + "; use PUT to store a value"};
+}
+
+/// The operation with this method whose suffix ends `path`. The longest suffix wins.
+Result<OpCode> operation_of(std::string_view method, std::string_view path) {
+  OpCode best{};
+#pragma GCC unroll 32  // the table's texts become constants
+  for (std::size_t number = 1; number <= detail::kLastOpCode; ++number) {
+    const auto code = static_cast<OpCode>(number);
+    const OperationKind& kind = kind_of(code);
+    if (kind.http_method == method && path.ends_with(kind.http_suffix) &&
+        kind.http_suffix.size() >= kind_of(best).http_suffix.size())
+      best = code;
+  }
+  if (best != OpCode{}) return best;
+  return no_operation(method);
 }
 
 Result<void> take_wait(KeyRequest& asked, const Parameters& parameters, const Request& request) {
@@ -149,8 +155,9 @@ Result<void> take_wait(KeyRequest& asked, const Parameters& parameters, const Re
   return {};
 }
 
-Result<void> take_parameters(KeyRequest& asked, const Request& request, const Target& target) {
-  const OperationKind kind = kind_of(asked.code);
+[[gnu::noinline]] Result<void> take_parameters(KeyRequest& asked, const Request& request,
+                                               const Target& target) {
+  const OperationKind& kind = kind_of(asked.code);
   std::array<std::string_view, 6> names;
   std::size_t count = 0;
   if (kind.takes_amount) {
@@ -166,10 +173,15 @@ Result<void> take_parameters(KeyRequest& asked, const Request& request, const Ta
   if (auto added = parameters.add(target.query, std::span(names).first(count)); !added) return added;
   if (auto taken = take_mode(asked, parameters, request.fields); !taken) return taken;
   if (!kind.takes_amount) return take_wait(asked, parameters, request);
-  asked.amount = 1;
   if (auto taken = take_integer_parameter(parameters, "by", asked.amount); !taken) return taken;
   if (auto taken = take_integer_parameter(parameters, "min", asked.bounds.min); !taken) return taken;
   return take_integer_parameter(parameters, "max", asked.bounds.max);
+}
+
+/// Whether take_parameters() has anything to read.
+bool has_options(const Fields& fields, const Target& target) {
+  return !target.query.empty() || fields.session || fields.if_match || fields.if_none_match ||
+         fields.idempotency_key;
 }
 
 Result<void> read_full(KeyRequest& asked, const Request& request, const Target& target) {
@@ -177,12 +189,13 @@ Result<void> read_full(KeyRequest& asked, const Request& request, const Target& 
   const auto code = operation_of(asked.is_head ? "GET" : request.method, path);
   if (!code) return code.error();
   asked.code = *code;
-  const OperationKind kind = kind_of(asked.code);
+  const OperationKind& kind = kind_of(asked.code);
   path.remove_suffix(kind.http_suffix.size());
-  auto key = percent_decode(path, false);
-  if (!key) return key.error();
-  asked.owned->key = std::move(*key);
-  if (const auto taken = take_parameters(asked, request, target); !taken) return taken.error();
+  if (auto decoded = append_percent_decoded(path, false, asked.owned->key); !decoded) return decoded;
+  if (kind.takes_amount) asked.amount = 1;
+  if (kind.needs_ttl || has_options(request.fields, target)) {
+    if (auto taken = take_parameters(asked, request, target); !taken) return taken;
+  }
   if (kind.takes_value) {
     if (const auto is_value = check_is_value(request); !is_value) return is_value.error();
     asked.owned->value = request.body;
@@ -199,7 +212,7 @@ Result<void> read_full(KeyRequest& asked, const Request& request, const Target& 
 // ---- /get, /set, /delete ----
 
 /// Key, value and modes from the query and, for POST, from a form body or a raw one (the value).
-Result<void> read_simple(KeyRequest& asked, const Request& request, const Target& target) {
+[[gnu::noinline]] Result<void> read_simple(KeyRequest& asked, const Request& request, const Target& target) {
   asked.is_simple = true;
   asked.code = target.path == "/set" ? OpCode::put : target.path == "/delete" ? OpCode::remove : OpCode::get;
   const bool is_set = asked.code == OpCode::put;
@@ -253,7 +266,8 @@ Result<void> read_new_lease(KeyRequest& asked, const Target& target) {
   return {};
 }
 
-Result<void> read_lease_request(KeyRequest& asked, const Request& request, const Target& target) {
+[[gnu::noinline]] Result<void> read_lease_request(KeyRequest& asked, const Request& request,
+                                                  const Target& target) {
   asked.forward = true;
   if (!request.body.empty()) return no_body_expected();
   if (target.path == kLeasesPath) return read_new_lease(asked, target);
@@ -268,16 +282,24 @@ Result<void> read_lease_request(KeyRequest& asked, const Request& request, const
 }  // namespace
 
 Operation KeyRequest::operation() const {
-  Operation made{code,   owned->key, owned->value, report_created,      condition,
-                 amount, ttl,        once.number,  owned->content_type, code == OpCode::get};
+  Operation made;
+  made.code = code;
+  made.key = owned->key;
+  made.value = owned->value;
+  made.report_created = report_created;
+  made.condition = condition;
+  made.amount = amount;
+  made.ttl = ttl;
+  made.number = once.number;
+  made.content_type = owned->content_type;
+  made.tells_type = code == OpCode::get;
   made.bounds = bounds;
   if (lease) made.attach(lease);
   made.set_lease_owner(lease_owner);
   return made;
 }
 
-rpc::Request KeyRequest::request() const {
-  rpc::Request request;
+[[gnu::flatten]] void KeyRequest::fill(rpc::Request& request) const {
   request.read = read;
   request.ack = ack;
   request.client_id = once.client_id;
@@ -285,7 +307,6 @@ rpc::Request KeyRequest::request() const {
   request.session = session;
   if (waiting) request.wait = waiting->for_primary();
   request.owner = owned;
-  return request;
 }
 
 bool KeyRequest::prepare_next_attempt(rpc::Reply& reply) {

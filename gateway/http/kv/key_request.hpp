@@ -41,6 +41,7 @@ struct KeyRequest {
     std::string value;
     std::string content_type{};  // of the value; empty: none
   };
+  explicit KeyRequest(std::shared_ptr<Owned> buffers) : owned(std::move(buffers)) {}
 
   std::string_view origin;  // path and query for a redirect: a view into the request
   OpCode code = OpCode::get;
@@ -68,13 +69,13 @@ struct KeyRequest {
   std::shared_ptr<const SampledRequest> sampled{};  // only while `top` samples
 
   Operation operation() const;
-  /// What the backend is asked.
-  virtual rpc::Request request() const;
+  /// Makes a new `request` ask this of the backend.
+  virtual void fill(rpc::Request& request) const;
   /// With `checks_tags`, a failed attempt reveals the record's version. If `tags` allow that version, makes
-  /// request() a write over it and returns true. Otherwise leaves the final answer in `reply`.
+  /// fill() a write over it and returns true. Otherwise leaves the final answer in `reply`.
   virtual bool prepare_next_attempt(rpc::Reply& reply);
   /// The answer to the last reply.
-  virtual Answer finish(KeyApi& keys, rpc::Reply&& reply) const;
+  virtual Answer finish(KeyApi& keys, rpc::Reply& reply) const;
 };
 
 /// Fills in a new `asked`. Errors: bad_request.

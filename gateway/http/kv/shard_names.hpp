@@ -3,6 +3,7 @@
 // from is the backend's decision alone, so an outdated name here misleads nobody for longer than a second.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <mutex>
 #include <optional>
@@ -18,13 +19,15 @@ class ShardNames {
  public:
   explicit ShardNames(Backend& backend) : backend_(backend) {}
 
-  /// By what has been learned last; "" while no topology is known. Never waits.
-  std::string of(std::string_view key);
-  /// What is to be asked now, so that names are no older than a second: then its reply is to be learned.
-  std::optional<rpc::Request> question(std::chrono::steady_clock::time_point now);
+  /// By what has been learned last; "" while no topology is known. Never waits. The view is valid until this
+  /// thread's next call.
+  std::string_view of(std::string_view key);
+  /// True for one caller each second, who then asks question() and has its reply learned.
+  bool claim_refresh(std::chrono::steady_clock::time_point now);
+  static rpc::Request question();
   /// False: the reply says no topology.
   bool learn(const rpc::Reply& reply);
-  /// Whether question() has one.
+  /// Whether claim_refresh() would succeed.
   bool are_old();
   /// Some answer came from this topology: an older one here is asked for anew.
   void saw_version(std::uint64_t version);
@@ -47,7 +50,8 @@ class ShardNames {
   Backend& backend_;
   std::mutex mutex_;
   TopologyPtr topology_;
-  Clock::time_point ask_at_{};
+  std::atomic<const Topology*> latest_{nullptr};  // topology_, only to be compared
+  std::atomic<Clock::time_point> ask_at_{};
 };
 
 }  // namespace dkv::http

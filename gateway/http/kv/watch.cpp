@@ -84,13 +84,11 @@ Result<WatchAsked> read_watch(const Target& target, const Fields& fields) {
   return asked;
 }
 
-std::string stream_head(std::string_view date,
-                        const std::vector<std::pair<std::string_view, std::string>>& headers) {
+std::string stream_head(std::string_view date, std::string_view header_lines) {
   std::string head = "HTTP/1.1 200 OK\r\nContent-Type: " + std::string(kStreamType) +
                      "\r\nDate: " + std::string(date) +
                      "\r\nCache-Control: no-store\r\nX-Accel-Buffering: no\r\nConnection: close\r\n";
-  for (const auto& [name, value] : headers) head.append(name).append(": ").append(value).append("\r\n");
-  return head + "\r\n";
+  return head.append(header_lines).append("\r\n");
 }
 
 void append_event(std::string& output, std::string_view lines, std::string_view token) {

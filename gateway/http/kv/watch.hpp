@@ -31,8 +31,7 @@ Result<WatchAsked> read_watch(const Target& target, const Fields& fields);
 
 inline constexpr std::string_view kStreamType = "text/event-stream";
 /// The head of the answer, whose body ends with the connection.
-std::string stream_head(std::string_view date,
-                        const std::vector<std::pair<std::string_view, std::string>>& headers);
+std::string stream_head(std::string_view date, std::string_view header_lines);
 
 /// Appends an event or a comment, and its resume token unless that is empty.
 void append_event(std::string& output, std::string_view lines, std::string_view token);

@@ -1,5 +1,6 @@
 #include "gateway/http/server/answer.hpp"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 
@@ -10,58 +11,59 @@ namespace dkv::http {
 
 namespace {
 
-constexpr std::pair<int, std::string_view> kReasons[] = {
-    {200, "OK"},
-    {201, "Created"},
-    {204, "No Content"},
-    {206, "Partial Content"},
-    {304, "Not Modified"},
-    {307, "Temporary Redirect"},
-    {400, "Bad Request"},
-    {401, "Unauthorized"},
-    {403, "Forbidden"},
-    {404, "Not Found"},
-    {405, "Method Not Allowed"},
-    {408, "Request Timeout"},
-    {409, "Conflict"},
-    {410, "Gone"},
-    {411, "Length Required"},
-    {412, "Precondition Failed"},
-    {413, "Payload Too Large"},
-    {414, "URI Too Long"},
-    {415, "Unsupported Media Type"},
-    {416, "Range Not Satisfiable"},
-    {417, "Expectation Failed"},
-    {422, "Unprocessable Entity"},
-    {423, "Locked"},
-    {429, "Too Many Requests"},
-    {431, "Request Header Fields Too Large"},
-    {503, "Service Unavailable"},
-    {504, "Gateway Timeout"},
-    {505, "HTTP Version Not Supported"},
-    {507, "Insufficient Storage"},
+constexpr std::pair<int, std::string_view> kStatusTexts[] = {
+    {200, "200 OK"},
+    {201, "201 Created"},
+    {204, "204 No Content"},
+    {206, "206 Partial Content"},
+    {304, "304 Not Modified"},
+    {307, "307 Temporary Redirect"},
+    {400, "400 Bad Request"},
+    {401, "401 Unauthorized"},
+    {403, "403 Forbidden"},
+    {404, "404 Not Found"},
+    {405, "405 Method Not Allowed"},
+    {408, "408 Request Timeout"},
+    {409, "409 Conflict"},
+    {410, "410 Gone"},
+    {411, "411 Length Required"},
+    {412, "412 Precondition Failed"},
+    {413, "413 Payload Too Large"},
+    {414, "414 URI Too Long"},
+    {415, "415 Unsupported Media Type"},
+    {416, "416 Range Not Satisfiable"},
+    {417, "417 Expectation Failed"},
+    {422, "422 Unprocessable Entity"},
+    {423, "423 Locked"},
+    {429, "429 Too Many Requests"},
+    {431, "431 Request Header Fields Too Large"},
+    {503, "503 Service Unavailable"},
+    {504, "504 Gateway Timeout"},
+    {505, "505 HTTP Version Not Supported"},
+    {507, "507 Insufficient Storage"},
 };
 
-/// More than the status line, Cache-Control, Content-Length and the names of three more headers: 160 at most.
-constexpr std::size_t kMaxFixedHeadBytes = 192;
+/// The status line, Cache-Control, Content-Length and the names of three more headers take at most half of
+/// it.
+constexpr std::size_t kMaxFixedHeadBytes = 384;
 
-std::string_view reason(int status) {
-  for (const auto& [code, text] : kReasons) {
+std::string_view status_text(int status) {
+  for (const auto& [code, text] : kStatusTexts) {
     if (code == status) return text;
   }
-  return "Internal Server Error";
+  return "500 Internal Server Error";
 }
 
 }  // namespace
 
-Answer error_answer(int status, std::string_view code, std::string_view message) {
+[[gnu::noinline]] Answer error_answer(int status, std::string_view code, std::string_view message) {
   return {status, "application/json", error_json(code, message), {}};
 }
 
-Answer answer_to(const Error& error) {
+[[gnu::noinline]] Answer answer_to(const Error& error) {
   auto answer = error_answer(http_status(error.code), name_of(error.code), error.message);
-  if (answer.status == 429 || answer.status == 503) answer.headers.emplace_back("Retry-After", "1");
-  if (answer.status == 401) answer.headers.emplace_back("WWW-Authenticate", "Bearer realm=\"distri-kv\"");
+  if (answer.status == 429 || answer.status == 503) answer.headers.add("Retry-After", "1");
+  if (answer.status == 401) answer.headers.add("WWW-Authenticate", "Bearer realm=\"distri-kv\"");
   return answer;
 }
 
@@ -74,7 +76,7 @@ Answer plain(int status, std::string_view body) { return {status, "text/plain", 
 Answer json_answer(std::string body) { return {200, "application/json", std::move(body), {}}; }
 
 Answer with_session(Answer&& answer, const std::shared_ptr<Session>& session) {
-  if (session) answer.headers.emplace_back("X-Session", session_text(*session));
+  if (session) answer.headers.add("X-Session", session_text(*session));
   return answer;
 }
 
@@ -91,32 +93,28 @@ const std::string& DateText::now() {
   return text_;
 }
 
-[[gnu::flatten]] void append_answer(const Answer& answer, bool head_only, std::string_view connection,
-                                    std::string_view date, std::string& output) {
-  // One resize and plain copies: an append for each piece would cost as much as the lookup of the key.
-  std::size_t most = kMaxFixedHeadBytes + connection.size() + answer.content_type.size() + date.size();
-  for (const auto& [name, value] : answer.headers) most += name.size() + value.size() + 4;
+[[gnu::flatten, gnu::noinline]] void append_answer(const Answer& answer, bool head_only,
+                                                   std::string_view connection, std::string_view date,
+                                                   std::string& output) {
+  // Plain copies: an append for each piece would cost as much as the lookup of the key.
+  std::array<char, kMaxFixedHeadBytes> head;
+  DKV_ASSERT(connection.size() + answer.content_type.size() + date.size() <= head.size() / 2);
   const std::string& body = answer.shared_body ? *answer.shared_body : answer.body;
-  const std::size_t begin = output.size();
-  output.reserve(begin + most + (head_only ? 0 : body.size()));
-  output.resize(begin + most);
-  char* next = output.data() + begin;
-  char* const end = next + most;
-  const auto put_one = [&next](std::string_view piece) { next += piece.copy(next, piece.size()); };
+  char* next = head.data();
+  const auto put_one = [&next](std::string_view piece) {
+    next = std::copy_n(piece.data(), piece.size(), next);
+  };
   const auto put = [&put_one](const auto&... pieces) { (put_one(pieces), ...); };
-  put("HTTP/1.1 ");
-  next = std::to_chars(next, end, answer.status).ptr;
-  put(" ", reason(answer.status), "\r\nCache-Control: ", kCacheControl);
+  put("HTTP/1.1 ", status_text(answer.status), "\r\nCache-Control: ", kCacheControl);
   if (!connection.empty()) put("\r\nConnection: ", connection);
   if (has_length(answer)) {
     put("\r\nContent-Length: ");
-    next = std::to_chars(next, end, body.size()).ptr;
+    next = std::to_chars(next, head.data() + head.size(), body.size()).ptr;
   }
   if (!answer.content_type.empty()) put("\r\nContent-Type: ", answer.content_type);
-  put("\r\nDate: ", date);
-  for (const auto& [name, value] : answer.headers) put("\r\n", name, ": ", value);
-  put("\r\n\r\n");
-  output.resize(static_cast<std::size_t>(next - output.data()));
+  put("\r\nDate: ", date, "\r\n");
+  output.append(head.data(), static_cast<std::size_t>(next - head.data())).append(answer.headers.text());
+  output.append("\r\n");
   if (!head_only) output.append(body);
 }
 

@@ -7,11 +7,10 @@
 #include <optional>
 #include <string>
 #include <string_view>
-#include <utility>
-#include <vector>
 
 #include "gateway/http/kv/watch.hpp"
 #include "gateway/http/server/byte_budget.hpp"
+#include "gateway/http/server/headers.hpp"
 #include "messages/result.hpp"
 #include "messages/session.hpp"
 
@@ -21,9 +20,9 @@ struct Answer {
   int status = 200;
   std::string_view content_type;  // one of the program's; empty: no Content-Type
   std::string body;
-  std::vector<std::pair<std::string_view, std::string>> headers;  // their names are the program's
-  std::shared_ptr<const WatchAsked> watch{};                      // it is an event stream
-  std::optional<ByteBudget::Share> room{};  // for a body that must be sent: without it one may be refused
+  Headers headers;
+  std::shared_ptr<const WatchAsked> watch{};  // it is an event stream
+  std::optional<ByteBudget::Share> room{};    // for a body that must be sent: without it one may be refused
   /// In place of `body`, only for a key or a batch. Many answers have it, and it has its own room.
   std::shared_ptr<const std::string> shared_body{};
 };

@@ -29,6 +29,8 @@ constexpr std::size_t kKeptBufferBytes = std::size_t{256} << 10;
 constexpr std::size_t kIdleBufferBytes = std::size_t{4} << 10;
 /// An answer up to this size fits TCP's initial window, so it has left before the connection closes.
 constexpr std::size_t kOneFlightBytes = std::size_t{4} << 10;
+/// See Connection::take_effort().
+constexpr std::size_t kEffortPerTransfer = 256;
 
 /// Assigning an empty or short string would keep the capacity.
 void free_buffer(std::string& buffer) { std::string().swap(buffer); }
@@ -96,7 +98,7 @@ Connection::~Connection() {
 
 Wait Connection::first_wait() const {
   if (input_deadline_) return {Wait::For::input, *input_deadline_, false};
-  return {Wait::For::input, Clock::now() + shared_.limits.idle_timeout, true};
+  return {Wait::For::input, {}, true};
 }
 
 /// Nothing: the client speaks plain HTTP.
@@ -142,12 +144,9 @@ bool Connection::has_large_body() const {
   return phase_ == Phase::body && (chunked_ || body_bytes_ > kSmallBytes);
 }
 
-Waiting* Connection::waiting() const { return batch_ ? batch_->waiting() : question_->waiting.get(); }
-
-Operation Connection::awaited() const { return batch_ ? batch_->prefix_get() : question_->operation(); }
-
 bool Connection::has_slow_work() const {
-  return has_large_body() || (batch_ && reply_ && batch_->is_slow_to_finish(*reply_));
+  return has_large_body() ||
+         (exchange_.batch && exchange_.has_reply() && exchange_.batch->is_slow_to_finish(exchange_.reply()));
 }
 
 Wait Connection::serve(Responder& responder, bool timed_out) {
@@ -156,13 +155,13 @@ Wait Connection::serve(Responder& responder, bool timed_out) {
   }
   if (timed_out && !keeps_up()) return time_out(responder);
   needed_thread_.reset();
-  if (reply_) finish(responder);
+  if (exchange_.has_reply()) finish(responder);
   int answered = 0;
   int reads = 0;
   while (true) {
-    while (takes_requests() && output_bytes() < kFlushBytes && take_request(responder)) ++answered;
+    while (has_input() && output_bytes() < kFlushBytes && take_request(responder)) ++answered;
     const bool took_all = output_bytes() < kFlushBytes;
-    switch (flush()) {
+    switch (output_.empty() ? Progress::some : flush()) {
       case Progress::failed:
         return {};
       case Progress::none:
@@ -195,10 +194,12 @@ Wait Connection::serve(Responder& responder, bool timed_out) {
   }
 }
 
-Request Connection::request_of(const Head& head, std::string_view body) {
-  Request request{head.method, head.target, head.content_type, body, head.fields, transport_.is_tls(), address_};
+/// Adds what the head does not say.
+void Connection::complete(Request& request, std::string_view body) {
+  request.body = body;
+  request.is_tls = transport_.is_tls();
+  request.address = address_;
   request.terraform = terraform_.classify(request);
-  return request;
 }
 
 /// False: the request has been refused.
@@ -219,12 +220,11 @@ bool Connection::take_request(Responder& responder) {
   if (chunked_) return take_chunks(responder);
   if (input_.view().size() < head_bytes_ + body_bytes_) return false;
   // The input may have moved while the body came: views into the head are made anew.
-  const auto head = parse_head(input_.view().substr(0, head_bytes_), shared_.limits.head);
+  auto head = parse_head(input_.view().substr(0, head_bytes_), shared_.limits.head);
   return respond(responder, std::get<Head>(head), input_.view().substr(head_bytes_, body_bytes_));
 }
 
 bool Connection::take_head(Responder& responder) {
-  if (input_.view().empty()) return false;
   const auto scanned = scanner_.scan(input_.view());
   if (const auto* refusal = std::get_if<Refusal>(&scanned)) {
     refuse(responder, *refusal);
@@ -235,12 +235,12 @@ bool Connection::take_head(Responder& responder) {
     if (!input_deadline_) input_deadline_ = Clock::now() + shared_.limits.head_timeout;
     return false;
   }
-  const auto parsed = parse_head(input_.view().substr(0, *length), shared_.limits.head);
+  auto parsed = parse_head(input_.view().substr(0, *length), shared_.limits.head);
   if (const auto* refusal = std::get_if<Refusal>(&parsed)) {
     refuse(responder, *refusal);
     return false;
   }
-  const auto& head = std::get<Head>(parsed);
+  auto& head = std::get<Head>(parsed);
   head_bytes_ = *length;
   body_bytes_ = head.content_length;
   const bool is_whole = !head.chunked && input_.view().size() >= head_bytes_ + body_bytes_;
@@ -249,9 +249,9 @@ bool Connection::take_head(Responder& responder) {
 }
 
 /// The head is whole, its body is not, or nobody knows yet. Returns what take_request() does.
-bool Connection::begin_body(Responder& responder, const Head& head) {
-  Request request = request_of(head, "");
-  if (!admit(responder, request, true)) {
+bool Connection::begin_body(Responder& responder, Head& head) {
+  complete(head, "");
+  if (!admit(responder, head, true)) {
     end_without_body();
     return false;
   }
@@ -261,7 +261,7 @@ bool Connection::begin_body(Responder& responder, const Head& head) {
     scanner_.reset();
     return false;
   }
-  if (body_is_held_back && responder.redirect(request, output_)) {
+  if (body_is_held_back && responder.redirect(head, output_)) {
     end_without_body();
     return false;
   }
@@ -292,7 +292,7 @@ bool Connection::take_chunks(Responder& responder) {
   }
   input_.consume(std::get<std::size_t>(taken));
   if (!chunked_->body.is_whole()) return false;
-  const auto head = parse_head(chunked_->head, shared_.limits.head);
+  auto head = parse_head(chunked_->head, shared_.limits.head);
   return respond(responder, std::get<Head>(head), chunked_->body.view());
 }
 
@@ -303,25 +303,24 @@ std::size_t Connection::received_bytes() const {
 }
 
 /// True: it has been answered.
-bool Connection::respond(Responder& responder, const Head& head, std::string_view body) {
+bool Connection::respond(Responder& responder, Head& head, std::string_view body) {
   closes_ = !head.keep_alive;
   is_http_1_0_ = head.http_1_0;
   // Again after a body, because the caller's rights may have changed while it arrived.
-  Request request = request_of(head, body);
-  if (!admit(responder, request, false)) {
+  complete(head, body);
+  if (!admit(responder, head, false)) {
     end_request();
     return true;
   }
-  auto outcome = responder.respond(request, connection_header(), output_);
+  auto outcome = responder.respond(head, exchange_, connection_header(), output_);
   needed_thread_ = outcome.needed_thread;
   if (needed_thread_) {
     scanner_.reset();  // whoever may wait reads it anew
     return false;
   }
-  if (outcome.question || outcome.batch) {
-    question_ = std::move(outcome.question);
-    batch_ = std::move(outcome.batch);
-    pending_ = {body.size(), std::move(request.caller)};
+  if (outcome.needs_reply) {
+    exchange_.body_bytes = body.size();
+    exchange_.caller = std::move(head.caller);
     phase_ = Phase::reply;
     return false;
   }
@@ -334,15 +333,9 @@ bool Connection::respond(Responder& responder, const Head& head, std::string_vie
 
 /// Answers the request whose reply has come.
 void Connection::finish(Responder& responder) {
-  if (shared_.slow_log != nullptr)
-    note_if_slow(*shared_.slow_log, pending_, question_.get(), batch_.get(), *reply_, address_);
-  auto outcome = batch_ ? responder.finish(*batch_, *reply_, connection_header(), output_)
-                        : responder.finish(*question_, *reply_, connection_header(), output_);
-  large_body_ = std::move(outcome.body);
-  answer_share_ = std::move(outcome.share);
-  question_.reset();
-  batch_.reset();
-  reply_.reset();
+  if (shared_.slow_log != nullptr) note_if_slow(*shared_.slow_log, exchange_, address_);
+  large_body_ = responder.finish(exchange_, connection_header(), output_, answer_share_);
+  exchange_.clear();
   end_request();
 }
 
@@ -351,7 +344,7 @@ std::string_view Connection::connection_header() const {
   return is_http_1_0_ ? "keep-alive" : "";
 }
 
-void Connection::end_request() {
+[[gnu::flatten]] void Connection::end_request() {
   const bool close = closes_ || shared_.stopping;
   input_.consume(head_bytes_ + body_bytes_);
   chunked_.reset();
@@ -429,7 +422,7 @@ Wait Connection::wait_for_input() {
   if (!input_.view().empty()) return {Wait::For::input, *input_deadline_, false};
   if (input_.room() > kIdleBufferBytes) input_.release();
   if (output_.capacity() > kIdleBufferBytes) free_buffer(output_);
-  return {Wait::For::input, Clock::now() + shared_.limits.idle_timeout, true};
+  return {Wait::For::input, {}, true};
 }
 
 /// The last answer has been sent. A client that is still sending would never read it if the connection
@@ -458,7 +451,7 @@ Wait Connection::drain() {
 }
 
 /// some: all output is sent; none: the client does not take it now; more: it does, but others have waited.
-Connection::Progress Connection::flush() {
+[[gnu::flatten]] Connection::Progress Connection::flush() {
   const std::size_t end_of_turn = written_ + kSentPerTurn;
   while (written_ < output_bytes()) {
     if (written_ >= end_of_turn) return Progress::more;
@@ -474,6 +467,7 @@ Connection::Progress Connection::flush() {
       return Progress::none;
     }
     written_ += sent.bytes;
+    effort_ += kEffortPerTransfer + sent.bytes;
   }
   output_.clear();
   if (output_.capacity() > kKeptBufferBytes) free_buffer(output_);
@@ -485,7 +479,7 @@ Connection::Progress Connection::flush() {
 }
 
 /// some: input came; none: not now; failed: the client has closed or is gone.
-Connection::Progress Connection::receive() {
+[[gnu::flatten]] Connection::Progress Connection::receive() {
   std::array<char, kReadBytes> piece;
   const bool is_large_body = has_large_body() && !chunked_;
   char* const room =
@@ -497,6 +491,7 @@ Connection::Progress Connection::receive() {
     is_readable_ = false;
     return Progress::none;
   }
+  effort_ += kEffortPerTransfer + received.bytes;
   is_large_body ? input_.add(received.bytes) : input_.append({room, received.bytes});
   // The system says when there is more, but not again that the client has ended. Of a large body more comes
   // soon.

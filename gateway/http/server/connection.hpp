@@ -22,6 +22,7 @@
 #include "gateway/http/routes.hpp"
 #include "gateway/http/server/byte_budget.hpp"
 #include "gateway/http/server/chunked_body.hpp"
+#include "gateway/http/server/exchange.hpp"
 #include "gateway/http/server/head.hpp"
 #include "gateway/http/server/pace.hpp"
 #include "gateway/http/server/slow_requests.hpp"
@@ -30,10 +31,7 @@
 
 namespace dkv::http {
 
-class BatchRequest;
 class Responder;
-struct KeyRequest;
-struct Waiting;
 
 using Clock = std::chrono::steady_clock;
 
@@ -74,12 +72,12 @@ struct Wait {
     output,
     turn,    ///< others have been kept waiting
     thread,  ///< see Connection::needed_thread()
-    reply,   ///< the backend's, to question() or batch()
+    reply,   ///< the backend's, to the exchange
     events,  ///< it is a stream from now on: see streams.hpp
   };
   For what = For::nothing;
-  Clock::time_point deadline;
-  bool idle = false;  // between requests: may be closed at any time without loss
+  Clock::time_point deadline;  // unless it is idle
+  bool idle = false;           // between requests: may be closed at any time without loss
 };
 
 /// Bytes received and not yet used.
@@ -134,31 +132,27 @@ class Connection {
   /// The kind of thread that it needs, when the event loop cannot serve it.
   ThreadKind needed_thread() const { return needed_thread_.value_or(ThreadKind::worker); }
 
-  /// What the backend is to be asked, while it waits for that. Requires that batch() is null.
-  KeyRequest& question() { return *question_; }
-  BatchRequest* batch() { return batch_.get(); }
-  /// Null unless that request has the parameter `wait`.
-  Waiting* waiting() const;
-  /// The operation of such a request.
-  Operation awaited() const;
-  PendingRequest& pending() { return pending_; }
-  /// The reply to it: serve() goes on from there.
-  void take(rpc::Reply&& reply) { reply_ = std::move(reply); }
+  /// A measure of the work since the last call: the bytes that it has moved, and more for each system call.
+  std::size_t take_effort() { return std::exchange(effort_, 0); }
+
+  /// The request that waits for the backend. Once it has its reply, serve() goes on from there.
+  Exchange& exchange() { return exchange_; }
 
  private:
   enum class Phase { opening, handshake, head, body, reply, closing, stream };
   enum class Progress { some, none, more, failed };
 
-  bool takes_requests() const { return phase_ == Phase::head || phase_ == Phase::body; }
+  /// Whether take_request() has something to look at.
+  bool has_input() const { return phase_ == Phase::head ? !input_.view().empty() : phase_ == Phase::body; }
   bool has_large_body() const;
   std::optional<Wait> detect_tls(bool timed_out);
-  Request request_of(const Head& head, std::string_view body);
+  void complete(Request& request, std::string_view body);
   bool admit(Responder& responder, Request& request, bool awaits_body);
   bool take_request(Responder& responder);
   bool take_head(Responder& responder);
-  bool begin_body(Responder& responder, const Head& head);
+  bool begin_body(Responder& responder, Head& head);
   bool take_chunks(Responder& responder);
-  bool respond(Responder& responder, const Head& head, std::string_view body);
+  bool respond(Responder& responder, Head& head, std::string_view body);
   void finish(Responder& responder);
   std::string_view connection_header() const;
   void end_request();
@@ -198,14 +192,11 @@ class Connection {
   std::optional<Chunked> chunked_;
   bool closes_ = false;  // after the answer to the request under way
   bool is_http_1_0_ = false;
-  std::unique_ptr<KeyRequest>
-      question_;  // its views are into the input, which stays as it is until the reply
-  std::unique_ptr<BatchRequest> batch_;
-  PendingRequest pending_;
-  std::optional<rpc::Reply> reply_;
+  Exchange exchange_;  // its views are into the input, which stays as it is until the reply
   std::optional<ThreadKind> needed_thread_;  // set if the current thread cannot serve the request
   ByteBudget::Share answer_share_;
   std::shared_ptr<const WatchAsked> watch_;
+  std::size_t effort_ = 0;
   std::size_t drained_ = 0;
   bool drains_ = false;  // closing: what the client still sends is read and dropped first
   bool write_ended_ = false;

@@ -1,33 +1,70 @@
 #include "gateway/http/server/head.hpp"
 
 #include <algorithm>
+#include <array>
+#include <bit>
 #include <charconv>
 
-#include "messages/content_type.hpp"
+#include "messages/codec/little_endian.hpp"
 
 namespace dkv::http {
 
 namespace {
 
-Refusal bad_head(std::string message) { return {400, "bad_request", std::move(message)}; }
+[[gnu::noinline]] Refusal bad_head(std::string_view message) {
+  return {400, "bad_request", std::string(message)};
+}
 
 char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; }
 
-bool is_control(char c) { return static_cast<unsigned char>(c) < 0x20 || c == 0x7f; }
+using ByteSet = std::array<bool, 256>;
+
+/// Letters, digits and `others`.
+constexpr ByteSet alphanumerics_and(std::string_view others) {
+  ByteSet set{};
+  for (std::size_t c = 'a'; c <= 'z'; ++c) set[c] = set[c - 32] = true;
+  for (std::size_t c = '0'; c <= '9'; ++c) set[c] = true;
+  for (const char c : others) set[static_cast<unsigned char>(c)] = true;
+  return set;
+}
+constexpr ByteSet kTokenBytes = alphanumerics_and("!#$%&'*+-.^_`|~");  // RFC 9110, 5.6.2
+constexpr ByteSet kHostBytes = alphanumerics_and(".-_~%!$&'()*+,;=");
+
+/// The first byte that is not in `set`. The line's CR ends the search at the latest.
+const char* skip(const char* at, const ByteSet& set) {
+  while (set[static_cast<unsigned char>(*at)]) ++at;
+  return at;
+}
+
+/// The first byte that is below `least` or is DEL. The line's CR ends the search at the latest.
+const char* skip_printable(const char* at, const char* end, unsigned char least) {
+  constexpr std::uint64_t kEach = 0x0101'0101'0101'0101;
+  for (; end - at >= 8; at += 8) {
+    // A subtraction sets the high bit of the first byte that is too small.
+    const auto word = get_little_endian<std::uint64_t>({at, 8});
+    const std::uint64_t found =
+        ((word - kEach * least) | ((word ^ kEach * 0x7f) - kEach)) & ~word & kEach * 0x80;
+    if (found != 0) return at + std::countr_zero(found) / 8;
+  }
+  while (static_cast<unsigned char>(*at) >= least && *at != 0x7f) ++at;
+  return at;
+}
+
+/// Like same_name(), for a token and a name of letters, digits and hyphens.
+bool is_named(std::string_view token, std::string_view name) {
+  if (token.size() != name.size()) return false;
+#pragma GCC unroll 32
+  for (std::size_t i = 0; i < name.size(); ++i) {
+    if ((token[i] | 0x20) != (name[i] | 0x20)) return false;
+  }
+  return true;
+}
 
 std::string_view trim(std::string_view text) {
   const auto is_space = [](char c) { return c == ' ' || c == '\t'; };
   while (!text.empty() && is_space(text.front())) text.remove_prefix(1);
   while (!text.empty() && is_space(text.back())) text.remove_suffix(1);
   return text;
-}
-
-/// The next line without its CRLF, which HeadScanner has seen to be there.
-std::string_view take_line(std::string_view& bytes) {
-  const auto end = bytes.find("\r\n");
-  const auto line = bytes.substr(0, end);
-  bytes.remove_prefix(end + 2);
-  return line;
 }
 
 /// Whether a comma-separated header value holds `token`.
@@ -40,25 +77,28 @@ bool holds_token(std::string_view value, std::string_view token) {
   return false;
 }
 
-/// uri-host [ ":" port ] (RFC 9110, 7.2). Both parts may be empty.
+/// uri-host [ ":" port ] (RFC 9110, 7.2). Both parts may be empty. White space or CR follows `value`.
 bool is_host_field(std::string_view value) {
-  const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
-  const auto is_allowed = [&](char c) {
-    return is_digit(c) || c == '.' || (lower(c) >= 'a' && lower(c) <= 'z') ||
-           std::string_view("-_~%!$&'()*+,;=:").find(c) != std::string_view::npos;
-  };
-  const bool is_literal = value.starts_with('[');
-  const auto end = is_literal ? value.find(']') : std::min(value.find(':'), value.size());
-  if (end == value.npos) return false;
-  const auto host = is_literal ? value.substr(1, end - 1) : value.substr(0, end);
-  const auto port = value.substr(is_literal ? end + 1 : end);
-  return std::all_of(host.begin(), host.end(), is_allowed) &&
-         (port.empty() || (port.front() == ':' && std::all_of(port.begin() + 1, port.end(), is_digit)));
+  const char* at = value.data();
+  if (*at == '[') {
+    do {
+      at = skip(at + 1, kHostBytes);
+    } while (*at == ':');
+    if (*at++ != ']') return false;
+  } else {
+    at = skip(at, kHostBytes);
+  }
+  if (*at == ':') {
+    do {
+      ++at;
+    } while (*at >= '0' && *at <= '9');
+  }
+  return at == value.data() + value.size();
 }
 
 /// Several lines of a list field mean the same as one line with commas (RFC 9110, 5.3).
-void add_to_list(std::string_view value, std::optional<std::string_view>& field,
-                 std::shared_ptr<const std::string>& joined) {
+[[gnu::noinline]] void add_to_list(std::string_view value, std::optional<std::string_view>& field,
+                                   std::shared_ptr<const std::string>& joined) {
   if (field && *field != value) {
     joined = std::make_shared<const std::string>(std::string(*field).append(", ").append(value));
     value = *joined;
@@ -69,23 +109,27 @@ void add_to_list(std::string_view value, std::optional<std::string_view>& field,
 /// Reads one head; each step returns why it refuses, or nothing.
 class HeadParser {
  public:
-  explicit HeadParser(const HeadLimits& limits) : limits_(limits) {}
+  HeadParser(std::string_view bytes, const HeadLimits& limits, Head& head)
+      : at_(bytes.data()), end_(at_ + bytes.size()), limits_(limits), head_(head) {}
 
-  std::optional<Refusal> request_line(std::string_view line);
-  std::optional<Refusal> header(std::string_view line);
-  std::optional<Refusal> finish();
-  const Head& head() const { return head_; }
+  std::optional<Refusal> parse();
 
  private:
-  std::optional<Refusal> version(std::string_view text);
+  static bool is_line_end(const char* at) { return at[0] == '\r' && at[1] == '\n'; }
+  std::optional<Refusal> request_line();
+  Refusal wrong_request_line() const;
+  std::optional<Refusal> header();
+  std::optional<Refusal> finish();
   std::optional<Refusal> known_header(std::string_view name, std::string_view value);
   void access_header(std::string_view name, std::string_view value);
   std::optional<Refusal> content_length(std::string_view value);
   static std::optional<Refusal> once(std::string_view name, std::string_view value,
                                      std::optional<std::string_view>& field);
 
+  const char* at_;  // the start of the next line
+  const char* const end_;
   const HeadLimits& limits_;
-  Head head_;
+  Head& head_;
   bool has_length_ = false;
   bool has_host_ = false;
   bool has_type_ = false;
@@ -93,50 +137,65 @@ class HeadParser {
   bool asked_close_ = false;
 };
 
-std::optional<Refusal> HeadParser::request_line(std::string_view line) {
-  const auto first = line.find(' ');
-  const auto last = line.rfind(' ');
-  if (first == line.npos || first == last)
-    return bad_head("the request line must have the form METHOD TARGET HTTP/1.1");
-  head_.method = line.substr(0, first);
-  head_.target = line.substr(first + 1, last - first - 1);
-  if (!is_token(head_.method)) return bad_head("the request method contains invalid characters");
-  const auto wrong = [](char c) { return is_control(c) || c == ' '; };
-  if (head_.target.empty() || std::any_of(head_.target.begin(), head_.target.end(), wrong)) {
-    return bad_head("the request target contains a space or control character: percent-encode it");
+std::optional<Refusal> HeadParser::parse() {
+  if (is_line_end(at_)) at_ += 2;
+  if (auto refusal = request_line()) return refusal;
+  while (!is_line_end(at_)) {
+    if (auto refusal = header()) return refusal;
   }
-  return version(line.substr(last + 1));
+  return finish();
 }
 
-std::optional<Refusal> HeadParser::version(std::string_view text) {
-  if (text == "HTTP/1.1") return std::nullopt;
-  if (text == "HTTP/1.0") {
-    head_.http_1_0 = true;
-    head_.fields.is_proxied = true;
-    return std::nullopt;
-  }
-  if (text.starts_with("HTTP/")) {
-    return Refusal{505, "http_version_not_supported", "unsupported HTTP version; use HTTP/1.1 or HTTP/1.0"};
-  }
+std::optional<Refusal> HeadParser::request_line() {
+  const char* const method_end = skip(at_, kTokenBytes);
+  if (method_end == at_ || *method_end != ' ') return wrong_request_line();
+  const char* const target_end = skip_printable(method_end + 1, end_, '!');
+  head_.method = {at_, method_end};
+  head_.target = {method_end + 1, target_end};
+  constexpr std::string_view kEnd = " HTTP/1.1\r\n";
+  const std::string_view rest(target_end, end_);
+  const bool is_1_1 = rest.starts_with(kEnd);
+  if (head_.target.empty() || (!is_1_1 && !rest.starts_with(" HTTP/1.0\r\n"))) return wrong_request_line();
+  head_.http_1_0 = head_.fields.is_proxied = !is_1_1;
+  at_ = target_end + kEnd.size();
+  return std::nullopt;
+}
+
+/// Finds out what is wrong with it.
+[[gnu::noinline]] Refusal HeadParser::wrong_request_line() const {
+  const std::string_view rest(at_, end_);
+  const std::string_view line = rest.substr(0, rest.find("\r\n"));
+  const auto first = line.find(' ');
+  const auto last = line.rfind(' ');
+  if (first == last) return bad_head("the request line must have the form METHOD TARGET HTTP/1.1");
+  if (first == 0 || skip(at_, kTokenBytes) != at_ + first)
+    return bad_head("the request method contains invalid characters");
+  if (last == first + 1 || skip_printable(at_ + first + 1, end_, '!') != at_ + last)
+    return bad_head("the request target contains a space or control character: percent-encode it");
+  if (line.substr(last + 1).starts_with("HTTP/"))
+    return {505, "http_version_not_supported", "unsupported HTTP version; use HTTP/1.1 or HTTP/1.0"};
   return bad_head("the request line must end with HTTP/1.1");
 }
 
-std::optional<Refusal> HeadParser::header(std::string_view line) {
-  const auto colon = line.find(':');
-  if (colon == line.npos || !is_token(line.substr(0, colon))) {
+std::optional<Refusal> HeadParser::header() {
+  const char* const colon = skip(at_, kTokenBytes);
+  if (colon == at_ || *colon != ':') {
     return bad_head(
         "a header must have the form 'Name: value', without a space before the colon or the name");
   }
-  const auto value = trim(line.substr(colon + 1));
-  if (std::any_of(value.begin(), value.end(), [](char c) { return is_control(c) && c != '\t'; })) {
-    return bad_head("a header value contains a control character");
-  }
-  return known_header(line.substr(0, colon), value);
+  const char* value_end = colon;
+  do {
+    value_end = skip_printable(value_end + 1, end_, ' ');
+  } while (*value_end == '\t');
+  if (!is_line_end(value_end)) return bad_head("a header value contains a control character");
+  const std::string_view name(at_, colon);
+  at_ = value_end + 2;
+  return known_header(name, trim({colon + 1, value_end}));
 }
 
 std::optional<Refusal> HeadParser::known_header(std::string_view name, std::string_view value) {
-  if (same_name(name, "Content-Length")) return content_length(value);
-  if (same_name(name, "Transfer-Encoding")) {
+  if (is_named(name, "Content-Length")) return content_length(value);
+  if (is_named(name, "Transfer-Encoding")) {
     if (head_.chunked) return bad_head("there are two Transfer-Encoding headers");
     if (!same_name(value, "chunked")) {
       return Refusal{411, "length_required", "unsupported Transfer-Encoding; use chunked or Content-Length"};
@@ -144,55 +203,55 @@ std::optional<Refusal> HeadParser::known_header(std::string_view name, std::stri
     head_.chunked = head_.fields.is_stream = true;
     return std::nullopt;
   }
-  if (same_name(name, "Content-Encoding")) {
+  if (is_named(name, "Content-Encoding")) {
     return Refusal{415, "unsupported_encoding", "Content-Encoding is not supported; send the body unencoded"};
   }
-  if (same_name(name, "Expect")) {
+  if (is_named(name, "Expect")) {
     if (!same_name(value, "100-continue")) {
       return Refusal{417, "expectation_failed", "unsupported Expect header; only 100-continue is supported"};
     }
     head_.expect_continue = true;
-  } else if (same_name(name, "Connection")) {
+  } else if (is_named(name, "Connection")) {
     asked_close_ = asked_close_ || holds_token(value, "close");
     asked_keep_alive_ = asked_keep_alive_ || holds_token(value, "keep-alive");
-  } else if (same_name(name, "Host")) {
+  } else if (is_named(name, "Host")) {
     if (has_host_) return bad_head("there are two Host headers");
     if (!is_host_field(value)) return bad_head("the Host header must be HOST or HOST:PORT");
     has_host_ = true;
     head_.fields.host = value;
-  } else if (same_name(name, "Content-Type")) {
+  } else if (is_named(name, "Content-Type")) {
     if (has_type_) return bad_head("there are two Content-Type headers");
     has_type_ = true;
     head_.content_type = value;
-  } else if (same_name(name, "Content-Range")) {
+  } else if (is_named(name, "Content-Range")) {
     head_.fields.content_range = value;
-  } else if (same_name(name, "Sec-Fetch-Site")) {
+  } else if (is_named(name, "Sec-Fetch-Site")) {
     head_.fields.fetch_site = value;
-  } else if (same_name(name, "Origin")) {
+  } else if (is_named(name, "Origin")) {
     return once(name, value, head_.fields.origin);
-  } else if (same_name(name, "User-Agent")) {
+  } else if (is_named(name, "User-Agent")) {
     head_.fields.user_agent = value;
-  } else if (same_name(name, "If-Match")) {
+  } else if (is_named(name, "If-Match")) {
     add_to_list(value, head_.fields.if_match, head_.joined_if_match);
-  } else if (same_name(name, "If-None-Match")) {
+  } else if (is_named(name, "If-None-Match")) {
     add_to_list(value, head_.fields.if_none_match, head_.joined_if_none_match);
-  } else if (same_name(name, "Last-Event-ID")) {
+  } else if (is_named(name, "Last-Event-ID")) {
     return once(name, value, head_.fields.last_event_id);
-  } else if (same_name(name, "X-Session")) {
+  } else if (is_named(name, "X-Session")) {
     return once(name, value, head_.fields.session);
-  } else if (same_name(name, "Idempotency-Key")) {
+  } else if (is_named(name, "Idempotency-Key")) {
     return once(name, value, head_.fields.idempotency_key);
-  } else if (same_name(name, "X-Same-Origin")) {
+  } else if (is_named(name, "X-Same-Origin")) {
     head_.fields.claims_same_origin = true;
-  } else if (same_name(name, "Via")) {
+  } else if (is_named(name, "Via")) {
     head_.fields.is_proxied = true;
-  } else if (same_name(name, "X-Forwarded-For")) {
+  } else if (is_named(name, "X-Forwarded-For")) {
     head_.fields.has_forwarded_for = true;
-  } else if (same_name(name, "Content-MD5")) {
+  } else if (is_named(name, "Content-MD5")) {
     head_.fields.has_content_md5 = true;
-  } else if (same_name(name, "Range")) {
+  } else if (is_named(name, "Range")) {
     head_.fields.range = head_.fields.range ? "" : value;
-  } else if (same_name(name, "If-Range")) {
+  } else if (is_named(name, "If-Range")) {
     head_.fields.if_range = head_.fields.if_range ? "" : value;
   } else {
     access_header(name, value);
@@ -203,12 +262,12 @@ std::optional<Refusal> HeadParser::known_header(std::string_view name, std::stri
 /// Refuses nothing, because an open node ignores these headers.
 void HeadParser::access_header(std::string_view name, std::string_view value) {
   Fields& fields = head_.fields;
-  if (same_name(name, "Authorization")) {
+  if (is_named(name, "Authorization")) {
     fields.repeats_authorization = fields.authorization.has_value();
     fields.authorization = value;
-  } else if (same_name(name, "Cookie")) {
+  } else if (is_named(name, "Cookie")) {
     if (value.find(kWatchCookiePrefix) != value.npos) fields.watch_cookies = value;
-  } else if (same_name(name, "Access-Control-Request-Method")) {
+  } else if (is_named(name, "Access-Control-Request-Method")) {
     fields.is_preflight = true;
   }
 }
@@ -260,7 +319,7 @@ Refusal too_large_body(const HeadLimits& limits, std::size_t bytes) {
           std::max(bytes, limits.body_bytes + 1)};
 }
 
-std::variant<std::optional<std::size_t>, Refusal> HeadScanner::scan(std::string_view bytes) {
+[[gnu::flatten]] std::variant<std::optional<std::size_t>, Refusal> HeadScanner::scan(std::string_view bytes) {
   while (true) {
     const auto end = bytes.find('\n', scanned_);
     const bool whole = end != bytes.npos;
@@ -289,15 +348,10 @@ std::variant<std::optional<std::size_t>, Refusal> HeadScanner::scan(std::string_
 
 void HeadScanner::reset() { line_start_ = scanned_ = lines_ = 0; }
 
-std::variant<Head, Refusal> parse_head(std::string_view bytes, const HeadLimits& limits) {
-  HeadParser parser(limits);
-  if (bytes.starts_with("\r\n")) bytes.remove_prefix(2);
-  if (auto refusal = parser.request_line(take_line(bytes))) return *refusal;
-  for (auto line = take_line(bytes); !line.empty(); line = take_line(bytes)) {
-    if (auto refusal = parser.header(line)) return *refusal;
-  }
-  if (auto refusal = parser.finish()) return *refusal;
-  return parser.head();
+[[gnu::flatten]] std::variant<Head, Refusal> parse_head(std::string_view bytes, const HeadLimits& limits) {
+  std::variant<Head, Refusal> parsed;
+  if (auto refusal = HeadParser(bytes, limits, std::get<Head>(parsed)).parse()) parsed = std::move(*refusal);
+  return parsed;
 }
 
 }  // namespace dkv::http

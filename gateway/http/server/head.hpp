@@ -31,6 +31,8 @@ inline constexpr std::string_view kWatchCookiePrefix = "__Secure-dkv-watch-";
 
 /// Header fields that the API goes by. Nothing: the request has none of the name.
 struct Fields {
+  Fields() {}  // see Head()
+
   std::optional<std::string_view> if_match;
   std::optional<std::string_view> if_none_match;
   std::optional<std::string_view> last_event_id;
@@ -61,22 +63,6 @@ struct Fields {
   bool is_from_page() const { return origin || fetch_site; }
 };
 
-/// What the server needs of a head. Views point into the bytes that were read.
-struct Head {
-  std::string_view method;
-  std::string_view target;
-  std::string_view content_type;
-  std::size_t content_length = 0;
-  bool chunked = false;          // the body has no length: see chunked_body.hpp
-  bool keep_alive = true;        // the client wants the connection to go on
-  bool http_1_0 = false;         // such a client must be told that it goes on
-  bool expect_continue = false;  // the client waits for "100 Continue" before it sends the body
-  Fields fields;
-  /// Own the text of a list in `fields` that came in several header lines.
-  std::shared_ptr<const std::string> joined_if_match{};
-  std::shared_ptr<const std::string> joined_if_none_match{};
-};
-
 /// What Terraform means by a request, whichever method it has. See files/terraform_classifier.hpp.
 enum class TerraformAction : std::uint8_t { none, lock, unlock, force_unlock, read_for_apply, save };
 
@@ -93,6 +79,20 @@ struct Request {
   TerraformAction terraform = TerraformAction::none;
 
   bool is_read() const { return method == "GET" || method == "HEAD"; }
+};
+
+/// A request whose head has been parsed, with what the server needs for its body and its connection.
+struct Head : Request {
+  Head() {}  // with "= default", a new one would be zeroed first
+
+  std::size_t content_length = 0;
+  bool chunked = false;          // the body has no length: see chunked_body.hpp
+  bool keep_alive = true;        // the client wants the connection to go on
+  bool http_1_0 = false;         // such a client must be told that it goes on
+  bool expect_continue = false;  // the client waits for "100 Continue" before it sends the body
+  /// Own the text of a list in `fields` that came in several header lines.
+  std::shared_ptr<const std::string> joined_if_match{};
+  std::shared_ptr<const std::string> joined_if_none_match{};
 };
 
 /// Whether they are the same but for capitals, as names of headers are.

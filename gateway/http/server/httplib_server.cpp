@@ -137,7 +137,8 @@ class RouteServer final : public httplib::Server {
     if (!has_length(answer)) response.headers.erase("Content-Length");
     if (!answer.content_type.empty()) response.set_header("Content-Type", std::string(answer.content_type));
     response.set_header("Cache-Control", std::string(kCacheControl));
-    for (const auto& [name, value] : answer.headers) response.set_header(std::string(name), value);
+    for (const auto& [name, value] : answer.headers.fields())
+      response.set_header(std::string(name), std::string(value));
   }
 
   /// The library's handlers take no user data. They run on the thread that calls serve().

@@ -4,17 +4,17 @@
 #include <sys/eventfd.h>
 #include <system_error>
 
-#include "actors/runtime/move_behind.hpp"
-
 namespace dkv::http {
 
 Mailbox::Mailbox() : bell_(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)) {
   if (bell_.get() < 0) throw std::system_error(errno, std::system_category(), "eventfd");
 }
 
-void Mailbox::add(rpc::Reply&& reply) {
+void Mailbox::add(CallPtr answered) {
+  if (has_one_reader_ && reader_ == std::this_thread::get_id())
+    return replies_.push_back(std::move(answered));
   const std::lock_guard lock(mutex_);
-  mail_.replies.push_back(std::move(reply));
+  posted_replies_.push_back(std::move(answered));
   ring();
 }
 
@@ -36,26 +36,26 @@ void Mailbox::stop() {
   ring();
 }
 
-void Mailbox::end() {
-  const std::lock_guard lock(mutex_);
-  mail_.ends = true;
-  ring();
-}
-
 bool Mailbox::may_sleep() {
   const std::lock_guard lock(mutex_);
   sleeps_ = !is_new_;
   return sleeps_;
 }
 
-void Mailbox::read(Mail& mail) {
+Mailbox::Mail Mailbox::read() {
+  reader_.store(std::this_thread::get_id(), std::memory_order_relaxed);
   const std::lock_guard lock(mutex_);
-  sleeps_ = is_new_ = false;
-  move_behind(mail.replies, mail_.replies);
-  mail.connections.swap(mail_.connections);
-  mail.news.swap(mail_.news);
-  mail.stops = mail_.stops;
-  mail.ends = mail_.ends;
+  sleeps_ = false;
+  if (!std::exchange(is_new_, false)) return {};
+  for (CallPtr& call : posted_replies_) replies_.push_back(std::move(call));
+  posted_replies_.clear();
+  return std::exchange(mail_, {});
+}
+
+CallPtr Mailbox::next_reply() {
+  CallPtr call = std::move(replies_.front());
+  replies_.pop_front();
+  return call;
 }
 
 /// With the lock held.

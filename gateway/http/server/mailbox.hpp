@@ -1,8 +1,11 @@
-// What other threads have for the event loop. It is woken once for all that has gathered since it fell
-// asleep, and not at all while it is awake.
+// What the backend and other threads have for the event loop. It is woken once for all that has gathered
+// since it fell asleep, and not at all while it is awake. A reply on the loop's own thread takes no lock.
 #pragma once
 
+#include <atomic>
+#include <deque>
 #include <mutex>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -14,36 +17,42 @@ namespace dkv::http {
 class Mailbox {
  public:
   struct Mail {
-    std::vector<rpc::Reply> replies;                          // of the backend
     std::vector<std::pair<ConnectionPtr, Wait>> connections;  // that a worker has served as far as it could
     std::vector<WatchNews> news;                              // of waits, without the events
-    bool stops = false;                                       // from now on
-    bool ends = false;
+    bool stops = false;
   };
 
   /// Throws std::system_error when the system has no descriptors left.
   Mailbox();
 
   // Any thread:
-  void add(rpc::Reply&& reply);
+  void add(CallPtr answered);
   void add(ConnectionPtr connection, const Wait& wait);
   void add_news(WatchNews news);
   void stop();
-  void end();
+  /// From now on, every reply takes the lock. Call it before the loop leaves its thread.
+  void expect_other_reader() { has_one_reader_ = false; }
 
   // The loop:
   /// An eventfd, never read: each ring is an edge (EPOLLET).
   int bell() const { return bell_.get(); }
-  /// False: there is mail. Else what comes from now on rings.
+  /// Returns false if read() has messages. Otherwise the next message wakes the thread.
   bool may_sleep();
-  /// Takes what is there. Replies go behind those that `mail` still has; its other lists must be empty.
-  void read(Mail& mail);
+  /// Takes what is there, and queues the replies of other threads for next_reply().
+  Mail read();
+  bool has_replies() const { return !replies_.empty(); }
+  /// Requires has_replies().
+  CallPtr next_reply();
 
  private:
   void ring();
 
   Descriptor bell_;
-  std::mutex mutex_;
+  std::atomic<std::thread::id> reader_{};
+  std::atomic<bool> has_one_reader_{true};
+  std::deque<CallPtr> replies_;  // only the reader uses them
+  std::mutex mutex_;             // guards the rest
+  std::vector<CallPtr> posted_replies_;
   Mail mail_;
   bool is_new_ = false;
   bool sleeps_ = false;

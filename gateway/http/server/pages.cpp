@@ -28,7 +28,7 @@ std::string_view name_in(std::string_view host) {
 
 /// Behind a proxy, Host and Origin may differ, or name a host that this node does not know. A page of another
 /// origin is then recognized by the browser's word, or because it would need a preflight, which fails.
-bool is_same_origin_behind_proxy(const Request& request, std::string_view origin) {
+[[gnu::noinline]] bool is_same_origin_behind_proxy(const Request& request, std::string_view origin) {
   const Fields& fields = request.fields;
   if (origin == "null") return false;
   // Browsers send this only over HTTPS and to loopback, where a foreign name cannot be made to point.
@@ -40,13 +40,13 @@ bool is_same_origin_behind_proxy(const Request& request, std::string_view origin
   return fields.claims_same_origin || (fields.is_proxied && needs_preflight);
 }
 
-Answer another_site() {
+[[gnu::noinline]] Answer another_site() {
   return error_answer(403, "cross_site",
                       "cross-site write refused; to allow this origin, start the node with --allow-origin");
 }
 
 /// So that who typed the address can do it.
-Answer ask_with_button(const Target& target) {
+[[gnu::noinline]] Answer ask_with_button(const Target& target) {
   const bool says_forward = target.query.find("forward") != std::string_view::npos;
   std::string page(kButton);
   if (!says_forward) page += kForwards;
@@ -92,30 +92,28 @@ bool Pages::is_allowed(std::string_view origin) const {
 
 /// A page of this node. A foreign name may have been made to point here, and its page would be of the same
 /// origin: so a name must be one that we know.
-bool Pages::is_ours(std::string_view origin, std::string_view host) const {
+[[gnu::noinline]] bool Pages::is_ours(std::string_view origin, std::string_view host) const {
   if (host.empty() || !same_name(without_scheme(origin), host)) return false;
   const std::string_view name = name_in(host);
   return parse_address(name).has_value() || same_name(name, "localhost") || same_name(name, own_);
 }
 
-void let_read(std::string_view origin, Answer& answer) {
+[[gnu::noinline]] void let_read(std::string_view origin, Answer& answer) {
   if (origin.empty()) return;
-  const auto allow = std::find_if(answer.headers.begin(), answer.headers.end(),
-                                  [](const auto& header) { return header.first == "Allow"; });
-  if (allow != answer.headers.end()) {  // what a browser asks before it sends the request itself
-    std::string methods = allow->second;
-    answer.headers.emplace_back("Access-Control-Allow-Methods", std::move(methods));
-    answer.headers.emplace_back(
+  // What a browser asks before it sends the request itself.
+  if (const std::string methods(answer.headers.find("Allow")); !methods.empty()) {
+    answer.headers.add("Access-Control-Allow-Methods", methods);
+    answer.headers.add(
         "Access-Control-Allow-Headers",
         "Authorization, Content-Type, If-Match, If-None-Match, If-Range, Idempotency-Key, Last-Event-ID, "
         "Range, X-Session");
-    answer.headers.emplace_back("Access-Control-Max-Age", "600");
+    answer.headers.add("Access-Control-Max-Age", "600");
   }
-  answer.headers.emplace_back("Access-Control-Allow-Origin", std::string(origin));
-  answer.headers.emplace_back(
+  answer.headers.add("Access-Control-Allow-Origin", origin);
+  answer.headers.add(
       "Access-Control-Expose-Headers",
       "Accept-Ranges, Content-Range, ETag, Location, Retry-After, X-Lease, X-Session, X-Shard, X-TTL-Ms");
-  answer.headers.emplace_back("Vary", "Origin");
+  answer.headers.add("Vary", "Origin");
 }
 
 }  // namespace dkv::http

@@ -135,7 +135,7 @@ PrefixWaits::Time PrefixWaits::wake_at() const {
   return agenda_.empty() ? Time::max() : agenda_.begin()->first;
 }
 
-void PrefixWaits::tend(Time now, const Work& work) {
+void PrefixWaits::tend(Time now, Work& work) {
   while (!agenda_.empty() && agenda_.begin()->first <= now) {
     Group& group = *agenda_.begin()->second;
     schedule(group, Time::max());
@@ -144,7 +144,7 @@ void PrefixWaits::tend(Time now, const Work& work) {
   move_behind(work.replies, replies_);
 }
 
-void PrefixWaits::tend_waiters(Group& group, Time now, const Work& work) {
+void PrefixWaits::tend_waiters(Group& group, Time now, Work& work) {
   if (group.read != 0) return;
   if (!group.needs_read && group.watch == 0) {
     group.watch = ++last_id_;
@@ -156,7 +156,7 @@ void PrefixWaits::tend_waiters(Group& group, Time now, const Work& work) {
   work.reads.push_back(begin_read(group, now));
 }
 
-void PrefixWaits::tend_empty(Group& group, Time now, const Work& work) {
+void PrefixWaits::tend_empty(Group& group, Time now, Work& work) {
   if (group.read != 0) {
     work.cancelled_reads.push_back(group.read);
     by_id_.erase(std::exchange(group.read, 0));

@@ -28,10 +28,10 @@ class PrefixWaits {
   using Time = std::chrono::steady_clock::time_point;
   /// Where tend() appends what the event loop must do.
   struct Work {
-    std::vector<ClusterRequest>& reads;
-    std::vector<std::uint64_t>& cancelled_reads;
+    std::vector<ClusterRequest> reads;
+    std::vector<std::uint64_t> cancelled_reads;
     /// Each ends a request, and has its id. Records are in Waiting::listing. Errc::repeat ends a slice.
-    std::vector<rpc::Reply>& replies;
+    std::vector<rpc::Reply> replies;
   };
 
   /// `backend` and `answers` must outlive it.
@@ -52,7 +52,7 @@ class PrefixWaits {
   void on_reply(rpc::Reply&& reply);
 
   /// Call once wake_at() has passed.
-  void tend(Time now, const Work& work);
+  void tend(Time now, Work& work);
   Time wake_at() const;
 
  private:
@@ -90,8 +90,8 @@ class PrefixWaits {
   void take_listing(Group& group, OperationResult& result, const Seen& seen);
   void take_failure(Group& group, const Error& error, std::uint64_t read);
   void reply(std::uint64_t request, const Seen& seen);
-  void tend_waiters(Group& group, Time now, const Work& work);
-  void tend_empty(Group& group, Time now, const Work& work);
+  void tend_waiters(Group& group, Time now, Work& work);
+  void tend_empty(Group& group, Time now, Work& work);
   ClusterRequest begin_read(Group& group, Time now);
 
   Backend& backend_;

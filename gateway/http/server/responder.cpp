@@ -21,43 +21,48 @@ bool Responder::admit(Request& request, Login& login, bool awaits_body, std::str
   return !refusal;
 }
 
-Responder::Outcome Responder::respond(const Request& request, std::string_view connection,
+Responder::Outcome Responder::respond(const Request& request, Exchange& exchange, std::string_view connection,
                                       std::string& output) {
   const auto target = parse_target(request.target);
   const Route* route = target ? route_of(request, target->path) : nullptr;
   if (route == nullptr)
     return may_wait() ? run_httplib(request, connection, output)
                       : Outcome{.needed_thread = ThreadKind::worker};
-  if (is_prefix_wait(request, *target)) return begin_batch(request, *target, connection, output);
+  if (is_prefix_wait(request, *target)) return begin_batch(request, *target, exchange, connection, output);
   if (route->thread > thread_) return {.needed_thread = route->thread};
   if (route->kind == Route::Kind::key || route->kind == Route::Kind::file)
-    return begin_key(request, *target, connection, output);
-  if (route->kind == Route::Kind::batch) return begin_batch(request, *target, connection, output);
+    return begin_key(request, *target, exchange, connection, output);
+  if (route->kind == Route::Kind::batch) return begin_batch(request, *target, exchange, connection, output);
   if (route->kind == Route::Kind::stream) return open_stream(*route, request, connection, output);
   return run_httplib(request, connection, output);
 }
 
-Responder::Outcome Responder::begin_key(const Request& request, const Target& target,
+Responder::Outcome Responder::begin_key(const Request& request, const Target& target, Exchange& exchange,
                                         std::string_view connection, std::string& output) {
-  KeyApi::Begun begun;
+  std::unique_ptr<Answer> refusal;
   try {
-    begun = api_.begin(request, target, may_wait());
+    KeyApi::Begun begun = api_.begin(request, target, may_wait(), std::move(exchange.key));
+    exchange.key = std::move(begun.question);
+    refusal = std::move(begun.answer);
   } catch (const std::exception&) {
-    begun.answer = failed_inside();
+    refusal = std::make_unique<Answer>(failed_inside());
   }
-  if (begun.question) return {.question = std::move(begun.question)};
-  if (!begun.answer) return {.needed_thread = ThreadKind::worker};
-  append_answer(*begun.answer, request.method == "HEAD", connection, date_.now(), output);
+  if (exchange.key) return {.needs_reply = true};
+  if (!refusal) return {.needed_thread = ThreadKind::worker};
+  append_answer(*refusal, request.method == "HEAD", connection, date_.now(), output);
   return {};
 }
 
-Responder::Outcome Responder::begin_batch(const Request& request, const Target& target,
+Responder::Outcome Responder::begin_batch(const Request& request, const Target& target, Exchange& exchange,
                                           std::string_view connection, std::string& output) {
   if (!may_wait() && request.body.size() > kMaxInlineBatchBytes) return {.needed_thread = ThreadKind::worker};
   Answer refusal;
   try {
     auto begun = api_.begin_batch(request, target);
-    if (auto* batch = std::get_if<std::unique_ptr<BatchRequest>>(&begun)) return {.batch = std::move(*batch)};
+    if (auto* batch = std::get_if<std::unique_ptr<BatchRequest>>(&begun)) {
+      exchange.batch = std::move(*batch);
+      return {.needs_reply = true};
+    }
     refusal = std::get<Answer>(std::move(begun));
   } catch (const std::exception&) {
     refusal = failed_inside();
@@ -66,37 +71,34 @@ Responder::Outcome Responder::begin_batch(const Request& request, const Target& 
   return {};
 }
 
-template <class Make>
-Responder::Outcome Responder::finish_with(const Make& make, bool is_head, std::string_view connection,
-                                          std::string& output) {
-  Outcome outcome;
-  Answer answer;
+Answer Responder::answer_to_reply(Exchange& exchange) {
   try {
-    answer = within_limits(make(), is_head, outcome.share);
+    return exchange.batch ? exchange.batch->finish(std::move(exchange.reply()))
+                          : api_.finish(*exchange.key, exchange.reply());
   } catch (const std::exception&) {
-    answer = failed_inside();
+    return failed_inside();
   }
+}
+
+[[gnu::flatten]] std::shared_ptr<const std::string> Responder::finish(Exchange& exchange,
+                                                                      std::string_view connection,
+                                                                      std::string& output,
+                                                                      ByteBudget::Share& share) {
+  const bool is_head = exchange.batch ? exchange.batch->is_head() : exchange.key->is_head;
+  Answer answer = answer_to_reply(exchange);
+  keep_within_limits(answer, is_head, share);
   if (answer.body.size() > kSmallBytes)
     answer.shared_body = std::make_shared<const std::string>(std::move(answer.body));
-  const bool is_large = answer.shared_body && !is_head;
-  append_answer(answer, is_large || is_head, connection, date_.now(), output);
-  if (is_large) outcome.body = std::move(answer.shared_body);
-  return outcome;
-}
-
-Responder::Outcome Responder::finish(const KeyRequest& asked, rpc::Reply& reply, std::string_view connection,
-                                     std::string& output) {
-  return finish_with([&] { return api_.finish(asked, std::move(reply)); }, asked.is_head, connection, output);
-}
-
-Responder::Outcome Responder::finish(BatchRequest& batch, rpc::Reply& reply, std::string_view connection,
-                                     std::string& output) {
-  return finish_with([&] { return batch.finish(std::move(reply)); }, batch.is_head(), connection, output);
+  append_answer(answer, answer.shared_body || is_head, connection, date_.now(), output);
+  // The value's buffer returns to its result, which the exchange recycles.
+  auto* results = std::get_if<std::vector<OperationResult>>(&exchange.reply().body);
+  if (results != nullptr && !results->empty()) results->front().value = std::move(answer.body);
+  return is_head ? nullptr : std::move(answer.shared_body);
 }
 
 void Responder::refuse(const Refusal& refusal, bool is_head, std::string& output) {
   auto answer = error_answer(refusal.status, refusal.code, refusal.message);
-  if (refusal.status == 429) answer.headers.emplace_back("Retry-After", "1");
+  if (refusal.status == 429) answer.headers.add("Retry-After", "1");
   append_answer(answer, is_head, kClose, date_.now(), output);
 }
 
@@ -122,7 +124,7 @@ Responder::Outcome Responder::open_stream(const Route& route, const Request& req
         answer_to(Error{Errc::overloaded, "too many watches on this node; retry later or use another node"});
   if (answer.watch) {
     outcome.watch = std::move(answer.watch);
-    output += stream_head(date_.now(), answer.headers);
+    output += stream_head(date_.now(), answer.headers.text());
   } else {
     append_answer(answer, request.method == "HEAD", connection, date_.now(), output);
   }
@@ -136,8 +138,8 @@ Responder::Outcome Responder::run_httplib(const Request& request, std::string_vi
     Answer answer = run_handler(match, request, outcome.share);
     // The server may have begun to stop while the handler ran.
     if (shared_.stopping) connection = kClose;
-    if (!connection.empty()) answer.headers.emplace_back("Connection", connection);
-    answer.headers.emplace_back("Date", date_.now());
+    if (!connection.empty()) answer.headers.add("Connection", connection);
+    answer.headers.add("Date", date_.now());
     return answer;
   };
   serve_with_httplib(request, answer_route, output);
@@ -146,27 +148,25 @@ Responder::Outcome Responder::run_httplib(const Request& request, std::string_vi
 
 Answer Responder::run_handler(const RouteMatch& match, const Request& request, ByteBudget::Share& share) {
   try {
-    return within_limits(api_.answer(match, request), request.method == "HEAD", share);
+    Answer answer = api_.answer(match, request);
+    keep_within_limits(answer, request.method == "HEAD", share);
+    return answer;
   } catch (const std::exception&) {
     return failed_inside();
   }
 }
 
-Answer Responder::within_limits(Answer&& answer, bool is_head, ByteBudget::Share& share) {
+void Responder::keep_within_limits(Answer& answer, bool is_head, ByteBudget::Share& share) {
+  if (answer.body.size() <= kSmallBytes || (is_head && !answer.room)) return;
+  if (!answer.room) answer.room = shared_.answers.take(answer.body.size());
   if (answer.room) {
-    if (answer.body.size() > kSmallBytes) share = std::move(*answer.room);
-    return answer;
+    share = std::move(*answer.room);
+    return;
   }
-  if (answer.body.size() <= kSmallBytes || is_head) return answer;
-  if (auto taken = shared_.answers.take(answer.body.size())) {
-    share = std::move(*taken);
-    return answer;
-  }
-  auto refusal = no_room();
-  for (auto& header : answer.headers) {
-    if (header.first == "X-Shard") refusal.headers.push_back(std::move(header));
-  }
-  return refusal;
+  Answer refusal = no_room();
+  if (const auto shard = answer.headers.find("X-Shard"); !shard.empty())
+    refusal.headers.add("X-Shard", shard);
+  answer = std::move(refusal);
 }
 
 }  // namespace dkv::http

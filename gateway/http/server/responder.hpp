@@ -15,11 +15,9 @@ class Responder {
  public:
   /// What has become of a request. Nothing set: its answer has been appended.
   struct Outcome {
-    std::shared_ptr<const std::string> body{};  // to be sent after what was appended: a large one
     ByteBudget::Share share{};                  // of Shared::answers, for a large answer until it is sent
     std::shared_ptr<const WatchAsked> watch{};  // what was appended begins an event stream
-    std::unique_ptr<KeyRequest> question{};     // the backend is to be asked this; then comes finish()
-    std::unique_ptr<BatchRequest> batch{};      // likewise
+    bool needs_reply = false;                   // the exchange holds a key or a batch; then comes finish()
     std::optional<ThreadKind> needed_thread{};  // nothing was done: repeat the request on such a thread
   };
 
@@ -32,11 +30,12 @@ class Responder {
   bool admit(Request& request, Login& login, bool awaits_body, std::string_view connection,
              std::string& output);
   /// `connection`: "" or what the header of this name must say.
-  Outcome respond(const Request& request, std::string_view connection, std::string& output);
-  /// The request that `asked` came from, by the backend's reply.
-  Outcome finish(const KeyRequest& asked, rpc::Reply& reply, std::string_view connection,
-                 std::string& output);
-  Outcome finish(BatchRequest& batch, rpc::Reply& reply, std::string_view connection, std::string& output);
+  Outcome respond(const Request& request, Exchange& exchange, std::string_view connection,
+                  std::string& output);
+  /// Appends the answer to the exchange's reply. Returns a large body instead of appending it, and sets
+  /// `share` to its room.
+  std::shared_ptr<const std::string> finish(Exchange& exchange, std::string_view connection,
+                                            std::string& output, ByteBudget::Share& share);
   /// Appends an answer that closes.
   void refuse(const Refusal& refusal, bool is_head, std::string& output);
 
@@ -46,20 +45,18 @@ class Responder {
   bool redirect(const Request& request_without_body, std::string& output);
 
  private:
-  Outcome begin_key(const Request& request, const Target& target, std::string_view connection,
-                    std::string& output);
-  Outcome begin_batch(const Request& request, const Target& target, std::string_view connection,
-                      std::string& output);
-  /// Appends the answer that `make` returns, except for a large body.
-  template <class Make>
-  Outcome finish_with(const Make& make, bool is_head, std::string_view connection, std::string& output);
+  Outcome begin_key(const Request& request, const Target& target, Exchange& exchange,
+                    std::string_view connection, std::string& output);
+  Outcome begin_batch(const Request& request, const Target& target, Exchange& exchange,
+                      std::string_view connection, std::string& output);
+  Answer answer_to_reply(Exchange& exchange);
   Outcome open_stream(const Route& route, const Request& request, std::string_view connection,
                       std::string& output);
   Outcome run_httplib(const Request& request, std::string_view connection, std::string& output);
   Answer run_handler(const RouteMatch& match, const Request& request, ByteBudget::Share& share);
   /// Takes a share for a large body that is going to be sent. Only reads have one without room, so refusing
   /// it loses nothing.
-  Answer within_limits(Answer&& answer, bool is_head, ByteBudget::Share& share);
+  void keep_within_limits(Answer& answer, bool is_head, ByteBudget::Share& share);
 
   Api& api_;
   Shared& shared_;

@@ -3,37 +3,36 @@
 #include <algorithm>
 
 #include "actors/runtime/zmq/shared.hpp"
-#include "gateway/http/kv/batch_request.hpp"
-#include "gateway/http/kv/key_request.hpp"
+#include "gateway/http/server/exchange.hpp"
 
 namespace dkv::http {
 
-void note_if_slow(SlowLog& log, const PendingRequest& pending, const KeyRequest* question,
-                  const BatchRequest* batch, const rpc::Reply& reply, const std::string& client) {
+void note_if_slow(SlowLog& log, const Exchange& exchange, const std::string& client) {
+  const rpc::Reply& reply = exchange.reply();
   const std::size_t reply_bytes = value_bytes_of(reply);
-  const bool is_untraced = pending.is_forwarded || std::holds_alternative<Error>(reply.body);
-  if (!reply.trace && !is_untraced && !log.is_large(std::max(pending.body_bytes, reply_bytes))) return;
+  const bool is_untraced = exchange.is_forwarded || std::holds_alternative<Error>(reply.body);
+  if (!reply.trace && !is_untraced && !log.is_large(std::max(exchange.body_bytes, reply_bytes))) return;
   RequestTrace trace = reply.trace ? *reply.trace : RequestTrace{};
-  const bool waits = batch != nullptr ? batch->waiting() != nullptr : question->waiting != nullptr;
-  if (!reply.trace && !waits && pending.asked_at != std::chrono::steady_clock::time_point{}) {
-    const Duration took = std::chrono::steady_clock::now() - pending.asked_at;
+  if (!reply.trace && exchange.waiting() == nullptr &&
+      exchange.asked_at != std::chrono::steady_clock::time_point{}) {
+    const Duration took = std::chrono::steady_clock::now() - exchange.asked_at;
     const bool has_timed_out = is_untraced && log.is_slow(took);  // a reply of the router has a trace by then
-    trace[pending.is_forwarded ? Stage::forwarded : has_timed_out ? Stage::timeout : Stage::queue] = took;
+    trace[exchange.is_forwarded ? Stage::forwarded : has_timed_out ? Stage::timeout : Stage::queue] = took;
   }
-  if (!log.is_slow(trace.total()) && !log.is_large(std::max(pending.body_bytes, reply_bytes))) return;
-  log.add(trace, pending.body_bytes, reply_bytes, runtime::boot_now(), [&](SlowRequest& request) {
+  if (!log.is_slow(trace.total()) && !log.is_large(std::max(exchange.body_bytes, reply_bytes))) return;
+  log.add(trace, exchange.body_bytes, reply_bytes, runtime::boot_now(), [&](SlowRequest& request) {
     request.api = "http";
     request.outcome = outcome_of(reply);
     request.client = client;
-    if (pending.caller) request.user = pending.caller->name;
-    if (batch != nullptr) {
+    if (exchange.caller) request.user = exchange.caller->name;
+    if (const auto& batch = exchange.batch) {
       request.operation = "batch";
       request.operations = batch->operations().size();
       if (request.operations != 0) request.key = batch->operations().front().key;
     } else {
-      request.operation = label_of(asked_by(question->code));
+      request.operation = label_of(asked_by(exchange.key->code));
       request.operations = 1;
-      request.key = question->owned->key;
+      request.key = exchange.key->owned->key;
     }
     return ShardId{};
   });

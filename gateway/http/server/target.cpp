@@ -20,6 +20,7 @@ bool stays_in_path(char c) {
 
 /// The length of "http://host", or 0 when the target does not start so.
 std::size_t authority_length(std::string_view raw) {
+  if (raw.starts_with('/')) return 0;
   for (std::string_view scheme : {"http://", "https://"}) {
     if (!raw.starts_with(scheme)) continue;
     const auto end = raw.find_first_of("/?#", scheme.size());
@@ -38,10 +39,17 @@ std::string list(std::span<const std::string_view> names) {
 }  // namespace
 
 Result<std::string> percent_decode(std::string_view encoded, bool plus_is_space) {
-  if (encoded.find('%') == encoded.npos && (!plus_is_space || encoded.find('+') == encoded.npos))
-    return std::string(encoded);
   std::string decoded;
-  decoded.reserve(encoded.size());
+  if (const auto done = append_percent_decoded(encoded, plus_is_space, decoded); !done) return done.error();
+  return decoded;
+}
+
+Result<void> append_percent_decoded(std::string_view encoded, bool plus_is_space, std::string& decoded) {
+  if (encoded.find('%') == encoded.npos && (!plus_is_space || encoded.find('+') == encoded.npos)) {
+    decoded.append(encoded);
+    return {};
+  }
+  decoded.reserve(decoded.size() + encoded.size());
   for (std::size_t i = 0; i < encoded.size(); ++i) {
     const char c = encoded[i];
     if (c == '+' && plus_is_space) {
@@ -51,16 +59,17 @@ Result<std::string> percent_decode(std::string_view encoded, bool plus_is_space)
     } else {
       const int high = i + 2 < encoded.size() ? hex_digit(encoded[i + 1]) : -1;
       const int low = i + 2 < encoded.size() ? hex_digit(encoded[i + 2]) : -1;
-      if (high < 0 || low < 0) {
-        return Error{
-            Errc::bad_request,
-            "bad percent-encoding: a '%' must be followed by two hex digits; send a percent sign as %25"};
-      }
+      if (high < 0 || low < 0) return bad_percent_encoding();
       decoded += static_cast<char>(high * 16 + low);
       i += 2;
     }
   }
-  return decoded;
+  return {};
+}
+
+Error bad_percent_encoding() {
+  return {Errc::bad_request,
+          "bad percent-encoding: a '%' must be followed by two hex digits; send a percent sign as %25"};
 }
 
 std::string percent_encode_path(std::string_view raw) {
@@ -79,7 +88,7 @@ std::string percent_encode_path(std::string_view raw) {
   return encoded;
 }
 
-Result<Target> parse_target(std::string_view raw) {
+[[gnu::flatten]] Result<Target> parse_target(std::string_view raw) {
   if (raw.find('#') != raw.npos) {
     return Error{Errc::bad_request, "the request target contains a '#': send it as %23"};
   }

@@ -19,6 +19,8 @@ namespace dkv::http {
 /// Decodes %XX; with `plus_is_space` also '+' (form encoding, for queries and form bodies; in a path a '+'
 /// is a plus). Errors: bad_request for a '%' that two hex digits do not follow.
 Result<std::string> percent_decode(std::string_view encoded, bool plus_is_space);
+Result<void> append_percent_decoded(std::string_view encoded, bool plus_is_space, std::string& decoded);
+Error bad_percent_encoding();
 
 /// Every byte but letters, digits and "-._~/" as %XX: a key as it stands in a path.
 std::string percent_encode_path(std::string_view raw);

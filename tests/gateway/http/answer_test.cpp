@@ -32,12 +32,23 @@ void expect_same_response(Answer answer, bool head_only, std::string_view connec
   std::string ours = "before\n";
   std::string httplibs = ours;
   append_answer(answer, head_only, connection, kDate, ours);
-  answer.headers.emplace_back("Date", kDate);
-  if (!connection.empty()) answer.headers.emplace_back("Connection", connection);
+  answer.headers.add("Date", kDate);
+  if (!connection.empty()) answer.headers.add("Connection", connection);
   const std::string method = head_only ? "HEAD" : "GET";
   serve_with_httplib(
       {method, "/", "", ""}, [&](const RouteMatch&) { return std::move(answer); }, httplibs);
   EXPECT_EQ(response_lines(ours), response_lines(httplibs));
+}
+
+TEST(Headers, KeepTheirLinesAtEveryLength) {
+  for (std::size_t size = 0; size < 500; ++size) {
+    const std::string value(size, 'v');
+    Headers headers{{"A", "1: 2"}, {"Long", value}, {"B", "3"}};
+    ASSERT_EQ(headers.text(), "A: 1: 2\r\nLong: " + value + "\r\nB: 3\r\n");
+    ASSERT_EQ(headers.find("Long"), value);
+    headers.remove("Long");
+    ASSERT_EQ(headers.text(), "A: 1: 2\r\nB: 3\r\n");
+  }
 }
 
 class AnswerBytes : public ::testing::Test {
@@ -49,7 +60,10 @@ class AnswerBytes : public ::testing::Test {
     if (route == nullptr || route->kind != Route::Kind::key) return api.answer({route}, request);
     auto begun = api.begin(request, target, true);
     if (begun.answer) return std::move(*begun.answer);
-    return api.finish(*begun.question, backend.call(begun.question->request(), {}, Scope::node));
+    rpc::Request asked;
+    begun.question->fill(asked);
+    rpc::Reply reply = backend.call(std::move(asked), {}, Scope::node);
+    return api.finish(*begun.question, reply);
   }
   /// Compares them for each way in which a connection can go on.
   void expect_same(const Request& request) {

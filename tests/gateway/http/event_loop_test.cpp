@@ -141,6 +141,41 @@ TEST_F(EventLoop, SaysWhatIsKnownWithoutAReplyAndTakesNoLateOne) {
   }
 }
 
+TEST_F(EventLoop, AWriteThatHasTimedOutKeepsItsBytesWhileItsConnectionGoesOn) {
+  options.call_timeout = 100ms;
+  backend.hold();
+  auto client = connect();
+  std::map<std::string, std::string> sent;
+  for (int i = 0; i < 3; ++i) {
+    const std::string key = key_of_shard("delhi", "of" + std::to_string(i) + "-");
+    sent[key] = std::string(100, static_cast<char>('a' + i));
+    client.send(request("PUT", "/v1/kv/" + key, sent[key]));
+    ASSERT_EQ(client.receive().status, 504);
+  }
+  backend.await_held(3);
+  backend.release();
+  EXPECT_EQ(backend.records(), sent);
+}
+
+TEST_F(EventLoop, ARequestInheritsNothingFromTheLastOneOfItsConnection) {
+  auto client = connect();
+  client.send(
+      request("PUT", path + "?ttl=5s&ack=local&forward=true", "first",
+              "Content-Type: text/css\r\nIf-None-Match: *\r\nIdempotency-Key: a\r\nX-Session: new\r\n"));
+  ASSERT_EQ(client.receive().status, 201);
+  client.send(request("PUT", path, ""));
+  EXPECT_EQ(client.receive().header("x-session"), "");
+  const rpc::Request last = backend.last();
+  EXPECT_TRUE(last.ack == AckMode::committed && last.client_id == 0 && !last.session);
+  ASSERT_EQ(last.operations.size(), 1U);
+  const Operation& put = last.operations.front();
+  EXPECT_TRUE(put.value.empty() && put.content_type.empty() && put.number == 0);
+  EXPECT_TRUE(put.ttl == Ttl{} && put.condition == Condition{});
+  client.send(request("GET", "/v1/kv/" + key_of_shard("mumbai")) + request("GET", path));
+  EXPECT_EQ(client.receive().status, 307);
+  EXPECT_EQ(client.receive().status, 200);
+}
+
 TEST_F(EventLoop, AnswersAllThatIsUnderWayBeforeItStops) {
   options.stop_grace = 60s;
   auto clients = clients_with_writes_under_way(50);

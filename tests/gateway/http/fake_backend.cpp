@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <stdexcept>
 
+#include "messages/own_bytes.hpp"
 #include "topology/codec.hpp"
 
 namespace dkv::testing {
@@ -104,10 +105,18 @@ void FakeBackend::cancel_waits(std::vector<std::uint64_t> request_ids) {
   }
 }
 
+/// Copies the bytes, so that the server reuses its buffers as it does in a node.
+void FakeBackend::keep_as_last(const rpc::Request& request) {
+  const auto bytes = std::make_shared<std::string>();
+  last_ = request;
+  own_bytes(last_.operations, *bytes);
+  last_.owner = bytes;
+}
+
 rpc::Reply FakeBackend::reply_to(const rpc::Request& request) {
   std::vector<OperationResult> results;
   for (const auto& operation : request.operations) results.push_back(perform(operation));
-  last_ = request;
+  keep_as_last(request);
   if (!request.session) return {request.request_id, std::move(results)};
   last_.session = std::make_shared<const Session>(*request.session);
   return {request.request_id, std::move(results), std::make_shared<const Session>(shows)};
@@ -117,7 +126,7 @@ rpc::Reply FakeBackend::execute(const ClusterRequest& call) {
   const rpc::Request& request = call.call->request;
   const auto session = request.session ? std::make_shared<Session>(*request.session) : nullptr;
   const std::lock_guard lock(mutex_);
-  last_ = request;
+  keep_as_last(request);
   if (session) {
     last_.session = std::make_shared<const Session>(*session);
     session->take(shows);

@@ -73,6 +73,7 @@ class FakeBackend : public Backend {
   /// Takes keys of the other shard too.
   rpc::Reply execute(const ClusterRequest& call);
   std::unique_lock<std::mutex> await_release();
+  void keep_as_last(const rpc::Request& request);
   rpc::Reply reply_to(const rpc::Request& request);
   OperationResult perform(const Operation& operation);
   OperationResult perform_here(const Operation& operation);

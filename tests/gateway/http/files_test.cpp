@@ -170,13 +170,16 @@ TEST_F(Files, AWriteStartsOverIfItsLockChangesAfterItWasRead) {
   lock.version = {Epoch{1}, Seq{5}};
   lock.value = R"({"ID":"mine"})";
   ASSERT_TRUE(continues_after({lock}));
-  const rpc::Request batch = write->request();
+  rpc::Request batch;
+  write->fill(batch);
   EXPECT_TRUE(batch.atomic);
   ASSERT_EQ(batch.operations.size(), 2U);
   EXPECT_EQ(batch.operations[0].key, "state.lock{state}");
   EXPECT_EQ(batch.operations[0].condition, (Condition{Condition::Kind::version, lock.version}));
   ASSERT_TRUE(continues_after({OperationResult::failed(Errc::condition_failed, ""), aborted()}));
-  EXPECT_FALSE(write->request().atomic);
+  rpc::Request read;
+  write->fill(read);
+  EXPECT_FALSE(read.atomic);
   lock.value = R"({"ID":"theirs"})";
   EXPECT_FALSE(continues_after({lock}));
 }

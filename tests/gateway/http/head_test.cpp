@@ -128,6 +128,18 @@ TEST(Head, RefusesMalformedLines) {
   EXPECT_EQ(verdict_on_header("Expect: 200-maybe\r\n"), 417);
 }
 
+TEST(Head, JudgesEveryByteAtEveryPositionOfATargetAndAValue) {
+  for (int byte = 0; byte < 256; ++byte) {
+    const bool is_control = byte < 0x20 || byte == 0x7f;
+    for (std::size_t at = 0; at < 17; ++at) {
+      std::string text(18, 'a');
+      text[at] = static_cast<char>(byte);
+      ASSERT_EQ(verdict("GET /" + text + " HTTP/1.0\r\n\r\n"), is_control || byte == ' ' ? 400 : 0) << byte;
+      ASSERT_EQ(verdict_on_header("A: " + text + "\r\n"), is_control && byte != '\t' ? 400 : 0) << byte;
+    }
+  }
+}
+
 TEST(Head, RefusesWhatIsTooLongBeforeItIsWhole) {
   EXPECT_EQ(verdict("GET /" + std::string(200, 'a')), 414);
   EXPECT_EQ(verdict("GET / HTTP/1.1\r\nA: " + std::string(200, 'a')), 431);

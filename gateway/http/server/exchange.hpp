@@ -1,0 +1,53 @@
+// A connection's request for a key or a batch, from its parsing to its answer. A request for a key leaves its
+// KeyRequest and its Call to the next one, so a small request allocates nothing.
+//
+// The backend owns the call until it replies. If it never does, the exchange makes another.
+#pragma once
+
+#include <chrono>
+#include <memory>
+
+#include "actors/runtime/call.hpp"
+#include "gateway/http/kv/batch_request.hpp"
+#include "gateway/http/kv/key_request.hpp"
+
+namespace dkv::http {
+
+class Exchange {
+ public:
+  /// Null unless the request has the parameter `wait`.
+  Waiting* waiting() const { return batch ? batch->waiting() : key->waiting.get(); }
+  /// The operation of such a request.
+  Operation awaited() const { return batch ? batch->prefix_get() : key->operation(); }
+  bool has_writes() const { return batch ? batch->has_writes() : kind_of(key->code).writes; }
+
+  /// The call for the next attempt of `key`, without id and on_reply.
+  CallPtr next_call();
+  /// Takes a call back with its reply.
+  void take(CallPtr call) {
+    call_ = std::move(call);
+    has_reply_ = true;
+  }
+  bool has_reply() const { return has_reply_; }
+  /// Requires has_reply().
+  rpc::Reply& reply() const { return call_->reply; }
+  /// After the answer. Keeps about 2 KiB, and at most 1 KiB of a value.
+  void clear();
+
+  std::unique_ptr<KeyRequest> key;  // a spare one while `batch` is set, and between requests
+  std::unique_ptr<BatchRequest> batch;
+  // For the slow-request log:
+  std::size_t body_bytes = 0;
+  Caller caller;
+  std::chrono::steady_clock::time_point asked_at;  // zero: not yet
+  bool is_forwarded = false;                       // the reply comes through a client, without a trace
+
+ private:
+  void clear_key();
+  void clear_call();
+
+  CallPtr call_;
+  bool has_reply_ = false;
+};
+
+}  // namespace dkv::http

@@ -1,0 +1,133 @@
+#include "gateway/http/server/waits.hpp"
+
+#include <algorithm>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/socket.h>
+
+namespace dkv::http {
+
+namespace {
+
+/// Waits and streams leave one connection in so many to other requests.
+constexpr std::size_t kSpareConnectionsShare = 10;
+/// The error of a read that times out says more than the loop's own.
+constexpr std::chrono::milliseconds kLastReadSlack{500};
+/// How often a secure node looks for changed users while requests wait.
+constexpr std::chrono::milliseconds kWaitReview{250};
+
+/// Nothing is sent while it waits, so only this notices a client whose machine has gone: within 25 s.
+void probe_client(int fd) {
+  const auto set = [fd](int level, int name, int value) {
+    ::setsockopt(fd, level, name, &value, sizeof value);
+  };
+  set(IPPROTO_TCP, TCP_KEEPIDLE, 10);
+  set(IPPROTO_TCP, TCP_KEEPINTVL, 5);
+  set(IPPROTO_TCP, TCP_KEEPCNT, 3);
+  set(SOL_SOCKET, SO_KEEPALIVE, 1);
+}
+
+}  // namespace
+
+Waits::Waits(ConnectionTable& connections, CallQueue& calls, Shared& shared, Backend& backend,
+             std::size_t max_connections, std::chrono::milliseconds call_timeout)
+    : connections_(connections),
+      calls_(calls),
+      shared_(shared),
+      backend_(backend),
+      max_waits_(max_connections - max_connections / kSpareConnectionsShare),
+      call_timeout_(call_timeout),
+      prefixes_(backend, shared.answers, call_timeout) {}
+
+[[gnu::noinline]] void Waits::begin(Held& held) {
+  held.waiting = held.exchange().waiting();
+  held.waiting->ended =
+      ++shared_.waits + shared_.streams > max_waits_
+          ? Error{Errc::overloaded, "too many requests are waiting on this node; retry later"}
+          : why_end(held);
+  if (held.waiting->ended) return calls_.hold(held, Clock::now());
+  if (!std::exchange(held.is_probed, true)) probe_client(held.fd);
+  if (!held.exchange().batch) return ask(held);
+  calls_.hold(held, held.waiting->until);
+  prefixes_.add(held.call_id, held.exchange().awaited().key, *held.waiting);
+}
+
+/// For a key.
+void Waits::ask(Held& held) {
+  held.waiting->is_asking = true;
+  calls_.ask_cluster(held, std::max(Clock::now(), held.waiting->until));
+}
+
+void Waits::time_out(Held& held) {
+  held.waiting->is_asking = true;
+  prefixes_.on_timeout(held.call_id, held.exchange().awaited().key);
+  connections_.await(held, Clock::now() + call_timeout_ + kLastReadSlack);
+}
+
+bool Waits::continues(Held& held) {
+  Waiting& waiting = *held.waiting;
+  rpc::Reply& reply = held.exchange().reply();
+  const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
+  const Errc code = results != nullptr ? results->front().code : std::get<Error>(reply.body).code;
+  const bool may_go_on = !held.exchange().batch && !waiting.ended && Clock::now() < waiting.until;
+  if (may_go_on && results != nullptr && is_answer(code) && !held.exchange().has_writes()) {
+    waiting.seen = code == Errc::ok ? results->front().version : Position{};
+    if (waiting.is_unchanged(waiting.seen)) {
+      ask(held);
+      return true;
+    }
+  }
+  if (waiting.ended && code == Errc::unavailable) reply.body = *waiting.ended;  // a put that was withdrawn
+  end(held);
+  return false;
+}
+
+void Waits::abandon(Held& held) {
+  if (!held.exchange().batch) calls_.cancel(held.call_id);
+  end(held);
+}
+
+void Waits::end(Held& held) {
+  if (held.exchange().batch) prefixes_.remove(held.call_id, held.exchange().awaited().key);
+  held.waiting = nullptr;
+  --shared_.waits;
+}
+
+std::optional<Error> Waits::why_end(const Held& held) const {
+  const Connection& connection = *held.connection;
+  if (stops_) return Error{Errc::unavailable, "the node is shutting down; retry on another node"};
+  if (connection.has_ended()) return Error{Errc::unavailable, "the client has closed its connection"};
+  const AuthorizedBackend backend(backend_, shared_.access, held.waiting->caller, connection.address());
+  const auto allowed = backend.admit_again(held.exchange().awaited());
+  return allowed ? std::nullopt : std::optional(allowed.error());
+}
+
+std::optional<Error> Waits::review(Held& held) {
+  Waiting& waiting = *held.waiting;
+  if (waiting.ended) return std::nullopt;
+  waiting.ended = why_end(held);
+  if (!waiting.ended) return std::nullopt;
+  if (!held.exchange().batch) calls_.cancel(held.call_id);
+  return held.exchange().has_writes() ? std::nullopt : waiting.ended;
+}
+
+bool Waits::have_users_changed() {
+  const std::uint64_t generation = shared_.access != nullptr ? shared_.access->generation() : 0;
+  return std::exchange(reviewed_generation_, generation) != generation;
+}
+
+void Waits::tend(Mailbox& mailbox) {
+  if (prefixes_.wake_at() == Clock::time_point::max()) return;
+  PrefixWaits::Work work;
+  prefixes_.tend(Clock::now(), work);
+  for (ClusterRequest& read : work.reads) calls_.add(std::move(read));
+  for (const std::uint64_t id : work.cancelled_reads) calls_.cancel(id);
+  for (rpc::Reply& reply : work.replies) mailbox.add(answered_call(std::move(reply)));
+}
+
+Clock::time_point Waits::wake_at() const {
+  const bool needs_reviews = shared_.access != nullptr && shared_.waits != 0;
+  return needs_reviews ? std::min(prefixes_.wake_at(), Clock::now() + kWaitReview) : prefixes_.wake_at();
+}
+
+}  // namespace dkv::http

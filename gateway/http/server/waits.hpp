@@ -1,0 +1,58 @@
+// The event loop's requests with `wait`. The backend repeats a key's request until it is answered or
+// cancelled. PrefixWaits answers those for a prefix.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "gateway/http/server/call_queue.hpp"
+#include "gateway/http/server/prefix_waits.hpp"
+
+namespace dkv::http {
+
+class Waits {
+ public:
+  /// The references must outlive it.
+  Waits(ConnectionTable& connections, CallQueue& calls, Shared& shared, Backend& backend,
+        std::size_t max_connections, std::chrono::milliseconds call_timeout);
+
+  /// If the request may not wait, its deadline passes at once.
+  void begin(Held& held);
+
+  // These require held.waiting.
+  /// Takes the reply in the connection's exchange. Returns false if that is the answer.
+  bool continues(Held& held);
+  /// Returns the error to answer with now, if the client has left, its user has lost the right, or the server
+  /// stops. A put is withdrawn instead, because it may have succeeded meanwhile.
+  std::optional<Error> review(Held& held);
+  /// A prefix's time is over. It may still need a read.
+  void time_out(Held& held);
+  /// The connection is closed without an answer.
+  void abandon(Held& held);
+
+  /// Whether users have changed since the last call, so that all requests need a review.
+  bool have_users_changed();
+  void begin_stop() { stops_ = true; }
+
+  PrefixWaits& prefixes() { return prefixes_; }
+  /// Queues the reads of prefixes, and adds the replies that end their requests to `mailbox`.
+  void tend(Mailbox& mailbox);
+  Clock::time_point wake_at() const;
+
+ private:
+  void ask(Held& held);
+  void end(Held& held);
+  std::optional<Error> why_end(const Held& held) const;
+
+  ConnectionTable& connections_;
+  CallQueue& calls_;
+  Shared& shared_;
+  Backend& backend_;
+  const std::size_t max_waits_;  // together with streams
+  const std::chrono::milliseconds call_timeout_;
+  PrefixWaits prefixes_;
+  std::uint64_t reviewed_generation_ = 0;  // of the AccessControl
+  bool stops_ = false;
+};
+
+}  // namespace dkv::http
