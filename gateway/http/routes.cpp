@@ -47,7 +47,7 @@ Route key_route(std::string_view path, std::vector<std::string_view> methods, Ac
 
 }  // namespace
 
-const std::vector<Route>& routes() {
+[[gnu::noinline]] const std::vector<Route>& routes() {
   static const std::vector<Route> table = {
       key_route(kKeyPrefix, operation_methods(), kUsers),
       key_route("/get", {"GET", "HEAD"}, kUsers),
@@ -83,14 +83,14 @@ const std::vector<Route>& routes() {
       {kLeaseIdPrefix, {"GET", "HEAD"}, kAdmins, handle_show_lease},
       {kRevokeLeasePrefix, {"POST"}, kAdmins, handle_revoke_lease},
       {kFailoverPrefix, {"POST"}, kAdmins, handle_failover},
-      {kNodesPath, {"PUT", "DELETE"}, kAdmins, handle_layout},
-      {kCopiesPath, {"PUT", "DELETE"}, kAdmins, handle_layout},
-      {kKeepersPath, {"PUT"}, kAdmins, handle_layout},
-      {kMinInSyncPath, {"PUT"}, kAdmins, handle_layout},
-      {kEnableTransactionsPath, {"PUT"}, kAdmins, handle_layout},
-      {kEnableResiliencePath, {"PUT"}, kAdmins, handle_layout},
-      {kShardsPath, {"PUT", "DELETE"}, kAdmins, handle_layout},
-      {kRebalancePath, {"POST"}, kAdmins, handle_layout},
+      {"/v1/nodes/", {"PUT", "DELETE"}, kAdmins, handle_layout<read_node>},
+      {"/v1/copies/", {"PUT", "DELETE"}, kAdmins, handle_layout<read_copy>},
+      {"/v1/keepers", {"PUT"}, kAdmins, handle_layout<read_keepers>},
+      {"/v1/min-in-sync", {"PUT"}, kAdmins, handle_layout<read_min_in_sync>},
+      {"/v1/enable/transactions", {"PUT"}, kAdmins, handle_layout<read_enable_transactions>},
+      {"/v1/enable/resilience", {"PUT"}, kAdmins, handle_layout<read_enable_resilience>},
+      {"/v1/shards/", {"PUT", "DELETE"}, kAdmins, handle_layout<read_shard>},
+      {"/v1/rebalance", {"POST"}, kAdmins, handle_layout<read_rebalance>},
       {"/v1/users", {"GET", "HEAD"}, kAdmins, handle_show_users},
       {kUserPrefix, {"GET", "HEAD"}, kAdmins, handle_show_users},
       {kUserPrefix, {"POST", "DELETE"}, kAdmins, handle_change_user},
@@ -98,7 +98,7 @@ const std::vector<Route>& routes() {
   return table;
 }
 
-const Route* find_route(std::string_view method, std::string_view path) {
+[[gnu::flatten]] const Route* find_route(std::string_view method, std::string_view path) {
   for (const Route& route : routes()) {
     if (has_path(route, path) && has_method(route.methods, method)) return &route;
   }

@@ -1,6 +1,5 @@
 #include "gateway/http/admin/handlers.hpp"
 
-#include "gateway/http/admin/layout.hpp"
 #include "gateway/http/admin/openapi.hpp"
 #include "gateway/http/json.hpp"
 #include "messages/authorizer.hpp"
@@ -172,22 +171,6 @@ Answer handle_topology(const Context& context, const Request& asked, const Targe
   if (!decoded)
     return answer_to(Error{Errc::internal, "cannot decode the topology: " + decoded.error().message});
   return json_answer(topology_json(*decoded));
-}
-
-Answer handle_layout(const Context& context, const Request& request, const Target& target) {
-  auto command = read_layout(request, target, context.name);
-  if (!command) return answer_to(command.error());
-  rpc::Request asked;
-  asked.type = rpc::Type::control;
-  asked.control = std::make_shared<const rpc::Control>(std::move(*command));
-  const auto reply = context.backend.call(std::move(asked), context.options.call_timeout);
-  if (const auto* done = std::get_if<rpc::ControlReply>(&reply.body)) return plain(200, done->text + "\n");
-  const auto* error = std::get_if<Error>(&reply.body);
-  if (error == nullptr)
-    return answer_to(Error{Errc::internal, "unexpected reply from the node; see its log"});
-  Answer answer = answer_to(*error);
-  if (compat::step_in_progress(*error)) answer.headers.add("X-In-Progress", "true");
-  return answer;
 }
 
 }  // namespace dkv::http

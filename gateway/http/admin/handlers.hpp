@@ -12,6 +12,5 @@ Answer handle_metrics(const Context& context, const Request& request, const Targ
 Answer handle_readiness(const Context& context, const Request& request, const Target& target);
 Answer handle_status(const Context& context, const Request& request, const Target& target);
 Answer handle_topology(const Context& context, const Request& request, const Target& target);
-Answer handle_layout(const Context& context, const Request& request, const Target& target);
 
 }  // namespace dkv::http

@@ -58,6 +58,20 @@ std::vector<std::string> split(std::string_view text) {
   return parts;
 }
 
+/// 0 when absent.
+Result<std::uint64_t> weight_of(const Parameters& parameters) {
+  auto weight = number_of<std::uint64_t>(parameters, "weight");
+  if (!weight || *weight <= kMaxWeight) return weight;
+  return Error{Errc::bad_request, "the parameter 'weight' must be from 1 to " + std::to_string(kMaxWeight)};
+}
+
+Result<rpc::Control> read_enable(rpc::ControlAction action, const Target& target, Parameters& parameters) {
+  if (auto added = parameters.add(target.query, {"dry-run"}); !added) return added.error();
+  return rpc::Control{action, "", ""};
+}
+
+}  // namespace
+
 Result<rpc::Control> read_node(const Request& request, const Target& target, const std::string& name,
                                Parameters& parameters) {
   rpc::Control command;
@@ -108,13 +122,6 @@ Result<rpc::Control> read_copy(const Request& request, const Target& target, con
   return command;
 }
 
-/// 0 when absent.
-Result<std::uint64_t> weight_of(const Parameters& parameters) {
-  auto weight = number_of<std::uint64_t>(parameters, "weight");
-  if (!weight || *weight <= kMaxWeight) return weight;
-  return Error{Errc::bad_request, "the parameter 'weight' must be from 1 to " + std::to_string(kMaxWeight)};
-}
-
 /// With nodes, or with `auto` to have them chosen, the shard is to be added; else it is there, and is to have
 /// another weight.
 Result<rpc::Control> read_shard(const Request& request, const Target& target, const std::string& name,
@@ -145,7 +152,8 @@ Result<rpc::Control> read_shard(const Request& request, const Target& target, co
   return command;
 }
 
-Result<rpc::Control> read_rebalance(const Target& target, Parameters& parameters) {
+Result<rpc::Control> read_rebalance(const Request&, const Target& target, const std::string&,
+                                    Parameters& parameters) {
   const auto added = parameters.add(target.query, {"pause", "resume", "stop", "limit", "dry-run"});
   if (!added) return added.error();
   rpc::Control command{rpc::ControlAction::rebalance, "", "", {}, 0};
@@ -173,7 +181,8 @@ Result<rpc::Control> read_rebalance(const Target& target, Parameters& parameters
   return command;
 }
 
-Result<rpc::Control> read_keepers(const Target& target, Parameters& parameters) {
+Result<rpc::Control> read_keepers(const Request&, const Target& target, const std::string&,
+                                  Parameters& parameters) {
   if (auto added = parameters.add(target.query, {"nodes", "dry-run"}); !added) return added.error();
   const std::string* nodes = parameters.find("nodes");
   if (nodes == nullptr)
@@ -182,7 +191,8 @@ Result<rpc::Control> read_keepers(const Target& target, Parameters& parameters) 
   return rpc::Control{rpc::ControlAction::give_keepers, "", "", split(*nodes), 0};
 }
 
-Result<rpc::Control> read_min_in_sync(const Target& target, Parameters& parameters) {
+Result<rpc::Control> read_min_in_sync(const Request&, const Target& target, const std::string&,
+                                      Parameters& parameters) {
   if (auto added = parameters.add(target.query, {"copies", "dry-run"}); !added) return added.error();
   const auto copies = number_of<std::uint64_t>(parameters, "copies");
   if (!copies) return copies.error();
@@ -193,32 +203,36 @@ Result<rpc::Control> read_min_in_sync(const Target& target, Parameters& paramete
   return command;
 }
 
-Result<rpc::Control> read_enable(const Target& target, Parameters& parameters) {
-  if (auto added = parameters.add(target.query, {"dry-run"}); !added) return added.error();
-  using enum rpc::ControlAction;
-  return rpc::Control{target.path == kEnableResiliencePath ? enable_resilience : enable_transactions, "", ""};
+Result<rpc::Control> read_enable_transactions(const Request&, const Target& target, const std::string&,
+                                              Parameters& parameters) {
+  return read_enable(rpc::ControlAction::enable_transactions, target, parameters);
 }
 
-}  // namespace
+Result<rpc::Control> read_enable_resilience(const Request&, const Target& target, const std::string&,
+                                            Parameters& parameters) {
+  return read_enable(rpc::ControlAction::enable_resilience, target, parameters);
+}
 
-Result<rpc::Control> read_layout(const Request& request, const Target& target,
-                                 const Result<std::string>& name) {
-  if (!request.body.empty()) return Error{Errc::bad_request, "this request must not have a body"};
-  if (!name) return name.error();
+Answer change_layout(const Context& context, const Request& request, const Target& target, ReadLayout& read) {
+  if (!request.body.empty()) return answer_to(no_body_expected());
+  if (!context.name) return answer_to(context.name.error());
   Parameters parameters;
-  auto command = target.path.starts_with(kNodesPath)      ? read_node(request, target, *name, parameters)
-                 : target.path.starts_with(kCopiesPath)   ? read_copy(request, target, *name, parameters)
-                 : target.path.starts_with(kShardsPath)   ? read_shard(request, target, *name, parameters)
-                 : target.path == kRebalancePath          ? read_rebalance(target, parameters)
-                 : target.path == kMinInSyncPath          ? read_min_in_sync(target, parameters)
-                 : target.path == kEnableTransactionsPath ? read_enable(target, parameters)
-                 : target.path == kEnableResiliencePath   ? read_enable(target, parameters)
-                                                          : read_keepers(target, parameters);
-  if (!command) return command;
+  auto command = read(request, target, *context.name, parameters);
+  if (!command) return answer_to(command.error());
   const auto only_tells = read_flag(parameters, "dry-run");
-  if (!only_tells) return only_tells.error();
+  if (!only_tells) return answer_to(only_tells.error());
   command->only_tells = *only_tells;
-  return command;
+  rpc::Request asked;
+  asked.type = rpc::Type::control;
+  asked.control = std::make_shared<const rpc::Control>(std::move(*command));
+  const auto reply = context.backend.call(std::move(asked), context.options.call_timeout);
+  if (const auto* done = std::get_if<rpc::ControlReply>(&reply.body)) return plain(200, done->text + "\n");
+  const auto* error = std::get_if<Error>(&reply.body);
+  if (error == nullptr)
+    return answer_to(Error{Errc::internal, "unexpected reply from the node; see its log"});
+  Answer answer = answer_to(*error);
+  if (compat::step_in_progress(*error)) answer.headers.add("X-In-Progress", "true");
+  return answer;
 }
 
 }  // namespace dkv::http

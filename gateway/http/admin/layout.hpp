@@ -1,24 +1,22 @@
-// Requests that change the cluster's layout, and which shard has which slots: /v1/nodes/NODE,
-// /v1/copies/SHARD/NODE, /v1/keepers, /v1/min-in-sync, /v1/shards/SHARD and /v1/rebalance.
+// Requests that change the cluster's layout, and which shard has which slots. routes.cpp has their paths.
 #pragma once
 
-#include "gateway/http/server/connection.hpp"
-#include "gateway/http/server/target.hpp"
+#include "gateway/http/context.hpp"
 #include "messages/rpc.hpp"
 
 namespace dkv::http {
 
-inline constexpr std::string_view kNodesPath = "/v1/nodes/";
-inline constexpr std::string_view kCopiesPath = "/v1/copies/";
-inline constexpr std::string_view kKeepersPath = "/v1/keepers";
-inline constexpr std::string_view kMinInSyncPath = "/v1/min-in-sync";
-inline constexpr std::string_view kEnableTransactionsPath = "/v1/enable/transactions";
-inline constexpr std::string_view kEnableResiliencePath = "/v1/enable/resilience";
-inline constexpr std::string_view kShardsPath = "/v1/shards/";
-inline constexpr std::string_view kRebalancePath = "/v1/rebalance";
+/// Adds the query to `parameters`, and returns the command. `name`: see Context. Errors: bad_request.
+using ReadLayout = Result<rpc::Control>(const Request& request, const Target& target, const std::string& name,
+                                        Parameters& parameters);
+ReadLayout read_node, read_copy, read_shard, read_rebalance, read_keepers, read_min_in_sync,
+    read_enable_transactions, read_enable_resilience;
 
-/// What a request to one of these paths asks for. `name`: see Context. Errors: bad_request.
-Result<rpc::Control> read_layout(const Request& request, const Target& target,
-                                 const Result<std::string>& name);
+Answer change_layout(const Context& context, const Request& request, const Target& target, ReadLayout& read);
+
+template <ReadLayout& read>
+Answer handle_layout(const Context& context, const Request& request, const Target& target) {
+  return change_layout(context, request, target, read);
+}
 
 }  // namespace dkv::http

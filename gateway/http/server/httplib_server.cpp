@@ -7,25 +7,13 @@ namespace dkv::http {
 
 namespace {
 
+/// The library refuses a longer request line. No valid name comes near it.
+constexpr std::size_t kMaxLibraryPathBytes = 8000;
 /// Longer than any route. std::regex recurses once per character, and newer versions stop at 256.
-constexpr std::size_t kMaxLibraryPathBytes = 200;
-
-/// The library gets only the method and the path: its parsers for queries and headers lose bytes.
-std::string library_head(std::string_view method, std::string_view path) {
-  return std::string(method)
-      .append(" ")
-      .append(path.substr(0, kMaxLibraryPathBytes))
-      .append(" HTTP/1.1\r\n\r\n");
-}
-
-/// The library's result, unless it may be wrong: it keeps a malformed escape, and decodes "%uXXXX".
-Result<std::string> name_of_match(const Route& route, const httplib::Request& parsed, std::string_view path) {
-  std::string name = parsed.matches[1];
-  const bool is_exact =
-      path.size() <= kMaxLibraryPathBytes && name.find('%') == name.npos && path.find("%u") == path.npos;
-  if (is_exact) return name;
-  return percent_decode(path.substr(route.path.size()), false);
-}
+constexpr std::size_t kMaxMatchedBytes = 200;
+/// Follows the prefix of a route. The group captures the first malformed escape, which the library would keep
+/// or misread, and the rest.
+constexpr std::string_view kNamePattern = R"((?:[^%]|%[0-9A-Fa-f]{2})*([\s\S]*))";
 
 // NOLINTBEGIN(modernize-use-override): which of these are virtual depends on the library's version.
 class MemoryStream final : public httplib::Stream {
@@ -72,28 +60,27 @@ class RouteServer final : public httplib::Server {
         [](const httplib::Request&, httplib::Response& response) { set_headers(response); });
   }
 
-  void serve(httplib::Stream& stream, std::string_view path, const AnswerRoute& answer_route) {
-    Call call{answer_route, path};
-    current_ = &call;
+  void serve(httplib::Stream& stream, const AnswerRoute& answer_route) {
+    Served served{answer_route};
+    current_ = &served;
     process(*this, stream);
     current_ = nullptr;
   }
 
  private:
-  struct Call {
+  struct Served {
     const AnswerRoute& answer_route;
-    std::string_view path;  // as it was sent
+    std::string decoded_path{};
     std::optional<Answer> answer{};
   };
 
   void add(const Route& route) {
     std::string pattern;
     for (const char c : route.path) pattern += c == '.' ? "\\." : std::string(1, c);
-    pattern += route.is_prefix() ? "([\\s\\S]*)" : "()";
+    pattern += route.is_prefix() ? kNamePattern : "()";
     const Handler handler = [&route](const httplib::Request& parsed, httplib::Response& response) {
-      // The library matches the decoded path, but the access rule was chosen for the path as it was sent.
-      if (find_route(parsed.method, current_->path) != &route) return fill({}, response);
-      fill({&route, name_of_match(route, parsed, current_->path)}, response);
+      if (parsed.matches.length(1) != 0) return fill({&route, bad_percent_encoding()}, response);
+      fill({&route, current_->decoded_path.substr(route.path.size())}, response);
     };
     for (const std::string_view method : route.methods) {
       if (method == "GET") {
@@ -114,8 +101,12 @@ class RouteServer final : public httplib::Server {
   template <class Self>
   static void process(Self& self, httplib::Stream& stream) {
     bool closed = false;
-    // Without a length, the library would look for a body on the socket.
-    const auto setup = [](httplib::Request& request) { request.set_header("Content-Length", "0"); };
+    const auto setup = [](httplib::Request& request) {
+      // Routes match the path as it was sent, as the access rules and the proxies before a node do.
+      current_->decoded_path = std::exchange(request.path, request.target.substr(0, kMaxMatchedBytes));
+      // Without a length, the library would look for a body on the socket.
+      request.set_header("Content-Length", "0");
+    };
     if constexpr (requires { self.process_request(stream, false, closed, setup); }) {
       self.process_request(stream, false, closed, setup);
     } else {
@@ -142,7 +133,7 @@ class RouteServer final : public httplib::Server {
   }
 
   /// The library's handlers take no user data. They run on the thread that calls serve().
-  static inline thread_local Call* current_ = nullptr;
+  static inline thread_local Served* current_ = nullptr;
 };
 
 }  // namespace
@@ -151,9 +142,11 @@ void serve_with_httplib(const Request& request, const AnswerRoute& answer, std::
   static RouteServer server;
   const auto target = parse_target(request.target);
   const std::string_view path = target ? target->path : "*";  // which matches no route
-  const std::string head = library_head(request.method, path);
-  MemoryStream stream(head, output);
-  server.serve(stream, path, answer);
+  // The library would misread or refuse some valid queries and headers: see the README.
+  std::string line(request.method);
+  line.append(" ").append(path.substr(0, kMaxLibraryPathBytes)).append(" HTTP/1.1\r\n\r\n");
+  MemoryStream stream(line, output);
+  server.serve(stream, answer);
 }
 
 }  // namespace dkv::http

@@ -40,9 +40,11 @@ TEST_F(Routing, HandlersGetTheWholeTarget) {
   EXPECT_EQ(ask("GET", "/v1/kv?start=?a?" + std::string(16'000, '&') + "prefix=a=b").status, 200);
   EXPECT_EQ(backend.last_scan.start, "?a?");
   EXPECT_EQ(backend.last_scan.prefix, "a=b");
-  const std::string name(16'000, 'n');
+  const std::string name(7'000, 'n');
   EXPECT_EQ(ask("DELETE", "/v1/nodes/%0A" + name).status, 200);
   EXPECT_EQ(backend.last_control.node, "\n" + name);
+  EXPECT_EQ(ask("DELETE", "/v1/nodes/" + name + name).status, 200) << "beyond the library's limit";
+  EXPECT_GT(backend.last_control.node.size(), name.size());
 }
 
 TEST_F(Routing, NamesInPathsAreDecodedStrictly) {
