@@ -63,7 +63,7 @@ struct HttpServerOptions {
 
 class HttpServer {
  public:
-  /// `backend` must outlive the server.
+  /// `backend` must outlive the server, and return no call once the server is destroyed.
   HttpServer(HttpServerOptions options, Backend& backend);
   /// stop() without its grace. Who still waits for a reply to a key or a batch is told that there is
   /// none; calls of the backend are waited for.

@@ -201,6 +201,7 @@ TEST_F(EventLoop, TellsWhoStillWaitsAtItsEndThatNobodyKnows) {
   RawClient client(brief->port());
   client.send(request("PUT", path, "value"));
   backend.await_held(1);
+  backend.lose_held_calls();
   brief.reset();
   EXPECT_EQ(client.receive().status, 504);
 }

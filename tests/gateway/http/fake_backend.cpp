@@ -230,6 +230,12 @@ void FakeBackend::release(bool holds_next) {
   for (CallPtr& one : calls) return_call(std::move(one));
 }
 
+void FakeBackend::lose_held_calls() {
+  const std::lock_guard lock(mutex_);
+  waiting_ -= static_cast<int>(submitted_.size());
+  submitted_.clear();
+}
+
 void FakeBackend::await_held(int count) {
   std::unique_lock lock(mutex_);
   changed_.wait(lock, [&] { return waiting_ >= count; });

@@ -58,6 +58,8 @@ class FakeBackend : public Backend {
   void hold();
   /// With `holds_next`, later operations wait again.
   void release(bool holds_next = false);
+  /// Destroys those for this node without a reply.
+  void lose_held_calls();
   /// Returns once `count` operations are waiting.
   void await_held(int count);
 
