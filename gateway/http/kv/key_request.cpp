@@ -165,7 +165,7 @@ Result<void> take_wait(KeyRequest& asked, const Parameters& parameters, const Re
   }
   names[count++] = kind.writes ? "ack" : "read";
   if (kind.takes_ttl) names[count++] = "ttl";
-  if (kind.takes_ttl && !kind.takes_amount) names[count++] = "lease";
+  if (kind.takes_lease) names[count++] = "lease";
   if (asked.code == OpCode::get || asked.code == OpCode::put) names[count++] = "wait";
   if (asked.code == OpCode::put) names[count++] = "waited";
   names[count++] = "forward";
