@@ -159,8 +159,10 @@ Wait Connection::serve(Responder& responder, bool timed_out) {
   int answered = 0;
   int reads = 0;
   while (true) {
-    while (has_input() && output_bytes() < kFlushBytes && take_request(responder)) ++answered;
-    const bool took_all = output_bytes() < kFlushBytes;
+    // A shared body goes out after output_ whatever its size, so no other answer may be added before it.
+    const auto may_add_answer = [this] { return !large_body_ && output_.size() < kFlushBytes; };
+    while (has_input() && may_add_answer() && take_request(responder)) ++answered;
+    const bool took_all = may_add_answer();
     switch (output_.empty() ? Progress::some : flush()) {
       case Progress::failed:
         return {};

@@ -132,6 +132,14 @@ TEST_F(HttpWait, APrefixIsReadAgainWhenItsWatchTellsSomething) {
                            "\n");
 }
 
+TEST_F(HttpWait, APipelinedAnswerFollowsTheWholeListing) {
+  backend.answers_all = listing(5, {{"web/a", {Epoch{1}, Seq{2}}, "up"}});
+  auto client = connect();
+  client.send(request("GET", "/v1/kv?prefix=web/&wait=1h") + request("GET", "/get?wrong=1"));
+  ASSERT_TRUE(client.receive().body.starts_with(R"({"items":)"));
+  EXPECT_EQ(client.receive().status, 400);
+}
+
 TEST_F(HttpWait, APrefixIsReadAgainWhileItsWatchCannotOpen) {
   backend.answers_all = listing(0, {});
   auto client = connect();
