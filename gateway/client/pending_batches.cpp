@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <random>
-#include <ranges>
 
 #include "messages/limits.hpp"
 #include "messages/own_bytes.hpp"
@@ -21,8 +20,8 @@ constexpr std::chrono::milliseconds kWithdrawalTime{500};
 
 /// Makes the operations that will be sent independent of the caller's buffers.
 void copy_into_storage(Batch& batch) {
-  const auto operation_at = [&](std::uint32_t place) -> Operation& { return batch.operations[place]; };
-  own_bytes(batch.order | std::views::transform(operation_at), batch.storage);
+  const auto operation_at = [&](std::size_t i) -> Operation& { return batch.operations[batch.order[i]]; };
+  own_bytes(batch.order.size(), operation_at, batch.storage);
 }
 
 /// Two clients draw the same id with a chance of 1 in 2^63.

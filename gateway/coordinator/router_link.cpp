@@ -17,7 +17,7 @@ void RouterLink::Options::charge(rpc::Request& request) const {
 
 RouterLink::RouterLink(Options options)
     : options_(std::move(options)),
-      replies_(std::make_shared<Replies>(Descriptor(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK)))) {
+      replies_(std::make_shared<Replies>(::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK))) {
   if (descriptor() < 0) throw std::system_error(errno, std::system_category(), "eventfd");
 }
 

@@ -53,6 +53,7 @@ class RouterLink final : public client::LocalNode {
  private:
   /// The calls share it, because a reply may come after the link has ended.
   struct Replies {
+    explicit Replies(int descriptor) : event(descriptor) {}
     /// Requires `mutex`.
     void update_event();
 
