@@ -155,7 +155,7 @@ void CommitQueue::advance(Seq replicated, Seq limit, TimePoint now, Effects& out
 void CommitQueue::publish(TimePoint now, Effects& out) {
   for (auto frame = frame_after(frames_, published_.seq); frame != frames_.end(); ++frame) {
     frame->sealed_at = now;
-    if (!state_.shard->replicas.empty()) out.publish(frame->bytes);
+    out.publish(frame->bytes);
     published_ = frame->last;
   }
 }

@@ -7,10 +7,7 @@ namespace {
 
 class PendingMessages : public ::testing::Test {
  protected:
-  PendingMessages() {
-    state_.shard = state_.topology->find_shard(kShard);
-    queue_.begin_epoch(Epoch{1}, {}, out_);
-  }
+  PendingMessages() { queue_.begin_epoch(Epoch{1}, {}, out_); }
 
   /// It depends on the first event, and answers the shard with its name's number.
   void post(Topic topic, char name, bool needs_lease = true) {
@@ -75,16 +72,6 @@ TEST_F(PendingMessages, FailWhenThePrimaryStepsDown) {
   queue_.abandon("deposed", out_);
   EXPECT_EQ(failed_, "ab");
   EXPECT_EQ(queue_.unsent_bytes(), 0U);
-}
-
-TEST_F(PendingMessages, AShardWithoutReplicasCommitsWithoutPublishing) {
-  ShardInfo alone = *state_.shard;
-  alone.replicas.clear();
-  state_.shard = &alone;
-  commit();
-  EXPECT_EQ(queue_.commit(), state_.head.seq);
-  EXPECT_EQ(queue_.published(), state_.head);
-  EXPECT_TRUE(out_.publications.empty());
 }
 
 }  // namespace
