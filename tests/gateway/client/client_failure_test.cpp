@@ -121,9 +121,9 @@ TEST(ClientFailure, GivesUpOnAKeyThatMovesInCircles) {
   cluster.b.set_script(
       [&](const rpc::Request& r) { return std::vector<std::string>{move_all(r, cluster.a, 1)}; });
   Client client(seeded(cluster.a, kShort));
-  const auto put = client.put(cluster.key, "v");
-  ASSERT_FALSE(put);
-  EXPECT_EQ(put.error().code, Errc::unavailable);
+  const auto got = client.get(cluster.key);  // a write that is on its way at the deadline would be unknown
+  ASSERT_FALSE(got);
+  EXPECT_EQ(got.error().code, Errc::unavailable);
   // With pauses in between: not as fast as the network allows.
   EXPECT_LT(cluster.a.requests() + cluster.b.requests(), 40);
 }

@@ -119,10 +119,15 @@ TEST_F(ClientOnce, AWriteThatMayHaveBeenDoneIsUnknownAtTheDeadlineWhateverLaterT
   ASSERT_FALSE(put);
   EXPECT_EQ(put.error().code, Errc::unknown_outcome);
   EXPECT_GT(names().size(), 1U);
-  // One of whose tries all were refused has not been done.
-  const auto refused = one.put("k", "v");
-  ASSERT_FALSE(refused);
-  EXPECT_EQ(refused.error().code, Errc::unavailable);
+}
+
+TEST_F(ClientOnce, AWriteWhoseTriesWereAllRefusedIsNotUnknown) {
+  error_ = Errc::unavailable;
+  CallOptions options;
+  options.last_retry = std::chrono::steady_clock::now() + 100ms;  // at a deadline, a try may be on its way
+  const Operation put{OpCode::put, "k", "v"};
+  EXPECT_EQ(client().execute_atomically({&put, 1}, options).at(0).code, Errc::unavailable);
+  EXPECT_NE(names().at(0).first, 0U) << "it is idempotent";
 }
 
 TEST_F(ClientOnce, AFailureOfALaterTrySaysNothingOfAnEarlierOne) {
