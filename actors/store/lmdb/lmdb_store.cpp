@@ -26,8 +26,6 @@ using lmdb::Tree;
 
 namespace {
 
-// A checkpoint, or a node that stops, waits for one step of a compaction.
-constexpr std::size_t kMostStepBytes = std::size_t{8} << 20;
 // A checkpoint drops this many outcomes more than it writes records, at most. Writers may be waiting for it.
 constexpr std::size_t kExtraPurgedOutcomes = 4'000'000;
 // 4 MiB, for 4 GiB of the file.
@@ -120,7 +118,7 @@ struct LmdbStore::Databases {
         library(options.library.value_or(loaded_library())),
         env(path, library, options.min_map_bytes, [this](MDB_txn* txn) { return check_meta(txn); }),
         space(env, import,
-              {library, options.min_map_bytes, std::min(options.transaction_bytes, kMostStepBytes)}) {}
+              {library, options.min_map_bytes, options.transaction_bytes}) {}
 
   Position applied() const { return {Epoch{applied_epoch}, Seq{applied_seq}}; }
   void set_applied(Position position) {

@@ -19,9 +19,9 @@
 namespace dkv {
 
 struct LmdbOptions {
-  /// A transaction keeps the pages that it changes in memory, so a checkpoint is written in several: each
-  /// ends when its records may have dirtied this much.
-  std::size_t transaction_bytes = std::size_t{64} << 20;
+  /// A transaction keeps the pages that it changes in memory, and the log's syncs wait behind its commit. So
+  /// checkpoints and compactions use several: each ends when its records may have dirtied this much.
+  std::size_t transaction_bytes = std::size_t{8} << 20;
   /// The address space to reserve at least. 0: a share of what the process has.
   std::size_t min_map_bytes = 0;
   /// For tests: assume this build of LMDB instead of the one that is loaded.
