@@ -171,7 +171,8 @@ TEST_F(Compaction, ReleasesTheMemoryOfDirtyPages) {
 #if defined(__SANITIZE_ADDRESS__) || defined(__SANITIZE_THREAD__)
   GTEST_SKIP() << "the sanitizers have their own allocator";
 #endif
-  reopen({});
+  // One transaction takes all records.
+  reopen({.transaction_bytes = std::size_t{64} << 20});
   fill(8000, 1000);
   const std::size_t before = ::mallinfo2().uordblks;
   space().release_memory();
