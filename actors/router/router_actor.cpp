@@ -257,7 +257,7 @@ void RouterActor::split(CallPtr&& call, Effects& out) {
     if (ordered_keys.contains(part->request.operations.front().key)) {
       gathering.unsent.push_back(std::move(part));
     } else {
-      send_part(std::move(part), out);
+      forward(part->origin.summary.shard, std::move(part), out);
     }
   }
   if (!gathering.unsent.empty()) send_next_part(gathering, out);
@@ -287,6 +287,8 @@ std::vector<CallPtr> RouterActor::make_parts(Call& whole, std::span<const Operat
     if (part == nullptr) {
       part = parts.emplace_back(make_call(request)).get();
       part->origin.connection = whole.origin.connection;
+      part->origin.sender = whole.origin.sender;
+      part->origin.abandoned = whole.origin.abandoned;
       part->origin.summary.shard = place.moved->shard;
       part->request.operations.reserve(is_alone ? 1 : expected);
       part->part.indexes.reserve(is_alone ? 1 : expected);
@@ -298,13 +300,9 @@ std::vector<CallPtr> RouterActor::make_parts(Call& whole, std::span<const Operat
   return parts;
 }
 
-void RouterActor::send_part(CallPtr&& part, Effects& out) {
-  const ShardId shard = part->origin.summary.shard;
-  forward(shard, std::move(part), out);
-}
-
 void RouterActor::send_next_part(Gathering& gathering, Effects& out) {
-  send_part(std::move(gathering.unsent.front()), out);
+  CallPtr& part = gathering.unsent.front();
+  forward(part->origin.summary.shard, std::move(part), out);
   gathering.unsent.pop_front();
 }
 

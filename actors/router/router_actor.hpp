@@ -72,7 +72,6 @@ class RouterActor : public Actor {
   void split(CallPtr&& call, Effects& out);
   std::vector<CallPtr> make_parts(Call& whole, std::span<const Operation> operations,
                                   const std::set<std::string_view>& ordered_keys) const;
-  void send_part(CallPtr&& part, Effects& out);
   void send_next_part(Gathering& gathering, Effects& out);
   void query_status(CallPtr&& call, Effects& out);
   void finish_part(std::map<std::uint64_t, StatusGathering>::iterator gathering, Effects& out);

@@ -2,6 +2,7 @@
 // reply. A call has one owner at a time, and each step moves only the pointer.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -31,6 +32,12 @@ struct Origin {
   TypedPlaces typed{};  // of its operations
   RequestSummary summary{};
   std::shared_ptr<const SampledRequest> sampled{};  // only while `top` samples
+  /// Senders take turns. Each user is one, or in an open cluster each client address. 0 is the node itself.
+  std::uint64_t sender = 0;
+  /// Optional. The port sets the flag once nobody awaits the reply, and the call may then be left out.
+  std::shared_ptr<const std::atomic<bool>> abandoned{};
+
+  bool is_abandoned() const { return abandoned && abandoned->load(std::memory_order_relaxed); }
 };
 
 struct Call {

@@ -106,6 +106,10 @@ struct Measures {
   std::array<RequestMeasures, kAskedKinds> http;
   std::array<RequestMeasures, kAskedKinds> rpc;
   Tally memory_budget;  // --memory
+  // Of the main thread:
+  Tally longest_turn_us;  // the most CPU time between two polls of its sockets
+  Tally queued_calls;     // that wait for their turn
+  Tally dropped_calls;    // whose callers had gone
 
   /// The shard's, made where there are none.
   std::shared_ptr<ShardMeasures> of(const std::string& shard);
