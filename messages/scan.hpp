@@ -31,6 +31,7 @@ struct ScanOptions {
   /// With keys_only: each item's value is the size of the record's value, in decimal. It is empty if the node
   /// that has the record is of an older release.
   bool with_sizes = false;
+  std::uint64_t sender = 0;  ///< only inside a node: whose turns the scan takes (Origin::sender)
 };
 
 struct ScanResult {

@@ -34,6 +34,8 @@ constexpr std::array<WaitPolicy, kWaitReasons> kWaitPolicies{{
     {"a key that a transaction has locked", Stage::lock, ConnectionOrder::blocks, 2s, SIZE_MAX, 100ms},
     // The first attempt is answered within 4 s.
     {"an earlier attempt with the same idempotency key", Stage::transaction, ConnectionOrder::leaves, 4s},
+    // Replies normally leave with the next commit. Clients try again after a refusal.
+    {"earlier replies to leave", Stage::queue, ConnectionOrder::blocks, 1s},
     // Clients repeat these for hours, so they must leave room for the others.
     {"a key to change", Stage::queue, ConnectionOrder::leaves, std::nullopt, SIZE_MAX, std::nullopt, 2},
 }};
