@@ -267,6 +267,8 @@ bool is_complete(const Control& control) {
     case ControlAction::enable_transactions:
     case ControlAction::enable_resilience:
     case ControlAction::rebuild_keepers:
+    case ControlAction::set_quota:
+    case ControlAction::remove_quota:
       return true;
     case ControlAction::add_user:
     case ControlAction::grant:
@@ -279,7 +281,7 @@ bool is_complete(const Control& control) {
 }
 
 std::size_t control_fields(ControlAction action) {
-  return concerns_users(action) ? 7 : concerns_layout(action) ? 6 : 3;
+  return concerns_users(action) || concerns_quotas(action) ? 7 : concerns_layout(action) ? 6 : 3;
 }
 
 void list_control(auto& io, Is<Control> auto& m) {
@@ -288,6 +290,7 @@ void list_control(auto& io, Is<Control> auto& m) {
   if (concerns_layout(m.action))
     io.elements(texts_of_at_most(m.names, kMaxControlNames, kMaxAddressBytes), m.amount, m.only_tells);
   if (concerns_users(m.action)) io.elements(m.user);
+  if (concerns_quotas(m.action)) io.elements(m.quota);
   io.require(count == control_fields(m.action) && is_complete(m));
 }
 

@@ -11,6 +11,7 @@
 
 #include "messages/limits.hpp"
 #include "messages/operation.hpp"
+#include "messages/quota.hpp"
 #include "messages/session.hpp"
 #include "messages/status.hpp"
 #include "messages/user.hpp"
@@ -108,8 +109,10 @@ enum class ControlAction : std::uint8_t {
   enable_transactions = 25,  ///< sets Topology::transactions, for good
   enable_resilience = 26,    ///< sets Topology::resilience, for good
   rebuild_keepers = 27,      ///< rebuilds the register, although most keepers have lost their folders
+  set_quota = 28,            ///< adds `quota`, or replaces the one on its prefix
+  remove_quota = 29,         ///< removes the quota on the prefix of `quota`, if there is one
 };
-inline constexpr ControlAction kLastControlAction = ControlAction::rebuild_keepers;
+inline constexpr ControlAction kLastControlAction = ControlAction::remove_quota;
 
 inline constexpr std::size_t kNodeAddresses = 5;
 /// More than the copies of a shard.
@@ -128,12 +131,16 @@ struct Control {
   std::uint64_t amount = 0;
   bool only_tells = false;  // nothing is changed: the answer says what would be first
   User user{};              // the argument of the actions from add_user on
+  Quota quota{};            // the argument of set_quota and remove_quota
   bool operator==(const Control&) const = default;
 };
 
 constexpr bool concerns_layout(ControlAction action) { return action >= ControlAction::add_node; }
 constexpr bool concerns_users(ControlAction action) {
   return action >= ControlAction::add_user && action <= ControlAction::remove_user;
+}
+constexpr bool concerns_quotas(ControlAction action) {
+  return action == ControlAction::set_quota || action == ControlAction::remove_quota;
 }
 constexpr bool concerns_slots(ControlAction action) {
   return action >= ControlAction::add_shard && action <= ControlAction::stop_moves;

@@ -37,6 +37,7 @@ Result<void> make_edit(Topology& next, const LayoutEdit& edit, std::uint64_t cha
   next.nodes = edit.nodes;
   next.leaving = edit.leaving;
   if (edit.users) next.users = *edit.users;
+  if (edit.quotas) next.quotas = *edit.quotas;
   if (edit.min_in_sync) {
     next.min_in_sync = *edit.min_in_sync;
     next.allows_one_copy = next.resilience && next.min_in_sync == 1;

@@ -43,6 +43,7 @@ struct LayoutEdit {
   std::optional<std::uint32_t> min_in_sync{};
   bool enables_transactions = false;
   bool enables_resilience = false;
+  std::optional<std::vector<Quota>> quotas{};  // all of them, if they change
 };
 
 /// Which shards there are, how much each is to hold, and so where slots are to be.

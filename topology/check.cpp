@@ -5,6 +5,7 @@
 #include <string>
 
 #include "messages/limits.hpp"
+#include "messages/reserved/keys.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/placement.hpp"
 
@@ -133,6 +134,20 @@ Result<void> check_users(const Topology& topology) {
   return {};
 }
 
+Result<void> check_quotas(const Topology& topology) {
+  const std::vector<Quota>& quotas = topology.quotas;
+  if (!quotas.empty() && !topology.resilience) return broken("quotas require format 7");
+  if (quotas.size() > kMaxQuotas) return broken("a cluster can have at most 256 quotas");
+  for (std::size_t i = 0; i < quotas.size(); ++i) {
+    if (quotas[i].prefix.size() > kMaxKeyBytes) return broken("a prefix can have at most 480 bytes");
+    if (is_reserved(quotas[i].prefix)) return broken("a quota's prefix is reserved for the cluster's own records");
+    if (i > 0 && quotas[i].prefix <= quotas[i - 1].prefix) return broken("quotas must be unique and ordered");
+    if (quotas[i].max_bytes == 0 || quotas[i].max_bytes > kMaxQuotaBytes)
+      return broken("a quota must be at least 1 byte, and below 8 PiB");
+  }
+  return {};
+}
+
 Result<void> check_layout(const Topology& topology) {
   if (topology.change == 0 && topology.layout != 0) return broken("a layout id requires a change id");
   if (topology.layout == 0 && !topology.leaving.empty()) return broken("leaving nodes require a layout id");
@@ -206,6 +221,7 @@ Result<void> check(const Topology& topology) {
   if (auto keepers = check_keepers(topology); !keepers) return keepers;
   if (auto layout = check_layout(topology); !layout) return layout;
   if (auto users = check_users(topology); !users) return users;
+  if (auto quotas = check_quotas(topology); !quotas) return quotas;
   if (auto slots = check_slots(topology); !slots) return slots;
   return check_placement(topology);
 }

@@ -22,7 +22,7 @@ constexpr std::uint64_t kUsersFormat = 4;
 constexpr std::uint64_t kExtendedFormat = 5;
 /// With transactions. It has the fields of format 5.
 constexpr std::uint64_t kTransactionsFormat = 6;
-/// With the rules for sick machines.
+/// With the rules for sick machines, and quotas.
 constexpr std::uint64_t kResilienceFormat = 7;
 /// What the cluster's id is made of.
 constexpr std::uint64_t kIdentityFormat = 1;
@@ -30,7 +30,7 @@ constexpr std::size_t kMaxUserTokens = 6 + 3 * kMaxGrants;
 /// What the largest valid topology unpacks to, value by value: it bounds the memory of hostile input.
 constexpr std::size_t kMaxTokens = 22 + kMaxNodes * 10 +
                                    kMaxShards * (13 + 2 * kMaxReplicas + 3 * (kMaxReplicas + 1)) + 5 * 4 +
-                                   2 * kSlotCount * 4 + 1 + kMaxUsers * kMaxUserTokens;
+                                   2 * kSlotCount * 4 + 1 + kMaxUsers * kMaxUserTokens + 1 + kMaxQuotas * 4;
 
 /// The fields that a shard's encoding and the cluster's id share.
 void list_members(auto& io, Is<ShardInfo> auto& m) {
@@ -105,6 +105,7 @@ void list_topology(auto& io, Is<Topology> auto& m, std::uint64_t format, bool ha
   io.elements(m.allows_one_copy);
   io.array(m.shards.size());
   for (auto& shard : m.shards) io.elements(shard.writes_alone);
+  io.elements(at_most(m.quotas, kMaxQuotas));
 }
 
 std::uint64_t format_of(const Topology& topology) {
@@ -117,7 +118,7 @@ std::uint64_t format_of(const Topology& topology) {
 
 /// Without the optional last field of format 2.
 std::size_t fields_of(std::uint64_t format) {
-  if (format == kResilienceFormat) return 18;
+  if (format == kResilienceFormat) return 19;
   return format == kFormatVersion ? 9 : format == kChangedFormat ? 13 : format == kUsersFormat ? 14 : 16;
 }
 

@@ -14,6 +14,7 @@ inline bool needs_extended_format(const Topology& topology) {
 /// What 0.2.0 can read of it.
 inline void strip_resilience(Topology& topology) {
   topology.resilience = topology.allows_one_copy = false;
+  topology.quotas.clear();
   for (ShardInfo& shard : topology.shards) shard.writes_alone = false;
 }
 

@@ -6,6 +6,7 @@
 #include "topology/members.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/plan_step.hpp"
+#include "topology/quota_plan.hpp"
 #include "topology/raise.hpp"
 #include "topology/zones.hpp"
 
@@ -501,6 +502,7 @@ std::string describe(const Topology& topology, const TopologyChange& change, std
   if (change.placement) return describe(topology, *change.placement, weight);
   if (!change.layout) return "every shard begins a new epoch";
   if (change.layout->users) return "the users are updated";
+  if (change.layout->quotas) return "the quotas are updated";
   if (change.layout->enables_resilience)
     return "shards with three copies need two for a write, and no node can be downgraded";
   if (change.layout->enables_transactions)
@@ -563,6 +565,9 @@ Planned next_step(const Topology& topology, const rpc::Control& command, const K
       return enable_transactions(topology);
     case rpc::ControlAction::enable_resilience:
       return enable_resilience(topology);
+    case rpc::ControlAction::set_quota:
+    case rpc::ControlAction::remove_quota:
+      return next_quota_step(topology, command);
     default:
       return next_slots_step(topology, command, folders);
   }

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "messages/ids.hpp"
+#include "messages/quota.hpp"
 #include "messages/user.hpp"
 
 namespace dkv {
@@ -122,6 +123,8 @@ struct Topology {
   bool resilience = false;
   /// An operator has set min_in_sync to 1, which overrides G1. Only format 7 stores it.
   bool allows_one_copy = false;
+  /// Ordered by prefix, and part of the layout. Requires `resilience`.
+  std::vector<Quota> quotas{};
 
   /// Commands have changed what the file said. Older releases cannot read such a topology.
   bool is_changed() const { return layout != 0 || placement != 0; }

@@ -26,6 +26,11 @@ constexpr Duration kProbeInterval = 250ms;
 /// Longer than the CLI pauses before it sends a command again.
 constexpr Duration kResentWithin = 5s;
 
+/// Such a command depends neither on the nodes' releases nor on which nodes answer.
+bool keeps_format(const rpc::Control& command) {
+  return command.action == rpc::ControlAction::raise_epochs || rpc::concerns_quotas(command.action);
+}
+
 std::string node_names(const Topology& topology, const std::vector<NodeId>& nodes) {
   std::string names;
   for (const NodeId node : nodes) names += (names.empty() ? "" : ", ") + topology.find_node(node)->name;
@@ -206,7 +211,7 @@ bool StewardActor::may_ask(Command& command, TimePoint now) {
 
 /// True once all nodes that matter have answered, or have had time to.
 bool StewardActor::survey_nodes(Command& command, TimePoint now, Effects& out) {
-  if (command.wanted.action == rpc::ControlAction::raise_epochs) return true;
+  if (keeps_format(command.wanted)) return true;
   // A revocation must not wait for a dead node.
   if (rpc::concerns_users(command.wanted.action) && !needs_user_support(command.wanted)) return true;
   const Survey& survey = command.survey;
@@ -277,7 +282,7 @@ std::uint64_t StewardActor::format_question() const {
 
 /// Releases without commands cannot read a changed topology, and never answer a NodeQuery.
 Result<void> StewardActor::check_releases(const Command& command) const {
-  if (command.wanted.action == rpc::ControlAction::raise_epochs) return {};  // the format stays the same
+  if (keeps_format(command.wanted)) return {};
   std::vector<NodeId> unknown;
   const std::uint64_t format = needed_format(command.wanted);
   if (const bool users = needs_user_support(command.wanted); users || format != 0) {

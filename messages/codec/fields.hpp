@@ -24,6 +24,7 @@
 #include "messages/peer/attempt.hpp"
 #include "messages/peer/ballot.hpp"
 #include "messages/planned_write.hpp"
+#include "messages/quota.hpp"
 #include "messages/result.hpp"
 #include "messages/user.hpp"
 
@@ -254,6 +255,7 @@ void list_fields(auto& io, Is<LeaseId> auto& m) {
   io(m.slot, m.version, at_most(m.ttl_ms, kMaxLeaseMs));
   io.require(m.slot.value < kWireSlots);
 }
+void list_fields(auto& io, Is<Quota> auto& m) { io(at_most(m.prefix, kMaxKeyBytes), m.max_bytes, m.evicts); }
 void list_fields(auto& io, Is<Grant> auto& m) {
   io(at_most(m.prefix, kMaxKeyBytes), at_most(m.access, Access::write));
 }

@@ -44,7 +44,9 @@ constexpr std::array<std::string_view, static_cast<std::size_t>(rpc::kLastContro
     "min-in-sync",
     "enable transactions",
     "enable resilience",
-    "rebuild-keepers"};
+    "rebuild-keepers",
+    "quota set",
+    "quota remove"};
 static_assert(!kCommandNames.back().empty(), "every ControlAction needs a name");
 
 /// Arguments come from the network, and must not start a line of their own.
@@ -76,6 +78,9 @@ std::string command_line_of(const rpc::Control& command) {
   std::for_each(command.names.begin(), command.names.end(), add);
   add(command.user.name);
   if (command.amount != 0) line += ' ' + std::to_string(command.amount);
+  if (rpc::concerns_quotas(command.action)) line += ' ' + quoted_for_log(command.quota.prefix);
+  if (command.quota.max_bytes != 0) line += ' ' + std::to_string(command.quota.max_bytes);
+  if (command.quota.evicts) line += " --evict";
   if (command.user.role != UserRole::user) line.append(" role ").append(name_of(command.user.role));
   for (const Grant& grant : command.user.grants) {
     const bool names_access = command.action != rpc::ControlAction::revoke;

@@ -1,0 +1,19 @@
+// What the quota commands make of the topology. Each is one step, and is safe to repeat.
+#pragma once
+
+#include <string_view>
+
+#include "topology/plan.hpp"
+
+namespace dkv {
+
+/// Quotas need topology format 7. Errors: bad_request, which names the command to run.
+Result<void> check_quotas_enabled(const Topology& topology);
+
+/// The quota on exactly this prefix, or nullptr.
+const Quota* find_quota(const Topology& topology, std::string_view prefix);
+
+/// Removing a quota that does not exist succeeds. Errors: bad_request.
+Result<Step> next_quota_step(const Topology& topology, const rpc::Control& command);
+
+}  // namespace dkv
