@@ -192,6 +192,8 @@ struct Operation {
   /// prefix's ETag, and a get's value holds its records: see rpc::decode_items().
   bool is_prefix = false;
   SlotId lease_slot{};       // see attach()
+  /// Put: it may exceed a quota by a fixed reserve. It completes work that has begun, as Terraform's save does.
+  bool uses_quota_reserve = false;
   Bounds bounds{};           // increment
   Position lease_version{};  // see attach()
   /// If it uses_lease(): stands for the user whose lease it must be. The port sets it.

@@ -136,6 +136,22 @@ struct DiskHealth {
   bool operator==(const DiskHealth&) const = default;
 };
 
+/// What a node knows of one quota.
+struct QuotaStatus {
+  std::string prefix;
+  std::uint64_t max_bytes = 0;
+  bool evicts = false;
+  std::uint64_t bytes = 0;            // of keys and values, in the whole cluster
+  std::uint64_t keys = 0;             // likewise
+  std::uint64_t evictable_bytes = 0;  // the part of `bytes` that has a TTL
+  bool is_counted = false;            // every shard has reported a complete count
+  bool is_fresh = false;              // every shard has reported in the last 2 s
+  std::uint64_t refused_writes = 0;   // by this node, since it started or the quota was added
+  std::uint64_t evicted_keys = 0;     // likewise
+  bool is_refusing = false;           // this node has refused a write in the last minute
+  bool operator==(const QuotaStatus&) const = default;
+};
+
 /// Of a node without credentials.
 inline SecurityStatus open_node_status() { return {"off", {"http", "rpc", "events", "peer", "watch"}, 0}; }
 
@@ -153,6 +169,7 @@ struct NodeStatus {
   std::optional<DiskHealth> disk{};          // over rpc, only with Request::with_disk
   /// Of the node as a whole, each with what to do. Over rpc, only with Request::with_problems.
   std::vector<std::string> problems{};
+  std::vector<QuotaStatus> quotas{};  // ordered by prefix. Over rpc, likewise
   bool operator==(const NodeStatus&) const = default;
 };
 

@@ -36,6 +36,8 @@ constexpr std::array<WaitPolicy, kWaitReasons> kWaitPolicies{{
     {"an earlier attempt with the same idempotency key", Stage::transaction, ConnectionOrder::leaves, 4s},
     // Replies normally leave with the next commit. Clients try again after a refusal.
     {"earlier replies to leave", Stage::queue, ConnectionOrder::blocks, 1s},
+    // A silent node is given up after 2 s.
+    {"a quota's count or eviction", Stage::throttle, ConnectionOrder::blocks, 4s},
     // Clients repeat these for hours, so they must leave room for the others.
     {"a key to change", Stage::queue, ConnectionOrder::leaves, std::nullopt, SIZE_MAX, std::nullopt, 2},
 }};

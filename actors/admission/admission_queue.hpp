@@ -42,7 +42,16 @@ struct ShardCall : CallPtr {
 };
 
 /// Each has a row in kWaitPolicies, in admission_queue.cpp.
-enum class WaitReason : std::uint8_t { disk, slot_hold, session, lock, transaction, reply_room, change };
+enum class WaitReason : std::uint8_t {
+  disk,
+  slot_hold,
+  session,
+  lock,
+  transaction,
+  reply_room,
+  quota,
+  change
+};
 inline constexpr std::size_t kWaitReasons = static_cast<std::size_t>(WaitReason::change) + 1;
 
 struct WaitFor {

@@ -22,6 +22,7 @@ enum class Role : std::uint8_t {
   client,      ///< not an actor: whoever asked through a door of this node
   world,       ///< not an actor: the node's world, which goes by the newest TopologyChanged that it gets
   reader,      ///< several per node: loads pages of the stores, so that members do not wait for a disk
+  quota,       ///< one per node: exchanges the sums under each quota with the other nodes
 };
 
 struct Address {

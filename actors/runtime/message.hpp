@@ -375,6 +375,9 @@ struct TopologyChosen {
   TopologyPtr topology;
 };
 
+/// primary -> quota: the node's QuotaLedger has work. quota -> primary: what it has waited for may have come.
+struct QuotaChanged {};
+
 using AnyMessage = std::variant<
     TopologyChanged, ClientRequest, ClientReply, StatusQuery, StatusReport,
     EventFrame, peer::ReplicaAck, peer::PullRequest, peer::PullReply, peer::SnapshotRequest,
@@ -391,7 +394,8 @@ using AnyMessage = std::variant<
     peer::NodeQuery, peer::NodeState, ChangeLayout, Listen, MemberStarted, peer::SlotsRequest,
     peer::SlotsReply, peer::ReplicaRoom, peer::RegisterCastingVote, LoadPages, PagesLoaded, CompactStore,
     CompactionEnded, ShardIdle, ScrubStore, StoreScrubbed, StoreDamaged, peer::DamageReport,
-    peer::SourceChecked, peer::TransactionStep, peer::KeyLeaseNews, peer::CopyCondition>;
+    peer::SourceChecked, peer::TransactionStep, peer::KeyLeaseNews, peer::CopyCondition,
+    peer::QuotaReport, QuotaChanged>;
 
 template <class Kind, class Variant>
 inline constexpr bool kIsAlternative = false;

@@ -113,22 +113,27 @@ void pack_increment(Packer& out, const Operation& increment) {
   pack_amount(out, increment.bounds.max);
 }
 
-/// A put is [code, key, value, report_created, condition, ttl], without the defaults at its end.
+/// A put is [code, key, value, report_created, condition, ttl, true], without the defaults at its end.
 void read_put(Unpacker& in, std::size_t fields, Operation& put) {
-  if (fields < 3 || fields > 6) in.fail();
+  if (fields < 3 || fields > 7) in.fail();
   put.value = in.bytes(kMaxRequestBytes);
   if (fields > 3) put.report_created = in.boolean();
   if (fields > 4) put.condition = read_condition(in);
-  if (fields > 5) read_ttl(in, put);
+  if (fields <= 5) return;
+  read_ttl(in, put);
+  put.uses_quota_reserve = fields > 6;
+  if (put.uses_quota_reserve && !in.boolean()) in.fail();
 }
 
 void pack_put(Packer& out, const Operation& put) {
   const bool is_conditional = put.condition.kind != Condition::Kind::none;
-  const std::size_t fields = put.ttl != Ttl{} ? 6 : is_conditional ? 5 : put.report_created ? 4 : 3;
+  const std::size_t usual = put.ttl != Ttl{} ? 6 : is_conditional ? 5 : put.report_created ? 4 : 3;
+  const std::size_t fields = put.uses_quota_reserve ? 7 : usual;
   out.array(fields).uint(static_cast<std::uint64_t>(put.code)).bytes(put.key).bytes(put.value);
   if (fields > 3) out.boolean(put.report_created);
   if (fields > 4) pack_condition(out, put.condition);
   if (fields > 5) pack_ttl_or_lease(out, put);
+  if (fields > 6) out.boolean(true);
 }
 
 /// What follows the code.

@@ -120,6 +120,10 @@ void list_fields(auto& io, Is<KeyLeaseNews> auto& m) {
 void list_fields(auto& io, Is<CopyCondition> auto& m) {
   io(Feature{7}, m.shard, m.is_busy, m.is_slow, m.is_low, m.is_full, m.given_up, m.moves);
 }
+void list_fields(auto& io, Is<QuotaReport> auto& m) {
+  io(Feature{7}, m.process, m.serial, m.seen_process, m.seen_serial, m.asks,
+     at_most(m.sums, kMaxMessageBytes));
+}
 
 namespace {
 

@@ -481,6 +481,18 @@ struct CopyCondition {
   bool operator==(const CopyCondition&) const = default;
 };
 
+/// Node to node, while the cluster has quotas: what the sender's primaries hold under each. See
+/// actors/quota/README.md.
+struct QuotaReport {
+  std::uint64_t process = 0;       // of this run of the sender
+  std::uint64_t serial = 0;        // counts its reports
+  std::uint64_t seen_process = 0;  // these two name the receiver's last report that the sender has
+  std::uint64_t seen_serial = 0;
+  bool asks = false;   // for a report in return, at once
+  std::string sums{};  // see quota_sums.hpp
+  bool operator==(const QuotaReport&) const = default;
+};
+
 /// A message's type on the wire is its position in this list, counted from 1. So only append to it.
 using Body =
     std::variant<ReplicaAck, PullRequest, PullReply, SnapshotRequest, SnapshotReply, RegisterPrepare,
@@ -488,7 +500,7 @@ using Body =
                  RegisterChosen, Heartbeat, LeaseGrant, ChangesRequest, ChangesReply, Hello, Piece,
                  PieceReceipt, RegisterRecall, CopyQuery, CopyState, TimeRequest, TimeReply, NodeQuery,
                  NodeState, SlotsRequest, SlotsReply, ReplicaRoom, RegisterCastingVote, DamageReport,
-                 SourceChecked, Identity, TransactionStep, KeyLeaseNews, CopyCondition>;
+                 SourceChecked, Identity, TransactionStep, KeyLeaseNews, CopyCondition, QuotaReport>;
 
 /// The feature with which nodes know this kind of message; 0: every node does. A node refuses what it does
 /// not know, with a warning, so a message goes only to one whose greeting named its feature, or a newer one.

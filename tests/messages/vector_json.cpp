@@ -342,6 +342,11 @@ peer::Body body_of(const json& meaning) {
     return peer::CopyCondition{ShardId{copy.at("shard")}, copy.at("busy"), copy.at("slow"), copy.at("low"),
                                copy.at("full"), Epoch{copy.at("given_up")}, copy.at("moves")};
   }
+  if (meaning.contains("quota_report")) {
+    const json& report = meaning.at("quota_report");
+    return peer::QuotaReport{report.at("process"), report.at("serial"), report.at("seen_process"),
+                             report.at("seen_serial"), report.at("asks")};
+  }
   if (meaning.contains("source_checked")) {
     const json& answer = meaning.at("source_checked");
     return peer::SourceChecked{ShardId{answer.at("shard")}, answer.at("process"), Epoch{answer.at("epoch")}};

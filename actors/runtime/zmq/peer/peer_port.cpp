@@ -113,6 +113,8 @@ Route route_of(const Kind& message) {
     return {Role::member, Role::watcher, message.shard};
   } else if constexpr (OneOf<Kind, TimeRequest, TimeReply>) {
     return {Role::clock, Role::clock, message.shard};
+  } else if constexpr (OneOf<Kind, QuotaReport>) {
+    return {Role::quota, Role::quota, {}};
   } else if constexpr (OneOf<Kind, CopyState>) {
     return {Role::member, message.request >= kStewardRequests ? Role::steward : Role::member, message.shard};
   } else {
