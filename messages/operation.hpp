@@ -194,6 +194,9 @@ struct Operation {
   SlotId lease_slot{};       // see attach()
   /// Put: it may exceed a quota by a fixed reserve. It completes work that has begun, as Terraform's save does.
   bool uses_quota_reserve = false;
+  /// Get: a larger value is not read, and the result has only its size. On the wire it requires
+  /// Topology::resilience. A node drops it otherwise, so the value may come all the same.
+  std::uint32_t max_value_bytes = UINT32_MAX;
   Bounds bounds{};           // increment
   Position lease_version{};  // see attach()
   /// If it uses_lease(): stands for the user whose lease it must be. The port sets it.
@@ -262,6 +265,8 @@ struct Moved {
 struct OperationResult {
   Errc code = Errc::ok;
   bool created = false;  // put that asked for it: the key was missing before
+  /// ok get: the size of a value that exceeds Operation::max_value_bytes and was left out; otherwise 0.
+  std::uint32_t omitted_bytes = 0;
   /// ok: of the record read or written. Errc::condition_failed: of the record that is there; zero: none is.
   Position version;
   std::string value;                   // ok get: the value; ok increment: the new number, in decimal

@@ -32,6 +32,9 @@ struct ScanOptions {
   /// that has the record is of an older release.
   bool with_sizes = false;
   std::uint64_t sender = 0;  ///< only inside a node: whose turns the scan takes (Origin::sender)
+  /// A prefix with a hash tag is read from its shard alone. But the session of a first page serves as a resume
+  /// token only if all shards were asked. Clear this if you do not use it so.
+  bool session_is_place = true;
 };
 
 struct ScanResult {

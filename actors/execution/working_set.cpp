@@ -53,7 +53,7 @@ Result<CopyRecords::Presence> WorkingSet::look_up(std::string_view key, Store::C
     const Event& event = batch_.events()[*index];
     const Position version = version_at(*index);
     if (event.type == EventType::remove) return CopyRecords::Presence{std::nullopt, version.seq};
-    return CopyRecords::Presence{version, version.seq, event.expires_ms};
+    return CopyRecords::Presence{version, version.seq, event.expires_ms, event.value.size()};
   }
   auto found = state_.copy.records().look_up(key, check);
   if (!found || !found->version) return found;

@@ -49,12 +49,12 @@ Result<std::optional<StoredRecord>> CopyRecords::get_outcome(std::string_view ke
 Result<CopyRecords::Presence> CopyRecords::look_up(std::string_view key, Store::Check check) {
   if (const Record* record = memtables_.find(key)) {
     return Presence{record->removed ? std::nullopt : std::optional(record->version), record->version.seq,
-                    record->expires_ms};
+                    record->expires_ms, record->value.size()};
   }
   const auto stored = store_.head_of(key, check);
   if (!stored) return noted(stored.error());
   if (!*stored) return Presence{};
-  return Presence{(*stored)->version, {}, (*stored)->expires_ms};
+  return Presence{(*stored)->version, {}, (*stored)->expires_ms, (*stored)->size};
 }
 
 Result<std::shared_ptr<const std::string>> CopyRecords::type_of(std::string_view key, Position version) {
@@ -161,7 +161,7 @@ Result<void> CopyRecords::scan(std::string_view from, const Visitor& visit, Disk
 }
 
 Result<void> CopyRecords::scan(std::string_view from, Direction direction, const Visitor& visit,
-                               const Passer& pass, const Passer& wants, DiskWait* wait) {
+                               const Passer& pass, const Passer& wants, DiskWait* wait, Values) {
   const bool is_up = direction == Direction::up;
   Memtable& active = memtables_.active();
   Memtable* frozen = memtables_.frozen().get();

@@ -44,6 +44,7 @@ class CopyRecords {
     /// so committed.
     Seq changed;
     std::uint64_t expires_ms = 0;
+    std::size_t size = 0;  // of the value
   };
   Result<Presence> look_up(std::string_view key, Store::Check check);
   /// The type of a key's value of that version; nullptr where it has none. Errors as get().
@@ -65,15 +66,24 @@ class CopyRecords {
   /// The same, up from `from`, or down from before it (from the end when it is empty), and with the keys too
   /// that are passed over because they have been removed, of which there may be any number: until `pass`
   /// returns false. Where `wants` is given, those that it does not want are passed over too, unread.
+  /// Long stretches of removed keys may be skipped without `pass`. With Values::sizes, `visit` may use only the
+  /// size of a value, and a large one is not read.
   enum class Direction : std::uint8_t { up, down };
+  enum class Values : std::uint8_t { whole, sizes };
   using Passer = std::function<bool(std::string_view key)>;
   Result<void> scan(std::string_view from, Direction direction, const Visitor& visit, const Passer& pass,
-                    const Passer& wants = {}, DiskWait* wait = nullptr);
+                    const Passer& wants = {}, DiskWait* wait = nullptr, Values values = Values::whole);
   /// Store::scan_expiries(), which sees no memtable. It uses `wait` as scan() does.
   Result<void> scan_expiries(const Expiry& after, const Store::ExpiryVisitor& visit, DiskWait& wait);
 
   /// See usage_estimate.hpp. `shard` is this one.
   ShardUsage usage(const SlotMap& slots, ShardId shard);
+  /// See Store::checked_bytes().
+  std::uint64_t checked_bytes() const { return store_.checked_bytes(); }
+  /// A running total of what reads have cost, in bytes: values that were verified or copied, and
+  /// kWorkPerScannedKey for each key that a scan has met.
+  std::uint64_t work() const { return work_ + checked_bytes(); }
+  static constexpr std::uint64_t kWorkPerScannedKey = 1024;
   /// The number of gets since the last call.
   std::uint64_t take_reads() { return std::exchange(reads_, 0); }
 
@@ -89,6 +99,7 @@ class CopyRecords {
   Prefetcher& prefetcher_;
   const CopyOptions& options_;
   std::uint64_t reads_ = 0;
+  std::uint64_t work_ = 0;  // without checked_bytes()
 };
 
 }  // namespace dkv

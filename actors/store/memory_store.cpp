@@ -25,7 +25,7 @@ Result<std::optional<RecordHead>> MemoryStore::head_of(std::string_view key, Che
   const std::lock_guard lock(mutex_);
   const auto at = records_.find(key);
   if (at == records_.end()) return std::optional<RecordHead>{};
-  return std::optional(RecordHead{at->second.version, at->second.expires_ms});
+  return std::optional(RecordHead{at->second.version, at->second.expires_ms, at->second.value.size()});
 }
 
 Result<void> MemoryStore::scan_cached(std::string_view from, bool is_up, const Chooser& choose,
@@ -36,7 +36,7 @@ Result<void> MemoryStore::scan_cached(std::string_view from, bool is_up, const C
     const auto& [key, kept] = is_up ? *at++ : *--at;
     const Step step = choose(key);
     if (step == Step::stop ||
-        (step == Step::show && !visit({key, kept.version, kept.value, kept.expires_ms})))
+        (step != Step::skip && !visit({key, kept.version, kept.value, kept.expires_ms})))
       break;
   }
   return {};

@@ -211,7 +211,7 @@ Memtable::Entry* Memtable::add(std::string_view key, std::size_t capacity) {
     runs_.emplace_back().reserve(kRunKeys);
   }
   runs_.back().push_back(entry);
-  last_run_sorted_ = false;
+  ++unsorted_;
   return entry;
 }
 
@@ -263,9 +263,9 @@ void Memtable::sort(Run& run) {
 }
 
 void Memtable::sort_last_run() {
-  if (last_run_sorted_) return;
+  if (unsorted_ == 0) return;
   sort(runs_.back());
-  last_run_sorted_ = true;
+  unsorted_ = 0;
 }
 
 void Memtable::seal() {

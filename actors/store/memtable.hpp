@@ -231,7 +231,7 @@ class Memtable {
 
   std::size_t size_ = 0;
   std::vector<Run> runs_;  // each sorted, but for the last
-  bool last_run_sorted_ = true;
+  std::size_t unsorted_ = 0;  // keys at the end of the last run
   bool is_sealed_ = false;
   OutcomeExpiry outcomes_;
 };

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "actors/store/copy_options.hpp"
+#include "actors/store/empty_ranges.hpp"
 #include "actors/store/expiry_index.hpp"
 #include "actors/store/record_cache.hpp"
 #include "actors/store/reserved/held_outcomes.hpp"
@@ -28,6 +29,7 @@ class Memtables {
   const HeldOutcomes& held_outcomes() const { return held_; }
   const RecordCache& cache() const { return cache_; }
   ExpiryIndex& expiries() { return expiries_; }
+  EmptyRanges& empty_ranges() { return empty_ranges_; }
   MemtableLimits& limits() { return limits_; }
   const MemtableLimits& limits() const { return limits_; }
   std::size_t active_bytes() const { return active_->bytes() + expiries_.active_bytes(); }
@@ -86,6 +88,7 @@ class Memtables {
   HeldOutcomes held_;  // newer than active_
   RecordCache cache_{checkpoint_, limits_};
   ExpiryIndex expiries_{*options_.clock};
+  EmptyRanges empty_ranges_;
   std::vector<Prefetched> prefetched_;  // every change clears it
   std::size_t next_prefetched_ = 0;
   bool is_cache_bypassed_ = false;

@@ -27,15 +27,15 @@ bool Prefetcher::prepare(const rpc::Request& request, DiskWait& wait) {
   }
   read_set_.clear();
   read_set_.add(request, reserved_.has_types(), reserved_.highest_numbers());
-  if (!prepare(read_set_.records, read_set_.heads, wait)) return false;
+  if (!prepare(read_set_.records, read_set_.heads, wait, read_set_.check)) return false;
   memtables_.active().prefetch_writes(read_set_.blind_puts);
   return true;
 }
 
-bool Prefetcher::prepare(Keys records, Keys heads, DiskWait& wait) {
+bool Prefetcher::prepare(Keys records, Keys heads, DiskWait& wait, Store::Check check) {
   if (records.empty() && heads.empty()) return true;
   Uncached missing;
-  return !fetch(records, heads, disk_.may_wait(&wait) ? &missing : nullptr) ||
+  return !fetch(records, heads, check, disk_.may_wait(&wait) ? &missing : nullptr) ||
          !await(std::move(missing), wait);
 }
 
@@ -51,17 +51,17 @@ void Prefetcher::prefetch(std::span<const rpc::Request* const> requests) {
   }
   std::ranges::reverse(ready_);
   Uncached missing;
-  fetch(read_set_.records, read_set_.heads, &missing);
+  fetch(read_set_.records, read_set_.heads, read_set_.check, &missing);
   memtables_.active().prefetch_writes(read_set_.blind_puts);
   if (!missing.empty() || missing.has_unchecked_values) ready_.clear();
 }
 
 /// Returns whether any key must be looked up in the store.
-bool Prefetcher::fetch(Keys records, Keys heads, Uncached* missing) {
+bool Prefetcher::fetch(Keys records, Keys heads, Store::Check check, Uncached* missing) {
   const std::size_t whole_records = memtables_.prefetch(records, heads, stored_);
   if (stored_.empty()) return false;
   if (missing != nullptr) {
-    store_.prefetch(stored_, whole_records, missing);
+    store_.prefetch(stored_, whole_records, missing, check);
   } else if (stored_.size() >= kFewestPrefetched && is_store_large_) {
     store_.prefetch(stored_);
   }

@@ -35,8 +35,8 @@ class Prefetcher {
   /// Whether the request's keys can be looked up now without the disk. If not, `wait` is pending: ask again
   /// once it is over.
   bool prepare(const rpc::Request& request, DiskWait& wait);
-  /// The same for whole `records`, and for Store::Check::header of `heads`.
-  bool prepare(Keys records, Keys heads, DiskWait& wait);
+  /// The same for whole `records`, and for Store::head_of() of `heads`.
+  bool prepare(Keys records, Keys heads, DiskWait& wait, Store::Check check = Store::Check::header);
   /// Fetches the keys of the small requests together, and never waits for the disk. If no page is missing,
   /// their next prepare() in this turn does nothing, provided that they keep their order.
   void prefetch(std::span<const rpc::Request* const> requests);
@@ -50,7 +50,7 @@ class Prefetcher {
   DiskReads& disk() { return disk_; }
 
  private:
-  bool fetch(Keys records, Keys heads, Uncached* missing);
+  bool fetch(Keys records, Keys heads, Store::Check check, Uncached* missing);
 
   Store& store_;
   Memtables& memtables_;

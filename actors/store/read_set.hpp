@@ -8,6 +8,7 @@
 
 #include "actors/store/memtable.hpp"
 #include "actors/store/reserved/highest_numbers.hpp"
+#include "actors/store/store.hpp"
 #include "messages/reserved/outcomes.hpp"
 #include "messages/rpc.hpp"
 
@@ -20,8 +21,9 @@ class ReadSet {
   void add(const rpc::Request& request, bool has_types, const HighestNumbers& numbers);
 
   std::vector<HashedKey> records;     // read whole
-  std::vector<HashedKey> heads;       // only the version and the expiry time are read
+  std::vector<HashedKey> heads;       // the value is not read
   std::vector<HashedKey> blind_puts;  // not looked up
+  Store::Check check = Store::Check::header;  // the strictest that any of `heads` needs
 
  private:
   std::deque<OutcomeKey> outcome_keys_;

@@ -38,6 +38,7 @@ struct StoredRecord {
 struct RecordHead {
   Position version;
   std::uint64_t expires_ms = 0;
+  std::size_t size = 0;  // of the value
   bool operator==(const RecordHead&) const = default;
 };
 
@@ -70,7 +71,8 @@ class Store {
   /// corrupt (the record is damaged, or the store cannot be sure that there is none), io_error.
   virtual Result<std::optional<StoredRecord>> get(std::string_view key,
                                                   std::size_t most_bytes = SIZE_MAX) = 0;
-  /// `header`: verifies the key and the record's header, but does not read a large value.
+  /// How a record's key and header are verified. `record` is as sure as get(), so a large value that was
+  /// written without a head checksum is read, once. `header` then relies on a one-byte check instead.
   enum class Check : std::uint8_t { record, header };
   /// Of the key's record, or nothing. Errors as get().
   virtual Result<std::optional<RecordHead>> head_of(std::string_view key, Check check) = 0;
@@ -78,16 +80,21 @@ class Store {
   /// it. Returns how many records it has fetched.
   ///
   /// With `missing`, here and below, the store does not wait for the disk, but adds the pages that it lacks.
-  /// The first `whole_records` keys are for get() or Check::record, the others for Check::header.
+  /// The first `whole_records` keys are for get(), the others for head_of() with `check`.
   virtual std::size_t prefetch(std::span<const std::string_view> /*keys*/, std::size_t /*whole_records*/ = 0,
-                               Uncached* /*missing*/ = nullptr) {
+                               Uncached* /*missing*/ = nullptr, Check /*check*/ = Check::header) {
     return 0;
   }
   /// The reader has finished a batch: give up the snapshot that its reads shared, so that its pages can
   /// be used again. Until then the writer cannot open the store anew, which an error may take.
   virtual void end_batch() {}
-  enum class Step : std::uint8_t { show, skip, stop };
-  /// What is to be done with a key's record: one that is skipped is not read.
+  /// A running total of the bytes that reads have verified by a record's checksum. The reader's thread.
+  virtual std::uint64_t checked_bytes() const { return 0; }
+  /// Large records get a head checksum from now on, which 0.2.0 cannot read. Any thread.
+  virtual void enable_head_checksums() {}
+  enum class Step : std::uint8_t { show, show_head, skip, stop };
+  /// What is to be done with a key's record: one that is skipped is not read. After `show_head` it is
+  /// verified as by Check::record, and the visitor may use only the size of its value.
   using Chooser = std::function<Step(std::string_view key)>;
   using Visitor = std::function<bool(const RecordView&)>;
   /// Goes through the records until `choose` says so or `visit` returns false: up from `from`, or down from

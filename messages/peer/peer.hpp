@@ -110,14 +110,21 @@ struct SnapshotReply {
 /// In a ChangesRequest: before the shard's first event. No event is there.
 inline constexpr Position kBeginning{Epoch{0}, Seq{1}};
 
+inline constexpr std::size_t kMaxChangesPrefixes = 64;
+
 /// Watcher to primary: what has been committed after `from`? Answered when there is something, or when some
 /// time has passed without.
 struct ChangesRequest {
   ShardId shard;
   std::uint64_t process = 0;  // as a pull's
   std::uint64_t request = 0;
-  Position from;  // an event of the shard, or kBeginning; zero: where is the history now?
+  /// An event of the shard, or kBeginning; zero: where is the history now? With topology format 7 also
+  /// (epoch, 0): before the first event of that or a later epoch.
+  Position from;
   std::uint64_t max_bytes = 0;
+  /// If there are any, the reply may leave out the events of other keys. Sorted, and none starts with
+  /// another. Requires topology format 7.
+  std::vector<std::string> prefixes{};
   bool operator==(const ChangesRequest&) const = default;
 };
 
@@ -128,7 +135,9 @@ struct ChangesReply {
   std::uint64_t request = 0;
   PullOutcome outcome = PullOutcome::ok;
   Position upto;       // ok: the last event told; too_old, diverged: the newest committed one
-  std::string frames;  // whole frames, one after the other; the first may begin at or below `from`
+  /// Consecutive frames; the first may begin at or below `from`. If the request had prefixes, any events
+  /// but the first of an epoch may be missing before, between and after them.
+  std::string frames;
   std::uint64_t clock_ms = 0;  // the shard's time. 0 without topology format 6: released nodes refuse it
   bool operator==(const ChangesReply&) const = default;
 };

@@ -286,7 +286,7 @@ Result<RecordHead> LmdbStore::Databases::head_of(std::string_view key, std::stri
 }
 
 std::size_t LmdbStore::prefetch(std::span<const std::string_view> keys, std::size_t whole_records,
-                                Uncached* missing) {
+                                Uncached* missing, Check) {
   const auto view = databases_->env.read();
   const MappedTree* tree = view ? (*view)->mapped(Tree::records) : nullptr;
   if (tree == nullptr) return 0;
@@ -320,9 +320,9 @@ Result<void> LmdbStore::scan_cached(std::string_view from, bool is_up, const Cho
   if (overshot) code = mdb_cursor_get(cursor.get(), &key, &value, code == 0 ? MDB_PREV : MDB_LAST);
   while (code == 0) {
     const Step step = choose(to_view(key));
-    if (guard && !(step == Step::show ? guard->read() : guard->pass())) return guard->result();
+    if (guard && !(step == Step::show || step == Step::show_head ? guard->read() : guard->pass())) return guard->result();
     if (step == Step::stop) return {};
-    if (step == Step::show) {
+    if (step != Step::skip) {
       const auto record = databases_->decode(to_view(key), to_view(value));
       if (!record) return record.error();
       if (!visit(*record)) return {};

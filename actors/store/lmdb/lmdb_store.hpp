@@ -39,7 +39,7 @@ class LmdbStore : public Store {
   Result<std::optional<StoredRecord>> get(std::string_view key, std::size_t most_bytes = SIZE_MAX) override;
   Result<std::optional<RecordHead>> head_of(std::string_view key, Check check) override;
   std::size_t prefetch(std::span<const std::string_view> keys, std::size_t whole_records = 0,
-                       Uncached* missing = nullptr) override;
+                       Uncached* missing = nullptr, Check check = Check::header) override;
   void end_batch() override;
   Result<void> scan_cached(std::string_view from, bool is_up, const Chooser& choose, const Visitor& visit,
                            Uncached* missing) override;

@@ -33,7 +33,7 @@ class RecordWriter {
   bool has(const RecordView& record) {
     MDB_val value;
     if (records_.get(record.key, value) != 0 ||
-        head_in(to_view(value)) != RecordHead{record.version, record.expires_ms})
+        head_in(to_view(value)) != RecordHead{record.version, record.expires_ms, record.value.size()})
       return false;
     const auto stored = decode_record(record.key, to_view(value));
     return stored && stored->value == record.value;

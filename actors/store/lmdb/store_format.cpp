@@ -83,7 +83,8 @@ void fill_record(char* header, const RecordView& record) {
 
 RecordHead head_in(std::string_view stored) {
   if (stored.size() < kRecordHeaderBytes) return {};
-  return {position_at(stored, 2), get_little_endian<std::uint64_t>(stored, kExpiresOffset)};
+  return {position_at(stored, 2), get_little_endian<std::uint64_t>(stored, kExpiresOffset),
+          value_size(stored)};
 }
 
 std::size_t value_size(std::string_view stored) {

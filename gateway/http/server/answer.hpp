@@ -25,6 +25,7 @@ struct Answer {
   std::optional<ByteBudget::Share> room{};    // for a body that must be sent: without it one may be refused
   /// In place of `body`, only for a key or a batch. Many answers have it, and it has its own room.
   std::shared_ptr<const std::string> shared_body{};
+  std::size_t omitted_bytes = 0;  // of the body of a HEAD, which was not read; only for a key
 };
 
 /// An answer with a JSON error body.

@@ -23,7 +23,7 @@ MemberOptions options() {
 /// Large enough to be worth a prefetch.
 struct HintedStore : MemoryStore {
   std::uint64_t shared_pages() override { return std::uint64_t{1} << 30; }
-  std::size_t prefetch(std::span<const std::string_view> keys, std::size_t, Uncached*) override {
+  std::size_t prefetch(std::span<const std::string_view> keys, std::size_t, Uncached*, Check) override {
     for (const std::string_view key : keys) told += key;
     return 0;
   }

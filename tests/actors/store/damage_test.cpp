@@ -149,7 +149,9 @@ class StoreDamage : public testing::Test {
     }
     if (const auto head = store_->head_of(key, Store::Check::header); !has_failed(head)) {
       ASSERT_EQ(head->has_value(), exists) << key;
-      ASSERT_TRUE(!exists || **head == (RecordHead{known->second.version, known->second.expires_ms})) << key;
+      ASSERT_TRUE(!exists || **head == (RecordHead{known->second.version, known->second.expires_ms,
+                                                   known->second.value.size()}))
+          << key;
     }
   }
 

@@ -147,7 +147,7 @@ TEST(ShardCopy, EstimatesKeysAcrossTheMemtableAndTheStore) {
 }
 
 struct ForewarnedStore : LargeStore {
-  std::size_t prefetch(std::span<const std::string_view> keys, std::size_t, Uncached*) override {
+  std::size_t prefetch(std::span<const std::string_view> keys, std::size_t, Uncached*, Check) override {
     for (const std::string_view key : keys) told += key;
     return 0;
   }
@@ -193,7 +193,7 @@ class SmallRequests : public testing::Test {
   struct PagedStore : ForewarnedStore {
     PagedStore() { pages = std::uint64_t{1} << 30; }
     std::size_t prefetch(std::span<const std::string_view> keys, std::size_t whole,
-                         Uncached* missing) override {
+                         Uncached* missing, Check) override {
       if (is_cold) missing->needed.push_back({0, 1});
       missing->has_unchecked_values = has_huge_values;
       ForewarnedStore::prefetch(keys, whole, missing);

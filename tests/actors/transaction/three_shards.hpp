@@ -23,7 +23,7 @@ class ThreeShards : public ::testing::Test {
 
   /// Its keys, and the keys of content types, are not cached while `is_cold`.
   struct ColdStore : MemoryStore {
-    std::size_t prefetch(std::span<const std::string_view>, std::size_t, Uncached* missing) override {
+    std::size_t prefetch(std::span<const std::string_view>, std::size_t, Uncached* missing, Check) override {
       if (missing != nullptr && is_cold) missing->needed.push_back({0, 1});
       return 0;
     }

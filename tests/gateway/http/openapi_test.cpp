@@ -123,7 +123,7 @@ class OpenApi : public SecureServerTest {
     if (asked.method == "PUT") asked.fields = "If-None-Match: *\r\n";
     if (asked.target.starts_with("/v1/kv?"))
       backend.answers_all =
-          OperationResult{Errc::ok, false, {Epoch{1}, Seq{1}}, rpc::encode_items({}), 0, {}, {}};
+          OperationResult{Errc::ok, false, 0, {Epoch{1}, Seq{1}}, rpc::encode_items({}), 0, {}, {}};
     if (!time.empty()) asked.target += separator(asked.target) + "wait=" + time;
   }
 

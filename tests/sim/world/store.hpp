@@ -79,7 +79,7 @@ class SimStore : public MemoryStore {
   }
   void on_failed_read(std::function<void()> callback) { on_failed_read_ = std::move(callback); }
 
-  std::size_t prefetch(std::span<const std::string_view> keys, std::size_t, Uncached* missing) override {
+  std::size_t prefetch(std::span<const std::string_view> keys, std::size_t, Uncached* missing, Check) override {
     for (const std::string_view key : keys) {
       if (missing != nullptr) is_cached(key, missing);
     }
