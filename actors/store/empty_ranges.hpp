@@ -16,8 +16,8 @@ namespace dkv {
 
 class EmptyRanges {
  public:
-  /// At most half a MiB with the longest keys.
-  static constexpr std::size_t kMaxRanges = 512;
+  /// Enough for the gaps between the keys of a prefix read. They take 2 MiB with the longest keys.
+  static constexpr std::size_t kMaxRanges = 2048;
 
   /// A scan looks for a known range after this many removed keys in a row. It costs about as much to seek.
   static constexpr std::size_t kKeysPerSeek = 64;
