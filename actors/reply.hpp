@@ -29,6 +29,11 @@ inline void send_answer(NodeId node, CallPtr&& call, decltype(rpc::Reply::body) 
   send_reply(node, std::move(call), {0, std::move(body)}, out);
 }
 
+/// See Origin::abandoned.
+inline Error abandoned_error() {
+  return {Errc::unavailable, "the request was not run, because its client had stopped waiting"};
+}
+
 inline OperationResult moved_result(std::shared_ptr<const Moved> moved) {
   OperationResult result;
   result.code = Errc::moved;

@@ -241,6 +241,8 @@ void AdmissionQueue::retry(Ticket ticket, TimePoint now, Effects& out) {
     const Error error{Errc::unavailable, std::string("the request waited too long for ") +
                                              policy_of(waiter.wait.reason).awaited + "; retry"};
     send_reply(node_, std::move(call), handler_.refusal(call->request, waiter.wait.reason, error), out);
+  } else if (call->origin.is_abandoned()) {
+    send_answer(node_, std::move(call), abandoned_error(), out);
   } else {
     wait = attempt(call, waiter.arrival, now, out);
   }

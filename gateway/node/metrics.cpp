@@ -340,6 +340,17 @@ void add_memory(const Measures& measures, const NodeLevels& levels, Page& page) 
   page.sample("", levels.memory_used_bytes);
 }
 
+void add_turns(const Measures& measures, Page& page) {
+  page.family("distrikv_longest_turn_cpu_seconds", "gauge",
+              "The most CPU time that the request thread has used between two polls of its sockets.");
+  page.sample("", static_cast<double>(measures.longest_turn_us.value()) / 1e6);
+  page.family("distrikv_queued_requests", "gauge", "Requests that wait for their turn on the request thread.");
+  page.sample("", measures.queued_calls.value());
+  page.family("distrikv_abandoned_requests_total", "counter",
+              "Requests that were dropped there, because their clients had gone.");
+  page.sample("", measures.dropped_calls.value());
+}
+
 }  // namespace
 
 NodeResources resources_of(const DataFolder& data) {
@@ -381,6 +392,7 @@ std::string metrics_page(const NodeStatus& status, const Measures& measures, con
   Page page;
   add_node(status, levels, page);
   add_memory(measures, levels, page);
+  add_turns(measures, page);
   add_members(status, page);
   add_replication(status, page);
   add_disk_health(status, page);

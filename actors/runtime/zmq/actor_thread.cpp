@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <exception>
 
+#include "actors/reply.hpp"
 #include "actors/runtime/zmq/time_slice.hpp"
 
 namespace dkv::runtime {
@@ -30,9 +31,14 @@ constexpr Duration kTogether = 10ms;
   std::abort();
 }
 
+bool is_call_for_shard(const Envelope& envelope) {
+  return envelope.to.role == Role::member && std::holds_alternative<ClientRequest>(envelope.message);
+}
+
 }  // namespace
 
-ActorThread::ActorThread(std::string name, Shared& shared) : name_(std::move(name)), shared_(shared) {}
+ActorThread::ActorThread(std::string name, Shared& shared)
+    : name_(std::move(name)), shared_(shared), meter_(shared.options.measures->longest_turn_us) {}
 
 void ActorThread::add(const Address& address, std::unique_ptr<Actor> actor) {
   const auto place = std::ranges::lower_bound(residents_, address, {}, &Resident::address);
@@ -115,6 +121,7 @@ bool ActorThread::may_end() {
 
 void ActorThread::turn() {
   const bool is_hosted_readable = wait();
+  if (ports_ != nullptr) meter_.begin(boot_now());
   if (hosted_ != nullptr) hosted_->before_turn(is_hosted_readable);
   now_ = boot_now();
   run_timers();
@@ -123,9 +130,12 @@ void ActorThread::turn() {
   if (watch_port_ != nullptr) watch_port_->tidy(now_);
   for (const Inbox::Order& order : orders) order();
   now_ = boot_now();
+  calls_until_ = now_ + CallScheduler::kTurnTime;
   hand_over();
+  if (ports_ != nullptr) run_waiting_calls();
   end_turn();
   if (hosted_ != nullptr) hosted_->after_turn();
+  if (ports_ != nullptr) meter_.end(boot_now());
 }
 
 /// Whether the hosted loop has input.
@@ -177,7 +187,7 @@ void ActorThread::hand_over() {
     for (std::size_t done = 0; done < round.size(); done += kAnnouncedMessages) {
       const auto next = round.subspan(done, std::min(round.size() - done, kAnnouncedMessages));
       if (next.size() > 1) announce_requests(next);
-      for (Envelope& envelope : next) deliver(envelope);
+      for (Envelope& envelope : next) is_call_for_shard(envelope) ? schedule(envelope) : deliver(envelope);
     }
     total += round.size();
     queue_.insert(queue_.begin(), std::move_iterator(delivering_.begin() + std::ssize(round)),
@@ -187,10 +197,11 @@ void ActorThread::hand_over() {
 }
 
 void ActorThread::announce_requests(std::span<const Envelope> envelopes) {
+  if (ports_ == nullptr || !ports_->scheduler().empty()) return;  // they will not run next
   for (const Envelope& envelope : envelopes) {
-    const auto* asked = std::get_if<ClientRequest>(&envelope.message);
-    if (asked == nullptr || envelope.to.role != Role::member) continue;
-    if (Resident* here = find(envelope.to)) here->upcoming.push_back(&asked->call->request);
+    if (!is_call_for_shard(envelope)) continue;
+    if (Resident* here = find(envelope.to))
+      here->upcoming.push_back(&std::get<ClientRequest>(envelope.message).call->request);
   }
   for (Resident& one : residents_) {
     if (one.upcoming.size() > 1) handle(one, [&](Actor& actor) { actor.prefetch(one.upcoming); });
@@ -204,6 +215,36 @@ void ActorThread::deliver(Envelope& envelope) {
   } else {
     route(envelope.from, envelope.to, std::move(envelope.message));
     replied_at_.reset();
+  }
+}
+
+/// Once one call waits, all later ones do, so that each connection keeps its order (R26).
+void ActorThread::schedule(Envelope& envelope) {
+  if (ports_ == nullptr || (ports_->scheduler().empty() && boot_now() < calls_until_)) return deliver(envelope);
+  ports_->scheduler().add(std::move(envelope));
+}
+
+void ActorThread::run_waiting_calls() {
+  CallScheduler& scheduler = ports_->scheduler();
+  if (scheduler.empty()) return;
+  now_ = boot_now();
+  for (const TimePoint until = now_ + CallScheduler::kTurnTime; !scheduler.empty() && now_ < until;) {
+    Envelope envelope = scheduler.take();
+    CallPtr& call = std::get<ClientRequest>(envelope.message).call;
+    const auto refuse = [&](Error error) {
+      send_answer(envelope.to.node, std::move(call), std::move(error), effects_);
+      carry_out(envelope.to);
+    };
+    if (call->origin.is_abandoned()) {
+      shared_.options.measures->dropped_calls.add();
+      refuse(abandoned_error());
+    } else if (find(envelope.to) == nullptr) {
+      refuse({Errc::unavailable, "the shard has left this node; retry"});
+    } else {
+      deliver(envelope);
+    }
+    const TimePoint began = std::exchange(now_, boot_now());
+    scheduler.charge(now_ - began);
   }
 }
 
@@ -227,16 +268,16 @@ void ActorThread::handle(Resident& resident, Handler&& handler) {
   } catch (...) {
     give_up_loudly(shared_, to_string(resident.address), "unknown exception");
   }
-  carry_out(resident);
+  carry_out(resident.address);
 }
 
-void ActorThread::carry_out(Resident& resident) {
+void ActorThread::carry_out(const Address& from) {
   for (const Effects::LogLine& line : effects_.lines) shared_.log(line.level, line.text);
   // Only members publish and subscribe, and they live on the main thread.
   DKV_ASSERT(ports_ != nullptr || (effects_.subscriptions.empty() && effects_.publications.empty()));
-  for (const NodeId node : effects_.subscriptions) ports_->subscribe(resident.address, node);
+  for (const NodeId node : effects_.subscriptions) ports_->subscribe(from, node);
   for (const FrameBytes& frame : effects_.publications) ports_->publish(frame);
-  for (auto& [to, message] : effects_.sends) route(resident.address, to, std::move(message));
+  for (auto& [to, message] : effects_.sends) route(from, to, std::move(message));
   effects_.clear();
   replied_at_.reset();
 }

@@ -5,6 +5,7 @@
 // on_turn_end for all who handled something, with the time read anew. Effects are carried out after each
 // handler. What on_turn_end sends to actors here is handled in the next turn, which then does not wait.
 // While an actor blocks in on_turn_end (a log that syncs) messages gather: they are its next batch.
+// Clients' calls for shards get a few milliseconds of a turn. The others wait in the CallScheduler.
 #pragma once
 
 #include <array>
@@ -19,6 +20,7 @@
 #include "actors/runtime/zmq/inbox.hpp"
 #include "actors/runtime/zmq/ports.hpp"
 #include "actors/runtime/zmq/shared.hpp"
+#include "actors/runtime/zmq/turn_meter.hpp"
 #include "actors/runtime/zmq/watch/watch_port.hpp"
 
 namespace dkv::runtime {
@@ -83,12 +85,14 @@ class ActorThread {
   void hand_over();
   void announce_requests(std::span<const Envelope> envelopes);
   void deliver(Envelope& envelope);
+  void schedule(Envelope& envelope);
+  void run_waiting_calls();
   void end_turn();
   bool may_end();
 
   template <class Handler>
   void handle(Resident& resident, Handler&& handler);
-  void carry_out(Resident& resident);
+  void carry_out(const Address& from);
   bool tell_watchers(const Message& message);
   void route(const Address& from, const Address& to, Message&& message);
   Resident* find(const Address& address);
@@ -112,6 +116,8 @@ class ActorThread {
   TimePoint first_wake_{};            // of the residents, when this turn began
   Effects effects_;
   TimePoint now_{};
+  TimePoint calls_until_{};  // later calls of this turn wait
+  TurnMeter meter_;          // used on the main thread
   std::optional<TimePoint> replied_at_;  // the replies of one handler share a reading of the clock
   bool is_to_stop_ = false;
   TimePoint give_up_ = kNever;

@@ -31,7 +31,7 @@ void Ports::drain(std::vector<Envelope>& arrived, TimePoint now) {
   local_.drain(arrived, now);
   peer_.follow_handshakes();
   if (peer_.awaited().is_ready()) peer_.drain(arrived);
-  if (rpc_.awaited().is_ready()) rpc_.drain(arrived);
+  if (rpc_.awaited().is_ready() || rpc_.has_requests()) rpc_.drain(arrived);
   events_.drain(arrived);
 }
 

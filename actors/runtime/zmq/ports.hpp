@@ -3,6 +3,7 @@
 
 #include <vector>
 
+#include "actors/runtime/zmq/call_scheduler.hpp"
 #include "actors/runtime/zmq/local_door.hpp"
 #include "actors/runtime/zmq/peer/event_port.hpp"
 #include "actors/runtime/zmq/peer/peer_port.hpp"
@@ -15,7 +16,8 @@ class Ports {
   Ports(zmq::context_t& context, Shared& shared, LocalDoor& local)
       : shared_(shared),
         local_(local),
-        rpc_(context, shared),
+        scheduler_(*shared.options.measures),
+        rpc_(context, shared, scheduler_),
         peer_(context, shared),
         events_(context, shared, peer_.admission()) {
     shared.options.slow_log->learn(shared.options.topology);
@@ -27,8 +29,9 @@ class Ports {
   void add_awaited(std::vector<Awaited*>& all);
   /// One burst from each port that has something.
   void drain(std::vector<Envelope>& arrived, TimePoint now);
-  /// Whether drain() has something that no descriptor announces.
-  bool has_calls() const { return local_.has_calls(); }
+  /// Whether there are calls that no descriptor announces.
+  bool has_calls() const { return local_.has_calls() || rpc_.has_requests() || !scheduler_.empty(); }
+  CallScheduler& scheduler() { return scheduler_; }
 
   /// When tidy() is due.
   TimePoint tidy_at() const { return tidy_at_; }
@@ -58,6 +61,7 @@ class Ports {
 
   Shared& shared_;
   LocalDoor& local_;
+  CallScheduler scheduler_;
   RpcDoor rpc_;
   PeerPort peer_;
   EventPort events_;

@@ -77,6 +77,19 @@ class Admission : public ::testing::Test, public RequestHandler {
   int visits_ = 0;  // of requests, by the queue
 };
 
+TEST_F(Admission, ARequestWhoseClientHasGoneDoesNotRunWhenItIsWoken) {
+  const auto has_left = std::make_shared<std::atomic<bool>>(false);
+  CallPtr call = ClientRequest({0, "a"}, get("key", 1)).call;
+  call->origin.abandoned = has_left;
+  waits_[1] = kDisk;
+  queue_.submit(ShardCall(std::move(call)), now_, out_);
+  submit(2, "a");
+  *has_left = true;
+  load(1);
+  EXPECT_EQ(end_turn(), RequestIds{2});
+  EXPECT_EQ(refusals(), (Refusals{{1, Errc::unavailable}}));
+}
+
 TEST_F(Admission, ARequestThatWaitsForTheDiskBlocksOnlyItsConnection) {  // R26
   submit(1, "a", kDisk);
   submit(2, "a");

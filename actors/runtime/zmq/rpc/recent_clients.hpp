@@ -1,8 +1,11 @@
-// The addresses and users of rpc connections, for the slow-request log. libzmq gives an address only with a
-// received message, and at a price, so it is looked up once for each connection.
+// Who is behind the rpc connections, for taking turns and for the slow-request log. libzmq gives an address
+// only with a received message, and at a price, so it is looked up once for each connection.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
+#include <functional>
+#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,15 +22,32 @@ class RecentClients {
     std::string routing_id;
     std::string address;
     std::string user;
+    std::uint64_t sender = 0;  // see Origin
+    /// Null if the client chose its routing id: its next connection may have the same one.
+    std::shared_ptr<std::atomic<bool>> has_left{};
   };
 
   /// An id that a client has chosen may pass to another client, so that one is looked up every time.
-  void note(std::string_view routing_id, const zmq::message_t& message, const Caller& caller) {
+  const Client& note(std::string_view routing_id, const zmq::message_t& message, bool is_secure) {
     Client& client = clients_[index_of(routing_id)];
-    if (client.routing_id == routing_id && is_generated(routing_id)) return;
+    if (client.routing_id == routing_id && is_generated(routing_id)) return client;
     client.routing_id = routing_id;
     client.address = peer_address_of(message);
-    client.user = caller ? std::string_view(caller->name) : std::string_view();
+    client.user.clear();
+    // The port waits until a sender's earlier calls have run, so it must not share a sender with HTTP.
+    client.sender = ~std::hash<std::string_view>()(is_secure ? public_key_of(message) : client.address);
+    client.has_left = is_generated(routing_id) ? std::make_shared<std::atomic<bool>>(false) : nullptr;
+    return client;
+  }
+
+  void note_user(std::string_view routing_id, const User& user) {
+    Client& client = clients_[index_of(routing_id)];
+    if (client.user.empty() && client.routing_id == routing_id) client.user = user.name;
+  }
+
+  /// libzmq tells of a closed connection only when a reply cannot be sent.
+  void note_left(std::string_view routing_id) {
+    if (const Client* client = find(routing_id); client != nullptr && client->has_left) *client->has_left = true;
   }
 
   /// Null if another connection has displaced it.

@@ -32,6 +32,9 @@ constexpr std::size_t kReceiveBufferBytes = 8'192;
 /// Replies leave at the end of a turn. In short turns, libzmq and the clients work on the first replies while
 /// this thread executes the next requests.
 constexpr std::size_t kOperationsPerTurn = 512;
+/// Before it is known how long they take, these count as one operation, and a scan as so many.
+constexpr std::size_t kBytesPerOperation = 2'048;
+constexpr std::size_t kOperationsPerScan = 64;
 
 constexpr const char* kClientStalled = "dropped an rpc reply: the client is not reading";
 constexpr const char* kClientGone = "dropped an rpc reply: the client disconnected";
@@ -49,12 +52,15 @@ std::pair<std::string_view, std::shared_ptr<const void>> retain(zmq::message_t& 
   return {bytes, std::move(kept)};
 }
 
+std::size_t memory_of(const zmq::message_t& body) { return std::max(body.size(), kReceiveBufferBytes); }
+
 bool fits_address(const zmq::message_t& part) { return part.size() <= kMaxAddressPartBytes; }
 
 }  // namespace
 
-RpcDoor::RpcDoor(zmq::context_t& context, Shared& shared)
+RpcDoor::RpcDoor(zmq::context_t& context, Shared& shared, const CallScheduler& scheduler)
     : shared_(shared),
+      scheduler_(scheduler),
       socket_(make_socket(context, kRpcSocket)),
       guard_(guard_port(shared, socket_, "rpc", PortGuard::Admits::users_and_nodes)),
       reader_(socket_, kMaxEnvelopeParts + 2),
@@ -74,17 +80,30 @@ void RpcDoor::learn(const Topology& topology) {
 
 void RpcDoor::drain(std::vector<Envelope>& arrived) {
   const TimePoint now = boot_now();
-  std::size_t operations = 0;
-  const auto take_and_count = [&](MessageParts parts) {
-    const std::size_t before = arrived.size();
-    take(parts, now, arrived);
-    if (arrived.size() > before)
-      operations += std::get<ClientRequest>(arrived.back().message).call->request.operations.size();
-  };
-  reader_.read_burst(take_and_count, [&] { return operations < kOperationsPerTurn; });
+  turn_cost_ = 0;
+  reader_.read_burst([&](MessageParts parts) { receive(parts, now, arrived); },
+                     [&] { return read_ahead_bytes_ < shared_.options.queues.reply_bytes / 2; });
+  take_read_ahead(arrived);
 }
 
-void RpcDoor::take(MessageParts parts, TimePoint now, std::vector<Envelope>& arrived) {
+/// A sender's requests stay here until its earlier ones have run, which bounds the scheduler's queue.
+void RpcDoor::take_read_ahead(std::vector<Envelope>& arrived) {
+  while (turn_cost_ < kOperationsPerTurn) {
+    const auto sender = read_ahead_.next([&](std::uint64_t one) { return !scheduler_.has_calls_of(one); });
+    if (!sender) return;
+    Received received = read_ahead_.pop(*sender);
+    read_ahead_bytes_ -= memory_of(received.body);
+    if (received.has_left && *received.has_left) {
+      shared_.options.measures->dropped_calls.add();
+      continue;
+    }
+    const std::size_t before = turn_cost_;
+    take_request(received, arrived);
+    read_ahead_.charge(*sender, turn_cost_ - before);
+  }
+}
+
+void RpcDoor::receive(MessageParts parts, TimePoint now, std::vector<Envelope>& arrived) {
   if (parts.size() < 2 || !fits_address(parts.front())) {  // no ZeroMQ library sends this
     ++shared_.counters.requests_refused;
     return;
@@ -102,11 +121,19 @@ void RpcDoor::take(MessageParts parts, TimePoint now, std::vector<Envelope>& arr
                    "a request must be one message part, after at most 8 envelope parts of up to 255 bytes"});
   }
   for (const zmq::message_t& part : envelope) append_address_part(address, part.to_string_view());
-  take_request(std::move(address), parts.back(), now, arrived);
+  const std::string_view routing_id = parts.front().to_string_view();
+  const auto& client = clients_.note(routing_id, parts.back(), guard_ != nullptr);
+  Received received{std::move(address), std::move(parts.back()), now, client.sender, client.has_left};
+  if (read_ahead_.empty() && turn_cost_ < kOperationsPerTurn && !scheduler_.has_calls_of(client.sender))
+    return take_request(received, arrived);
+  read_ahead_bytes_ += memory_of(received.body);
+  read_ahead_.push(client.sender, std::move(received), std::hash<std::string_view>()(routing_id));
 }
 
-void RpcDoor::take_request(std::string address, zmq::message_t& body, TimePoint now,
-                           std::vector<Envelope>& arrived) {
+void RpcDoor::take_request(Received& received, std::vector<Envelope>& arrived) {
+  std::string& address = received.address;
+  zmq::message_t& body = received.body;
+  turn_cost_ += 1 + body.size() / kBytesPerOperation;
   auto [bytes, owner] = retain(body);
   std::uint64_t request_id = 0;
   auto request = rpc::decode_request(bytes, request_id);
@@ -124,9 +151,13 @@ void RpcDoor::take_request(std::string address, zmq::message_t& body, TimePoint 
   if (auto refusal = scans_.check(routing_id_of(address), *request))
     return refuse(std::move(address), request_id, std::move(*refusal));
   request->owner = std::move(owner);  // the operations are views into the bytes
-  clients_.note(routing_id_of(address), body, request->caller);
-  Origin origin{kRpcDoor, std::move(address), asked_by(*request),
-                now,      std::move(typed),   RequestSummary(*request)};
+  if (request->caller) clients_.note_user(routing_id_of(address), *request->caller);
+  if (request->scan || request->maintenance) turn_cost_ += kOperationsPerScan;
+  if (!request->operations.empty()) turn_cost_ += request->operations.size() - 1;
+  Origin origin{kRpcDoor,      std::move(address), asked_by(*request),
+                received.came, std::move(typed),   RequestSummary(*request)};
+  origin.sender = received.sender;
+  origin.abandoned = std::move(received.has_left);
   if (shared_.options.sampler->is_on()) origin.sampled = sample(*request, body);
   ++owed_;
   arrived.push_back({Address{shared_.options.self, Role::client, {}},
@@ -215,6 +246,7 @@ void RpcDoor::flush() {
     while (!rest.empty() && result == SendResult::queued)
       result = send_part(socket_, copied_message(pop_address_part(rest)), true);
     if (result == SendResult::queued) result = send_part(socket_, std::move(queued.body));
+    if (result == SendResult::unreachable) clients_.note_left(routing_id);
     if (result != SendResult::queued) drop(result == SendResult::full ? kClientStalled : kClientGone);
   }
   replies_.clear();

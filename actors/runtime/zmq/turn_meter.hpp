@@ -1,0 +1,46 @@
+// Records the most CPU time that one turn of a thread has used, to within a millisecond.
+//
+// Reading a thread's CPU clock is a system call. So short turns share one reading.
+#pragma once
+
+#include <algorithm>
+#include <ctime>
+
+#include "actors/runtime/measures.hpp"
+
+namespace dkv::runtime {
+
+class TurnMeter {
+ public:
+  explicit TurnMeter(Tally& longest_us) : longest_us_(longest_us) {}
+
+  void begin(TimePoint now) {
+    began_ = now;
+    if (now - read_at_ < kPrecision) return;
+    read_at_ = now;
+    used_before_ = thread_cpu_time();
+  }
+
+  void end(TimePoint now) {
+    if (in_us(now - began_) <= longest_us_.value()) return;
+    const Duration used = std::min<Duration>(thread_cpu_time() - used_before_, now - began_);
+    longest_us_.set(std::max(longest_us_.value(), in_us(used)));
+  }
+
+ private:
+  static constexpr Duration kPrecision = 1ms;
+
+  static std::uint64_t in_us(Duration time) { return static_cast<std::uint64_t>(time / 1us); }
+  static Duration thread_cpu_time() {
+    timespec time{};
+    ::clock_gettime(CLOCK_THREAD_CPUTIME_ID, &time);
+    return std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec);
+  }
+
+  Tally& longest_us_;
+  TimePoint began_{};
+  TimePoint read_at_{};
+  Duration used_before_{};  // as of read_at_
+};
+
+}  // namespace dkv::runtime
