@@ -459,6 +459,25 @@ TEST_F(Bench, GatewayComparesForwardedAndHttpsGetsWithABaseline) {
   EXPECT_NE(written.find("| Forwarded |"), std::string::npos) << written;
 }
 
+TEST_F(Bench, SharedMeasuresOverloadFloodsAndTurns) {
+  const std::string written = written_by("shared.py", {});
+  const Json rows = found()["rows"];
+  ASSERT_EQ(rows.size(), 15U);
+  for (const auto& [name, row] : rows.items()) {
+    SCOPED_TRACE(name + " " + row.dump());
+    EXPECT_GT(row.at("longest_turn_ms").get<double>(), 0.0);
+    if (name.starts_with("overload")) {
+      EXPECT_GT(row.at("after").get<double>(), 0.0);
+    } else if (name.starts_with("flood")) {
+      EXPECT_GT(row.at("flood").at("per_second").get<double>(), 0.0);
+      for (const char* api : {"http", "zeromq"}) EXPECT_GT(row.at(api).at("p99_ms").get<double>(), 0.0);
+    } else if (name != "idle") {
+      EXPECT_TRUE(row.at("refusals").empty());
+    }
+  }
+  EXPECT_NE(written.find("| Values of 16 MiB |"), std::string::npos) << written;
+}
+
 TEST_F(Bench, EngineWritesItsTable) {
   const std::string written = written_by("engine.py", {"--only", "sustained"});
   EXPECT_NE(written.find("| Durable SET, 100,000 keys"), std::string::npos) << written;
