@@ -9,7 +9,8 @@ from collections.abc import Callable
 
 MAX_SHOWN = 3  # violations of one kind; journal.log has all
 TOTALS = ("operations", "transactions", "leases", "revocations", "locked updates", "fenced out", "waits", "scans", "events", "gaps",
-          "commands", "faults", "damaged files", "takeovers", "progress checks", "missing volumes", "restores")
+          "commands", "faults", "damaged files", "takeovers", "progress checks", "missing volumes", "restores",
+          "flood requests", "quota refusals", "cache writes", "visits", "failed visits")
 
 
 class Journal:
@@ -18,6 +19,7 @@ class Journal:
         self._file = open(folder / "journal.log", "w", encoding="utf-8", buffering=1)
         self._lock = threading.Lock()
         self.counts: collections.Counter[str] = collections.Counter()
+        self.results: list[str] = []  # further lines of the summary
         self.violations: dict[str, list[str]] = {}
 
     def note(self, text: str) -> None:
@@ -53,8 +55,8 @@ class Journal:
         return self.spawn(work)
 
     def summary(self) -> str:
-        totals = ", ".join(f"{self.counts[what]} {what}" for what in TOTALS)
-        lines = [f"{'FAILED' if self.violations else 'clean'} ({totals})"]
+        totals = ", ".join(f"{self.counts[what]} {what}" for what in TOTALS if self.counts[what])
+        lines = [f"{'FAILED' if self.violations else 'clean'} ({totals})", *(f"  {line}" for line in self.results)]
         for kind, texts in self.violations.items():
             lines += [f"  {kind}: {text}" for text in texts[:MAX_SHOWN]]
             if len(texts) > MAX_SHOWN:

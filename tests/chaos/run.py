@@ -23,6 +23,9 @@ UNSHARE = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--mount", "--p
            *(["--map-root-user"] if os.geteuid() else [])]
 OVERTIME_S = 600  # for progress checks, healing and the final checks
 MAX_SECONDS = 300  # the data of a longer run outgrows the nodes' small disks
+SHAPES = {"cities": "no faults: grow and shrink the cluster of scripts/run-multi",
+          "chart": "the Helm chart's options: --initial-hosts, three copies, --memory 1GiB",
+          "soak": "no faults: memory, descriptors and threads must stop growing; use --seconds 900 or more"}
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -31,8 +34,9 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--count", type=int, default=1, metavar="N", help="number of seeds (default: 1)")
     parser.add_argument("--seconds", type=int, default=25, metavar="N", help="length of each seed's faults (default: 25)")
     parser.add_argument("--jobs", type=int, default=os.cpu_count(), metavar="N", help="seeds at a time (default: one per core)")
-    parser.add_argument("--cities", action="store_true", help="no faults: grow and shrink the cluster of scripts/run-multi")
-    parser.add_argument("--chart", action="store_true", help="the Helm chart's options: --initial-hosts, three copies, --memory 1GiB")
+    shapes = parser.add_mutually_exclusive_group()
+    for shape, text in SHAPES.items():
+        shapes.add_argument(f"--{shape}", dest="shape", action="store_const", const=shape, default="random", help=text)
     parser.add_argument("--secure", action="store_true", help="encrypt all ports, change users, and rotate all credentials")
     parser.add_argument("--programs", type=pathlib.Path, metavar="DIR",
                         help="test distrikvd and distrikv of this folder, and its python-distrikv if it has one")
@@ -42,16 +46,14 @@ def parse_arguments() -> argparse.Namespace:
     arguments = parser.parse_args()
     if min(arguments.count, arguments.seconds, arguments.jobs) < 1:
         parser.error("--count, --seconds and --jobs take a number above 0")
-    if arguments.seconds > MAX_SECONDS:
+    if arguments.seconds > MAX_SECONDS and arguments.shape != "soak":
         parser.error(f"--seconds takes at most {MAX_SECONDS}; use --count for a longer test")
     for name in ("distrikvd", "distrikv"):
         for folder in filter(None, (arguments.programs, arguments.upgrade_from)):
             if not os.access(folder / name, os.X_OK):
                 parser.error(f"there is no program {folder / name}")
-    if arguments.upgrade_from and arguments.cities:
-        parser.error("--cities does not upgrade; leave out --upgrade-from")
-    if arguments.chart and arguments.cities:
-        parser.error("--cities has a cluster of its own; leave out --chart")
+    if arguments.upgrade_from and arguments.shape in ("cities", "soak"):
+        parser.error(f"--{arguments.shape} does not upgrade; leave out --upgrade-from")
     return arguments
 
 
@@ -63,8 +65,7 @@ def run_seed(seed: int, arguments: argparse.Namespace, tools: pathlib.Path) -> b
     path = [folder, ROOT / "gateway/python", ROOT / "tests/system", ROOT / "tests/conformance", ROOT / "tests/damage"]
     environment = {**os.environ, "DKV_PROGRAMS": str(programs), "PYTHONPATH": ":".join(map(str, path)), "TMPDIR": str(folder)}
     command = [*UNSHARE, sys.executable, "-B", ROOT / "tests/chaos/trial.py", folder, tools, str(seed),
-               str(arguments.seconds), "cities" if arguments.cities else "chart" if arguments.chart else "random",
-               "secure" if arguments.secure else "open",
+               str(arguments.seconds), arguments.shape, "secure" if arguments.secure else "open",
                *([arguments.upgrade_from.resolve()] if arguments.upgrade_from else [])]
     environment.pop("DISTRIKV_CREDENTIALS", None)
     try:
@@ -87,7 +88,7 @@ def main() -> int:
     tools = pathlib.Path(os.environ.get("DISTRIKV_BIN") or ROOT / "build/release/bin").resolve()
     if not os.environ.get("DISTRIKV_BIN") and subprocess.call([ROOT / "scripts/build", "--tests", "--target", "chaos"]):
         return 1
-    if not (tools / "chaos_judge").exists():
+    if arguments.shape != "soak" and not (tools / "chaos_judge").exists():
         print(f"There is no {tools / 'chaos_judge'}. Unset DISTRIKV_BIN, or build the target chaos.", file=sys.stderr)
         return 2
     trial = subprocess.run([*UNSHARE, "sh", "-c", "ip link add type bridge && ip link add type veth"],

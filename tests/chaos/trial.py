@@ -1,6 +1,6 @@
 """One seed of the chaos test, in namespaces that run.py makes.
 
-trial.py FOLDER TOOLS SEED SECONDS random|chart|cities open|secure [RELEASE]"""
+trial.py FOLDER TOOLS SEED SECONDS random|chart|cities|soak open|secure [RELEASE]"""
 
 import functools
 import os
@@ -21,6 +21,7 @@ from journal import Journal
 from load import Load, has_command
 from machines import Machines, Pods, system
 from nodes import PROGRAMS, ROOT, eventually
+from soak import soak
 from strangers import Strangers
 from users import Users, add_client_user
 
@@ -134,7 +135,8 @@ def main() -> None:
     shape, security = sys.argv[5:7]
     journal = Journal(folder)
     release = pathlib.Path(sys.argv[7]) if sys.argv[7:] else None
-    run = cities if shape == "cities" else functools.partial(chaos, seconds=seconds, release=release, chart=shape == "chart")
+    run = {"cities": cities, "soak": functools.partial(soak, seconds=seconds)}.get(
+        shape, functools.partial(chaos, seconds=seconds, release=release, chart=shape == "chart"))
     journal.guard(lambda: run(folder, tools, seed, journal, security == "secure"))
     print(journal.summary(), *filter(None, [typescript_door.ABSENCE, sickness.absence()]), sep="\n  note: ", flush=True)
     os._exit(1 if journal.violations else 0)  # as process 1, this ends every node and client
