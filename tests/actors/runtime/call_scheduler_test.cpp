@@ -93,11 +93,16 @@ TEST_F(SlowShard, AWaitingCallWhoseClientHasGoneIsNotRun) {
 }
 
 TEST_F(SlowShard, AWaitingCallIsAnsweredIfItsShardHasLeft) {
+  constexpr std::size_t kAhead = 10'000;
+  const Address leaver = member_of(kSelf, ShardId{9});
+  test_.spawn(kMainThread, leaver, {});
   start([&](Effects& out) {
-    out.send(member_of(kSelf), ClientRequest(call(1, "first")));
-    out.send(member_of(kSelf, ShardId{9}), ClientRequest(call(1, "late")));
+    for (std::size_t i = 0; i < kAhead; ++i) out.send(member_of(kSelf), ClientRequest(call(1, "ahead")));
+    out.send(leaver, ClientRequest(call(1, "late")));
   });
-  EXPECT_EQ(answers_.wait_for(2).at(1), "late: the shard has left this node; retry");
+  test_.world.retire({leaver});
+  is_slow_ = false;
+  EXPECT_EQ(answers_.wait_for(kAhead + 1).back(), "late: the shard has left this node; retry");
 }
 
 TEST_F(SlowShard, AClientAddressGetsOneTurnHoweverManyZeroMqConnectionsItHas) {

@@ -446,7 +446,8 @@ bool arrives_at_the_end(std::size_t bytes, std::launch reads) {
   const TopologyPtr topology = make_topology();
   runtime::Shared shared{{kSelf, topology, {}}, {}};
   auto context = runtime::make_context();
-  auto door = std::make_unique<runtime::RpcDoor>(context, shared);
+  const runtime::CallScheduler scheduler(*shared.options.measures);
+  auto door = std::make_unique<runtime::RpcDoor>(context, shared, scheduler);
   EXPECT_TRUE(door->bind());
   const std::string request = BareClient::message(rpc::encode(get_request(1, "k")));
   BareClient client(topology->nodes.front().rpc, request);
@@ -487,7 +488,8 @@ TEST(RpcDoorAlone, TakesWhatAClientHadSentBeforeItLeftWithoutItsReplies) {
   const TopologyPtr topology = make_topology();
   runtime::Shared shared{{kSelf, topology, {}}, {}};
   auto context = runtime::make_context();
-  runtime::RpcDoor door(context, shared);
+  const runtime::CallScheduler scheduler(*shared.options.measures);
+  runtime::RpcDoor door(context, shared, scheduler);
   ASSERT_TRUE(door.bind());
   const std::string request = BareClient::message(rpc::encode(get_request(1, "k")));
   std::vector<Envelope> arrived;
