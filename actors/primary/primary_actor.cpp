@@ -198,6 +198,8 @@ void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
   } else {
     replies_.await_lease(now);
   }
+  if (admission_.count(WaitReason::reply_room) != 0 && !is_overloaded())
+    admission_.wake(WaitReason::reply_room, 0);
   if (phase_ == Phase::deposed) {
     state_.copy.store().end_batch();
   } else {
@@ -297,7 +299,7 @@ std::optional<WaitFor> PrimaryActor::run(ShardCall& call, TimePoint now, Effects
   };
   if (has_failed()) return refuse(Errc::unavailable, "the shard's primary has stopped: " + problem_);
   if (!is_serving()) return refuse(Errc::unavailable, "the shard is starting; retry shortly");
-  if (is_overloaded()) return refuse(Errc::overloaded, "too many replies are pending; retry shortly");
+  if (is_overloaded()) return WaitFor{WaitReason::reply_room};
   if (request.maintenance && request.maintenance->service == rpc::Service::backup) {
     backups_.on_query(std::move(call), commits_.visible(), now, out);
     return std::nullopt;
@@ -368,6 +370,7 @@ void PrimaryActor::count_operations(const rpc::Request& request, bool has_writes
 /// The earlier attempt that a retry has waited for may still commit.
 rpc::Reply PrimaryActor::refusal(const rpc::Request& request, WaitReason reason, Error error) const {
   if (reason == WaitReason::transaction) error.code = Errc::unknown_outcome;
+  if (reason == WaitReason::reply_room) error.code = Errc::overloaded;
   if (reason == WaitReason::lock) {
     const std::vector<LockedKeys> locked = transactions_.status(kNever).locked;  // of any age
     const auto oldest = std::ranges::max_element(locked, {}, &LockedKeys::oldest_ms);

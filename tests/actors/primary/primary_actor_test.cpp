@@ -377,21 +377,31 @@ TEST_F(Shard, AnAckOfWhatWasNeverPublishedDoesNotCount) {
   EXPECT_EQ(error_of(world_.said<ClientReply>()), Errc::unavailable);
 }
 
-TEST_F(Shard, RefusesRequestsRatherThanOweRepliesWithoutBound) {
+TEST_F(Shard, DelaysRequestsRatherThanOweRepliesWithoutBound) {
   serve();
   ask(put("k", std::string(1 << 20, 'x')));
   world_.tell(Durable{world_.said<AppendFrame>().last});
   world_.forget();
   for (int i = 0; i < 100; ++i) world_.deliver(ClientRequest{{0, "greedy"}, get("k")});
   world_.end_turn();
-  int served = 0;
-  int refused = 0;
-  for (int i = 0; i < 100; ++i)
-    (error_of(world_.said<ClientReply>()) == Errc::overloaded ? refused : served) += 1;
-  EXPECT_EQ(served, 64);
-  EXPECT_EQ(refused, 36);
-  ask(get("k"));  // the turn is over, the replies have left
-  EXPECT_EQ(result_of(world_.said<ClientReply>()).code, Errc::ok);
+  for (const int expected : {64, 36}) {
+    int served = 0;
+    for (; world_.has_said<ClientReply>(); ++served)
+      EXPECT_EQ(result_of(world_.said<ClientReply>()).code, Errc::ok);
+    EXPECT_EQ(served, expected);
+    world_.end_turn();
+  }
+}
+
+TEST_F(Shard, RefusesARequestWhenEarlierRepliesDoNotLeave) {
+  serve();
+  ask(put("k", std::string(1 << 20, 'x')));  // it does not become durable
+  for (int i = 0; i < 65; ++i) ask(get("k"));
+  EXPECT_FALSE(world_.has_said<ClientReply>());
+  world_.pass(1s);
+  world_.end_turn();
+  EXPECT_EQ(error_of(world_.said<ClientReply>()), Errc::overloaded);
+  EXPECT_FALSE(world_.has_said<ClientReply>());
 }
 
 class SmallShard : public Shard {
