@@ -15,8 +15,6 @@ namespace {
   return {400, "bad_request", std::string(message)};
 }
 
-char lower(char c) { return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c; }
-
 using ByteSet = std::array<bool, 256>;
 
 /// Letters, digits and `others`.
@@ -48,16 +46,6 @@ const char* skip_printable(const char* at, const char* end, unsigned char least)
   }
   while (static_cast<unsigned char>(*at) >= least && *at != 0x7f) ++at;
   return at;
-}
-
-/// Like same_name(), for a token and a name of letters, digits and hyphens.
-bool is_named(std::string_view token, std::string_view name) {
-  if (token.size() != name.size()) return false;
-#pragma GCC unroll 32
-  for (std::size_t i = 0; i < name.size(); ++i) {
-    if ((token[i] | 0x20) != (name[i] | 0x20)) return false;
-  }
-  return true;
 }
 
 std::string_view trim(std::string_view text) {
@@ -194,8 +182,8 @@ std::optional<Refusal> HeadParser::header() {
 }
 
 std::optional<Refusal> HeadParser::known_header(std::string_view name, std::string_view value) {
-  if (is_named(name, "Content-Length")) return content_length(value);
-  if (is_named(name, "Transfer-Encoding")) {
+  if (same_name(name, "Content-Length")) return content_length(value);
+  if (same_name(name, "Transfer-Encoding")) {
     if (head_.chunked) return bad_head("there are two Transfer-Encoding headers");
     if (!same_name(value, "chunked")) {
       return Refusal{411, "length_required", "unsupported Transfer-Encoding; use chunked or Content-Length"};
@@ -203,55 +191,55 @@ std::optional<Refusal> HeadParser::known_header(std::string_view name, std::stri
     head_.chunked = head_.fields.is_stream = true;
     return std::nullopt;
   }
-  if (is_named(name, "Content-Encoding")) {
+  if (same_name(name, "Content-Encoding")) {
     return Refusal{415, "unsupported_encoding", "Content-Encoding is not supported; send the body unencoded"};
   }
-  if (is_named(name, "Expect")) {
+  if (same_name(name, "Expect")) {
     if (!same_name(value, "100-continue")) {
       return Refusal{417, "expectation_failed", "unsupported Expect header; only 100-continue is supported"};
     }
     head_.expect_continue = true;
-  } else if (is_named(name, "Connection")) {
+  } else if (same_name(name, "Connection")) {
     asked_close_ = asked_close_ || holds_token(value, "close");
     asked_keep_alive_ = asked_keep_alive_ || holds_token(value, "keep-alive");
-  } else if (is_named(name, "Host")) {
+  } else if (same_name(name, "Host")) {
     if (has_host_) return bad_head("there are two Host headers");
     if (!is_host_field(value)) return bad_head("the Host header must be HOST or HOST:PORT");
     has_host_ = true;
     head_.fields.host = value;
-  } else if (is_named(name, "Content-Type")) {
+  } else if (same_name(name, "Content-Type")) {
     if (has_type_) return bad_head("there are two Content-Type headers");
     has_type_ = true;
     head_.content_type = value;
-  } else if (is_named(name, "Content-Range")) {
+  } else if (same_name(name, "Content-Range")) {
     head_.fields.content_range = value;
-  } else if (is_named(name, "Sec-Fetch-Site")) {
+  } else if (same_name(name, "Sec-Fetch-Site")) {
     head_.fields.fetch_site = value;
-  } else if (is_named(name, "Origin")) {
+  } else if (same_name(name, "Origin")) {
     return once(name, value, head_.fields.origin);
-  } else if (is_named(name, "User-Agent")) {
+  } else if (same_name(name, "User-Agent")) {
     head_.fields.user_agent = value;
-  } else if (is_named(name, "If-Match")) {
+  } else if (same_name(name, "If-Match")) {
     add_to_list(value, head_.fields.if_match, head_.joined_if_match);
-  } else if (is_named(name, "If-None-Match")) {
+  } else if (same_name(name, "If-None-Match")) {
     add_to_list(value, head_.fields.if_none_match, head_.joined_if_none_match);
-  } else if (is_named(name, "Last-Event-ID")) {
+  } else if (same_name(name, "Last-Event-ID")) {
     return once(name, value, head_.fields.last_event_id);
-  } else if (is_named(name, "X-Session")) {
+  } else if (same_name(name, "X-Session")) {
     return once(name, value, head_.fields.session);
-  } else if (is_named(name, "Idempotency-Key")) {
+  } else if (same_name(name, "Idempotency-Key")) {
     return once(name, value, head_.fields.idempotency_key);
-  } else if (is_named(name, "X-Same-Origin")) {
+  } else if (same_name(name, "X-Same-Origin")) {
     head_.fields.claims_same_origin = true;
-  } else if (is_named(name, "Via")) {
+  } else if (same_name(name, "Via")) {
     head_.fields.is_proxied = true;
-  } else if (is_named(name, "X-Forwarded-For")) {
+  } else if (same_name(name, "X-Forwarded-For")) {
     head_.fields.has_forwarded_for = true;
-  } else if (is_named(name, "Content-MD5")) {
+  } else if (same_name(name, "Content-MD5")) {
     head_.fields.has_content_md5 = true;
-  } else if (is_named(name, "Range")) {
+  } else if (same_name(name, "Range")) {
     head_.fields.range = head_.fields.range ? "" : value;
-  } else if (is_named(name, "If-Range")) {
+  } else if (same_name(name, "If-Range")) {
     head_.fields.if_range = head_.fields.if_range ? "" : value;
   } else {
     access_header(name, value);
@@ -262,12 +250,12 @@ std::optional<Refusal> HeadParser::known_header(std::string_view name, std::stri
 /// Refuses nothing, because an open node ignores these headers.
 void HeadParser::access_header(std::string_view name, std::string_view value) {
   Fields& fields = head_.fields;
-  if (is_named(name, "Authorization")) {
+  if (same_name(name, "Authorization")) {
     fields.repeats_authorization = fields.authorization.has_value();
     fields.authorization = value;
-  } else if (is_named(name, "Cookie")) {
+  } else if (same_name(name, "Cookie")) {
     if (value.find(kWatchCookiePrefix) != value.npos) fields.watch_cookies = value;
-  } else if (is_named(name, "Access-Control-Request-Method")) {
+  } else if (same_name(name, "Access-Control-Request-Method")) {
     fields.is_preflight = true;
   }
 }
@@ -309,8 +297,13 @@ std::optional<Refusal> HeadParser::finish() {
 }  // namespace
 
 bool same_name(std::string_view a, std::string_view b) {
-  return std::equal(a.begin(), a.end(), b.begin(), b.end(),
-                    [](char x, char y) { return lower(x) == lower(y); });
+  if (a.size() != b.size()) return false;
+#pragma GCC unroll 32  // a constant `b` then takes one comparison for each character
+  for (std::size_t i = 0; i < b.size(); ++i) {
+    const int capital_bit = (b[i] | 0x20) >= 'a' && (b[i] | 0x20) <= 'z' ? 0x20 : 0;
+    if ((a[i] | capital_bit) != (b[i] | capital_bit)) return false;
+  }
+  return true;
 }
 
 Refusal too_large_body(const HeadLimits& limits, std::size_t bytes) {
