@@ -7,11 +7,6 @@
 namespace dkv {
 
 namespace {
-// Of the threads that serve requests, so many may wait for a client until the deadline.
-constexpr std::size_t kMostWaiting = 16;
-// The others wait only while clients become free: without any for so long, a shard is down.
-constexpr std::chrono::milliseconds kStandstill{250};
-
 bool is_primary_at(Client& client, const std::string& endpoint, ShardId shard) {
   const auto status = client.status(endpoint);
   return status &&
@@ -21,11 +16,13 @@ bool is_primary_at(Client& client, const std::string& endpoint, ShardId shard) {
 }  // namespace
 
 template <class Call>
-auto ClientPool::with_client(const Call& call) -> decltype(call(std::declval<Client&>())) {
+auto ClientPool::with_client(const Call& call, std::uint64_t sender) -> decltype(call(std::declval<Client&>())) {
   auto client = take();
   if (!client) return too_many_requests();
   try {
-    auto answer = call(*client);
+    client->link->set_sender(sender);
+    auto answer = call(client->client);
+    client->link->abandon();
     give_back(std::move(client));
     return answer;
   } catch (...) {
@@ -35,7 +32,7 @@ auto ClientPool::with_client(const Call& call) -> decltype(call(std::declval<Cli
 }
 
 Result<ScanResult> ClientPool::scan(const ScanOptions& options) {
-  return with_client([&](Client& client) { return client.scan(options); });
+  return with_client([&](Client& client) { return client.scan(options); }, options.sender);
 }
 
 Result<std::string> ClientPool::hand_over(const rpc::Control& command) {
@@ -70,30 +67,22 @@ Result<lease_admin::Entry> ClientPool::revoke_lease(const LeaseId& lease, bool e
   });
 }
 
-std::optional<Client> ClientPool::take() {
+std::optional<ClientPool::Linked> ClientPool::take() {
   std::unique_lock lock(mutex_);
-  if (free_.empty() && made_ == most_) {
-    const bool is_patient = waiting_ < kMostWaiting;
-    const auto deadline = Clock::now() + options_.deadline;
-    ++waiting_;
-    while (free_.empty() && made_ == most_ && !stopped_) {
-      const auto until = is_patient ? deadline : std::min(deadline, moved_on_ + kStandstill);
-      if (Clock::now() >= until) break;
-      freed_.wait_until(lock, until);
-    }
-    --waiting_;
-  }
+  freed_.wait_for(lock, options_.deadline, [this] { return !free_.empty() || made_ < most_ || stopped_; });
   if (stopped_) return std::nullopt;
   if (!free_.empty()) {
     // The one used last: its connections and its topology are the newest.
-    std::optional<Client> client(std::move(free_.back()));
+    std::optional<Linked> client(std::move(free_.back()));
     free_.pop_back();
     return client;
   }
   if (made_ == most_) return std::nullopt;
-  std::optional<Client> client(std::in_place, options_);
+  auto link = std::make_shared<RouterLink>(router_);
+  ClientOptions options = options_;
+  options.local_node = [link] { return link; };
+  std::optional<Linked> client(Linked{std::move(link), Client(std::move(options))});
   ++made_;
-  moved_on_ = Clock::now();
   return client;
 }
 
@@ -103,14 +92,13 @@ void ClientPool::stop() {
   freed_.notify_all();
 }
 
-void ClientPool::give_back(std::optional<Client> client) {
+void ClientPool::give_back(std::optional<Linked> client) {
   const std::lock_guard lock(mutex_);
   if (client) {
     free_.push_back(std::move(*client));
   } else {
     --made_;
   }
-  moved_on_ = Clock::now();
   freed_.notify_one();
 }
 

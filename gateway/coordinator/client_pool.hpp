@@ -1,6 +1,6 @@
 // Clients of the node's own cluster, for scans and handovers, which block their callers. As many as
-// are used at the same time, up to a limit. Who finds none free waits, but only a few do for long: the
-// others' threads are wanted.
+// are used at the same time, up to a limit. Who finds none free waits. The HTTP server runs no more
+// scans than there are clients, so few do.
 #pragma once
 
 #include <chrono>
@@ -10,15 +10,18 @@
 
 #include "gateway/client/client.hpp"
 #include "gateway/coordinator/lease_operator.hpp"
+#include "gateway/coordinator/router_link.hpp"
 
 namespace dkv {
 
 class ClientPool {
  public:
-  ClientPool(ClientOptions options, std::size_t most) : options_(std::move(options)), most_(most) {}
+  /// Each client reaches its own node through `router`.
+  ClientPool(ClientOptions options, RouterLink::Options router, std::size_t most)
+      : options_(std::move(options)), router_(std::move(router)), most_(most) {}
 
-  /// Errors: also overloaded when no client becomes free within the deadline, or soon where many wait for one
-  /// already. From any thread, many at once.
+  std::size_t max_clients() const { return most_; }
+  /// Errors: also overloaded when no client becomes free within the deadline. From any thread, many at once.
   Result<ScanResult> scan(const ScanOptions& options);
   /// Sends a handover to the primary of its shard. Errors: those of Client::control(); overloaded.
   Result<std::string> hand_over(const rpc::Control& command);
@@ -29,22 +32,24 @@ class ClientPool {
   void stop();
 
  private:
-  using Clock = std::chrono::steady_clock;
+  struct Linked {
+    std::shared_ptr<RouterLink> link;
+    Client client;
+  };
 
   /// The Result that `call` returns for a client, or overloaded when none became free.
   template <class Call>
-  auto with_client(const Call& call) -> decltype(call(std::declval<Client&>()));
-  std::optional<Client> take();
-  void give_back(std::optional<Client> client);
+  auto with_client(const Call& call, std::uint64_t sender = 0) -> decltype(call(std::declval<Client&>()));
+  std::optional<Linked> take();
+  void give_back(std::optional<Linked> client);
 
   const ClientOptions options_;
+  const RouterLink::Options router_;
   const std::size_t most_;
   std::mutex mutex_;
   std::condition_variable freed_;
-  std::vector<Client> free_;
+  std::vector<Linked> free_;
   std::size_t made_ = 0;
-  std::size_t waiting_ = 0;
-  Clock::time_point moved_on_;  // a client was made or given back
   bool stopped_ = false;
 };
 

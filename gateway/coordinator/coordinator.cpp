@@ -58,7 +58,8 @@ Coordinator::Coordinator(ZmqWorld& world, const Options& options, const RequestL
     : world_(world),
       options_(options),
       client_options_(loop.client),
-      clients_(loop.client, std::clamp(options.memory_budget / kBudgetPerClient, kMinClients, kMaxClients)),
+      clients_(loop.client, loop.router,
+               std::clamp(options.memory_budget / kBudgetPerClient, kMinClients, kMaxClients)),
       reads_(loop),
       writes_(loop),
       waits_(loop) {}

@@ -55,6 +55,9 @@ class Coordinator final : public Backend {
   /// For another client that reaches the cluster as this node does.
   const ClientOptions& node_client_options() const { return client_options_; }
 
+  /// So many scans can run at once.
+  std::size_t max_scans() const { return clients_.max_clients(); }
+
   /// Refuses scans that have not started. Call it before the HTTP server is destroyed.
   void begin_stop() { clients_.stop(); }
   /// Ends the requests to the cluster. Call it after the HTTP server has stopped, and before it is destroyed.

@@ -27,12 +27,28 @@ constexpr std::chrono::milliseconds kTimeForTransaction{2250};
 constexpr std::size_t kMaxLocalOperations = 1024;
 constexpr std::size_t kMaxLocalPayloadBytes = std::size_t{1} << 20;
 
-std::size_t pending_bytes_of(const rpc::Request& request) {
+/// About so many operations, or bytes, take a shard as long as a small request does.
+constexpr std::size_t kOperationsPerCost = 16;
+constexpr std::size_t kBytesPerCost = std::size_t{16} << 10;
+/// The client's longest pause between retries.
+constexpr std::chrono::milliseconds kSweepInterval{100};
+
+std::size_t total_payload_of(const rpc::Request& request) {
   std::size_t payload = 0;
   for (const Operation& operation : request.operations) payload += payload_bytes(operation);
-  return kPendingRequestBytes + request.operations.size() * kPendingOperationBytes +
-         kPendingCopies * std::min(payload, kMaxCountedPayloadBytes);
+  return payload;
 }
+
+std::size_t pending_bytes_of(const rpc::Request& request) {
+  return kPendingRequestBytes + request.operations.size() * kPendingOperationBytes +
+         kPendingCopies * std::min(total_payload_of(request), kMaxCountedPayloadBytes);
+}
+
+std::size_t window_cost_of(const rpc::Request& request) {
+  return 1 + request.operations.size() / kOperationsPerCost + total_payload_of(request) / kBytesPerCost;
+}
+
+Error not_started() { return {Errc::overloaded, "the request waited too long for its turn; retry later"}; }
 
 }  // namespace
 
@@ -182,6 +198,7 @@ void RequestLoop::fail_all() {
   by_ticket_.clear();
   to_cancel_.clear();
   router_->reset();
+  while (!queued_.empty()) return_call(queued_.pop().call, {0, too_many_requests()});
   while (!pending_.empty())
     finish(pending_.begin(), {0, rpc::no_reply(rpc::has_writes(pending_.begin()->second.call->request))});
 }
@@ -189,13 +206,52 @@ void RequestLoop::fail_all() {
 /// Returns false once the loop is stopped.
 bool RequestLoop::take_incoming() {
   router_->clear_wake();
-  const std::lock_guard lock(mutex_);
-  for (Pending& pending : std::exchange(incoming_, {})) {
-    const auto deadline = pending.deadline;
-    unstarted_.push_back(pending_.emplace_hint(pending_.end(), deadline, std::move(pending)));
-  }
+  std::unique_lock lock(mutex_);
+  std::vector<Pending> incoming = std::exchange(incoming_, {});
   cancelled_waits_ = std::exchange(incoming_cancels_, {});
-  return !is_stopped_;
+  const bool is_running = !is_stopped_;
+  lock.unlock();
+  windows_.advance(std::chrono::steady_clock::now());
+  for (Pending& pending : incoming) {
+    // A request that waits is no load, and one that has been tried may have written.
+    const bool takes_turns = !pending.call->request.wait && !pending.is_for_waits && !pending.was_tried;
+    const std::uint64_t sender = pending.call->origin.sender;
+    if (takes_turns && sender != 0) {
+      windows_.note_arrival(sender);
+      if (!windows_.may_start(sender) || queued_.size_of(sender) != 0) {
+        queued_.push(sender, std::move(pending));
+        continue;
+      }
+      pending.work = windows_.start(sender, window_cost_of(pending.call->request));
+    }
+    admit(std::move(pending));
+  }
+  admit_queued();
+  return is_running;
+}
+
+void RequestLoop::admit(Pending pending) {
+  const auto deadline = pending.deadline;
+  unstarted_.push_back(pending_.emplace_hint(pending_.end(), deadline, std::move(pending)));
+}
+
+void RequestLoop::admit_queued() {
+  while (const auto sender = queued_.next([this](std::uint64_t one) { return windows_.may_start(one); })) {
+    Pending pending = queued_.pop(*sender);
+    // Without time to finish, a write would have an unknown outcome.
+    if (pending.call->origin.is_abandoned() || pending.deadline <= windows_.window_ends()) {
+      return_call(std::move(pending.call), {0, not_started()});
+      continue;
+    }
+    pending.work = windows_.start(*sender, window_cost_of(pending.call->request));
+    admit(std::move(pending));
+  }
+}
+
+void RequestLoop::cancel_abandoned(client::Dispatcher& client) {
+  for (const auto& [deadline, pending] : pending_) {
+    if (pending.call->origin.is_abandoned()) client.cancel(pending.ticket);
+  }
 }
 
 void RequestLoop::turn(client::Dispatcher& client) {
@@ -204,8 +260,9 @@ void RequestLoop::turn(client::Dispatcher& client) {
   for (const std::uint64_t id : cancelled_waits_) {
     if (const auto wait = waits_.find(id); wait != waits_.end()) client.cancel(wait->second);
   }
-  for (Completion& completion :
-       client.poll(pending_.empty() ? Clock::time_point::max() : pending_.begin()->first)) {
+  auto wake_at = pending_.empty() ? Clock::time_point::max() : pending_.begin()->first;
+  if (!queued_.empty()) wake_at = std::min(wake_at, windows_.window_ends());
+  for (Completion& completion : client.poll(wake_at)) {
     const auto pending = by_ticket_.extract(completion.ticket.value).mapped();
     rpc::Request& request = pending->second.call->request;
     if (auto plain = compat::without_types(request, completion.results)) {
@@ -216,9 +273,13 @@ void RequestLoop::turn(client::Dispatcher& client) {
     }
   }
   // The client knows what was sent, so it decides between unavailable and unknown_outcome.
-  const auto expired = pending_.upper_bound(Clock::now());
+  const auto now = Clock::now();
+  const auto expired = pending_.upper_bound(now);
   for (auto pending = pending_.begin(); pending != expired; ++pending) client.cancel(pending->second.ticket);
   for (const Ticket ticket : std::exchange(to_cancel_, {})) client.cancel(ticket);
+  if (now < next_sweep_) return;
+  next_sweep_ = now + kSweepInterval;
+  cancel_abandoned(client);
 }
 
 void RequestLoop::start(client::Dispatcher& client, PendingMap::iterator pending) {
@@ -238,7 +299,10 @@ void RequestLoop::start(client::Dispatcher& client, PendingMap::iterator pending
   }
   // Single operations share messages. A batch does not, so that others' values cannot crowd out its own.
   const bool is_batch = request.operations.size() > 1;
-  if (is_batch) client.flush();
+  if (is_batch) {
+    client.flush();
+    router_->set_sender(entry.call->origin.sender);
+  }
   entry.ticket =
       std::exchange(entry.was_tried, false)
           ? client.resume(request.operations, std::move(options),
@@ -249,6 +313,7 @@ void RequestLoop::start(client::Dispatcher& client, PendingMap::iterator pending
   if (!is_batch) return;
   client.flush();
   router_->flush();
+  router_->set_sender(0);
 }
 
 void RequestLoop::finish(PendingMap::iterator pending, rpc::Reply reply) {
@@ -256,6 +321,7 @@ void RequestLoop::finish(PendingMap::iterator pending, rpc::Reply reply) {
     for (OperationResult& result : *results) blame_node_key(result.code, result.message);
   }
   CallPtr call = std::move(pending->second.call);
+  windows_.end(pending->second.work);
   pending_.erase(pending);
   if (!waits_.empty()) waits_.erase(call->request.request_id);
   return_call(std::move(call), std::move(reply));

@@ -2,6 +2,7 @@
 // one client serve all requests, so a request that waits costs only memory. The client routes and retries.
 // A plain batch of local keys goes to the router first, from the thread that submits it, as a single key
 // does. The client gets it only if its reply asks for a retry.
+// Senders take turns to start requests. One that is abandoned does not start, and is not retried.
 #pragma once
 
 #include <bitset>
@@ -11,9 +12,11 @@
 #include <unordered_map>
 #include <vector>
 
+#include "actors/runtime/fair_queue.hpp"
 #include "gateway/client/options.hpp"
 #include "gateway/coordinator/backend.hpp"
 #include "gateway/coordinator/router_link.hpp"
+#include "gateway/coordinator/sender_windows.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
@@ -58,6 +61,7 @@ class RequestLoop {
     bool was_tried = false;  // call->reply has the router's results
     std::shared_ptr<Session> session{};
     Ticket ticket{};
+    SenderWindows::Work work{};
   };
   using PendingMap = std::multimap<std::chrono::steady_clock::time_point, Pending>;  // by deadline
 
@@ -69,6 +73,9 @@ class RequestLoop {
   void run();
   void fail_all();
   bool take_incoming();
+  void admit(Pending pending);
+  void admit_queued();
+  void cancel_abandoned(client::Dispatcher& client);
   void turn(client::Dispatcher& client);
   void start(client::Dispatcher& client, PendingMap::iterator pending);
   void finish(PendingMap::iterator pending, rpc::Reply reply);
@@ -84,6 +91,9 @@ class RequestLoop {
   bool is_stopped_ = false;
 
   // Only the thread uses these.
+  SenderWindows windows_;
+  FairQueue<Pending> queued_;  // their senders have enough in flight
+  std::chrono::steady_clock::time_point next_sweep_;
   PendingMap pending_;
   std::vector<PendingMap::iterator> unstarted_;
   std::unordered_map<std::uint64_t, PendingMap::iterator> by_ticket_;

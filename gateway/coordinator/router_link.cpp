@@ -41,6 +41,8 @@ void RouterLink::send(const rpc::Request& request) {
   own_bytes(call->request.operations, *bytes);
   call->request.owner = bytes;
   options_.charge(call->request);
+  call->origin.sender = sender_;
+  call->origin.abandoned = abandoned_;
   unsent_.push_back(std::move(call));
 }
 
@@ -62,7 +64,10 @@ std::optional<rpc::Reply> RouterLink::receive() {
   return reply;
 }
 
+void RouterLink::abandon() { *std::exchange(abandoned_, std::make_shared<std::atomic<bool>>(false)) = true; }
+
 void RouterLink::reset() {
+  abandon();
   unsent_.clear();
   const std::lock_guard lock(replies_->mutex);
   ++replies_->resets;

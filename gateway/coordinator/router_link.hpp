@@ -1,6 +1,7 @@
 // Connects a client to the router of its own node, and wakes the client's thread.
 #pragma once
 
+#include <atomic>
 #include <deque>
 #include <functional>
 #include <memory>
@@ -44,6 +45,10 @@ class RouterLink final : public client::LocalNode {
   int descriptor() const override { return replies_->event.get(); }
   std::optional<rpc::Reply> receive() override;
 
+  /// The Origin::sender of the next requests.
+  void set_sender(std::uint64_t sender) { sender_ = sender; }
+  /// Lets the router refuse the requests so far, unless they have begun.
+  void abandon();
   /// Forgets all requests, so that a new client gets no replies of the old one.
   void reset();
   /// Keeps the client from blocking until clear_wake().
@@ -68,6 +73,8 @@ class RouterLink final : public client::LocalNode {
   const Options options_;
   const std::shared_ptr<Replies> replies_;
   std::vector<CallPtr> unsent_;
+  std::uint64_t sender_ = 0;
+  std::shared_ptr<std::atomic<bool>> abandoned_ = std::make_shared<std::atomic<bool>>(false);
 };
 
 }  // namespace dkv

@@ -10,10 +10,10 @@ dkv_library(dkv_http
     files/byte_range.cpp files/file_api.cpp files/file_lock.cpp files/file_read.cpp files/terraform.cpp files/terraform_classifier.cpp
     admin/handlers.cpp admin/layout.cpp admin/leases.cpp admin/users.cpp
     kv/batch.cpp kv/batch_request.cpp kv/conditions.cpp kv/handlers.cpp kv/initial_scan.cpp kv/json_check.cpp kv/json_fields.cpp kv/key_api.cpp kv/key_request.cpp kv/prefix_listing.cpp kv/scan.cpp kv/shard_names.cpp kv/waiting.cpp kv/watch.cpp
-    server/answer.cpp server/batch_queue.cpp server/call_queue.cpp server/chunked_body.cpp server/connection.cpp server/connection_table.cpp
+    server/answer.cpp server/call_queue.cpp server/chunked_body.cpp server/connection.cpp server/connection_table.cpp
     server/event_loop.cpp server/exchange.cpp server/head.cpp server/headers.cpp server/listener.cpp
-    server/httplib_server.cpp server/mailbox.cpp server/pages.cpp server/prefix_waits.cpp server/responder.cpp server/server.cpp
-    server/slow_requests.cpp server/streams.cpp server/target.cpp server/tls_context.cpp server/transport.cpp server/waits.cpp server/workers.cpp
+    server/httplib_server.cpp server/mailbox.cpp server/pages.cpp server/prefix_waits.cpp server/responder.cpp server/room_queue.cpp server/server.cpp
+    server/slow_requests.cpp server/spool.cpp server/streams.cpp server/target.cpp server/tls_context.cpp server/transport.cpp server/upload.cpp server/waits.cpp server/workers.cpp
     ${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp admin/dashboard.cpp
   LINKS dkv_messages dkv_topology dkv_runtime
   USES dkv_coordinator dkv_ui dkv_utf8 PkgConfig::httplib PkgConfig::openssl PkgConfig::simdjson nlohmann_json::nlohmann_json)

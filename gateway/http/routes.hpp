@@ -27,6 +27,7 @@ struct AccessRule {
 struct Route {
   enum class Kind {
     httplib,  ///< cpp-httplib routes the request to `handler` and writes the answer
+    scan,     ///< the same, once it is the request's turn among the scans
     key,      ///< the fast path: KeyApi, without a handler
     file,     ///< the same, through begin_file()
     batch,    ///< the fast path: BatchRequest, without a handler

@@ -170,6 +170,8 @@ class RunningNode final : public Node {
     HttpServerOptions http = http_options(self_, setup_, foreign_);
     http.run_loop = [this](HostedLoop* loop) { world_.host(loop); };
     http.slow_log = slow_log_;
+    http.max_scans = coordinator_.max_scans();
+    http.spool_folder = data_.path();
     http_.emplace(std::move(http), coordinator_);
     auto started = http_->start();
     serves_http_ = started.has_value();

@@ -123,7 +123,7 @@ class Memory(SystemTest):
         requests = [("POST", "/v1/batch", batch), ("POST", "/v1/batch", batch), ("GET", "/v1/kv")] * 8
         with sampling(cluster) as samples, concurrent.futures.ThreadPoolExecutor(len(requests)) as pool:
             statuses = set(pool.map(lambda request: cluster.http("a", *request).status, requests))
-        self.assertLessEqual(statuses, {200, 429, 503})
+        self.assertLessEqual(statuses, {200, 503})
         self.assertLess(max(samples), 384 * MIB)
         eventually(lambda: cluster.http("a", "GET", "/v1/kv").status == 200, "a scan gets a page from each shard")
 

@@ -54,6 +54,7 @@ Result<std::unique_ptr<FileLock>> FileLock::parse(KeyRequest write, const Reques
   std::string lock_key = key + std::string(kLockInfix) + key + '}';
   const bool can_be_locked = key.size() <= kMaxLockedKeyBytes && slot_of(lock_key) == slot_of(key);
   auto asked = std::make_unique<FileLock>(std::move(write));
+  asked->outlives_client = true;  // prepare_next_attempt() decides
   asked->link_prefix_ = link_prefix_of(request.caller);
   asked->is_terraform_ =
       is_write ? request.terraform == TerraformAction::save : has_terraform_headers(request);

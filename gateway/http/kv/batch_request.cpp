@@ -19,6 +19,11 @@ constexpr std::size_t kMaxInlineResults = 512;
 constexpr std::size_t kMaxInlineValueBytes = std::size_t{32} << 10;
 /// A prefix's value may hold a record in every few bytes, and each becomes a JSON object.
 constexpr std::size_t kPrefixRenderCost = 16;
+
+bool is_refused_whole(const rpc::Reply& reply) {
+  const auto* error = std::get_if<Error>(&reply.body);
+  return error != nullptr && error->code == Errc::overloaded;
+}
 }  // namespace
 
 Result<std::unique_ptr<BatchRequest>> BatchRequest::read(const Context& context, const Request& request,
@@ -38,7 +43,6 @@ Result<std::unique_ptr<BatchRequest>> BatchRequest::read(const Context& context,
   const std::size_t bytes = most_result_bytes(batch->request_.operations, context.options.max_value_bytes);
   if (batch->has_writes_ && bytes > kSmallBytes)
     batch->answer_bytes_ = std::min(bytes, context.options.max_batch_answer_bytes);
-  batch->room_->is_refused = batch->needs_room();
   return batch;
 }
 
@@ -76,11 +80,30 @@ Result<void> BatchRequest::take_prefix_wait(const Request& request, const Target
   return {};
 }
 
-bool BatchRequest::reserve() {
-  if (!needs_room()) return true;
-  if (!room_->share.grow(*budget_, answer_bytes_)) return false;
-  room_->is_refused = false;
-  return true;
+std::size_t BatchRequest::reserve(ByteBudget::Share& room) {
+  if (answer_bytes_ != 0 && !room.cover(*budget_, answer_bytes_)) return answer_bytes_;
+  has_room_ = static_cast<bool>(room);
+  room_->share = std::move(room);
+  return 0;
+}
+
+bool BatchRequest::may_pause(const rpc::Reply& reply) const {
+  return is_refused_whole(reply) && !waiting_ && (has_room_ || memory_bytes() <= kSmallBytes);
+}
+
+[[gnu::noinline]] std::size_t BatchRequest::missing_room(const rpc::Reply& reply, ByteBudget::Share& room) {
+  if (waiting_) return 0;  // the listing has its own
+  if (is_refused_whole(reply)) return may_pause(reply) ? 0 : memory_bytes();
+  // After a timeout of the event loop, the backend may still use the room of a batch that only reads.
+  if (!has_writes_ && std::holds_alternative<Error>(reply.body)) return 0;
+  room = std::move(room_->share);
+  if (has_writes_) return 0;
+  const std::size_t result_bytes = most_result_bytes(request_.operations, 0);
+  const std::size_t value_bytes = std::min(room_->value_bytes, kMaxReplyValueBytes);
+  // Further values may have been on their way.
+  if (room_->is_refused) return result_bytes + std::min(2 * value_bytes, kMaxReplyValueBytes);
+  const std::size_t bytes = result_bytes + value_bytes;
+  return bytes <= kSmallBytes || room.cover(*budget_, bytes) ? 0 : bytes;
 }
 
 ClusterRequest BatchRequest::cluster_request() const {
@@ -88,7 +111,9 @@ ClusterRequest BatchRequest::cluster_request() const {
   if (has_writes_) return call;
   call.reserve_value = [room = room_, budget = budget_](std::size_t bytes) {
     room->value_bytes += bytes;
-    if (room->value_bytes > kSmallBytes && !room->share.grow(*budget, bytes)) room->is_refused = true;
+    if (room->value_bytes > kSmallBytes &&
+        !room->share.cover(*budget, std::min(room->value_bytes, kMaxReplyValueBytes)))
+      room->is_refused = true;
     return !room->is_refused;
   };
   return call;
@@ -107,24 +132,17 @@ bool BatchRequest::is_slow_to_finish(const rpc::Reply& reply) const {
 
 [[gnu::noinline]] Answer BatchRequest::finish(rpc::Reply reply) {
   if (sampled_) sampled_->finish(reply);
-  Answer answer = room_->is_refused ? no_room() : answer_for(std::move(reply));
+  Answer answer = answer_for(std::move(reply));
   let_read(page_origin_, answer);
   return answer;
 }
 
 Answer BatchRequest::answer_for(rpc::Reply reply) {
-  // After a timeout of the event loop, the backend may still use the room of a batch that only reads.
-  const bool owns_room = has_writes_ || !std::holds_alternative<Error>(reply.body);
   const auto results = results_of(std::move(reply.body), request_.operations.size());
   if (session_ && reply.session) session_->take(*reply.session);
   Answer answer = with_session(
       waiting_ ? listing_for(results.front()) : json_answer(batch_json(request_.operations, results)),
       session_);
-  if (owns_room) {
-    ByteBudget::Share share = std::move(room_->share);
-    // Escapes can multiply the size of smaller values, so such an answer is charged again at its real size.
-    if (has_writes_ || room_->value_bytes > 2 * kScanPageBytes) answer.room = std::move(share);
-  }
   if (!request_.atomic || waiting_) return answer;
   // An atomic batch has the status of the operation that failed.
   for (const OperationResult& result : results) {

@@ -16,19 +16,21 @@ class SampledRequest;
 namespace dkv::http {
 
 /// A batch reserves memory for its answer. One that writes does so before it starts, because a write cannot
-/// be refused afterwards. One that only reads does so as its values arrive, and may be refused at any time.
+/// be refused afterwards. One that only reads does so as its values arrive, and starts again if there is
+/// none.
 class BatchRequest {
  public:
   /// Parses and authorizes. Errors: bad_request; those of AuthorizedBackend.
   static Result<std::unique_ptr<BatchRequest>> read(const Context& context, const Request& request,
                                                     const Target& target, std::string_view page_origin);
 
-  /// Whether reserve() needs any of the budget.
-  bool needs_room() const { return answer_bytes_ > 0; }
-  /// Returns false if the budget has too little left. Until a call succeeds, the answer is 429.
-  bool reserve();
-  /// About what the parsed operations take.
-  std::size_t memory_bytes() const { return request_.operations.size() * 2 * sizeof(Operation); }
+  /// Call it before the batch starts, with the room that the request has waited for, if any. Returns the
+  /// bytes that it must wait for instead, or 0.
+  std::size_t reserve(ByteBudget::Share& room);
+  /// Whether nothing has run because too many requests are unfinished, and the batch may stay in memory.
+  bool may_pause(const rpc::Reply& reply) const;
+  /// See Exchange::missing_room().
+  std::size_t missing_room(const rpc::Reply& reply, ByteBudget::Share& room);
   const std::vector<Operation>& operations() const { return request_.operations; }
   bool has_writes() const { return has_writes_; }
 
@@ -55,6 +57,8 @@ class BatchRequest {
 
   Result<void> take_batch(const Request& request, const Target& target);
   Result<void> take_prefix_wait(const Request& request, const Target& target);
+  /// About what the parsed operations take.
+  std::size_t memory_bytes() const { return request_.operations.size() * 2 * sizeof(Operation); }
   Answer answer_for(rpc::Reply reply);
   Answer listing_for(const OperationResult& result) const;
 
@@ -67,7 +71,8 @@ class BatchRequest {
   std::shared_ptr<const SampledRequest> sampled_;
   std::string page_origin_;  // of a page that may read the answer
   ByteBudget* budget_ = nullptr;
-  std::size_t answer_bytes_ = 0;
+  std::size_t answer_bytes_ = 0;  // to reserve before it starts
+  bool has_room_ = false;         // at its start
   std::shared_ptr<Room> room_ = std::make_shared<Room>();
 };
 

@@ -1,30 +1,11 @@
 #include "gateway/http/kv/handlers.hpp"
 
-#include <algorithm>
-
 #include "gateway/http/json.hpp"
 #include "gateway/http/kv/conditions.hpp"
 #include "gateway/http/kv/scan.hpp"
 #include "gateway/http/kv/watch.hpp"
 
 namespace dkv::http {
-
-namespace {
-
-/// Other requests return theirs within milliseconds; clients that do not read keep theirs for longer.
-std::optional<ByteBudget::Share> room_for(const Context& context, std::size_t bytes) {
-  return context.answers.take_within(std::min(bytes, context.options.max_batch_answer_bytes), kRoomTimeout);
-}
-
-/// Building JSON takes several times the size of its values, so a page with large ones reserves room first.
-/// Returns 0 for others, which are charged once their answer is built.
-std::size_t bytes_to_reserve(const std::vector<rpc::ScanItem>& items) {
-  std::size_t bytes = 0;
-  for (const rpc::ScanItem& item : items) bytes += item.value.size();
-  return bytes > 2 * kScanPageBytes ? bytes / 2 * 3 : 0;
-}
-
-}  // namespace
 
 Answer handle_scan(const Context& context, const Request& request, const Target& target) {
   if (!request.body.empty()) return answer_to(no_body_expected());
@@ -33,17 +14,13 @@ Answer handle_scan(const Context& context, const Request& request, const Target&
   auto session = session_of(request.fields);
   if (!session) return answer_to(session.error());
   options->session = *session;
+  options->sender = request.sender;
   const auto page = context.backend.scan(*options);
   if (!page) return answer_to(page.error());
-  const std::size_t bytes = bytes_to_reserve(page->items);
-  auto room = bytes != 0 ? room_for(context, bytes) : std::nullopt;
-  if (bytes != 0 && !room) return no_room();
-  auto answer = with_session(
+  return with_session(
       json_answer(options->count_only ? count_json(*page)
                                       : page_json(*page, options->keys_only, options->with_sizes)),
       *session);
-  answer.room = std::move(room);
-  return answer;
 }
 
 Answer handle_delete_range(const Context& context, const Request& request, const Target& target) {

@@ -34,7 +34,6 @@ Answer write_answer(OperationResult& result, const KeyRequest& asked) {
   if (const OperationKind& kind = kind_of(asked.code); kind.answers_value) {
     answer.status = 200;
     answer.content_type = kind.takes_amount ? "text/plain" : kUntypedValue;
-    answer.room.emplace();  // the write is done, so its answer must not be refused
     answer.body = std::move(result.value);
   }
   return answer;

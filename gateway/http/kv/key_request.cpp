@@ -293,6 +293,7 @@ Operation KeyRequest::operation() const {
   made.number = once.number;
   made.content_type = owned->content_type;
   made.tells_type = code == OpCode::get;
+  if (code == OpCode::get && !has_room) made.max_value_bytes = is_head ? 0 : kSmallBytes;
   made.bounds = bounds;
   if (lease) made.attach(lease);
   made.set_lease_owner(lease_owner);

@@ -37,7 +37,7 @@ Answer PrefixListing::render(bool keys_only) const {
   ScanResult page;
   page.items = std::move(*items);
   const auto json = std::make_shared<ListingJson>(ListingJson{page_json(page, keys_only)});
-  if (json->text.size() > kSmallBytes && !json->room.grow(budget_, json->text.size())) return no_room();
+  if (json->text.size() > kSmallBytes) json->room.resize(budget_, json->text.size());
   Answer answer = json_answer({});
   answer.shared_body = {json, &json->text};
   return answer;

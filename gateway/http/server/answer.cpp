@@ -67,10 +67,6 @@ std::string_view status_text(int status) {
   return answer;
 }
 
-Answer no_room() {
-  return answer_to(Error{Errc::overloaded, "too many large responses are being sent; retry later"});
-}
-
 Answer plain(int status, std::string_view body) { return {status, "text/plain", std::string(body), {}}; }
 
 Answer json_answer(std::string body) { return {200, "application/json", std::move(body), {}}; }

@@ -22,7 +22,6 @@ struct Answer {
   std::string body;
   Headers headers;
   std::shared_ptr<const WatchAsked> watch{};  // it is an event stream
-  std::optional<ByteBudget::Share> room{};    // for a body that must be sent: without it one may be refused
   /// In place of `body`, only for a key or a batch. Many answers have it, and it has its own room.
   std::shared_ptr<const std::string> shared_body{};
   std::size_t omitted_bytes = 0;  // of the body of a HEAD, which was not read; only for a key
@@ -32,8 +31,6 @@ struct Answer {
 Answer error_answer(int status, std::string_view code, std::string_view message);
 /// The one of this error, with Retry-After where that helps.
 Answer answer_to(const Error& error);
-/// The one for which there is no memory.
-Answer no_room();
 Answer plain(int status, std::string_view body);
 Answer json_answer(std::string body);
 /// Adds X-Session, unless `session` is null.

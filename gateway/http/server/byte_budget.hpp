@@ -1,26 +1,29 @@
-// Bytes that the connections of a server may hold at once between them, for one purpose. Who wants many
-// takes a share first, and is refused when there is none: memory is bounded however many connections there
-// are. Lock-free while nobody waits; the budget must outlive its shares.
+// Bytes that the connections of a server may hold at once between them, for one purpose. Who wants many takes
+// a share first, or else waits in the RoomQueue: memory is bounded however many connections there are.
+// Lock-free; the budget must outlive its shares.
 #pragma once
 
+#include <algorithm>
 #include <atomic>
-#include <chrono>
-#include <condition_variable>
 #include <cstddef>
-#include <mutex>
-#include <optional>
+#include <cstdint>
 #include <utility>
 
 namespace dkv::http {
 
 /// A body, or an answer's, up to this size is not worth counting: heads may be as large.
 inline constexpr std::size_t kSmallBytes = std::size_t{64} << 10;
-/// How long a request waits for others to return their shares.
-inline constexpr std::chrono::milliseconds kRoomTimeout{250};
 
 class ByteBudget {
  public:
-  /// Bytes taken, given back when it ends.
+  /// The state of the budget's queue.
+  enum class Demand : std::uint8_t {
+    none,
+    waiting,  ///< only small amounts may pass the queue
+    stalled,  ///< nothing may pass it, and slow transfers should give their shares back
+  };
+
+  /// Bytes taken, given back when it ends. It belongs to one budget at a time.
   class Share {
    public:
     Share() = default;
@@ -33,59 +36,72 @@ class ByteBudget {
       return *this;
     }
     ~Share() { release(); }
-    /// Returns false if fewer bytes are left. Requires an empty share, or one of `budget`.
-    bool grow(ByteBudget& budget, std::size_t bytes) {
-      auto more = budget.take(bytes);
-      if (!more) return false;
-      bytes_ = (budget_ != nullptr ? bytes_ : 0) + bytes;
-      budget_ = std::exchange(more->budget_, nullptr);
-      return true;
+
+    explicit operator bool() const { return budget_ != nullptr; }
+    /// Whether others have been waiting for its budget for a while.
+    bool is_wanted() const { return budget_ != nullptr && budget_->demand_ == Demand::stalled; }
+
+    /// Grows to at least `bytes`, or to the whole budget if that is less. Returns false if too few bytes are
+    /// left, or if it is the turn of the queue.
+    bool cover(ByteBudget& budget, std::size_t bytes) { return grow(budget, bytes, budget.is_open_to(bytes)); }
+    /// The same, but ahead of the queue.
+    bool cover_in_turn(ByteBudget& budget, std::size_t bytes) { return grow(budget, bytes, true); }
+    /// For memory that is already in use. It may overdraw the budget.
+    void resize(ByteBudget& budget, std::size_t bytes) {
+      if (budget_ != &budget) release();
+      budget.used_ += bytes - std::exchange(bytes_, bytes);
+      budget_ = &budget;
     }
     void release() {
-      if (budget_) std::exchange(budget_, nullptr)->give_back(bytes_);
+      if (budget_ != nullptr) std::exchange(budget_, nullptr)->used_ -= std::exchange(bytes_, 0);
     }
 
    private:
-    friend class ByteBudget;
-    Share(ByteBudget& budget, std::size_t bytes) : budget_(&budget), bytes_(bytes) {}
+    bool grow(ByteBudget& budget, std::size_t bytes, bool may_take) {
+      if (budget_ != &budget) release();
+      bytes = std::min(bytes, budget.capacity_);
+      if (bytes <= bytes_) return true;
+      if (!may_take || !budget.take(bytes - bytes_)) return false;
+      budget_ = &budget;
+      bytes_ = bytes;
+      return true;
+    }
 
     ByteBudget* budget_ = nullptr;
     std::size_t bytes_ = 0;
   };
 
-  explicit ByteBudget(std::size_t bytes) : left_(bytes) {}
-  /// Nothing when fewer bytes are left.
-  std::optional<Share> take(std::size_t bytes) {
-    auto left = left_.load();
-    while (left >= bytes) {
-      if (left_.compare_exchange_weak(left, left - bytes)) return Share(*this, bytes);
-    }
-    return std::nullopt;
-  }
-  /// The same, but others may have given back enough within `patience`.
-  std::optional<Share> take_within(std::size_t bytes, std::chrono::milliseconds patience) {
-    auto share = take(bytes);
-    if (share) return share;
-    std::unique_lock lock(mutex_);
-    ++waiting_;
-    given_back_.wait_for(lock, patience, [&] { return (share = take(bytes)).has_value(); });
-    --waiting_;
-    return share;
-  }
+  /// Shares up to `passing_bytes` may pass a queue that is moving.
+  explicit ByteBudget(std::size_t bytes, std::size_t passing_bytes = 0)
+      : capacity_(bytes), passing_bytes_(passing_bytes) {}
+
+  void set_demand(Demand demand) { demand_ = demand; }
 
  private:
-  /// Whoever begins to wait now sees these bytes, or is seen here.
-  void give_back(std::size_t bytes) {
-    left_ += bytes;
-    if (waiting_ == 0) return;
-    const std::lock_guard lock(mutex_);
-    given_back_.notify_all();
+  bool is_open_to(std::size_t bytes) const {
+    const Demand demand = demand_;
+    return demand == Demand::none || (demand == Demand::waiting && bytes <= passing_bytes_);
+  }
+  bool take(std::size_t bytes) {
+    std::size_t used = used_;
+    while (used + bytes <= capacity_) {
+      if (used_.compare_exchange_weak(used, used + bytes)) return true;
+    }
+    return false;
   }
 
-  std::atomic<std::size_t> left_;
-  std::atomic<std::size_t> waiting_{0};
-  std::mutex mutex_;
-  std::condition_variable given_back_;
+  const std::size_t capacity_;
+  const std::size_t passing_bytes_;
+  std::atomic<std::size_t> used_{0};
+  std::atomic<Demand> demand_{Demand::none};
+};
+
+/// The share that a request must wait for.
+struct Need {
+  explicit operator bool() const { return budget != nullptr; }
+
+  ByteBudget* budget = nullptr;  // null: none
+  std::size_t bytes = 0;
 };
 
 }  // namespace dkv::http

@@ -12,10 +12,9 @@ namespace {
 constexpr int kDescriptorBits = 24;
 /// The backend ends a forwarded request after the same time, and can say more about its outcome.
 constexpr std::chrono::milliseconds kForwardSlack{500};
-/// Reads that run at once: each reply may hold a value of the largest size.
-constexpr std::size_t kMostReads = 64;
-/// Reads that take longer are waiting in their shard, within its memory, and must not delay the others.
-constexpr std::chrono::milliseconds kReadWindow{5};
+/// The pauses after refusals double from the first to the longest.
+constexpr std::chrono::milliseconds kFirstRefusalPause{1};
+constexpr std::uint8_t kMaxPauseDoublings = 6;
 /// Clients whose writes were answered together are likely to write again together, and can share a sync.
 constexpr std::chrono::microseconds kGatherTime{100};
 
@@ -23,6 +22,14 @@ CallPtr call_of(const Held& held) {
   CallPtr call = held.exchange().next_call();
   call->request.request_id = held.call_id;
   return call;
+}
+
+/// Then nothing has run.
+bool is_overloaded(const rpc::Reply& reply) {
+  if (const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body))
+    return !results->empty() && results->front().code == Errc::overloaded;
+  const auto* error = std::get_if<Error>(&reply.body);
+  return error != nullptr && error->code == Errc::overloaded;
 }
 
 }  // namespace
@@ -37,8 +44,9 @@ void CallQueue::ask_node(Held& held) {
   const auto now = slice_.now();
   hold(held, now + timeout_);
   held.may_forward = true;
+  held.refusals = 0;
   held.exchange().asked_at = now;
-  if (!held.exchange().has_writes()) return reads_.queued.push_back(held.call_id);
+  if (!held.exchange().has_writes()) return ready_.push_back(call_of(held));
   if (writes_.gathered.empty()) writes_.until = Clock::now() + kGatherTime;
   writes_.gathered.push_back(call_of(held));
 }
@@ -46,6 +54,7 @@ void CallQueue::ask_node(Held& held) {
 void CallQueue::ask_cluster(Held& held, Clock::time_point start) {
   hold(held, start + timeout_ + kForwardSlack);
   held.may_forward = false;
+  held.refusals = 0;
   held.exchange().asked_at = start;
   held.exchange().is_forwarded = true;
   add_forward(held);
@@ -57,8 +66,7 @@ void CallQueue::hold(Held& held, Clock::time_point deadline) {
 }
 
 bool CallQueue::continues(Held& held) {
-  if (held.exchange().batch) return false;
-  if (std::exchange(held.read_window, 0) == reads_.window) --reads_.running;
+  if (held.exchange().batch) return held.exchange().batch->may_pause(held.exchange().reply()) && pauses(held);
   KeyRequest& asked = *held.exchange().key;
   rpc::Reply& reply = held.exchange().reply();
   if (asked.session && reply.session) asked.session->take(*reply.session);
@@ -67,14 +75,35 @@ bool CallQueue::continues(Held& held) {
     ask_cluster(held, slice_.now());
     return true;
   }
+  if (is_overloaded(reply) && !asked.waiting && pauses(held)) return true;
   asked.has_client_left = held.connection->has_ended();
   if (asked.prepare_next_attempt(reply)) {
-    number(held);  // the deadline stays, and bounds the number of attempts
-    held.may_forward ? ready_.push_back(call_of(held)) : add_forward(held);
+    ask_again(held);
     return true;
   }
   if (kind_of(asked.code).writes && !asked.waiting) ++writes_.expected;
   return false;
+}
+
+/// Returns false if there is no time for another attempt. The exchange keeps the refusal meanwhile.
+[[gnu::noinline]] bool CallQueue::pauses(Held& held) {
+  const auto until = slice_.now() + kFirstRefusalPause * (1 << held.refusals);
+  if (until >= held.exchange().asked_at + retry_time_) return false;
+  if (held.refusals < kMaxPauseDoublings) ++held.refusals;
+  held.is_paused = true;
+  held.gives_up_at = held.deadline;
+  hold(held, until);
+  return true;
+}
+
+[[gnu::noinline]] void CallQueue::end_pause(Held& held) {
+  connections_.await(held, held.gives_up_at);
+  ask_again(held);
+}
+
+void CallQueue::ask_again(Held& held) {
+  number(held);  // the deadline stays, and bounds the number of attempts
+  held.may_forward ? ready_.push_back(call_of(held)) : add_forward(held);
 }
 
 Held* CallQueue::sender_of(std::uint64_t id) const {
@@ -90,6 +119,7 @@ void CallQueue::add_forward(const Held& held) {
   Exchange& exchange = held.exchange();
   ClusterRequest request =
       exchange.batch ? exchange.batch->cluster_request() : ClusterRequest{exchange.next_call()};
+  exchange.sign(*request.call);
   request.call->request.request_id = held.call_id;
   request.deadline = held.deadline - kForwardSlack;
   add(std::move(request));
@@ -97,7 +127,6 @@ void CallQueue::add_forward(const Held& held) {
 
 void CallQueue::submit() {
   submit_all(ready_);
-  submit_reads();
   if (!writes_.gathered.empty() &&
       (writes_.gathered.size() >= writes_.expected || Clock::now() >= writes_.until)) {
     writes_.expected = 0;
@@ -109,29 +138,10 @@ void CallQueue::submit() {
 
 Clock::time_point CallQueue::wake_at() const {
   if (!ready_.empty() || !forwards_.empty() || !cancelled_.empty()) return {};
-  const auto at = writes_.gathered.empty() ? Clock::time_point::max() : writes_.until;
-  if (reads_.queued.empty()) return at;
-  return reads_.running < kMostReads ? Clock::time_point() : std::min(at, reads_.window_ends);
+  return writes_.gathered.empty() ? Clock::time_point::max() : writes_.until;
 }
 
-[[gnu::flatten]] void CallQueue::submit_reads() {
-  if (reads_.queued.empty()) return;
-  const auto now = Clock::now();
-  if (reads_.running == kMostReads && now >= reads_.window_ends) {
-    ++reads_.window;
-    reads_.running = 0;
-  }
-  if (reads_.running == 0) reads_.window_ends = now + kReadWindow;
-  for (; reads_.running < kMostReads && !reads_.queued.empty(); reads_.queued.pop_front()) {
-    Held* held = sender_of(reads_.queued.front());
-    if (held == nullptr) continue;  // it has given up
-    held->read_window = reads_.window;
-    ++reads_.running;
-    submit_one(call_of(*held));
-  }
-}
-
-void CallQueue::submit_all(std::vector<CallPtr>& calls) {
+[[gnu::flatten]] void CallQueue::submit_all(std::vector<CallPtr>& calls) {
   for (CallPtr& call : calls) submit_one(std::move(call));
   calls.clear();
 }

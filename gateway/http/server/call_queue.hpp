@@ -1,10 +1,9 @@
 // The event loop's calls to the backend. It numbers them, so that a late reply finds nobody, and decides when
-// they leave: a limited number of reads run at once, and writes wait briefly for each other. Replies come to
-// the mailbox.
+// they leave: writes wait briefly for each other, and a call that a shard has no room for pauses. Replies
+// come to the mailbox.
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <vector>
 
 #include "gateway/coordinator/backend.hpp"
@@ -22,10 +21,15 @@ class CallQueue {
   /// No connection's call has this id.
   static constexpr std::uint64_t kNoSender = 0;
 
-  /// The references must outlive it. `timeout`: for a reply.
+  /// The references must outlive it. `timeout`: for a reply. `retry_time`: see HttpServerOptions.
   CallQueue(ConnectionTable& connections, Mailbox& mailbox, Backend& backend, const Slice& slice,
-            std::chrono::milliseconds timeout)
-      : connections_(connections), mailbox_(mailbox), backend_(backend), slice_(slice), timeout_(timeout) {}
+            std::chrono::milliseconds timeout, std::chrono::milliseconds retry_time)
+      : connections_(connections),
+        mailbox_(mailbox),
+        backend_(backend),
+        slice_(slice),
+        timeout_(timeout),
+        retry_time_(retry_time) {}
 
   /// Asks this node for the connection's key.
   void ask_node(Held& held);
@@ -33,8 +37,10 @@ class CallQueue {
   void ask_cluster(Held& held, Clock::time_point start);
   /// Makes the connection wait until `deadline` under a new id, without a call.
   void hold(Held& held, Clock::time_point deadline);
-  /// Takes the reply in the connection's exchange. Returns true if its key has needed another call.
+  /// Takes the reply in the connection's exchange. Returns true if its request needs another call.
   bool continues(Held& held);
+  /// Repeats the call of a connection whose pause is over.
+  void end_pause(Held& held);
   /// The connection that waits for this reply, or null.
   Held* sender_of(std::uint64_t id) const;
 
@@ -52,7 +58,8 @@ class CallQueue {
  private:
   void number(Held& held);
   void add_forward(const Held& held);
-  void submit_reads();
+  bool pauses(Held& held);
+  void ask_again(Held& held);
   void submit_all(std::vector<CallPtr>& calls);
   void submit_one(CallPtr call);
   void submit_forwards();
@@ -64,16 +71,11 @@ class CallQueue {
   Backend& backend_;
   const Slice& slice_;
   const std::chrono::milliseconds timeout_;
+  const std::chrono::milliseconds retry_time_;
   std::uint64_t last_number_ = 0;
   std::vector<CallPtr> ready_;
   std::vector<ClusterRequest> forwards_;
   std::vector<std::uint64_t> cancelled_;
-  struct {
-    std::deque<std::uint64_t> queued;  // their ids
-    std::size_t running = 0;           // of this window
-    std::uint64_t window = 1;
-    Clock::time_point window_ends;
-  } reads_;
   struct {
     std::vector<CallPtr> gathered;
     Clock::time_point until;

@@ -18,11 +18,11 @@ bool is_no_text(char c) { return (static_cast<unsigned char>(c) < 0x20 && c != '
 
 }  // namespace
 
-std::variant<std::size_t, Refusal> ChunkedBody::take(std::string_view bytes) {
+std::variant<std::size_t, Refusal> ChunkedBody::take(std::string_view bytes, std::string& body) {
   std::size_t taken = 0;
   while (part_ != Part::end) {
     const auto rest = bytes.substr(taken);
-    auto more = part_ == Part::data ? take_data(rest) : take_line(rest);
+    auto more = part_ == Part::data ? take_data(rest, body) : take_line(rest);
     if (std::holds_alternative<Refusal>(more)) return more;
     if (std::get<std::size_t>(more) == 0) break;
     taken += std::get<std::size_t>(more);
@@ -66,37 +66,18 @@ std::optional<Refusal> ChunkedBody::end_line(std::string_view line) {
   const auto [at, error] = std::from_chars(digits.data(), digits.data() + digits.size(), left_, 16);
   if (digits.empty() || at != digits.data() + digits.size())
     return bad_chunk("a chunk's size must be a hex number");
-  if (error != std::errc() || left_ > limits_.body_bytes - body_.size())
-    return too_large_body(limits_, left_);
+  if (error != std::errc() || left_ > limits_.body_bytes - body_bytes_) return too_large_body(limits_, left_);
   part_ = left_ == 0 ? Part::trailer : Part::data;
   return std::nullopt;
 }
 
-std::variant<std::size_t, Refusal> ChunkedBody::take_data(std::string_view bytes) {
+std::size_t ChunkedBody::take_data(std::string_view bytes, std::string& body) {
   const auto piece = bytes.substr(0, left_);
-  if (!make_room(piece.size()))
-    return Refusal{429, "overloaded", "too many large bodies are being received; retry later"};
-  body_.append(piece);
+  body.append(piece);
+  body_bytes_ += piece.size();
   left_ -= piece.size();
   if (left_ == 0) part_ = Part::data_end;
   return piece.size();
-}
-
-/// Grows by doubling, into a string of its own: one that grows in place may take twice what it is asked for.
-bool ChunkedBody::make_room(std::size_t bytes) {
-  if (body_.size() + bytes <= body_.capacity()) return true;
-  const std::size_t wanted =
-      std::min(std::max(body_.size() + bytes, body_.capacity() * 2), limits_.body_bytes);
-  if (wanted > kSmallBytes) {
-    auto share = memory_.take(wanted);
-    if (!share) return false;
-    share_ = std::move(*share);
-  }
-  std::string larger;
-  larger.reserve(wanted);
-  larger += body_;
-  body_ = std::move(larger);
-  return true;
 }
 
 }  // namespace dkv::http

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 #include <cstring>
-#include <limits>
+#include <functional>
 
 #include "gateway/http/server/responder.hpp"
 
@@ -11,8 +11,10 @@ namespace dkv::http {
 
 namespace {
 
-/// What one read takes, or of a large body at least.
+/// What one read takes,
 constexpr std::size_t kReadBytes = std::size_t{16} << 10;
+/// and of a large body.
+constexpr std::size_t kUploadReadBytes = std::size_t{64} << 10;
 /// Pipelined answers are gathered up to here before they are written.
 constexpr std::size_t kFlushBytes = std::size_t{64} << 10;
 /// After so many requests in a row a connection lets others have its thread.
@@ -21,7 +23,7 @@ constexpr int kRequestsPerTurn = 32;
 constexpr std::size_t kSentPerTurn = std::size_t{256} << 10;
 /// or so many reads of what is dropped.
 constexpr int kDrainsPerTurn = 16;
-/// The event loop also moves on after so many reads: a TLS record may hold a single byte.
+/// A connection also lets others go first after so many reads: a TLS record may hold a single byte.
 constexpr int kReadsPerTurn = 64;
 /// Buffers that grew beyond this are given back.
 constexpr std::size_t kKeptBufferBytes = std::size_t{256} << 10;
@@ -32,8 +34,16 @@ constexpr std::size_t kOneFlightBytes = std::size_t{4} << 10;
 /// See Connection::take_effort().
 constexpr std::size_t kEffortPerTransfer = 256;
 
+/// The end of a connection arrives behind its body, so it cannot be seen while the body waits. After such a
+/// wait, it is taken to mean that the client has given up.
+constexpr std::chrono::seconds kLongWait{1};
+constexpr std::string_view kContinue = "HTTP/1.1 100 Continue\r\n\r\n";
+
 /// Assigning an empty or short string would keep the capacity.
 void free_buffer(std::string& buffer) { std::string().swap(buffer); }
+
+/// For a user or an address. It is never 0.
+std::uint64_t sender_named(std::string_view name) { return std::hash<std::string_view>()(name) | 1U; }
 
 }  // namespace
 
@@ -44,19 +54,19 @@ void InputBuffer::consume(std::size_t bytes) {
   if (storage_.size() > kKeptBufferBytes && left < kKeptBufferBytes / 2) resize(left);
 }
 
-char* InputBuffer::room(std::size_t bytes, std::size_t expected) {
+char* InputBuffer::room(std::size_t bytes) {
   if (room() < bytes && begin_ > 0) {
     std::memmove(storage_.data(), storage_.data() + begin_, end_ - begin_);
     end_ -= begin_;
     begin_ = 0;
   }
   // Growing by doubling keeps the copying in proportion to what arrived, not to what was announced.
-  if (room() < bytes) resize(std::max(end_ + bytes, std::min(storage_.size() * 2, expected)));
+  if (room() < bytes) resize(std::max(end_ + bytes, storage_.size() * 2));
   return storage_.data() + end_;
 }
 
 void InputBuffer::append(std::string_view bytes) {
-  std::memcpy(room(bytes.size(), std::numeric_limits<std::size_t>::max()), bytes.data(), bytes.size());
+  std::memcpy(room(bytes.size()), bytes.data(), bytes.size());
   add(bytes.size());
 }
 
@@ -82,6 +92,7 @@ Connection::Connection(int fd, Shared& shared)
       output_pace_(input_pace_) {
   ++shared_.open;
   address_ = transport_.peer_address();
+  exchange_.sender = sender_named(address_);
   if (shared_.access == nullptr) return;
   phase_ = Phase::opening;
   is_stranger_ = true;
@@ -140,12 +151,8 @@ void Connection::expect_input(bool has_ended) {
   has_ended_ = has_ended_ || has_ended;
 }
 
-bool Connection::has_large_body() const {
-  return phase_ == Phase::body && (chunked_ || body_bytes_ > kSmallBytes);
-}
-
 bool Connection::has_slow_work() const {
-  return has_large_body() ||
+  return (upload_ && phase_ == Phase::body) || spooled_answer_ || should_spool() ||
          (exchange_.batch && exchange_.has_reply() && exchange_.batch->is_slow_to_finish(exchange_.reply()));
 }
 
@@ -155,7 +162,12 @@ Wait Connection::serve(Responder& responder, bool timed_out) {
   }
   if (timed_out && !keeps_up()) return time_out(responder);
   needed_thread_.reset();
-  if (exchange_.has_reply()) finish(responder);
+  need_.budget = nullptr;
+  if (responder.may_wait() && should_spool()) move_to_spool();
+  if (exchange_.has_reply()) {
+    finish(responder);
+    if (need_) return {Wait::For::room, {}, false};
+  }
   int answered = 0;
   int reads = 0;
   while (true) {
@@ -175,6 +187,7 @@ Wait Connection::serve(Responder& responder, bool timed_out) {
     }
     if (needed_thread_) return {Wait::For::thread, {}, false};
     if (phase_ == Phase::reply) return {Wait::For::reply, {}, false};
+    if (need_) return {Wait::For::room, {}, false};
     if (phase_ == Phase::closing) return drain();
     if (phase_ == Phase::stream) return {Wait::For::events, {}, false};
     if (answered >= kRequestsPerTurn) return {Wait::For::turn, {}, false};
@@ -182,7 +195,7 @@ Wait Connection::serve(Responder& responder, bool timed_out) {
     const bool leaves_next = responder.may_wait() && phase_ == Phase::head;
     if (leaves_next && transport_.has_buffered_input()) return {Wait::For::turn, {}, false};
     if (!is_readable_ || leaves_next) return wait_for_input();
-    if (++reads > kReadsPerTurn && !responder.may_wait()) return {Wait::For::turn, {}, false};
+    if (++reads > kReadsPerTurn) return {Wait::For::turn, {}, false};
     switch (receive()) {
       case Progress::failed:
         return {};
@@ -213,13 +226,17 @@ bool Connection::admit(Responder& responder, Request& request, bool awaits_body)
     is_stranger_ = false;
     --shared_.strangers;
   }
+  if (request.caller != sender_) {
+    sender_ = request.caller;
+    exchange_.sender = sender_named(sender_ && sender_ != anonymous_caller() ? sender_->name : address_);
+  }
   return true;
 }
 
 /// Answers the next request if all of it is there. False: something else has to come first.
 bool Connection::take_request(Responder& responder) {
   if (phase_ == Phase::head) return take_head(responder);
-  if (chunked_) return take_chunks(responder);
+  if (upload_) return take_upload(responder);
   if (input_.view().size() < head_bytes_ + body_bytes_) return false;
   // The input may have moved while the body came: views into the head are made anew.
   auto head = parse_head(input_.view().substr(0, head_bytes_), shared_.limits.head);
@@ -267,41 +284,61 @@ bool Connection::begin_body(Responder& responder, Head& head) {
     end_without_body();
     return false;
   }
-  if (body_bytes_ > kSmallBytes) {
-    auto share = shared_.bodies.take(body_bytes_);
-    if (!share) {
-      refuse(responder, {429, "overloaded", "too many large bodies are being received; retry later"});
-      return false;
-    }
-    body_share_ = std::move(*share);
-  }
-  if (body_is_held_back) output_ += "HTTP/1.1 100 Continue\r\n\r\n";
   phase_ = Phase::body;
-  if (head.chunked) {
-    chunked_.emplace(Chunked{std::string(input_.view().substr(0, head_bytes_)),
-                             ChunkedBody(shared_.limits.head, shared_.bodies)});
-    input_.consume(std::exchange(head_bytes_, 0));
+  if (head.chunked || body_bytes_ > kSmallBytes) {
+    upload_ = std::make_unique<Upload>(input_.view().substr(0, head_bytes_),
+                                       head.chunked ? std::nullopt : std::optional(body_bytes_),
+                                       shared_.limits.head, shared_.bodies);
+    owes_continue_ = body_is_held_back;
+    has_waited_long_ = false;
+    input_.consume(head_bytes_);
+    head_bytes_ = body_bytes_ = 0;
+  } else if (body_is_held_back) {
+    output_ += kContinue;
   }
   input_pace_.begin(received_bytes(), Clock::now());
-  return chunked_ && take_chunks(responder);
+  return upload_ && take_upload(responder);
 }
 
-bool Connection::take_chunks(Responder& responder) {
-  const auto taken = chunked_->body.take(input_.view());
+[[gnu::noinline]] bool Connection::take_upload(Responder& responder) {
+  if (!has_upload_room(responder)) return false;
+  if (std::exchange(owes_continue_, false)) output_ += kContinue;
+  const auto taken = upload_->take(input_.view());
   if (const auto* refusal = std::get_if<Refusal>(&taken)) {
     refuse(responder, *refusal);
     return false;
   }
   input_.consume(std::get<std::size_t>(taken));
-  if (!chunked_->body.is_whole()) return false;
-  auto head = parse_head(chunked_->head, shared_.limits.head);
-  return respond(responder, std::get<Head>(head), chunked_->body.view());
+  if (!has_upload_room(responder) || !upload_->is_whole()) return false;
+  if (has_waited_long_ && transport_.has_peer_ended()) {
+    shared_.leaver = exchange_.sender;
+    need_.budget = &shared_.bodies;
+    give_up_need(responder);
+    return false;
+  }
+  auto head = parse_head(upload_->head(), shared_.limits.head);
+  const bool is_answered = respond(responder, std::get<Head>(head), upload_->body());
+  if (phase_ == Phase::reply && !exchange_.batch) upload_->free_body();  // a batch may have to start again
+  return is_answered;
 }
 
-/// Of a request under way, as far as its pace goes by it: in a body without a length, what belongs to the
-/// body.
+bool Connection::has_upload_room(Responder& responder) {
+  const Need need = upload_->need();
+  if (!need) return true;
+  if (exchange_.room && Clock::now() >= exchange_.asked_at + kLongWait) has_waited_long_ = true;
+  if (!exchange_.room.cover(*need.budget, need.bytes)) {
+    need_ = need;
+    return false;
+  }
+  input_pace_.begin(received_bytes(), Clock::now());
+  if (upload_->move_to_memory(std::move(exchange_.room))) return true;
+  refuse(responder, {503, "unavailable", "the node could not read the body from its temporary file; retry"});
+  return false;
+}
+
+/// Of a request under way, as far as its pace goes by it.
 std::size_t Connection::received_bytes() const {
-  return chunked_ ? chunked_->body.view().size() : input_.view().size();
+  return upload_ ? upload_->received_bytes() : input_.view().size();
 }
 
 /// True: it has been answered.
@@ -315,19 +352,18 @@ bool Connection::respond(Responder& responder, Head& head, std::string_view body
     return true;
   }
   auto outcome = responder.respond(head, exchange_, connection_header(), output_);
-  needed_thread_ = outcome.needed_thread;
-  if (needed_thread_) {
-    scanner_.reset();  // whoever may wait reads it anew
-    return false;
-  }
   if (outcome.needs_reply) {
     exchange_.body_bytes = body.size();
     exchange_.caller = std::move(head.caller);
     phase_ = Phase::reply;
     return false;
   }
-  // At most one large answer waits: no further request is taken up before it has been sent.
-  answer_share_ = std::move(outcome.share);
+  if (outcome.needed_thread || outcome.need) {
+    needed_thread_ = outcome.needed_thread;
+    need_ = outcome.need;
+    repeat_request();
+    return false;
+  }
   watch_ = std::move(outcome.watch);
   watch_ ? begin_stream() : end_request();
   return true;
@@ -335,10 +371,31 @@ bool Connection::respond(Responder& responder, Head& head, std::string_view body
 
 /// Answers the request whose reply has come.
 void Connection::finish(Responder& responder) {
-  if (shared_.slow_log != nullptr) note_if_slow(*shared_.slow_log, exchange_, address_);
-  large_body_ = responder.finish(exchange_, connection_header(), output_, answer_share_);
+  if (const std::size_t bytes = exchange_.missing_room(shared_.answers); bytes != 0) {
+    need_ = {&shared_.answers, bytes};
+  } else {
+    if (shared_.slow_log != nullptr) note_if_slow(*shared_.slow_log, exchange_, address_);
+    large_body_ = responder.finish(exchange_, connection_header(), output_);
+  }
   exchange_.clear();
-  end_request();
+  need_ ? repeat_request() : end_request();
+}
+
+/// The request has had no effect, and will be read again.
+void Connection::repeat_request() {
+  if (need_) exchange_.room.release();  // or two could wait for each other
+  scanner_.reset();
+  phase_ = upload_ ? Phase::body : Phase::head;
+}
+
+void Connection::give_up_need(Responder& responder) {
+  const ByteBudget* budget = std::exchange(need_.budget, nullptr);
+  if (shared_.stopping)
+    return refuse(responder, {503, "unavailable", "the node is shutting down; retry on another node"});
+  const std::string what = budget == &shared_.scans    ? "scans are running"
+                           : budget == &shared_.bodies ? "large bodies are being received"
+                                                             : "large responses are being sent";
+  refuse(responder, {429, "overloaded", "too many " + what + "; retry later"});
 }
 
 std::string_view Connection::connection_header() const {
@@ -349,8 +406,12 @@ std::string_view Connection::connection_header() const {
 [[gnu::flatten]] void Connection::end_request() {
   const bool close = closes_ || shared_.stopping;
   input_.consume(head_bytes_ + body_bytes_);
-  chunked_.reset();
-  body_share_.release();
+  upload_.reset();
+  if (exchange_.room) {
+    // At most one large answer waits: no further request is taken up before it has been sent.
+    may_spool_answer_ = output_bytes() > kSmallBytes;
+    may_spool_answer_ ? void(answer_share_ = std::move(exchange_.room)) : exchange_.room.release();
+  }
   scanner_.reset();
   input_deadline_.reset();
   phase_ = close ? Phase::closing : Phase::head;
@@ -362,7 +423,7 @@ std::string_view Connection::connection_header() const {
 /// Nothing more is read: a stream is the last answer of its connection.
 void Connection::begin_stream() {
   input_.release();
-  chunked_.reset();
+  upload_.reset();
   phase_ = Phase::stream;
 }
 
@@ -370,7 +431,7 @@ void Connection::refuse(Responder& responder, const Refusal& refusal) {
   if (shared_.slow_log != nullptr && refusal.body_bytes != 0)
     note_too_large(*shared_.slow_log, refusal.body_bytes, address_);
   // The head may be malformed or incomplete, so look at its bytes.
-  const std::string_view head = chunked_ ? std::string_view(chunked_->head) : input_.view();
+  const std::string_view head = upload_ ? upload_->head() : input_.view();
   responder.refuse(refusal, head.starts_with("HEAD ") || head.starts_with("\r\nHEAD "), output_);
   end_without_body();
 }
@@ -378,8 +439,8 @@ void Connection::refuse(Responder& responder, const Refusal& refusal) {
 /// The answer is there, and what the client may still send is not wanted.
 void Connection::end_without_body() {
   input_.release();
-  chunked_.reset();
-  body_share_.release();
+  upload_.reset();
+  exchange_.room.release();
   input_deadline_.reset();
   phase_ = Phase::closing;
   drains_ = true;
@@ -452,6 +513,33 @@ Wait Connection::drain() {
   return {};
 }
 
+/// If that fails, the body stays in memory.
+[[gnu::noinline]] void Connection::move_to_spool() {
+  if (upload_) return upload_->move_to_spool(shared_.spools);
+  may_spool_answer_ = false;
+  const std::size_t of_output = std::min(written_, output_.size());
+  auto spool = Spool::create(shared_.spools, output_bytes() - written_);
+  if (!spool || !spool->append(std::string_view(output_).substr(of_output)) ||
+      (large_body_ && !spool->append(std::string_view(*large_body_).substr(written_ - of_output))))
+    return;
+  spooled_answer_ = std::move(spool);
+  free_buffer(output_);
+  large_body_.reset();
+  written_ = 0;
+  output_waits_ = false;
+  answer_share_.release();
+  if (read_spool() == Progress::failed) end_without_body();
+}
+
+/// Refills the empty output. Until the last piece, that leaves no room for the next answer.
+[[gnu::noinline]] Connection::Progress Connection::read_spool() {
+  static_assert(kKeptBufferBytes >= kFlushBytes);
+  const bool is_read = spooled_answer_->take(kKeptBufferBytes, output_);
+  if (!is_read) output_.clear();
+  if (!is_read || spooled_answer_->size() == 0) spooled_answer_.reset();
+  return is_read ? Progress::more : Progress::failed;
+}
+
 /// some: all output is sent; none: the client does not take it now; more: it does, but others have waited.
 [[gnu::flatten]] Connection::Progress Connection::flush() {
   const std::size_t end_of_turn = written_ + kSentPerTurn;
@@ -477,16 +565,15 @@ Wait Connection::drain() {
   written_ = 0;
   output_waits_ = false;
   answer_share_.release();
-  return Progress::some;
+  return spooled_answer_ ? read_spool() : Progress::some;
 }
 
 /// some: input came; none: not now; failed: the client has closed or is gone.
 [[gnu::flatten]] Connection::Progress Connection::receive() {
   std::array<char, kReadBytes> piece;
-  const bool is_large_body = has_large_body() && !chunked_;
-  char* const room =
-      is_large_body ? input_.room(kReadBytes, head_bytes_ + body_bytes_ + kReadBytes) : piece.data();
-  const std::size_t size = is_large_body ? input_.room() : piece.size();
+  const bool is_large_body = upload_ != nullptr;
+  char* const room = is_large_body ? input_.room(kUploadReadBytes) : piece.data();
+  const std::size_t size = is_large_body ? kUploadReadBytes : piece.size();
   const auto received = transport_.receive(room, size);
   if (received.status == Transport::Status::closed) return Progress::failed;
   if (received.status != Transport::Status::done) {

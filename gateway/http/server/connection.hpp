@@ -4,6 +4,7 @@
 //   - the head by HeadLimits; the body by its limit and, when large, by Shared::bodies;
 //   - answers: no further request is taken up while kFlushBytes of output wait to be sent, and a large
 //     answer has its share of Shared::answers until the client has taken it;
+//   - a slow transfer whose share others wait for moves to a spool;
 //   - buffers that grew for a large one shrink when it is done.
 // Every wait has a deadline. One request of a connection is under way at a time: answers come in order.
 #pragma once
@@ -21,12 +22,12 @@
 #include "gateway/http/kv/watch.hpp"
 #include "gateway/http/routes.hpp"
 #include "gateway/http/server/byte_budget.hpp"
-#include "gateway/http/server/chunked_body.hpp"
 #include "gateway/http/server/exchange.hpp"
 #include "gateway/http/server/head.hpp"
 #include "gateway/http/server/pace.hpp"
 #include "gateway/http/server/slow_requests.hpp"
 #include "gateway/http/server/transport.hpp"
+#include "gateway/http/server/upload.hpp"
 #include "messages/rpc.hpp"
 
 namespace dkv::http {
@@ -52,9 +53,12 @@ struct Shared {
   ConnectionLimits limits;
   ByteBudget bodies;                    // large ones, while they arrive and are acted upon
   ByteBudget answers;                   // large ones, until they are sent
+  ByteBudget scans;                     // counts those that run, in place of bytes
+  SpoolFolder spools{};
   std::atomic<std::size_t> open{0};     // connections
   std::atomic<std::size_t> streams{0};  // of them, event streams
   std::atomic<std::size_t> waits{0};    // of them, requests with `wait`
+  std::atomic<std::uint64_t> leaver{0};  // the sender whose client has last given up, until RoomQueue takes it
   std::atomic<bool> stopping{false};    // answer what is there, then close
   // Only on a secure node:
   AccessControl* access = nullptr;
@@ -72,6 +76,7 @@ struct Wait {
     output,
     turn,    ///< others have been kept waiting
     thread,  ///< see Connection::needed_thread()
+    room,    ///< see Connection::need()
     reply,   ///< the backend's, to the exchange
     events,  ///< it is a stream from now on: see streams.hpp
   };
@@ -85,9 +90,8 @@ class InputBuffer {
  public:
   std::string_view view() const { return {storage_.data() + begin_, end_ - begin_}; }
   void consume(std::size_t bytes);
-  /// Room for at least `bytes` more; then tell how many came. When it grows, then for no more than
-  /// `expected` in all, unless these bytes need it.
-  char* room(std::size_t bytes, std::size_t expected);
+  /// Room for at least `bytes` more; then tell how many came.
+  char* room(std::size_t bytes);
   std::size_t room() const { return storage_.size() - end_; }
   void add(std::size_t bytes) { end_ += bytes; }
   void append(std::string_view bytes);
@@ -127,10 +131,18 @@ class Connection {
   bool has_ended() const { return has_ended_; }
   /// Goes as far as it can. `timed_out`: the last wait's deadline has passed.
   Wait serve(Responder& responder, bool timed_out);
-  /// Whether it receives a large body, or has a large batch to render. Others would wait meanwhile.
+  /// Whether it receives a large body, has a large batch to render, or uses a spool. Others would wait meanwhile.
   bool has_slow_work() const;
   /// The kind of thread that it needs, when the event loop cannot serve it.
   ThreadKind needed_thread() const { return needed_thread_.value_or(ThreadKind::worker); }
+  /// What it waits for. Put the share into the exchange, and serve() goes on.
+  const Need& need() const { return need_; }
+  /// Ends that wait with an error, which serve() sends.
+  void give_up_need(Responder& responder);
+  /// Whether serve() on a worker would move a body to a spool.
+  bool should_spool() const {
+    return upload_ ? upload_->should_spool() : answer_share_.is_wanted() && may_spool_answer_;
+  }
 
   /// A measure of the work since the last call: the bytes that it has moved, and more for each system call.
   std::size_t take_effort() { return std::exchange(effort_, 0); }
@@ -144,16 +156,17 @@ class Connection {
 
   /// Whether take_request() has something to look at.
   bool has_input() const { return phase_ == Phase::head ? !input_.view().empty() : phase_ == Phase::body; }
-  bool has_large_body() const;
   std::optional<Wait> detect_tls(bool timed_out);
   void complete(Request& request, std::string_view body);
   bool admit(Responder& responder, Request& request, bool awaits_body);
   bool take_request(Responder& responder);
   bool take_head(Responder& responder);
   bool begin_body(Responder& responder, Head& head);
-  bool take_chunks(Responder& responder);
+  bool take_upload(Responder& responder);
+  bool has_upload_room(Responder& responder);
   bool respond(Responder& responder, Head& head, std::string_view body);
   void finish(Responder& responder);
+  void repeat_request();
   std::string_view connection_header() const;
   void end_request();
   std::size_t output_bytes() const { return output_.size() + (large_body_ ? large_body_->size() : 0); }
@@ -166,6 +179,8 @@ class Connection {
   Wait time_out(Responder& responder);
   Wait wait_for_input();
   Wait drain();
+  void move_to_spool();
+  Progress read_spool();
   Progress flush();
   Progress receive();
 
@@ -173,28 +188,28 @@ class Connection {
   Shared& shared_;
   std::string address_;
   Login login_;
+  Caller sender_;  // the user that Exchange::sender stands for
   TerraformClassifier terraform_;
   bool is_stranger_ = false;
   InputBuffer input_;
   std::string output_;
   std::shared_ptr<const std::string> large_body_;  // goes out after it
   std::size_t written_ = 0;                        // of both
+  std::unique_ptr<Spool> spooled_answer_;          // goes out after them
   HeadScanner scanner_;
   Phase phase_ = Phase::head;
   std::size_t head_bytes_ = 0;  // once the head is whole
   std::size_t body_bytes_ = 0;
-  ByteBudget::Share body_share_;
-  /// A body without a length. It is put together beside the input, and so is its head, which is needed then.
-  struct Chunked {
-    std::string head;
-    ChunkedBody body;
-  };
-  std::optional<Chunked> chunked_;
+  std::unique_ptr<Upload> upload_;  // has the head and the body, in place of the input
+  bool owes_continue_ = false;      // the client holds its body back
+  bool has_waited_long_ = false;    // for the room of its body
   bool closes_ = false;  // after the answer to the request under way
   bool is_http_1_0_ = false;
   Exchange exchange_;  // its views are into the input, which stays as it is until the reply
   std::optional<ThreadKind> needed_thread_;  // set if the current thread cannot serve the request
+  Need need_;
   ByteBudget::Share answer_share_;
+  bool may_spool_answer_ = false;
   std::shared_ptr<const WatchAsked> watch_;
   std::size_t effort_ = 0;
   std::size_t drained_ = 0;

@@ -73,10 +73,28 @@ std::vector<Held*> ConnectionTable::busy() {
 }
 
 void ConnectionTable::make_due(Held& held) {
-  if (!std::exchange(held.is_due, true)) due_.push_back(held.fd);
+  if (std::exchange(held.is_due, true)) return;
+  if (held.exchange().sender != due_sender_) return make_other_due(held);
+  due_.push_back(held.fd);
+}
+
+[[gnu::noinline]] void ConnectionTable::make_other_due(const Held& held) {
+  const std::uint64_t sender = held.exchange().sender;
+  if (!due_.empty() || others_due_.size_of(sender) != 0) return others_due_.push(sender, held.fd);
+  due_sender_ = sender;
+  due_.push_back(held.fd);
+}
+
+[[gnu::noinline]] Held* ConnectionTable::pop_other_due() {
+  Held* held = find(others_due_.pop());
+  return held != nullptr && std::exchange(held->is_due, false) ? held : nullptr;
 }
 
 Held* ConnectionTable::pop_due() {
+  if (!others_due_.empty()) {
+    is_turn_of_others_ = due_.empty() || !is_turn_of_others_;
+    if (is_turn_of_others_) return pop_other_due();
+  }
   Held* held = find(due_.front());
   due_.pop_front();
   return held != nullptr && std::exchange(held->is_due, false) ? held : nullptr;

@@ -9,6 +9,7 @@
 #include <optional>
 #include <vector>
 
+#include "actors/runtime/fair_queue.hpp"
 #include "gateway/http/server/connection.hpp"
 
 namespace dkv::http {
@@ -26,9 +27,11 @@ struct Held {
   bool is_due = false;
   std::uint64_t stranger = 0;  // its number among the strangers
   // Of CallQueue:
-  std::uint64_t call_id = 0;      // of the reply that it waits for; 0: none
-  std::uint64_t read_window = 0;  // in which its read was submitted
-  bool may_forward = false;       // its call has gone only to this node
+  std::uint64_t call_id = 0;        // of the reply that it waits for; 0: none
+  bool may_forward = false;         // its call has gone only to this node
+  bool is_paused = false;           // after a refusal; it asks again at its deadline
+  std::uint8_t refusals = 0;        // of this request
+  Clock::time_point gives_up_at{};  // while it is paused
   // Of Waits:
   Waiting* waiting = nullptr;  // the exchange's, until the request is answered
   bool is_probed = false;      // by TCP keepalive
@@ -57,8 +60,14 @@ class ConnectionTable {
   /// All that are not idle.
   std::vector<Held*> busy();
 
+  /// Senders take turns, and each one's connections keep their order.
   void make_due(Held& held);
-  std::size_t due_count() const { return due_.size(); }
+  /// The same for one that waits for nothing else.
+  void await_turn(Held& held) {
+    make_due(held);
+    await(held, Clock::time_point::max());
+  }
+  std::size_t due_count() const { return due_.size() + others_due_.size(); }
   /// Null if that connection has left meanwhile. Requires due_count() > 0.
   Held* pop_due();
 
@@ -70,12 +79,18 @@ class ConnectionTable {
   using List = std::list<Held>;
 
   void place(Held& held, Clock::time_point deadline, bool is_idle);
+  void make_other_due(const Held& held);
+  Held* pop_other_due();
 
   std::vector<std::optional<List::iterator>> by_descriptor_;
   List idle_;  // in the order of their deadlines
   List busy_;
   Clock::time_point look_at_busy_ = Clock::time_point::max();
+  // A FairQueue is too slow for every request, so one sender has a plain queue. The two alternate.
   std::deque<int> due_;
+  std::uint64_t due_sender_ = 0;
+  FairQueue<int> others_due_;
+  bool is_turn_of_others_ = false;
   std::map<std::uint64_t, Held*> strangers_;  // oldest first; some have authenticated since
   std::uint64_t last_stranger_ = 0;
   bool stops_ = false;

@@ -18,6 +18,9 @@ using namespace std::chrono_literals;
 constexpr std::size_t kAcceptsPerTurn = 64;
 /// At the connection limit, strangers may keep one connection in so many.
 constexpr std::size_t kStrangersShare = 10;
+/// A client that only ends its sending does so at once, and still reads its answer. One that has waited for
+/// so long first has given up.
+constexpr std::chrono::milliseconds kHalfCloseTime{100};
 /// Each change is told once, so that nothing has to be set anew between requests.
 constexpr std::uint32_t kAllChanges = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET;
 
@@ -59,7 +62,13 @@ void EventLoop::end() {
   read_mail();
   while (mailbox_.has_replies()) on_reply(mailbox_.next_reply());
   for (auto busy = connections_.busy(); !busy.empty(); busy = connections_.busy()) {
-    for (Held* held : busy) held->call_id != 0 ? give_up(*held) : void(let_go(*held));
+    for (Held* held : busy) {
+      if (held->call_id != 0) {
+        give_up(*held);
+      } else {
+        held->exchange().has_reply() ? serve(*held, false) : void(let_go(*held));
+      }
+    }
   }
   submit();
 }
@@ -80,7 +89,7 @@ bool EventLoop::tell(const WatchNews& news) {
 /// Until the next deadline.
 std::chrono::nanoseconds EventLoop::patience() {
   const auto until = std::min(
-      {connections_.wake_at(), listener_.wake_at(), calls_.wake_at(), batches_.wake_at(), waits_.wake_at()});
+      {connections_.wake_at(), listener_.wake_at(), calls_.wake_at(), room_.wake_at(), waits_.wake_at()});
   const auto now = Clock::now();
   if (connections_.due_count() != 0 || until <= now || mailbox_.has_replies()) return 0ns;
   if (busy_poll_.polls(now)) {
@@ -147,11 +156,15 @@ void EventLoop::serve_due() {
   }
 }
 
+/// The answers that do not fit into the slice wait among the due connections, where senders take turns.
 void EventLoop::answer_replies() {
   if (!mailbox_.has_replies()) return;
   do {
     on_reply(mailbox_.next_reply());
-  } while (mailbox_.has_replies() && !slice_.is_over());
+    if (!mailbox_.has_replies()) break;
+    defers_answers_ = slice_.is_over();
+  } while (true);
+  defers_answers_ = false;
   slice_.read_clock();
   busy_poll_.answered(slice_.now());
 }
@@ -168,7 +181,7 @@ void EventLoop::expire() {
 }
 
 void EventLoop::submit() {
-  batches_.resume(slice_.now());
+  room_.resume(slice_.now());
   waits_.tend(mailbox_);
   calls_.submit();
 }
@@ -212,11 +225,22 @@ void EventLoop::on_events(Held& held, std::uint32_t events) {
   // A connection that returns from a worker reports all that is ready. Sending it back for what it does not
   // wait for would spin.
   if (events == EPOLLOUT && held.awaits == Wait::For::input) return;
-  if ((events & ~std::uint32_t{EPOLLOUT}) != 0)
-    held.connection->expect_input((events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0);
+  const bool has_ended = (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
+  if (has_ended && held.call_id != 0) on_hang_up(held, events);
+  if ((events & ~std::uint32_t{EPOLLOUT}) != 0) held.connection->expect_input(has_ended);
   const bool is_only_input = (events & (EPOLLOUT | EPOLLHUP | EPOLLERR)) == 0;
   if (is_only_input && held.awaits == Wait::For::output) return;
   connections_.make_due(held);
+}
+
+/// Drops a request that has not begun, if its client has gone.
+[[gnu::noinline]] void EventLoop::on_hang_up(Held& held, std::uint32_t events) {
+  const bool is_reset = (events & (EPOLLHUP | EPOLLERR)) != 0;
+  if (!is_reset && (held.connection->has_ended() || slice_.now() < held.exchange().asked_at + kHalfCloseTime))
+    return;
+  if (held.waiting == nullptr) shared_.leaver = held.exchange().sender;
+  if (held.awaits == Wait::For::room) return connections_.await(held, slice_.now());
+  if (held.exchange().abandon() && held.is_paused) held.gives_up_at = {};
 }
 
 void EventLoop::serve(Held& held, bool timed_out) {
@@ -235,8 +259,9 @@ void EventLoop::serve(Held& held, bool timed_out) {
     case Wait::For::thread:
       return to_worker_(let_go(held), false);
     case Wait::For::turn:
-      connections_.make_due(held);
-      return connections_.await(held, Clock::time_point::max());
+      return connections_.await_turn(held);
+    case Wait::For::room:
+      return room_.add(held, slice_.now());
     case Wait::For::input:
     case Wait::For::output:
       if (wait.idle) return connections_.await_idle(held, slice_.now() + shared_.limits.idle_timeout);
@@ -255,7 +280,7 @@ void EventLoop::ask(Held& held) {
   // Before the key, so that its reply comes first.
   if (!exchange.batch && shard_names_.claim_refresh(slice_.now())) calls_.add(ShardNames::question());
   if (exchange.waiting() != nullptr) return waits_.begin(held);
-  exchange.batch ? batches_.add(held, slice_.now()) : calls_.ask_node(held);
+  exchange.batch ? calls_.ask_cluster(held, slice_.now()) : calls_.ask_node(held);
 }
 
 void EventLoop::on_reply(CallPtr call) {
@@ -274,17 +299,30 @@ void EventLoop::answer(Held& held, CallPtr call) {
   held.exchange().take(std::move(call));
   if ((held.waiting != nullptr && waits_.continues(held)) || calls_.continues(held)) return;
   held.call_id = 0;
-  serve(held, false);
+  defers_answers_ ? connections_.await_turn(held) : serve(held, false);
 }
 
-/// Without a reply in time.
+/// The deadline of a connection with a call id has passed.
 void EventLoop::give_up(Held& held) {
+  if (held.awaits == Wait::For::room) {
+    held.connection->give_up_need(responder_);
+    return refuse(held);
+  }
+  if (std::exchange(held.is_paused, false))
+    return is_listening() && slice_.now() < held.gives_up_at ? calls_.end_pause(held) : refuse(held);
   const Waiting* waiting = held.waiting;
   const bool is_owed_reply = waiting == nullptr || waiting->is_asking;
   if (!is_owed_reply && !waiting->ended) return waits_.time_out(held);
   held.may_forward = false;  // there is no time left
+  held.exchange().abandon();
   const Error error = is_owed_reply ? rpc::no_reply(held.exchange().has_writes()) : *waiting->ended;
   answer(held, answered_call({held.call_id, error}));
+}
+
+/// Sends the refusal that the connection has.
+void EventLoop::refuse(Held& held) {
+  held.call_id = 0;
+  serve(held, false);
 }
 
 void EventLoop::review_wait(Held& held) {

@@ -15,10 +15,10 @@
 
 #include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/hosted_loop.hpp"
-#include "gateway/http/server/batch_queue.hpp"
 #include "gateway/http/server/busy_poll.hpp"
 #include "gateway/http/server/listener.hpp"
 #include "gateway/http/server/responder.hpp"
+#include "gateway/http/server/room_queue.hpp"
 #include "gateway/http/server/waits.hpp"
 
 namespace dkv::http {
@@ -30,8 +30,11 @@ class EventLoop final : private HostedLoop {
 
   struct Options {
     std::size_t max_connections = 10'000;
-    std::chrono::milliseconds call_timeout{5'000};  // for the backend's reply
-    std::function<void(HostedLoop*)> run_loop{};    // see HttpServerOptions
+    // See HttpServerOptions.
+    std::chrono::milliseconds call_timeout{};
+    std::chrono::milliseconds retry_time{};
+    std::chrono::milliseconds queue_timeout{};
+    std::function<void(HostedLoop*)> run_loop{};
   };
 
   /// Owns `listener`, a listening, non-blocking socket. Throws std::system_error when the system has no
@@ -71,6 +74,7 @@ class EventLoop final : private HostedLoop {
   bool make_room();
   ConnectionPtr let_go(Held& held);
   void on_events(Held& held, std::uint32_t events);
+  void on_hang_up(Held& held, std::uint32_t events);
   void serve(Held& held, bool timed_out);
   void settle(Held& held, const Wait& wait);
 
@@ -78,6 +82,7 @@ class EventLoop final : private HostedLoop {
   void on_reply(CallPtr call);
   void answer(Held& held, CallPtr call);
   void give_up(Held& held);
+  void refuse(Held& held);
   void review_wait(Held& held);
   void review_waits();
 
@@ -93,11 +98,12 @@ class EventLoop final : private HostedLoop {
 
   // All below belongs to the thread that runs the loop.
   Slice slice_;
+  bool defers_answers_ = false;  // the slice is over
   BusyPoll busy_poll_;
   Responder responder_;
   ConnectionTable connections_;
-  CallQueue calls_{connections_, mailbox_, backend_, slice_, options_.call_timeout};
-  BatchQueue batches_{calls_, shared_.bodies, options_.call_timeout};
+  CallQueue calls_{connections_, mailbox_, backend_, slice_, options_.call_timeout, options_.retry_time};
+  RoomQueue room_{connections_, calls_, shared_, options_.queue_timeout};
   Waits waits_{connections_, calls_, shared_, backend_, options_.max_connections, options_.call_timeout};
 };
 

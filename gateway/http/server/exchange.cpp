@@ -10,7 +10,31 @@ CallPtr Exchange::next_call() {
   if (has_reply_) clear_call();
   if (!call_) call_ = std::make_unique<Call>();
   key->fill(call_->request);
+  sign(*call_);
   return std::move(call_);
+}
+
+void Exchange::sign(Call& call) {
+  call.origin.sender = sender;
+  if (call.origin.abandoned != abandoned_) call.origin.abandoned = abandoned_;
+}
+
+[[gnu::noinline]] bool Exchange::abandon() {
+  // Nobody else would clean up what these leave. A request that waits is cancelled by Waits.
+  if (waiting() != nullptr || (!batch && (key->outlives_client || key->code == OpCode::lease_revoke)))
+    return false;
+  *std::exchange(abandoned_, std::make_shared<std::atomic<bool>>(false)) = true;
+  return true;
+}
+
+std::size_t Exchange::missing_room(ByteBudget& answers) {
+  if (batch) return batch->missing_room(reply(), room);
+  const auto* results = std::get_if<std::vector<OperationResult>>(&reply().body);
+  if (key->code != OpCode::get || results == nullptr || results->empty()) return 0;
+  const OperationResult& found = results->front();
+  const std::size_t bytes = found.value.size() + found.omitted_bytes;
+  if (bytes <= kSmallBytes || key->is_head || key->tags.known.has(found.version)) return 0;
+  return found.omitted_bytes == 0 && room.cover(answers, bytes) ? 0 : bytes;
 }
 
 void Exchange::clear() {
@@ -44,6 +68,7 @@ void Exchange::clear() {
 [[gnu::flatten, gnu::noinline]] void Exchange::clear_call() {
   Call* call = call_.get();
   std::vector<Operation> operations = std::move(call->request.operations);
+  auto abandoned = std::move(call->origin.abandoned);
   std::vector<OperationResult> results;
   if (auto* last = std::get_if<std::vector<OperationResult>>(&call->reply.body)) results.swap(*last);
   recycle_values(results);
@@ -51,6 +76,7 @@ void Exchange::clear() {
   results.clear();
   std::destroy_at(call);
   new (call) Call;
+  call->origin.abandoned.swap(abandoned);
   call->request.operations.swap(operations);
   call->reply.body.emplace<std::vector<OperationResult>>(std::move(results));
   has_reply_ = false;

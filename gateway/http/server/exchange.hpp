@@ -4,6 +4,7 @@
 // The backend owns the call until it replies. If it never does, the exchange makes another.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <memory>
 
@@ -23,6 +24,10 @@ class Exchange {
 
   /// The call for the next attempt of `key`, without id and on_reply.
   CallPtr next_call();
+  /// Tells the backend whose call it is.
+  void sign(Call& call);
+  /// Lets the backend drop the calls so far, unless they have begun. Returns false if the request must go on.
+  bool abandon();
   /// Takes a call back with its reply.
   void take(CallPtr call) {
     call_ = std::move(call);
@@ -31,11 +36,16 @@ class Exchange {
   bool has_reply() const { return has_reply_; }
   /// Requires has_reply().
   rpc::Reply& reply() const { return call_->reply; }
+  /// Requires has_reply(). Returns 0 if `room` holds enough for the answer, or could grow to that. Otherwise
+  /// the request has written nothing, and must start again with so many bytes of `answers`.
+  std::size_t missing_room(ByteBudget& answers);
   /// After the answer. Keeps about 2 KiB, and at most 1 KiB of a value.
   void clear();
 
   std::unique_ptr<KeyRequest> key;  // a spare one while `batch` is set, and between requests
   std::unique_ptr<BatchRequest> batch;
+  ByteBudget::Share room;    // that the request has waited for, or has taken for its answer
+  std::uint64_t sender = 0;  // see Origin::sender
   // For the slow-request log:
   std::size_t body_bytes = 0;
   Caller caller;
@@ -47,6 +57,7 @@ class Exchange {
   void clear_call();
 
   CallPtr call_;
+  std::shared_ptr<std::atomic<bool>> abandoned_ = std::make_shared<std::atomic<bool>>(false);
   bool has_reply_ = false;
 };
 

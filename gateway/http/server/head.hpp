@@ -75,6 +75,7 @@ struct Request {
   Fields fields{};
   bool is_tls = false;
   std::string_view address{};  // the client's
+  std::uint64_t sender = 0;    // see Origin::sender
   Caller caller{};             // set by Api::admit()
   TerraformAction terraform = TerraformAction::none;
 

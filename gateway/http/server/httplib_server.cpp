@@ -48,7 +48,7 @@ class RouteServer final : public httplib::Server {
  public:
   RouteServer() {
     for (const Route& route : routes()) {
-      if (route.kind == Route::Kind::httplib) add(route);
+      if (route.kind == Route::Kind::httplib || route.kind == Route::Kind::scan) add(route);
     }
     Options("/.*", [](const httplib::Request&, httplib::Response& response) { fill({}, response); });
     set_error_handler(HandlerWithResponse([](const httplib::Request&, httplib::Response& response) {

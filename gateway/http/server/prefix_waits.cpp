@@ -187,7 +187,7 @@ ClusterRequest PrefixWaits::begin_read(Group& group, Time now) {
   request.session = std::make_shared<const Session>();  // for the requests that have one
   call.deadline = now + read_timeout_;
   call.reserve_value = [room = group.room, budget = &answers_](std::size_t bytes) {
-    return bytes <= kSmallBytes || room->grow(*budget, bytes);
+    return bytes <= kSmallBytes || room->cover_in_turn(*budget, bytes);
   };
   call.is_for_waits = true;
   return call;

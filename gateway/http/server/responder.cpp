@@ -21,20 +21,23 @@ bool Responder::admit(Request& request, Login& login, bool awaits_body, std::str
   return !refusal;
 }
 
-Responder::Outcome Responder::respond(const Request& request, Exchange& exchange, std::string_view connection,
+Responder::Outcome Responder::respond(Request& request, Exchange& exchange, std::string_view connection,
                                       std::string& output) {
   const auto target = parse_target(request.target);
   const Route* route = target ? route_of(request, target->path) : nullptr;
   if (route == nullptr)
-    return may_wait() ? run_httplib(request, connection, output)
+    return may_wait() ? run_httplib(request, exchange.room, connection, output)
                       : Outcome{.needed_thread = ThreadKind::worker};
   if (is_prefix_wait(request, *target)) return begin_batch(request, *target, exchange, connection, output);
+  if (route->kind == Route::Kind::scan && !exchange.room.cover(shared_.scans, 1))
+    return {.need = {&shared_.scans, 1}};
   if (route->thread > thread_) return {.needed_thread = route->thread};
   if (route->kind == Route::Kind::key || route->kind == Route::Kind::file)
     return begin_key(request, *target, exchange, connection, output);
   if (route->kind == Route::Kind::batch) return begin_batch(request, *target, exchange, connection, output);
   if (route->kind == Route::Kind::stream) return open_stream(*route, request, connection, output);
-  return run_httplib(request, connection, output);
+  request.sender = exchange.sender;
+  return run_httplib(request, exchange.room, connection, output);
 }
 
 Responder::Outcome Responder::begin_key(const Request& request, const Target& target, Exchange& exchange,
@@ -47,7 +50,10 @@ Responder::Outcome Responder::begin_key(const Request& request, const Target& ta
   } catch (const std::exception&) {
     refusal = std::make_unique<Answer>(failed_inside());
   }
-  if (exchange.key) return {.needs_reply = true};
+  if (exchange.key) {
+    if (exchange.room) exchange.key->has_room = true;
+    return {.needs_reply = true};
+  }
   if (!refusal) return {.needed_thread = ThreadKind::worker};
   append_answer(*refusal, request.method == "HEAD", connection, date_.now(), output);
   return {};
@@ -60,6 +66,8 @@ Responder::Outcome Responder::begin_batch(const Request& request, const Target& 
   try {
     auto begun = api_.begin_batch(request, target);
     if (auto* batch = std::get_if<std::unique_ptr<BatchRequest>>(&begun)) {
+      const std::size_t bytes = (*batch)->reserve(exchange.room);
+      if (bytes != 0) return {.need = {&shared_.answers, bytes}};
       exchange.batch = std::move(*batch);
       return {.needs_reply = true};
     }
@@ -82,13 +90,13 @@ Answer Responder::answer_to_reply(Exchange& exchange) {
 
 [[gnu::flatten]] std::shared_ptr<const std::string> Responder::finish(Exchange& exchange,
                                                                       std::string_view connection,
-                                                                      std::string& output,
-                                                                      ByteBudget::Share& share) {
+                                                                      std::string& output) {
   const bool is_head = exchange.batch ? exchange.batch->is_head() : exchange.key->is_head;
   Answer answer = answer_to_reply(exchange);
-  keep_within_limits(answer, is_head, share);
-  if (answer.body.size() > kSmallBytes)
+  if (answer.body.size() > kSmallBytes) {
+    exchange.room.resize(shared_.answers, answer.body.size());
     answer.shared_body = std::make_shared<const std::string>(std::move(answer.body));
+  }
   append_answer(answer, answer.shared_body || is_head, connection, date_.now(), output);
   // The value's buffer returns to its result, which the exchange recycles.
   auto* results = std::get_if<std::vector<OperationResult>>(&exchange.reply().body);
@@ -118,7 +126,7 @@ bool Responder::redirect(const Request& request, std::string& output) {
 Responder::Outcome Responder::open_stream(const Route& route, const Request& request,
                                           std::string_view connection, std::string& output) {
   Outcome outcome;
-  Answer answer = run_handler({&route}, request, outcome.share);
+  Answer answer = run_handler({&route}, request);
   if (answer.watch && shared_.streams >= shared_.limits.max_streams)
     answer =
         answer_to(Error{Errc::overloaded, "too many watches on this node; retry later or use another node"});
@@ -131,42 +139,45 @@ Responder::Outcome Responder::open_stream(const Route& route, const Request& req
   return outcome;
 }
 
-Responder::Outcome Responder::run_httplib(const Request& request, std::string_view connection,
-                                          std::string& output) {
+Responder::Outcome Responder::run_httplib(const Request& request, ByteBudget::Share& room,
+                                          std::string_view connection, std::string& output) {
   Outcome outcome;
   const auto answer_route = [&](const RouteMatch& match) {
-    Answer answer = run_handler(match, request, outcome.share);
+    Answer answer = run_handler(match, request);
+    outcome.need = find_room(match.route, request, answer.body.size(), room);
+    if (outcome.need) answer.body.clear();
     // The server may have begun to stop while the handler ran.
     if (shared_.stopping) connection = kClose;
     if (!connection.empty()) answer.headers.add("Connection", connection);
     answer.headers.add("Date", date_.now());
     return answer;
   };
+  const std::size_t before = output.size();
   serve_with_httplib(request, answer_route, output);
+  if (outcome.need) output.resize(before);
   return outcome;
 }
 
-Answer Responder::run_handler(const RouteMatch& match, const Request& request, ByteBudget::Share& share) {
+Answer Responder::run_handler(const RouteMatch& match, const Request& request) {
   try {
-    Answer answer = api_.answer(match, request);
-    keep_within_limits(answer, request.method == "HEAD", share);
-    return answer;
+    return api_.answer(match, request);
   } catch (const std::exception&) {
     return failed_inside();
   }
 }
 
-void Responder::keep_within_limits(Answer& answer, bool is_head, ByteBudget::Share& share) {
-  if (answer.body.size() <= kSmallBytes || (is_head && !answer.room)) return;
-  if (!answer.room) answer.room = shared_.answers.take(answer.body.size());
-  if (answer.room) {
-    share = std::move(*answer.room);
-    return;
+/// For an answer that has been built. Only a read can start again.
+Need Responder::find_room(const Route* route, const Request& request, std::size_t bytes,
+                          ByteBudget::Share& room) {
+  if (bytes <= kSmallBytes || request.method == "HEAD") return {};
+  if (route != nullptr && route->kind == Route::Kind::scan) {
+    // Else it keeps its turn among the scans, which bounds their pages too.
+    if (ByteBudget::Share share; share.cover(shared_.answers, bytes)) room = std::move(share);
+    return {};
   }
-  Answer refusal = no_room();
-  if (const auto shard = answer.headers.find("X-Shard"); !shard.empty())
-    refusal.headers.add("X-Shard", shard);
-  answer = std::move(refusal);
+  if (request.is_read() && !room.cover(shared_.answers, bytes)) return {&shared_.answers, bytes};
+  room.resize(shared_.answers, bytes);
+  return {};
 }
 
 }  // namespace dkv::http

@@ -15,10 +15,10 @@ class Responder {
  public:
   /// What has become of a request. Nothing set: its answer has been appended.
   struct Outcome {
-    ByteBudget::Share share{};                  // of Shared::answers, for a large answer until it is sent
     std::shared_ptr<const WatchAsked> watch{};  // what was appended begins an event stream
     bool needs_reply = false;                   // the exchange holds a key or a batch; then comes finish()
     std::optional<ThreadKind> needed_thread{};  // nothing was done: repeat the request on such a thread
+    Need need{};                                // likewise: repeat it with this share in the exchange
   };
 
   Responder(Api& api, Shared& shared, ThreadKind thread = ThreadKind::event_loop)
@@ -29,13 +29,12 @@ class Responder {
   /// See Api::admit(). False: the refusal has been appended.
   bool admit(Request& request, Login& login, bool awaits_body, std::string_view connection,
              std::string& output);
-  /// `connection`: "" or what the header of this name must say.
-  Outcome respond(const Request& request, Exchange& exchange, std::string_view connection,
-                  std::string& output);
-  /// Appends the answer to the exchange's reply. Returns a large body instead of appending it, and sets
-  /// `share` to its room.
+  /// `connection`: "" or what the header of this name must say. The exchange's room pays for a large answer.
+  Outcome respond(Request& request, Exchange& exchange, std::string_view connection, std::string& output);
+  /// Appends the answer to the exchange's reply, but returns a large body instead of appending it. Requires
+  /// that the exchange misses no room.
   std::shared_ptr<const std::string> finish(Exchange& exchange, std::string_view connection,
-                                            std::string& output, ByteBudget::Share& share);
+                                            std::string& output);
   /// Appends an answer that closes.
   void refuse(const Refusal& refusal, bool is_head, std::string& output);
 
@@ -52,11 +51,10 @@ class Responder {
   Answer answer_to_reply(Exchange& exchange);
   Outcome open_stream(const Route& route, const Request& request, std::string_view connection,
                       std::string& output);
-  Outcome run_httplib(const Request& request, std::string_view connection, std::string& output);
-  Answer run_handler(const RouteMatch& match, const Request& request, ByteBudget::Share& share);
-  /// Takes a share for a large body that is going to be sent. Only reads have one without room, so refusing
-  /// it loses nothing.
-  void keep_within_limits(Answer& answer, bool is_head, ByteBudget::Share& share);
+  Outcome run_httplib(const Request& request, ByteBudget::Share& room, std::string_view connection,
+                      std::string& output);
+  Answer run_handler(const RouteMatch& match, const Request& request);
+  Need find_room(const Route* route, const Request& request, std::size_t bytes, ByteBudget::Share& room);
 
   Api& api_;
   Shared& shared_;

@@ -19,6 +19,10 @@ namespace {
 
 /// Room for form fields around a value of the largest size.
 constexpr std::size_t kBodySlackBytes = 4096;
+/// Bodies and answers up to this size need not wait behind larger ones.
+constexpr std::size_t kPassingBytes = std::size_t{2} << 20;
+/// Spools take descriptors beyond those of the connections, which leave at least a fifth as many.
+constexpr std::size_t kConnectionsPerSpool = 10;
 /// For readiness, status and metrics: enough for a few load balancers and scrapers at once.
 constexpr std::size_t kMonitorThreads = 8;
 /// TLS handshakes get at most half of the processors, so that a flood of them leaves time for requests.
@@ -54,12 +58,14 @@ class HttpServer::Impl {
   Impl(HttpServerOptions options, Backend& backend)
       : options_(std::move(options)),
         backend_(backend),
-        shared_{limits_of(options_), http::ByteBudget(options_.max_body_memory_bytes),
-                http::ByteBudget(options_.max_answer_memory_bytes)},
+        shared_{limits_of(options_), http::ByteBudget(options_.max_body_memory_bytes, kPassingBytes),
+                http::ByteBudget(options_.max_answer_memory_bytes, kPassingBytes), http::ByteBudget(options_.max_scans)},
         api_({options_.node_name, options_.max_value_bytes, options_.call_timeout,
               std::min(options_.max_value_bytes, options_.max_answer_memory_bytes), options_.forwards,
               options_.allowed_origins, options_.own_host, options_.is_foreign, options_.access.get()},
              backend, shared_.answers) {
+    shared_.spools.path = options_.spool_folder;
+    shared_.spools.max_files = options_.max_connections / kConnectionsPerSpool;
     shared_.access = options_.access.get();
     shared_.slow_log = options_.slow_log.get();
   }
@@ -86,7 +92,7 @@ class HttpServer::Impl {
           [this](const ScanOptions& page) { return backend_.scan(page); });
       loop_ = std::make_unique<http::EventLoop>(
           listener->release(), shared_,
-          http::EventLoop::Options{options_.max_connections, options_.call_timeout, options_.run_loop}, api_,
+          http::EventLoop::Options{options_.max_connections, options_.call_timeout, options_.retry_time, options_.queue_timeout, options_.run_loop}, api_,
           backend_, [this](http::ConnectionPtr connection, bool timed_out) {
             http::Workers& threads = threads_for(*connection);
             threads.add(std::move(connection), timed_out);

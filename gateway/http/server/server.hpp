@@ -36,6 +36,7 @@ struct HttpServerOptions {
   std::vector<std::string> allowed_origins{};
   std::string own_host{};
   std::size_t threads = 64;  // for scans, administration, and large bodies and batches
+  std::size_t max_scans = 16;  // at once
   std::size_t max_connections = 10'000;
   std::size_t max_streams = 5'000;  // of them
   /// What the clients of event streams have not taken yet: past it, those who are behind are cut.
@@ -43,8 +44,15 @@ struct HttpServerOptions {
   // Over all connections: large bodies until they are acted upon, large answers until they are sent.
   std::size_t max_body_memory_bytes = std::size_t{256} << 20;
   std::size_t max_answer_memory_bytes = std::size_t{256} << 20;
+  /// For the temporary files of slow transfers. Empty: they keep their memory.
+  std::string spool_folder{};
 
+  /// For memory, or for a turn among the scans. Then the request gets 429.
+  std::chrono::milliseconds queue_timeout{30'000};
   std::chrono::milliseconds call_timeout{5'000};  // for the backend's answer
+  /// A call that is refused as overloaded is repeated for so long. The last attempt needs the rest of
+  /// `call_timeout`, or its outcome would be unknown.
+  std::chrono::milliseconds retry_time{4'000};
   /// From a request's first byte to the end of its head. A TLS handshake gets the same time.
   std::chrono::milliseconds head_timeout{5'000};
   /// Between requests. Longer than load balancers keep theirs, 60 to 600 s: if ours ended first, a request

@@ -8,6 +8,7 @@
 #include <netinet/tcp.h>
 #include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <poll.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -90,6 +91,11 @@ Transport::Transfer Transport::receive(char* data, std::size_t size) {
   clear_tls_errors();
   if (SSL_read_ex(session_.get(), data, size, &bytes) != 1) return {status_after(0)};
   return {Status::done, bytes, is_socket_drained_ && !has_buffered_input()};
+}
+
+bool Transport::has_peer_ended() const {
+  pollfd socket{fd_, POLLRDHUP, 0};
+  return ::poll(&socket, 1, 0) > 0;
 }
 
 bool Transport::has_buffered_input() const { return session_ && SSL_has_pending(session_.get()) == 1; }

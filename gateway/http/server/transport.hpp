@@ -42,6 +42,8 @@ class Transport {
   Transfer receive(char* data, std::size_t size);
   /// Whether input has been read from the socket, which will not report it again.
   bool has_buffered_input() const;
+  /// Whether the client has ended its sending, even if input is still unread.
+  bool has_peer_ended() const;
   /// After needs_output, the next call must start with the same bytes. `more`: another call follows at once.
   Transfer send(std::string_view bytes, bool more = false);
   /// Tells the client that nothing follows. From then on, receive() does not decrypt.

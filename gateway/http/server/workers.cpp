@@ -12,7 +12,8 @@ void Workers::add(ConnectionPtr connection, bool timed_out) {
   {
     const std::lock_guard lock(mutex_);
     if (ends_) return;
-    queue_.push_back({std::move(connection), timed_out});
+    const std::uint64_t sender = connection->exchange().sender;
+    queue_.push(sender, {std::move(connection), timed_out});
   }
   came_.notify_one();
 }
@@ -36,8 +37,7 @@ bool Workers::next(Task& task) {
   std::unique_lock lock(mutex_);
   came_.wait(lock, [this] { return ends_ || !queue_.empty(); });
   if (queue_.empty()) return false;
-  task = std::move(queue_.front());
-  queue_.pop_front();
+  task = queue_.pop();
   return true;
 }
 

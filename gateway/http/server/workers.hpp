@@ -1,14 +1,14 @@
 // The threads that serve connections where that may take long: each waits for the backend's answer within
-// it. The queue is bounded by the number of connections.
+// it. The queue is bounded by the number of connections, and senders take turns in it.
 #pragma once
 
 #include <condition_variable>
-#include <deque>
 #include <functional>
 #include <mutex>
 #include <thread>
 #include <vector>
 
+#include "actors/runtime/fair_queue.hpp"
 #include "gateway/http/server/connection.hpp"
 
 namespace dkv::http {
@@ -39,7 +39,7 @@ class Workers {
   const Serve serve_;
   std::mutex mutex_;
   std::condition_variable came_;
-  std::deque<Task> queue_;
+  FairQueue<Task> queue_;
   bool ends_ = false;
   std::vector<std::thread> threads_;
 };

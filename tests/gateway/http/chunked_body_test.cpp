@@ -13,16 +13,15 @@ class Chunks : public ::testing::Test {
 
   /// The status that the body is refused with, 0 for one that is whole, -1 when more is needed.
   int verdict(std::string_view bytes) {
-    ChunkedBody body(limits, memory);
-    const auto taken = body.take(bytes);
+    ChunkedBody body(limits);
+    body_.clear();
+    const auto taken = body.take(bytes, body_);
     if (const auto* refusal = std::get_if<Refusal>(&taken)) return refusal->status;
     taken_ = std::get<std::size_t>(taken);
-    body_ = body.view();
     return body.is_whole() ? 0 : -1;
   }
 
   HeadLimits limits;
-  ByteBudget memory{300'000};
   std::size_t taken_ = 0;
   std::string body_;
 };
@@ -37,13 +36,14 @@ TEST_F(Chunks, AreOneBody) {
 TEST_F(Chunks, MayBeCutAnywhere) {
   const std::string bytes = "5\r\nhello\r\n1\r\n!\r\n0\r\nTrailer: x\r\n\r\n";
   for (std::size_t cut = 0; cut < bytes.size(); ++cut) {
-    ChunkedBody body(limits, memory);
-    const auto first = std::get<std::size_t>(body.take(std::string_view(bytes).substr(0, cut)));
+    ChunkedBody body(limits);
+    std::string text;
+    const auto first = std::get<std::size_t>(body.take(std::string_view(bytes).substr(0, cut), text));
     EXPECT_FALSE(body.is_whole()) << cut;
-    const auto second = std::get<std::size_t>(body.take(std::string_view(bytes).substr(first)));
+    const auto second = std::get<std::size_t>(body.take(std::string_view(bytes).substr(first), text));
     EXPECT_EQ(first + second, bytes.size()) << cut;
     EXPECT_TRUE(body.is_whole()) << cut;
-    EXPECT_EQ(body.view(), "hello!") << cut;
+    EXPECT_EQ(text, "hello!") << cut;
   }
 }
 
@@ -63,18 +63,6 @@ TEST_F(Chunks, HaveTheLimitOfAnyBody) {
   const std::string half = "186a0\r\n" + std::string(100'000, 'x') + "\r\n";
   EXPECT_EQ(verdict(half + half + "0\r\n\r\n"), 0);
   EXPECT_EQ(verdict(half + half + "1\r\n"), 413);
-}
-
-TEST_F(Chunks, TakeMemoryOfTheBudgetAsTheyCome) {
-  const std::string chunk = "186a0\r\n" + std::string(100'000, 'x') + "\r\n";
-  ChunkedBody first(limits, memory);
-  first.take(chunk);
-  EXPECT_EQ(verdict(chunk), -1) << "both fit";
-  auto rest = memory.take(150'000);
-  ASSERT_TRUE(rest);
-  EXPECT_EQ(verdict(chunk), 429);
-  rest->release();
-  EXPECT_EQ(verdict(chunk), -1);
 }
 
 }  // namespace

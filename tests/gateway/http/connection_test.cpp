@@ -2,75 +2,62 @@
 #include "gateway/http/server/connection.hpp"
 
 #include <algorithm>
-#include <atomic>
 #include <gtest/gtest.h>
-#include <limits>
-#include <thread>
-#include <vector>
 
 namespace dkv::http {
 namespace {
 
 using namespace std::chrono_literals;
 
-constexpr std::size_t kUnknown = std::numeric_limits<std::size_t>::max();
 constexpr std::size_t kLarge = std::size_t{16} << 20;
 
-void fill(InputBuffer& buffer, std::size_t bytes, std::size_t expected) {
+void fill(InputBuffer& buffer, std::size_t bytes) {
   while (buffer.view().size() < bytes) {
-    char* const room = buffer.room(8192, expected);
+    char* const room = buffer.room(8192);
     const auto piece = std::min<std::size_t>(8192, bytes - buffer.view().size());
     std::fill_n(room, piece, 'x');
     buffer.add(piece);
   }
 }
 
-TEST(InputBuffer, GrowsNoFurtherThanExpected) {
-  InputBuffer buffer;
-  fill(buffer, kLarge / 2 + 1, kLarge + 100);
-  EXPECT_LE(buffer.view().size() + buffer.room(), kLarge + 100);
-  EXPECT_EQ(buffer.view(), std::string(kLarge / 2 + 1, 'x'));
-}
-
 TEST(InputBuffer, ShrinksAfterALargeRequestAlsoWhenTheNextHasBegun) {
   InputBuffer buffer;
-  fill(buffer, kLarge, kUnknown);
-  std::copy_n("next", 4, buffer.room(4, kUnknown));
+  fill(buffer, kLarge);
+  std::copy_n("next", 4, buffer.room(4));
   buffer.add(4);
   buffer.consume(kLarge);
   EXPECT_EQ(buffer.view(), "next");
   EXPECT_LT(buffer.room(), std::size_t{1} << 20);
-  fill(buffer, 100'000, kUnknown);
+  fill(buffer, 100'000);
   EXPECT_EQ(buffer.view(), "next" + std::string(99'996, 'x'));
 }
 
 TEST(ByteBudget, GivesNoMoreThanItHas) {
   ByteBudget budget(100);
-  auto first = budget.take(60);
-  ASSERT_TRUE(first);
-  EXPECT_FALSE(budget.take(41));
-  auto rest = budget.take(40);
-  ASSERT_TRUE(rest);
-  EXPECT_FALSE(budget.take(1));
-  *rest = std::move(*first);  // gives its own back
-  EXPECT_TRUE(budget.take(40));
-  rest->release();
-  EXPECT_TRUE(budget.take(100));
+  ByteBudget::Share first;
+  ByteBudget::Share rest;
+  ASSERT_TRUE(first.cover(budget, 60));
+  EXPECT_FALSE(rest.cover(budget, 41));
+  ASSERT_TRUE(rest.cover(budget, 40));
+  EXPECT_FALSE(first.cover(budget, 61));
+  rest = std::move(first);  // gives its own back
+  EXPECT_TRUE(rest.cover(budget, 1000)) << "more than all is all";
+  rest.resize(budget, 30);
+  EXPECT_TRUE(ByteBudget::Share().cover(budget, 70));
+  EXPECT_FALSE(ByteBudget::Share().cover(budget, 71));
 }
 
-TEST(ByteBudget, GivesWhoWaitsWhatOthersGiveBack) {
-  ByteBudget budget(100);
-  EXPECT_FALSE(budget.take_within(101, 0ms));
-  std::vector<std::thread> threads;
-  std::atomic<int> served = 0;
-  for (int i = 0; i < 16; ++i) {
-    threads.emplace_back([&] {
-      for (int j = 0; j < 100; ++j) served += budget.take_within(60, 1min).has_value() ? 1 : 0;
-    });
-  }
-  for (std::thread& thread : threads) thread.join();
-  EXPECT_EQ(served, 16 * 100);
-  EXPECT_TRUE(budget.take(100));
+TEST(ByteBudget, LetsOnlySmallSharesPassAQueueAndOnlyWhileItMoves) {
+  ByteBudget budget(100, 10);
+  ByteBudget::Share share;
+  budget.set_demand(ByteBudget::Demand::waiting);
+  EXPECT_FALSE(share.cover(budget, 11));
+  EXPECT_TRUE(share.cover(budget, 5));
+  EXPECT_FALSE(share.is_wanted());
+  budget.set_demand(ByteBudget::Demand::stalled);
+  EXPECT_TRUE(share.is_wanted());
+  EXPECT_FALSE(share.cover(budget, 6));
+  EXPECT_TRUE(share.cover_in_turn(budget, 100));
 }
 
 TEST(Pace, EndsATransferThatStandsStillAfterOneWindow) {

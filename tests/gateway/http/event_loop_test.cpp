@@ -57,7 +57,8 @@ TEST_F(EventLoop, BatchesThatWaitHoldNoThread) {
   for (auto& client : clients) EXPECT_EQ(client.receive().status, 200);
 }
 
-TEST_F(EventLoop, ABatchWaitsForTheMemoryOfAnotherOnlyWhileThatMakesProgress) {
+TEST_F(EventLoop, ABatchWaitsForTheMemoryOfAnotherOnlyUntilTheQueueTimesOut) {
+  options.queue_timeout = 100ms;
   options.call_timeout = 60s;
   options.max_answer_memory_bytes = kMaxValueBytes;  // for one batch that both writes and reads
   const std::string body = R"({"operations":[{"op":"put","key":"k","value":"v"},{"op":"get","key":"k"}]})";

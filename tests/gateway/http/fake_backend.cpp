@@ -172,6 +172,7 @@ Result<ScanResult> FakeBackend::scan(const ScanOptions& options) {
 OperationResult FakeBackend::perform(const Operation& operation) {
   ++operations_;
   if (answers_all) return *answers_all;
+  if (overloads > 0) return OperationResult::failed(Errc::overloaded, std::to_string(overloads--));
   if (two_shards().slots[slot_of(operation.key).value] != ShardId{1}) return moved(operation.key);
   return perform_here(operation);
 }
@@ -192,6 +193,8 @@ OperationResult FakeBackend::perform_here(const Operation& operation) {
   if (found == records_.end()) return OperationResult::failed(Errc::not_found, "no such key");
   result.version = found->second.version;
   if (operation.code == OpCode::get) result.value = found->second.value;
+  if (omits_large_values && result.value.size() > operation.max_value_bytes)
+    result.omitted_bytes = static_cast<std::uint32_t>(std::exchange(result.value, {}).size());
   if (operation.tells_type && !found->second.content_type.empty())
     result.content_type = std::make_shared<const std::string>(found->second.content_type);
   if (operation.code == OpCode::remove) records_.erase(found);
@@ -239,6 +242,11 @@ void FakeBackend::lose_held_calls() {
 void FakeBackend::await_held(int count) {
   std::unique_lock lock(mutex_);
   changed_.wait(lock, [&] { return waiting_ >= count; });
+}
+
+std::ptrdiff_t FakeBackend::abandoned_calls() const {
+  const std::lock_guard lock(mutex_);
+  return std::ranges::count_if(submitted_, [](const CallPtr& one) { return one->origin.is_abandoned(); });
 }
 
 std::size_t FakeBackend::operations() const {

@@ -45,6 +45,8 @@ class FakeBackend : public Backend {
   std::optional<Error> refuses_all;            // every request as a whole
   std::optional<OperationResult> answers_all;  // every operation
   std::string moves_to_node = "mumbai";        // keys of the other shard
+  int overloads = 0;                           // so many operations are refused first
+  bool omits_large_values = false;             // false: as a node of an older release
   bool throws = false;
   bool replies_last_first = false;   // at release()
   Topology topology = two_shards();  // what it says that it has
@@ -63,6 +65,8 @@ class FakeBackend : public Backend {
   /// Returns once `count` operations are waiting.
   void await_held(int count);
 
+  /// Among those for this node that are waiting.
+  std::ptrdiff_t abandoned_calls() const;
   std::size_t operations() const;
   std::size_t topology_fetches() const;
   std::map<std::string, std::string> records() const;

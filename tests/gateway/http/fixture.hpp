@@ -17,6 +17,7 @@ class ServerTest : public ::testing::Test {
     options.port = 0;
     options.node_name = "delhi";
     options.threads = 8;
+    options.retry_time = {};
     options.run_loop = [this](HostedLoop* loop) { loop_host_.host(loop); };
   }
   ~ServerTest() override { backend.release(); }

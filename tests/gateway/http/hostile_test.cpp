@@ -159,7 +159,10 @@ TEST_F(Hostile, AClientThatDoesNotReadHoldsNoThread) {
 /// Clients that ask for a value far beyond what sockets hold, and read no more than its first bytes.
 class Deaf : public Hostile {
  protected:
-  Deaf() { options.max_answer_memory_bytes = kMaxValueBytes * 5 / 2; }
+  Deaf() {
+    options.max_answer_memory_bytes = kMaxValueBytes * 5 / 2;
+    options.queue_timeout = 100ms;
+  }
   ~Deaf() override { allowed_operations = backend.operations(); }
 
   /// Asks again where there was no room: the server may not have noted yet that another was read to its end.
@@ -214,14 +217,12 @@ TEST_F(Deaf, UnreadAnswersShareABudget) {
   ask("PUT", small, "value");
   std::optional<RawClient> first(ask_without_reading());
   auto second = ask_without_reading();
-  auto third = connect();
-  third.send(request("GET", path));
-  const auto refused_one = third.receive();
+  const auto refused_one = ask("GET", path);
   EXPECT_EQ(refused_one.status, 429);
   EXPECT_EQ(refused_one.header("retry-after"), "1");
-  EXPECT_EQ(refused_one.header("x-shard"), "delhi");
   EXPECT_EQ(refused_one.header("etag"), "");
   EXPECT_NE(refused_one.body.find("\"overloaded\""), std::string::npos);
+  auto third = connect();
   third.send(request("HEAD", path) + request("GET", small));
   EXPECT_EQ(third.receive(false).header("content-length"), std::to_string(kMaxValueBytes));
   EXPECT_EQ(third.receive().body, "value") << "small answers need no room";
@@ -279,14 +280,6 @@ TEST_F(Hostile, ARequestCutAtAnyByteIsNotExecuted) {
   }
 }
 
-TEST_F(Hostile, ALargeBodyWithoutALengthNeedsRoomToo) {
-  options.max_body_memory_bytes = 1'000'000;
-  auto client = connect();
-  client.send(request("PUT", path, "", "Transfer-Encoding: chunked\r\n") + "200000\r\n");
-  client.send(std::string(0x200000, 'x'));
-  EXPECT_EQ(client.receive().status, 429);
-}
-
 TEST_F(Hostile, ABodyWithoutALengthHasADeadlineToo) {
   options.transfer_timeout = 100ms;
   const std::string head = request("PUT", path, "", "Transfer-Encoding: chunked\r\n");
@@ -306,6 +299,7 @@ TEST_F(Hostile, ABodyWithoutALengthHasADeadlineToo) {
 
 TEST_F(Hostile, LargeBodiesShareABudget) {
   options.max_body_memory_bytes = 1'000'000;
+  options.queue_timeout = 100ms;
   allowed_operations = 1;
   const std::string half =
       "PUT " + path + " HTTP/1.1\r\nHost: a\r\nContent-Length: 600000\r\nExpect: 100-continue\r\n\r\n";
@@ -317,6 +311,8 @@ TEST_F(Hostile, LargeBodiesShareABudget) {
   const auto refused_one = second.receive();
   EXPECT_EQ(refused_one.status, 429);
   EXPECT_EQ(refused_one.header("retry-after"), "1");
+  const std::string chunks = request("PUT", path, "", "Transfer-Encoding: chunked\r\n") + "20000\r\n";
+  EXPECT_EQ(ask_raw(chunks + std::string(0x20000, 'x')).status, 429);
   first.send(std::string(600'000, 'x'));
   EXPECT_EQ(first.receive().status, 201);
   auto third = connect();

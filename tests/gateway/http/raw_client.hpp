@@ -25,8 +25,8 @@ struct Response {
 /// One connection. Reads give up after 10 s: then a test has failed.
 class RawClient {
  public:
-  /// `receive_buffer_bytes`: what the system holds for it unread, when not 0.
-  explicit RawClient(std::uint16_t port, int receive_buffer_bytes = 0);
+  /// `receive_buffer_bytes`: what the system holds for it unread, when not 0. It connects from 127.0.0.`host`.
+  explicit RawClient(std::uint16_t port, int receive_buffer_bytes = 0, int host = 1);
   ~RawClient();
   RawClient(RawClient&& other) noexcept;
   RawClient(const RawClient&) = delete;

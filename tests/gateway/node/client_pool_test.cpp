@@ -25,26 +25,17 @@ class DeadPool : public testing::Test {
     threads_.clear();
   }
 
-  ClientPool pool_{{.seeds = {"127.0.0.1:1"}, .deadline = 5s}, 1};
+  std::atomic<int> calls_ = 0;
+  ClientPool pool_{{.seeds = {"127.0.0.1:1"}, .deadline = 5s}, {.endpoint = "127.0.0.1:1", .submit = [this](CallPtr) { ++calls_; }}, 1};
   std::vector<std::thread> threads_;
   std::atomic<int> refused_ = 0;
   std::atomic<int> asked_ = 0;
 };
 
-TEST_F(DeadPool, RefusesSoonWhenManyWaitAlready) {
-  ask(40);
-  const auto end = std::chrono::steady_clock::now() + 30s;
-  while (refused_ < 40 - 1 - 16 && std::chrono::steady_clock::now() < end) std::this_thread::yield();
-  EXPECT_GE(refused_, 40 - 1 - 16) << "one asks, sixteen wait";
-  EXPECT_EQ(asked_, 0) << "and nobody has waited for that";
-  pool_.stop();
-  join();
-}
-
 TEST_F(DeadPool, NobodyWaitsOnceItIsStopped) {
   ask(40);
   const auto end = std::chrono::steady_clock::now() + 30s;
-  while (refused_ < 40 - 1 - 16 && std::chrono::steady_clock::now() < end) std::this_thread::yield();
+  while (calls_ == 0 && std::chrono::steady_clock::now() < end) std::this_thread::yield();
   pool_.stop();
   while (refused_ < 40 - 1 && std::chrono::steady_clock::now() < end) std::this_thread::yield();
   EXPECT_EQ(refused_, 40 - 1);

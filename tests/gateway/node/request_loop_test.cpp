@@ -58,6 +58,8 @@ class RequestLoopTest : public ::testing::Test {
     std::vector<ClusterRequest> requests;
     requests.push_back({make_call(std::move(request), keep_reply), std::chrono::steady_clock::now() + timeout,
                         std::move(reserve_value)});
+    requests.back().call->origin.sender = sender_;
+    requests.back().call->origin.abandoned = abandoned_;
     loop_->submit(std::move(requests));
   }
 
@@ -77,6 +79,8 @@ class RequestLoopTest : public ::testing::Test {
   const Operation local_get_{OpCode::get, local_key_, ""};
   const Operation remote_get_{OpCode::get, remote_key_, ""};
   const Operation remote_put_{OpCode::put, remote_key_, "v"};
+  std::uint64_t sender_ = 0;
+  std::shared_ptr<std::atomic<bool>> abandoned_;
   std::mutex mutex_;
   std::condition_variable came_;
   std::map<std::uint64_t, rpc::Reply> replies_;
@@ -128,6 +132,50 @@ TEST_F(RequestLoopTest, RefusesRequestsBeyondItsMemoryAndAfterItsEnd) {
   loop_->stop();
   submit(3, {local_get_});
   EXPECT_EQ(results(3).at(0).code, Errc::overloaded);
+}
+
+TEST_F(RequestLoopTest, StopsRetryingAnAbandonedRequest) {
+  other_.set_script([](const rpc::Request& request) {
+    return std::vector{rpc::encode(rpc::Reply{request.request_id, Error{Errc::overloaded, "later"}})};
+  });
+  abandoned_ = std::make_shared<std::atomic<bool>>(false);
+  submit(1, {remote_get_});
+  while (other_.requests() < 2) std::this_thread::sleep_for(1ms);
+  *abandoned_ = true;
+  EXPECT_NE(results(1).at(0).code, Errc::ok);
+}
+
+TEST_F(RequestLoopTest, ServesAllRequestsOfSendersThatTakeTurns) {
+  for (std::uint64_t id = 1; id <= 20; ++id) {
+    sender_ = id % 10 == 1 ? 1 : 2;
+    submit(id, std::vector(2048, local_get_));
+  }
+  for (std::uint64_t id = 1; id <= 20; ++id) EXPECT_EQ(results(id).back().value, "local");
+}
+
+TEST(SenderWindows, LimitASenderOnlyBesideAnotherAndOnlyForAWindow) {
+  SenderWindows windows;
+  SenderWindows::Clock::time_point now{1h};
+  const auto fills = [&](std::uint64_t sender) {
+    windows.advance(now);
+    windows.note_arrival(sender);
+    return windows.start(sender, SenderWindows::kMaxCost);
+  };
+  fills(1);
+  EXPECT_TRUE(windows.may_start(1));
+  const auto work = fills(2);
+  EXPECT_TRUE(windows.may_start(1) && !windows.may_start(2));
+  windows.end(work);
+  EXPECT_TRUE(windows.may_start(2));
+  const auto late = fills(2);
+  windows.advance(now += SenderWindows::kWindow);
+  EXPECT_TRUE(windows.may_start(2));
+  fills(2);
+  windows.end(late);
+  EXPECT_FALSE(windows.may_start(2));
+  now += 2 * SenderWindows::kActiveTime;
+  fills(2);
+  EXPECT_TRUE(windows.may_start(2));
 }
 
 /// The loop believes that every key is local. The test answers for the router what is sent directly.

@@ -1,0 +1,218 @@
+// Requests that need memory, or a turn among the scans, wait for it.
+#include <csignal>
+#include <filesystem>
+#include <gtest/gtest.h>
+#include <sys/resource.h>
+#include <thread>
+
+#include "gateway/http/server/upload.hpp"
+#include "tests/gateway/http/fixture.hpp"
+
+namespace dkv::testing {
+namespace {
+
+using namespace std::chrono_literals;
+
+/// No part of it equals another.
+std::string numbered(std::size_t bytes) {
+  std::string text;
+  for (int i = 0; text.size() < bytes; ++i) text += std::to_string(i) + ' ';
+  text.resize(bytes);
+  return text;
+}
+
+class Room : public ServerTest {
+ protected:
+  Room() {
+    options.call_timeout = options.transfer_timeout = options.queue_timeout = 300s;
+    options.max_body_memory_bytes = 1'000'000;
+    options.max_answer_memory_bytes = kMaxValueBytes;
+    options.spool_folder = std::filesystem::temp_directory_path();
+  }
+
+  /// A PUT that has its room, and has sent nothing of its body.
+  RawClient begin_upload(const std::string& headers = "Content-Length: 600000\r\n") {
+    auto client = connect();
+    client.send(request("PUT", path, "", headers + "Expect: 100-continue\r\n"));
+    EXPECT_TRUE(client.receives_continue());
+    return client;
+  }
+  /// It takes all the room for answers.
+  static std::string mixed_batch(const std::string& name) {
+    return request(
+        "POST", "/v1/batch",
+        R"({"operations":[{"op":"put","key":")" + name + R"(","value":""},{"op":"get","key":"k"}]})");
+  }
+  /// Returns once the loop has read what was sent from this host.
+  void await_loop(int host = 1) {
+    RawClient client(server().port(), 0, host);
+    client.send(request("GET", "/healthz"));
+    EXPECT_EQ(client.receive().status, 200);
+  }
+
+  const std::string key = key_of_shard("delhi");
+  const std::string path = "/v1/kv/" + key;
+  const std::string other_path = "/v1/kv/" + key_of_shard("delhi", "other");
+  const std::string value = numbered(600'000);
+};
+
+TEST_F(Room, ASlowSenderLeavesItToOthers) {
+  auto slow = begin_upload();
+  slow.send(value.substr(0, 100'000));
+  EXPECT_EQ(ask("PUT", other_path, value).status, 201);
+  slow.send(value.substr(100'000) + request("GET", path));
+  EXPECT_EQ(slow.receive().status, 201);
+  EXPECT_TRUE(slow.receive().body == value);
+}
+
+TEST_F(Room, ASlowSenderOfChunksLeavesItToOthers) {
+  auto slow = begin_upload("Transfer-Encoding: chunked\r\n");
+  slow.send("927c0\r\n" + value.substr(0, 100'000));
+  for (int i = 0; i < 3; ++i) EXPECT_LT(ask("PUT", other_path, value).status, 300);
+  slow.send(value.substr(100'000) + "\r\n0\r\n\r\n");
+  EXPECT_EQ(slow.receive().status, 201);
+  EXPECT_TRUE(backend.records().at(key) == value);
+}
+
+TEST_F(Room, WithoutASpoolABodyWaitsForTheOneBeforeIt) {
+  options.spool_folder = "/dev/null/missing";
+  auto first = begin_upload();
+  auto second = connect();
+  second.send(request("PUT", path, "", "Content-Length: 600000\r\nExpect: 100-continue\r\n"));
+  std::this_thread::sleep_for(100ms);  // the queue stalls
+  first.send(value);
+  EXPECT_EQ(first.receive().status, 201);
+  ASSERT_TRUE(second.receives_continue());
+  second.send(value);
+  EXPECT_EQ(second.receive().status, 200);
+}
+
+TEST_F(Room, ABodyReturnsToMemoryWhenItsSpoolIsFull) {
+  http::ByteBudget budget(1'000'000);
+  http::SpoolFolder folder{options.spool_folder, 1};
+  http::Upload upload("head", value.size(), {}, budget);
+  const auto find_room = [&] {
+    http::ByteBudget::Share room;
+    return upload.need() && room.cover(budget, upload.need().bytes) && upload.move_to_memory(std::move(room));
+  };
+  ASSERT_TRUE(find_room());
+  upload.take(value.substr(0, 100'000));
+  upload.move_to_spool(folder);
+  EXPECT_FALSE(upload.need());
+  EXPECT_FALSE(http::Spool::create(folder, 1)) << "one file is the limit";
+
+  rlimit limit{};
+  ::getrlimit(RLIMIT_FSIZE, &limit);
+  const rlimit small{150'000, limit.rlim_max};
+  const auto handler = std::signal(SIGXFSZ, SIG_IGN);
+  ::setrlimit(RLIMIT_FSIZE, &small);
+  upload.take(value.substr(100'000, 100'000));
+  ::setrlimit(RLIMIT_FSIZE, &limit);
+  static_cast<void>(std::signal(SIGXFSZ, handler));
+
+  ASSERT_TRUE(find_room());
+  upload.take(value.substr(200'000));
+  EXPECT_TRUE(upload.is_whole() && upload.body() == value);
+  EXPECT_TRUE(http::Spool::create(folder, 1));
+  EXPECT_FALSE(http::Spool::create(folder, std::size_t{1} << 62)) << "the disk is too small";
+}
+
+TEST_F(Room, ASlowReaderLeavesItToOthers) {
+  backend.omits_large_values = true;
+  const std::string largest = numbered(kMaxValueBytes);
+  ASSERT_EQ(ask("PUT", path, largest).status, 201);
+  RawClient slow(server().port(), 65'536);
+  slow.send(request("GET", path) + request("GET", other_path));
+  while (backend.operations() < 3) std::this_thread::sleep_for(1ms);  // its size, and then its value
+  EXPECT_TRUE(ask("GET", path).body == largest);
+  EXPECT_EQ(ask("GET", "/v1/files/" + key, "", "Range: bytes=2-4\r\n").body, "1 2");
+  EXPECT_TRUE(slow.receive().body == largest);
+  EXPECT_EQ(slow.receive().status, 404);
+}
+
+TEST_F(Room, ReadsOfEveryKindWaitForIt) {
+  ASSERT_EQ(ask("PUT", path, value).status, 201);
+  backend.hold();
+  auto holder = connect();
+  holder.send(mixed_batch("holder"));
+  backend.await_held(1);
+  std::vector<RawClient> readers;
+  for (const std::string& read :
+       {request("GET", path), request("GET", "/v1/openapi.json"),
+        request("POST", "/v1/batch", R"({"operations":[{"op":"get","key":")" + key + R"("}]})")})
+    readers.emplace_back(connect()).send(read);
+  backend.await_held(3);
+  backend.release();
+  EXPECT_EQ(holder.receive().status, 200);
+  for (auto& reader : readers) EXPECT_GT(reader.receive().body.size(), http::kSmallBytes);
+}
+
+TEST_F(Room, SendersTakeTurns) {
+  backend.hold();
+  std::vector<RawClient> flood;
+  for (int i = 0; i < 20; ++i) flood.emplace_back(connect()).send(mixed_batch("flood" + std::to_string(i)));
+  await_loop();
+  RawClient light(server().port(), 0, 2);
+  light.send(mixed_batch("light"));
+  await_loop(2);
+  for (int i = 0; i < 3; ++i) {
+    backend.await_held(1);
+    backend.release(true);
+  }
+  EXPECT_EQ(light.receive().status, 200);
+  EXPECT_EQ(backend.records().size(), 3U);
+  backend.release();
+  for (auto& client : flood) EXPECT_EQ(client.receive().status, 200);
+}
+
+TEST_F(Room, ARequestThatWaitsIsDroppedWhenItsClientGivesUp) {
+  backend.hold();
+  auto holder = connect();
+  holder.send(mixed_batch("holder"));
+  backend.await_held(1);
+  auto leaver = connect();
+  leaver.send(mixed_batch("leaver"));
+  await_loop();
+  std::this_thread::sleep_for(150ms);
+  leaver.end_sending();
+  EXPECT_EQ(leaver.receive().status, 429);
+  backend.release();
+  EXPECT_EQ(holder.receive().status, 200);
+  EXPECT_FALSE(backend.records().contains("leaver"));
+}
+
+TEST_F(Room, ACallIsAbandonedWhenItsClientGivesUp) {
+  backend.hold();
+  auto leaver = connect();
+  leaver.send(request("PUT", path, "v"));
+  backend.await_held(1);
+  std::this_thread::sleep_for(150ms);
+  EXPECT_EQ(backend.abandoned_calls(), 0);
+  leaver.end_sending();
+  for (int i = 0; i < 10'000 && backend.abandoned_calls() == 0; ++i) std::this_thread::sleep_for(1ms);
+  EXPECT_EQ(backend.abandoned_calls(), 1);
+  backend.release();
+  EXPECT_EQ(leaver.receive().status, 201) << "it had begun";
+}
+
+TEST_F(Room, AWriteThatItsShardRefusesIsRepeated) {
+  options.retry_time = 200s;
+  backend.overloads = 3;
+  EXPECT_EQ(ask("PUT", path, "v").status, 201);
+  EXPECT_EQ(backend.operations(), 4U);
+}
+
+TEST_F(Room, ScansWaitWithoutAThread) {
+  options.max_scans = 2;
+  options.threads = 3;
+  backend.hold();
+  std::vector<RawClient> clients;
+  for (int i = 0; i < 50; ++i) clients.emplace_back(connect()).send(request("GET", "/v1/kv"));
+  backend.await_held(2);
+  EXPECT_EQ(ask("GET", "/").status, 200);
+  backend.release();
+  for (auto& client : clients) EXPECT_EQ(client.receive().status, 200);
+}
+
+}  // namespace
+}  // namespace dkv::testing

@@ -1,0 +1,78 @@
+"""A request within the limits waits for its turn, however small --memory is."""
+
+import concurrent.futures
+import http.client
+import json
+import os
+import time
+
+from nodes import PATIENCE_S
+from system_test import SystemTest
+
+MIB = 1 << 20
+
+
+def at_once(count, action):
+    with concurrent.futures.ThreadPoolExecutor(count) as pool:
+        return list(pool.map(action, range(count)))
+
+
+class WaitingForRoom(SystemTest):
+    def small_cluster(self, shards, memory):
+        cluster = self.cluster(shards, keepers=["a"], start=False)
+        cluster.options = ["--memory", memory]
+        cluster.start(*cluster.first_nodes)
+        cluster.wait_ready(*cluster.first_nodes)
+        return cluster
+
+    def connect(self, cluster):
+        connection = http.client.HTTPConnection(cluster.hosts["a"], 8080, timeout=PATIENCE_S)
+        self.addCleanup(connection.close)
+        return connection
+
+    def test_large_uploads_and_downloads_all_succeed(self):
+        cluster = self.small_cluster({"s1": ["a"], "s2": ["b"]}, "1GiB")
+        value = os.urandom(8_000_000)
+
+        def upload(number):
+            return cluster.http("a", "PUT", f"/v1/files/{number}", iter([value]) if number % 2 else value).status
+        self.assertEqual(at_once(8, upload), [201] * 8)
+        self.assertEqual(at_once(16, lambda number: cluster.http("a", "GET", f"/v1/files/{number % 8}").body == value),
+                         [True] * 16)
+
+    def test_slow_transfers_do_not_hold_the_room(self):
+        cluster = self.small_cluster({"s": ["a"]}, "64MiB")
+        value = os.urandom(10 * MIB)
+        self.assertEqual(cluster.http("a", "PUT", "/v1/files/large", value).status, 201)
+        for _ in range(4):
+            sender = self.connect(cluster)
+            sender.request("PUT", "/v1/files/slow", b"begun", {"Content-Length": str(len(value))})
+            reader = self.connect(cluster)
+            reader.request("GET", "/v1/files/large")
+            unread = reader.getresponse()
+            self.assertEqual(unread.status, 200)
+        self.assertEqual(cluster.http("a", "PUT", "/v1/files/state", value).status, 201)
+        self.assertTrue(unread.read() == value)
+
+    def test_heads_and_ranges_of_a_large_file_all_succeed(self):
+        cluster = self.small_cluster({"s": ["a"]}, "64MiB")
+        value = os.urandom(10 * MIB)
+        self.assertEqual(cluster.http("a", "PUT", "/v1/files/large", value).status, 201)
+        heads = at_once(16, lambda _: cluster.http("a", "HEAD", "/v1/files/large"))
+        self.assertEqual({(head.status, head.headers["Content-Length"]) for head in heads}, {(200, str(len(value)))})
+        parts = at_once(16, lambda n: cluster.http("a", "GET", "/v1/files/large", None, {"Range": f"bytes={n}-{n + 99}"}))
+        self.assertEqual([part.body for part in parts], [value[n:n + 100] for n in range(16)])
+
+    def test_batches_and_scans_wait_while_a_node_is_frozen(self):
+        cluster = self.small_cluster({"s1": ["a"], "s2": ["b"]}, "64MiB")
+        operations = [{"op": op, "key": f"k{n}", **more} for n in range(8) for op, more in (("put", {"value": "v"}), ("get", {}))]
+        batch = json.dumps({"operations": operations})
+        connections = [self.connect(cluster) for _ in range(110)]
+        cluster.freeze("b")
+        for connection in connections[:100]:
+            connection.request("GET", "/v1/kv")
+        for connection in connections[100:]:
+            connection.request("POST", "/v1/batch", batch)
+        time.sleep(0.4)
+        cluster.thaw("b")
+        self.assertEqual({connection.getresponse().status for connection in connections}, {200})
