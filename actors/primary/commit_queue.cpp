@@ -287,6 +287,12 @@ Position CommitQueue::visible() const {
   return {commit_ < state_.epoch_start ? previous_epoch_ : state_.epoch, commit_};
 }
 
+std::size_t CommitQueue::largest_frame_bytes() const {
+  std::size_t largest = 0;
+  for (const Frame& frame : frames_) largest = std::max(largest, frame.bytes->size());
+  return largest;
+}
+
 bool CommitQueue::is_drained() const {
   if (!open_waiters_.for_commit.empty() || !open_waiters_.for_durable.empty()) return false;
   return log_problem_.empty() ? frames_.empty() && commit_ == state_.head.seq : commit_ == durable_.seq;

@@ -107,6 +107,8 @@ class CommitQueue final : public Journal, public Outbox {
   Position visible() const;
   /// The size of the sealed, uncommitted frames.
   std::size_t in_flight_bytes() const { return in_flight_bytes_; }
+  /// Among those frames.
+  std::size_t largest_frame_bytes() const;
   /// The size of all frames that were ever sealed.
   std::uint64_t logged_bytes() const { return logged_bytes_; }
   bool has_frames() const { return !frames_.empty(); }

@@ -17,6 +17,8 @@ namespace dkv {
 namespace {
 // How long a commit may stall before the primary counts as stuck: a slow sync plus a network delay.
 constexpr Duration kCommitPatience = 500ms;
+// A frame commits only as a whole. One that is larger than a pull gets the time of a link with 80 Mbit/s.
+constexpr Duration kPatiencePerByte = 100ns;
 
 /// The replica's records, with the rest of its log applied.
 PrimaryState inherit_state(Address self, Inheritance& from, const PrimaryOptions& options) {
@@ -563,8 +565,11 @@ NodeId PrimaryActor::node_without_room(std::uint64_t bytes) const {
 // ---- status
 
 bool PrimaryActor::moves(TimePoint now) const {
-  return is_serving() &&
-         (!commits_.log_problem().empty() || now - commits_.progressed_at() < kCommitPatience);
+  if (!is_serving()) return false;
+  const Duration stalled = now - commits_.progressed_at();
+  if (stalled < kCommitPatience || !commits_.log_problem().empty()) return true;
+  const std::size_t excess = std::max(commits_.largest_frame_bytes(), kMaxPullBytes) - kMaxPullBytes;
+  return stalled < kCommitPatience + static_cast<Duration::rep>(excess) * kPatiencePerByte;
 }
 
 bool PrimaryActor::waits_for_own_log() const {

@@ -42,6 +42,20 @@ class PendingMessages : public ::testing::Test {
   std::string failed_;
 };
 
+class StalledCommit : public Shard {
+ protected:
+  /// Whether the primary still counts as making progress `later`, if one put never commits.
+  bool moves_after(std::size_t value_bytes, Duration later) {
+    serve();
+    ask(put("key", std::string(value_bytes, 'v')));
+    return shard_.moves(world_.now() + later);
+  }
+};
+
+TEST_F(StalledCommit, ASmallFrameGetsHalfASecond) { EXPECT_FALSE(moves_after(100'000, 600ms)); }
+TEST_F(StalledCommit, TheLargestValueGetsTimeForItsBytes) { EXPECT_TRUE(moves_after(kMaxValueBytes, 1900ms)); }
+TEST_F(StalledCommit, EvenTheLargestValueHasALimit) { EXPECT_FALSE(moves_after(kMaxValueBytes, 2100ms)); }
+
 TEST_F(PendingMessages, WaitForTheirCommitAndTheLease) {  // R7, R17
   post(Topic::backup, 'a');
   post(Topic::backup, 'b', false);
