@@ -5,10 +5,10 @@
 #include <cstring>
 #include <new>
 #include <random>
-#include <sys/mman.h>
 #include <utility>
 #include <xxhash.h>
 
+#include "actors/runtime/huge_pages.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv {
@@ -23,19 +23,10 @@ constexpr std::size_t kSortLookahead = 16;
 // Another in every process, so that nobody can choose keys that meet in one slot.
 const std::uint64_t kSeed = std::random_device()() | std::uint64_t{std::random_device()()} << 32;
 
-/// Random look-ups in large pages miss the processor's table of pages less often. Where the system has none
-/// to give, nothing changes.
-void ask_for_large_pages(void* memory, std::size_t bytes) {
-  constexpr std::uintptr_t kPage = SpareMemory::kBlockBytes;
-  const auto begin = (reinterpret_cast<std::uintptr_t>(memory) + kPage - 1) / kPage * kPage;
-  const auto end = (reinterpret_cast<std::uintptr_t>(memory) + bytes) / kPage * kPage;
-  if (begin < end) static_cast<void>(::madvise(reinterpret_cast<void*>(begin), end - begin, MADV_HUGEPAGE));
-}
-
 SpareMemory::Slots new_slots(std::size_t count) {
   SpareMemory::Slots slots;
   slots.reserve(count);
-  ask_for_large_pages(slots.data(), count * sizeof(SpareMemory::Slot));
+  ask_for_huge_pages(slots.data(), count * sizeof(SpareMemory::Slot));
   slots.resize(count);
   return slots;
 }
@@ -45,7 +36,7 @@ SpareMemory::Slots new_slots(std::size_t count) {
 SpareMemory::Block SpareMemory::new_block() {
   auto* const block = static_cast<char*>(std::aligned_alloc(kBlockBytes, kBlockBytes));
   if (block == nullptr) throw std::bad_alloc();
-  ask_for_large_pages(block, kBlockBytes);
+  ask_for_huge_pages(block, kBlockBytes);
   return Block(block);
 }
 

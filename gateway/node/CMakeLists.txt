@@ -12,7 +12,6 @@ target_link_libraries(dkv_node_main PRIVATE dkv_options
   dkv_node dkv_utf8 CLI11::CLI11 nlohmann_json::nlohmann_json PkgConfig::spdlog PkgConfig::tomlplusplus)
 dkv_cold(dkv_node_main -Og)
 # main() is in a library, because a program's own sources are linked before the HOT libraries.
-file(CONFIGURE OUTPUT empty.cpp CONTENT "")
-dkv_program(distrikvd SOURCES ${CMAKE_CURRENT_BINARY_DIR}/empty.cpp USES dkv_node_main
+dkv_program(distrikvd SOURCES memory/large_blocks.cpp USES dkv_node_main
   HOT dkv_messages dkv_topology dkv_runtime dkv_store dkv_shard_parts dkv_shard_roles dkv_node_actors dkv_client dkv_coordinator dkv_http)
 install(TARGETS distrikvd)

@@ -98,6 +98,7 @@ std::optional<std::string> PieceReceiver::take(const peer::Piece& piece,
   if (piece.offset == 0) {
     number_ = piece.message;
     bytes_.clear();
+    bytes_.reserve(piece.size);
   }
   if (piece.message != number_ || piece.offset != bytes_.size()) return std::nullopt;
   bytes_ += piece.bytes;
