@@ -59,6 +59,15 @@ std::string escape_controls(std::string_view text, std::string_view kept) {
   return escaped;
 }
 
+std::string bash_quoted(std::string_view bytes) {
+  std::string quoted;
+  for (const char byte : bytes) {
+    if (byte == '\\' || byte == '\'') quoted += '\\';
+    quoted += byte;
+  }
+  return "$'" + escape_controls(quoted) + '\'';
+}
+
 std::string escape_json_controls(std::string_view json) {
   std::string escaped;
   std::size_t copied = 0;

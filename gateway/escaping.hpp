@@ -11,6 +11,9 @@ namespace dkv {
 /// UTF-8, every byte above ASCII is escaped too.
 std::string escape_controls(std::string_view text, std::string_view kept = {});
 
+/// As bash's $'...', on one line.
+std::string bash_quoted(std::string_view bytes);
+
 /// Writes the control characters that JSON allows in strings as \uNNNN. The result is the same JSON value.
 /// REQUIRES: `json` is UTF-8.
 std::string escape_json_controls(std::string_view json);

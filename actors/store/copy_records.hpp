@@ -66,8 +66,8 @@ class CopyRecords {
   /// The same, up from `from`, or down from before it (from the end when it is empty), and with the keys too
   /// that are passed over because they have been removed, of which there may be any number: until `pass`
   /// returns false. Where `wants` is given, those that it does not want are passed over too, unread.
-  /// Long stretches of removed keys may be skipped without `pass`. With Values::sizes, `visit` may use only the
-  /// size of a value, and a large one is not read.
+  /// Long stretches of removed keys may be skipped without `pass`. With Values::sizes, `visit` may use only
+  /// the size of a value, and a large one is not read.
   enum class Direction : std::uint8_t { up, down };
   enum class Values : std::uint8_t { whole, sizes };
   using Passer = std::function<bool(std::string_view key)>;

@@ -20,9 +20,9 @@ class ReadSet {
   /// The added keys are valid as long as the request.
   void add(const rpc::Request& request, bool has_types, const HighestNumbers& numbers);
 
-  std::vector<HashedKey> records;     // read whole
-  std::vector<HashedKey> heads;       // the value is not read
-  std::vector<HashedKey> blind_puts;  // not looked up
+  std::vector<HashedKey> records;             // read whole
+  std::vector<HashedKey> heads;               // the value is not read
+  std::vector<HashedKey> blind_puts;          // not looked up
   Store::Check check = Store::Check::header;  // the strictest that any of `heads` needs
 
  private:

@@ -8,6 +8,7 @@ namespace dkv::cli {
 // data/
 void add_key_commands(Commands& commands);
 void add_range_commands(Commands& commands);
+void add_usage_command(Commands& commands);
 void add_import_command(Commands& commands);
 void add_set_aside_command(Commands& commands);
 void add_watch_command(Commands& commands);
@@ -25,6 +26,7 @@ void add_status_command(Commands& commands);
 void add_primary_commands(Commands& commands);
 void add_rebuild_keepers_command(Commands& commands);
 void add_layout_commands(Commands& commands);
+void add_quota_commands(Commands& commands);
 void add_topology_commands(Commands& commands);
 void add_check_command(Commands& commands);
 void add_salvage_command(Commands& commands);

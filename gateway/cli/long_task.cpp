@@ -2,10 +2,7 @@
 
 #include <algorithm>
 #include <array>
-#include <cctype>
-#include <charconv>
 #include <cstdio>
-#include <string_view>
 #include <thread>
 #include <unistd.h>
 #include <utility>
@@ -20,22 +17,9 @@ constexpr std::chrono::milliseconds kRateBurst{100};
 
 /// Bytes per second, from "10", "2.5MiB/s", "500k" and the like. All units are powers of 1024.
 Result<std::uint64_t> parse_byte_rate(const std::string& text) {
-  double number = 0;
-  const char* const last = text.data() + text.size();
-  const auto [end, failure] = std::from_chars(text.data(), last, number);
-  std::string unit;
-  for (const char letter : std::string_view(end, last)) {
-    if (letter != ' ') unit += static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
-  }
-  if (unit.ends_with("/s")) unit.resize(unit.size() - 2);
-  if (unit.empty()) unit = "m";
-  double scale = 1;
-  for (const std::string prefix : {"k", "m", "g"}) {
-    scale *= 1024;
-    const bool matches = unit == prefix || unit == prefix + "b" || unit == prefix + "ib";
-    if (failure == std::errc{} && matches && number * scale >= 1024 && number * scale < 1e15)
-      return static_cast<std::uint64_t>(number * scale);
-  }
+  const bool names_time = text.ends_with("/s") || text.ends_with("/S");
+  const auto rate = parse_size(text.substr(0, text.size() - (names_time ? 2 : 0)), 1 << 20);
+  if (rate && *rate >= 1024) return *rate;
   return Error{Errc::bad_request,
                '"' + text + "\" is not a rate of at least 1KiB per second, such as 500KiB, 20MiB or 1GiB"};
 }

@@ -11,6 +11,7 @@ int main(int argc, char** argv) {
   Commands commands;  // in the order of --help
   add_key_commands(commands);
   add_range_commands(commands);
+  add_usage_command(commands);
   add_import_command(commands);
   add_watch_command(commands);
   add_batch_command(commands);
@@ -24,6 +25,7 @@ int main(int argc, char** argv) {
   add_rebuild_keepers_command(commands);
   add_set_aside_command(commands);
   add_layout_commands(commands);
+  add_quota_commands(commands);
   add_topology_commands(commands);
   add_user_commands(commands);
   add_credentials_commands(commands);

@@ -7,6 +7,7 @@
 #include "gateway/diagnosis/keeper_findings.hpp"
 #include "gateway/diagnosis/moves.hpp"
 #include "gateway/diagnosis/primary_spread.hpp"
+#include "gateway/diagnosis/quota_findings.hpp"
 #include "gateway/diagnosis/release_findings.hpp"
 #include "gateway/diagnosis/transaction_findings.hpp"
 #include "gateway/diagnosis/zone_findings.hpp"
@@ -117,7 +118,8 @@ std::string problem_of(const std::string& node, const MemberStatus& member) {
   const std::string where = describe_copy(node, member) + ": ";
   // A failover does not help: the full copy stays in sync, or the primary leaves its disk by itself (G4).
   if (is_read_only(member))
-    return where + member.problem + (member.is_volatile ? "." : ". Free disk space or delete keys.");
+    return where + member.problem + (member.is_volatile ? "." : ". Free disk space or delete keys.") +
+           " To see which prefixes use the space, run: distrikv usage";
   if (compat::lacks_copies(member)) {
     const auto in_sync = std::count_if(member.replicas.begin(), member.replicas.end(),
                                        [](const ReplicaStatus& one) { return one.in_sync; });
@@ -539,6 +541,7 @@ Diagnosis diagnose(const ClusterView& view, std::uint64_t now_ms) {
   Diagnosis diagnosis{problems_of(view), notices_of(view), is_writable, std::move(warnings)};
   add_spread_notice(view, diagnosis);
   add_transaction_findings(view, diagnosis);
+  add_quota_findings(view, diagnosis);
   add_release_findings(view, diagnosis);
   return diagnosis;
 }

@@ -5,6 +5,7 @@
 #include "actors/runtime/measures.hpp"
 #include "gateway/diagnosis/moves.hpp"
 #include "gateway/diagnosis/primary_spread.hpp"
+#include "gateway/diagnosis/quota_findings.hpp"
 #include "gateway/diagnosis/transaction_findings.hpp"
 #include "gateway/http/json.hpp"
 #include "messages/compat.hpp"
@@ -127,6 +128,7 @@ Report report_json(const ClusterView& view, const Diagnosis& diagnosis, const Se
   json["warnings"] = security.warnings;
   for (const std::string& warning : diagnosis.warnings) json["warnings"].push_back(warning);
   json["min_in_sync"] = topology.min_in_sync;
+  json["quotas"] = http::quotas_json(quotas_of(view), true);
   json["notices"] = diagnosis.notices;
   return json;
 }

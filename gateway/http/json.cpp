@@ -248,6 +248,30 @@ Json leases_json(const KeyLeaseStatus& status) {
   return {{"count", status.leases}, {"attached_keys", status.attached_keys}, {"expired", status.expired}};
 }
 
+Json quota_json(const Quota& quota) {
+  Json json;
+  set_bytes(json, "prefix", quota.prefix);
+  json.update({{"max_bytes", quota.max_bytes}, {"evicts", quota.evicts}});
+  return json;
+}
+
+Json quotas_json(const std::vector<QuotaStatus>& quotas, bool with_counters) {
+  Json list = Json::array();
+  for (const QuotaStatus& quota : quotas) {
+    Json& json = list.emplace_back(quota_json({quota.prefix, quota.max_bytes, quota.evicts}));
+    json.update({{"bytes", quota.bytes},
+                 {"keys", quota.keys},
+                 {"evictable_bytes", quota.evicts ? quota.evictable_bytes : 0},
+                 {"counted", quota.is_counted},
+                 {"fresh", quota.is_fresh}});
+    if (!with_counters) continue;
+    json.update({{"refusing", quota.is_refusing},
+                 {"refused_writes", quota.refused_writes},
+                 {"evicted_keys", quota.evicted_keys}});
+  }
+  return list;
+}
+
 std::string status_json(const NodeStatus& status) {
   Json json = {{"node", status.node},
                {"version", status.version},
@@ -262,6 +286,7 @@ std::string status_json(const NodeStatus& status) {
         {{"node", keeper.node}, {"reached", keeper.reached}, {"silent_ms", keeper.silent_ms}});
   for (const auto& member : status.members) json["members"].push_back(member_json(member));
   if (!status.problems.empty()) json["problems"] = status.problems;
+  if (!status.quotas.empty()) json["quotas"] = quotas_json(status.quotas, true);
   if (status.disk) {
     json["disk"] = {{"recent_repairs", status.disk->recent_repairs},
                     {"failing", status.disk->is_failing},

@@ -29,6 +29,10 @@ std::string status_json(const NodeStatus& status);
 /// Its parts about one copy's transactions and leases.
 nlohmann::ordered_json transactions_json(const TransactionStatus& status);
 nlohmann::ordered_json leases_json(const KeyLeaseStatus& status);
+/// A quota's settings.
+nlohmann::ordered_json quota_json(const Quota& quota);
+/// A list of quotas with their sizes. The counters are those of one node, unless the caller has added them up.
+nlohmann::ordered_json quotas_json(const std::vector<QuotaStatus>& quotas, bool with_counters);
 /// Without the slots one by one: each shard has its ranges and their count.
 std::string topology_json(const Topology& topology);
 /// The part of it that a watch needs to follow the cluster, on one line.

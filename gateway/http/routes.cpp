@@ -7,6 +7,7 @@
 #include "gateway/http/admin/handlers.hpp"
 #include "gateway/http/admin/layout.hpp"
 #include "gateway/http/admin/leases.hpp"
+#include "gateway/http/admin/quotas.hpp"
 #include "gateway/http/admin/users.hpp"
 #include "gateway/http/files/file_api.hpp"
 #include "gateway/http/files/terraform.hpp"
@@ -73,6 +74,10 @@ Route key_route(std::string_view path, std::vector<std::string_view> methods, Ac
       {"/v1/cluster", {"GET", "HEAD"}, kMonitors, handle_cluster_report},
       {"/v1/slow", {"GET", "HEAD"}, kMonitors, handle_slow_requests},
       {"/v1/top", {"GET", "HEAD"}, kMonitors, handle_top},
+      {"/v1/usage", {"GET", "HEAD"}, kUsers, handle_usage, ThreadKind::worker, Route::Kind::scan},
+      {"/v1/quotas", {"GET", "HEAD"}, kMonitors, handle_list_quotas, ThreadKind::monitor},
+      {kQuotaPrefix, {"PUT"}, kAdmins, handle_set_quota},
+      {kQuotaPrefix, {"DELETE"}, kAdmins, handle_remove_quota},
       {"/v1/whoami", {"GET", "HEAD"}, kUsers, handle_whoami, ThreadKind::monitor},
       {"/v1/topology", {"GET", "HEAD"}, kUsers, handle_topology},
       {"/v1/openapi.json", {"GET", "HEAD"}, kUsers, handle_openapi},

@@ -6,6 +6,7 @@
 #include <chrono>
 #include <filesystem>
 #include <fstream>
+#include <functional>
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
@@ -14,6 +15,7 @@
 #include "actors/runtime/copy_latency.hpp"
 #include "actors/runtime/node_usage.hpp"
 #include "gateway/escaping.hpp"
+#include "gateway/http/server/target.hpp"
 #include "messages/compat.hpp"
 
 namespace dkv {
@@ -282,6 +284,29 @@ void add_replication(const NodeStatus& status, Page& page) {
          [](const ReplicaStatus& one) { return one.in_sync; });
 }
 
+/// Percent-encoding gives different prefixes different labels, which are valid whatever their bytes.
+void add_quotas(const NodeStatus& status, Page& page) {
+  const auto family = [&](const char* name, const char* type, const char* help, const auto& value_of) {
+    page.family(name, type, help);
+    for (const QuotaStatus& quota : status.quotas) {
+      page.sample("prefix=\"" + http::percent_encode_path(quota.prefix) + '"',
+                  std::uint64_t{std::invoke(value_of, quota)});
+    }
+  };
+  family("distrikv_quota_limit_bytes", "gauge", "The quota's size.", &QuotaStatus::max_bytes);
+  family("distrikv_quota_used_bytes", "gauge", "Keys and values under the quota, in the whole cluster.",
+         &QuotaStatus::bytes);
+  family("distrikv_quota_evictable_bytes", "gauge", "The part of that which the quota may evict.",
+         [](const QuotaStatus& quota) { return quota.evicts ? quota.evictable_bytes : 0; });
+  family("distrikv_quota_keys", "gauge", "Keys under the quota, in the whole cluster.", &QuotaStatus::keys);
+  family("distrikv_quota_counted", "gauge", "1 if these figures have a recent count of every shard.",
+         [](const QuotaStatus& quota) { return quota.is_counted && quota.is_fresh; });
+  family("distrikv_quota_refused_writes_total", "counter", "Writes that this node refused for the quota.",
+         &QuotaStatus::refused_writes);
+  family("distrikv_quota_evicted_keys_total", "counter", "Keys that this node evicted for the quota.",
+         &QuotaStatus::evicted_keys);
+}
+
 void add_node(const NodeStatus& status, const NodeLevels& levels, Page& page) {
   const auto one = [&](const char* name, const char* type, const char* help, auto value) {
     page.family(name, type, help);
@@ -344,7 +369,8 @@ void add_turns(const Measures& measures, Page& page) {
   page.family("distrikv_longest_turn_cpu_seconds", "gauge",
               "The most CPU time that the request thread has used between two polls of its sockets.");
   page.sample("", static_cast<double>(measures.longest_turn_us.value()) / 1e6);
-  page.family("distrikv_queued_requests", "gauge", "Requests that wait for their turn on the request thread.");
+  page.family("distrikv_queued_requests", "gauge",
+              "Requests that wait for their turn on the request thread.");
   page.sample("", measures.queued_calls.value());
   page.family("distrikv_abandoned_requests_total", "counter",
               "Requests that were dropped there, because their clients had gone.");
@@ -396,6 +422,7 @@ std::string metrics_page(const NodeStatus& status, const Measures& measures, con
   add_members(status, page);
   add_replication(status, page);
   add_disk_health(status, page);
+  add_quotas(status, page);
   add_measures(measures, page);
   add_slowness(measures, levels, page);
   add_folders(levels, page);

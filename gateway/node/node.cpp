@@ -255,7 +255,7 @@ class RunningNode final : public Node {
   /// Nothing while the actors are too busy to give one.
   std::optional<NodeStatus> status(bool with_usage = false) {
     rpc::Request request;
-    request.with_usage = with_usage;
+    request.with_usage = request.with_problems = with_usage;  // the latter brings the quotas
     request.type = rpc::Type::status;
     request.with_disk = true;
     rpc::Reply reply = world_.call(std::move(request), kStatusTimeout);

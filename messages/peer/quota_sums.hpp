@@ -23,7 +23,7 @@ struct QuotaSum {
   std::uint64_t keys = 0;
   std::uint64_t evictable_bytes = 0;  // the part of `bytes` that has a TTL
   std::uint64_t owed_bytes = 0;       // it is about to evict so many
-  std::uint64_t next_victim_ms = 0;   // the expiry time of the key that it would evict; 0: it cannot evict now
+  std::uint64_t next_victim_ms = 0;  // the expiry time of the key that it would evict; 0: it cannot evict now
   bool operator==(const QuotaSum&) const = default;
 };
 

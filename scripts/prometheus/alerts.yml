@@ -89,7 +89,21 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free."
+          summary: "The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free. Run distrikv usage."
+
+      # An evicting quota at its size is normal, so only the bytes that it cannot evict count.
+      - alert: DistrikvQuotaAlmostFull
+        expr: max by (job, prefix) ((distrikv_quota_used_bytes - distrikv_quota_evictable_bytes) / distrikv_quota_limit_bytes) > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The quota on '{{ $labels.prefix }}' is {{ $value | humanizePercentage }} full. Run distrikv status."
+
+      - alert: DistrikvQuotaRefusesWrites
+        expr: sum by (job, prefix) (increase(distrikv_quota_refused_writes_total[5m])) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The quota on '{{ $labels.prefix }}' refuses writes. Run distrikv quota list."
 
       # An automatic repair normally ends the damage sooner.
       - alert: DistrikvCopyDamaged

@@ -115,7 +115,7 @@ tests:
         eval_time: 5m
         exp_alerts:
           - exp_labels: {job: distrikv, instance: a, severity: warning}
-            exp_annotations: {summary: "The disk of a has 9% free."}
+            exp_annotations: {summary: "The disk of a has 9% free. Run distrikv usage."}
       - alertname: DistrikvNodeNotReady
         eval_time: 15m
         exp_alerts:
@@ -239,6 +239,31 @@ tests:
         exp_alerts:
           - exp_labels: {job: distrikv, replica: c, severity: warning}
             exp_annotations: {summary: "Writes wait over 250 ms for the replicas on node c. Run distrikv status."}
+
+  - name: a quota that fills up and refuses writes, and a cache at its size
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_quota_limit_bytes{job="distrikv", instance="a", prefix="app/"}', values: 100x20}
+      - {series: 'distrikv_quota_used_bytes{job="distrikv", instance="a", prefix="app/"}', values: 90x4 95x15}
+      - {series: 'distrikv_quota_evictable_bytes{job="distrikv", instance="a", prefix="app/"}', values: 0x20}
+      - {series: 'distrikv_quota_refused_writes_total{job="distrikv", instance="a", prefix="app/"}', values: 0x11 3x8}
+      - {series: 'distrikv_quota_limit_bytes{job="distrikv", instance="a", prefix="cache/"}', values: 100x20}
+      - {series: 'distrikv_quota_used_bytes{job="distrikv", instance="a", prefix="cache/"}', values: 101x20}
+      - {series: 'distrikv_quota_evictable_bytes{job="distrikv", instance="a", prefix="cache/"}', values: 99x20}
+      - {series: 'distrikv_quota_refused_writes_total{job="distrikv", instance="a", prefix="cache/"}', values: 0x20}
+    alert_rule_test:
+      - {alertname: DistrikvQuotaAlmostFull, eval_time: 9m, exp_alerts: []}
+      - alertname: DistrikvQuotaAlmostFull
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {job: distrikv, prefix: app/, severity: warning}
+            exp_annotations: {summary: "The quota on 'app/' is 95% full. Run distrikv status."}
+      - alertname: DistrikvQuotaRefusesWrites
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {job: distrikv, prefix: app/, severity: warning}
+            exp_annotations: {summary: "The quota on 'app/' refuses writes. Run distrikv quota list."}
+      - {alertname: DistrikvQuotaRefusesWrites, eval_time: 19m, exp_alerts: []}
 
   - name: leases near their limit, by the copies that know it
     interval: 1m

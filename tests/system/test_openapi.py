@@ -10,7 +10,8 @@ import jsonschema
 from nodes import PATIENCE_S, Response, connect, eventually
 from system_test import SystemTest
 
-PLACES = {"key": "k", "shard": "s", "node": "ghost", "user": "ghost", "file": "index.html", "id": "1-1-1-15000"}
+PLACES = {"key": "k", "shard": "s", "node": "ghost", "user": "ghost", "file": "index.html", "id": "1-1-1-15000",
+          "prefix": "k"}
 TOO_LARGE = {"Content-Length": str(1 << 30)}
 
 
@@ -180,7 +181,8 @@ class OpenApiTest(SystemTest):
         for status, method, target in (
                 (200, "POST", "/v1/users/nobody/grant?read=%FF&write=a"), (200, "GET", "/v1/users/nobody"),
                 (200, "POST", "/v1/users/nobody/revoke?prefix=a"), (200, "POST", "/v1/users/nobody/rotate"),
-                (200, "DELETE", "/v1/users/nobody"), (200, "PUT", "/v1/copies/s/c?dry-run"), (200, "POST", "/v1/failover/s?to=a")):
+                (200, "DELETE", "/v1/users/nobody"), (200, "PUT", "/v1/copies/s/c?dry-run"), (200, "POST", "/v1/failover/s?to=a"),
+                (None, "PUT", "/v1/quotas/%FF?size=1G&evict=true"), (200, "GET", "/v1/usage?delimiter=e")):
             self.expect(status, method, target)
         for method, target in self.examples():
             if target.startswith(("/v1/kv/", "/get", "/delete")):

@@ -230,7 +230,7 @@ void await_keepers(Observer& observer, std::chrono::duration<double> patience) {
 
 }  // namespace
 
-Result<int> change_layout(const GlobalOptions& options, rpc::Control command) {
+Result<std::string> run_layout_command(const GlobalOptions& options, rpc::Control command) {
   const auto made = client_options(options);
   if (!made) return made.error();
   Observer observer(with_deadline(*made, kStatusAnswersWithin));
@@ -254,11 +254,7 @@ Result<int> change_layout(const GlobalOptions& options, rpc::Control command) {
     if (done && !sender.warning().empty()) warn(sender.warning());
     if (done && command.action == rpc::ControlAction::give_keepers && !command.only_tells)
       await_keepers(observer, patience);
-    if (done) {
-      const auto result = is_rebalance ? spread_primaries(*made, command.only_tells, *done) : done;
-      if (!result) return result.error();
-      return print_message(*result, options.json);
-    }
+    if (done) return is_rebalance ? spread_primaries(*made, command.only_tells, *done) : done;
     const auto now = std::chrono::steady_clock::now();
     const Error& why = done.error();
     if (const auto step = compat::step_in_progress(why)) {
@@ -277,6 +273,12 @@ Result<int> change_layout(const GlobalOptions& options, rpc::Control command) {
     }
     std::this_thread::sleep_for(kBetweenQuestions);
   }
+}
+
+Result<int> change_layout(const GlobalOptions& options, rpc::Control command) {
+  const auto message = run_layout_command(options, std::move(command));
+  if (!message) return message.error();
+  return print_message(*message, options.json);
 }
 
 }  // namespace dkv::cli

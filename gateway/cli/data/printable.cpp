@@ -10,15 +10,6 @@ namespace {
 
 constexpr std::string_view kQuoteOpens = "$'";
 
-std::string bash_quoted(std::string_view bytes) {
-  std::string quoted;
-  for (const char byte : bytes) {
-    if (byte == '\\' || byte == '\'') quoted += '\\';
-    quoted += byte;
-  }
-  return std::string(kQuoteOpens) + escape_controls(quoted) + '\'';
-}
-
 }  // namespace
 
 std::string printable(std::string_view bytes) {

@@ -8,12 +8,14 @@
 #include <utility>
 
 #include "gateway/cli/access/user_registry.hpp"
+#include "gateway/cli/cluster/quota_change.hpp"
 #include "gateway/cli/data/key_group.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
 #include "gateway/cli/restore/record_writer.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/cli/restore/restore_marker.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
+#include "topology/quota_plan.hpp"
 
 namespace dkv::cli {
 
@@ -60,6 +62,7 @@ class ClusterRestore {
     Result<void> done = is_resumed_ ? Result<void>() : begin();
     if (done) done = write_keys();
     if (done) done = check_marker();
+    if (done) done = add_quotas();
     if (done) done = add_users();
     if (done) done = remove_marker();
     if (done) return print_result();
@@ -203,6 +206,24 @@ class ClusterRestore {
                      "with --everything to compare and complete them"};
   }
 
+  /// After the keys, which may exceed a quota. Existing quotas stay as they are, and the backup's own cluster
+  /// gets none back.
+  Result<void> add_quotas() {
+    std::vector<Quota> quotas = point_->point().topology->quotas;
+    if (quotas.empty() || is_source_) return {};
+    GlobalOptions options = job_.options;
+    options.timeout = job_.patience;
+    const auto view = look_at_quotas(options);
+    if (!view) return view.error();
+    std::erase_if(quotas,
+                  [&](const Quota& one) { return find_quota(*view->topology, one.prefix) != nullptr; });
+    const auto added = set_quotas(options, quotas);
+    if (!added && added.error().code != Errc::bad_request) return added.error();
+    if (!added) warn("not all of the backup's quotas are restored: " + added.error().message);
+    if (added) quotas_added_ = quotas.size();
+    return {};
+  }
+
   /// Last, so that applications cannot log in to half of their data. Existing users stay as they are, so the
   /// caller keeps its access.
   Result<void> add_users() {
@@ -252,9 +273,12 @@ class ClusterRestore {
                       {"kept", kept},
                       {"leased", leased_.count},
                       {"resumed_after", earlier_},
+                      {"quotas_restored", quotas_added_},
                       {"users_restored", users_added_},
                       {"users_kept", users_kept_}};
     std::string text = "Restored " + std::to_string(restored) + " keys";
+    if (quotas_added_ != 0)
+      text += (users_added_ != 0 ? ", " : " and ") + std::to_string(quotas_added_) + " quotas";
     if (users_added_ != 0) text += " and " + std::to_string(users_added_) + " users";
     const auto elapsed = std::chrono::duration_cast<std::chrono::milliseconds>(Steady::now() - started_);
     text += " from " + describe_point(point_->info()) + " in " + format_duration(elapsed);
@@ -277,6 +301,7 @@ class ClusterRestore {
   std::uint64_t earlier_ = 0;  // records that earlier runs are known to have written
   std::uint64_t records_ = 0;  // of the point, as far as this run has come
   WriteCounts counts_;
+  std::size_t quotas_added_ = 0;
   std::size_t users_added_ = 0;
   std::vector<std::string> users_kept_;
 };

@@ -21,8 +21,9 @@ class RestoreCommand final : public Command {
         .summary = "Restore a backup into an empty cluster, or bring some keys back",
         .details =
             "Verifies the backup's files, then writes its keys with their TTLs and content types, and adds "
-            "its users. The cluster may have any shape. Run the command again to resume an interrupted "
-            "restore.\n\nWith --prefix the cluster may be serving. The command compares the keys, shows a "
+            "its quotas and users. The cluster may have any shape. Run the command again to resume an "
+            "interrupted restore.\n\nWith --prefix the cluster may be serving. The command compares the "
+            "keys, shows a "
             "preview and asks for confirmation. It skips keys that have a lease, in the backup or in the "
             "cluster.\n\n--timeout limits how long a shard may be unavailable "
             "(default: 60s).",

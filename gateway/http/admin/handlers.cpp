@@ -52,6 +52,11 @@ Leases
   curl HOST/v1/leases                                    list all leases; /v1/leases/ID shows one
   curl -X POST HOST/v1/revoke-lease/ID                   revoke another holder's lease
 
+Usage and quotas
+  curl 'HOST/v1/usage?prefix=user/'                      keys and bytes per prefix
+  curl -X PUT 'HOST/v1/quotas/ccache/?size=10GiB'        set a quota; &evict=true for a cache; -X DELETE removes it
+  curl HOST/v1/quotas                                    list the quotas, and how full they are
+
 Cluster
   curl HOST/v1/cluster                                   health of all nodes, and how to fix problems
   curl HOST/v1/slow                                      recent slow and large requests

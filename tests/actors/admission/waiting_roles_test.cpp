@@ -9,7 +9,8 @@ constexpr std::uint64_t kThousand = 1000;
 
 /// Counts the keys that requests prepare. The key "cold" is not cached.
 struct PartlyCachedStore : MemoryStore {
-  std::size_t prefetch(std::span<const std::string_view> keys, std::size_t, Uncached* missing, Check) override {
+  std::size_t prefetch(std::span<const std::string_view> keys, std::size_t, Uncached* missing,
+                       Check) override {
     prepared += keys.size();
     if (missing != nullptr && is_cold && keys.front() == "cold") missing->needed.push_back({0, 1});
     return 0;

@@ -192,8 +192,8 @@ class SmallRequests : public testing::Test {
  protected:
   struct PagedStore : ForewarnedStore {
     PagedStore() { pages = std::uint64_t{1} << 30; }
-    std::size_t prefetch(std::span<const std::string_view> keys, std::size_t whole,
-                         Uncached* missing, Check) override {
+    std::size_t prefetch(std::span<const std::string_view> keys, std::size_t whole, Uncached* missing,
+                         Check) override {
       if (is_cold) missing->needed.push_back({0, 1});
       missing->has_unchecked_values = has_huge_values;
       ForewarnedStore::prefetch(keys, whole, missing);

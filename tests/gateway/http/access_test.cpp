@@ -23,6 +23,7 @@ class HttpAccess : public SecureServerTest {
 
   HttpAccess() {
     backend.status.ready = true;
+    backend.status.quotas = {{"app/", 1024, false, 0, 0, 0, true, true}};
     options.allowed_origins = {"*"};
     set_user({"nobody"});
     set_user({"outsider", UserRole::monitor, {{"ap/", Access::write}, {"app/key/", Access::write}}});
@@ -50,9 +51,12 @@ class HttpAccess : public SecureServerTest {
     if (path == "/v1/leases") return {{path + "?ttl=15s", "writer", "reader"}};
     if (path == "/v1/leases/") return {{path + "1-1-1-15000", "writer", "reader"}};
     if (path == "/v1/kv" || path == "/v1/watch") return {on_keys(method == "DELETE", path + "?prefix=app/")};
+    if (path == "/v1/usage") return {on_keys(false, path + "?prefix=app/")};
+    if (path == "/v1/quotas/")
+      return {{path + (method == "PUT" ? "app/?size=1k" : "app/"), "admin", "operator"}};
     if (path == "/healthz" || path == "/readyz" || path.starts_with("/ui")) return {{path}};
     if (path == "/metrics" || path == "/v1/status" || path == "/v1/cluster" || path == "/v1/slow" ||
-        path == "/v1/top")
+        path == "/v1/top" || path == "/v1/quotas")
       return {{path, "monitor", "owner"}};
     for (const char* shared : {"/", "/v1/topology", "/v1/openapi.json", "/v1/watch/cookie", "/v1/whoami"}) {
       if (path == shared) return {{path, "nobody"}};

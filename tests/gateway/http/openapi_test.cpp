@@ -32,6 +32,10 @@ class OpenApi : public SecureServerTest {
 
   /// In mode allow the node has users, and serves requests without a token as an open node does.
   Json start_and_read_description() {
+    backend.topology.transactions = backend.topology.resilience = true;
+    backend.topology.quotas = {{"ccache/", 10ULL << 30, false}};
+    for (const bool evicts : {false, true})
+      backend.status.quotas.push_back({"ccache/", 10ULL << 30, evicts, 7, 1, 0, true, true});
     secure(SecurityMode::allow);
     return Json::parse(ServerTest::ask("GET", "/v1/openapi.json").body);
   }
@@ -72,7 +76,8 @@ class OpenApi : public SecureServerTest {
     Question asked{upper(method), path, "", ""};
     const std::pair<std::string, std::string> names[] = {{"{key}", of_key},       {"{shard}", "delhi"},
                                                          {"{node}", "pune"},      {"{user}", "admin"},
-                                                         {"{id}", "1-1-1-15000"}, {"{file}", "index.html"}};
+                                                         {"{id}", "1-1-1-15000"}, {"{file}", "index.html"},
+                                                         {"{prefix}", "ccache/"}};
     for (const auto& [place, name] : names) {
       const auto at = asked.target.find(place);
       if (at != std::string::npos) asked.target.replace(at, place.size(), name);
@@ -152,7 +157,7 @@ class OpenApi : public SecureServerTest {
   static bool is_of_the_layout(const std::string& path) {
     return path.starts_with("/v1/nodes/") || path.starts_with("/v1/copies/") || path == "/v1/keepers" ||
            path.starts_with("/v1/shards/") || path == "/v1/rebalance" || path.starts_with("/v1/users/") ||
-           path == "/v1/min-in-sync" || path.starts_with("/v1/enable/");
+           path == "/v1/min-in-sync" || path.starts_with("/v1/enable/") || path.starts_with("/v1/quotas");
   }
   /// Some requests can do without, but not those with all other parameters.
   static bool is_needed_with_others(const std::string& name) {
@@ -160,7 +165,7 @@ class OpenApi : public SecureServerTest {
   }
   static bool is_of_the_node(const std::string& path) {
     return is_of_the_layout(path) || path == "/v1/kv" || path == "/v1/status" || path == "/v1/topology" ||
-           path == "/v1/cluster" || path == "/v1/slow" || path == "/v1/top" ||
+           path == "/v1/cluster" || path == "/v1/slow" || path == "/v1/top" || path == "/v1/usage" ||
            path.starts_with("/v1/failover/");
   }
   static std::string separator(const std::string& target) {

@@ -47,7 +47,8 @@ class RecentClients {
 
   /// libzmq tells of a closed connection only when a reply cannot be sent.
   void note_left(std::string_view routing_id) {
-    if (const Client* client = find(routing_id); client != nullptr && client->has_left) *client->has_left = true;
+    if (const Client* client = find(routing_id); client != nullptr && client->has_left)
+      *client->has_left = true;
   }
 
   /// Null if another connection has displaced it.

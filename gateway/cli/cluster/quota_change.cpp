@@ -1,0 +1,132 @@
+#include "gateway/cli/cluster/quota_change.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <functional>
+#include <thread>
+
+#include "gateway/cli/cluster/layout_change.hpp"
+#include "gateway/cli/console.hpp"
+#include "gateway/http/admin/quotas.hpp"
+#include "gateway/quota_text.hpp"
+#include "topology/quota_plan.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+/// A dead node delays each look at the cluster by this much.
+constexpr std::chrono::milliseconds kQuotaNodeDeadline{2'000};
+constexpr std::chrono::milliseconds kQuotaLookInterval{100};
+constexpr std::chrono::seconds kQuotaProgressInterval{2};
+
+Result<ClientOptions> quota_observer_options(const GlobalOptions& options) {
+  const auto made = client_options(options);
+  if (!made) return made.error();
+  return with_deadline(*made, std::min(made->deadline, kQuotaNodeDeadline));
+}
+
+Result<void> send_quota_change(const GlobalOptions& options, rpc::ControlAction action, const Quota& quota) {
+  const auto done = run_layout_command(options, {.action = action, .shard = {}, .node = {}, .quota = quota});
+  if (done) return {};
+  if (done.error().code != Errc::bad_request) return done.error();
+  // An older node only calls the command malformed.
+  const auto view = look_at_quotas(options);
+  const auto enabled = view ? check_quotas_enabled(*view->topology) : Result<void>();
+  return enabled ? done.error() : enabled.error();
+}
+
+/// Whether `holds` is true of each answering node that serves a shard or gets topology changes.
+bool holds_at_nodes(const ClusterView& view, const std::function<bool(const NodeStatus&)>& holds) {
+  return std::ranges::all_of(view.answers, [&](const Answer& answer) {
+    if (!answer.status || holds(*answer.status)) return true;
+    const auto is_serving = [](const MemberStatus& member) { return member.primary && member.leased; };
+    return (answer.status->isolated || !answer.status->ready) &&
+           std::ranges::none_of(answer.status->members, is_serving);
+  });
+}
+
+/// Empty, or why the shards cannot all confirm a quota now.
+std::string quota_obstacle(const Result<ClusterView>& view) {
+  if (!view) return view.error().message;
+  for (const ShardInfo& shard : view->topology->shards) {
+    if (view->server_of(shard.id) == nullptr && view->slots_of(shard.id) > 0)
+      return "shard " + shard.name + " is unavailable";
+  }
+  const auto is_in_touch = [](const NodeStatus& node) {
+    return !node.isolated && std::ranges::all_of(node.quotas, &QuotaStatus::is_fresh);
+  };
+  return holds_at_nodes(*view, is_in_touch) ? ""
+                                            : "a node does not hear from the keepers or from every shard";
+}
+
+}  // namespace
+
+Result<ClusterView> look_at_quotas(const GlobalOptions& options) {
+  const auto made = quota_observer_options(options);
+  if (!made) return made.error();
+  Observer observer(*made);
+  const auto until = std::chrono::steady_clock::now() + options.timeout.value_or(kDefaultTimeout);
+  for (;; std::this_thread::sleep_for(kQuotaLookInterval)) {
+    auto view = look_at_cluster(observer);
+    if (view && view->silent_nodes().size() == view->answers.size())
+      view = Error{Errc::unavailable, "no node is reachable"};
+    if (view || view.error().code != Errc::unavailable || std::chrono::steady_clock::now() >= until)
+      return view;
+  }
+}
+
+Result<ClusterView> set_quotas(const GlobalOptions& options, const std::vector<Quota>& quotas) {
+  for (const Quota& quota : quotas) {
+    if (auto sent = send_quota_change(options, rpc::ControlAction::set_quota, quota); !sent)
+      return sent.error();
+  }
+  const auto made = quota_observer_options(options);
+  if (!made) return made.error();
+  Observer observer(*made);
+  const auto enforces_all = [&](const NodeStatus& node) {
+    return std::ranges::all_of(quotas, [&](const Quota& one) { return http::counted_quota(node, one); });
+  };
+  auto counting_at = std::chrono::steady_clock::now();  // when nothing was last known to be in the way
+  auto report_at = counting_at + kQuotaProgressInterval;
+  for (;; std::this_thread::sleep_for(kQuotaLookInterval)) {
+    auto view = look_at_cluster(observer);
+    std::string obstacle = quota_obstacle(view);
+    if (obstacle.empty() && holds_at_nodes(*view, enforces_all)) return view;
+    const auto is_stored = [&](const Quota& one) {
+      return std::ranges::count(view->topology->quotas, one) != 0;
+    };
+    if (obstacle.empty() && !std::ranges::all_of(quotas, is_stored))
+      obstacle = "another command has changed it";
+    const auto now = std::chrono::steady_clock::now();
+    if (obstacle.empty()) counting_at = now;
+    if (now - counting_at > options.timeout.value_or(kDefaultTimeout)) {
+      return Error{Errc::unavailable, "the quota was stored, but is not in force everywhere: " + obstacle +
+                                          ". See distrikv status and distrikv quota list"};
+    }
+    if (now < report_at) continue;
+    print_escaped(obstacle.empty() ? "waiting for the shards to count their keys" : obstacle, stderr);
+    report_at = now + 5 * kQuotaProgressInterval;
+  }
+}
+
+Result<void> remove_quota(const GlobalOptions& options, const std::string& prefix) {
+  const auto before = look_at_quotas(options);
+  if (!before) return before.error();
+  // The nodes that have answered may be outdated, so the command is sent even for a quota that they lack.
+  if (auto sent = send_quota_change(options, rpc::ControlAction::remove_quota, {prefix}); !sent) return sent;
+  if (find_quota(*before->topology, prefix) == nullptr)
+    return Error{Errc::bad_request, no_such_quota(prefix).message + ". See distrikv quota list"};
+  const auto lacks_it = [&](const NodeStatus& node) {
+    return std::ranges::count(node.quotas, prefix, &QuotaStatus::prefix) == 0;
+  };
+  const auto until = std::chrono::steady_clock::now() + options.timeout.value_or(kDefaultTimeout);
+  for (;; std::this_thread::sleep_for(kQuotaLookInterval)) {
+    if (const auto view = look_at_quotas(options); view && holds_at_nodes(*view, lacks_it)) return {};
+    if (std::chrono::steady_clock::now() >= until) break;
+  }
+  warn("a node may enforce the quota until it reaches the keepers. See distrikv status");
+  return {};
+}
+
+}  // namespace dkv::cli

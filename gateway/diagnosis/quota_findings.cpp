@@ -1,0 +1,78 @@
+#include "gateway/diagnosis/quota_findings.hpp"
+
+#include <algorithm>
+#include <cctype>
+#include <string>
+#include <utility>
+
+#include "gateway/quota_text.hpp"
+
+namespace dkv {
+
+namespace {
+
+/// The alert DistrikvQuotaAlmostFull has the same threshold.
+constexpr std::uint64_t kNearlyFullPercent = 90;
+
+std::uint64_t lasting_bytes(const QuotaStatus& quota) {
+  return quota.bytes - (quota.evicts ? std::min(quota.evictable_bytes, quota.bytes) : 0);
+}
+
+std::string usage_command_for(const std::string& prefix) {
+  if (prefix.empty()) return "distrikv usage";
+  const bool is_plain = std::ranges::all_of(prefix, [](unsigned char c) {
+    return std::isalnum(c) != 0 ||
+           std::string_view("/:._-=@").find(static_cast<char>(c)) != std::string::npos;
+  });
+  return std::string(prefix.starts_with('-') ? "distrikv usage -- " : "distrikv usage ") +
+         (is_plain ? prefix : bash_quoted(prefix));
+}
+
+std::string full_quota_warning(const QuotaStatus& quota) {
+  const char* state = lasting_bytes(quota) >= quota.max_bytes ? " is full, and refuses writes: "
+                      : quota.is_refusing                     ? " has just refused writes: "
+                                                              : " is nearly full: ";
+  return "the quota on " + quota_subject(quota.prefix) + state + format_size(quota.bytes) + " of " +
+         format_size(quota.max_bytes) + " used" +
+         (quota.evicts ? ", of which " + format_size(lasting_bytes(quota)) + " cannot be evicted" : "") +
+         ". Delete keys, or raise the quota. To see what uses it, run: " + usage_command_for(quota.prefix);
+}
+
+}  // namespace
+
+std::vector<QuotaStatus> quotas_of(const ClusterView& view) {
+  std::vector<QuotaStatus> quotas;
+  for (const Quota& quota : view.topology->quotas) {
+    QuotaStatus& sum = quotas.emplace_back(QuotaStatus{quota.prefix, quota.max_bytes, quota.evicts});
+    for (const Answer& answer : view.answers) {
+      if (!answer.status) continue;
+      const auto seen = std::ranges::find(answer.status->quotas, quota.prefix, &QuotaStatus::prefix);
+      if (seen == answer.status->quotas.end()) continue;
+      sum.refused_writes += seen->refused_writes;
+      sum.evicted_keys += seen->evicted_keys;
+      sum.is_refusing = sum.is_refusing || seen->is_refusing;
+      if (std::pair(seen->is_counted, seen->is_fresh) < std::pair(sum.is_counted, sum.is_fresh)) continue;
+      sum.bytes = seen->bytes;
+      sum.keys = seen->keys;
+      sum.evictable_bytes = seen->evictable_bytes;
+      sum.is_counted = seen->is_counted;
+      sum.is_fresh = seen->is_fresh;
+    }
+  }
+  return quotas;
+}
+
+bool is_nearly_full(const QuotaStatus& quota) {
+  return lasting_bytes(quota) * 100 > quota.max_bytes * kNearlyFullPercent;
+}
+
+void add_quota_findings(const ClusterView& view, Diagnosis& diagnosis) {
+  for (const QuotaStatus& quota : quotas_of(view)) {
+    if (quota.is_refusing || is_nearly_full(quota)) diagnosis.warnings.push_back(full_quota_warning(quota));
+    if (quota.is_counted) continue;
+    diagnosis.notices.push_back("Not every shard has counted its keys for the quota on " +
+                                quota_subject(quota.prefix) + " yet, so they can exceed it.");
+  }
+}
+
+}  // namespace dkv

@@ -1,0 +1,254 @@
+#include "gateway/http/admin/quotas.hpp"
+
+#include <algorithm>
+#include <cctype>
+#include <chrono>
+#include <nlohmann/json.hpp>
+#include <thread>
+
+#include "gateway/http/admin/prefix_usage.hpp"
+#include "gateway/http/json.hpp"
+#include "gateway/http/kv/scan.hpp"
+#include "gateway/quota_text.hpp"
+#include "messages/authorizer.hpp"
+#include "messages/compat.hpp"
+#include "topology/codec.hpp"
+#include "topology/quota_plan.hpp"
+
+namespace dkv::http {
+
+namespace {
+
+constexpr std::chrono::milliseconds kQuotaPollInterval{50};
+/// Bounds the answer of /v1/usage.
+constexpr std::uint64_t kMaxUsageEntries = 1000;
+
+/// Sends a request to this node. `Body` is the reply that it expects.
+template <class Body>
+Result<Body> ask_node(const Context& context, rpc::Request request) {
+  rpc::Reply reply = context.backend.call(std::move(request), context.options.call_timeout);
+  if (auto* body = std::get_if<Body>(&reply.body)) return std::move(*body);
+  const auto* error = std::get_if<Error>(&reply.body);
+  return error != nullptr ? *error : Error{Errc::internal, "unexpected reply from the node; see its log"};
+}
+
+Result<NodeStatus> status_with_quotas(const Context& context) {
+  rpc::Request request;
+  request.type = rpc::Type::status;
+  request.with_disk = request.with_problems = true;
+  return ask_node<NodeStatus>(context, std::move(request));
+}
+
+Result<Topology> topology_with_quotas(const Context& context) {
+  rpc::Request request;
+  request.type = rpc::Type::topology;
+  request.whole = request.reads_extended_format = true;
+  request.reads_transactions_format = request.reads_resilience_format = true;
+  const auto reply = ask_node<rpc::TopologyReply>(context, std::move(request));
+  return reply ? decode_topology(reply->encoded) : reply.error();
+}
+
+Result<rpc::ControlReply> send_quota_command(const Context& context, rpc::ControlAction action, Quota quota) {
+  rpc::Request request;
+  request.type = rpc::Type::control;
+  request.control = std::make_shared<const rpc::Control>(
+      rpc::Control{.action = action, .shard = {}, .node = {}, .quota = std::move(quota)});
+  return ask_node<rpc::ControlReply>(context, std::move(request));
+}
+
+/// An unset shell variable must not stand for every key.
+Result<std::string> read_quota_prefix(const Context& context, const Parameters& parameters) {
+  const auto is_all = read_confirmation(parameters, "all");
+  if (!is_all) return is_all.error();
+  if (!context.name || context.name->empty() == *is_all) return context.name;
+  return Error{Errc::bad_request, *is_all ? "give either a prefix or all=true"
+                                          : "the prefix is empty; for a quota on all keys, add all=true"};
+}
+
+Result<Quota> read_new_quota(const Context& context, const Target& target) {
+  Parameters parameters;
+  if (const auto added = parameters.add(target.query, {"size", "evict", "all"}); !added) return added.error();
+  const auto prefix = read_quota_prefix(context, parameters);
+  if (!prefix) return prefix.error();
+  const std::string* size = parameters.find("size");
+  if (size == nullptr)
+    return Error{Errc::bad_request, "the parameter 'size' is missing; give a size such as 10GiB"};
+  const auto bytes = read_quota_size(*size);
+  if (!bytes) return bytes.error();
+  const auto evicts = read_confirmation(parameters, "evict");
+  if (!evicts) return evicts.error();
+  return Quota{*prefix, *bytes, *evicts};
+}
+
+/// Leaves `number` as it is if the parameter is absent.
+Result<void> read_positive(const Parameters& parameters, const std::string& name, std::uint64_t max,
+                           std::uint64_t& number) {
+  const std::string* text = parameters.find(name);
+  if (text == nullptr) return {};
+  number = static_cast<std::uint64_t>(parse_counter(*text).value_or(0));
+  if (number >= 1 && number <= max) return {};
+  return Error{Errc::bad_request, "the parameter '" + name + "' must be from 1 to " + std::to_string(max)};
+}
+
+Result<UsageQuery> read_usage_query(const Parameters& parameters) {
+  const std::string* prefix = parameters.find("prefix");
+  UsageQuery query{prefix != nullptr ? *prefix : "", parameters.values("delimiter")};
+  if (query.prefix.size() > kMaxKeyBytes)
+    return Error{Errc::bad_request, "the parameter 'prefix' exceeds the maximum key length"};
+  if (query.delimiters.size() > kMaxUsageDelimiters || std::ranges::count(query.delimiters, "") != 0)
+    return Error{Errc::bad_request, "the parameter 'delimiter' must not be empty, or appear over 8 times"};
+  if (auto read = read_positive(parameters, "depth", kMaxUsageDepth, query.depth); !read) return read.error();
+  if (auto read = read_positive(parameters, "limit", kMaxUsageEntries, query.limit); !read)
+    return read.error();
+  const std::string* sort = parameters.find("sort");
+  if (sort != nullptr && *sort != "bytes" && *sort != "keys")
+    return Error{Errc::bad_request, "the parameter 'sort' must be bytes or keys"};
+  query.sorts_by_keys = sort != nullptr && *sort == "keys";
+  return query;
+}
+
+/// Begins no page after half the call timeout, as a range delete does.
+Result<PrefixUsage> measure_usage(const Context& context, const Request& request, const Target& target) {
+  Parameters parameters("delimiter");
+  const auto added =
+      parameters.add(target.query, {"prefix", "delimiter", "depth", "limit", "sort", "max_keys", "cursor"});
+  const auto query = added ? read_usage_query(parameters) : added.error();
+  if (!query) return query.error();
+  std::uint64_t max_keys = INT64_MAX;
+  if (auto read = read_positive(parameters, "max_keys", INT64_MAX, max_keys); !read) return read.error();
+  PrefixUsage usage(*query);
+  if (const std::string* cursor = parameters.find("cursor")) {
+    if (auto resumed = usage.resume(*cursor); !resumed) return resumed.error();
+  }
+  const std::uint64_t earlier = usage.total().keys;
+  const auto until = std::chrono::steady_clock::now() + context.options.call_timeout / 2;
+  do {
+    ScanOptions next = usage.next_page();
+    next.sender = request.sender;
+    const auto page = context.backend.scan(next);
+    if (auto counted = page ? usage.add(*page) : page.error(); !counted) return counted.error();
+  } while (!usage.is_complete() && usage.total().keys - earlier < max_keys &&
+           std::chrono::steady_clock::now() < until);
+  return usage;
+}
+
+/// Why a prefix that no key has may be a mistake. Empty if it looks right.
+std::string prefix_mistake(std::string_view prefix) {
+  if (prefix.find("v1/files/") != std::string_view::npos || prefix.find("v1/kv/") != std::string_view::npos ||
+      prefix.starts_with("ttl="))
+    return "it is not a URL: /v1/files/ttl=7d/ccache/a1 is the key ccache/a1";
+  if (prefix.starts_with('/')) return "it starts with a slash, unlike the key app/a of /v1/kv/app/a";
+  if (prefix.ends_with('*')) return "a prefix is literal, so * is no wildcard";
+  return {};
+}
+
+}  // namespace
+
+const QuotaStatus* counted_quota(const NodeStatus& node, const Quota& quota) {
+  const auto found = std::ranges::find_if(node.quotas, [&](const QuotaStatus& one) {
+    return one.is_counted && one.is_fresh && Quota{one.prefix, one.max_bytes, one.evicts} == quota;
+  });
+  return found == node.quotas.end() ? nullptr : &*found;
+}
+
+std::vector<std::string> quota_warnings(const QuotaStatus& set, const std::vector<QuotaStatus>& all) {
+  std::vector<std::string> warnings;
+  if (set.evicts) {
+    warnings.push_back((set.prefix.empty() ? "every key" : "every key under " + quota_subject(set.prefix)) +
+                       " that has a TTL is now disposable, and may be deleted long before it expires");
+  }
+  if (const std::uint64_t kept = set.bytes - (set.evicts ? set.evictable_bytes : 0); kept >= set.max_bytes) {
+    warnings.push_back(std::string(set.evicts ? "the keys that cannot be evicted" : "the keys") +
+                       " already use " + format_size(kept) +
+                       ", so writes that add data are refused. Reads and deletes still work");
+  }
+  if (const std::string mistake = prefix_mistake(set.prefix); !mistake.empty() && set.keys == 0) {
+    warnings.push_back("no key has this prefix, and " + mistake);
+  } else if (!set.prefix.empty() && std::isalnum(static_cast<unsigned char>(set.prefix.back())) != 0) {
+    warnings.push_back("a prefix is literal, so the quota also covers keys such as " +
+                       quota_subject(set.prefix + "-old/a"));
+  }
+  for (const QuotaStatus& other : all) {
+    const bool is_outer = set.prefix.starts_with(other.prefix);
+    if (other.prefix == set.prefix || (!is_outer && !other.prefix.starts_with(set.prefix))) continue;
+    const QuotaStatus& outer = is_outer ? other : set;
+    const QuotaStatus& inner = is_outer ? set : other;
+    if (outer.max_bytes < inner.max_bytes) {
+      warnings.push_back("the keys under " + quota_subject(inner.prefix) + " cannot reach their " +
+                         format_size(inner.max_bytes) + ", because the quota on " +
+                         quota_subject(outer.prefix) + " is " + format_size(outer.max_bytes));
+    }
+    if (outer.evicts && !inner.evicts) {
+      warnings.push_back("the quota on " + quota_subject(outer.prefix) + " also evicts keys under " +
+                         quota_subject(inner.prefix));
+    }
+  }
+  return warnings;
+}
+
+std::string quota_in_force_text(const QuotaStatus& quota) {
+  return "the quota on " + quota_subject(quota.prefix) + " is in force: " + format_size(quota.bytes) +
+         " of " + format_size(quota.max_bytes) + " used";
+}
+
+Answer handle_list_quotas(const Context& context, const Request& request, const Target& target) {
+  if (const auto none = expect_no_parameters(target); !none) return answer_to(none.error());
+  if (!request.body.empty()) return answer_to(no_body_expected());
+  const auto status = status_with_quotas(context);
+  if (!status) return answer_to(status.error());
+  const nlohmann::ordered_json json{{"quotas", quotas_json(status->quotas, false)}};
+  return json_answer(escape_json_controls(json.dump()) + '\n');
+}
+
+Answer handle_set_quota(const Context& context, const Request& request, const Target& target) {
+  if (!request.body.empty()) return answer_to(no_body_expected());
+  const auto quota = read_new_quota(context, target);
+  if (!quota) return answer_to(quota.error());
+  const auto until = std::chrono::steady_clock::now() + context.options.call_timeout;
+  if (const auto stored = send_quota_command(context, rpc::ControlAction::set_quota, *quota); !stored)
+    return answer_to(stored.error());
+  while (true) {
+    const auto status = status_with_quotas(context);
+    if (const QuotaStatus* counted = status ? counted_quota(*status, *quota) : nullptr) {
+      std::string text = quota_in_force_text(*counted) + '\n';
+      for (const std::string& warning : quota_warnings(*counted, status->quotas))
+        text += "warning: " + warning + '\n';
+      return plain(200, text);
+    }
+    if (std::chrono::steady_clock::now() >= until) break;
+    std::this_thread::sleep_for(kQuotaPollInterval);
+  }
+  Answer answer = answer_to(compat::in_progress("the quota is stored, and waits for every shard's count"));
+  answer.headers.add("X-In-Progress", "true");
+  return answer;
+}
+
+Answer handle_remove_quota(const Context& context, const Request& request, const Target& target) {
+  if (!request.body.empty()) return answer_to(no_body_expected());
+  Parameters parameters;
+  const auto added = parameters.add(target.query, {"all"});
+  const auto prefix = added ? read_quota_prefix(context, parameters) : added.error();
+  if (!prefix) return answer_to(prefix.error());
+  const auto before = topology_with_quotas(context);
+  if (!before) return answer_to(before.error());
+  // This node's topology may be outdated, so the command is sent even for a quota that it does not know.
+  const auto removed = send_quota_command(context, rpc::ControlAction::remove_quota, {*prefix});
+  if (!removed) return answer_to(removed.error());
+  if (find_quota(*before, *prefix) == nullptr) return answer_to(no_such_quota(*prefix));
+  return plain(200, removed->text + '\n');
+}
+
+Answer handle_usage(const Context& context, const Request& request, const Target& target) {
+  if (!request.body.empty()) return answer_to(no_body_expected());
+  auto usage = measure_usage(context, request, target);
+  if (!usage) return answer_to(usage.error());
+  std::vector<Quota> quotas;
+  if (authorize(request.caller, UserRole::monitor)) {
+    const auto topology = topology_with_quotas(context);
+    if (!topology) return answer_to(topology.error());
+    quotas = quotas_touching(topology->quotas, usage->total().name);
+  }
+  return json_answer(escape_json_controls(usage_json(*usage, quotas).dump()) + '\n');
+}
+
+}  // namespace dkv::http
