@@ -17,7 +17,7 @@ set(names index.html icon.svg style.css api.js bytes.js dialog.js dom.js format.
   cluster/activity.js cluster/charts.js cluster/commands.js cluster/rates.js cluster/ring.js cluster/summary.js
   cluster/requests.js cluster/tables.js cluster/view.js
   keys/conflict.js keys/delete_prefix.js keys/difference.js keys/editor.js keys/file_lock.js keys/formats.js keys/list.js keys/live.js
-  keys/store.js keys/value_field.js keys/view.js leases/view.js)
+  keys/store.js keys/usage.js keys/value_field.js keys/view.js leases/view.js)
 list(TRANSFORM names PREPEND page/ OUTPUT_VARIABLE paths)
 add_custom_command(OUTPUT files.cpp
   COMMAND ${CMAKE_COMMAND} -DOUTPUT=files.cpp -DPAGE=${CMAKE_CURRENT_SOURCE_DIR}/page "-DNAMES=${names}"

@@ -3,6 +3,8 @@
 /** A key or prefix: one character from U+0000 to U+00FF per byte. See bytes.js. */
 type Key = string;
 
+type Query = Record<string, Key | Key[] | undefined>;
+
 interface Account {
   name: string;
   role: "user" | "monitor" | "admin";
@@ -60,6 +62,32 @@ interface MoveReport {
   waits_until: string;
 }
 
+interface Quota {
+  prefix?: string;
+  prefix_b64?: string;
+  max_bytes: number;
+  evicts: boolean;
+}
+
+interface QuotaStatus extends Quota {
+  bytes: number;
+  keys: number;
+  evictable_bytes: number;
+  counted: boolean;
+  refusing: boolean;
+  refused_writes: number;
+  evicted_keys: number;
+}
+
+interface UsagePart {
+  keys: number;
+  bytes: number;
+  cursor?: string;
+  entry_count: number;
+  entries: { key?: string; key_b64?: string; prefix?: string; prefix_b64?: string; keys: number; bytes: number }[];
+  quotas: Quota[];
+}
+
 interface ClusterReport {
   cluster: string;
   topology_version: number;
@@ -73,6 +101,7 @@ interface ClusterReport {
   problems: string[];
   warnings: string[];
   notices: string[];
+  quotas: QuotaStatus[];
   seen_by: string;
   time_ms: number;
   failovers: { time_ms: number; shard: string; from: string; to: string; epoch: number }[];

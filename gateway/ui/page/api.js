@@ -39,7 +39,7 @@ async function errorOf(response) {
  * Throws ApiError unless the status is 2xx.
  * @param {string} method
  * @param {string} path Without a leading slash.
- * @param {Record<string, Key | undefined>} query
+ * @param {Query} query
  * @param {{headers?: Record<string, string>, body?: Uint8Array, signal?: AbortSignal}} options
  */
 export async function request(method, path, query = {}, { headers = {}, body, signal } = {}) {
@@ -67,7 +67,7 @@ export async function request(method, path, query = {}, { headers = {}, body, si
   return response;
 }
 
-/** @param {string} path @param {Record<string, Key | undefined>} query @param {AbortSignal} [signal] */
+/** @param {string} path @param {Query} query @param {AbortSignal} [signal] */
 export async function getJson(path, query = {}, signal) {
   return (await request("GET", path, query, { signal })).json();
 }

@@ -91,11 +91,11 @@ export function keyOfJson(/** @type {string | undefined} */ text, /** @type {str
 }
 
 /**
- * A query without its "?". Undefined values are omitted.
- * @param {Record<string, Key | undefined>} parameters
+ * A query without its "?". Undefined values are omitted, and a list repeats its name.
+ * @param {Query} parameters
  */
 export function queryOf(parameters) {
   return Object.entries(parameters)
-    .flatMap(([name, value]) => (value === undefined ? [] : `${name}=${percentEncode(value)}`))
+    .flatMap(([name, value]) => [value ?? []].flat().map((one) => `${name}=${percentEncode(one)}`))
     .join("&");
 }

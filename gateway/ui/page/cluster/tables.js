@@ -1,5 +1,6 @@
-// The tables of shards, nodes and their resources.
+// The tables of shards, nodes, their resources, and quotas.
 
+import { keyOfJson, showKey } from "../bytes.js";
 import { badge, button, card, h } from "../dom.js";
 import { counted, duration, number, size } from "../format.js";
 import { failOver } from "./commands.js";
@@ -9,7 +10,7 @@ import { colorOf } from "./ring.js";
 /** @typedef {import("../dom.js").Child} Child */
 
 const NEARLY_FULL = 0.9;
-const NUMERIC = new Set(["Slots", "Keys", "Size", "Uptime", "Took", "Reads/s", "Writes/s", "Read/s", "Written/s", "Largest value"]);
+const NUMERIC = new Set(["Slots", "Keys", "Size", "Uptime", "Took", "Reads/s", "Writes/s", "Read/s", "Written/s", "Largest value", "Refused writes", "Evicted keys"]);
 
 /**
  * On a phone, each row becomes a block whose cells show `data-label`.
@@ -119,8 +120,8 @@ export function nodesCard(report) {
 }
 
 /** @param {number} share From 0 to 1. @param {string} text */
-function gauge(share, text) {
-  return h("span", { class: "gauge" }, h("progress", { value: share, class: share > NEARLY_FULL && "full", "aria-hidden": "true" }), text);
+function gauge(share, text, isFull = share > NEARLY_FULL) {
+  return h("span", { class: "gauge" }, h("progress", { value: share, class: isFull && "full", "aria-hidden": "true" }), text);
 }
 
 /** @param {ClusterReport} report @param {ClusterReport | undefined} before */
@@ -138,4 +139,26 @@ export function resourcesCard(report, before) {
     };
   });
   return card("Resources", null, table(rows, report.nodes.map((node) => node.name)));
+}
+
+/**
+ * An evicting quota at its size is normal.
+ * @param {ClusterReport} report
+ */
+export function quotasCard({ quotas }) {
+  const prefixes = quotas.map((quota) => showKey(keyOfJson(quota.prefix, quota.prefix_b64)));
+  const rows = quotas.map((quota, index) => {
+    const isFull = quota.bytes - quota.evictable_bytes > NEARLY_FULL * quota.max_bytes;
+    return {
+      Prefix: prefixes[index] ? h("span", { class: "mono" }, prefixes[index]) : "All keys",
+      State: quota.refusing ? badge("bad", "Refusing writes") : isFull ? badge("warning", "Nearly full")
+        : quota.counted ? badge("good", "In force") : badge("info", "Counting"),
+      Used: gauge(quota.bytes / quota.max_bytes, `${size(quota.bytes)} of ${size(quota.max_bytes)}`, isFull),
+      Keys: number(quota.keys),
+      "When full": quota.evicts ? "Evict" : "Refuse",
+      "Refused writes": number(quota.refused_writes),
+      "Evicted keys": number(quota.evicted_keys),
+    };
+  });
+  return rows.length > 0 && card("Quotas", null, table(rows, prefixes));
 }

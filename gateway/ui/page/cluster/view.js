@@ -8,7 +8,7 @@ import { sampleOf } from "./rates.js";
 import { BusiestKeys, SlowRequests } from "./requests.js";
 import { ringCard } from "./ring.js";
 import { diagnosis, heading, outage, tiles } from "./summary.js";
-import { nodesCard, resourcesCard, shardsCard } from "./tables.js";
+import { nodesCard, quotasCard, resourcesCard, shardsCard } from "./tables.js";
 
 const POLL_MS = 1000;
 
@@ -96,6 +96,7 @@ export class ClusterView {
       h("div", { class: "layout" }, ringCard(report, this.#topology), shardsCard(report, this.#isAdmin)),
       h("div", { class: "pair" }, movesCard(report, this.#isAdmin), failoversCard(report)),
       nodesCard(report),
-      resourcesCard(report, this.#report));
+      resourcesCard(report, this.#report),
+      quotasCard(report));
   }
 }

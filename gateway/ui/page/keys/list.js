@@ -1,4 +1,4 @@
-// One page of the keys with a prefix. Only that page is in memory, however many keys there are.
+// One page of the keys with a prefix, or its largest folders. Only that page is in memory, however many keys there are.
 
 import { messageOf } from "../api.js";
 import { showKey } from "../bytes.js";
@@ -7,6 +7,7 @@ import { counted, duration, number, size } from "../format.js";
 import { keysLink } from "../route.js";
 import { lockedKeyOf, lockOf } from "./file_lock.js";
 import { listKeys, sweepPrefix } from "./store.js";
+import { measureUsage } from "./usage.js";
 
 /** @typedef {import("./store.js").Entry} Entry */
 /** @typedef {import("./store.js").ListPosition} ListPosition */
@@ -23,6 +24,9 @@ function breadcrumbs(prefix) {
   return [h("a", { href: keysLink("") }, "All keys"), ...links];
 }
 
+/** @param {Quota | undefined} quota */
+const quotaTag = (quota) => quota && h("span", { class: "tag" }, `Quota ${size(quota.max_bytes)}${quota.evicts ? ", evicts" : ""}`);
+
 /** @param {KeyboardEvent} event */
 function moveFocus(event) {
   const item = document.activeElement?.closest("li");
@@ -37,8 +41,11 @@ export class KeyList {
   #body = h("div", { class: "entries" });
   #footer = h("footer", { class: "bar" });
   #byFolder = h("input", { type: "checkbox", name: "folders", checked: true, onchange: () => this.#restart() });
+  #bySize = h("input", { type: "checkbox", name: "usage", onchange: () => this.#restart() });
   element = h("section", { class: "card list", "aria-label": "Keys", tabindex: -1 },
-    h("header", {}, this.#crumbs, h("label", { class: "check" }, this.#byFolder, "Folders")), this.#body, this.#footer);
+    h("header", {}, this.#crumbs, h("span", { class: "chips" },
+      h("label", { class: "check" }, this.#byFolder, "Folders"), h("label", { class: "check" }, this.#bySize, "Usage"))),
+    this.#body, this.#footer);
 
   #readable;
   /** @type {Key} */
@@ -52,7 +59,7 @@ export class KeyList {
   #cursors = [];
   /** Those of the page that is being loaded, if any; else the same. */
   #wantedCursors = this.#cursors;
-  /** @type {{entries: Entry[], next?: ListPosition}} */
+  /** @type {{entries: Entry[], next?: ListPosition} | import("./usage.js").Usage} */
   #page = { entries: [] };
   #total = "";
   #loading = new AbortController();
@@ -83,8 +90,12 @@ export class KeyList {
     /** @type {HTMLElement} */ (this.#body.querySelector("a[aria-current=true]") ?? this.element).focus();
   }
 
-  /** Loads the current page again. */
-  reload() {
+  /**
+   * Loads the current page again.
+   * @param {boolean} [isLive] A watch has seen a change, which is not worth measuring all keys again.
+   */
+  reload(isLive) {
+    if (isLive && this.#bySize.checked) return undefined;
     if (!this.#total.endsWith("…")) this.#total = "";
     return this.#turnTo(this.#wantedCursors);
   }
@@ -92,6 +103,7 @@ export class KeyList {
   #restart() {
     this.#counting.abort();
     this.#total = "";
+    this.#byFolder.disabled = this.#bySize.checked;
     this.#cursors = [undefined];
     this.#page = { entries: [] };
     if (this.#body.contains(document.activeElement)) this.element.focus({ preventScroll: true });
@@ -112,12 +124,25 @@ export class KeyList {
     const wanted = { prefix: this.#prefix, limit: PAGE_SIZE, byFolder: this.#byFolder.checked, from: cursors.at(-1) };
     try {
       const grants = this.#readable.filter((key) => key.startsWith(this.#prefix)).map((key) => ({ key, isFolder: true }));
-      this.#page = this.#isReadable() ? await listKeys(wanted, signal) : { entries: grants };
+      this.#page = !this.#isReadable() ? { entries: grants }
+        : await (this.#bySize.checked ? this.#measure(signal) : listKeys(wanted, signal));
       if (cursors !== this.#cursors) this.#body.scrollTop = 0;
       this.#cursors = cursors;
       this.#draw();
     } catch (error) {
       if (!signal.aborted) patch(this.#body, banner("bad", `${messageOf(error)} `, button("Retry", () => this.#turnTo(cursors), { class: "small" })));
+    }
+  }
+
+  /** @param {AbortSignal} signal */
+  async #measure(signal) {
+    const show = (/** @type {string} */ text) => patch(this.#footer, h("span", { class: "muted", role: "status" }, text));
+    show("Measuring…");
+    try {
+      return await measureUsage(this.#prefix, PAGE_SIZE, signal, (keys, bytes) => show(`Measuring: ${counted(keys, "key")}, ${size(bytes)}…`));
+    } catch (error) {
+      if (!signal.aborted) patch(this.#footer);
+      throw error;
     }
   }
 
@@ -133,14 +158,17 @@ export class KeyList {
   }
 
   /** @param {Entry} entry */
-  #item({ key, isFolder, ttlMs, bytes }) {
+  #item({ key, isFolder, ttlMs, bytes, keys, quota }) {
     const name = key.slice(Math.max(this.#prefix.lastIndexOf("/"), this.#prefix.lastIndexOf(":")) + 1) || key;
     const link = { href: isFolder ? keysLink(key) : keysLink(this.#prefix, key), "aria-current": String(!isFolder && key === this.#selected) };
     return h("li", {}, h("a", link, icon(isFolder ? "folder" : "key"), h("span", { class: "mono" }, showKey(name)),
       !isFolder && !!lockedKeyOf(key) && h("span", { class: "tag" }, "Lock"),
       !isFolder && this.#page.entries.some((other) => other.key === lockOf(key)) && h("span", { class: "tag" }, "Locked"),
       !!ttlMs && h("span", { class: "tag" }, `TTL ${duration(ttlMs)}`),
-      bytes !== undefined && h("span", { class: "size" }, size(bytes))));
+      quotaTag(quota),
+      keys !== undefined && h("span", { class: "size" }, counted(keys, "key")),
+      bytes !== undefined && h("span", { class: "size" }, size(bytes)),
+      "bytes" in this.#page && h("progress", { value: (bytes ?? 0) / this.#page.bytes, "aria-hidden": "true" })));
   }
 
   #draw() {
@@ -153,11 +181,18 @@ export class KeyList {
   }
 
   #drawFooter() {
+    if ("bytes" in this.#page) {
+      const { entries, entryCount, keys, bytes, quota } = this.#page;
+      return patch(this.#footer,
+        h("span", { class: "muted", role: "status" }, `${counted(keys, "key")}, ${size(bytes)} in all`,
+          entryCount > entries.length && ` · the largest ${entries.length} of ${number(entryCount)}`),
+        quotaTag(quota));
+    }
     const { entries, next } = this.#page;
     const skipped = (this.#cursors.length - 1) * PAGE_SIZE;
     const pager = (/** @type {string} */ label, /** @type {(ListPosition | undefined)[]} */ cursors, /** @type {boolean} */ disabled) =>
       button(label, () => this.#turnTo(cursors), { class: "small", disabled });
-    patch(this.#footer,
+    return patch(this.#footer,
       h("span", { class: "chips muted" },
         entries.length > 0 && h("span", {}, `${number(skipped + 1)}–${number(skipped + entries.length)}`),
         this.#total ? h("span", { role: "status" }, `· ${this.#total}`)

@@ -10,7 +10,7 @@ const UNTYPED = "application/octet-stream";
 const SEPARATOR = /[/:]/;
 
 /** @typedef {{value: Uint8Array, etag: string, type: string, ttlMs: number, lease: string, shard: string}} StoredRecord No type or lease: "". No TTL: 0. */
-/** @typedef {{key: Key, isFolder: boolean, ttlMs?: number, bytes?: number}} Entry */
+/** @typedef {{key: Key, isFolder: boolean, ttlMs?: number, bytes?: number, keys?: number, quota?: Quota}} Entry */
 /** @typedef {{delimiter?: string, start?: Key, cursor?: string}} ListPosition Where a listing continues. */
 
 /**

@@ -101,14 +101,14 @@ export class KeysView {
     this.#watch.setAttribute("aria-pressed", String(isWatching));
     this.element.classList.toggle("watching", isWatching);
     if (!isWatching) return;
-    this.#feed = new LiveFeed(this.#prefix, (hasOpenKeyChanged) => this.#refresh(hasOpenKeyChanged));
+    this.#feed = new LiveFeed(this.#prefix, (hasOpenKeyChanged) => this.#refresh(hasOpenKeyChanged, true));
     this.#feed.openKey = this.#editor?.key;
     this.#panes.append(this.#feed.element);
   }
 
-  /** @param {boolean} withEditor */
-  #refresh(withEditor) {
-    return Promise.all([this.#list.reload(), withEditor && this.#editor?.key && this.#editor.refresh()]);
+  /** @param {boolean} withEditor @param {boolean} [isLive] */
+  #refresh(withEditor, isLive) {
+    return Promise.all([this.#list.reload(isLive), withEditor && this.#editor?.key && this.#editor.refresh()]);
   }
 
   #offerDeletion() {
