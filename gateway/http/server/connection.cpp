@@ -34,9 +34,6 @@ constexpr std::size_t kOneFlightBytes = std::size_t{4} << 10;
 /// See Connection::take_effort().
 constexpr std::size_t kEffortPerTransfer = 256;
 
-/// The end of a connection arrives behind its body, so it cannot be seen while the body waits. After such a
-/// wait, it is taken to mean that the client has given up.
-constexpr std::chrono::seconds kLongWait{1};
 constexpr std::string_view kContinue = "HTTP/1.1 100 Continue\r\n\r\n";
 
 /// Assigning an empty or short string would keep the capacity.
@@ -290,7 +287,7 @@ bool Connection::begin_body(Responder& responder, Head& head) {
                                        head.chunked ? std::nullopt : std::optional(body_bytes_),
                                        shared_.limits.head, shared_.bodies);
     owes_continue_ = body_is_held_back;
-    has_waited_long_ = false;
+    may_have_left_ = false;
     input_.consume(head_bytes_);
     head_bytes_ = body_bytes_ = 0;
   } else if (body_is_held_back) {
@@ -310,7 +307,7 @@ bool Connection::begin_body(Responder& responder, Head& head) {
   }
   input_.consume(std::get<std::size_t>(taken));
   if (!has_upload_room(responder) || !upload_->is_whole()) return false;
-  if (has_waited_long_ && transport_.has_peer_ended()) {
+  if (may_have_left_ && transport_.has_peer_ended()) {
     shared_.leaver = exchange_.sender;
     need_.budget = &shared_.bodies;
     give_up_need(responder);
@@ -325,7 +322,6 @@ bool Connection::begin_body(Responder& responder, Head& head) {
 bool Connection::has_upload_room(Responder& responder) {
   const Need need = upload_->need();
   if (!need) return true;
-  if (exchange_.room && Clock::now() >= exchange_.asked_at + kLongWait) has_waited_long_ = true;
   if (!exchange_.room.cover(*need.budget, need.bytes)) {
     need_ = need;
     return false;

@@ -137,6 +137,9 @@ class Connection {
   ThreadKind needed_thread() const { return needed_thread_.value_or(ThreadKind::worker); }
   /// What it waits for. Put the share into the exchange, and serve() goes on.
   const Need& need() const { return need_; }
+  /// A close arrives behind the body, so it cannot be seen while that waits. After this call, one that follows
+  /// the body means that the client has given up.
+  void suspect_leaving() { may_have_left_ = true; }
   /// Ends that wait with an error, which serve() sends.
   void give_up_need(Responder& responder);
   /// Whether serve() on a worker would move a body to a spool.
@@ -202,7 +205,7 @@ class Connection {
   std::size_t body_bytes_ = 0;
   std::unique_ptr<Upload> upload_;  // has the head and the body, in place of the input
   bool owes_continue_ = false;      // the client holds its body back
-  bool has_waited_long_ = false;    // for the room of its body
+  bool may_have_left_ = false;      // see suspect_leaving()
   bool closes_ = false;  // after the answer to the request under way
   bool is_http_1_0_ = false;
   Exchange exchange_;  // its views are into the input, which stays as it is until the reply

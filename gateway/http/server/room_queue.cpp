@@ -7,8 +7,12 @@ namespace {
 constexpr std::chrono::milliseconds kStallTime{50};
 /// Most shares return on the loop's thread, or with a connection that wakes it. This is for the others.
 constexpr std::chrono::milliseconds kRoomPoll{5};
-/// After a client has given up.
-constexpr std::chrono::seconds kNewestFirstTime{1};
+/// A sender counts as giving up for so long after one of its clients has.
+constexpr std::chrono::seconds kGivingUpTime{1};
+/// Any client may have given up after such a wait.
+constexpr std::chrono::seconds kLongWait{1};
+/// The oldest requests of a sender that is giving up never get their turn, and would use up the connections.
+constexpr std::chrono::seconds kTooLate{5};
 }  // namespace
 
 [[gnu::noinline]] void RoomQueue::add(Held& held, Clock::time_point now) {
@@ -26,7 +30,7 @@ constexpr std::chrono::seconds kNewestFirstTime{1};
   const std::uint64_t leaver = shared_.leaver.exchange(0);
   for (auto& [budget, line] : lines_) {
     if (const auto found = line.by_sender.find(leaver); found != line.by_sender.end())
-      found->second.newest_first_until = now + kNewestFirstTime;
+      found->second.gives_up_until = now + kGivingUpTime;
     advance(line, now);
     if (line.turns.empty()) {
       budget->set_demand(ByteBudget::Demand::none);
@@ -41,23 +45,36 @@ constexpr std::chrono::seconds kNewestFirstTime{1};
 void RoomQueue::advance(Line& line, Clock::time_point now) {
   while (!line.turns.empty()) {
     const std::uint64_t sender = line.turns.next();
-    auto& [call_ids, newest_first_until] = line.by_sender.at(sender);
-    const bool takes_newest = now < newest_first_until && calls_.sender_of(call_ids.front()) != nullptr;
+    auto& [call_ids, gives_up_until] = line.by_sender.at(sender);
+    const bool is_giving_up = now < gives_up_until;
+    const Held* oldest = calls_.sender_of(call_ids.front());
+    const bool is_too_late = oldest != nullptr && now >= oldest->exchange().asked_at + kTooLate;
+    const bool takes_newest = is_giving_up && oldest != nullptr && !is_too_late;
+    std::size_t bytes = 0;
     if (Held* held = calls_.sender_of(takes_newest ? call_ids.back() : call_ids.front())) {
-      const Need need = held->connection->need();
-      if (!held->exchange().room.cover_in_turn(*need.budget, need.bytes)) return;
-      held->call_id = 0;
-      held->awaits = Wait::For::turn;
-      connections_.await_turn(*held);
-      line.stalls_at = now + kStallTime;
-      line.turns.pop(sender);
-      line.turns.charge(sender, need.bytes);
-    } else {
-      line.turns.pop(sender);
+      if (is_giving_up && (is_too_late || held->connection->has_ended())) {
+        connections_.await(*held, now);
+      } else {
+        if (!grant(*held, is_giving_up, now)) return;
+        bytes = held->connection->need().bytes;
+        line.stalls_at = now + kStallTime;
+      }
     }
+    line.turns.pop(sender);
+    line.turns.charge(sender, bytes);
     takes_newest ? call_ids.pop_back() : call_ids.pop_front();
     if (call_ids.empty()) line.by_sender.erase(sender);
   }
+}
+
+bool RoomQueue::grant(Held& held, bool is_giving_up, Clock::time_point now) {
+  const Need& need = held.connection->need();
+  if (!held.exchange().room.cover_in_turn(*need.budget, need.bytes)) return false;
+  if (is_giving_up || now >= held.exchange().asked_at + kLongWait) held.connection->suspect_leaving();
+  held.call_id = 0;
+  held.awaits = Wait::For::turn;
+  connections_.await_turn(held);
+  return true;
 }
 
 /// A transfer that moves notices the demand by itself.

@@ -33,7 +33,7 @@ class RoomQueue {
  private:
   struct Requests {
     std::deque<std::uint64_t> call_ids;  // oldest first; some have given up
-    Clock::time_point newest_first_until;
+    Clock::time_point gives_up_until;
   };
   struct Line {
     FairQueue<std::monostate> turns;  // one for each call id
@@ -43,6 +43,7 @@ class RoomQueue {
 
   void resume_all(Clock::time_point now);
   void advance(Line& line, Clock::time_point now);
+  bool grant(Held& held, bool is_giving_up, Clock::time_point now);
   void wake_slow_transfers(Clock::time_point now);
 
   ConnectionTable& connections_;
