@@ -6,6 +6,8 @@
 #include "actors/keeper/keeper_actor.hpp"
 #include "actors/keeper/register_actor.hpp"
 #include "actors/log/log_actor.hpp"
+#include "actors/quota/quota_actor.hpp"
+#include "actors/quota/quota_ledger.hpp"
 #include "actors/router/router_actor.hpp"
 #include "actors/runtime/memory_disk.hpp"
 #include "actors/steward/steward_actor.hpp"
@@ -139,7 +141,10 @@ Result<std::vector<PlacedActor>> assemble_node(const Topology& topology, NodeId 
   actors.push_back(
       {"main", router,
        std::make_unique<RouterActor>(router, options.primary.max_value_bytes, options.disk_health,
-                                     options.problems)});
+                                     options.problems,
+                                     [ledger = options.primary.quotas.ledger] { return ledger->status(); })});
+  const Address quota{node, Role::quota, {}};
+  actors.push_back({"main", quota, std::make_unique<QuotaActor>(quota, options.process, options.primary.quotas)});
   const Address watcher{node, Role::watcher, {}};
   actors.push_back(
       {"watch", watcher, std::make_unique<WatchActor>(watcher, options.process, options.primary.moves)});
@@ -156,7 +161,7 @@ Result<std::vector<PlacedActor>> assemble_node(const Topology& topology, NodeId 
   for (std::uint32_t i = 0; options.copy.has_readers && i < kReaders; ++i)
     actors.push_back(
         {"reader-" + std::to_string(i), reader_address(node, i), std::make_unique<ReaderActor>()});
-  const std::vector<Address> listeners{{node, Role::world, {}}, router, watcher, steward};
+  const std::vector<Address> listeners{{node, Role::world, {}}, router, watcher, steward, quota};
   if (auto placed = place_register(actors, topology, node, options, listeners, open_keeper); !placed)
     return placed.error();
   return actors;

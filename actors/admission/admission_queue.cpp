@@ -1,6 +1,7 @@
 #include "actors/admission/admission_queue.hpp"
 
 #include <algorithm>
+#include <vector>
 
 namespace dkv {
 
@@ -47,6 +48,9 @@ constexpr std::size_t kResumedPerTurn = 2048;
 // An operation that has waited for the disk counts as so many. Those that only stood behind it must drain
 // fast, or a pipelining client would keep its line filled for ever after a single miss.
 constexpr std::size_t kColdOperationCost = 32;
+
+// Of the requests that block their connections, release() runs about so many bytes itself.
+constexpr std::size_t kReleasedBytes = std::size_t{1} << 20;
 
 // A shorter wait is not worth a trace.
 constexpr Duration kLeastTracedWait = 1ms;
@@ -179,8 +183,18 @@ TimePoint AdmissionQueue::wake_at() const {
 
 // ---- resuming
 
+/// Lines resume in the order of their names. If there is room for only some, the same ones would always win.
 void AdmissionQueue::release(WaitReason reason, TimePoint now, Effects& out) {
+  std::vector<Ticket> oldest;
+  std::size_t bytes = 0;
+  for (auto at = asleep_.lower_bound({reason, 0, 0}); at != asleep_.end() && bytes < kReleasedBytes; ++at) {
+    const Waiter& waiter = waiters_.at(std::get<2>(*at));
+    if (waiter.wait.reason != reason || !waiter.line) break;
+    oldest.push_back(std::get<2>(*at));
+    bytes += waiter.bytes;
+  }
   wake(reason, 0, UINT64_MAX, [](const ShardCall&) { return true; });
+  for (const Ticket ticket : oldest) retry(ticket, now, out);
   resume_parked(now, out);
 }
 

@@ -99,8 +99,8 @@ class AdmissionQueue {
   }
   /// Call after the copy has handled the message.
   void on_pages_loaded(const PagesLoaded& message);
-  /// Runs all requests with this reason now, so that no new request passes them. Requires that the reason
-  /// does not block connections.
+  /// Runs all requests with this reason now, so that no new request passes them. If the reason blocks
+  /// connections, it runs the oldest ones, and wakes the others.
   void release(WaitReason reason, TimePoint now, Effects& out);
   /// Call at the end of each turn. Runs a bounded share of the woken requests, and refuses overdue ones.
   void resume(TimePoint now, Effects& out);

@@ -26,6 +26,10 @@ constexpr std::size_t kResultBytes = 128;
 // The longest delay of a write's reply during a checkpoint. Clients wait longer than this.
 constexpr Duration kMaxPacing = 1s;
 
+TimePoint paced_until(const PrimaryState& state, TimePoint now) {
+  return std::clamp(state.copy.throttle().answer_at(), now, now + kMaxPacing);
+}
+
 bool awaits_disk(const DiskWait* wait) { return wait != nullptr && wait->is_pending(); }
 
 /// Lets emplace_back() construct a result in place, because moving one takes as long as finding it.
@@ -116,7 +120,7 @@ ReplyTerms Executor::run_operations(const rpc::Request& request, rpc::Reply& rep
   // A paced renewal would use up its holder's trust in the lease.
   const auto renews = [](const Operation& operation) { return operation.code == OpCode::lease_renew; };
   if (state_.head.seq != head_before && !std::ranges::all_of(request.operations, renews))
-    terms.not_before = std::clamp(state_.copy.throttle().answer_at(), now, now + kMaxPacing);
+    terms.not_before = paced_until(state_, now);
   return terms;
 }
 
@@ -327,8 +331,7 @@ Response Executor::respond(const rpc::Request& request, Results results, TimePoi
   hide_unrequested(request.operations, results);
   Response response = make_response(request, std::move(results));
   response.ack = AckMode::committed;
-  if (response.has_writes)
-    response.not_before = std::clamp(state_.copy.throttle().answer_at(), now, now + kMaxPacing);
+  if (response.has_writes) response.not_before = paced_until(state_, now);
   return response;
 }
 

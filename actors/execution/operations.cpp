@@ -91,7 +91,7 @@ LeaseId new_lease_of(const Operation& operation) {
   return operation.attaches() ? operation.lease() : LeaseId{};
 }
 
-OperationResult run_put(const Operation& operation, WorkingSet& records) {
+OperationResult run_put(const Operation& operation, WorkingSet& records, bool is_part) {
   RecordWrite record{operation.key, operation.value, records.expiry_of(operation.ttl), operation.content_type,
                      new_lease_of(operation)};
   bool created = false;
@@ -105,6 +105,8 @@ OperationResult run_put(const Operation& operation, WorkingSet& records) {
       record.lease = records.lease_of(operation.key, *current->version);
     }
   }
+  if (const auto error = records.quota_refusal(operation, record.value.size(), is_part))
+    return failed_result(*error);
   OperationResult result;
   result.created = created;
   result.version = records.put(record);
@@ -132,7 +134,7 @@ std::string violated_bound(const Operation& increment, std::int64_t sum, bool ov
 }
 
 /// Keeps the record's expiry time and lease, and drops its content type.
-OperationResult run_increment(const Operation& operation, WorkingSet& records) {
+OperationResult run_increment(const Operation& operation, WorkingSet& records, bool is_part) {
   if (auto failure = check_condition(operation, records)) return std::move(*failure);
   const auto found = records.find(operation.key, kMaxCounterBytes);
   if (!found) return failed_result(found.error());
@@ -158,6 +160,8 @@ OperationResult run_increment(const Operation& operation, WorkingSet& records) {
   }
   OperationResult result;
   result.value = std::to_string(sum);
+  if (const auto error = records.quota_refusal(operation, result.value.size(), is_part))
+    return failed_result(*error);
   result.version = records.put({operation.key,
                                 records.copy(result.value),
                                 current ? current->expires_ms : records.expiry_of(operation.ttl),
@@ -200,11 +204,11 @@ OperationResult run_operation(const Operation& operation, WorkingSet& records, s
     case OpCode::get:
       return records.get(operation, room);
     case OpCode::put:
-      return run_put(operation, records);
+      return run_put(operation, records, is_part);
     case OpCode::remove:
       return run_remove(operation, records);
     case OpCode::increment:
-      return run_increment(operation, records);
+      return run_increment(operation, records, is_part);
     case OpCode::touch:
       return run_touch(operation, records);
     case OpCode::check:

@@ -16,6 +16,8 @@
 
 namespace dkv {
 
+class QuotaCheck;
+
 struct PrimaryState {
   Address self;
   ShardCopy copy;
@@ -29,6 +31,7 @@ struct PrimaryState {
   KeyLeaseRules lease_rules{};
   std::size_t max_lease_bytes = SIZE_MAX;    // of copy.reserved().leases()
   std::set<LeaseId> unlogged_revocations{};  // only without KeyLeaseRules::revocation_logged
+  QuotaCheck* quotas = nullptr;              // null while the cluster has none
 
   std::size_t lease_memory_limit() const { return copy.share().waiting.cap(max_lease_bytes); }
 

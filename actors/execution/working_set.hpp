@@ -18,6 +18,7 @@
 
 #include "actors/execution/journal.hpp"
 #include "actors/execution/primary_state.hpp"
+#include "actors/execution/quota_check.hpp"
 #include "actors/execution/write_batch.hpp"
 #include "messages/operation.hpp"
 #include "messages/planned_write.hpp"
@@ -72,6 +73,12 @@ class WorkingSet {
   /// Why a write is refused now: unavailable, disk_full or overloaded. Deletes are accepted for longer than
   /// writes that add data. `value_bytes` is the size of its values.
   std::optional<Error> refusal(bool adds_data, std::size_t value_bytes) const;
+  /// Why a quota refuses to store a value of this size: see QuotaCheck::refusal().
+  std::optional<Error> quota_refusal(const Operation& operation, std::size_t value_bytes,
+                                     bool is_part) const {
+    if (state_.quotas == nullptr) return std::nullopt;
+    return state_.quotas->refusal(operation, value_bytes, batch_, is_part);
+  }
   Position put(const RecordWrite& record);
   /// `is_expiry`: the key's lease has ended.
   Position remove(std::string_view key, bool is_expiry = false);

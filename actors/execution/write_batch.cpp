@@ -29,6 +29,7 @@ std::optional<std::size_t> WriteBatch::find(std::string_view key) const {
 std::size_t WriteBatch::frame_bytes() const { return bytes_ + kOperationOverhead * events_.size(); }
 
 void WriteBatch::clear() {
+  ++number_;
   events_.clear();
   bytes_ = 0;
   inline_used_ = 0;

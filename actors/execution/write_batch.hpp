@@ -5,6 +5,7 @@
 
 #include <array>
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <map>
 #include <optional>
@@ -42,6 +43,9 @@ class WriteBatch {
   /// An upper bound on the size of the events in a frame.
   std::size_t frame_bytes() const;
 
+  /// Changes with each clear().
+  std::uint64_t number() const { return number_; }
+
   void clear();
 
  private:
@@ -57,6 +61,7 @@ class WriteBatch {
   std::deque<std::string> kept_;
   std::array<char, kInlineBytes> inline_{};
   std::size_t inline_used_ = 0;
+  std::uint64_t number_ = 0;
 };
 
 }  // namespace dkv

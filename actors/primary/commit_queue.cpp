@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "actors/execution/quota_check.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv {
@@ -68,6 +69,7 @@ void CommitQueue::begin_epoch(Epoch epoch, std::string_view value, Effects& out)
 
 void CommitQueue::add(const Event& event) {
   state_.head = {state_.epoch, Seq{state_.head.seq.value + 1}};
+  if (state_.quotas != nullptr) state_.quotas->before_event(event);
   state_.copy.apply(event, state_.head);
   open_frame_.add(event);
   if (waits_ != nullptr) waits_->on_event(event);

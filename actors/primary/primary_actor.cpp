@@ -153,6 +153,8 @@ void PrimaryActor::handle(TopologyChanged& message, const Address&, TimePoint no
   const TopologyPtr before = std::exchange(state_.topology, std::move(message.topology));
   state_.shard = state_.topology->find_shard(state_.self.shard);
   DKV_ASSERT(state_.shard != nullptr);
+  if (is_serving()) quotas_.on_topology(now);
+  wake(WaitReason::quota, 0);
   if (state_.topology->placement == 0) return;  // no slot has ever moved
   migrator_.on_topology(*before);
   migration_source_.on_topology(*before, out);
@@ -187,6 +189,7 @@ void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
     commits_.advance(replicas_.replicated(), limit, now, out);
     if (phase_ == Phase::starting && commits_.commit() >= state_.epoch_start) {
       phase_ = Phase::serving;
+      quotas_.on_topology(now);
       recover_transactions(now, out);
     }
     if (is_serving()) feed_readers(now, out);
@@ -224,7 +227,9 @@ void PrimaryActor::write_in_background(TimePoint now, Effects& out) {
   const auto is_locked = [this](std::string_view key) {
     return transactions_.locks().defer_expiry(key) || lease_grace_.defers_expiry(key);
   };
-  if (!handing_over_) sweeper_.tick(now, has_lease && !migration_source_.is_holding(), out, is_locked);
+  const bool may_expire = has_lease && !migration_source_.is_holding();
+  if (!handing_over_) sweeper_.tick(now, may_expire, out, is_locked);
+  if (state_.quotas != nullptr) quotas_.tick(now, may_expire && !handing_over_, is_locked, out);
   migrator_.tick(now, has_lease && !handing_over_ && !state_.lacks_copies(), out);
   if (!options_.moves.no_timeout && is_hold_overdue(now)) release_hold(now, out);
 }
@@ -259,6 +264,7 @@ TimePoint PrimaryActor::wake_at() const {
   if ((snapshots_.has_chunk_to_read() && !is_overloaded()) || migration_source_.has_chunk_to_read())
     return {};
   if (!handing_over_ && lease_until_ != TimePoint{}) wake = std::min(wake, sweeper_.wake_at());
+  if (state_.quotas != nullptr) wake = std::min(wake, quotas_.wake_at());
   if (!handing_over_) wake = std::min({wake, key_leases_.wake_at(), lease_grace_.wake_at()});
   return std::min({wake, admission_.wake_at(), waits_.wake_at(), transactions_.wake_at(), changes_.wake_at(),
                    migrator_.wake_at(), backups_.wake_at()});
@@ -286,7 +292,9 @@ void PrimaryActor::release_outcomes(CallPtr call, Effects& out) {
 }
 
 bool PrimaryActor::prepare(ShardCall& call) {
-  return !is_serving() || state_.copy.prefetcher().prepare(call->request, call.disk);
+  if (!is_serving()) return true;
+  return state_.copy.prefetcher().prepare(call->request, call.disk) &&
+         (state_.quotas == nullptr || quotas_.prepare(call->request, call.disk));
 }
 
 std::optional<WaitFor> PrimaryActor::run(ShardCall& call, TimePoint now, Effects& out) {
@@ -314,6 +322,7 @@ std::optional<WaitFor> PrimaryActor::run(ShardCall& call, TimePoint now, Effects
     // It needs the lease, or a deposed primary could keep its clients waiting for ever.
     if (decision.repeats) return reply_later(call, Response(repeat_reply(request)));
   }
+  if (state_.quotas != nullptr && quotas_.must_wait(request, now)) return WaitFor{WaitReason::quota};
   if (!request.atomic && request.operations.size() == 1 && request.operations.front().attaches()) {
     request.atomic = true;  // its lease may be on another shard. The outcome's key stays the same
     request.number = request.operations.front().number;
@@ -445,6 +454,13 @@ bool PrimaryActor::accepts_renewals(TimePoint now) const {
 Response PrimaryActor::answer_lease_query(const rpc::Request& request, TimePoint now, Effects& out) {
   const auto waiting = waits_.waiting_puts();
   return LeaseQueries(state_, executor_.begin(now), *this, waiting).answer(request, out);
+}
+
+// ---- quotas
+
+void PrimaryActor::handle(QuotaChanged&, const Address&, TimePoint now, Effects& out) {
+  if (!handing_over_) return admission_.release(WaitReason::quota, now, out);
+  wake(WaitReason::quota, 0);  // the end of the turn refuses them
 }
 
 // ---- the log and the store

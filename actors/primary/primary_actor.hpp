@@ -28,6 +28,7 @@
 #include "actors/primary/replica_tracker.hpp"
 #include "actors/primary/replica_waits.hpp"
 #include "actors/primary/reply_queue.hpp"
+#include "actors/quota/shard_quotas.hpp"
 #include "actors/runtime/actor.hpp"
 #include "actors/snapshot/snapshot_source.hpp"
 #include "actors/store/inheritance.hpp"
@@ -123,6 +124,7 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   void handle(peer::SlotsReply& message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::TransactionStep& message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::KeyLeaseNews& message, const Address& from, TimePoint now, Effects& out);
+  void handle(QuotaChanged& message, const Address& from, TimePoint now, Effects& out);
   /// Messages for the member's other roles are ignored.
   template <class Other>
   void handle(Other&, const Address&, TimePoint, Effects&) {}
@@ -193,6 +195,7 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   KeyLeases key_leases_{state_, executor_, commits_, transactions_.locks(), *this};
   LeaseGrace lease_grace_{state_};
   ExpirySweeper sweeper_;
+  ShardQuotas quotas_{state_, executor_, commits_, options_.quotas};
   SnapshotSource snapshots_;
   BackupSource backups_;
   MigrationSource migration_source_;

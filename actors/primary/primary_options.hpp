@@ -10,6 +10,7 @@
 #include "actors/execution/key_lease_rules.hpp"
 #include "actors/migration/move_rules.hpp"
 #include "actors/primary/wait_rules.hpp"
+#include "actors/quota/quota_options.hpp"
 #include "actors/runtime/request_trace.hpp"
 #include "actors/runtime/time.hpp"
 #include "actors/safety_rule.hpp"
@@ -51,6 +52,7 @@ struct PrimaryOptions {
   WaitRules waits{};
   TransactionRules transactions{};
   KeyLeaseRules key_leases{};
+  QuotaOptions quotas{};
 };
 
 }  // namespace dkv

@@ -31,11 +31,13 @@ std::set<std::string_view> repeated_attached_keys(std::span<const Operation> ope
 }  // namespace
 
 RouterActor::RouterActor(Address self, std::size_t max_value_bytes, std::function<DiskHealth()> disk_health,
-                         std::function<std::vector<std::string>()> problems)
+                         std::function<std::vector<std::string>()> problems,
+                         std::function<std::vector<QuotaStatus>()> quotas)
     : self_(self),
       max_value_bytes_(max_value_bytes),
       disk_health_(std::move(disk_health)),
-      problems_(std::move(problems)) {}
+      problems_(std::move(problems)),
+      quotas_(std::move(quotas)) {}
 
 void RouterActor::on_message(Envelope&& envelope, TimePoint, Effects& out) {
   if (std::holds_alternative<MemberStarted>(envelope.message)) {
@@ -351,6 +353,7 @@ void RouterActor::query_status(CallPtr&& call, Effects& out) {
   if (request.with_usage) gathering.status.usage.emplace();           // the port fills it in
   if (request.with_disk) gathering.status.disk = disk_health_ ? disk_health_() : DiskHealth{};
   if (request.with_problems && problems_) gathering.status.problems = problems_();
+  if (request.with_problems && quotas_) gathering.status.quotas = quotas_();
   const std::uint64_t token = next_token_++;
   status_gatherings_.emplace(token, std::move(gathering));
   for (const ShardId shard : local_shards_)

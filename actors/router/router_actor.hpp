@@ -23,9 +23,10 @@ class RouterActor : public Actor {
   /// Of an operator's requests, those that wait for their outcome; past this they are refused as overloaded.
   static constexpr std::size_t kMaxControls = 64;
 
-  /// `disk_health` and `problems` must not wait.
+  /// The functions must not wait.
   RouterActor(Address self, std::size_t max_value_bytes, std::function<DiskHealth()> disk_health = {},
-              std::function<std::vector<std::string>()> problems = {});
+              std::function<std::vector<std::string>()> problems = {},
+              std::function<std::vector<QuotaStatus>()> quotas = {});
 
   void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
 
@@ -87,6 +88,7 @@ class RouterActor : public Actor {
   std::size_t max_value_bytes_;
   std::function<DiskHealth()> disk_health_;
   std::function<std::vector<std::string>()> problems_;
+  std::function<std::vector<QuotaStatus>()> quotas_;
   bool is_confirmed_ = false;  // the topology is the register's, not the one that the node started with
   TopologyPtr topology_;
   std::string encoded_topology_;

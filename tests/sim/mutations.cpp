@@ -19,6 +19,10 @@ template <SafetyRule DiskRules::*kRule>
 void without(NodeOptions& options) {
   options.copy.disk_rules.*kRule = SafetyRule::disabled();
 }
+template <SafetyRule QuotaRules::*kRule>
+void without(NodeOptions& options) {
+  options.primary.quotas.rules.*kRule = SafetyRule::disabled();
+}
 template <SafetyRule WaitRules::*kRule>
 void without(NodeOptions& options) {
   options.primary.waits.*kRule = SafetyRule::disabled();
@@ -518,6 +522,28 @@ const std::vector<Mutation>& mutations() {
        "key-moves-during-a-wait"},
       {"W3 commit-first", "a woken read is answered before commit", without<&WaitRules::answer_waits>, 0,
        "change-that-woke-a-wait-is-lost"},
+      {"Q1 exact-count", "a shard counts records that it is still copying", without<&QuotaRules::own_slots>, 0,
+       "moving-slots-count-once"},
+      {"Q1 exact-count", "a shard keeps its count when its slots change", without<&QuotaRules::recount>, 0,
+       "moving-slots-count-once"},
+      {"Q1 exact-count", "a write ahead of a running count is counted twice", without<&QuotaRules::behind_cursor>, 0,
+       "count-runs-beside-writes"},
+      {"Q2 window", "a node grows without waiting for the others", without<&QuotaRules::window>, 0,
+       "writers-outrun-the-reports"},
+      {"Q3 wait-for-room", "a node goes by an incomplete count", without<&QuotaRules::count_first>, 0,
+       "full-quota-holds-through-restarts"},
+      {"Q3 wait-for-room", "writers outrun eviction", without<&QuotaRules::eviction_paces>, 0,
+       "cache-stays-at-its-size"},
+      {"Q4 only-ttl", "keys without a TTL are evicted", without<&QuotaRules::only_ttl>, 0,
+       "cache-stays-at-its-size"},
+      {"Q5 nearest-first", "the search for victims passes keys that only a memtable has", without<&QuotaRules::nearest_first>, 0,
+       "cache-shrinks-to-a-lower-limit"},
+      {"Q6 own-share", "each shard evicts the whole excess", without<&QuotaRules::own_share>, 0,
+       "cache-shrinks-to-a-lower-limit"},
+      {"Q6 own-share", "a shard evicts again before the others have reported", without<&QuotaRules::fresh_sum>, 0,
+       "cache-shrinks-to-a-lower-limit"},
+      {"Q7 same-slots", "sums from before and after a move are added", without<&QuotaRules::same_slots>, 0,
+       "moving-slots-count-once"},
   };
   return kAll;
 }

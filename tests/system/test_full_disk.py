@@ -407,3 +407,13 @@ class FullDisk(SystemTest):
         self.expect_values(cluster)
         for node in "abc":
             self.assertNotRegex(cluster.log(node), "malformed|damaged message")
+
+    def test_an_evicting_quota_takes_five_times_the_disk(self):
+        cluster = self.small_cluster(ONE_NODE)
+        self.succeeds(cluster.cli("--timeout=60", "quota", "set", "cache/", f"{DISK_BYTES // 4}B", "--evict"))
+        size = DISK_BYTES // 512
+
+        def upload(number):
+            return cluster.http("a", "PUT", f"/v1/files/ttl=7d/cache/{number}", VALUE[:size])
+        with concurrent.futures.ThreadPoolExecutor(4) as pool:
+            self.assertEqual({(reply.status, reply.body) for reply in pool.map(upload, range(5 * 512)) if reply.status >= 300}, set())

@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <nlohmann/json.hpp>
+#include <utility>
 
 #include "gateway/http/files/terraform.hpp"
 #include "gateway/http/kv/json_check.hpp"
+#include "messages/quota_refusal.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv::http {
@@ -88,6 +90,7 @@ void FileLock::set_keys(std::string lock_key) {
 
 void FileLock::fill(rpc::Request& request) const {
   KeyRequest::fill(request);
+  request.operations.front().uses_quota_reserve = uses_quota_reserve_;
   if (step_ == Step::write && is_lock_elsewhere_) return;
   request.owner = bytes_;
   request.atomic = step_ == Step::write && action_ == Action::write;
@@ -121,7 +124,7 @@ Operation FileLock::step_operation() const {
 
 bool FileLock::prepare_next_attempt(rpc::Reply& reply) {
   // A link without its lock allows nothing, so a failure to end it is not reported.
-  if (step_ == Step::remove_link || has_unlocked_) reply.body = std::vector<OperationResult>(1);
+  if (step_ == Step::remove_link || has_unlocked_) reply.body = std::vector{refusal_};
   auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
   if (results == nullptr || results->empty()) return false;
   OperationResult& first = results->front();
@@ -182,6 +185,16 @@ std::optional<FileLock::Step> FileLock::after_link_read(OperationResult& link) {
 
 std::optional<FileLock::Step> FileLock::after_write(std::vector<OperationResult>& results) {
   if (results.front().code == Errc::condition_failed) return Step::read_lock;
+  if (is_quota_refusal(results.back().code, results.back().message)) {
+    // Older nodes cannot read the request for the reserve, and have no quotas.
+    if (action_ == Action::write && unchanged_.kind == Condition::Kind::version &&
+        !std::exchange(uses_quota_reserve_, true))
+      return Step::write;
+    if (has_written_link_) {
+      refusal_ = results.back();
+      return Step::remove_link;
+    }
+  }
   // Keeps the file's result, unless the touch has failed.
   if (results.size() == 2) results.erase(results.begin() + (results.back().code == Errc::aborted ? 1 : 0));
   if (!is_holder_ || results.front().code != Errc::ok || bytes_->link_key.empty()) return std::nullopt;

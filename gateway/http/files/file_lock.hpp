@@ -22,7 +22,8 @@ namespace dkv::http {
 /// request at another node, and moved on.
 ///
 /// A write of the file is one atomic batch with a conditional touch of the lock. Unlike a check, that needs
-/// no transactions; within one slot, it takes the largest value.
+/// no transactions; within one slot, it takes the largest value. A full quota refuses a LOCK, and lets the
+/// holder's write use its reserve.
 class FileLock final : public KeyRequest {
  public:
   /// `write`: the authorized put or delete of the file. `id`: the parameter ID, which LOCK and UNLOCK ignore.
@@ -60,12 +61,14 @@ class FileLock final : public KeyRequest {
   bool is_holder_ = false;     // Terraform unlocks, and not by force
   bool has_written_link_ = false;
   bool has_unlocked_ = false;
+  bool uses_quota_reserve_ = false;  // a quota has refused the holder's save once
   /// The lock is in another slot, and perhaps outside the caller's grant, so the write only compares the ID
   /// first. Or it is on another server, and is not checked.
   bool is_lock_elsewhere_ = false;
   std::shared_ptr<const Bytes> bytes_;
   Condition unchanged_;                // holds while the lock is as it was read
   std::optional<std::string> holder_;  // the JSON of another's lock, which refuses this request
+  OperationResult refusal_;            // ok, unless a quota has refused the lock after its link was written
 };
 
 }  // namespace dkv::http

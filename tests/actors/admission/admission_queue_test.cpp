@@ -180,6 +180,17 @@ TEST_F(Admission, ReleasedRequestsGoBeforeLaterOnesThatWaitForTheDisk) {  // R26
   EXPECT_EQ(end_turn(), (RequestIds{2, 3, 4}));
 }
 
+TEST_F(Admission, AReleaseRunsTheOldestFirstAndKeepsTheOrderOfAConnection) {
+  submit(1, "c", WaitFor{WaitReason::quota});
+  submit(2, "c");
+  submit(3, "b", WaitFor{WaitReason::quota});
+  submit(4, "a", WaitFor{WaitReason::quota});
+  waits_.clear();
+  queue_.release(WaitReason::quota, now_, out_);
+  EXPECT_EQ(end_turn(), (RequestIds{1, 3, 4, 2}));
+  EXPECT_EQ(queue_.wake_at(), kNever);
+}
+
 TEST_F(Admission, ARequestThatIsHeldAfterTheDiskUnblocksItsConnection) {
   submit(1, "a", kDisk);
   submit(2, "a");

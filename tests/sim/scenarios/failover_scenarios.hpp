@@ -45,6 +45,7 @@ const std::vector<Scenario>& read_error_scenarios();
 const std::vector<Scenario>& damage_scenarios();
 const std::vector<Scenario>& transaction_scenarios();
 const std::vector<Scenario>& lease_scenarios();
+const std::vector<Scenario>& quota_scenarios();
 /// Of any. nullptr when there is none of that name.
 const Scenario* find_scenario(const std::string& name);
 

@@ -70,6 +70,7 @@ void SimWorld::start(NodeId id) {
   NodeOptions options = options_;
   options.process = random_.next();
   options.verdicts = std::make_shared<NodeVerdicts>();
+  options.primary.quotas.ledger = make_quota_ledger();
   options.machine = machine_time(node);
   options.copy.ledger = std::make_shared<DiskLedger>();
   options.crash_loop = node.crashes >= kCrashLoop;

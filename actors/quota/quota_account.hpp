@@ -1,0 +1,137 @@
+// One quota as a node sees it: the last sum of each shard, and what follows from them for writes and for
+// eviction. Main thread only.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+
+#include "actors/quota/quota_options.hpp"
+#include "actors/runtime/time.hpp"
+#include "messages/peer/quota_sums.hpp"
+#include "messages/quota.hpp"
+#include "messages/status.hpp"
+#include "topology/topology.hpp"
+
+namespace dkv {
+
+/// Where a shard's sums come from.
+struct SumSource {
+  NodeId node{};  // zero: no report has come yet
+  Epoch epoch{};
+  std::uint64_t serial = 0;
+  std::uint64_t counted_slots = 0;  // the hash in its report
+  std::uint64_t owned_slots = 0;    // the hash by this node's topology; 0: it has none
+  TimePoint silent_at{};
+};
+
+/// What all accounts of a node share.
+struct QuotaContext {
+  NodeId self{};
+  QuotaRules rules{};
+  TopologyPtr topology{};
+  TimePoint now{};
+  std::map<ShardId, SumSource> sources{};  // one for each shard of the topology
+  TimePoint serves_since = kNever;         // when this process first had a primary
+  bool has_peers = false;                  // other nodes must acknowledge this one's growth
+  bool is_report_due = false;              // the others should not wait for the next regular report
+};
+
+class QuotaAccount {
+ public:
+  enum class Verdict : std::uint8_t { pass, wait, refuse };
+  struct Share {
+    peer::QuotaSum sum{};
+    std::uint64_t known_bytes = 0;  // the last complete count, or the running one if that is higher
+    bool rounds_up = false;         // it evicts a key even if that is larger than what it owes
+  };
+
+  /// `is_new`: the quota was added while this process ran. `context` must outlive the account.
+  QuotaAccount(Quota quota, bool is_new, QuotaContext& context);
+
+  const Quota& quota() const { return quota_; }
+  std::uint64_t prefix_hash() const { return prefix_hash_; }
+  /// Call it for each topology. `quota` has the same prefix.
+  void on_topology(const Quota& quota);
+
+  // Sums.
+
+  const Share* share_of(ShardId shard) const;
+  void set_reported(ShardId shard, const peer::QuotaSum& sum);
+  /// From a primary on this node. It keeps what the shard owes, as far as that can still be evicted.
+  void set_local(ShardId shard, peer::QuotaSum sum);
+  /// A write on this node has changed a record's size.
+  void note_write(std::uint64_t bytes_before, std::uint64_t bytes_after);
+
+  // Writes.
+
+  /// For a write that adds `growth` bytes.
+  Verdict judge(std::uint64_t growth, bool uses_reserve) const;
+  /// Counts a refusal, and explains it.
+  Error refuse(std::uint64_t growth);
+
+  // Eviction.
+
+  bool is_nearly_full() const;
+  /// The shard has evicted a key of this size.
+  void note_evicted(ShardId shard, std::uint64_t bytes);
+  /// The shard's next victim is larger than what it still owes.
+  void forgive(ShardId shard);
+
+  // Rounds of reports, which are numbered.
+
+  void begin_round(std::uint64_t round);
+  /// Every node that listens has received that round's sums, and answered with its own.
+  void end_round();
+  /// Call it whenever a sum has changed. Returns whether shards of this node have got more to evict.
+  bool review();
+
+  QuotaStatus status() const;
+
+ private:
+  struct Totals {
+    std::uint64_t bytes = 0;  // while a shard is counting, a lower bound
+    std::uint64_t keys = 0;
+    std::uint64_t evictable_bytes = 0;
+    std::uint64_t fixed_bytes = 0;  // that have no TTL, or are on a silent shard
+    bool is_counting = false;       // a shard that is not silent has no valid count
+    bool is_counted = true;
+    bool is_fresh = true;
+  };
+
+  bool concerns(ShardId shard, const SumSource& source) const;
+  bool is_silent(const SumSource& source) const { return context_.now >= source.silent_at; }
+  bool has_same_slots(const SumSource& source) const;
+  Totals totals() const;
+  std::uint64_t window() const;
+  bool waits_for_count(std::uint64_t growth) const;
+  bool waits_for_eviction(std::uint64_t bytes) const;
+  bool share_out_excess(std::uint64_t bytes);
+
+  Quota quota_;
+  std::uint64_t prefix_hash_;
+  std::optional<SlotId> slot_;  // of a prefix with a hash tag
+  bool is_new_;
+  QuotaContext& context_;
+  std::map<ShardId, Share> shares_;
+
+  // Running totals of this node's growth, which deletes do not reduce.
+  std::uint64_t grown_ = 0;
+  std::uint64_t grown_at_round_ = 0;
+  std::uint64_t grown_acknowledged_ = 0;
+  std::uint64_t grown_at_settled_ = 0;
+  std::optional<std::uint64_t> settled_bytes_;  // the last total from before a count
+  std::uint64_t lowest_bytes_ = UINT64_MAX;     // the lowest total under this limit
+  std::uint64_t unreported_bytes_ = 0;          // added or removed since the round began
+
+  std::uint64_t begun_round_ = 0;
+  std::uint64_t ended_round_ = 0;
+  std::uint64_t evicts_after_round_ = 0;
+
+  std::uint64_t refused_writes_ = 0;
+  std::uint64_t evicted_keys_ = 0;
+  TimePoint refusing_until_{};
+};
+
+}  // namespace dkv

@@ -1,0 +1,66 @@
+// What a node knows of all quotas. Its primaries enter their sums directly, and its QuotaActor those of the
+// other nodes. Main thread only.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "actors/quota/quota_account.hpp"
+
+namespace dkv {
+
+/// A shard or a node that has not reported for so long is no longer waited for.
+inline constexpr Duration kQuotaSilence = 2s;
+
+/// For each shard that has slots, a hash of them, which is never 0.
+std::map<ShardId, std::uint64_t> hash_slots(const Topology& topology);
+
+class QuotaLedger {
+ public:
+  using Accounts = std::vector<std::shared_ptr<QuotaAccount>>;
+
+  QuotaLedger() = default;
+  QuotaLedger(const QuotaLedger&) = delete;
+  QuotaLedger& operator=(const QuotaLedger&) = delete;
+
+  /// Whoever gets a topology first calls it. An older one is ignored.
+  void learn(const TopologyPtr& topology, TimePoint now);
+  /// Ordered by prefix. Drop an account before the next use once the topology has lost its quota.
+  const Accounts& accounts() const { return accounts_; }
+  QuotaContext& context() { return context_; }
+  std::vector<QuotaStatus> status() const;
+
+  // For the primaries of this node.
+
+  /// Repeat it at least every 200 ms. False if a later primary has reported, whose sums must stay.
+  bool note_primary(ShardId shard, Epoch epoch, std::uint64_t slots_hash, TimePoint now);
+  /// The shard gets QuotaChanged after the QuotaActor's next turn.
+  void wake_later(ShardId shard) { sleepers_.insert(shard); }
+  /// Whether the caller must send QuotaChanged to the QuotaActor.
+  bool must_wake_actor() { return context_.is_report_due && !std::exchange(is_actor_woken_, true); }
+
+  // For the QuotaActor.
+
+  std::vector<peer::ShardSums> local_sums() const;
+  void on_report(NodeId from, std::uint64_t serial, const std::vector<peer::ShardSums>& shards);
+  /// The other nodes that have a primary which is not silent.
+  std::set<NodeId> writers() const;
+  void begin_round(std::uint64_t round);
+  void end_round();
+  /// Shares out what must be evicted. Returns the shards that are to get QuotaChanged.
+  std::set<ShardId> review();
+
+ private:
+  void learn_shards();
+
+  QuotaContext context_;
+  Accounts accounts_;
+  std::set<ShardId> sleepers_;
+  bool is_actor_woken_ = false;  // for the report that is due
+};
+
+}  // namespace dkv
