@@ -15,6 +15,8 @@ namespace {
 
 /// One read deletes about this many expired records. Then it fails, and its retry continues.
 constexpr std::size_t kMaxExpiredPerPrefix = 20'000;
+/// Likewise it passes about this many removed keys, in some 10 ms. Its retry skips them: see EmptyRanges.
+constexpr std::uint64_t kMaxWorkPerPrefix = 150'000 * CopyRecords::kWorkPerScannedKey;
 
 Position etag_of_item(const rpc::ScanItem& item) {
   const std::array version{htole64(item.version.epoch.value), htole64(item.version.seq.value)};
@@ -40,11 +42,13 @@ OperationResult read_prefix(const Operation& operation, PrimaryState& state, Jou
   const std::string prefix(operation.key);
   rpc::Scan scan{.shard = state.self.shard, .from = prefix, .to = behind_prefix(prefix)};
   scan.with_types = operation.code == OpCode::get;
+  scan.keys_only = scan.with_sizes = operation.code == OpCode::check;
   const auto is_owned = records_of(*state.topology, state.self.shard);
   std::vector<rpc::ScanItem> items;
   Position etag;
   std::size_t bytes = 0;
-  for (std::size_t removed = 0; removed < kMaxExpiredPerPrefix;) {
+  const std::uint64_t max_work = state.copy.records().work() + kMaxWorkPerPrefix;
+  for (std::size_t removed = 0; removed < kMaxExpiredPerPrefix && state.copy.records().work() < max_work;) {
     std::vector<std::string> expired;
     auto page = scan_page(state.copy, scan, now, &expired, is_owned, wait);
     if (wait != nullptr && wait->is_pending()) return OperationResult::failed(Errc::unavailable, {});
@@ -55,14 +59,14 @@ OperationResult read_prefix(const Operation& operation, PrimaryState& state, Jou
     removed += expired.size();
     for (rpc::ScanItem& item : page->items) {
       etag = add_etags(etag, etag_of_item(item));
-      bytes += item.key.size() + item.value.size();
+      bytes += item.key.size() + (scan.with_sizes ? std::stoull(item.value) : item.value.size());
       items.push_back(std::move(item));
     }
     if (items.size() > kMaxPrefixKeys || bytes > kMaxTransactionBytes) return prefix_too_large();
     if (page->ended) return prefix_result(operation, items, etag);
     scan.from = std::move(page->next);
   }
-  return OperationResult::failed(Errc::unavailable, "expired keys under the prefix are being deleted; retry");
+  return OperationResult::failed(Errc::unavailable, "the prefix has many expired or deleted keys; retry");
 }
 
 OperationResult prefix_result(const Operation& operation, const std::vector<rpc::ScanItem>& items,

@@ -39,9 +39,13 @@ OperationResult WorkingSet::get_pending(const Operation& operation, std::size_t 
   OperationResult result = event.type == EventType::remove ? no_such_key() : OperationResult{};
   result.version = version_at(index);
   if (event.type == EventType::remove) return result;
-  if (event.value.size() > room) return too_large_for_one_reply();
-  room -= event.value.size();
-  result.value = event.value;
+  if (event.value.size() > operation.max_value_bytes) {
+    result.omitted_bytes = static_cast<std::uint32_t>(event.value.size());
+  } else {
+    if (event.value.size() > room) return too_large_for_one_reply();
+    room -= event.value.size();
+    result.value = event.value;
+  }
   result.ttl_ms = state_.copy.clock().ttl_ms(event.expires_ms, now_);
   if (operation.tells_type) result.content_type = pending_type(index);
   report_lease(operation, pending_lease(index), result);

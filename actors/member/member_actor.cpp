@@ -207,6 +207,7 @@ void MemberActor::learn(const TopologyPtr& newer, TimePoint now, Effects& out) {
   backoff_.on_topology(before, now);
   repair_.on_topology();
   if (store_ == nullptr) return;
+  if (newer->resilience) store_->enable_head_checksums();
   if (role() == nullptr)
     replica_ = std::make_unique<ReplicaActor>(self, store_, options_.copy, options_.replica);
   // M5: only the leading process can acquire slots, so the epoch that began with them is its own.

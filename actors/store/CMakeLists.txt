@@ -1,6 +1,6 @@
 dkv_library(dkv_store
   SOURCES shard_copy.cpp checkpoints.cpp copy_records.cpp copy_room.cpp memtables.cpp record_cache.cpp write_throttle.cpp
-          expiry_scan.cpp prefetcher.cpp
+          empty_ranges.cpp expiry_scan.cpp prefetcher.cpp
           scan_page.cpp usage_estimate.cpp copy_health.cpp memtable.cpp memory_store.cpp uncached.cpp disk_reads.cpp
           reader_actor.cpp read_set.cpp disk_budget.cpp checkpoint_turn.cpp
           reserved/held_outcomes.cpp reserved/lease_index.cpp reserved/reserved_summary.cpp

@@ -19,6 +19,7 @@ Result<std::optional<StoredRecord>> CopyRecords::get(std::string_view key, std::
   if (record == nullptr) return get_stored(key, most_bytes);
   if (record->removed) return std::optional<StoredRecord>{};
   const std::size_t size = record->value.size();
+  if (size <= most_bytes) work_ += size;
   return std::optional(StoredRecord{record->version, size,
                                     size <= most_bytes ? copy_value(record->value) : std::string(),
                                     record->expires_ms});
@@ -87,16 +88,22 @@ void add_type(Result<std::shared_ptr<const std::string>> type, OperationResult& 
       result.version = removed->version;
     return result;
   };
-  const auto hit = [&](RecordHead head, std::size_t size, const auto& take_value) {
+  const auto hit = [&](RecordHead head, const auto& take_value) {
     OperationResult result;
+    const bool is_omitted = head.size > operation.max_value_bytes;
     if (expired != nullptr && options_.clock->is_over(head.expires_ms, now)) {
       *expired = true;
-    } else if (size > room) {
+    } else if (head.size > room && !is_omitted) {
       result = too_large_for_one_reply();
     } else {
-      room -= size;
       result.version = head.version;
-      result.value = take_value();
+      if (is_omitted) {
+        result.omitted_bytes = static_cast<std::uint32_t>(head.size);
+      } else {
+        room -= head.size;
+        work_ += head.size;
+        result.value = take_value();
+      }
       result.ttl_ms = options_.clock->ttl_ms(head.expires_ms, now);
       report_lease(operation, reserved_.leases().lease_of(operation.key, result.version), result);
       if (operation.tells_type && reserved_.has_types())
@@ -107,14 +114,19 @@ void add_type(Result<std::shared_ptr<const std::string>> type, OperationResult& 
   ++reads_;
   if (const Record* record = memtables_.find(operation.key)) {
     if (record->removed) return miss();
-    return hit({record->version, record->expires_ms}, record->value.size(),
+    return hit({record->version, record->expires_ms, record->value.size()},
                [&] { return copy_value(record->value); });
   }
-  auto stored = get_stored(operation.key, room);
+  auto stored = get_stored(operation.key, std::min<std::size_t>(room, operation.max_value_bytes));
   if (!stored) return OperationResult::failed(stored.error().code, stored.error().message);
   if (!*stored) return miss();
   StoredRecord& record = **stored;
-  return hit({record.version, record.expires_ms}, record.size, [&] { return std::move(record.value); });
+  // The store has judged an omitted value's header only by Check::header.
+  if (record.size > operation.max_value_bytes) {
+    if (const auto checked = look_up(operation.key, Store::Check::record); !checked)
+      return OperationResult::failed(checked.error().code, checked.error().message);
+  }
+  return hit({record.version, record.expires_ms, record.size}, [&] { return std::move(record.value); });
 }
 
 namespace {
@@ -161,42 +173,50 @@ Result<void> CopyRecords::scan(std::string_view from, const Visitor& visit, Disk
 }
 
 Result<void> CopyRecords::scan(std::string_view from, Direction direction, const Visitor& visit,
-                               const Passer& pass, const Passer& wants, DiskWait* wait, Values) {
+                               const Passer& pass, const Passer& wants, DiskWait* wait, Values values) {
   const bool is_up = direction == Direction::up;
-  Memtable& active = memtables_.active();
-  Memtable* frozen = memtables_.frozen().get();
-  Overlay above(is_up ? active.seek(from) : active.seek_down(from),
-                frozen == nullptr ? Memtable::Cursor{}
-                : is_up           ? frozen->seek(from)
-                                  : frozen->seek_down(from),
-                is_up);
-  bool wanted = true;
-  const auto visit_above = [&] {
-    const Record& record = above.record();
-    wanted = record.removed || (wants && !wants(above.key()))
-                 ? pass(above.key())
-                 : visit({above.key(), record.version, record.value, record.expires_ms});
-    above.next();
-  };
-  const auto choose = [&](std::string_view key) {
-    while (wanted && above.is_before(key)) visit_above();
-    if (!wanted) return Store::Step::stop;
-    if (!above.at_end() && above.key() == key) {
-      visit_above();
-    } else if (!wants || wants(key)) {
-      return Store::Step::show;
-    } else {
-      wanted = pass(key);
-    }
-    return wanted ? Store::Step::skip : Store::Step::stop;
-  };
-  const auto visit_stored = [&](const RecordView& record) { return wanted = visit(record); };
-  Uncached missing;
-  const auto scanned = store_.scan_cached(from, is_up, choose, visit_stored,
-                                          prefetcher_.disk().may_wait(wait) ? &missing : nullptr);
-  if (!scanned) return noted(scanned.error());
-  if (wait != nullptr && prefetcher_.await(std::move(missing), *wait)) return {};
-  while (wanted && !above.at_end()) visit_above();
+  EmptyRanges::Scan removed(memtables_.empty_ranges(), from, is_up);
+  while (const auto start = removed.take_seek()) {
+    const auto seek = [&](Memtable* table) {
+      return table == nullptr ? Memtable::Cursor{} : is_up ? table->seek(*start) : table->seek_down(*start);
+    };
+    Overlay above(seek(&memtables_.active()), seek(memtables_.frozen().get()), is_up);
+    bool wanted = true;
+    const auto visit_above = [&] {
+      work_ += kWorkPerScannedKey;
+      const Record& record = above.record();
+      if (record.removed) {
+        wanted = pass(above.key()) && removed.add_removed(above.key());
+      } else {
+        removed.add_record();
+        wanted = wants && !wants(above.key())
+                     ? pass(above.key())
+                     : visit({above.key(), record.version, record.value, record.expires_ms});
+      }
+      above.next();
+    };
+    const auto choose = [&](std::string_view key) {
+      while (wanted && above.is_before(key)) visit_above();
+      if (!wanted) return Store::Step::stop;
+      if (!above.at_end() && above.key() == key) {
+        visit_above();
+      } else {
+        work_ += kWorkPerScannedKey;
+        removed.add_record();
+        if (!wants || wants(key)) return values == Values::whole ? Store::Step::show : Store::Step::show_head;
+        wanted = pass(key);
+      }
+      return wanted ? Store::Step::skip : Store::Step::stop;
+    };
+    const auto visit_stored = [&](const RecordView& record) { return wanted = visit(record); };
+    Uncached missing;
+    const auto scanned = store_.scan_cached(*start, is_up, choose, visit_stored,
+                                            prefetcher_.disk().may_wait(wait) ? &missing : nullptr);
+    if (!scanned) return noted(scanned.error());
+    if (wait != nullptr && prefetcher_.await(std::move(missing), *wait)) return {};
+    while (wanted && !above.at_end()) visit_above();
+  }
+  removed.finish();
   return {};
 }
 

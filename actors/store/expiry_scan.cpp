@@ -68,7 +68,8 @@ Result<bool> ExpiryScan::take_stored(const Taker& take) {
   std::vector<HashedKey> keys;
   keys.reserve(expired.size());
   for (const Expiry& entry : expired) keys.emplace_back(entry.key);
-  if (wait_.is_pending() || !copy_.prefetcher().prepare(keys, {}, wait_)) return repeat_later(false);
+  if (wait_.is_pending() || !copy_.prefetcher().prepare({}, keys, wait_, Store::Check::record))
+    return repeat_later(false);
   for (const Expiry& entry : expired) {
     // Nothing is removed by an index, or by a record, that is damaged. The other records still expire.
     const auto head = copy_.records().look_up(entry.key, Store::Check::record);

@@ -18,6 +18,8 @@ namespace {
 constexpr std::size_t kFirstSlots = 256;
 // Sorting this many keys takes about a millisecond.
 constexpr std::size_t kRunKeys = 8192;
+// To insert a key into a sorted run takes about as long as to sort this many. A queue scans after each write.
+constexpr std::size_t kSortedPerInserted = 16;
 // Most entries of a run have left the processor's cache by the time that it is sorted.
 constexpr std::size_t kSortLookahead = 16;
 // Another in every process, so that nobody can choose keys that meet in one slot.
@@ -255,8 +257,12 @@ void Memtable::sort(Run& run) {
 
 void Memtable::sort_last_run() {
   if (unsorted_ == 0) return;
-  sort(runs_.back());
-  unsorted_ = 0;
+  Run& run = runs_.back();
+  const std::size_t added = std::exchange(unsorted_, 0);
+  if (added * kSortedPerInserted > run.size()) return sort(run);
+  const auto by_key = [](const Entry* a, const Entry* b) { return a->key < b->key; };
+  for (auto next = run.end() - static_cast<std::ptrdiff_t>(added); next != run.end(); ++next)
+    std::rotate(std::upper_bound(run.begin(), next, *next, by_key), next, next + 1);
 }
 
 void Memtable::seal() {
@@ -292,6 +298,9 @@ Memtable::Cursor Memtable::seek_down(std::string_view before) {
 
 /// How many of a sorted run are less.
 std::size_t Memtable::lower_bound(const Run& run, std::string_view key) {
+  // Where keys are written in order, most runs lie to one side.
+  if (run.empty() || key <= run.front()->key) return 0;
+  if (run.back()->key < key) return run.size();
   const auto first =
       std::lower_bound(run.begin(), run.end(), key,
                        [](const Entry* entry, std::string_view wanted) { return entry->key < wanted; });

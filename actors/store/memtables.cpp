@@ -87,6 +87,7 @@ void Memtables::write(const Event& event, const HashedKey& key, Position positio
     case EventType::put: {
       const Position version = event.is_of_move() ? event.version : position;
       if (is_outcome_key(event.key)) return put_outcome(event, version);
+      empty_ranges_.split(event.key);
       expiries_.add(active_->set(key, {version, false, event.value, event.expires_ms}), event.expires_ms);
       break;
     }
@@ -146,6 +147,7 @@ void Memtables::unfreeze(Effects& out) {
 
 void Memtables::on_checkpoint(Effects& out) {
   prefetched_.clear();
+  empty_ranges_.clear();
   expiries_.on_checkpoint(frozen_ ? frozen_->outcomes().first_ms : UINT64_MAX);
   if (frozen_) cache_.add_written(std::move(frozen_), out);
   // Large values may have taken it past the copy's share.
@@ -170,6 +172,7 @@ void Memtables::clear(Effects& out) {
   cache_.clear(out);
   renew_active(out);
   held_.clear();
+  empty_ranges_.clear();
   expiries_ = ExpiryIndex(*options_.clock);
 }
 

@@ -6,10 +6,19 @@
 
 namespace dkv {
 
+namespace {
+bool needs_value(const Operation& operation) {
+  if (operation.code == OpCode::get) return operation.max_value_bytes != 0;
+  return operation.code == OpCode::increment || operation.code == OpCode::touch ||
+         operation.condition.kind == Condition::Kind::value;
+}
+}  // namespace
+
 void ReadSet::clear() {
   records.clear();
   heads.clear();
   blind_puts.clear();
+  check = Store::Check::header;
   // Clearing an empty deque is not free.
   if (!outcome_keys_.empty()) outcome_keys_.clear();
   if (!type_keys_.empty()) type_keys_.clear();
@@ -31,8 +40,11 @@ void ReadSet::clear() {
     if (is_on_lease(operation.code)) continue;  // leases are in memory
     if (is_blind_put(operation) && !request.atomic && !id) {
       blind_puts.emplace_back(operation.key);
+    } else if (needs_value(operation)) {
+      records.emplace_back(operation.key);
     } else {
-      (ignores_old_record(operation) ? heads : records).emplace_back(operation.key);
+      heads.emplace_back(operation.key);
+      if (!ignores_old_record(operation)) check = Store::Check::record;
     }
     has_types = has_types || !operation.content_type.empty();
     if (has_types && (writes(operation) || operation.tells_type))

@@ -10,8 +10,8 @@ namespace {
 
 /// Keys looked at in one page, removed ones included: about a millisecond.
 constexpr std::size_t kMostKeys = 5'000;
-// Bytes read in one page, of values that are left out too: as much time again.
-constexpr std::size_t kMostBytesRead = std::size_t{8} << 20;
+// Bytes that the store verifies for one page, of values that are left out too: as much time again.
+constexpr std::size_t kMostCheckedBytes = std::size_t{8} << 20;
 // Of a group so many are passed one by one; then the scan begins anew behind it, which takes as long as some
 // hundred keys.
 constexpr std::size_t kMostPassedOfGroup = 100;
@@ -27,7 +27,6 @@ class Page {
   bool visit(const RecordView& record) {
     if (is_beyond(record.key)) return false;
     if (is_reserved(record.key)) return leave_out_reserved();
-    bytes_read_ += record.value.size();
     if (expired_ != nullptr && copy_.clock().is_over(record.expires_ms, now_)) {
       expired_->emplace_back(record.key);
       return pass(record.key);
@@ -84,7 +83,9 @@ class Page {
     keys_ += kKeysOfASeek;
     return stop_at(scan_.down ? group_ : behind_prefix(group_));
   }
-  bool is_spent() const { return keys_ >= kMostKeys || bytes_read_ >= kMostBytesRead; }
+  bool is_spent() const {
+    return keys_ >= kMostKeys || copy_.records().checked_bytes() - checked_before_ >= kMostCheckedBytes;
+  }
   /// Empty: there is nothing any more.
   bool stop_at(std::string next) {
     page_.ended = next.empty() || is_beyond(next) || (scan_.down && next == scan_.to);
@@ -110,7 +111,7 @@ class Page {
   std::vector<std::string>* expired_;
   rpc::ScanReply page_;
   std::size_t bytes_ = 0;
-  std::size_t bytes_read_ = 0;
+  std::uint64_t checked_before_ = copy_.records().checked_bytes();
   std::size_t keys_ = 0;
   std::string group_;  // the last that was shown
   std::size_t passed_of_group_ = 0;
@@ -140,7 +141,8 @@ Result<rpc::ScanReply> scan_page(ShardCopy& copy, const rpc::Scan& scan, TimePoi
     const auto scanned = copy.records().scan(
         from, direction, [&](const RecordView& record) { return page.visit(record); },
         [&](std::string_view key) { return page.pass(key); },
-        scan.grouping.delimiter.empty() ? is_here : CopyRecords::Passer(is_wanted), wait);
+        scan.grouping.delimiter.empty() ? is_here : CopyRecords::Passer(is_wanted), wait,
+        scan.keys_only ? CopyRecords::Values::sizes : CopyRecords::Values::whole);
     if (!scanned) return scanned.error();
     if (wait != nullptr && wait->is_pending()) return rpc::ScanReply{};
   } while (page.goes_on(from));

@@ -52,6 +52,7 @@ void ShardCopy::measure_store() {
 }
 
 void ShardCopy::reload() {
+  memtables_->empty_ranges().clear();  // a snapshot's records bypass the memtables
   load_summary();
   load_transactions();
   load_leases();

@@ -39,6 +39,7 @@ void Batch::finish(std::uint32_t place, OperationResult&& result) {
   if (result.code == Errc::ok && kept.code == Errc::ok && !result.content_type && !result.lease_id) {
     // Most results, whose other fields are empty and stay so.
     kept.created = result.created;
+    kept.omitted_bytes = result.omitted_bytes;
     kept.version = result.version;
     kept.ttl_ms = result.ttl_ms;
     if (!result.value.empty()) kept.value = std::move(result.value);

@@ -98,6 +98,7 @@ void RequestLoop::learn(const Topology& topology, NodeId self) {
     if (shard.primary == self) shards.push_back(shard.id);
   }
   std::ranges::sort(shards);
+  forwards_limits_ = topology.resilience;
   std::bitset<kSlotCount> slots;
   for (std::size_t slot = 0; slot < kSlotCount; ++slot)
     slots[slot] = std::ranges::binary_search(shards, topology.slots[slot]);
@@ -284,7 +285,10 @@ void RequestLoop::turn(client::Dispatcher& client) {
 
 void RequestLoop::start(client::Dispatcher& client, PendingMap::iterator pending) {
   Pending& entry = pending->second;
-  const rpc::Request& request = entry.call->request;
+  rpc::Request& request = entry.call->request;
+  if (!forwards_limits_) {
+    for (Operation& operation : request.operations) operation.max_value_bytes = UINT32_MAX;
+  }
   CallOptions options = client::call_options_of(request);
   options.most_value_bytes = kMaxReplyValueBytes;
   if (request.atomic && rpc::has_writes(request) && spans_slots(request.operations))

@@ -89,6 +89,7 @@ class RequestLoop {
   std::vector<std::uint64_t> incoming_cancels_;
   std::bitset<kSlotCount> local_slots_;  // whose primary is this node
   bool is_stopped_ = false;
+  std::atomic<bool> forwards_limits_{false};  // all nodes know Operation::max_value_bytes
 
   // Only the thread uses these.
   SenderWindows windows_;

@@ -136,6 +136,17 @@ void pack_put(Packer& out, const Operation& put) {
   if (fields > 6) out.boolean(true);
 }
 
+/// A get with a limit is [code, key, false, max_value_bytes].
+void read_limited_get(Unpacker& in, Operation& get) {
+  if (in.boolean()) in.fail();
+  get.max_value_bytes = static_cast<std::uint32_t>(in.uint(UINT32_MAX - 1));
+}
+
+void pack_limited_get(Packer& out, const Operation& get) {
+  out.array(4).uint(static_cast<std::uint64_t>(get.code)).bytes(get.key);
+  out.boolean(false).uint(get.max_value_bytes);
+}
+
 /// What follows the code.
 void list_moved(auto& io, Is<Moved> auto& m) {
   io.elements(m.shard, wire_name(m.shard_name), wire_name(m.node_name), wire_name(m.rpc_endpoint),
@@ -154,6 +165,7 @@ void list_moved(auto& io, Is<Moved> auto& m) {
   if (operation.code == OpCode::put) return read_put(in, fields, operation);
   if (operation.code == OpCode::increment) return read_increment(in, fields, operation);
   if (is_on_lease(operation.code)) return read_lease_operation(in, fields, operation);
+  if (operation.code == OpCode::get && fields == 4) return read_limited_get(in, operation);
   const OperationKind& kind = kind_of(operation.code);
   const bool has_extra = fields == required_fields(operation.code, kind) + 1;
   if (kind.name.empty() || (fields != required_fields(operation.code, kind) && !has_extra)) in.fail();
@@ -168,6 +180,8 @@ void list_moved(auto& io, Is<Moved> auto& m) {
   if (operation.code == OpCode::put) return pack_put(out, operation);
   if (operation.code == OpCode::increment) return pack_increment(out, operation);
   if (is_on_lease(operation.code)) return pack_lease_operation(out, operation);
+  if (operation.max_value_bytes != UINT32_MAX && operation.code == OpCode::get && !operation.is_prefix)
+    return pack_limited_get(out, operation);
   const OperationKind& kind = kind_of(operation.code);
   const bool has_extra =
       kind.writes ? operation.condition.kind != Condition::Kind::none : operation.is_prefix;
@@ -190,11 +204,12 @@ void pack_moved(Packer& out, const std::shared_ptr<const Moved>& to) {
   if (result.code == Errc::moved) {
     pack_moved(out, result.moved);
   } else if (result.code == Errc::ok) {
-    const bool expires = result.ttl_ms != 0;
-    out.array(expires ? 6 : 5).uint(code);
+    const std::size_t fields = result.omitted_bytes != 0 ? 7 : result.ttl_ms != 0 ? 6 : 5;
+    out.array(fields).uint(code);
     pack_position(out, result.version);
     out.boolean(result.created).bytes(result.value);
-    if (expires) out.uint(result.ttl_ms);
+    if (fields > 5) out.uint(result.ttl_ms);
+    if (fields > 6) out.uint(result.omitted_bytes);
   } else if (result.code == Errc::condition_failed) {
     out.array(4).uint(code).text(result.message);
     pack_position(out, result.version);
@@ -225,14 +240,15 @@ std::shared_ptr<const Moved> read_moved(Unpacker& in) {
     if (has_version) result.version = read_position(in);
     return;
   }
-  if (fields != 5 && fields != 6) in.fail();
+  if (fields < 5 || fields > 7) in.fail();
   result.version = read_position(in);
   result.created = in.boolean();
   if (const std::string_view value = in.bytes(kMaxValueBytes); !value.empty()) {
     if (!kind_of(asked).answers_value) in.fail();
     result.value = std::string(value);
   }
-  if (fields == 6) result.ttl_ms = in.uint();
+  if (fields > 5) result.ttl_ms = in.uint();
+  if (fields > 6) result.omitted_bytes = static_cast<std::uint32_t>(in.uint(kMaxValueBytes));
 }
 
 }  // namespace dkv

@@ -55,6 +55,7 @@ inline void expect_equal(const rpc::Request& got, const rpc::Request& wanted) {
         << "operation " << i;
     EXPECT_EQ(got.operations[i].condition.value, wanted.operations[i].condition.value) << "operation " << i;
     EXPECT_EQ(got.operations[i].is_prefix, wanted.operations[i].is_prefix) << "operation " << i;
+    EXPECT_EQ(got.operations[i].max_value_bytes, wanted.operations[i].max_value_bytes) << "operation " << i;
     EXPECT_EQ(got.operations[i].bounds, wanted.operations[i].bounds) << "operation " << i;
     EXPECT_EQ(got.operations[i].amount, wanted.operations[i].amount) << "operation " << i;
     EXPECT_EQ(got.operations[i].ttl, wanted.operations[i].ttl) << "operation " << i;
@@ -65,6 +66,7 @@ inline void expect_equal(const rpc::Request& got, const rpc::Request& wanted) {
 inline void expect_equal(const OperationResult& got, const OperationResult& wanted) {
   EXPECT_EQ(got.code, wanted.code);
   EXPECT_EQ(got.created, wanted.created);
+  EXPECT_EQ(got.omitted_bytes, wanted.omitted_bytes);
   EXPECT_EQ(got.version, wanted.version);
   EXPECT_EQ(got.value, wanted.value);
   EXPECT_EQ(got.ttl_ms, wanted.ttl_ms);

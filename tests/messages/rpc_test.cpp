@@ -40,6 +40,7 @@ OperationResult random_result(OpCode asked) {
       result.created = *rc::gen::arbitrary<bool>();
       if (asked == OpCode::get || asked == OpCode::increment)
         result.value = *rc::gen::arbitrary<std::string>();
+      if (asked == OpCode::get && result.value.empty()) result.omitted_bytes = *rc::gen::inRange(0U, 99'999U);
       return result;
     case 1:
       result.code = Errc::moved;
@@ -74,6 +75,8 @@ Operation random_operation(std::string_view key, std::string_view value) {
   if (is_put) operation.report_created = *rc::gen::arbitrary<bool>();
   if (operation.code != OpCode::get) operation.condition = random_condition(value);
   if (!writes(operation)) operation.is_prefix = *rc::gen::arbitrary<bool>();
+  if (operation.code == OpCode::get && !operation.is_prefix && *rc::gen::arbitrary<bool>())
+    operation.max_value_bytes = *rc::gen::arbitrary<std::uint32_t>();
   if (operation.code != OpCode::increment) return operation;
   operation.amount = *rc::gen::arbitrary<std::int64_t>();
   if (*rc::gen::arbitrary<bool>()) operation.bounds.min = *rc::gen::arbitrary<std::int64_t>();

@@ -38,6 +38,10 @@ class Environment {
   /// For the writer, and for the reader during a batch.
   const Trees& trees() const { return trees_; }
 
+  /// See Store::enable_head_checksums(). Any thread.
+  void enable_head_checksums() { writes_head_checksums_ = true; }
+  bool writes_head_checksums() const { return writes_head_checksums_; }
+
   // The reader's thread.
 
   /// What the current batch sees, which starts if necessary. Errors: those of a failed reopen.
@@ -121,6 +125,7 @@ class Environment {
   std::atomic<bool> can_punch_{lmdb_layout::is_known(library_)};  // until the file system refuses
   std::weak_ptr<const CommitView> released_;                      // whose free pages are holes
   bool keeps_free_pages_ = false;
+  std::atomic<bool> writes_head_checksums_{false};
   FreeListCheck free_list_;
   std::optional<Error> free_list_damage_;  // any write could overwrite a live page
 };

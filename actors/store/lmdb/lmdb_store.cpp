@@ -54,8 +54,8 @@ lmdb_layout::Library loaded_library() {
 
 /// Writes the records of one transaction. Errors: disk_full if not even the first one fits.
 Result<void> write_some(lmdb::WriteTransaction& txn, Memtable::Cursor& at, const OutcomeExpiry& expired,
-                        lmdb::WriteLoader& loader, const WriteLimits& limits) {
-  lmdb::RecordWriter writer(txn);
+                        lmdb::WriteLoader& loader, const WriteLimits& limits, bool with_head_checksums) {
+  lmdb::RecordWriter writer(txn, with_head_checksums);
   if (writer.code() != 0) return failure("cannot open a cursor", writer.code());
   const std::size_t page_bytes = txn.page_bytes();
   const MappedTree* committed = txn.committed().mapped(Tree::records);
@@ -88,8 +88,9 @@ Result<void> write_some(lmdb::WriteTransaction& txn, Memtable::Cursor& at, const
   return {};
 }
 
-Result<void> write_all(lmdb::WriteTransaction& txn, const std::vector<RecordView>& all) {
-  lmdb::RecordWriter writer(txn);
+Result<void> write_all(lmdb::WriteTransaction& txn, const std::vector<RecordView>& all,
+                       bool with_head_checksums) {
+  lmdb::RecordWriter writer(txn, with_head_checksums);
   if (writer.code() != 0) return failure("cannot open a cursor", writer.code());
   for (const RecordView& record : all) {
     if (const int code = writer.put(record); code != 0) return txn.failure("cannot write a record", code);
@@ -136,7 +137,7 @@ struct LmdbStore::Databases {
   // The reader's thread.
   /// As it is stored, unchecked; of `data` null where there is none. Until end_batch().
   Result<std::string_view> find(std::string_view key);
-  Result<RecordView> decode(std::string_view key, std::string_view stored) const;
+  Result<RecordView> decode(std::string_view key, std::string_view stored);
   Result<RecordHead> head_of(std::string_view key, std::string_view stored, Check check);
   void start_guard(std::optional<lmdb::ScanGuard>& guard, const MappedTree* tree, bool is_up,
                    Uncached* missing);
@@ -234,10 +235,10 @@ Result<std::optional<StoredRecord>> LmdbStore::get(std::string_view key, std::si
   const auto stored = databases_->find(key);
   if (!stored) return stored.error();
   if (stored->data() == nullptr) return std::optional<StoredRecord>{};
-  if (const std::size_t size = value_size(*stored); size > most_bytes) {
+  if (value_size(*stored) > most_bytes) {
     const auto head = databases_->head_of(key, *stored, Check::header);
     if (!head) return head.error();
-    return std::optional(StoredRecord{head->version, size, {}, head->expires_ms});
+    return std::optional(StoredRecord{head->version, head->size, {}, head->expires_ms});
   }
   const auto record = databases_->decode(key, *stored);
   if (!record) return record.error();
@@ -267,7 +268,8 @@ Result<std::string_view> LmdbStore::Databases::find(std::string_view key) {
   return to_view(found);
 }
 
-Result<RecordView> LmdbStore::Databases::decode(std::string_view key, std::string_view stored) const {
+Result<RecordView> LmdbStore::Databases::decode(std::string_view key, std::string_view stored) {
+  memo.count_checked(stored.size());
   auto record = decode_record(key, stored);
   if (!record) record = env.trees().map.locate_error(stored, record.error());
   return record;
@@ -276,9 +278,9 @@ Result<RecordView> LmdbStore::Databases::decode(std::string_view key, std::strin
 /// Of what find() has returned.
 Result<RecordHead> LmdbStore::Databases::head_of(std::string_view key, std::string_view stored, Check check) {
   const MappedTree* tree = (*env.read())->mapped(Tree::records);
-  if (check == Check::header && tree != nullptr) {
+  if (tree != nullptr) {
     lmdb::TreeChecker checker(*tree, memo);
-    if (checker.check_head(key, stored) == lmdb::Reach::damaged) return checker.error();
+    if (checker.check_head(key, stored, check) == lmdb::Reach::damaged) return checker.error();
   } else if (const auto record = decode(key, stored); !record) {
     return record.error();
   }
@@ -286,19 +288,23 @@ Result<RecordHead> LmdbStore::Databases::head_of(std::string_view key, std::stri
 }
 
 std::size_t LmdbStore::prefetch(std::span<const std::string_view> keys, std::size_t whole_records,
-                                Uncached* missing, Check) {
+                                Uncached* missing, Check check) {
   const auto view = databases_->env.read();
   const MappedTree* tree = view ? (*view)->mapped(Tree::records) : nullptr;
   if (tree == nullptr) return 0;
   if (missing == nullptr) return databases_->lookups.prefetch(*tree, keys, nullptr);
-  const CacheCheck check{databases_->env.reader_cache(), *missing, whole_records};
-  return databases_->lookups.prefetch(*tree, keys, &check);
+  const CacheCheck cached{databases_->env.reader_cache(), *missing, whole_records, check == Check::record};
+  return databases_->lookups.prefetch(*tree, keys, &cached);
 }
 
 void LmdbStore::end_batch() {
   databases_->lookups.forget();
   databases_->env.end_reading();
 }
+
+std::uint64_t LmdbStore::checked_bytes() const { return databases_->memo.checked_bytes(); }
+
+void LmdbStore::enable_head_checksums() { databases_->env.enable_head_checksums(); }
 
 Result<void> LmdbStore::scan_cached(std::string_view from, bool is_up, const Chooser& choose,
                                     const Visitor& visit, Uncached* missing) {
@@ -320,9 +326,12 @@ Result<void> LmdbStore::scan_cached(std::string_view from, bool is_up, const Cho
   if (overshot) code = mdb_cursor_get(cursor.get(), &key, &value, code == 0 ? MDB_PREV : MDB_LAST);
   while (code == 0) {
     const Step step = choose(to_view(key));
-    if (guard && !(step == Step::show || step == Step::show_head ? guard->read() : guard->pass())) return guard->result();
+    const Check check = step == Step::show_head ? Check::record : Check::header;
+    if (guard && !(step == Step::show ? guard->read() : guard->pass(check))) return guard->result();
     if (step == Step::stop) return {};
-    if (step != Step::skip) {
+    if (step == Step::show_head && guard) {
+      if (!visit(record_in(to_view(key), to_view(value)))) return {};
+    } else if (step != Step::skip) {
       const auto record = databases_->decode(to_view(key), to_view(value));
       if (!record) return record.error();
       if (!visit(*record)) return {};
@@ -416,7 +425,8 @@ Result<void> LmdbStore::Databases::write(const Memtable& memtable, Position upto
     WriteLimits limits{pass, std::min(bytes, env.transaction_room())};
     if (pass == CheckpointPass::missing && memtable.bytes() > kSmallCheckpointBytes)
       limits.value_bytes = env.value_room();
-    if (auto written = write_some(txn, at, expired, loader, limits); !written) return written;
+    if (auto written = write_some(txn, at, expired, loader, limits, env.writes_head_checksums()); !written)
+      return written;
     const bool is_complete = at.at_end() && pass != CheckpointPass::removals;
     if (!is_complete && reached < upto) {
       if (const int code = put_meta(txn.get(), "reached", encode_position(upto)); code != 0)
@@ -530,7 +540,7 @@ Result<void> LmdbStore::Databases::add_chunk(const std::vector<RecordView>& chun
   DKV_ASSERT(at >= applied());
   lmdb::WriteTransaction txn(env);
   if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
-  if (auto written = write_all(txn, chunk); !written) return written;
+  if (auto written = write_all(txn, chunk, env.writes_head_checksums()); !written) return written;
   Import taken = *import;
   taken.add(chunk, next_key, at);
   return commit(txn, applied(), std::move(taken));

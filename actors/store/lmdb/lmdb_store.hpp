@@ -41,6 +41,8 @@ class LmdbStore : public Store {
   std::size_t prefetch(std::span<const std::string_view> keys, std::size_t whole_records = 0,
                        Uncached* missing = nullptr, Check check = Check::header) override;
   void end_batch() override;
+  std::uint64_t checked_bytes() const override;
+  void enable_head_checksums() override;
   Result<void> scan_cached(std::string_view from, bool is_up, const Chooser& choose, const Visitor& visit,
                            Uncached* missing) override;
   Result<void> scan_expiries(const Expiry& after, const ExpiryVisitor& visit,

@@ -36,13 +36,17 @@ std::string_view page_in(const MappedTree& tree, std::uint32_t number) {
 void check_large_value(const MappedTree& tree, const ByteRange& value, bool is_whole, std::size_t& room,
                        const CacheCheck& check) {
   const ByteRange header{value.offset, std::min<std::uint64_t>(value.size, kRecordHeaderBytes)};
-  if (value.size > room) check.missing.has_unchecked_values = true;
   if (!is_whole || value.size > room) {
+    if (is_whole) check.missing.has_unchecked_values = true;
+    const std::string_view stored = tree.file.substr(value.offset, value.size);
+    if (!is_cached(header, check) || has_head_checksum(stored)) return;
     // An expired record's checksum is verified before it is deleted.
-    if (!is_cached(header, check) || head_in(tree.file.substr(value.offset, value.size)).expires_ms == 0)
-      return;
+    if (!check.are_heads_strict && head_in(stored).expires_ms == 0) return;
   }
-  if (value.size > room) return;
+  if (value.size > room) {
+    check.missing.has_unchecked_values = true;
+    return;
+  }
   room -= value.size;
   is_cached(value, check);
 }

@@ -47,6 +47,7 @@ struct CacheCheck {
   PageCache& cache;
   Uncached& missing;
   std::size_t whole_records = 0;  // so many keys, the first, need their value as well as its header
+  bool are_heads_strict = false;  // the others are for Store::Check::record
 };
 
 /// Where the search for a key has ended.

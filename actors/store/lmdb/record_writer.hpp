@@ -12,17 +12,18 @@ namespace dkv::lmdb {
 /// committed.
 class RecordWriter {
  public:
-  explicit RecordWriter(WriteTransaction& txn)
+  RecordWriter(WriteTransaction& txn, bool with_head_checksums)
       : records_(txn, Tree::records),
         expiry_(txn, Tree::expiry),
-        any_expire_(txn.committed().sizes(Tree::expiry).ms_depth > 0) {}
+        any_expire_(txn.committed().sizes(Tree::expiry).ms_depth > 0),
+        with_head_checksums_(with_head_checksums) {}
   int code() const { return records_.code() != 0 ? records_.code() : expiry_.code(); }
 
   int put(const RecordView& record) {
     if (const int code = forget_expiry(record.key); code != 0) return code;
-    MDB_val value{kRecordHeaderBytes + record.value.size(), nullptr};
+    MDB_val value{record_bytes(record, with_head_checksums_), nullptr};
     if (const int code = records_.put(record.key, value, MDB_RESERVE); code != 0) return code;
-    fill_record(static_cast<char*>(value.mv_data), record);
+    fill_record(static_cast<char*>(value.mv_data), record, with_head_checksums_);
     if (record.expires_ms == 0) return 0;
     any_expire_ = true;
     MDB_val nothing{};
@@ -62,6 +63,7 @@ class RecordWriter {
   WriteCursor records_;
   WriteCursor expiry_;
   bool any_expire_;
+  bool with_head_checksums_;
 };
 
 }  // namespace dkv::lmdb

@@ -93,9 +93,16 @@ Result<void> Rewrite::copy_some(WriteTransaction& to, Progress& progress) {
        code = mdb_cursor_get(source.get(), &key, &value, MDB_NEXT)) {
     if (loader) loader->at_record(to_view(key));
     if (guard && !guard->read()) return guard->result();
+    std::string upgraded;
     if (progress.tree == Tree::records) {
-      if (const auto record = decode_record(to_view(key), to_view(value)); !record)
-        return source_.trees().map.locate_error(to_view(value), record.error());
+      const auto record = decode_record(to_view(key), to_view(value));
+      if (!record) return source_.trees().map.locate_error(to_view(value), record.error());
+      if (const std::size_t size = record_bytes(*record, source_.writes_head_checksums());
+          size > value.mv_size) {
+        upgraded.resize(size);
+        fill_record(upgraded.data(), *record, true);
+        value = to_val(upgraded);
+      }
     }
     progress.next_key.assign(to_view(key)).push_back('\0');
     bytes += lmdb_layout::kNodeHeaderBytes + key.mv_size + value.mv_size;
@@ -150,7 +157,7 @@ Result<void> Rewrite::follow(const Memtable& memtable) {
 }
 
 Result<void> Rewrite::follow_some(WriteTransaction& txn, Memtable::Cursor& at) {
-  RecordWriter writer(txn);
+  RecordWriter writer(txn, source_.writes_head_checksums());
   if (writer.code() != 0) return failure("cannot open a cursor", writer.code());
   WriteLoader loader(env_.trees().map.page_cache());
   const MappedTree* committed = txn.committed().mapped(Tree::records);

@@ -2,8 +2,6 @@
 
 #include <algorithm>
 
-#include "actors/store/lmdb/store_format.hpp"
-
 namespace dkv::lmdb {
 
 namespace {
@@ -68,15 +66,21 @@ bool ScanGuard::read() {
   return accept(checker_.check_value(node, value));
 }
 
-bool ScanGuard::pass() {
+bool ScanGuard::pass(Store::Check check) {
   if (is_at_end_) return true;
   const std::string_view node = path_.node();
   const ByteRange large = checker_.tree().large_value_of(node);
   if (cache_ && large.size != 0 && !cache_->pages.has(large.offset)) {
-    list_values(kRecordHeaderBytes);
+    list_values(checker_.tree().page_bytes - lmdb_layout::kPageHeaderBytes);
     return false;
   }
-  return accept(checker_.check_head(node));
+  const Reach reach = checker_.check_head(node, check);
+  if (reach != Reach::uncached) return accept(reach);
+  // An older record must be read whole, and probably the next ones too.
+  const bool is_value = checker_.missing().size > checker_.tree().page_bytes;
+  if (!is_value) return accept(reach);
+  list_values(UINT64_MAX);
+  return false;
 }
 
 // ---- reading ahead

@@ -35,7 +35,7 @@ class ScanGuard {
   /// Before the current value is read. The caller verifies its checksum.
   bool read();
   /// Instead of read(), if the scan skips the current key or ends at it. That key might be damaged.
-  bool pass();
+  bool pass(Store::Check check = Store::Check::header);
 
   /// Errors: corrupt.
   Result<void> result() const { return is_damaged_ ? Result<void>(checker_.error()) : Result<void>{}; }

@@ -25,7 +25,7 @@ void check_record(std::string_view key, const LmdbPages::Value& value, Digest& e
   if (!record) return survey.problems.add({kFile, value.offset, record.error().message});
   if (record->expires_ms != 0) expiries += digest_of(encode_expiry(record->expires_ms, key));
   ++survey.records;
-  survey.bytes += key.size() + value.bytes.size() - kRecordHeaderBytes;
+  survey.bytes += key.size() + record->value.size();
 }
 
 /// An entry of "meta", and where it stands.

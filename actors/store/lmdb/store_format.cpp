@@ -11,7 +11,9 @@ namespace dkv {
 
 namespace {
 
-constexpr std::uint8_t kRecordVersion = 1;
+constexpr char kRecordVersion = 1;
+constexpr char kVersionWithHeadChecksum = 2;
+constexpr std::size_t kHeadChecksumBytes = sizeof(std::uint64_t);
 constexpr std::size_t kExpiresOffset = 2 + 2 * sizeof(std::uint64_t);
 constexpr std::size_t kChecksumOffset = kExpiresOffset + sizeof(std::uint64_t);
 static_assert(kRecordHeaderBytes == kChecksumOffset + sizeof(std::uint64_t));
@@ -20,6 +22,11 @@ std::uint64_t checksum_of(std::string_view key, std::string_view header, std::st
   const std::uint64_t seed =
       XXH3_64bits_withSeed(header.data(), header.size(), XXH3_64bits(key.data(), key.size()));
   return XXH3_64bits_withSeed(value.data(), value.size(), seed);
+}
+
+std::uint64_t head_checksum_of(std::string_view key, std::string_view stored) {
+  return XXH3_64bits_withSeed(stored.data(), kRecordHeaderBytes,
+                              XXH3_64bits_withSeed(key.data(), key.size(), stored.size()));
 }
 
 /// The polynomial x^8 + x^2 + x + 1. It detects any odd number of flipped bits, and any change of one byte.
@@ -68,17 +75,25 @@ std::optional<std::string_view> unsealed(std::string_view bytes) {
 
 }  // namespace
 
-void fill_record(char* header, const RecordView& record) {
+std::size_t record_bytes(const RecordView& record, bool with_head_checksum) {
+  const std::size_t size = kRecordHeaderBytes + record.value.size();
+  return with_head_checksum && size > kMaxSmallRecordBytes ? size + kHeadChecksumBytes : size;
+}
+
+void fill_record(char* header, const RecordView& record, bool with_head_checksum) {
+  const std::string_view stored(header, record_bytes(record, with_head_checksum));
+  const bool is_large = stored.size() > kMaxSmallRecordBytes;
   std::memset(header, 0, kRecordHeaderBytes);
-  header[0] = static_cast<char>(kRecordVersion);
+  header[0] = is_large && with_head_checksum ? kVersionWithHeadChecksum : kRecordVersion;
   put_little_endian(header + 2, record.version.epoch.value);
   put_little_endian(header + 10, record.version.seq.value);
   put_little_endian(header + kExpiresOffset, record.expires_ms);
-  if (const std::size_t size = kRecordHeaderBytes + record.value.size(); size > kMaxSmallRecordBytes)
-    header[1] = static_cast<char>(head_check_of(record.key, {header, size}));
+  if (is_large && !with_head_checksum) header[1] = static_cast<char>(head_check_of(record.key, stored));
   put_little_endian(header + kChecksumOffset,
                     checksum_of(record.key, {header, kChecksumOffset}, record.value));
-  record.value.copy(header + kRecordHeaderBytes, record.value.size());
+  if (has_head_checksum(stored))
+    put_little_endian(header + kRecordHeaderBytes, head_checksum_of(record.key, stored));
+  record.value.copy(header + stored.size() - record.value.size(), record.value.size());
 }
 
 RecordHead head_in(std::string_view stored) {
@@ -88,29 +103,43 @@ RecordHead head_in(std::string_view stored) {
 }
 
 std::size_t value_size(std::string_view stored) {
+  if (has_head_checksum(stored)) return stored.size() - kRecordHeaderBytes - kHeadChecksumBytes;
   return stored.size() - std::min(stored.size(), kRecordHeaderBytes);
 }
 
+bool has_head_checksum(std::string_view stored) {
+  return stored.size() > kMaxSmallRecordBytes && stored[0] == kVersionWithHeadChecksum;
+}
+
+RecordView record_in(std::string_view key, std::string_view stored) {
+  const RecordHead head = head_in(stored);
+  return {key, head.version, stored.substr(stored.size() - head.size), head.expires_ms};
+}
+
 bool passes_head_check(std::string_view key, std::string_view stored) {
-  return stored[1] != 0 && static_cast<std::uint8_t>(stored[1]) == head_check_of(key, stored);
+  if (has_head_checksum(stored))
+    return get_little_endian<std::uint64_t>(stored, kRecordHeaderBytes) == head_checksum_of(key, stored);
+  return stored[0] == kRecordVersion && stored[1] != 0 &&
+         static_cast<std::uint8_t>(stored[1]) == head_check_of(key, stored);
 }
 
 bool is_intact_record(std::string_view key, std::string_view stored) {
-  return stored.size() >= kRecordHeaderBytes && static_cast<std::uint8_t>(stored[0]) == kRecordVersion &&
-         get_little_endian<std::uint64_t>(stored, kChecksumOffset) ==
-             checksum_of(key, stored.substr(0, kChecksumOffset), stored.substr(kRecordHeaderBytes));
+  if (stored.size() < kRecordHeaderBytes) return false;
+  if (stored[0] != kRecordVersion && !(has_head_checksum(stored) && passes_head_check(key, stored)))
+    return false;
+  return get_little_endian<std::uint64_t>(stored, kChecksumOffset) ==
+         checksum_of(key, stored.substr(0, kChecksumOffset), stored.substr(stored.size() - value_size(stored)));
 }
 
 Result<RecordView> decode_record(std::string_view key, std::string_view stored) {
   if (!is_intact_record(key, stored)) {
-    const char* const what = stored.size() < kRecordHeaderBytes                       ? "too short"
-                             : static_cast<std::uint8_t>(stored[0]) != kRecordVersion ? "unknown version"
-                                                                                      : "wrong checksum";
+    const char* const what = stored.size() < kRecordHeaderBytes                         ? "too short"
+                             : stored[0] == kRecordVersion || has_head_checksum(stored) ? "wrong checksum"
+                                                                                        : "unknown version";
     return Error{Errc::corrupt,
                  "the record of a " + std::to_string(key.size()) + "-byte key is damaged: " + what};
   }
-  const RecordHead head = head_in(stored);
-  return RecordView{key, head.version, stored.substr(kRecordHeaderBytes), head.expires_ms};
+  return record_in(key, stored);
 }
 
 void fill_expiry(char* bytes, std::uint64_t at_ms) {

@@ -2,6 +2,9 @@
 //
 //   records  := key -> version u8 = 1, head check u8, epoch u64, seq u64, expires_at u64 (ms, 0 never),
 //               XXH3-64 u64 of the key, all before it and the value; value
+//            |  key -> version u8 = 2, 0 u8, the next four as above, head checksum u64, value:
+//               a large record, with topology format 7
+//   head checksum := XXH3-64 of the key, all before it and the record's size
 //   head check := CRC-8 of the key, the next three fields and the record's size u32, so that they can be
 //               trusted without reading a large value. 0: none, as in small records and those of older
 //               releases
@@ -32,13 +35,18 @@ inline constexpr std::size_t kRecordHeaderBytes = 34;
 /// A stored record up to this size fits into one page, so its checksum is cheap to verify.
 inline constexpr std::size_t kMaxSmallRecordBytes = 4080;
 
-/// Writes kRecordHeaderBytes, and then the value.
-void fill_record(char* header, const RecordView& record);
+/// How many bytes fill_record() writes.
+std::size_t record_bytes(const RecordView& record, bool with_head_checksum = false);
+/// Writes the header, and then the value. Only a large record gets a head checksum.
+void fill_record(char* header, const RecordView& record, bool with_head_checksum = false);
 /// Of a stored record, unchecked; nothing of one that is too short for a header.
 RecordHead head_in(std::string_view stored);
 std::size_t value_size(std::string_view stored);
-/// Whether the key and header of a stored record are intact, judged without its value. False if it has no
-/// head check. Requires a whole header.
+bool has_head_checksum(std::string_view stored);
+/// Views into `key` and `stored`, unchecked.
+RecordView record_in(std::string_view key, std::string_view stored);
+/// Whether the key and header of a stored record are intact, judged without its value. False if it has
+/// neither a head checksum nor a head check. Requires a whole header.
 bool passes_head_check(std::string_view key, std::string_view stored);
 /// Whether decode_record() would succeed.
 bool is_intact_record(std::string_view key, std::string_view stored);

@@ -103,13 +103,13 @@ Reach TreeChecker::check_value(std::string_view node, std::string_view& value) {
   return Reach::found;
 }
 
-Reach TreeChecker::check_head(std::string_view node) {
-  if (node.data() == intact_node_) return Reach::found;
+Reach TreeChecker::check_head(std::string_view node, Store::Check check) {
+  if (node.data() == intact_node_ && check == Store::Check::header) return Reach::found;
   std::string_view value;
   Reach reach = check_value(node, value);
   if (reach != Reach::found) return reach;
   if (tree_.has_records) {
-    reach = check_head(layout::key_of(node), value);
+    reach = check_head(layout::key_of(node), value, check);
   } else if (!value.empty()) {
     reach = fail(node, "an entry of the expiry index has a value");
   }
@@ -117,15 +117,17 @@ Reach TreeChecker::check_head(std::string_view node) {
   return reach;
 }
 
-/// A large record without a head check is read whole, but only once.
-Reach TreeChecker::check_head(std::string_view key, std::string_view stored) {
+/// A large record whose header has no sufficient check of its own is read whole, but only once.
+Reach TreeChecker::check_head(std::string_view key, std::string_view stored, Store::Check check) {
   const auto check_whole = [&] {
+    memo_.count_checked(stored.size());
     return is_intact_record(key, stored)
                ? Reach::found
                : fail(offset_of(stored), decode_record(key, stored).error().message);
   };
   if (stored.size() <= kMaxSmallRecordBytes) return check_whole();
-  if (passes_head_check(key, stored)) return Reach::found;
+  const bool is_sufficient = check == Store::Check::header || has_head_checksum(stored);
+  if (is_sufficient && passes_head_check(key, stored)) return Reach::found;
   const std::uint64_t number = tree_.number_of(stored);
   const std::uint64_t hash = XXH3_64bits_withSeed(
       key.data(), key.size(), XXH3_64bits_withSeed(stored.data(), kRecordHeaderBytes, stored.size()));

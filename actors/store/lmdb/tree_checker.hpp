@@ -10,6 +10,7 @@
 #include "actors/store/lmdb/layout.hpp"
 #include "actors/store/lmdb/page_cache.hpp"
 #include "actors/store/lmdb/prefetch.hpp"
+#include "actors/store/store.hpp"
 #include "messages/result.hpp"
 
 namespace dkv::lmdb {
@@ -25,11 +26,16 @@ class CheckMemo {
   void add(std::uint64_t page, std::uint64_t hash);
   void prefetch(std::uint64_t page) const { __builtin_prefetch(&entries_[place_of(page)]); }
 
+  /// See Store::checked_bytes().
+  std::uint64_t checked_bytes() const { return checked_bytes_; }
+  void count_checked(std::size_t bytes) { checked_bytes_ += bytes; }
+
  private:
   static std::uint32_t mark_of(std::uint64_t hash) { return static_cast<std::uint32_t>(hash) | 1; }
   std::size_t place_of(std::uint64_t page) const { return page & (entries_.size() - 1); }
 
   std::size_t most_pages_;
+  std::uint64_t checked_bytes_ = 0;
   std::vector<std::uint32_t> entries_ = std::vector<std::uint32_t>(1);
 };
 
@@ -59,9 +65,9 @@ class TreeChecker {
   /// That a checked node's value can be read. It reads only the first page of a large one.
   Reach check_value(std::string_view node, std::string_view& value);
   /// That a checked node's key and record header are intact.
-  Reach check_head(std::string_view node);
+  Reach check_head(std::string_view node, Store::Check check = Store::Check::header);
   /// The same for a value that has passed check_value().
-  Reach check_head(std::string_view key, std::string_view stored);
+  Reach check_head(std::string_view key, std::string_view stored, Store::Check check);
 
   /// Notes the damage at the start of `place`, which lies in the map.
   Reach fail(std::string_view place, const char* what);

@@ -49,6 +49,7 @@ Answer read_answer(OperationResult& result, const KeyRequest& asked) {
     return answer;
   }
   answer.body = std::move(result.value);
+  answer.omitted_bytes = result.omitted_bytes;
   if (result.content_type) {
     answer.headers.add("Content-Type", *result.content_type);
   } else {

@@ -105,7 +105,7 @@ const std::string& DateText::now() {
   if (!connection.empty()) put("\r\nConnection: ", connection);
   if (has_length(answer)) {
     put("\r\nContent-Length: ");
-    next = std::to_chars(next, head.data() + head.size(), body.size()).ptr;
+    next = std::to_chars(next, head.data() + head.size(), body.size() + answer.omitted_bytes).ptr;
   }
   if (!answer.content_type.empty()) put("\r\nContent-Type: ", answer.content_type);
   put("\r\nDate: ", date, "\r\n");

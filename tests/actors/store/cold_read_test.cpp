@@ -32,6 +32,7 @@ class UncachedStore : public testing::Test {
       }
       memtable.seal();
       ASSERT_TRUE(store_->write(memtable, {Epoch{1}, Seq{seq}}));
+      store_->enable_head_checksums();
     }
     evict();
     Uncached missing;
@@ -97,6 +98,27 @@ TEST_F(UncachedStore, LookupsNameTheirPagesInsteadOfWaiting) {
     });
   }
   EXPECT_GT(misses, 100);
+  EXPECT_LE(waits_, kUnrelatedWaits);
+}
+
+TEST_F(UncachedStore, ReadsOfHeadsNameTheOlderValuesThatTheyNeed) {
+  for (const auto& record : values_) {
+    const std::string_view key = record.first;
+    if (record.second.size() < 9000) continue;
+    misses_of([&](Uncached& missing) {
+      store_->prefetch({&key, 1}, 0, &missing, Store::Check::record);
+      EXPECT_TRUE(!missing.empty() || *store_->head_of(key, Store::Check::record));
+    });
+  }
+  evict();
+  std::size_t seen = 0;
+  misses_of([&](Uncached& missing) {
+    seen = 0;
+    EXPECT_TRUE(store_->scan_cached(
+        "", true, [](std::string_view) { return Store::Step::show_head; },
+        [&](const RecordView&) { return ++seen > 0; }, &missing));
+  });
+  EXPECT_EQ(seen, values_.size());
   EXPECT_LE(waits_, kUnrelatedWaits);
 }
 

@@ -70,6 +70,7 @@ class StoreDamage : public testing::Test {
     auto opened = LmdbStore::open(folder_, ShardId{1}, {.min_map_bytes = std::size_t{128} << 20});
     if (!opened) return opened.error();
     store_ = std::move(*opened);
+    if (has_head_checksums_) store_->enable_head_checksums();
     return {};
   }
 
@@ -105,8 +106,10 @@ class StoreDamage : public testing::Test {
   /// Several checkpoints, so that free pages hold old records.
   void make_sound_file() {
     ASSERT_TRUE(open().has_value());
-    for (const std::uint64_t count : {keys_ * 3 / 4, keys_ / 4, keys_ / 4})
+    for (const std::uint64_t count : {keys_ * 3 / 4, keys_ / 4, keys_ / 4}) {
       ASSERT_TRUE(write(random_changes(count), sound_model_).has_value());
+      store_->enable_head_checksums();  // so that the file has both forms of large records
+    }
     keep_as_sound_file();
   }
   void keep_as_sound_file() {
@@ -173,15 +176,17 @@ class StoreDamage : public testing::Test {
     auto at = from.empty() && !is_up ? model.end() : model.lower_bound(from);
     while (wanted.size() < limit && at != (is_up ? model.end() : model.begin()))
       wanted.push_back(is_up ? (at++)->first : (--at)->first);
-    const bool reads_values = random_.below(2) == 0;
+    const auto step = static_cast<Store::Step>(random_.below(3));  // any but stop
     std::vector<std::string> seen;
     const auto choose = [&](std::string_view key) {
       seen.emplace_back(key);
-      return seen.size() == limit ? Store::Step::stop : reads_values ? Store::Step::show : Store::Step::skip;
+      return seen.size() == limit ? Store::Step::stop : step;
     };
     const auto visit = [&](const RecordView& found) {
       const auto known = model.find(seen.back());
-      EXPECT_TRUE(known != model.end() && known->second.version == found.version) << found.key;
+      EXPECT_TRUE(known != model.end() && known->second.version == found.version &&
+                  known->second.value.size() == found.value.size())
+          << found.key;
       return true;
     };
     if (!has_failed(store_->scan_cached(from, is_up, choose, visit, nullptr))) {
@@ -297,6 +302,7 @@ class StoreDamage : public testing::Test {
   std::uint64_t seq_ = 0;
   Model sound_model_;
   std::string sound_;
+  bool has_head_checksums_ = false;
   std::uint64_t errors_ = 0;
   std::uint64_t scrub_steps_ = 0;
 };
@@ -455,6 +461,10 @@ class BesideALargeValue : public StoreDamage {
     std::fstream file(folder_ + "/data.mdb", std::ios::in | std::ios::out | std::ios::binary);
     file.seekp(static_cast<std::streamoff>(stored_at_ + kBytes / 2)).put('!');
   }
+  Result<void> scan_heads() {
+    return store_->scan(
+        "", [](std::string_view) { return Store::Step::show_head; }, [](const RecordView&) { return true; });
+  }
   /// As the releases without a head check wrote it.
   void remove_head_check() {
     constexpr std::size_t kSummedBytes = kRecordHeaderBytes - sizeof(std::uint64_t);
@@ -500,6 +510,48 @@ TEST_F(BesideALargeValue, EveryFlippedBitOfItsKeyOrHeaderIsFound) {
       }
     }
   }
+}
+
+TEST_F(BesideALargeValue, AnAnswerAboutItDoesNotRelyOnTheOneByteCheck) {
+  for (unsigned check = 0; check < 256; ++check) {
+    std::string bytes = with_flipped_bit(stored_at_ + 10, 0);
+    bytes[stored_at_ + 1] = static_cast<char>(check);
+    install(bytes);
+    ASSERT_TRUE(open().has_value());
+    ASSERT_TRUE(has_failed(store_->head_of("large-key", Store::Check::record)));
+    ASSERT_TRUE(has_failed(scan_heads()));
+  }
+}
+
+class WithAHeadChecksum : public BesideALargeValue {
+ protected:
+  WithAHeadChecksum() { has_head_checksums_ = true; }
+};
+
+TEST_F(WithAHeadChecksum, EveryFlippedBitOfTheKeyOrHeaderIsFound) {
+  const std::size_t header_at = stored_at_ - sizeof(std::uint64_t);
+  for (const auto& [first, count] : {std::pair{sound_.find("large-key") - layout::kNodeHeaderBytes, 25UL},
+                                     {header_at, kRecordHeaderBytes + sizeof(std::uint64_t)}}) {
+    for (std::size_t bit = 0; bit < 8 * count; ++bit) {
+      install(with_flipped_bit(first + bit / 8, bit % 8));
+      ASSERT_TRUE(open().has_value());
+      ASSERT_TRUE(has_failed(store_->head_of("large-key", Store::Check::header))) << first << " " << bit;
+      ASSERT_TRUE(has_failed(store_->get("large-key")));
+      ASSERT_TRUE(has_failed(scan_heads()));
+      ASSERT_TRUE(first != header_at || has_failed(scrub(Store::ScrubReads::cached)));
+    }
+  }
+}
+
+TEST_F(WithAHeadChecksum, ADamagedValueFailsOnlyItsReadersAndTheChecks) {
+  spoil_value();
+  ASSERT_TRUE(open().has_value());
+  EXPECT_EQ((*store_->head_of("large-key", Store::Check::record))->size, kBytes);
+  EXPECT_TRUE(scan_heads().has_value());
+  EXPECT_TRUE(has_failed(store_->get("large-key")));
+  EXPECT_TRUE(has_failed(scrub()));
+  EXPECT_TRUE(has_failed(compact()));
+  EXPECT_GT(problems_on_disk(), 0U);
 }
 
 using StoreScrub = StoreDamage;

@@ -76,18 +76,12 @@ TEST_F(ScanPages, EndAtAboutAMebibyte) {
   EXPECT_EQ(all(down("", "", 100)), "e|d|cb|a|");
 }
 
-TEST_F(ScanPages, EndWhenManyBytesHaveBeenRead) {
-  for (const char* key : {"a", "b", "c"}) put(key, std::string(5 * kScanPageBytes, 'v'));
-  rpc::Scan keys = up("", "", 100);
-  keys.keys_only = true;
-  EXPECT_EQ(all(keys), "ab|c|");
-}
-
 TEST_F(ScanPages, EndWhenManyRemovedKeysHaveBeenPassed) {
   put("a");
   for (int i = 0; i < 12'000; ++i) remove("k" + std::to_string(i));
   put("z");
   for (rpc::Scan scan : {up("", "", 100), down("", "", 100)}) {
+    copy_.memtables().empty_ranges().clear();
     const std::string seen = all(scan);
     EXPECT_EQ(seen, scan.down ? "z||a|" : "a||z|");
   }

@@ -193,10 +193,10 @@ class SmallRequests : public testing::Test {
   struct PagedStore : ForewarnedStore {
     PagedStore() { pages = std::uint64_t{1} << 30; }
     std::size_t prefetch(std::span<const std::string_view> keys, std::size_t whole, Uncached* missing,
-                         Check) override {
+                         Check check) override {
       if (is_cold) missing->needed.push_back({0, 1});
       missing->has_unchecked_values = has_huge_values;
-      ForewarnedStore::prefetch(keys, whole, missing);
+      ForewarnedStore::prefetch(keys, whole, missing, check);
       told += ";";
       return 0;
     }
