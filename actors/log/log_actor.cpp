@@ -117,6 +117,13 @@ void LogActor::handle(TrimLog message, Effects& out) {
 void LogActor::handle(ReadLog message, Effects& out) {
   if (failed_ || !opened_) return;
   if (is_changing()) return out.send(member_, LogReadFailed{message.token, being_changed()});
+  if (message.within_frames && message.from.epoch != Epoch{} && message.from.seq == Seq{}) {
+    // The start of an epoch follows the last event of an earlier one. If the log has none, it is too old.
+    const Epoch epoch = message.from.epoch;
+    for (const EpochRange& range : log_.epochs()) {
+      if (range.epoch < epoch) message.from = {range.epoch, range.last};
+    }
+  }
   auto read = log_.read_after(message.from, message.max_bytes,
                               message.within_frames ? Log::From::event : Log::From::frame_end);
   report_damage(out);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/primary/frame_filter.hpp"
 #include "actors/reply.hpp"
 #include "messages/limits.hpp"
 
@@ -10,6 +11,9 @@ namespace dkv {
 namespace {
 // How long a question waits for something to tell.
 constexpr Duration kHold = 1s;
+// How long it waits after events that it does not want. A watch that opens, or follows a migration, needs to
+// know that it has passed them.
+constexpr Duration kHoldAfterUnwanted = 20ms;
 // Who has not asked for so long has gone: nothing more is kept in memory for it.
 constexpr Duration kAsksAgain = 5s;
 // Some from every node of the largest cluster.
@@ -40,8 +44,8 @@ std::pair<Position, std::size_t> committed_part(std::string_view frames, ShardId
 void ChangeFeed::ask(const Address& from, peer::ChangesRequest request, TimePoint now, Effects& out) {
   // Who asks again has given the first one up: a slow log must not have to read for both.
   const auto is_again = [&](Question& one) {
-    const bool is_same =
-        one.from == from && one.request.process == request.process && one.request.from == request.from;
+    const bool is_same = one.from == from && one.request.process == request.process &&
+                         one.request.from == request.from && one.request.prefixes == request.prefixes;
     if (is_same) one.request.request = request.request;
     return is_same;
   };
@@ -51,7 +55,8 @@ void ChangeFeed::ask(const Address& from, peer::ChangesRequest request, TimePoin
     return out.send(from, changes_reply(request, peer::PullOutcome::refused));
   wanted_ = true;
   wanted_until_ = now + kAsksAgain;
-  waiting_.push_back({from, std::move(request), now + kHold});
+  const Position passed = request.from;
+  waiting_.push_back({from, std::move(request), now + kHold, passed});
 }
 
 void ChangeFeed::committed(const FrameBytes& frame, Position last) {
@@ -70,14 +75,15 @@ void ChangeFeed::answer(Position at, std::uint64_t clock_ms, TimePoint now, std:
   if (!wanted_) return;
   std::erase_if(waiting_, [&](Question& question) {
     if (answer_now(question, at, clock_ms, now, out)) return true;
-    if (question.request.from == at) return false;
+    if (question.passed == at) return false;
     const std::uint64_t token = next_token++;
     out.send({self_.node, Role::log, self_.shard},
-             ReadLog{token, question.request.from == peer::kBeginning ? Position{} : question.request.from,
+             ReadLog{token, question.passed == peer::kBeginning ? Position{} : question.passed,
                      most_bytes(question.request), true});
     reading_.emplace(token, std::move(question));
     return true;
   });
+  decoded_bytes_ = nullptr;
   wanted_ = now < wanted_until_ || !waiting_.empty() || !reading_.empty();
   if (wanted_ && recent_bytes_ <= std::max(max_recent_bytes_, kMaxKeptFrameBytes)) return;
   recent_.clear();
@@ -85,26 +91,44 @@ void ChangeFeed::answer(Position at, std::uint64_t clock_ms, TimePoint now, std:
 }
 
 /// False: not yet, or only by the log.
-bool ChangeFeed::answer_now(const Question& question, Position at, std::uint64_t clock_ms, TimePoint now,
-                            Effects& out) const {
+bool ChangeFeed::answer_now(Question& question, Position at, std::uint64_t clock_ms, TimePoint now,
+                            Effects& out) {
   const peer::ChangesRequest& request = question.request;
   peer::ChangesReply reply = changes_reply(request, peer::PullOutcome::ok);
   reply.upto = at;
-  if (request.from == at && now < question.until) return false;
   if (request.from == peer::kBeginning) return false;
-  if (request.from != at && request.from != Position{}) {
-    const std::size_t first = find_recent(request.from);
+  if (question.passed != at && request.from != Position{}) {
+    const std::size_t first = find_recent(question.passed);
     if (first == recent_.size()) return false;
     std::size_t end = first;
     std::size_t bytes = 0;
     while (end < recent_.size() && bytes < most_bytes(request)) bytes += recent_[end++].bytes->size();
-    reply.frames.reserve(bytes);
-    for (std::size_t i = first; i < end; ++i) reply.frames += *recent_[i].bytes;
+    if (request.prefixes.empty()) reply.frames.reserve(bytes);
+    for (std::size_t i = first; i < end; ++i) append_frame(recent_[i].bytes, request, reply.frames);
     reply.upto = recent_[end - 1].last;
     reply.clock_ms = clock_ms;
+    if (reply.frames.empty()) {
+      question.passed = reply.upto;
+      question.until = std::min(question.until, now + kHoldAfterUnwanted);
+    }
   }
+  if (question.passed == at && now < question.until) return false;
   out.send(question.from, std::move(reply));
   return true;
+}
+
+void ChangeFeed::append_frame(const FrameBytes& frame, const peer::ChangesRequest& request,
+                              std::string& frames) {
+  if (request.prefixes.empty()) {
+    frames += *frame;
+    return;
+  }
+  if (std::exchange(decoded_bytes_, frame.get()) != frame.get()) {
+    auto decoded = decode_frame(*frame);
+    DKV_ASSERT(decoded.has_value());  // this primary has packed it
+    decoded_ = std::move(*decoded);
+  }
+  append_wanted_events(decoded_, request.prefixes, frames);
 }
 
 /// The frame in which, or before which, `from` is. The size: in or before none of them.
@@ -128,7 +152,16 @@ bool ChangeFeed::take(LogRead& message, Position committed, std::uint64_t clock_
     if (size == 0) reply.outcome = peer::PullOutcome::refused;  // `from` was never committed here
     reply.upto = last;
     message.frames.resize(size);
-    reply.frames = std::move(message.frames);
+    const std::vector<std::string>& prefixes = found->second.request.prefixes;
+    if (prefixes.empty()) {
+      reply.frames = std::move(message.frames);
+    } else {
+      const auto filtered = for_each_frame(message.frames, self_.shard, decode_frame, [&](const auto& frame) {
+        append_wanted_events(frame, prefixes, reply.frames);
+        return true;
+      });
+      if (!filtered) reply.outcome = peer::PullOutcome::refused;
+    }
     reply.clock_ms = clock_ms;
   }
   out.send(found->second.from, std::move(reply));

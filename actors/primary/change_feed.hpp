@@ -2,7 +2,7 @@
 // question waits until there is something to tell, for a second at most, and each answer holds all that has
 // been committed since, so that it costs no more than one answer a turn to each watching node, and nothing
 // while nobody watches. The newest frames are kept in memory while somebody asks; what lies before them comes
-// from the log.
+// from the log. A question with prefixes gets only their events.
 #pragma once
 
 #include <deque>
@@ -42,6 +42,7 @@ class ChangeFeed {
     Address from;
     peer::ChangesRequest request;
     TimePoint until;
+    Position passed;  // the events from request.from up to here are not wanted
   };
   struct Recent {
     Position prev;
@@ -49,8 +50,8 @@ class ChangeFeed {
     FrameBytes bytes;
   };
 
-  bool answer_now(const Question& question, Position at, std::uint64_t clock_ms, TimePoint now,
-                  Effects& out) const;
+  bool answer_now(Question& question, Position at, std::uint64_t clock_ms, TimePoint now, Effects& out);
+  void append_frame(const FrameBytes& frame, const peer::ChangesRequest& request, std::string& frames);
   std::size_t find_recent(Position from) const;
 
   Address self_;
@@ -62,6 +63,9 @@ class ChangeFeed {
   std::deque<Recent> recent_;  // one after the other, up to the newest committed frame
   std::size_t recent_bytes_ = 0;
   Position recent_end_;
+  // Only during answer(). Most questions of a turn want the same frame.
+  const std::string* decoded_bytes_ = nullptr;
+  FrameView decoded_;
 };
 
 }  // namespace dkv

@@ -13,9 +13,15 @@ constexpr std::size_t kMaxCursors = 8;
 constexpr Duration kAnswerTimeout = 2s;
 // Who is asked is no primary (yet), or has no room.
 constexpr Duration kRefusedPause = 50ms;
+// After so many, a cursor asks for all keys once. Otherwise a stream of new prefixes could stop it.
+constexpr int kMaxDroppedQuestions = 2;
 // A primary refuses who has seen a later epoch than its own. In this time every node that is not cut off has
 // heard of the newest.
 constexpr Duration kForeignPatience = 10s;
+
+bool has_begun(const Follower& follower) {
+  return follower.state != Follower::State::fresh && follower.state != Follower::State::asleep;
+}
 
 /// `clock_ms` is the shard's time, or 0 if the primary did not report it.
 WatchedEvent watched_event(Position at, const Event& event, const UserWrite& write, std::uint64_t clock_ms) {
@@ -52,18 +58,23 @@ void ShardStream::leave(std::uint64_t watch) {
   const auto found = followers_.find(watch);
   if (found == followers_.end()) return;
   remove_from_place(found->second);
+  if (found->second.is_in_filter) {
+    for (const std::string& prefix : found->second.prefixes) filter_.remove(prefix);
+  }
   followers_.erase(found);
 }
 
 void ShardStream::add_prefix(std::uint64_t watch, const std::string& prefix) {
   Follower& follower = followers_.at(watch);
   if (!follower.prefixes.insert(prefix).second) return;
+  if (follower.is_in_filter) add_to_filter(prefix);
   if (follower.state == Follower::State::following) cursors_.at(follower.cursor).index.add(prefix, &follower);
 }
 
 void ShardStream::remove_prefix(std::uint64_t watch, const std::string& prefix) {
   Follower& follower = followers_.at(watch);
   if (follower.prefixes.erase(prefix) == 0) return;
+  if (follower.is_in_filter) filter_.remove(prefix);
   if (follower.state == Follower::State::following)
     cursors_.at(follower.cursor).index.remove(prefix, &follower);
 }
@@ -71,7 +82,7 @@ void ShardStream::remove_prefix(std::uint64_t watch, const std::string& prefix) 
 void ShardStream::park(std::uint64_t watch) {
   Follower& follower = followers_.at(watch);
   // One that has not begun, or is held, is told nothing.
-  if (follower.state == Follower::State::fresh || follower.state == Follower::State::held) return;
+  if (!has_begun(follower) || follower.state == Follower::State::held) return;
   follower.from = read_upto(follower);
   remove_from_place(follower);
   follower.state = Follower::State::parked;
@@ -103,9 +114,24 @@ void ShardStream::begin_at(std::uint64_t watch, Position boundary) {
   fresh_.emplace(watch, &follower);
 }
 
+void ShardStream::sleep_or_wake(std::uint64_t watch, bool has_its_slots, const Topology& topology) {
+  Follower& follower = followers_.at(watch);
+  if (has_begun(follower) || follower.lost || follower.boundary == Position{}) return;
+  const bool sleeps = !has_its_slots && topology.find_shard(shard_)->gained < follower.boundary.epoch &&
+                      follower.boundary <= boundary_after(topology);
+  if (sleeps) {
+    remove_from_place(follower);
+    follower.state = Follower::State::asleep;
+    follower.boundary = boundary_after(topology);  // M12: it is past all that a migration can wait for
+  } else if (follower.state == Follower::State::asleep) {
+    follower.state = Follower::State::fresh;
+    fresh_.emplace(watch, &follower);
+  }
+}
+
 void ShardStream::begin_anew(std::uint64_t watch) {
   Follower& follower = followers_.at(watch);
-  if (follower.state == Follower::State::fresh) return;
+  if (!has_begun(follower)) return;
   const Position at = position(watch);
   remove_from_place(follower);
   follower.state = Follower::State::fresh;
@@ -114,8 +140,21 @@ void ShardStream::begin_anew(std::uint64_t watch) {
   fresh_.emplace(watch, &follower);
 }
 
+/// An answer that is under way may lack the prefix's events.
+void ShardStream::add_to_filter(const std::string& prefix) {
+  filter_.add(prefix);
+  for (auto& [number, cursor] : cursors_) {
+    Question& question = cursor.question;
+    if (question.prefixes && !has_any_prefix(prefix, *question.prefixes))
+      question = {.dropped = question.dropped + 1};
+  }
+}
+
 /// At the cursor that is there, or until one is.
 void ShardStream::place(Follower& follower, Position at) {
+  if (!std::exchange(follower.is_in_filter, true)) {
+    for (const std::string& prefix : follower.prefixes) add_to_filter(prefix);
+  }
   for (auto& [number, cursor] : cursors_) {
     if (cursor.at == at) return join(follower, number, cursor);
   }
@@ -152,6 +191,7 @@ void ShardStream::remove_from_place(Follower& follower) {
     case Follower::State::held:
       held_.erase(follower.watch);
       break;
+    case Follower::State::asleep:
     case Follower::State::parked:
       break;
   }
@@ -179,24 +219,30 @@ void ShardStream::give_up_foreign(Epoch newest, TimePoint now) {
   cursors_.erase(foreign);
 }
 
-void ShardStream::ask(NodeId primary, TimePoint now, Effects& out) {
+void ShardStream::ask(NodeId primary, bool filters, TimePoint now, Effects& out) {
   begin_cursors();
   for (auto& [number, cursor] : cursors_) {
     const Position from = cursor.at == Position{} ? peer::kBeginning : cursor.at;
-    ask_due(cursor.question, from, primary, now, out);
+    Question& question = cursor.question;
+    if (filters && question.request == 0 && now >= question.at && question.dropped < kMaxDroppedQuestions)
+      question.prefixes = filter_.prefixes();
+    ask_due(question, from, primary, now, out);
   }
   // Who has come while this was asked waits for the next: what it shall not miss may have happened since.
   if (asked_fresh_.empty()) asked_fresh_.swap(fresh_);
   if (!asked_fresh_.empty()) ask_due(fresh_question_, {}, primary, now, out);
+  if (cursors_.empty() && asked_fresh_.empty()) unanswered_since_ = kNever;
 }
 
 void ShardStream::ask_due(Question& question, Position from, NodeId primary, TimePoint now, Effects& out) {
   if (now < question.at) return;
   unanswered_since_ = std::min(unanswered_since_, now);
   // The same question again, if an answer takes long: then it counts.
-  question = {question.request != 0 ? question.request : ++last_request_, now + kAnswerTimeout};
-  out.send({primary, Role::member, shard_},
-           peer::ChangesRequest{shard_, process_, question.request, from, kMaxChangesBytes});
+  if (question.request == 0) question.request = ++last_request_;
+  question.at = now + kAnswerTimeout;
+  peer::ChangesRequest request{shard_, process_, question.request, from, kMaxChangesBytes};
+  if (question.prefixes) request.prefixes = *question.prefixes;
+  out.send({primary, Role::member, shard_}, std::move(request));
 }
 
 /// For those who are furthest behind.
@@ -234,11 +280,11 @@ ShardStream::News ShardStream::take(peer::ChangesReply reply, const Topology& to
     return one.second.question.request == reply.request;
   });
   if (cursor == cursors_.end()) return news;  // late, or of a cursor that is no more
-  cursor->second.question = {};
+  const bool is_filtered = std::exchange(cursor->second.question, {}).prefixes != nullptr;
   if (reply.outcome != peer::PullOutcome::refused) cursor->second.refused_since = kNever;
   switch (reply.outcome) {
     case peer::PullOutcome::ok:
-      go_through(cursor, std::move(reply), now, may_go_on, news);
+      go_through(cursor, std::move(reply), is_filtered, now, may_go_on, news);
       break;
     case peer::PullOutcome::refused:
       cursor->second.question.at = now + kRefusedPause;
@@ -278,7 +324,8 @@ void ShardStream::begin_fresh(const peer::ChangesReply& reply, const Topology& t
   }
 }
 
-/// If the shard may have got slots since the boundary, its log is read from the start.
+/// If the shard may have got slots since the boundary, its log is read from there. An older primary cannot find
+/// that place, so its log is read from the start.
 void ShardStream::leave_boundary(Follower& follower, Position newest, const Topology& topology,
                                  TimePoint now) {
   if (follower.boundary > boundary_after(topology)) {
@@ -290,7 +337,8 @@ void ShardStream::leave_boundary(Follower& follower, Position newest, const Topo
   }
   const ShardInfo& shard = *topology.find_shard(shard_);
   const bool got_no_slots = shard.gained < follower.boundary.epoch && newest.epoch <= shard.epoch;
-  if (newest > follower.boundary && !got_no_slots) return place(follower, {});
+  if (newest > follower.boundary && !got_no_slots)
+    return place(follower, topology.resilience ? follower.boundary : Position{});
   follower.boundary = {};
   place(follower, newest);
 }
@@ -305,17 +353,45 @@ void ShardStream::skip(Cursors::iterator cursor, const peer::ChangesReply& reply
   meet(cursor);
 }
 
-void ShardStream::go_through(Cursors::iterator cursor, peer::ChangesReply reply, TimePoint now,
-                             const MayGoOn& may_go_on, News& news) {
+void ShardStream::go_through(Cursors::iterator cursor, peer::ChangesReply reply, bool is_filtered,
+                             TimePoint now, const MayGoOn& may_go_on, News& news) {
   news.owner = std::make_shared<const std::string>(std::move(reply.frames));
   bool fits = true;
-  const auto decoded = for_each_frame(*news.owner, shard_, decode_frame, [&](const FrameView& frame) {
+  bool goes_on = true;
+  const auto take_frame = [&](const FrameView& frame) {
+    Position& at = cursor->second.at;
+    if (is_boundary(at) && frame.prev < at && at.epoch <= frame.epoch) at = frame.prev;
+    if (is_filtered && !pass_unwanted(cursor, frame.prev)) return false;
     if (!hold_back(cursor, frame, may_go_on, news)) return false;
     fits = go_through(cursor->second, cursor->first, frame, reply.clock_ms, news);
     return fits && !meet(cursor);  // the other one's questions go on from there
-  });
+  };
+  const auto decoded = for_each_frame(*news.owner, shard_, decode_frame,
+                                      [&](const FrameView& frame) { return goes_on = take_frame(frame); });
   // No primary says so. Ask again, but not at once.
-  if (!decoded || !fits) cursor->second.question.at = now + kRefusedPause;
+  if (!decoded || !fits) {
+    cursor->second.question.at = now + kRefusedPause;
+  } else if (is_filtered && goes_on) {
+    pass_unwanted(cursor, reply.upto);
+  }
+}
+
+/// Moves past events that the primary has left out, which are all of one epoch. False if the cursor has met
+/// another one, and is no more.
+bool ShardStream::pass_unwanted(Cursors::iterator cursor, Position upto) {
+  Position& at = cursor->second.at;
+  while (at.epoch == upto.epoch && at < upto) {
+    Position next = upto;
+    if (const auto waiting = waiting_.upper_bound(at); waiting != waiting_.end())
+      next = std::min(next, waiting->first);
+    for (const auto& [number, other] : cursors_) {
+      if (other.at > at) next = std::min(next, other.at);
+    }
+    at = next;
+    let_join(cursor->second, cursor->first);
+    if (meet(cursor)) return false;
+  }
+  return true;
 }
 
 /// Before an epoch that began with slots of another shard, those wait who have not been told all that

@@ -13,13 +13,14 @@
 #include <vector>
 
 #include "actors/runtime/actor.hpp"
+#include "actors/watch/prefix_filter.hpp"
 #include "actors/watch/prefix_index.hpp"
 #include "messages/reserved/values.hpp"
 
 namespace dkv {
 
-/// Where a watch starts in a shard that has no slots in this topology. The shard need not be asked: it gets
-/// slots only with a new epoch (M5), and no key changes there before.
+/// Where a watch starts in a shard that has none of its slots in this topology. The shard need not be asked: it
+/// gets slots only with a new epoch (M5), and none of the watch's keys changes there before.
 inline Position boundary_after(const Topology& topology) { return {Epoch{topology.version + 1}, Seq{}}; }
 /// Whether it is the start of an epoch, and not an event.
 inline bool is_boundary(Position position) { return position.epoch != Epoch{} && position.seq == Seq{}; }
@@ -28,6 +29,7 @@ inline bool is_boundary(Position position) { return position.epoch != Epoch{} &&
 struct Follower {
   enum class State : std::uint8_t {
     fresh,      // it begins at the newest committed event, which is being asked for
+    asleep,     // at `boundary`, until the shard gains slots; nothing is asked for it
     waiting,    // for a cursor at `from`
     following,  // is where `cursor` is
     held,       // at `from`, until it has been told what `came` asks for
@@ -43,6 +45,7 @@ struct Follower {
   TimePoint ahead_since = kNever;  // its boundary is from a topology that this node does not have
   /// Fresh again, and to be told so: diverged, where it was is in no history of this shard; or too_old.
   std::optional<WatchNews::Kind> lost{};
+  bool is_in_filter = false;  // its prefixes are, from when it is first placed
   std::size_t told = 0;  // while an answer is taken: its place among those who are told something, from 1
 };
 
@@ -70,6 +73,10 @@ class ShardStream {
   /// Requires is_fresh(), and ends it.
   void begin_at(std::uint64_t watch, Position boundary);
 
+  /// For a watch of a few slots; call it for every topology. While it is at a boundary, and the shard has
+  /// gained no slots since, the shard is not asked.
+  void sleep_or_wake(std::uint64_t watch, bool has_its_slots, const Topology& topology);
+
   /// It begins at the newest event once more, and is told that what lies between was left out.
   void begin_anew(std::uint64_t watch);
 
@@ -78,8 +85,8 @@ class ShardStream {
   /// Those who are in an epoch after `newest`, the newest there is, have been in another history: they are to
   /// be told so when they have been refused for long.
   void give_up_foreign(Epoch newest, TimePoint now);
-  /// Sends the questions that are due to the primary's node.
-  void ask(NodeId primary, TimePoint now, Effects& out);
+  /// Sends the questions that are due to the primary's node. `filters`: it understands prefixes.
+  void ask(NodeId primary, bool filters, TimePoint now, Effects& out);
   TimePoint wake_at() const;
   /// The primary has not answered for a while, or has only refused.
   bool is_stalled(TimePoint now) const;
@@ -112,6 +119,9 @@ class ShardStream {
   struct Question {
     std::uint64_t request = 0;  // 0: none is on its way
     TimePoint at{};             // when to ask (again)
+    /// Null, or they cover every follower that is in the filter. So any may join the cursor meanwhile.
+    PrefixFilter::Prefixes prefixes{};
+    int dropped = 0;  // questions before it, because a new prefix was not covered
   };
   using Followers = std::map<std::uint64_t, Follower*>;  // by watch
   struct Cursor {
@@ -124,6 +134,7 @@ class ShardStream {
   using Cursors = std::map<std::uint64_t, Cursor>;
 
   void ask_due(Question& question, Position from, NodeId primary, TimePoint now, Effects& out);
+  void add_to_filter(const std::string& prefix);
   void place(Follower& follower, Position at);
   void join(Follower& follower, std::uint64_t number, Cursor& cursor);
   void remove_from_place(Follower& follower);
@@ -132,8 +143,9 @@ class ShardStream {
   void leave_boundary(Follower& follower, Position newest, const Topology& topology, TimePoint now);
   void begin_fresh(const peer::ChangesReply& reply, const Topology& topology, TimePoint now, News& news);
   void skip(Cursors::iterator cursor, const peer::ChangesReply& reply, News& news);
-  void go_through(Cursors::iterator cursor, peer::ChangesReply reply, TimePoint now, const MayGoOn& may_go_on,
-                  News& news);
+  void go_through(Cursors::iterator cursor, peer::ChangesReply reply, bool is_filtered, TimePoint now,
+                  const MayGoOn& may_go_on, News& news);
+  bool pass_unwanted(Cursors::iterator cursor, Position upto);
   bool hold_back(Cursors::iterator cursor, const FrameView& frame, const MayGoOn& may_go_on, News& news);
   bool go_through(Cursor& cursor, std::uint64_t number, const FrameView& frame, std::uint64_t clock_ms,
                   News& news);
@@ -147,6 +159,7 @@ class ShardStream {
   std::uint64_t last_cursor_ = 0;
   std::map<std::uint64_t, Follower> followers_;  // by watch
   Cursors cursors_;
+  PrefixFilter filter_;
   std::multimap<Position, Follower*> waiting_;
   Followers held_;
   Followers fresh_;        // not asked for yet

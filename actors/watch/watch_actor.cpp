@@ -68,6 +68,7 @@ void WatchActor::handle(TopologyChanged message, TimePoint, Effects& out) {
   for (auto& [number, watch] : watches_) {
     if (!watch.placed) place(number, watch);
     watch.unbegun -= begin_in_empty_shards(number);
+    watch.unbegun -= narrow_to_slots(number, watch);
     open_if_begun(number, watch, out);
   }
 }
@@ -153,6 +154,7 @@ void WatchActor::place(std::uint64_t number, Watch& watch) {
     if (!streams_.contains(shard)) watch.removed[shard] = position;
   }
   watch.unbegun -= begin_in_empty_shards(number);
+  watch.unbegun -= narrow_to_slots(number, watch);
   for (const auto& [shard, stream] : streams_) hold_if_ahead(number, shard);
 }
 
@@ -165,6 +167,27 @@ std::size_t WatchActor::begin_in_empty_shards(std::uint64_t number) {
     if (!stream.is_fresh(number)) continue;
     stream.begin_at(number, boundary_after(*topology_));
     ++begun;
+  }
+  return begun;
+}
+
+/// If each of its prefixes has a hash tag, the other shards are not asked. Returns in how many the watch has
+/// begun now.
+std::size_t WatchActor::narrow_to_slots(std::uint64_t number, const Watch& watch) {
+  if (!topology_->resilience) return 0;
+  std::set<ShardId> owners;
+  for (const std::string& prefix : watch.prefixes) {
+    const auto slot = slot_of_prefix(prefix);
+    if (!slot) return 0;
+    owners.insert(topology_->slots[slot->value]);
+  }
+  std::size_t begun = 0;
+  for (auto& [shard, stream] : streams_) {
+    if (!owners.contains(shard) && stream.is_fresh(number)) {
+      stream.begin_at(number, boundary_after(*topology_));
+      ++begun;
+    }
+    stream.sleep_or_wake(number, owners.contains(shard), *topology_);
   }
   return begun;
 }
@@ -369,7 +392,7 @@ void WatchActor::on_turn_end(TimePoint now, Effects& out) {
     const ShardInfo& shard = *topology_->find_shard(id);
     // Without an epoch the register is still looking for what was lost, and nobody knows what is foreign.
     if (!isolated_ && shard.epoch != Epoch{}) stream.give_up_foreign(shard.epoch, now);
-    stream.ask(shard.primary, now, out);
+    stream.ask(shard.primary, topology_->resilience, now, out);
   }
 }
 

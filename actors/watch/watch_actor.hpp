@@ -55,6 +55,7 @@ class WatchActor : public Actor {
   void learn_shards(const TopologyPtr& before, Effects& out);
   void place(std::uint64_t number, Watch& watch);
   std::size_t begin_in_empty_shards(std::uint64_t number);
+  std::size_t narrow_to_slots(std::uint64_t number, const Watch& watch);
   void hold_if_ahead(std::uint64_t number, ShardId shard);
   bool may_go_on(std::uint64_t number, const SlotsCame& came) const;
   void tend_held(Effects& out);

@@ -51,7 +51,10 @@ void list_fields(auto& io, Is<LeaseGrant> auto& m) {
   io(Feature{0}, m.shard, m.epoch, m.process, m.sent_ns, m.incarnation);
 }
 void list_fields(auto& io, Is<ChangesRequest> auto& m) {
-  io(Feature{0}, m.shard, m.process, m.request, m.from, m.max_bytes);
+  const std::size_t count = io.varying_array(m.prefixes.empty() ? 6 : 7);
+  io.elements(m.shard, m.process, m.request, m.from, m.max_bytes);
+  if (count == 7) io.elements(strings_of_at_most(m.prefixes, kMaxChangesPrefixes, kMaxKeyBytes));
+  io.require(count == (m.prefixes.empty() ? 6 : 7));
 }
 void list_fields(auto& io, Is<ChangesReply> auto& m) {
   const std::size_t count = io.varying_array(m.clock_ms != 0 ? 8 : 7);

@@ -65,7 +65,8 @@ peer::Body any_body() {
     case 9:
       return peer::Hello{any(), *rc::gen::arbitrary<bool>()};
     case 7:
-      return peer::ChangesRequest{shard, any(), any(), any_position(), any()};
+      return peer::ChangesRequest{shard, any(), any(), any_position(), any(),
+                                  std::vector<std::string>(*rc::gen::inRange(0U, 3U), "prefix")};
     case 8:
       return peer::ChangesReply{shard,          any(),
                                 any(),          static_cast<peer::PullOutcome>(*rc::gen::inRange(0, 4)),

@@ -35,6 +35,18 @@ class LogActorTest : public testing::Test {
   Conversation world_{log_};
 };
 
+TEST_F(LogActorTest, AWatcherCanReadFromTheStartOfAnEpoch) {
+  FramePacker packer;
+  packer.add({EventType::epoch_start, "", ""});
+  const AppendFrame later{packer.finish(kShard, Epoch{5}, at(1), Seq{0}), {Epoch{5}, Seq{2}}};
+  world_.tell(frame(1));
+  world_.tell(later);
+  for (const std::uint64_t epoch : {2U, 5U}) {
+    world_.tell(ReadLog{1, {Epoch{epoch}, Seq{}}, 1 << 20, true});
+    EXPECT_EQ(world_.said<LogRead>().frames, *later.bytes);
+  }
+}
+
 TEST_F(LogActorTest, ATurnSharesOneSync) {
   world_.deliver(frame(1));
   world_.deliver(frame(2));

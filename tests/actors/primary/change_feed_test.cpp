@@ -1,6 +1,7 @@
 // What a primary tells watchers.
 #include "actors/primary/primary_actor.hpp"
 #include "messages/limits.hpp"
+#include "messages/reserved/leases.hpp"
 #include "tests/actors/primary/primary_kit.hpp"
 
 namespace dkv::test {
@@ -28,8 +29,20 @@ class Changes : public testing::Test {
     world_.end_turn();
     return world_.said<AppendFrame>();
   }
-  void ask(Position from, std::uint64_t request = 1) {
-    world_.tell(peer::ChangesRequest{kShard, 7, request, from, kMaxChangesBytes}, kWatcher);
+  void ask(Position from, std::uint64_t request = 1, std::vector<std::string> prefixes = {}) {
+    world_.tell(peer::ChangesRequest{kShard, 7, request, from, kMaxChangesBytes, std::move(prefixes)},
+                kWatcher);
+  }
+  /// Each frame as the number of its first event, and its keys.
+  static std::string outline(const std::string& frames) {
+    std::string text;
+    const auto add = [&](const FrameView& frame) {
+      text += std::to_string(frame.prev.seq.value + 1) + ':';
+      for (const Event& event : frame.events) (text += is_reserved(event.key) ? "*" : event.key) += ' ';
+      return true;
+    };
+    EXPECT_TRUE(for_each_frame(frames, kShard, decode_frame, add).has_value());
+    return text;
   }
   bool is_answered() const { return world_.has_said<peer::ChangesReply>(); }
   peer::ChangesReply answer() { return world_.said<peer::ChangesReply>(); }
@@ -54,6 +67,44 @@ TEST_F(Changes, AreToldOnceTheyAreCommitted) {  // R17
   EXPECT_EQ(told.request, 1U);
   EXPECT_EQ(told.upto, at(3));
   EXPECT_EQ(told.frames, *frame.bytes);
+}
+
+TEST_F(Changes, OfOtherPrefixesAreLeftOut) {
+  ask(at(1), 1, {"a", "c/"});
+  commit(write({"b", "c"}));
+  EXPECT_FALSE(is_answered());
+  commit(write({"a1", "a2", "b", "c/1", "d"}));
+  const auto told = answer();
+  EXPECT_EQ(outline(told.frames), "4:a1 a2 7:c/1 ");
+  EXPECT_EQ(told.upto, at(8));
+}
+
+TEST_F(Changes, ThatAreNotWantedShareOneEmptyAnswer) {
+  ask(at(1), 1, {"a"});
+  for (int i = 0; i < 10; ++i) commit(write({"b"}));
+  EXPECT_FALSE(is_answered());
+  world_.pass(25ms);
+  const auto told = answer();
+  EXPECT_EQ(told.frames, "");
+  EXPECT_EQ(told.upto, at(11));
+}
+
+TEST_F(Changes, FromTheLogKeepTheirTypesMarkersAndEpochs) {
+  commit(write({"1", "2", "3", "4", "5", "6"}));
+  ask(peer::kBeginning, 1, {"a"});
+  const std::string type = type_key(1, "a");
+  const std::string marker = marker_key(1, "a");
+  const std::string lease = encode(Marker{{SlotId{1}, at(1), 5000}, "a"});
+  FramePacker packer;
+  packer.add({EventType::epoch_start, "", ""});
+  for (const auto& [key, value] : std::initializer_list<std::pair<std::string_view, std::string_view>>{
+           {type, "text/css"}, {"b", ""}, {type, "text/css"}, {"a", ""}, {marker, lease}, {"c", ""}})
+    packer.add({EventType::put, key, value});
+  world_.tell(
+      LogRead{world_.said<ReadLog>().token, LogReach::found, at(7), *packer.finish(kShard, Epoch{1}, {}, {})});
+  const auto told = answer();
+  EXPECT_EQ(outline(told.frames), "1: 4:* a * ");
+  EXPECT_EQ(told.upto, at(7));
 }
 
 TEST_F(Changes, AQuestionIsHeldForASecond) {

@@ -125,7 +125,16 @@ std::string PrefixCheck::problem_of(const std::string& name, ShardId shard, Shar
 std::string PrefixCheck::problem_of(const std::string& name, ShardId shard, const std::string& prefix,
                                     Position from, const std::vector<WatchedEvent>& events, Position upto) {
   const auto& history = histories_[shard];
-  if (is_boundary(upto) && upto == from && events.empty()) return {};
+  const auto is_wanted = [&](const Change& what) {
+    return what.type != EventType::epoch_start && what.key.starts_with(prefix) && !is_reserved(what.key) &&
+           what.moved == Position{};
+  };
+  if (is_boundary(upto) && is_boundary(from) && events.empty()) {
+    for (auto change = history.upper_bound(from); change != history.end() && change->first < upto; ++change) {
+      if (is_wanted(change->second)) return name + " has slept through " + to_string(change->first);
+    }
+    return {};
+  }
   if (upto != Position{}) shown_[shard].emplace(upto, name);
   auto told = events.rbegin();
   for (Position at = upto; is_boundary(from) ? at > from : at != from;) {
@@ -134,8 +143,7 @@ std::string PrefixCheck::problem_of(const std::string& name, ShardId shard, cons
       return name + " was told of " + to_string(upto) + " after " + to_string(from) +
              ", which it does not follow";
     const Change& what = change->second;
-    const bool concerns = what.type != EventType::epoch_start && what.key.starts_with(prefix) &&
-                          !is_reserved(what.key) && what.moved == Position{};
+    const bool concerns = is_wanted(what);
     const bool is_told = told != events.rend() && told->position == at;
     if (concerns != is_told)
       return name + (is_told ? " was told of " : " was not told of ") + to_string(at) + " of " + what.key;

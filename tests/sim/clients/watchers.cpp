@@ -16,7 +16,7 @@ Watchers::Watchers(SimWorld& world, PrefixCheck& history, std::size_t count, std
       may_lose_(std::move(may_lose)),
       newest_(std::move(newest)),
       violated_(std::move(violated)) {
-  constexpr const char* kPrefixes[] = {"", "key-", "key-1", "count-", "nobody's"};
+  constexpr const char* kPrefixes[] = {"", "key-", "key-1", "count-", "{pair-1}"};
   for (std::size_t i = 0; i < count; ++i) {
     Watcher& watcher = watchers_.emplace_back();
     watcher.name = "watcher " + std::to_string(i);
