@@ -236,7 +236,11 @@ Result<ScanResult> Client::scan(const ScanOptions& options) {
     const std::size_t before = result.items.size();
     const std::size_t wanted = options.count_only ? kMostCountedAtOnce : options.limit - before;
     if (const auto known = topology(); !known) return known.error();
-    auto pages = client::ScanRound(*dispatcher_, options, range, wanted, until).run(*session);
+    const bool is_first = !options.count_only && options.cursor.empty() && result.place.empty();
+    const bool asks_all = is_first && options.session && options.session_is_place;
+    client::ScanRound round(*dispatcher_, options, range, wanted, until,
+                            asks_all ? std::nullopt : slot_of_prefix(options.prefix));
+    auto pages = round.run(*session);
     // What there is already is a page, if a shorter one.
     if (!pages && (!result.items.empty() || result.count > 0)) break;
     if (!pages) return pages.error();
@@ -249,8 +253,7 @@ Result<ScanResult> Client::scan(const ScanOptions& options) {
     }
     for (std::size_t i = before; i < result.items.size(); ++i)
       bytes += result.items[i].key.size() + result.items[i].value.size();
-    const bool is_first = options.cursor.empty() && result.place.empty();
-    if (is_first) result.place = to_string(session->seen);
+    if (is_first) result.place = to_string(round.place(*session));
     // A second answer of a shard would take the session beyond what the first one has shown.
     if (is_first && options.session) break;
     // What has been passed is in the cursor, be it only removed keys.

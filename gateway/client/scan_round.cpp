@@ -52,11 +52,9 @@ Result<std::vector<rpc::ScanReply>> ScanRound::run(Session& session) {
                    : asked.error();
     missing = missing_shards();
   }
-  // A shard without slots begins a later epoch when it gets some. A watch resumes there.
-  const TopologyPtr known = dispatcher_.topology();
-  for (const ShardInfo& shard : known->shards) {
-    if (!pages_.contains(shard.id)) session.take({0, {{shard.id, {Epoch{known->version + 1}, Seq{0}}}}});
-  }
+  covered_ = dispatcher_.topology();
+  // In a shard that has slots, no replica would ever reach such a position.
+  if (!slot_) add_unread_shards(session);
   for (auto& [shard, page] : pages_) {
     if (!page.lacks_types) continue;
     if (auto fetched = fetch_types(page.reply); !fetched) return fetched.error();
@@ -69,14 +67,32 @@ Result<std::vector<rpc::ScanReply>> ScanRound::run(Session& session) {
   return all;
 }
 
+ShardPositions ScanRound::place(Session session) const {
+  add_unread_shards(session);
+  return std::move(session.seen);
+}
+
+/// Such a shard begins a later epoch when it gets slots of the range. A watch resumes there.
+void ScanRound::add_unread_shards(Session& session) const {
+  Session unread;
+  for (const ShardInfo& shard : covered_->shards) {
+    if (!pages_.contains(shard.id)) unread.seen.push_back({shard.id, {Epoch{covered_->version + 1}, Seq{0}}});
+  }
+  session.take(unread);
+}
+
 /// Drops the pages that do not fit the client's topology, and returns the shards whose slots are not covered.
 std::vector<ShardId> ScanRound::missing_shards() {
   const TopologyPtr known = dispatcher_.topology();
   topologies_[known->version] = known;
   std::erase_if(pages_, [&](const auto& page) {
     const auto read_under = topologies_.find(page.second.seen->topology_version);
-    return read_under == topologies_.end() || !has_same_slots(page.first, *read_under->second, *known);
+    if (read_under == topologies_.end()) return true;
+    const Topology& then = *read_under->second;
+    if (!slot_) return !has_same_slots(page.first, then, *known);
+    return then.slots[slot_->value] != page.first || known->slots[slot_->value] != page.first;
   });
+  if (slot_) return pages_.empty() ? std::vector{known->slots[slot_->value]} : std::vector<ShardId>{};
   std::vector<ShardId> missing;
   for (const ShardInfo& shard : known->shards) {
     if (pages_.contains(shard.id)) continue;
@@ -125,7 +141,7 @@ rpc::Request ScanRound::request_for(ShardId shard) const {
   scan->keys_only = options_.keys_only || options_.count_only;
   // Keys are spread evenly, so a little more than an equal share is usually enough.
   const std::size_t share = wanted_ / dispatcher_.topology()->shards.size();
-  scan->limit = std::min(kMaxScanItems, share + share / 4 + kScanSlack);
+  scan->limit = std::min(kMaxScanItems, slot_ ? wanted_ : share + share / 4 + kScanSlack);
   if (!options_.delimiter.empty()) scan->grouping = grouping_of(options_);
   scan->checks_coverage = true;
   scan->with_types = !scan->keys_only;

@@ -1,10 +1,12 @@
 // One round of a scan: a page from every shard that has slots, with proof that they cover every slot once.
 //
 // A shard's reply names the topology version under which it was read. The page counts only if the shard has
-// exactly the same slots in that version as in the client's topology.
+// exactly the same slots in that version as in the client's topology. A prefix with a hash tag has only
+// one slot to cover.
 #pragma once
 
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "gateway/client/dispatcher.hpp"
@@ -15,13 +17,21 @@ namespace dkv::client {
 class ScanRound {
  public:
   /// Reads about `wanted` items from the start of `range`. Requires a dispatcher that has a topology.
+  /// With `slot`, in which all of the range must lie, it asks only that slot's shard.
   ScanRound(Dispatcher& dispatcher, const ScanOptions& options, const KeyRange& range, std::size_t wanted,
-            Time until)
-      : dispatcher_(dispatcher), options_(options), range_(range), wanted_(wanted), until_(until) {}
+            Time until, std::optional<SlotId> slot)
+      : dispatcher_(dispatcher),
+        options_(options),
+        range_(range),
+        wanted_(wanted),
+        until_(until),
+        slot_(slot) {}
 
   /// Advances `session` to what the pages show. Errors: unavailable if there is no proof by the deadline;
   /// what a node answers.
   Result<std::vector<rpc::ScanReply>> run(Session& session);
+  /// The resume token, after run() with this session.
+  ShardPositions place(Session session) const;
 
  private:
   struct Page {
@@ -36,6 +46,7 @@ class ScanRound {
   rpc::Request request_for(ShardId shard) const;
   void fetch_topologies();
   Result<void> fetch_types(rpc::ScanReply& page);
+  void add_unread_shards(Session& session) const;
   Time attempt_deadline() const;
 
   Dispatcher& dispatcher_;
@@ -43,7 +54,9 @@ class ScanRound {
   const KeyRange& range_;
   const std::size_t wanted_;
   const Time until_;
+  const std::optional<SlotId> slot_;
   std::map<ShardId, Page> pages_;
+  TopologyPtr covered_;                              // whose slots the pages cover
   std::map<std::uint64_t, TopologyPtr> topologies_;  // by version
 };
 

@@ -28,12 +28,15 @@ std::string InitialScan::read_page(const Scan& scan) {
   options.keys_only = asked_->keys_only;
   options.limit = kMaxScanItems;
   options.session = std::make_shared<Session>();
+  // The watch starts in all shards, unless its only prefix has a hash tag.
+  options.session_is_place = from_.empty() && asked_->prefixes.size() > 1;
   auto page = scan_without_throwing(scan, options);
   if (!page) {
     const std::string problem = error_json(name_of(page.error().code), page.error().message);
     return std::exchange(problem_, problem) == problem ? "" : ": " + problem + "\n";
   }
   problem_.clear();
+  if (auto place = parse_positions(page->place); place && from_.empty()) from_ = std::move(*place);
   note_positions(options.session->seen);
   start_ = std::move(page->cursor);
   if (start_.empty()) ++prefix_;
