@@ -219,7 +219,7 @@ void cache_shrinks_to_a_lower_limit(FailoverCluster& cluster) {
     if (after.expiries.contains(gone)) continue;
     for (const auto& [kept, nearer] : after.expiries) {
       if (nearer < expiry && topology.owner_of(kept) == topology.owner_of(gone))
-        return cluster.violated(gone + " was evicted before " + kept);
+        return cluster.violated(gone + " was evicted before a key that expires sooner");
     }
   }
 }
