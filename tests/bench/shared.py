@@ -151,7 +151,10 @@ def measure_flood(nodes: Nodes, command: Command | None, callers: int, options: 
 
 def measure_turn(nodes: Nodes, send: Callable[[worst_requests.WorstRequests], None], options: argparse.Namespace) -> Figures:
     with worst_requests.WorstRequests(nodes, options.shrink) as requests:
-        send(requests)
+        try:
+            send(requests)
+        except distrikv.DistriKVError as error:  # as after a failover, which the row then shows
+            requests.refusals.add(f"the row ended early: {error}")
         return {"refusals": sorted(requests.refusals)}
 
 
