@@ -25,7 +25,7 @@ OVERTIME_S = 600  # for progress checks, healing and the final checks
 MAX_SECONDS = 300  # the data of a longer run outgrows the nodes' small disks
 SHAPES = {"cities": "no faults: grow and shrink the cluster of scripts/run-multi",
           "chart": "the Helm chart's options: --initial-hosts, three copies, --memory 1GiB",
-          "soak": "no faults: memory, descriptors and threads must stop growing; use --seconds 900 or more"}
+          "soak": "no faults: memory, descriptors and threads must stop growing; use --seconds 1800 or more"}
 
 
 def parse_arguments() -> argparse.Namespace:

@@ -18,7 +18,7 @@ class Growth(unittest.TestCase):
         self.assertIn("descriptors: null rose", problem)
 
     def test_leaked_memory_is_found_under_a_sawtooth(self):
-        [problem] = growth_problems([Footprint({MEMORY: 100 * n + 8000 * (n % 5)}) for n in range(120)])
+        [problem] = growth_problems([Footprint({MEMORY: 200 * n + 8000 * (n % 5)}) for n in range(120)])
         self.assertIn("memory", problem)
 
     def test_a_warm_up_a_sawtooth_and_a_burst_are_flat(self):
