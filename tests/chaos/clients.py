@@ -14,7 +14,7 @@ import doors
 import typescript_door
 import zmq
 from doors import Answer
-from nodes import NO_ANSWER, Response, connect, log_in, request
+from nodes import NO_ANSWER, Response, connect, eventually, log_in, request
 
 TIMEOUT_S = 2.0
 CODES = {**doors.NAMES, 2: "moved", 5: "wrong_version", 6: "overloaded", 7: "unavailable", 8: "unknown_outcome",
@@ -152,3 +152,17 @@ def call(function: Callable[..., Any], *arguments: Any, **options: Any) -> Any:
         return function(*arguments, **options)
     except distrikv.DistriKVError as error:
         raise Failed(CODES[error.code], error) from error
+
+
+def attempt(step: Callable[[], Any]) -> list[Any]:
+    """Its result, or nothing after an error that a fault explains."""
+    try:
+        return [call(step)]
+    except Failed as failure:
+        if failure.code not in TRANSIENT:
+            raise
+        return []
+
+
+def until_done(step: Callable[[], Any], what: str = "a request succeeds") -> Any:
+    return eventually(lambda: attempt(step), what)[0]

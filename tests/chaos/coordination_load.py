@@ -12,7 +12,7 @@ from typing import Any
 import distrikv
 import watchers
 from async_bridge import AsyncBridge
-from clients import TIMEOUT_S, TRANSIENT, Failed, Hosts, call, curl
+from clients import TIMEOUT_S, Failed, Hosts, attempt, curl, until_done
 from fencing import LOCK, Holders
 from journal import Journal
 from nodes import eventually
@@ -59,10 +59,10 @@ class CoordinationLoad:
         self._client, reader, bridge = distrikv.Client(nodes, TIMEOUT_S), distrikv.Client(nodes, TIMEOUT_S), AsyncBridge(nodes, TIMEOUT_S)
         self._signals: list[tuple[float, int]] = []  # when each value was acknowledged
         self._seen: dict[str, tuple[int, Any]] = {}
-        self._until_done(self._signal, "the signal is stored")
-        self._steady = self._until_done(lambda: self._client.lease(STEADY_TTL_S), "a lease is granted")
+        until_done(self._signal, "the signal is stored")
+        self._steady = until_done(lambda: self._client.lease(STEADY_TTL_S), "a lease is granted")
         for key in STEADY:
-            self._until_done(lambda: self._client.put(key, "here", lease=self._steady), "a key is attached")
+            until_done(lambda: self._client.put(key, "here", lease=self._steady), "a key is attached")
         self.steady_since = time.monotonic()
         self._waits: dict[str, Wait] = {
             "python": lambda version: self._wait_for_key(reader, version),
@@ -77,21 +77,8 @@ class CoordinationLoad:
                         LocalCopy("python", watchers.python_events(hosts, distrikv.Client, COPIED, initial=True), journal)]
         self._holders = Holders(hosts, tools, seed, journal)
 
-    @staticmethod
-    def _attempt(step: Callable[[], Any]) -> list[Any]:
-        """Its result, or nothing after an error that a fault explains."""
-        try:
-            return [call(step)]
-        except Failed as failure:
-            if failure.code not in TRANSIENT:
-                raise
-            return []
-
-    def _until_done(self, step: Callable[[], Any], what: str) -> Any:
-        return eventually(lambda: self._attempt(step), what)[0]
-
     def _repeat(self, step: Callable[[], Any], pause_s: float) -> threading.Thread:
-        return self._journal.repeat(lambda: self._attempt(step), pause_s, self._stop)
+        return self._journal.repeat(lambda: attempt(step), pause_s, self._stop)
 
     def _curl(self, *request: Any, as_admin: bool = False) -> Any:
         return curl(self._choice.choice(self._hosts()), *request, credentials=self._admin if as_admin else None)
@@ -136,9 +123,9 @@ class CoordinationLoad:
             return
         self._journal.count("revocations")
         while time.monotonic() < granted + REVOKED_TTL_S and not self._stop.wait(0.4):
-            if self._attempt(lambda: self._succeeds("POST", f"/v1/leases/{lease}", "lease_ended")) == [True]:
+            if attempt(lambda: self._succeeds("POST", f"/v1/leases/{lease}", "lease_ended")) == [True]:
                 self._journal.violation("lease", f"{lease} was renewed after an admin had revoked it")
-            is_gone = self._attempt(lambda: self._succeeds("GET", f"/v1/kv/{key}?forward=true", "not_found")) == [False]
+            is_gone = attempt(lambda: self._succeeds("GET", f"/v1/kv/{key}?forward=true", "not_found")) == [False]
             if is_gone and time.monotonic() < granted + TRUSTED_SHARE * REVOKED_TTL_S:
                 self._journal.violation("lease", f"{key} went while the holder of the revoked {lease} could trust it")
 
@@ -200,13 +187,13 @@ class CoordinationLoad:
         self._stop.set()
         for thread in self._threads:
             thread.join()
-        if lost := [key for key in STEADY if self._until_done(lambda: self._client.get(key), "a key is read") is None]:
+        if lost := [key for key in STEADY if until_done(lambda: self._client.get(key), "a key is read") is None]:
             self._journal.violation("lease", f"a lease that was renewed all the time has lost {lost}")
-        self._until_done(self._steady.revoke, "the lease is revoked")
-        eventually(lambda: self._attempt(lambda: self._client.count(LEASED) + self._client.count(LOCK)) == [0],
+        until_done(self._steady.revoke, "the lease is revoked")
+        eventually(lambda: attempt(lambda: self._client.count(LEASED) + self._client.count(LOCK)) == [0],
                    "the keys of all ended leases are gone", 30)
         for copy in self._copies:
-            eventually(lambda: self._attempt(self._stored) == [copy.records], f"the {copy.name} copy equals the store")
+            eventually(lambda: attempt(self._stored) == [copy.records], f"the {copy.name} copy equals the store")
 
     def _stored(self) -> dict[bytes, tuple[bytes, Any]]:
         return {item.key: (item.value, item.version) for prefix in COPIED for item in self._client.scan(prefix)}

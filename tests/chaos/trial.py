@@ -17,13 +17,15 @@ import typescript_door
 from backups import Backups
 from commands import Commands, can_enable
 from faults import Faults
+from flooder import Flooder
 from journal import Journal
 from load import Load, has_command
 from machines import Machines, Pods, system
 from nodes import PROGRAMS, ROOT, eventually
+from quota_load import QuotaLoad
 from soak import soak
 from strangers import Strangers
-from users import Users, add_client_user
+from users import Users, add_client_user, add_flooding_user
 
 UPGRADE_S = 120
 OVERTIME_REST_S = 6  # between the faults that go on until every client has committed some transactions
@@ -62,6 +64,7 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         strangers.bootstrap()
     cluster.start(*cluster.first_nodes)
     cluster.wait_healthy()
+    flooding_user = add_flooding_user(cluster) if secure else None
     if secure:
         os.environ["DISTRIKV_CREDENTIALS"] = str(add_client_user(cluster))
     cluster.look(timeout_s=10)
@@ -72,6 +75,12 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
     backups = Backups(cluster, load, choice) if has_command("restore") else None
     commands, stop = Commands(cluster), threading.Event()
     faults = Faults(cluster, commands, choice("faults"), strangers)
+    flooder = Flooder(load.hosts, choice("flood"), journal, flooding_user) if has_command("quota") else None
+
+    def start_quotas() -> QuotaLoad | None:
+        return QuotaLoad(load.hosts, commands, choice("quotas"), flooding_user) if flooder and cluster.is_resilient else None
+
+    quotas = start_quotas()
     faults.inject_first()
     threads = [journal.repeat(functools.partial(commands.give_one, choice("first operator")), 0.3, stop),
                journal.repeat(functools.partial(commands.give_one, choice("second operator")), 1.0, stop),
@@ -82,6 +91,7 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         threads.append(journal.repeat(users.change_one, 1.5, stop))
     if release:
         finish_upgrade(cluster, commands, load)
+        quotas = start_quotas()
     time.sleep(seconds * 0.6 if release else seconds)
     faults.rest_s = OVERTIME_REST_S
     load.await_progress()
@@ -92,7 +102,9 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         recovery.heal(cluster, commands)
         if backups:
             backups.stop()
+        sharing = journal.spawn(lambda: [user.finish() for user in (quotas, flooder) if user])
         load.finish(folder, allows_gaps=True, allows_refused_deletes=cluster.disk_was_exhausted)
+        sharing.join()
         faults.sick.progress.check_nothing_is_lost()
         if load.transactions:
             recovery.check_nothing_is_locked(cluster)

@@ -9,15 +9,23 @@ from commands import Commands
 from history import LINEAR
 from machines import Machines
 from nodes import eventually
+from quota_load import QUOTAS
 
 CLIENT_PREFIXES = ("live/", "fixed/", "many/", "refused/", "copy/", LINEAR.decode())
 
 
 def add_client_user(cluster: Machines) -> pathlib.Path:
     """The clients are no admins, so their requests pass through the grants. Returns their credentials file."""
-    file = cluster.credentials_folder / "app.json"
-    grants = [f"--write={prefix}" for prefix in CLIENT_PREFIXES]
-    done = cluster.cli("user", "add", "app", "--role=monitor", *grants, f"--out={file}")
+    return add_user(cluster, "app", "--role=monitor", *(f"--write={prefix}" for prefix in CLIENT_PREFIXES))
+
+
+def add_flooding_user(cluster: Machines) -> pathlib.Path:
+    return add_user(cluster, "flooder", "--read=fixed/", "--write=flood/", f"--write={QUOTAS}")
+
+
+def add_user(cluster: Machines, name: str, *rights: str) -> pathlib.Path:
+    file = cluster.credentials_folder / f"{name}.json"
+    done = cluster.cli("user", "add", name, *rights, f"--out={file}")
     assert done.returncode == 0, done.stdout + done.stderr
     return file
 
