@@ -14,9 +14,10 @@ from typing import Any
 
 import isolation
 from history import LINEAR, Call
-from load import Load
+from load import Load, has_command
 from machines import Machines
 from nodes import PROGRAMS, Cluster, eventually
+from quota_load import CACHE, LIMITED
 from workload import ANSWERS, CONTENT_TYPE, EXPIRING, FIXED, LONG_TTL_S, TTL_TOLERANCE_S
 
 CLOCK_TOLERANCE_S = 0.1  # between the wall clock of a point and the monotonic clock of the history
@@ -130,9 +131,19 @@ class Backups:
             problems += cut_problems(self.load.history.linear(), values, earliest, taken_at + CLOCK_TOLERANCE_S)
             problems += self._record_problems(records, earliest, taken_at + aged_s)
             problems += self.load.coordination.restore_problems(records, earliest, aged_s) if self.load.coordination else []
+        if not only_transactions and has_command("quota"):
+            problems += self._remove_quotas(target, records)
         for problem in problems:
             self.journal.violation("backup", f"{folder.name} at {point['time']}: {problem}")
         self.journal.count("restores")
+
+    def _remove_quotas(self, target: Cluster, records: Records) -> list[str]:
+        """They could refuse the next restore. Their keys were written only after they were set."""
+        prefixes = [quota["prefix"] for quota in json.loads(self._succeed(target, "quota", "list", "--json"))["quotas"]]
+        for prefix in prefixes:
+            self._succeed(target, "quota", "remove", prefix)
+        return [f"it lacks the quota on {prefix}" for prefix in (LIMITED, CACHE)
+                if prefix not in prefixes and any(key.startswith(prefix.encode()) for key in records)]
 
     def _transaction_problems(self, records: Records, earliest: float, latest: float) -> list[str]:
         state = {key.decode(): record["value"] for key, record in records.items() if key.startswith(isolation.KEYS.encode())}
