@@ -53,7 +53,9 @@ class StalledCommit : public Shard {
 };
 
 TEST_F(StalledCommit, ASmallFrameGetsHalfASecond) { EXPECT_FALSE(moves_after(100'000, 600ms)); }
-TEST_F(StalledCommit, TheLargestValueGetsTimeForItsBytes) { EXPECT_TRUE(moves_after(kMaxValueBytes, 1900ms)); }
+TEST_F(StalledCommit, TheLargestValueGetsTimeForItsBytes) {
+  EXPECT_TRUE(moves_after(kMaxValueBytes, 1900ms));
+}
 TEST_F(StalledCommit, EvenTheLargestValueHasALimit) { EXPECT_FALSE(moves_after(kMaxValueBytes, 2100ms)); }
 
 TEST_F(PendingMessages, WaitForTheirCommitAndTheLease) {  // R7, R17
