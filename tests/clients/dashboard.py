@@ -273,6 +273,24 @@ class Dashboard(unittest.TestCase):
         self.page.see_exactly(["0 B"], ".entries .size")
         self.page.see_exactly(["All keys", "mix/", "d:"], ".crumbs a")
 
+    def test_usage_lists_the_largest_folders_first_with_their_quotas(self) -> None:
+        self.put_many({"du/a:1": "x" * 1018, "du/b/1": "x" * 2042, "du/b/2/x": "x" * 1016, "du/c": ""})
+        nodes.eventually(lambda: self.cluster.cli("quota", "set", "du/b/", "1MiB", "--evict").returncode == 0, "the quota is set")
+        self.addCleanup(self.cluster.cli, "quota", "remove", "du/b/")
+        self.visit("cluster")
+        self.page.see("3.0 KiB of 1.0 MiB", "[aria-label=Quotas] [data-id='du/b/'] [data-label=Used]")
+        self.visit("keys?prefix=du/")
+        self.page.see_exactly(["a:", "b/", "c"], KEYS)
+        self.page.act("css selector", "[name=usage]", "click", {})
+        self.addCleanup(self.page.act, "css selector", "[name=usage]", "click", {})
+        self.page.see_exactly(["b/", "a:", "c"], KEYS)
+        self.page.see_exactly(["2 keys", "3.0 KiB", "1 key", "1.0 KiB", "4 B"], ".entries .size")
+        self.page.see_exactly(["Quota 1.0 MiB, evicts"], ".entries .tag")
+        self.page.see("4 keys, 4.0 KiB in all", ".list footer")
+        self.page.press("b/")
+        self.page.see_exactly(["1", "2/"], KEYS)
+        self.page.see("Quota 1.0 MiB", ".list footer")
+
     def test_resources_large_requests_and_the_busiest_keys(self) -> None:
         self.visit("cluster")
         for column, text in ("Disk", " free of "), ("Memory", "iB of "), ("CPU", "% of a core"):
