@@ -25,6 +25,9 @@ constexpr std::size_t kReplyBytes = 256;
 constexpr std::size_t kResultBytes = 128;
 // The longest delay of a write's reply during a checkpoint. Clients wait longer than this.
 constexpr Duration kMaxPacing = 1s;
+// A touch logs a value that its request does not contain. Once a request has copied this much for them, its
+// remaining operations are refused, and clients send those again.
+constexpr std::uint64_t kMaxTouchWork = kMaxValueBytes;
 
 TimePoint paced_until(const PrimaryState& state, TimePoint now) {
   return std::clamp(state.copy.throttle().answer_at(), now, now + kMaxPacing);
@@ -159,8 +162,10 @@ ReplyTerms Executor::conclude(const rpc::Request& request, rpc::Reply& reply) {
 
 void Executor::run_each(const rpc::Request& request, TimePoint now, Results& results, Effects& out) {
   std::size_t room = kMaxReplyValueBytes;
+  std::uint64_t touch_work = 0;
   for (const Operation& operation : request.operations) {
     const OnceId id = operation_id(request, operation);
+    const std::uint64_t work_before = operation.code == OpCode::touch ? state_.copy.records().work() : 0;
     if (!state_.owns(operation.key)) {
       results.push_back(moved_result(*state_.topology, operation.key));
     } else if (id && writes(operation)) {
@@ -170,6 +175,11 @@ void Executor::run_each(const rpc::Request& request, TimePoint now, Results& res
       results.emplace_back(ResultOf<decltype(run)>{run});
       records_.flush(out);
     }
+    if (operation.code != OpCode::touch) continue;
+    touch_work += state_.copy.records().work() - work_before;
+    if (touch_work < kMaxTouchWork) continue;
+    return results.resize(request.operations.size(),
+                          OperationResult::failed(Errc::overloaded, "the batch has used its turn; retry"));
   }
 }
 
@@ -210,6 +220,7 @@ void Executor::remove_expired(Operations operations, TimePoint now, Effects& out
 Errc Executor::run_all(Operations operations, const Run& run, Results& results, Effects& out) {
   const std::size_t first = results.size();
   std::size_t room = kMaxReplyValueBytes;
+  const Seq head_before = state_.head.seq;
   bool has_written = false;
   bool may_span_slots = true;
   for (Operation operation : operations) {
@@ -217,7 +228,7 @@ Errc Executor::run_all(Operations operations, const Run& run, Results& results, 
     has_written = has_written || writes(operation);
     OperationResult result =
         operation.is_prefix && !has_written
-            ? run_prefix(operation, run, room, out)
+            ? run_prefix(operation, run, head_before, room, out)
             : run_operation(operation, records_, options_.max_value_bytes, room, run.is_part);
     if (may_span_slots && is_answer(result.code) &&
         std::max(kMaxReplyValueBytes - room, records_.batch().bytes()) > kMaxTransactionBytes) {
@@ -241,12 +252,12 @@ Errc Executor::run_all(Operations operations, const Run& run, Results& results, 
 }
 
 /// A prefix also shows which keys are missing, so it depends on every earlier event.
-OperationResult Executor::run_prefix(const Operation& operation, const Run& run, std::size_t& room,
-                                     Effects& out) {
+OperationResult Executor::run_prefix(const Operation& operation, const Run& run, Seq head_before,
+                                     std::size_t& room, Effects& out) {
   if (const auto valid = check(operation, options_.max_value_bytes); !valid)
     return failed_result(valid.error());
   records_.flush(out);  // no write precedes a prefix, so these are deletes of expired records
-  OperationResult result = read_prefix(operation, state_, journal_, run.now, run.wait, out);
+  OperationResult result = read_prefix(operation, state_, journal_, head_before, run.now, run.wait, out);
   if (options_.scans_wait) records_.depend_on(state_.head.seq);
   if (result.value.size() > room) return too_large_for_one_reply();
   room -= result.value.size();

@@ -109,7 +109,8 @@ class Executor {
   void run_atomically(Operations operations, OnceId id, TimePoint now, Results& results, Effects& out,
                       DiskWait* wait = nullptr);
   Errc run_all(Operations operations, const Run& run, Results& results, Effects& out);
-  OperationResult run_prefix(const Operation& operation, const Run& run, std::size_t& room, Effects& out);
+  OperationResult run_prefix(const Operation& operation, const Run& run, Seq head_before, std::size_t& room,
+                             Effects& out);
 
   void remove_expired(Operations operations, TimePoint now, Effects& out);
   std::shared_ptr<const Session> session_at(Seq depends_on) const;

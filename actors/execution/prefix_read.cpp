@@ -13,9 +13,9 @@ namespace dkv {
 
 namespace {
 
-/// One read deletes about this many expired records. Then it fails, and its retry continues.
-constexpr std::size_t kMaxExpiredPerPrefix = 20'000;
-/// Likewise it passes about this many removed keys, in some 10 ms. Its retry skips them: see EmptyRanges.
+/// One batch deletes about this many expired records. Then it fails, and its retry continues.
+constexpr std::size_t kMaxExpiredPerBatch = 20'000;
+/// Likewise one read passes about this many removed keys, in some 10 ms. Its retry skips them: see EmptyRanges.
 constexpr std::uint64_t kMaxWorkPerPrefix = 150'000 * CopyRecords::kWorkPerScannedKey;
 
 Position etag_of_item(const rpc::ScanItem& item) {
@@ -37,8 +37,8 @@ Position add_etags(Position a, Position b) {
   return {Epoch{a.epoch.value + b.epoch.value + (low < a.seq.value ? 1 : 0)}, Seq{low}};
 }
 
-OperationResult read_prefix(const Operation& operation, PrimaryState& state, Journal& journal, TimePoint now,
-                            DiskWait* wait, Effects& out) {
+OperationResult read_prefix(const Operation& operation, PrimaryState& state, Journal& journal,
+                            Seq head_before, TimePoint now, DiskWait* wait, Effects& out) {
   const std::string prefix(operation.key);
   rpc::Scan scan{.shard = state.self.shard, .from = prefix, .to = behind_prefix(prefix)};
   scan.with_types = operation.code == OpCode::get;
@@ -48,7 +48,8 @@ OperationResult read_prefix(const Operation& operation, PrimaryState& state, Jou
   Position etag;
   std::size_t bytes = 0;
   const std::uint64_t max_work = state.copy.records().work() + kMaxWorkPerPrefix;
-  for (std::size_t removed = 0; removed < kMaxExpiredPerPrefix && state.copy.records().work() < max_work;) {
+  while (state.head.seq.value - head_before.value < kMaxExpiredPerBatch &&
+         state.copy.records().work() < max_work) {
     std::vector<std::string> expired;
     auto page = scan_page(state.copy, scan, now, &expired, is_owned, wait);
     if (wait != nullptr && wait->is_pending()) return OperationResult::failed(Errc::unavailable, {});
@@ -56,7 +57,6 @@ OperationResult read_prefix(const Operation& operation, PrimaryState& state, Jou
     if (const auto error = expired.empty() ? std::nullopt : journal.backpressure())
       return failed_result(*error);
     for (const std::string& key : expired) journal.append(state.expiry_of(key), out);
-    removed += expired.size();
     for (rpc::ScanItem& item : page->items) {
       etag = add_etags(etag, etag_of_item(item));
       bytes += item.key.size() + (scan.with_sizes ? std::stoull(item.value) : item.value.size());

@@ -17,8 +17,9 @@ Position add_etags(Position a, Position b);
 
 /// Reads this shard's newest records under the prefix, and logs the deletes of those that have expired. A
 /// check is not compared yet. If it leaves `wait` pending, the result is an error that must not be sent.
-OperationResult read_prefix(const Operation& operation, PrimaryState& state, Journal& journal, TimePoint now,
-                            DiskWait* wait, Effects& out);
+/// `head_before`: when its batch began. All prefixes of a batch share a limit on those deletes.
+OperationResult read_prefix(const Operation& operation, PrimaryState& state, Journal& journal,
+                            Seq head_before, TimePoint now, DiskWait* wait, Effects& out);
 
 /// The result for these records, which are in key order, or too_large.
 OperationResult prefix_result(const Operation& operation, const std::vector<rpc::ScanItem>& items,

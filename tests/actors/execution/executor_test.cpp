@@ -366,5 +366,30 @@ TEST_F(ExecutorTest, OneFailedPartAbortsTheOthers) {
   EXPECT_EQ(merged.results[2].code, Errc::condition_failed);
 }
 
+TEST_F(ExecutorTest, TouchesOfLargeValuesEndTheirBatchEarly) {
+  const std::string value(kMaxValueBytes / 2, 'v');
+  journal_.append({EventType::put, "large", value}, out_);
+  std::vector<Operation> operations(
+      100, {.code = OpCode::touch, .key = "large", .value = "", .ttl = {Ttl::Kind::limited, 60'000}});
+  operations.push_back({OpCode::put, "later", "v"});
+  const Response response = run(each(operations));
+  EXPECT_EQ(journal_.appends, (Appends{"put large", "put large"}));
+  for (std::size_t i = 0; i < operations.size(); ++i)
+    EXPECT_EQ(result(response, i).code, i < 2 ? Errc::ok : Errc::overloaded) << i;
+}
+
+TEST_F(ExecutorTest, ThePrefixesOfABatchShareOneLimitOnExpiredKeys) {
+  const std::vector<std::string> prefixes{"a/", "b/", "c/"};
+  std::vector<Operation> reads;
+  for (const std::string& prefix : prefixes) {
+    for (int i = 0; i < 12'000; ++i) put(prefix + std::to_string(i), "v", {Ttl::Kind::limited, 1'000});
+    reads.push_back(get_prefix(prefix));
+  }
+  now_ += 2s;
+  EXPECT_EQ(result(run(atomic(reads)), 1).code, Errc::unavailable);
+  EXPECT_LE(journal_.appends.size(), 25'000U);
+  EXPECT_EQ(result(run(atomic(reads)), 2).code, Errc::ok);
+}
+
 }  // namespace
 }  // namespace dkv::test
