@@ -30,6 +30,7 @@ PATH = f"{CONDA}/bin:{os.environ['PATH']}"
 QUIET = {"CHECKPOINT_DISABLE": "1", "TF_CLI_ARGS": "-no-color", "TF_INPUT": "0", "TURBO_TELEMETRY_DISABLED": "1",
          "TURBO_NO_UPDATE_NOTIFIER": "1", "GIT_TERMINAL_PROMPT": "0", "LANG": "C.UTF-8"}
 SCRIPT_SECONDS = 200
+DISK_MIB, QUOTA_MIB, OBJECT_MIB = 96, 20, 2
 TOO_LARGE = "head -c 17M /dev/urandom"
 STATE = "/v1/files/terraform/prod"
 GITLAB_METHODS = "export TF_HTTP_LOCK_METHOD=POST TF_HTTP_UNLOCK_METHOD=DELETE"
@@ -73,18 +74,10 @@ made = rule(make, attrs = {"command": attr.string()})
 """
 
 
-class Tools(unittest.TestCase):
-    """The manual's address is node a, which has no copy and so forwards every request."""
+class Recipes(unittest.TestCase):
+    """Runs the manual's lines against `cluster`."""
 
     secure = False
-
-    @classmethod
-    def setUpClass(cls):
-        folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        cls.cluster = nodes.Cluster(folder, {"s": ["b", "c"]}, ["a", "b", "c"], network="127.0.0.", secure=cls.secure)
-        cls.addClassCleanup(cls.cluster.close)
-        cls.cluster.start(*"abc")
-        cls.cluster.wait_ready(*"abc")
 
     def setUp(self):
         self.home = Path(self.enterContext(tempfile.TemporaryDirectory(ignore_cleanup_errors=True)))  # daemons still write
@@ -140,6 +133,32 @@ class Tools(unittest.TestCase):
         [resource] = self.cluster.http("a", "GET", STATE).json()["resources"]
         return resource["instances"][0]["attributes"]["triggers_replace"]["value"]
 
+    def ccache_lines(self):
+        self.require("ccache", "cc", "socat")
+        return self.lines("ccache") + """
+            until curl -so /dev/null "${CCACHE_REMOTE_STORAGE%|*}"; do sleep 0.1; done
+            export CCACHE_REMOTE_STORAGE="$CCACHE_REMOTE_STORAGE|connect-timeout=60000|operation-timeout=60000"
+            export CCACHE_SLOPPINESS=include_file_mtime,include_file_ctime"""
+
+    def ccache(self, *parts):
+        self.addCleanup(self.cluster.http, "a", "DELETE", "/v1/kv?prefix=ccache/")
+        self.write({f"{n}.c": f"int f{n}(void) {{ return {n}; }}\n" for n in range(6)})
+        return self.shell(self.ccache_lines(), """
+            build() { for n; do ccache cc -c $n.c; done; }
+            forget() { rm *.o; ccache --clear --zero-stats; }""", *parts, "ccache --print-stats")
+
+
+class Tools(Recipes):
+    """The manual's address is node a, which has no copy and so forwards every request."""
+
+    @classmethod
+    def setUpClass(cls):
+        folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.cluster = nodes.Cluster(folder, {"s": ["b", "c"]}, ["a", "b", "c"], network="127.0.0.", secure=cls.secure)
+        cls.addClassCleanup(cls.cluster.close)
+        cls.cluster.start(*"abc")
+        cls.cluster.wait_ready(*"abc")
+
     def check_locking(self, program, *settings):
         """One apply stalls. A second is refused, breaks the lock and succeeds. The first must not overwrite its state."""
         self.terraform(program, *settings, r"""
@@ -165,17 +184,6 @@ class Tools(unittest.TestCase):
 
     def test_terraform(self):
         self.check_locking("terraform")
-
-    def ccache(self, *parts):
-        self.require("ccache", "cc", "socat")
-        self.addCleanup(self.cluster.http, "a", "DELETE", "/v1/kv?prefix=ccache/")
-        self.write({f"{n}.c": f"int f{n}(void) {{ return {n}; }}\n" for n in range(6)})
-        return self.shell(self.lines("ccache"), """
-            until curl -so /dev/null "${CCACHE_REMOTE_STORAGE%|*}"; do sleep 0.1; done
-            export CCACHE_REMOTE_STORAGE="$CCACHE_REMOTE_STORAGE|connect-timeout=60000|operation-timeout=60000"
-            export CCACHE_SLOPPINESS=include_file_mtime,include_file_ctime
-            build() { for n; do ccache cc -c $n.c; done; }
-            forget() { rm *.o; ccache --clear --zero-stats; }""", *parts, "ccache --print-stats")
 
     def test_bazel(self):
         self.require("bazel", "keytool")
@@ -334,9 +342,66 @@ class Open(Tools):
         self.assert_expiring("ccache/")
 
 
+class Shared(Recipes):
+    """A build cache, a state and a lock share three nodes with small disks."""
+
+    def setUp(self):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.cluster = nodes.Cluster(folder, {"s1": "abc", "s2": "bca", "s3": "cab"}, "abc", network="127.0.0.")
+        self.cluster.options = ["--memory", "1GiB"]
+        # Linux divides the CPU among sessions, and the build has one. Without theirs, the nodes starve on a busy machine.
+        self.cluster.launcher = lambda _: ["setsid"]
+        for node in "abc":
+            (folder / node).mkdir()
+            subprocess.run(["mount", "-n", "-t", "tmpfs", "-o", f"size={DISK_MIB}m", "none", folder / node], check=True)
+            self.addCleanup(subprocess.run, ["umount", "-n", folder / node], check=True)
+        self.addCleanup(self.cluster.close)
+        self.cluster.start(*"abc")
+        self.addCleanup(self.print_warnings)
+        self.cluster.wait_healthy()
+        super().setUp()
+
+    def print_warnings(self):
+        for node in "abc":
+            sys.stderr.writelines(f"{node}: {line}" for line in self.cluster.log(node).splitlines(True) if " info " not in line)
+
+    def test_a_cache_writes_five_disks_while_opentofu_applies_and_a_leader_keeps_its_lock(self):
+        per_disk = DISK_MIB // OBJECT_MIB
+        self.write({"large.c": f"char data[{OBJECT_MIB} << 20] = {{1}};\nint number = NUMBER;\n"})
+        output = self.terraform("tofu", self.ccache_lines(), f"""
+            distrikv() {{ {nodes.PROGRAMS / "distrikv"} "$@"; }}
+            distrikv quota set ccache/ {QUOTA_MIB}MiB --evict
+            mkfifo leading
+            distrikv lock leader -- sh -c 'echo >leading; until test -e resign; do sleep 0.5; done' &
+            leader=$!
+            cat leading
+            export CCACHE_REMOTE_ONLY=1 CCACHE_NOCOMPRESS=1
+            compile() {{ xargs -P4 -I@ sh -c 'ccache cc -DNUMBER=@ -c large.c -o @.o && rm @.o'; }}
+            for disk in 1 2 3 4 5; do
+              seq {per_disk} | sed "s/^/$disk/" | compile &
+              tf apply -auto-approve -var "command=echo $disk"
+              wait $!
+            done
+            echo 5{per_disk} | compile
+            touch resign
+            wait $leader
+            ccache --print-stats >statistics""")
+        statistics = dict(line.split("\t") for line in self.text_of("statistics").splitlines())
+        expected = {"cache_miss": 5 * per_disk, "remote_storage_hit": 1, "remote_storage_error": 0, "remote_storage_timeout": 0}
+        self.assertEqual({name: int(statistics[name]) for name in expected}, expected, self.cluster.cli("status").stdout)
+        self.assertNotRegex(output, "(?i)error")
+        self.assertEqual(self.stored_command(), "echo 5")
+        nodes.eventually(lambda: self.cached_mib() <= QUOTA_MIB, "the cache fits its quota")
+        self.assertGreater(self.cached_mib(), QUOTA_MIB / 2)
+        self.cluster.wait_healthy()
+
+    def cached_mib(self):
+        return sum(item["size"] for item in self.cluster.http("a", "GET", "/v1/kv?prefix=ccache/&sizes=true&limit=1000").json()["items"]) / 2**20
+
+
 def load_tests(loader, *_):
     """Not Tools itself."""
-    return unittest.TestSuite(map(loader.loadTestsFromTestCase, (Open, Secure)))
+    return unittest.TestSuite(map(loader.loadTestsFromTestCase, (Open, Secure, Shared)))
 
 
 if __name__ == "__main__":
