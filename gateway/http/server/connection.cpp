@@ -388,9 +388,9 @@ void Connection::give_up_need(Responder& responder) {
   const ByteBudget* budget = std::exchange(need_.budget, nullptr);
   if (shared_.stopping)
     return refuse(responder, {503, "unavailable", "the node is shutting down; retry on another node"});
-  const std::string what = budget == &shared_.scans    ? "scans are running"
-                           : budget == &shared_.bodies ? "large bodies are being received"
-                                                             : "large responses are being sent";
+  const std::string what = budget == &shared_.scans     ? "scans are running"
+                           : budget == &shared_.answers ? "large responses are being sent"
+                                                        : "large bodies are being received";
   refuse(responder, {429, "overloaded", "too many " + what + "; retry later"});
 }
 
@@ -403,6 +403,7 @@ std::string_view Connection::connection_header() const {
   const bool close = closes_ || shared_.stopping;
   input_.consume(head_bytes_ + body_bytes_);
   upload_.reset();
+  exchange_.running.release();
   if (exchange_.room) {
     // At most one large answer waits: no further request is taken up before it has been sent.
     may_spool_answer_ = output_bytes() > kSmallBytes;
@@ -437,6 +438,7 @@ void Connection::end_without_body() {
   input_.release();
   upload_.reset();
   exchange_.room.release();
+  exchange_.running.release();
   input_deadline_.reset();
   phase_ = Phase::closing;
   drains_ = true;

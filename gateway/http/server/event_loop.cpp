@@ -276,10 +276,13 @@ void EventLoop::serve(Held& held, bool timed_out) {
 // ---- calls ----
 
 void EventLoop::ask(Held& held) {
-  const Exchange& exchange = held.exchange();
+  Exchange& exchange = held.exchange();
   // Before the key, so that its reply comes first.
   if (!exchange.batch && shard_names_.claim_refresh(slice_.now())) calls_.add(ShardNames::question());
-  if (exchange.waiting() != nullptr) return waits_.begin(held);
+  if (exchange.waiting() != nullptr) {
+    exchange.running.release();
+    return waits_.begin(held);
+  }
   exchange.batch ? calls_.ask_cluster(held, slice_.now()) : calls_.ask_node(held);
 }
 

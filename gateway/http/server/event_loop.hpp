@@ -103,7 +103,7 @@ class EventLoop final : private HostedLoop {
   Responder responder_;
   ConnectionTable connections_;
   CallQueue calls_{connections_, mailbox_, backend_, slice_, options_.call_timeout, options_.retry_time};
-  RoomQueue room_{connections_, calls_, shared_, options_.queue_timeout};
+  RoomQueue room_{connections_, calls_, shared_, options_.queue_timeout, options_.call_timeout / 5};
   Waits waits_{connections_, calls_, shared_, backend_, options_.max_connections, options_.call_timeout};
 };
 

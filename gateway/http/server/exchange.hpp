@@ -44,8 +44,9 @@ class Exchange {
 
   std::unique_ptr<KeyRequest> key;  // a spare one while `batch` is set, and between requests
   std::unique_ptr<BatchRequest> batch;
-  ByteBudget::Share room;    // that the request has waited for, or has taken for its answer
-  std::uint64_t sender = 0;  // see Origin::sender
+  ByteBudget::Share room;     // that the request has waited for, or has taken for its answer
+  ByteBudget::Share running;  // of Shared::running
+  std::uint64_t sender = 0;   // see Origin::sender
   // For the slow-request log:
   std::size_t body_bytes = 0;
   Caller caller;

@@ -21,6 +21,15 @@ bool Responder::admit(Request& request, Login& login, bool awaits_body, std::str
   return !refusal;
 }
 
+namespace {
+/// In bytes of a value. A batch may hold thousands of operations, which cost more than their text.
+std::size_t cost_to_run(const Route& route, std::size_t body_bytes) {
+  constexpr std::size_t kCostOfMostOperations = std::size_t{1} << 20;
+  return body_bytes +
+         (route.kind == Route::Kind::batch ? std::min(8 * body_bytes, kCostOfMostOperations) : 0);
+}
+}  // namespace
+
 Responder::Outcome Responder::respond(Request& request, Exchange& exchange, std::string_view connection,
                                       std::string& output) {
   const auto target = parse_target(request.target);
@@ -31,6 +40,11 @@ Responder::Outcome Responder::respond(Request& request, Exchange& exchange, std:
   if (is_prefix_wait(request, *target)) return begin_batch(request, *target, exchange, connection, output);
   if (route->kind == Route::Kind::scan && !exchange.room.cover(shared_.scans, 1))
     return {.need = {&shared_.scans, 1}};
+  if (request.body.size() > kSmallBytes && !exchange.running) {
+    const std::size_t cost = cost_to_run(*route, request.body.size());
+    if (!exchange.room.cover(shared_.running, cost)) return {.need = {&shared_.running, cost}};
+    exchange.running = std::move(exchange.room);
+  }
   if (route->thread > thread_) return {.needed_thread = route->thread};
   if (route->kind == Route::Kind::key || route->kind == Route::Kind::file)
     return begin_key(request, *target, exchange, connection, output);

@@ -83,6 +83,8 @@ void RoomQueue::wake_slow_transfers(Clock::time_point now) {
   next_search_ = now + kStallTime / 2;
   for (Held* held : connections_.busy()) {
     if (held->connection->should_spool()) connections_.make_due(*held);
+    Exchange& exchange = held->exchange();
+    if (held->awaits == Wait::For::reply && now >= exchange.asked_at + long_run_) exchange.running.release();
   }
 }
 

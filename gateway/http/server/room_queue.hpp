@@ -19,8 +19,11 @@ namespace dkv::http {
 class RoomQueue {
  public:
   /// The references must outlive it. A connection's deadline passes when it has waited for `timeout`.
-  RoomQueue(ConnectionTable& connections, CallQueue& calls, Shared& shared, std::chrono::milliseconds timeout)
-      : connections_(connections), calls_(calls), shared_(shared), timeout_(timeout) {}
+  /// A request that runs for `long_run` waits for a lock or a dead shard, and loses its share of
+  /// Shared::running if others want it.
+  RoomQueue(ConnectionTable& connections, CallQueue& calls, Shared& shared, std::chrono::milliseconds timeout,
+            std::chrono::milliseconds long_run)
+      : connections_(connections), calls_(calls), shared_(shared), timeout_(timeout), long_run_(long_run) {}
 
   /// For a connection that waits for Wait::For::room.
   void add(Held& held, Clock::time_point now);
@@ -50,6 +53,7 @@ class RoomQueue {
   CallQueue& calls_;
   Shared& shared_;
   const std::chrono::milliseconds timeout_;
+  const std::chrono::milliseconds long_run_;
   std::map<ByteBudget*, Line> lines_;
   Clock::time_point wake_at_ = Clock::time_point::max();
   Clock::time_point next_search_;

@@ -202,6 +202,40 @@ TEST_F(Room, AWriteThatItsShardRefusesIsRepeated) {
   EXPECT_EQ(backend.operations(), 4U);
 }
 
+TEST_F(Room, ALargeWriteWaitsForTheRunningOnesAndASmallOneDoesNot) {
+  options.max_body_memory_bytes = 2 * value.size();
+  options.max_running_body_bytes = value.size();
+  options.queue_timeout = 50ms;
+  backend.hold();
+  auto first = connect();
+  first.send(request("PUT", path, value));
+  backend.await_held(1);
+  EXPECT_EQ(ask("PUT", other_path, value).status, 429);
+  auto small = connect();
+  small.send(request("PUT", other_path, "v"));
+  backend.await_held(2);
+  backend.release();
+  EXPECT_EQ(first.receive().status, 201);
+  EXPECT_EQ(small.receive().status, 201);
+  EXPECT_EQ(ask("PUT", other_path, value).status, 204);
+}
+
+TEST_F(Room, ALargeWriteThatIsStuckLetsTheNextOneRun) {
+  options.max_body_memory_bytes = 2 * value.size();
+  options.max_running_body_bytes = value.size();
+  options.call_timeout = 10s;
+  backend.hold();
+  auto first = connect();
+  first.send(request("PUT", path, value));
+  backend.await_held(1);
+  auto second = connect();
+  second.send(request("PUT", other_path, value));
+  backend.await_held(2);
+  backend.release();
+  EXPECT_EQ(first.receive().status, 201);
+  EXPECT_EQ(second.receive().status, 201);
+}
+
 TEST_F(Room, ScansWaitWithoutAThread) {
   options.max_scans = 2;
   options.threads = 3;
