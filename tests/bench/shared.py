@@ -30,7 +30,6 @@ PART = Part("scripts/bench shared --write")
 LONGEST_TURN = "distrikv_longest_turn_cpu_seconds"
 KEYS, QUICK_SHRINK = 100_000, 16
 OVERLOAD, SATURATED, REST_S = 10, 0.9, 2
-MOST_CALLERS = 4000
 Command = Callable[["Nodes", float, int], list[str]]  # from the seconds and the number of callers
 Lines = list[tuple[str, ...]]
 
@@ -123,7 +122,7 @@ def measure_overload(nodes: Nodes, row: Overload, options: argparse.Namespace) -
     if not (before := rate_of(callers, options.seconds / 3)):
         raise Failed("no request succeeded; use more --seconds")
     peak = max(before, *rates.values())
-    overload = run_load([*row.command(nodes, 2 * options.seconds, MOST_CALLERS), str(OVERLOAD * peak)] if row.arrives
+    overload = run_load([*row.command(nodes, 2 * options.seconds, 0), str(OVERLOAD * peak)] if row.arrives
                         else row.command(nodes, options.seconds, OVERLOAD * callers))
     time.sleep(REST_S)
     after = rate_of(callers, options.seconds / 3)
