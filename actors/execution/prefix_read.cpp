@@ -15,7 +15,8 @@ namespace {
 
 /// One batch deletes about this many expired records. Then it fails, and its retry continues.
 constexpr std::size_t kMaxExpiredPerBatch = 20'000;
-/// Likewise one read passes about this many removed keys, in some 10 ms. Its retry skips them: see EmptyRanges.
+/// Likewise one read passes about this many removed keys, in some 10 ms. Its retry skips them: see
+/// EmptyRanges.
 constexpr std::uint64_t kMaxWorkPerPrefix = 150'000 * CopyRecords::kWorkPerScannedKey;
 
 Position etag_of_item(const rpc::ScanItem& item) {
