@@ -83,6 +83,13 @@ class Quotas(SystemTest):
             self.assertEqual(self.ask("GET", state).body, large)
         self.assertEqual(self.sizes(".terraform-lock-bob"), {})
 
+    def test_a_full_quota_on_the_prefix_of_its_link_does_not_stop_terraform(self):
+        self.set_quota(".terraform-lock-", 1)  # on a secure cluster, the user's first write grant
+        self.assertEqual(self.ask("LOCK", "/v1/files/tf/lock", terraform_info("ada"), TERRAFORM).status, 200)
+        self.assertEqual(list(self.sizes(".terraform-lock-")), [".terraform-lock-ada"])
+        self.assertEqual(self.ask("POST", "/v1/files/tf/prod?ID=ada", STATE_JSON, TERRAFORM).status, 201)
+        self.assertEqual(self.ask("UNLOCK", "/v1/files/tf/lock", terraform_info("ada"), TERRAFORM).status, 200)
+
     def test_a_cache_evicts_as_expiries_and_keeps_what_has_no_ttl(self):
         self.set_quota("cache/", LIMIT, "--evict")
         events = self.watch(self.nodes)

@@ -104,8 +104,11 @@ Operation FileLock::step_operation() const {
       return {OpCode::get, bytes_->lock_key, {}};
     case Step::read_link:
       return {OpCode::get, bytes_->link_key, {}};
-    case Step::write_link:
-      return {OpCode::put, bytes_->link_key, bytes_->lock_key};
+    case Step::write_link: {
+      Operation put{OpCode::put, bytes_->link_key, bytes_->lock_key};
+      put.uses_quota_reserve = uses_quota_reserve_;
+      return put;
+    }
     case Step::remove_link:
       return {OpCode::remove, bytes_->link_key, {}};
     case Step::expire_link: {
@@ -138,6 +141,9 @@ bool FileLock::prepare_next_attempt(rpc::Reply& reply) {
   } else if (step_ == Step::write_link && first.code == Errc::ok) {
     has_written_link_ = true;
     next = Step::write;
+  } else if (step_ == Step::write_link && is_quota_refusal(first.code, first.message)) {
+    // The link may lie under another application's prefix. Only the lock's own quota decides.
+    if (!std::exchange(uses_quota_reserve_, true)) next = Step::write_link;
   } else if (step_ == Step::expire_link && first.code == Errc::not_found) {
     // Terraform may mean a lock by this request, and would take a success for that.
     first = OperationResult::failed(Errc::condition_failed,

@@ -61,7 +61,7 @@ class FileLock final : public KeyRequest {
   bool is_holder_ = false;     // Terraform unlocks, and not by force
   bool has_written_link_ = false;
   bool has_unlocked_ = false;
-  bool uses_quota_reserve_ = false;  // a quota has refused the holder's save once
+  bool uses_quota_reserve_ = false;  // a quota has refused the link, or the holder's save, once
   /// The lock is in another slot, and perhaps outside the caller's grant, so the write only compares the ID
   /// first. Or it is on another server, and is not checked.
   bool is_lock_elsewhere_ = false;
