@@ -86,6 +86,8 @@ HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup,
   const PortShares shares = port_shares(setup.options.memory.budget);
   const std::size_t largest = options.max_value_bytes + kScanPageBytes;
   options.max_body_memory_bytes = std::max(shares.http_bodies, largest);
+  // About what a shard has for its transactions.
+  options.max_running_body_bytes = std::min(options.max_running_body_bytes, setup.options.memory.budget / 128);
   options.max_answer_memory_bytes = std::max(shares.http_answers, largest / 2 * 3);
   options.max_stream_memory_bytes = std::max(shares.http_streams, largest / 2 * 3);
   options.forwards = setup.options.forwards;

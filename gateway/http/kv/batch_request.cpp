@@ -10,6 +10,7 @@
 #include "gateway/http/kv/scan.hpp"
 #include "gateway/http/server/pages.hpp"
 #include "messages/no_reply.hpp"
+#include "topology/atomic_batch.hpp"
 
 namespace dkv::http {
 
@@ -85,6 +86,15 @@ std::size_t BatchRequest::reserve(ByteBudget::Share& room) {
   has_room_ = static_cast<bool>(room);
   room_->share = std::move(room);
   return 0;
+}
+
+std::size_t BatchRequest::transaction_bytes() const {
+  constexpr std::size_t kBytesPerOperation = 1024;
+  if (!request_.atomic || waiting_ || !spans_slots(request_.operations)) return 0;
+  std::size_t bytes = 0;
+  for (const Operation& operation : request_.operations)
+    bytes += kBytesPerOperation + 4 * payload_bytes(operation);  // on its home, and on the key's shard
+  return bytes;
 }
 
 bool BatchRequest::may_pause(const rpc::Reply& reply) const {

@@ -27,6 +27,8 @@ class BatchRequest {
   /// Call it before the batch starts, with the room that the request has waited for, if any. Returns the
   /// bytes that it must wait for instead, or 0.
   std::size_t reserve(ByteBudget::Share& room);
+  /// About the memory that its shards need while it runs. 0 unless it is atomic and may span shards.
+  std::size_t transaction_bytes() const;
   /// Whether nothing has run because too many requests are unfinished, and the batch may stay in memory.
   bool may_pause(const rpc::Reply& reply) const;
   /// See Exchange::missing_room().

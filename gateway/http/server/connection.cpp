@@ -390,6 +390,7 @@ void Connection::give_up_need(Responder& responder) {
     return refuse(responder, {503, "unavailable", "the node is shutting down; retry on another node"});
   const std::string what = budget == &shared_.scans     ? "scans are running"
                            : budget == &shared_.answers ? "large responses are being sent"
+                                                        : budget == &shared_.running ? "large writes or transactions are running"
                                                         : "large bodies are being received";
   refuse(responder, {429, "overloaded", "too many " + what + "; retry later"});
 }

@@ -54,7 +54,7 @@ struct Shared {
   ByteBudget bodies;                    // large ones, while they arrive and are acted upon
   ByteBudget answers;                   // large ones, until they are sent
   ByteBudget scans;                     // counts those that run, in place of bytes
-  ByteBudget running;                   // large bodies, while their requests are executed
+  ByteBudget running;                   // large bodies and transactions, while they are executed
   SpoolFolder spools{};
   std::atomic<std::size_t> open{0};     // connections
   std::atomic<std::size_t> streams{0};  // of them, event streams

@@ -40,10 +40,9 @@ Responder::Outcome Responder::respond(Request& request, Exchange& exchange, std:
   if (is_prefix_wait(request, *target)) return begin_batch(request, *target, exchange, connection, output);
   if (route->kind == Route::Kind::scan && !exchange.room.cover(shared_.scans, 1))
     return {.need = {&shared_.scans, 1}};
-  if (request.body.size() > kSmallBytes && !exchange.running) {
-    const std::size_t cost = cost_to_run(*route, request.body.size());
-    if (!exchange.room.cover(shared_.running, cost)) return {.need = {&shared_.running, cost}};
-    exchange.running = std::move(exchange.room);
+  if (request.body.size() > kSmallBytes) {
+    if (const Need need = take_turn(exchange, cost_to_run(*route, request.body.size())))
+      return {.need = need};
   }
   if (route->thread > thread_) return {.needed_thread = route->thread};
   if (route->kind == Route::Kind::key || route->kind == Route::Kind::file)
@@ -52,6 +51,14 @@ Responder::Outcome Responder::respond(Request& request, Exchange& exchange, std:
   if (route->kind == Route::Kind::stream) return open_stream(*route, request, connection, output);
   request.sender = exchange.sender;
   return run_httplib(request, exchange.room, connection, output);
+}
+
+/// Gives the request its share of Shared::running, or says what it must wait for.
+Need Responder::take_turn(Exchange& exchange, std::size_t cost) {
+  if (exchange.running || cost == 0) return {};
+  if (!exchange.room.cover(shared_.running, cost)) return {&shared_.running, cost};
+  exchange.running = std::move(exchange.room);
+  return {};
 }
 
 Responder::Outcome Responder::begin_key(const Request& request, const Target& target, Exchange& exchange,
@@ -80,6 +87,7 @@ Responder::Outcome Responder::begin_batch(const Request& request, const Target& 
   try {
     auto begun = api_.begin_batch(request, target);
     if (auto* batch = std::get_if<std::unique_ptr<BatchRequest>>(&begun)) {
+      if (const Need need = take_turn(exchange, (*batch)->transaction_bytes())) return {.need = need};
       const std::size_t bytes = (*batch)->reserve(exchange.room);
       if (bytes != 0) return {.need = {&shared_.answers, bytes}};
       exchange.batch = std::move(*batch);

@@ -44,6 +44,7 @@ class Responder {
   bool redirect(const Request& request_without_body, std::string& output);
 
  private:
+  Need take_turn(Exchange& exchange, std::size_t cost);
   Outcome begin_key(const Request& request, const Target& target, Exchange& exchange,
                     std::string_view connection, std::string& output);
   Outcome begin_batch(const Request& request, const Target& target, Exchange& exchange,

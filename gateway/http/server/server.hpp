@@ -44,7 +44,8 @@ struct HttpServerOptions {
   // Over all connections: large bodies until they are acted upon, large answers until they are sent.
   std::size_t max_body_memory_bytes = std::size_t{256} << 20;
   std::size_t max_answer_memory_bytes = std::size_t{256} << 20;
-  /// Of those bodies, the ones that are being executed. Small writes and heartbeats queue behind them.
+  /// Large bodies and transactions that are being executed. Small writes queue behind the former, and shards
+  /// refuse too many of the latter, whoever has sent them.
   std::size_t max_running_body_bytes = std::size_t{8} << 20;
   /// For the temporary files of slow transfers. Empty: they keep their memory.
   std::string spool_folder{};

@@ -220,6 +220,26 @@ TEST_F(Room, ALargeWriteWaitsForTheRunningOnesAndASmallOneDoesNot) {
   EXPECT_EQ(ask("PUT", other_path, value).status, 204);
 }
 
+TEST_F(Room, ATransactionWaitsForTheRunningOnesAndABatchOfOneSlotDoesNot) {
+  const auto atomic_puts = [](const std::string& tag) {
+    return R"({"atomic":true,"operations":[{"op":"put","key":")" + tag +
+           R"(a","value":""},{"op":"put","key":")" + tag + R"(b","value":""}]})";
+  };
+  options.max_running_body_bytes = 1;
+  options.queue_timeout = 50ms;
+  backend.hold();
+  auto first = connect();
+  first.send(request("POST", "/v1/batch", atomic_puts("")));
+  backend.await_held(1);
+  EXPECT_EQ(ask("POST", "/v1/batch", atomic_puts("other")).status, 429);
+  auto tagged = connect();
+  tagged.send(request("POST", "/v1/batch", atomic_puts("{t}")));
+  backend.await_held(2);
+  backend.release();
+  EXPECT_EQ(first.receive().status, 200);
+  EXPECT_EQ(tagged.receive().status, 200);
+}
+
 TEST_F(Room, ALargeWriteThatIsStuckLetsTheNextOneRun) {
   options.max_body_memory_bytes = 2 * value.size();
   options.max_running_body_bytes = value.size();
