@@ -56,6 +56,8 @@ inline void expect_equal(const rpc::Request& got, const rpc::Request& wanted) {
     EXPECT_EQ(got.operations[i].condition.value, wanted.operations[i].condition.value) << "operation " << i;
     EXPECT_EQ(got.operations[i].is_prefix, wanted.operations[i].is_prefix) << "operation " << i;
     EXPECT_EQ(got.operations[i].max_value_bytes, wanted.operations[i].max_value_bytes) << "operation " << i;
+    EXPECT_EQ(got.operations[i].uses_quota_reserve, wanted.operations[i].uses_quota_reserve)
+        << "operation " << i;
     EXPECT_EQ(got.operations[i].bounds, wanted.operations[i].bounds) << "operation " << i;
     EXPECT_EQ(got.operations[i].amount, wanted.operations[i].amount) << "operation " << i;
     EXPECT_EQ(got.operations[i].ttl, wanted.operations[i].ttl) << "operation " << i;

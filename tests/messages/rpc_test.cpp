@@ -73,6 +73,7 @@ Operation random_operation(std::string_view key, std::string_view value) {
   const bool is_put = operation.code == OpCode::put;
   if (is_put) operation.value = value;
   if (is_put) operation.report_created = *rc::gen::arbitrary<bool>();
+  if (is_put) operation.uses_quota_reserve = *rc::gen::arbitrary<bool>();
   if (operation.code != OpCode::get) operation.condition = random_condition(value);
   if (!writes(operation)) operation.is_prefix = *rc::gen::arbitrary<bool>();
   if (operation.code == OpCode::get && !operation.is_prefix && *rc::gen::arbitrary<bool>())

@@ -187,7 +187,9 @@ class Sandbox(SystemTest):
 
 class AlertRules(SystemTest):
     def test_a_node_reports_every_metric_of_the_rules(self) -> None:
-        metrics = self.cluster({"s": ["a"]}, ["a"], secure=True).http("a", "GET", "/metrics").body.decode()
+        cluster = self.cluster({"s": ["a"]}, ["a"], secure=True)
+        eventually(lambda: cluster.http("a", "PUT", "/v1/quotas/cache/?size=1GiB").status == 200, "the quota is in force")
+        metrics = cluster.http("a", "GET", "/metrics").body.decode()
         used = set(re.findall(r"\bdistrikv_\w+", (ROOT / "scripts/prometheus/alerts.yml").read_text()))
         # These need a backup, a lock, or a replica.
         without_samples = {"distrikv_backup_age_seconds", "distrikv_locked_keys", "distrikv_replica_wait_duration_seconds_bucket"}
