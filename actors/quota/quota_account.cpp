@@ -143,8 +143,8 @@ Error QuotaAccount::refuse(std::uint64_t growth) {
   text += format_size(quota_.evicts ? known.fixed_bytes : known.bytes) + " of its " +
           format_size(quota_.max_bytes);
   if (!quota_.evicts) return {Errc::disk_full, text + " are used; delete keys or raise the quota"};
-  text += " cannot be evicted, because those keys have no TTL";
-  return {Errc::disk_full, known.is_fresh ? text : text + " or their shard is unreachable"};
+  text += " cannot be evicted, because those keys have a lease or no TTL";
+  return {Errc::disk_full, known.is_fresh ? text : text + ", or their shard is unreachable"};
 }
 
 // ---- eviction
