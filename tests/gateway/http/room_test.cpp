@@ -217,7 +217,7 @@ TEST_F(Room, ALargeWriteWaitsForTheRunningOnesAndASmallOneDoesNot) {
   backend.release();
   EXPECT_EQ(first.receive().status, 201);
   EXPECT_EQ(small.receive().status, 201);
-  EXPECT_EQ(ask("PUT", other_path, value).status, 204);
+  EXPECT_EQ(ask("PUT", other_path, value).status, 200);
 }
 
 TEST_F(Room, ATransactionWaitsForTheRunningOnesAndABatchOfOneSlotDoesNot) {
