@@ -44,6 +44,7 @@ TEST_F(EventLoop, HoldsNoThreadWhileTheBackendIsAtWork) {
 
 TEST_F(EventLoop, BatchesThatWaitHoldNoThread) {
   options.call_timeout = 60s;
+  options.max_running_body_bytes = options.max_body_memory_bytes;
   backend.hold();
   std::vector<RawClient> clients;
   for (std::size_t i = 0; i < 100; ++i) {
