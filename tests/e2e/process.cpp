@@ -1,5 +1,7 @@
 #include "tests/e2e/process.hpp"
 
+#include <algorithm>
+#include <cstring>
 #include <cerrno>
 #include <cstdlib>
 #include <fcntl.h>
@@ -31,8 +33,13 @@ std::vector<char*> pointers_to(std::vector<std::string>& texts) {
 }
 
 std::vector<std::string> environment_with(const std::vector<std::string>& additions) {
-  std::vector<std::string> all = additions;  // the first of two of one name counts
-  for (char** entry = environ; *entry != nullptr; ++entry) all.emplace_back(*entry);
+  std::vector<std::string> all = additions;
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    // Of two with one name, getenv() takes the first and a shell the last.
+    const std::string name(*entry, std::strcspn(*entry, "=") + 1);
+    const auto replaces_it = [&](const std::string& added) { return added.starts_with(name); };
+    if (std::ranges::none_of(additions, replaces_it)) all.emplace_back(*entry);
+  }
   return all;
 }
 
