@@ -1,9 +1,9 @@
 #include "tests/e2e/process.hpp"
 
 #include <algorithm>
-#include <cstring>
 #include <cerrno>
 #include <cstdlib>
+#include <cstring>
 #include <fcntl.h>
 #include <fstream>
 #include <signal.h>
