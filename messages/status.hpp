@@ -152,6 +152,23 @@ struct QuotaStatus {
   bool operator==(const QuotaStatus&) const = default;
 };
 
+/// The load of one request thread. The first three count from the node's start.
+struct ThreadStatus {
+  std::uint64_t cpu_ms = 0;
+  std::uint64_t busy_ms = 0;   // the time in which it did not wait for work
+  std::uint64_t requests = 0;  // of its connections
+  std::uint64_t queued_calls = 0;
+  std::uint64_t shards = 0;
+  std::uint64_t primaries = 0;  // some of `shards`
+  bool operator==(const ThreadStatus&) const = default;
+};
+
+struct NodeThreads {
+  std::vector<ThreadStatus> each{};  // by number
+  std::string advice{};              // empty, or which thread is full while cores are idle, and what to change
+  bool operator==(const NodeThreads&) const = default;
+};
+
 /// Of a node without credentials.
 inline SecurityStatus open_node_status() { return {"off", {"http", "rpc", "events", "peer", "watch"}, 0}; }
 
@@ -170,6 +187,7 @@ struct NodeStatus {
   /// Of the node as a whole, each with what to do. Over rpc, only with Request::with_problems.
   std::vector<std::string> problems{};
   std::vector<QuotaStatus> quotas{};  // ordered by prefix. Over rpc, likewise
+  std::optional<NodeThreads> threads{};  // only with both Request::with_problems and Request::with_usage
   bool operator==(const NodeStatus&) const = default;
 };
 

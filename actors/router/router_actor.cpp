@@ -351,6 +351,7 @@ void RouterActor::query_status(CallPtr&& call, Effects& out) {
   if (request.whole) gathering.status.security = open_node_status();  // a secure port replaces it
   if (request.whole && request.with_trust) gathering.status.security->trust.emplace();
   if (request.with_usage) gathering.status.usage.emplace();           // the port fills it in
+  if (request.with_usage && request.with_problems) gathering.status.threads.emplace();  // likewise
   if (request.with_disk) gathering.status.disk = disk_health_ ? disk_health_() : DiskHealth{};
   if (request.with_problems && problems_) gathering.status.problems = problems_();
   if (request.with_problems && quotas_) gathering.status.quotas = quotas_();

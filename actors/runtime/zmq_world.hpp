@@ -84,6 +84,8 @@ struct ZmqWorldOptions {
   std::shared_ptr<TrafficSampler> sampler = std::make_shared<TrafficSampler>();
   /// Optional. Called on the main thread: it must not wait.
   std::function<NodeResources()> resources{};
+  /// For NodeStatus::threads. Called on any request thread, so it must not wait.
+  std::function<NodeThreads(const NodeStatus&)> thread_load{};
 };
 
 /// What was lost or refused since the start. All of it is allowed; much of it wants an explanation.

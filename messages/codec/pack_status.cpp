@@ -58,6 +58,14 @@ void list_fields(auto& io, Is<QuotaStatus> auto& m) {
      m.is_fresh, m.refused_writes, m.evicted_keys, m.is_refusing);
 }
 
+void list_fields(auto& io, Is<ThreadStatus> auto& m) {
+  io(m.cpu_ms, m.busy_ms, m.requests, m.queued_calls, m.shards, m.primaries);
+}
+
+void list_fields(auto& io, Is<NodeThreads> auto& m) {
+  io(at_most(m.each, kAnyCount), text_of_at_most(m.advice, kMaxRequestBytes));
+}
+
 void list_fields(auto& io, Is<KeeperStatus> auto& m) { io(wire_name(m.node), m.reached, m.silent_ms); }
 
 void list_fields(auto& io, Is<TrustStatus> auto& m) {
@@ -79,9 +87,12 @@ void list_fields(auto& io, Is<NodeStatus> auto& m) {
   const bool has_leases = std::ranges::any_of(
       m.members, [](const MemberStatus& member) { return member.key_leases != KeyLeaseStatus{}; });
   const std::size_t with_members = has_leases ? 13 : has_transactions ? 12 : 11;
-  const std::size_t with_disk = !m.quotas.empty() ? 15 : !m.problems.empty() ? 14 : with_members;
+  const std::size_t with_disk = m.threads             ? 16
+                                : !m.quotas.empty()   ? 15
+                                : !m.problems.empty() ? 14
+                                                      : with_members;
   const std::size_t count = io.varying_array(!m.security ? 8 : m.disk ? with_disk : m.usage ? 10 : 9);
-  io.require(count >= 8 && count <= 15);
+  io.require(count >= 8 && count <= 16);
   io.elements(wire_name(m.node), wire_name(m.version), m.topology_version, m.topology_change, m.ready,
               m.isolated, at_most(m.keepers, kMaxStatusKeepers), at_most(m.members, kMaxStatusMembers));
   if (count >= 9) io.elements(present(m.security));
@@ -100,6 +111,7 @@ void list_fields(auto& io, Is<NodeStatus> auto& m) {
   for (auto& member : m.members) io.elements(member.key_leases);
   if (count >= 14) io.elements(texts_of_at_most(m.problems, kAnyCount, kMaxRequestBytes));
   if (count >= 15) io.elements(at_most(m.quotas, kAnyCount));
+  if (count >= 16) io.elements(present(m.threads));
 }
 
 void rpc::pack_status(Packer& out, const NodeStatus& status) { FieldWriter(out).elements(status); }

@@ -98,6 +98,7 @@ void Ports::complete_report(rpc::Reply& reply, TimePoint now) const {
       status->usage->is_exposed =
           !shared_.options.listen.empty() && !is_loopback_host(shared_.options.listen);
     }
+    if (status->threads && shared_.options.thread_load) status->threads = shared_.options.thread_load(*status);
   }
   if (auto* topology = std::get_if<rpc::TopologyReply>(&reply.body); topology && topology->founders)
     topology->founders = peer_.admission().identity().founders;
