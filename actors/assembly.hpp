@@ -65,6 +65,7 @@ struct NodeOptions {
   /// NodeStatus::problems. Called on the main thread, so it must not wait.
   std::function<std::vector<std::string>()> problems{};
   UserPolicy user_policy{};
+  std::size_t threads = 1;   // request threads
   SafetyRule shares_time{};  // what a test may break: nodes go by one clock in each shard
 };
 

@@ -13,10 +13,11 @@
 
 namespace dkv {
 
-/// Sends an answered call to its port, or a part to the router.
+/// Sends an answered call to its port, or a part to the router that made it.
 inline void send_reply(NodeId node, CallPtr&& call, Effects& out) {
   const Role role = call->is_part() ? Role::router : Role::client;
-  out.send({node, role, {}}, ClientReply{std::move(call)});
+  const ShardId thread{call->origin.thread};
+  out.send({node, role, thread}, ClientReply{std::move(call)});
 }
 
 inline void send_reply(NodeId node, CallPtr&& call, rpc::Reply&& reply, Effects& out) {

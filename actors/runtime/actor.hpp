@@ -67,7 +67,7 @@ class Actor {
 };
 
 struct PlacedActor {
-  std::string thread;  // "main": the thread with the sockets; every other name has a thread of its own
+  std::string thread;  // a request_thread_name(); every other name has a thread of its own
   Address address;
   std::unique_ptr<Actor> actor;
 };

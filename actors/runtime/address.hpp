@@ -10,7 +10,7 @@
 namespace dkv {
 
 enum class Role : std::uint8_t {
-  router,      ///< one per node: finds the member that a request is for
+  router,      ///< one per request thread: finds the member that a request is for
   member,      ///< one per node and shard placed on it: its primary or its replica
   log,         ///< beside each member: makes frames durable, reads them back
   checkpoint,  ///< beside each member: writes frozen memtables to the store
@@ -28,7 +28,7 @@ enum class Role : std::uint8_t {
 struct Address {
   NodeId node;
   Role role = Role::router;
-  ShardId shard;  // zero but for member, log, checkpoint and clock; a reader's number
+  ShardId shard;  // of a member, log, checkpoint or clock; the number of a reader, or of a request thread
   auto operator<=>(const Address&) const = default;
 };
 

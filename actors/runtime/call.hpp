@@ -36,6 +36,8 @@ struct Origin {
   std::uint64_t sender = 0;
   /// Optional. The port sets the flag once nobody awaits the reply, and the call may then be left out.
   std::shared_ptr<const std::atomic<bool>> abandoned{};
+  /// The request thread whose router takes the call, and to which its reply returns.
+  std::uint8_t thread = 0;
 
   bool is_abandoned() const { return abandoned && abandoned->load(std::memory_order_relaxed); }
 };

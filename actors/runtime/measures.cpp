@@ -20,6 +20,11 @@ void Times::add(Duration took) {
       static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::microseconds>(took).count()));
 }
 
+void Times::add(const Times& more) {
+  for (std::size_t i = 0; i < buckets_.size(); ++i) buckets_[i].add(more.buckets_[i].value());
+  sum_us_.add(more.sum_us_.value());
+}
+
 Asked asked_by(const rpc::Request& request) {
   if (request.type == rpc::Type::scan) return Asked::scan;
   if (request.wait) return Asked::wait;
@@ -40,6 +45,11 @@ void RequestMeasures::add(const rpc::Reply& reply, Duration took_now) {
   }
 }
 
+void RequestMeasures::add(const RequestMeasures& more) {
+  took.add(more.took);
+  for (std::size_t i = 0; i < kOutcomes; ++i) outcomes[i].add(more.outcomes[i].value());
+}
+
 void ShardMeasures::show_latency(const std::string& replica,
                                  const std::shared_ptr<const CopyLatency>& latency) {
   const std::lock_guard lock(mutex_);
@@ -54,6 +64,22 @@ std::map<std::string, std::shared_ptr<const CopyLatency>> ShardMeasures::latenci
     if (auto kept = latency.lock()) shown.emplace(replica, std::move(kept));
   }
   return shown;
+}
+
+std::unique_ptr<ThreadMeasures> Measures::total() const {
+  auto sum = std::make_unique<ThreadMeasures>();
+  for (const ThreadMeasures& one : threads) {
+    for (std::size_t i = 0; i < kAskedKinds; ++i) {
+      sum->http[i].add(one.http[i]);
+      sum->rpc[i].add(one.rpc[i]);
+    }
+    sum->longest_turn_us.set(std::max(sum->longest_turn_us.value(), one.longest_turn_us.value()));
+    sum->queued_calls.add(one.queued_calls.value());
+    sum->dropped_calls.add(one.dropped_calls.value());
+    sum->busy_us.add(one.busy_us.value());
+    sum->cpu_us.add(one.cpu_us.value());
+  }
+  return sum;
 }
 
 std::shared_ptr<ShardMeasures> Measures::of(const std::string& shard) {

@@ -10,6 +10,7 @@
 #include <memory>
 #include <mutex>
 #include <string>
+#include <vector>
 
 #include "actors/runtime/time.hpp"
 #include "messages/rpc.hpp"
@@ -33,6 +34,7 @@ class Times {
   static constexpr std::array<Duration, 14> kBounds = {100us, 250us, 500us, 1ms,   2500us, 5ms, 10ms,
                                                        25ms,  50ms,  100ms, 250ms, 500ms,  1s,  5s};
   void add(Duration took);
+  void add(const Times& more);
   const Tally& bucket(std::size_t place) const { return buckets_[place]; }
   const Tally& sum_us() const { return sum_us_; }
 
@@ -59,6 +61,18 @@ struct RequestMeasures {
   std::array<Tally, kOutcomes> outcomes;  // of operations, by Errc
   Times took;                             // requests, from their arrival until the reply leaves
   void add(const rpc::Reply& reply, Duration took);
+  void add(const RequestMeasures& more);
+};
+
+/// Of one request thread. A request counts on the thread of its connection.
+struct alignas(64) ThreadMeasures {
+  std::array<RequestMeasures, kAskedKinds> http;
+  std::array<RequestMeasures, kAskedKinds> rpc;
+  Tally longest_turn_us;  // the most CPU time between two polls of its sockets
+  Tally queued_calls;     // that wait for their turn
+  Tally dropped_calls;    // whose callers had gone
+  Tally busy_us;          // the time in turns, with or without a processor
+  Tally cpu_us;
 };
 
 class CopyLatency;
@@ -91,6 +105,7 @@ struct ShardMeasures {
   Tally waiting_requests;  // parked until a key changes
   Tally reads;             // operations and scan pages that this copy has run
   Tally writes;            // operations in requests that write
+  Tally thread;            // the request thread of its member
 
   /// Adds the waits for a replica, or with an empty name the syncs of this copy's log, for as long as the
   /// caller keeps `latency`.
@@ -103,13 +118,13 @@ struct ShardMeasures {
 };
 
 struct Measures {
-  std::array<RequestMeasures, kAskedKinds> http;
-  std::array<RequestMeasures, kAskedKinds> rpc;
-  Tally memory_budget;  // --memory
-  // Of the main thread:
-  Tally longest_turn_us;  // the most CPU time between two polls of its sockets
-  Tally queued_calls;     // that wait for their turn
-  Tally dropped_calls;    // whose callers had gone
+  explicit Measures(std::size_t request_threads = 1) : threads(request_threads) {}
+
+  std::vector<ThreadMeasures> threads;  // its size never changes
+  Tally memory_budget;                  // --memory
+
+  /// The sums over all threads, and the longest of their turns.
+  std::unique_ptr<ThreadMeasures> total() const;
 
   /// The shard's, made where there are none.
   std::shared_ptr<ShardMeasures> of(const std::string& shard);

@@ -41,7 +41,9 @@ struct TopologyChanged {
 struct Listen {};
 
 /// member -> router, when the topology says that this copy belongs to its shard: it may be asked.
-struct MemberStarted {};
+struct MemberStarted {
+  std::uint64_t version = 0;  // of that topology
+};
 
 /// world -> member: this node is about to be stopped, as planned.
 struct Stopping {};

@@ -38,11 +38,12 @@ NodeUsage node_usage_of(const Measures& measures, Duration uptime) {
   usage.memory_budget = measures.memory_budget.value();
   usage.memory_used = memory_in_use();
   usage.latency.resize(Times::kBounds.size() + 1);
+  const auto total = measures.total();
   for (std::size_t i = 0; i < kAskedKinds; ++i) {
     const auto asked = static_cast<Asked>(i);
     if (asked == Asked::node || asked == Asked::wait) continue;  // a wait's duration is no latency
-    add_requests(asked, measures.http[i], usage);
-    add_requests(asked, measures.rpc[i], usage);
+    add_requests(asked, total->http[i], usage);
+    add_requests(asked, total->rpc[i], usage);
   }
   return usage;
 }

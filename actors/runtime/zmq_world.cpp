@@ -273,7 +273,7 @@ Result<void> ZmqWorld::start() { return impl_->start(); }
 
 void ZmqWorld::retire(const std::vector<Address>& actors) { impl_->retire(actors); }
 
-void ZmqWorld::host(HostedLoop* loop) { impl_->host(loop); }
+void ZmqWorld::host(std::size_t, HostedLoop* loop) { impl_->host(loop); }
 
 void ZmqWorld::announce_stop() { impl_->announce_stop(); }
 

@@ -1,13 +1,13 @@
 // The real world: carries out the effects of a node's actors with threads and ZeroMQ sockets.
 //
-// One thread named kMainThread owns every external socket (rpc, peer, events, watch), the router and the
-// members: a message between two of them is a direct hand-over. Every other thread name is one more
-// thread, for an actor that waits for the disk. README.md in this folder has the map and the rules.
+// Each request thread has a router, some members, and the connections of some clients. The first one also
+// owns the rpc, peer and events sockets. Every other thread name is one more thread, for an actor that waits
+// for the disk. README.md in this folder has the map and the rules.
 //
 // The world follows its cluster: each TopologyChanged that an actor sends to Role::world says whom to connect
 // to, and actors come and go with the node's copies.
 //
-// Limits: publishing and subscribing is for actors of the main thread. A world is started and stopped
+// Limits: publishing and subscribing is for actors of request threads. A world is started and stopped
 // once. An exception that leaves an actor ends the process: half-alive actors acknowledge nothing good.
 #pragma once
 
@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "actors/runtime/actor.hpp"
+#include "actors/runtime/request_thread.hpp"
 #include "actors/runtime/slow_log.hpp"
 #include "actors/runtime/traffic_sampler.hpp"
 #include "messages/rpc.hpp"
@@ -32,8 +33,6 @@ namespace dkv {
 
 class AccessControl;
 class HostedLoop;
-
-inline constexpr const char* kMainThread = "main";
 
 /// What the sockets' queues may hold. The bytes are for all connections together.
 struct QueueLimits {
@@ -62,7 +61,7 @@ struct ZmqWorldOptions {
   /// Takes what watches are told, on the watcher's thread: it must not wait. What the news points into lives
   /// as long as their owner.
   std::function<void(const WatchNews&)> on_news{};
-  /// Where requests are counted.
+  /// Where requests are counted. Must have as many threads as `threads`.
   std::shared_ptr<Measures> measures = std::make_shared<Measures>();
   /// Takes each topology that the world is told of, on the main thread: it must not wait.
   std::function<void(const TopologyPtr&)> on_topology{};
@@ -82,10 +81,12 @@ struct ZmqWorldOptions {
   std::function<void(const ClusterIdentity&)> on_identity{};
   std::shared_ptr<SlowLog> slow_log = std::make_shared<SlowLog>();
   std::shared_ptr<TrafficSampler> sampler = std::make_shared<TrafficSampler>();
-  /// Optional. Called on the main thread: it must not wait.
+  /// Optional. Called on any request thread: it must not wait.
   std::function<NodeResources()> resources{};
   /// For NodeStatus::threads. Called on any request thread, so it must not wait.
   std::function<NodeThreads(const NodeStatus&)> thread_load{};
+  /// Request threads, up to kMaxRequestThreads. Each needs a router.
+  std::size_t threads = 1;
 };
 
 /// What was lost or refused since the start. All of it is allowed; much of it wants an explanation.
@@ -114,18 +115,18 @@ class ZmqWorld {
   void spawn(const std::string& thread, const Address& address, std::unique_ptr<Actor> actor);
 
   /// After start(), from any thread but an actor's: destroys these actors, ends the threads that have none
-  /// left, and returns after that. Waits for a disk write that is under way. What is sent to them is lost
-  /// from then on, and what they owe to clients is not answered. The main thread's own may leave, but not the
-  /// router and the watcher.
+  /// left, and returns after that. Waits for a disk write that is under way. Messages to them are lost
+  /// from then on, and what they owe to clients is not answered. Request threads stay. The routers and the
+  /// watcher must not leave.
   void retire(const std::vector<Address>& actors);
 
   /// Binds the sockets, starts the threads, and returns once every actor has started and has its first
   /// topology. Errors: in_use (an address that is taken), bad_request (one that cannot be bound).
   Result<void> start();
 
-  /// Runs `loop` on the main thread, in place of any other; null runs none. Returns once that holds. Call it
+  /// Runs `loop` on that request thread, in place of any other; null runs none. Returns once that holds. Call it
   /// after start(), from any thread but an actor's. After stop() no loop runs.
-  void host(HostedLoop* loop);
+  void host(std::size_t thread, HostedLoop* loop);
 
   /// Tells the members that stop() will follow, so that nobody waits for them when they are gone.
   void announce_stop();
@@ -139,8 +140,9 @@ class ZmqWorld {
   /// in time, or when the world stops: unknown_outcome if an operation writes, else unavailable.
   rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout);
 
-  /// The same without waiting. Requires Call::on_reply, which runs on the main thread, or at once if the world
-  /// is not running. The caller keeps its own deadline: a call may be lost. None comes back after stop().
+  /// The same without waiting. Requires Call::on_reply. A call from a request thread starts and returns
+  /// there. Any other call goes to the request thread of its Origin::connection. If the world is not running,
+  /// on_reply runs at once. The caller keeps its own deadline: a call may be lost. None comes back after stop().
   void submit(CallPtr call);
 
   /// For the node's watcher (OpenWatch, CloseWatch, WatchTaken), from any thread, in order for each. Before

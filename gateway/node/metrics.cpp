@@ -78,7 +78,7 @@ class Page {
 
 /// Calls `show(labels, measures)` for all kinds of requests that there have been.
 template <class Show>
-void for_requests(const Measures& measures, const Show& show) {
+void for_requests(const ThreadMeasures& measures, const Show& show) {
   const std::pair<const char*, const std::array<RequestMeasures, kAskedKinds>*> doors[] = {
       {"http", &measures.http}, {"rpc", &measures.rpc}};
   for (const auto& [door, all] : doors) {
@@ -94,7 +94,7 @@ void for_requests(const Measures& measures, const Show& show) {
   }
 }
 
-void add_requests(const Measures& measures, Page& page) {
+void add_requests(const ThreadMeasures& measures, Page& page) {
   page.family("distrikv_operations_total", "counter",
               "Completed operations by API (door), operation and outcome.");
   for_requests(measures, [&](const std::string& labels, const RequestMeasures& one) {
@@ -365,7 +365,7 @@ void add_memory(const Measures& measures, const NodeLevels& levels, Page& page) 
   page.sample("", levels.memory_used_bytes);
 }
 
-void add_turns(const Measures& measures, Page& page) {
+void add_turns(const ThreadMeasures& measures, Page& page) {
   page.family("distrikv_longest_turn_cpu_seconds", "gauge",
               "The most CPU time that the request thread has used between two polls of its sockets.");
   page.sample("", static_cast<double>(measures.longest_turn_us.value()) / 1e6);
@@ -418,7 +418,8 @@ std::string metrics_page(const NodeStatus& status, const Measures& measures, con
   Page page;
   add_node(status, levels, page);
   add_memory(measures, levels, page);
-  add_turns(measures, page);
+  const auto total = measures.total();
+  add_turns(*total, page);
   add_members(status, page);
   add_replication(status, page);
   add_disk_health(status, page);
@@ -426,7 +427,7 @@ std::string metrics_page(const NodeStatus& status, const Measures& measures, con
   add_measures(measures, page);
   add_slowness(measures, levels, page);
   add_folders(levels, page);
-  add_requests(measures, page);
+  add_requests(*total, page);
   return page.take();
 }
 

@@ -38,7 +38,7 @@ bool is_call_for_shard(const Envelope& envelope) {
 }  // namespace
 
 ActorThread::ActorThread(std::string name, Shared& shared)
-    : name_(std::move(name)), shared_(shared), meter_(shared.options.measures->longest_turn_us) {}
+    : name_(std::move(name)), shared_(shared), meter_(shared.options.measures->threads[0].longest_turn_us) {}
 
 void ActorThread::add(const Address& address, std::unique_ptr<Actor> actor) {
   const auto place = std::ranges::lower_bound(residents_, address, {}, &Resident::address);
@@ -236,7 +236,7 @@ void ActorThread::run_waiting_calls() {
       carry_out(envelope.to);
     };
     if (call->origin.is_abandoned()) {
-      shared_.options.measures->dropped_calls.add();
+      shared_.options.measures->threads[0].dropped_calls.add();
       refuse(abandoned_error());
     } else if (find(envelope.to) == nullptr) {
       refuse({Errc::unavailable, "the shard has left this node; retry"});

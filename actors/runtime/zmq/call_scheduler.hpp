@@ -17,7 +17,7 @@ class CallScheduler {
   /// Long enough that cheap calls never wait, and share a sync. One call may pass it.
   static constexpr Duration kTurnTime = 4ms;
 
-  explicit CallScheduler(Measures& measures) : measures_(measures) {}
+  explicit CallScheduler(ThreadMeasures& measures) : measures_(measures) {}
 
   bool empty() const { return waiting_.empty(); }
   bool has_calls_of(std::uint64_t sender) const { return waiting_.size_of(sender) > 0; }
@@ -30,7 +30,7 @@ class CallScheduler {
   void charge(Duration used);
 
  private:
-  Measures& measures_;
+  ThreadMeasures& measures_;
   FairQueue<Envelope> waiting_;
   std::uint64_t last_sender_ = 0;
 };

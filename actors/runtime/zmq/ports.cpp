@@ -65,7 +65,7 @@ void Ports::send(const Address& to, Message&& message) {
 void Ports::reply(CallPtr call, TimePoint now) {
   const Origin& origin = call->origin;
   const bool is_rpc = origin.door == kRpcDoor;
-  Measures& measures = *shared_.options.measures;
+  ThreadMeasures& measures = shared_.options.measures->threads[0];
   (is_rpc ? measures.rpc : measures.http)[static_cast<std::size_t>(origin.asked)].add(call->reply,
                                                                                       now - origin.came);
   note_if_slow(*call, now);

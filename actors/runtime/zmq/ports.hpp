@@ -16,7 +16,7 @@ class Ports {
   Ports(zmq::context_t& context, Shared& shared, LocalDoor& local)
       : shared_(shared),
         local_(local),
-        scheduler_(*shared.options.measures),
+        scheduler_(shared.options.measures->threads[0]),
         rpc_(context, shared, scheduler_),
         peer_(context, shared),
         events_(context, shared, peer_.admission()) {

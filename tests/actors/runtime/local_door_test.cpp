@@ -75,9 +75,9 @@ TEST(LocalDoor, AnswersAHostedLoopWithinOneTurn) {
   test.spawn(kMainThread, kRouter, echo_router());
   test.start();
   AskingLoop loop(test.world);
-  test.world.host(&loop);
+  test.world.host(0, &loop);
   EXPECT_EQ(loop.answered.wait_for(1), std::vector<std::string>{"delhi"});
-  test.world.host(nullptr);
+  test.world.host(0, nullptr);
   const std::uint64_t turns = loop.turns;
   EXPECT_EQ(value_of(test.world.call(get_request(2, "pune"), kPatience)), "pune");
   EXPECT_EQ(loop.turns, turns);

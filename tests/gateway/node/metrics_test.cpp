@@ -26,7 +26,7 @@ class Metrics : public ::testing::Test {
 };
 
 TEST_F(Metrics, CountOperationsByDoorKindAndOutcome) {
-  RequestMeasures& gets = measures_.rpc[static_cast<std::size_t>(asked_by(OpCode::get))];
+  RequestMeasures& gets = measures_.threads[0].rpc[static_cast<std::size_t>(asked_by(OpCode::get))];
   gets.add(reply_of({Errc::ok, Errc::ok, Errc::not_found}), 3ms);
   gets.add(reply_of({Errc::ok}), 2h);
   gets.add({1, Error{Errc::overloaded, ""}}, 1us);

@@ -94,7 +94,7 @@ void RpcDoor::take_read_ahead(std::vector<Envelope>& arrived) {
     Received received = read_ahead_.pop(*sender);
     read_ahead_bytes_ -= memory_of(received.body);
     if (received.has_left && *received.has_left) {
-      shared_.options.measures->dropped_calls.add();
+      shared_.options.measures->threads[0].dropped_calls.add();
       continue;
     }
     const std::size_t before = turn_cost_;
