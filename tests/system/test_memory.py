@@ -27,14 +27,14 @@ def anonymous_bytes(cluster: Cluster, node: str) -> int:
 
 
 @contextlib.contextmanager
-def sampling(cluster: Cluster) -> Iterator[list[int]]:
-    """Collects the memory use of all nodes."""
+def sampling(cluster: Cluster, *nodes: str) -> Iterator[list[int]]:
+    """Collects the memory use of these nodes, or of all."""
     samples: list[int] = []
     done = threading.Event()
 
     def sample() -> None:
         while not done.wait(0.005):
-            samples.extend(anonymous_bytes(cluster, node) for node in cluster.running())
+            samples.extend(anonymous_bytes(cluster, node) for node in nodes or cluster.running())
 
     with concurrent.futures.ThreadPoolExecutor(1) as pool:
         sampler = pool.submit(sample)
@@ -177,9 +177,9 @@ class VolatileShards(SystemTest):
         cluster.wait_healthy()
         return cluster
 
-    def fill(self, cluster: Cluster, client: distrikv.Client) -> int:
-        """Returns how many values were accepted."""
-        with sampling(cluster) as samples, self.assertRaisesRegex(distrikv.DiskFull, "volatile shard is full.*--memory"):
+    def fill(self, cluster: Cluster, client: distrikv.Client, smallest: str) -> int:
+        """Returns how many values were accepted. The node `smallest` has a budget of 64 MiB."""
+        with sampling(cluster, smallest) as samples, self.assertRaisesRegex(distrikv.DiskFull, "volatile shard is full.*--memory"):
             for number in range(2_000):
                 client.put(f"key-{number}", 5 * VALUE)
         self.assertLess(max(samples), 64 * MIB)
@@ -193,7 +193,7 @@ class VolatileShards(SystemTest):
             for _ in range(80):
                 client.put("overwritten", bytes(MIB // 2))
         self.assertLess(max(samples), 48 * MIB, "the log is counted too")
-        accepted = self.fill(cluster, client)
+        accepted = self.fill(cluster, client, "a")
         self.assertEqual(cluster.http("a", "PUT", "/v1/kv/small", b"v").status, 507)
         self.assertIn("the volatile shard is full", cluster.cli("status").stdout)
         self.assertEqual(client.count("key-"), accepted)
@@ -217,7 +217,7 @@ class VolatileShards(SystemTest):
     def test_the_smallest_replica_limits_a_shard_and_can_copy_it_when_it_is_full(self) -> None:
         cluster = self.volatile_cluster(a="1GiB", b="64MiB")
         client = self.enterContext(distrikv.Client(cluster.rpc("a"), timeout=PATIENCE_S))
-        accepted = self.fill(cluster, client)
+        accepted = self.fill(cluster, client, "b")
         cluster.kill("b")
         cluster.start("b")
         cluster.wait_ready("b")
