@@ -117,9 +117,6 @@ Result<FrameBounds> decode_frame_bounds(std::string_view bytes) {
 
 [[gnu::flatten]] void FramePacker::add(const Event& event) {
   const std::size_t fields = fields_of(event);
-  constexpr std::size_t kOtherFieldBytes = 1024;  // the fields behind a large value must not make it move
-  if (event.value.size() > std::max(kTargetFrameBytes, events_.size()))
-    events_.reserve(events_.size() + event.value.size() + kOtherFieldBytes);
   Packer out(events_);
   out.array(fields).uint(static_cast<std::uint64_t>(event.type)).bytes(event.key).bytes(event.value);
   if (fields >= 4) out.uint(event.expires_ms);

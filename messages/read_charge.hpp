@@ -12,7 +12,8 @@
 
 namespace dkv {
 
-/// One request's part of the total, until the charge is destroyed. Only one thread may call add().
+/// One request's part of the total, until the charge is destroyed. Thread-safe: the parts of a request
+/// share it.
 class ReadCharge {
  public:
   using Total = std::atomic<std::size_t>;
@@ -23,14 +24,15 @@ class ReadCharge {
   ReadCharge(const ReadCharge&) = delete;
   ReadCharge& operator=(const ReadCharge&) = delete;
 
-  /// If so, the shard answers refusal() and executes nothing. The total exceeds its limit by one reply at
-  /// most.
+  /// If so, the shard answers refusal() and executes nothing. The total exceeds its limit by at most one reply
+  /// for each request thread.
   bool is_exhausted() const { return *total_ >= max_bytes_; }
   static Error refusal() { return {Errc::overloaded, "too many large values are being read; retry shortly"}; }
 
   void add(const std::vector<OperationResult>& results) {
     std::size_t bytes = 0;
     for (const OperationResult& result : results) bytes += result.value.size();
+    if (bytes == 0) return;
     bytes_ += bytes;
     *total_ += bytes;
   }
@@ -38,7 +40,7 @@ class ReadCharge {
  private:
   const std::shared_ptr<Total> total_;
   const std::size_t max_bytes_;
-  std::size_t bytes_ = 0;
+  Total bytes_ = 0;
 };
 
 }  // namespace dkv

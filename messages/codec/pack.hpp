@@ -37,6 +37,8 @@ class Packer {
   }
   /// Any bytes: keys and values.
   Packer& bytes(std::string_view value) {
+    if (value.size() > kRoomBehind) [[unlikely]]
+      make_room(value.size());
     packer_.pack_bin(static_cast<std::uint32_t>(value.size()));
     packer_.pack_bin_body(value.data(), static_cast<std::uint32_t>(value.size()));
     return *this;
@@ -49,6 +51,14 @@ class Packer {
   }
 
  private:
+  static constexpr std::size_t kRoomBehind = 1024;
+
+  /// A string that grows for a large value is full afterwards, and the next field would move it again.
+  [[gnu::noinline]] void make_room(std::size_t bytes) {
+    const std::size_t needed = sink_.out.size() + bytes;
+    if (needed > sink_.out.capacity()) sink_.out.reserve(needed + kRoomBehind);
+  }
+
   StringSink sink_;
   msgpack::packer<StringSink> packer_;
 };

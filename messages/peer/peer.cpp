@@ -154,23 +154,8 @@ std::uint64_t feature_of(const Body& body) {
   return finder.found.number;
 }
 
-namespace {
-/// The size of the one field that may be large, or 0.
-std::size_t bulk_of(const auto& body) {
-  if constexpr (requires { body.frames.size(); }) return body.frames.size();
-  if constexpr (requires { body.records.size(); }) return body.records.size();
-  if constexpr (requires { body.events.size(); }) return body.events.size();
-  if constexpr (requires { body.payload.size(); }) return body.payload.size();
-  if constexpr (requires { body.bytes.size(); }) return body.bytes.size();
-  return 0;
-}
-}  // namespace
-
 std::string encode(const Message& message) {
-  constexpr std::size_t kOtherFieldBytes = 1024;  // the fields behind a large one must not make it move
   std::string bytes;
-  if (const std::size_t bulk = std::visit([](const auto& body) { return bulk_of(body); }, message.body))
-    bytes.reserve(bulk + kOtherFieldBytes);
   Packer out(bytes);
   out.array(5)
       .uint(kVersion)
