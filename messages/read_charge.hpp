@@ -24,8 +24,8 @@ class ReadCharge {
   ReadCharge(const ReadCharge&) = delete;
   ReadCharge& operator=(const ReadCharge&) = delete;
 
-  /// If so, the shard answers refusal() and executes nothing. The total exceeds its limit by at most one reply
-  /// for each request thread.
+  /// If so, the shard answers refusal() and executes nothing. The total exceeds its limit by at most one
+  /// reply for each request thread.
   bool is_exhausted() const { return *total_ >= max_bytes_; }
   static Error refusal() { return {Errc::overloaded, "too many large values are being read; retry shortly"}; }
 

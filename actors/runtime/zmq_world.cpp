@@ -41,19 +41,24 @@ class ZmqWorld::Impl {
   explicit Impl(ZmqWorldOptions options) : shared_{std::move(options), {}}, door_(shared_) {
     DKV_ASSERT(shared_.options.topology != nullptr);
     DKV_ASSERT(shared_.options.topology->find_node(shared_.options.self) != nullptr);
-    thread(kMainThread);
+    const std::size_t count = shared_.options.threads;
+    DKV_ASSERT(count >= 1 && count <= kMaxRequestThreads && count == shared_.options.measures->threads.size());
+    for (std::size_t i = 0; i < count; ++i) {
+      homes_.push_back({std::make_unique<runtime::ActorThread>(request_thread_name(i), shared_, i), {}});
+      request_threads_.push_back(homes_.back().actors.get());
+    }
   }
 
   void spawn(std::vector<PlacedActor> actors);
   Result<void> start();
   void retire(const std::vector<Address>& leaving);
-  void host(HostedLoop* loop);
+  void host(std::size_t thread, HostedLoop* loop);
   void announce_stop();
   void stop();
 
   // The context outlives every socket, and what libzmq's own threads still refer to outlives the context.
   runtime::Shared shared_;
-  zmq::context_t context_ = runtime::make_context();
+  zmq::context_t context_ = runtime::make_context(shared_.options.threads);
   std::unique_ptr<runtime::Authenticator> authenticator_;  // outlives the ports
   runtime::LocalDoor door_;
   runtime::WatchDoor watch_door_;
@@ -77,9 +82,10 @@ class ZmqWorld::Impl {
 
   std::mutex changing_;  // for all below: who starts, changes or stops the world waits for others who do
   State state_ = State::new_;
-  Homes homes_;  // the main thread first
+  Homes homes_;  // the request threads first
+  std::vector<runtime::ActorThread*> request_threads_;  // never changes
   std::shared_ptr<const runtime::Residents> residents_ = std::make_shared<runtime::Residents>();
-  std::latch main_ended_{1};
+  std::latch requests_ended_{static_cast<std::ptrdiff_t>(shared_.options.threads)};
 };
 
 runtime::ActorThread& ZmqWorld::Impl::thread(const std::string& name) {
@@ -108,10 +114,10 @@ void ZmqWorld::Impl::spawn(std::vector<PlacedActor> actors) {
       homes_[i].actors->add(one.address, std::move(one.actor));
   }
   if (state_ != State::running) return;
-  // Whoever is on a new thread finds those on the others there.
+  // Every thread knows the new actors before the first of them starts, and has handled what was for old ones.
   connect(running);
+  order_all(running, [&](runtime::ActorThread& one) { one.meet(residents_); });
   order_all(running, [&](runtime::ActorThread& one) {
-    one.meet(residents_);
     const auto here = arriving.find(&one);
     if (here != arriving.end()) one.welcome(std::move(here->second));
   });
@@ -121,27 +127,31 @@ void ZmqWorld::Impl::spawn(std::vector<PlacedActor> actors) {
 Result<void> ZmqWorld::Impl::start() {
   const std::lock_guard lock(changing_);
   DKV_ASSERT(state_ == State::new_);
-  runtime::ActorThread& main_thread = *homes_.front().actors;
   if (const auto& access = shared_.options.access; access && access->mode() != SecurityMode::allow) {
     authenticator_ = std::make_unique<runtime::Authenticator>(context_, shared_);
     shared_.authenticator = authenticator_.get();
   }
-  auto ports = std::make_unique<runtime::Ports>(context_, shared_, door_);
+  auto ports = std::make_unique<runtime::Ports>(context_, shared_);
   const Address watcher{shared_.options.self, Role::watcher, {}};
   const auto watchers_home = residents_->find(watcher);
   auto watch_port =
       watchers_home == residents_->end() ? nullptr : std::make_unique<runtime::WatchPort>(context_, shared_);
   if (authenticator_) authenticator_->start();
   if (auto bound = ports->bind(); !bound) return bound;
-  main_thread.set_ports(std::move(ports));
   if (watch_port) {
     if (auto bound = watch_port->bind(); !bound) return bound;
     watchers_home->second->set_watch_port(std::move(watch_port));
   }
+  for (std::size_t i = 0; i < request_threads_.size(); ++i) {
+    auto doors = std::make_unique<runtime::Doors>(shared_, i, door_, ports->rpc());
+    ports->rpc().attach(doors->rpc(), request_threads_[i]->inbox());
+    request_threads_[i]->set_doors(std::move(doors));
+  }
+  request_threads_.front()->set_ports(std::move(ports));
   connect(0);
   run(0);
   state_ = State::running;
-  door_.open(main_thread.inbox(), homes_.front().thread.get_id());
+  for (std::size_t i = 0; i < request_threads_.size(); ++i) door_.open(i, request_threads_[i]->inbox());
   if (watchers_home != residents_->end()) watch_door_.open(watchers_home->second->inbox(), watcher);
   return {};
 }
@@ -149,7 +159,7 @@ Result<void> ZmqWorld::Impl::start() {
 /// Tells the homes from `first` on who lives where.
 void ZmqWorld::Impl::connect(std::size_t first) {
   for (std::size_t i = first; i < homes_.size(); ++i)
-    homes_[i].actors->connect(residents_, *homes_.front().actors);
+    homes_[i].actors->connect(residents_, request_threads_);
 }
 
 /// Starts their threads; returns when all their actors have started.
@@ -174,7 +184,7 @@ void ZmqWorld::Impl::live(runtime::ActorThread& thread, std::latch& started) {
     std::fprintf(stderr, "%s\n", text.c_str());
     std::abort();
   }
-  if (thread.name() == kMainThread) main_ended_.count_down();
+  if (std::ranges::find(request_threads_, &thread) != request_threads_.end()) requests_ended_.arrive_and_wait();
   thread.finish();
 }
 
@@ -202,7 +212,7 @@ void ZmqWorld::Impl::retire(const std::vector<Address>& leaving) {
   });
   // Now nobody sends to threads that have none left.
   Homes empty;
-  for (auto home = homes_.begin() + 1; home != homes_.end();) {
+  for (auto home = homes_.begin() + std::ssize(request_threads_); home != homes_.end();) {
     const bool has_some = std::any_of(residents_->begin(), residents_->end(),
                                       [&](const auto& one) { return one.second == home->actors.get(); });
     if (has_some) {
@@ -226,9 +236,12 @@ void ZmqWorld::Impl::join(Homes& homes) {
   homes.clear();
 }
 
-void ZmqWorld::Impl::host(HostedLoop* loop) {
+void ZmqWorld::Impl::host(std::size_t thread, HostedLoop* loop) {
   const std::lock_guard lock(changing_);
-  if (state_ == State::running) order_all(1, [loop](runtime::ActorThread& main) { main.host(loop); });
+  if (state_ != State::running) return;
+  order_all(thread + 1, [loop, host = request_threads_.at(thread)](runtime::ActorThread& one) {
+    if (&one == host) one.host(loop);
+  });
 }
 
 void ZmqWorld::Impl::announce_stop() {
@@ -236,7 +249,7 @@ void ZmqWorld::Impl::announce_stop() {
   if (state_ != State::running) return;
   for (const auto& [address, home] : *residents_) {
     if (address.role != Role::member || home == nullptr) continue;
-    homes_.front().actors->inbox().post({address, address, Stopping{}});
+    home->inbox().post({address, address, Stopping{}});
   }
 }
 
@@ -244,14 +257,15 @@ void ZmqWorld::Impl::stop() {
   const std::lock_guard lock(changing_);
   if (std::exchange(state_, State::stopped) != State::running) return;
   watch_door_.close();
-  // The main thread first: the replies that it still owes need the others.
-  end(homes_.front());
-  main_ended_.wait();
+  // The request threads first: the replies that they still owe need the others.
+  const auto others = homes_.begin() + std::ssize(request_threads_);
+  std::for_each(homes_.begin(), others, end);
+  requests_ended_.wait();
   // Nothing more is appended, so the logs can be sealed.
   for (const auto& [address, home] : *residents_) {
     if (address.role == Role::log && home != nullptr) home->inbox().post({address, address, Stopping{}});
   }
-  std::for_each(homes_.begin() + 1, homes_.end(), end);
+  std::for_each(others, homes_.end(), end);
   join(homes_);
   authenticator_.reset();
   context_.close();
@@ -273,7 +287,7 @@ Result<void> ZmqWorld::start() { return impl_->start(); }
 
 void ZmqWorld::retire(const std::vector<Address>& actors) { impl_->retire(actors); }
 
-void ZmqWorld::host(std::size_t, HostedLoop* loop) { impl_->host(loop); }
+void ZmqWorld::host(std::size_t thread, HostedLoop* loop) { impl_->host(thread, loop); }
 
 void ZmqWorld::announce_stop() { impl_->announce_stop(); }
 

@@ -134,7 +134,8 @@ class RunningNode final : public Node {
                 .on_identity = [this](const ClusterIdentity& identity) { take_identity(identity); },
                 .slow_log = slow_log_,
                 .sampler = sampler_,
-                .resources = [this] { return resources_of(data_); }}),
+                .resources = [this] { return resources_of(data_); },
+                .threads = options_.threads}),
         coordinator_(
             world_,
             {.own_rpc_endpoint = inner_addresses(self_).rpc,

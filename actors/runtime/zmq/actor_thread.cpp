@@ -12,7 +12,7 @@ namespace dkv::runtime {
 
 namespace {
 
-/// Messages that one turn hands over: each that arrived in a burst causes a few more here. Two actors that
+/// Messages that one turn hands over beyond those that have arrived: each causes a few more. Two actors that
 /// keep each other busy meet it, so that sockets and timers are still served.
 constexpr std::size_t kHandOversPerTurn = 16'384;
 /// What is prefetched for so many requests is still in the processor's cache when their turn comes.
@@ -23,6 +23,9 @@ constexpr std::size_t kAnnouncedMessages = 64;
 constexpr Duration kLongWait = 50ms;
 constexpr Duration kTogether = 10ms;
 
+/// Nobody tells a thread that another one has caught up, or has stopped. It looks again so soon.
+constexpr std::chrono::milliseconds kHeldBackWait = 1ms;
+
 /// An actor that threw is in no known state, and a node without one of its actors is half alive.
 [[noreturn]] void give_up_loudly(const Shared& shared, const std::string& who, const char* why) {
   const std::string text = who + " threw: " + why + "; aborting";
@@ -31,14 +34,41 @@ constexpr Duration kTogether = 10ms;
   std::abort();
 }
 
-bool is_call_for_shard(const Envelope& envelope) {
-  return envelope.to.role == Role::member && std::holds_alternative<ClientRequest>(envelope.message);
+bool is_call_for_shard(const Address& to, const Message& message) {
+  return to.role == Role::member && std::holds_alternative<ClientRequest>(message);
 }
+
+bool is_call_for_shard(const Envelope& envelope) { return is_call_for_shard(envelope.to, envelope.message); }
+
+/// `sign` is 1 when the call leaves the thread of its door, and -1 when it arrives.
+void count_in_backlog(Shared& shared, const Call& call, int sign) {
+  if (call.origin.door != kRpcDoor) return;
+  shared.backlogs[call.origin.thread].add(call.origin.sender, sign * Backlog::operations_in(call.request));
+}
+
+/// In place: a message is slow to move.
+void append(std::vector<Envelope>& queue, const Address& from, const Address& to, Message&& message) {
+  Envelope& envelope = queue.emplace_back();
+  envelope.from = from;
+  envelope.to = to;
+  envelope.message = std::move(message);
+}
+
+Error shard_has_left() { return {Errc::unavailable, "the shard has left this node; retry"}; }
 
 }  // namespace
 
-ActorThread::ActorThread(std::string name, Shared& shared)
-    : name_(std::move(name)), shared_(shared), meter_(shared.options.measures->threads[0].longest_turn_us) {}
+ActorThread::ActorThread(std::string name, Shared& shared, std::size_t number)
+    : name_(std::move(name)),
+      shared_(shared),
+      number_(number),
+      inbox_(std::max(Inbox::kMinBytes, shared.options.queues.frame_bytes / shared.options.threads)),
+      outboxes_(number == kNoNumber ? 0 : shared.options.threads) {}
+
+void ActorThread::set_doors(std::unique_ptr<Doors> doors) {
+  doors_ = std::move(doors);
+  meter_.emplace(doors_->measures());
+}
 
 void ActorThread::add(const Address& address, std::unique_ptr<Actor> actor) {
   const auto place = std::ranges::lower_bound(residents_, address, {}, &Resident::address);
@@ -55,9 +85,9 @@ void ActorThread::set_priority() const {
   if (!hosts(Role::checkpoint) && !hosts(Role::watcher)) ask_for_short_slices();
 }
 
-void ActorThread::connect(std::shared_ptr<const Residents> everyone, ActorThread& main_thread) {
+void ActorThread::connect(std::shared_ptr<const Residents> everyone, std::vector<ActorThread*> request_threads) {
   everyone_ = std::move(everyone);
-  main_ = &main_thread;
+  request_threads_ = std::move(request_threads);
 }
 
 void ActorThread::meet(std::shared_ptr<const Residents> everyone) { everyone_ = std::move(everyone); }
@@ -74,20 +104,28 @@ void ActorThread::welcome(std::vector<PlacedActor> actors) {
   }
 }
 
+template <class Work>
+void ActorThread::with_ports(Work work) {
+  if (ports_ != nullptr) return work(*ports_);
+  ActorThread& main = *request_threads_.front();
+  main.inbox_.post([&main, work = std::move(work)] { work(*main.ports_); });
+}
+
 void ActorThread::dismiss(const std::vector<Address>& leaving) {
   for (const Address& address : leaving) {
-    std::erase_if(residents_, [&](const Resident& one) { return one.address == address; });
-    if (ports_ != nullptr) ports_->end_subscriptions(address);
+    if (std::erase_if(residents_, [&](const Resident& one) { return one.address == address; }) > 0)
+      with_ports([address](Ports& ports) { ports.end_subscriptions(address); });
   }
 }
 
 void ActorThread::stop() {
-  is_to_stop_ = true;
+  stop_ = Stop::owes_replies;
   give_up_ = boot_now() + shared_.options.stop_grace;
-  if (ports_ != nullptr) ports_->refuse_requests();
+  if (doors_ != nullptr) doors_->refuse_requests();
 }
 
 void ActorThread::begin() {
+  if (doors_ != nullptr) doors_->enter();
   now_ = boot_now();
   for (Resident& one : residents_) {
     handle(one, [&](Actor& actor) { actor.on_start(now_, effects_); });
@@ -95,8 +133,7 @@ void ActorThread::begin() {
   for (Resident& one : residents_) {
     if (one.address.role != Role::router) continue;
     handle(one, [&](Actor& actor) {
-      const Address world{shared_.options.self, Role::router, {}};
-      actor.on_message({world, one.address, TopologyChanged{shared_.options.topology}}, now_, effects_);
+      actor.on_message({one.address, one.address, TopologyChanged{shared_.options.topology}}, now_, effects_);
     });
   }
   end_turn();
@@ -108,44 +145,49 @@ void ActorThread::run() {
 
 void ActorThread::finish() {
   ports_.reset();  // first: freeing the actors takes time, and clients must not send requests meanwhile
+  doors_.reset();
   residents_.clear();
   queue_.clear();
   watch_port_.reset();
 }
 
+/// A request thread's members may still have calls of the others. In its last turn, the main thread sends their
+/// replies.
 bool ActorThread::may_end() {
-  if (!is_to_stop_) return false;
-  if (ports_ == nullptr) return true;
-  return boot_now() >= give_up_ || !ports_->owes_replies();
+  if (stop_ == Stop::no) return false;
+  if (doors_ == nullptr || stop_ == Stop::last_turn) return true;
+  if (stop_ == Stop::owes_replies && !doors_->owes_replies()) {
+    stop_ = Stop::awaits_others;
+    --shared_.owing_threads;
+  }
+  if (shared_.owing_threads == 0 || boot_now() >= give_up_) stop_ = Stop::last_turn;
+  return false;
 }
 
 void ActorThread::turn() {
   const bool is_hosted_readable = wait();
-  if (ports_ != nullptr) meter_.begin(boot_now());
+  if (meter_) meter_->begin(boot_now());
   if (hosted_ != nullptr) hosted_->before_turn(is_hosted_readable);
   now_ = boot_now();
   run_timers();
-  const auto orders = gather();
-  if (ports_ != nullptr) ports_->tidy(now_);
-  if (watch_port_ != nullptr) watch_port_->tidy(now_);
-  for (const Inbox::Order& order : orders) order();
+  gather();
   now_ = boot_now();
   calls_until_ = now_ + CallScheduler::kTurnTime;
   hand_over();
-  if (ports_ != nullptr) run_waiting_calls();
-  end_turn();
+  if (doors_ != nullptr) run_waiting_calls();
+  const bool had_work = end_turn();
   if (hosted_ != nullptr) hosted_->after_turn();
-  if (ports_ != nullptr) meter_.end(boot_now());
+  if (meter_) meter_->end(boot_now(), had_work || is_hosted_readable);
 }
 
 /// Whether the hosted loop has input.
 bool ActorThread::wait() {
   awaited_.clear();
-  if (ports_ != nullptr) ports_->add_awaited(awaited_);
+  const bool reads_all_ports = ports_ == nullptr || ports_->add_awaited(awaited_);
   if (watch_port_ != nullptr) awaited_.push_back(&watch_port_->awaited());
   first_wake_ = kNever;
   for (const Resident& one : residents_) first_wake_ = std::min(first_wake_, one.actor->wake_at());
-  const std::chrono::nanoseconds own = patience();
+  const std::chrono::nanoseconds own = patience(!reads_all_ports);
   if (hosted_ == nullptr) return wait_for(inbox_, awaited_, -1, own);
   const std::chrono::nanoseconds hosted = own == 0ns ? own : hosted_->patience();
   return wait_for(inbox_, awaited_, hosted_->descriptor(),
@@ -153,11 +195,12 @@ bool ActorThread::wait() {
 }
 
 /// How long to wait for messages. Negative: for ever.
-std::chrono::milliseconds ActorThread::patience() const {
-  if (!queue_.empty() || (ports_ != nullptr && ports_->has_calls())) return 0ms;
-  TimePoint wake = ports_ == nullptr ? give_up_ : std::min(give_up_, ports_->tidy_at());
+std::chrono::milliseconds ActorThread::patience(bool is_held_back) const {
+  if (!queue_.empty() || stop_ == Stop::last_turn || (doors_ != nullptr && doors_->has_calls())) return 0ms;
+  if (is_held_back || stop_ != Stop::no || (doors_ != nullptr && doors_->rpc().has_requests()))
+    return kHeldBackWait;
+  TimePoint wake = ports_ == nullptr ? first_wake_ : std::min(first_wake_, ports_->tidy_at());
   if (watch_port_ != nullptr) wake = std::min(wake, watch_port_->tidy_at());
-  wake = std::min(wake, first_wake_);
   if (wake == kNever) return -1ms;
   const TimePoint now = boot_now();
   if (wake > now + kLongWait) wake += kTogether - wake.time_since_epoch() % kTogether;
@@ -173,17 +216,24 @@ void ActorThread::run_timers() {
   }
 }
 
-std::vector<Inbox::Order> ActorThread::gather() {
-  auto orders = inbox_.take(queue_);
-  if (ports_ != nullptr) ports_->drain(queue_, now_);
-  if (watch_port_ != nullptr && watch_port_->awaited().is_ready()) watch_port_->drain(queue_);
-  return orders;
+/// Orders take effect before the messages that came with them. A request follows every message that was posted
+/// before it was read, such as the topology that its client has just changed.
+void ActorThread::gather() {
+  if (ports_ != nullptr) ports_->drain(queue_);
+  for (const Inbox::Order& order : inbox_.take(queue_)) order();
+  if (ports_ != nullptr) ports_->tidy(now_);
+  if (doors_ != nullptr) doors_->drain(queue_, now_);
+  if (watch_port_ != nullptr) {
+    if (watch_port_->awaited().is_ready()) watch_port_->drain(queue_);
+    watch_port_->tidy(now_);
+  }
 }
 
 void ActorThread::hand_over() {
-  for (std::size_t total = 0; !queue_.empty() && total < kHandOversPerTurn;) {
+  const std::size_t most = queue_.size() + kHandOversPerTurn;
+  for (std::size_t total = 0; !queue_.empty() && total < most;) {
     delivering_.swap(queue_);  // handlers add to the queue
-    const auto round = std::span(delivering_).first(std::min(delivering_.size(), kHandOversPerTurn - total));
+    const auto round = std::span(delivering_).first(std::min(delivering_.size(), most - total));
     for (std::size_t done = 0; done < round.size(); done += kAnnouncedMessages) {
       const auto next = round.subspan(done, std::min(round.size() - done, kAnnouncedMessages));
       if (next.size() > 1) announce_requests(next);
@@ -193,11 +243,12 @@ void ActorThread::hand_over() {
     queue_.insert(queue_.begin(), std::move_iterator(delivering_.begin() + std::ssize(round)),
                   std::move_iterator(delivering_.end()));
     delivering_.clear();
+    flush_outboxes();
   }
 }
 
 void ActorThread::announce_requests(std::span<const Envelope> envelopes) {
-  if (ports_ == nullptr || !ports_->scheduler().empty()) return;  // they will not run next
+  if (doors_ == nullptr || !doors_->scheduler().empty()) return;  // they will not run next
   for (const Envelope& envelope : envelopes) {
     if (!is_call_for_shard(envelope)) continue;
     if (Resident* here = find(envelope.to))
@@ -212,6 +263,8 @@ void ActorThread::announce_requests(std::span<const Envelope> envelopes) {
 void ActorThread::deliver(Envelope& envelope) {
   if (Resident* here = find(envelope.to)) {
     handle(*here, [&](Actor& actor) { actor.on_message(std::move(envelope), now_, effects_); });
+  } else if (envelope.from.node == shared_.options.self && everyone_->contains(envelope.to)) {
+    ++shared_.counters.undeliverable;  // it has left, and a successor on another thread must not get this
   } else {
     route(envelope.from, envelope.to, std::move(envelope.message));
     replied_at_.reset();
@@ -220,42 +273,47 @@ void ActorThread::deliver(Envelope& envelope) {
 
 /// Once one call waits, all later ones do, so that each connection keeps its order (R26).
 void ActorThread::schedule(Envelope& envelope) {
-  if (ports_ == nullptr || (ports_->scheduler().empty() && boot_now() < calls_until_)) return deliver(envelope);
-  ports_->scheduler().add(std::move(envelope));
+  const Call& call = *std::get<ClientRequest>(envelope.message).call;
+  if (call.origin.thread != number_) count_in_backlog(shared_, call, -1);
+  if (doors_ == nullptr || (doors_->scheduler().empty() && boot_now() < calls_until_)) return run_call(envelope);
+  doors_->scheduler().add(std::move(envelope));
+}
+
+void ActorThread::run_call(Envelope& envelope) {
+  if (find(envelope.to) == nullptr) return refuse(envelope.to, std::move(envelope.message), shard_has_left());
+  deliver(envelope);
 }
 
 void ActorThread::run_waiting_calls() {
-  CallScheduler& scheduler = ports_->scheduler();
+  CallScheduler& scheduler = doors_->scheduler();
   if (scheduler.empty()) return;
   now_ = boot_now();
   for (const TimePoint until = now_ + CallScheduler::kTurnTime; !scheduler.empty() && now_ < until;) {
     Envelope envelope = scheduler.take();
-    CallPtr& call = std::get<ClientRequest>(envelope.message).call;
-    const auto refuse = [&](Error error) {
-      send_answer(envelope.to.node, std::move(call), std::move(error), effects_);
-      carry_out(envelope.to);
-    };
-    if (call->origin.is_abandoned()) {
-      shared_.options.measures->threads[0].dropped_calls.add();
-      refuse(abandoned_error());
-    } else if (find(envelope.to) == nullptr) {
-      refuse({Errc::unavailable, "the shard has left this node; retry"});
+    if (std::get<ClientRequest>(envelope.message).call->origin.is_abandoned()) {
+      doors_->measures().dropped_calls.add();
+      refuse(envelope.to, std::move(envelope.message), abandoned_error());
     } else {
-      deliver(envelope);
+      run_call(envelope);
     }
     const TimePoint began = std::exchange(now_, boot_now());
     scheduler.charge(now_ - began);
   }
 }
 
-void ActorThread::end_turn() {
+/// Whether an actor has handled something in this turn.
+bool ActorThread::end_turn() {
+  bool had_work = false;
   now_ = boot_now();
   for (Resident& one : residents_) {
     if (!one.busy) continue;
     handle(one, [&](Actor& actor) { actor.on_turn_end(now_, effects_); });
-    one.busy = false;
+    had_work = std::exchange(one.busy, false);
   }
+  flush_outboxes();
   if (ports_ != nullptr) ports_->end_turn();
+  if (doors_ != nullptr) doors_->rpc().flush();
+  return had_work;
 }
 
 template <class Handler>
@@ -273,41 +331,77 @@ void ActorThread::handle(Resident& resident, Handler&& handler) {
 
 void ActorThread::carry_out(const Address& from) {
   for (const Effects::LogLine& line : effects_.lines) shared_.log(line.level, line.text);
-  // Only members publish and subscribe, and they live on the main thread.
-  DKV_ASSERT(ports_ != nullptr || (effects_.subscriptions.empty() && effects_.publications.empty()));
-  for (const NodeId node : effects_.subscriptions) ports_->subscribe(from, node);
-  for (const FrameBytes& frame : effects_.publications) ports_->publish(frame);
+  // Only members publish and subscribe, and they live on request threads.
+  DKV_ASSERT(doors_ != nullptr || (effects_.subscriptions.empty() && effects_.publications.empty()));
+  for (const NodeId node : effects_.subscriptions)
+    with_ports([from, node](Ports& ports) { ports.subscribe(from, node); });
+  for (const FrameBytes& frame : effects_.publications) request_threads_.front()->ports_->publish(frame);
   for (auto& [to, message] : effects_.sends) route(from, to, std::move(message));
   effects_.clear();
   replied_at_.reset();
 }
 
 void ActorThread::route(const Address& from, const Address& to, Message&& message) {
-  if (auto* reply = std::get_if<ClientReply>(&message); reply && ports_ && to.role == Role::client) {
+  if (auto* reply = std::get_if<ClientReply>(&message); reply && to.role == Role::client && to.shard.value == number_) {
     if (!replied_at_) replied_at_ = boot_now();
-    return ports_->reply(std::move(reply->call), *replied_at_);
+    return doors_->reply(std::move(reply->call), *replied_at_);
   }
-  if (find(to) != nullptr) {
-    Envelope& envelope = queue_.emplace_back();  // in place: a message is slow to move
-    envelope.from = from;
-    envelope.to = to;
-    envelope.message = std::move(message);
-    return;
+  if (find(to) != nullptr) return append(queue_, from, to, std::move(message));
+  if (to.role != Role::client || !tell_watchers(message)) send_away(from, to, std::move(message));
+}
+
+/// To another thread or node. The sender may not have heard yet that its receiver has left, or may have heard
+/// before this thread that it comes.
+void ActorThread::send_away(const Address& from, const Address& to, Message&& message) {
+  if (std::holds_alternative<ClientReply>(message) && to.shard.value != number_ && to.role != Role::member)
+    return post(*request_threads_.at(to.shard.value), from, to, std::move(message));
+  const auto resident = everyone_->find(to);
+  const bool is_resident = resident != everyone_->end();
+  ActorThread* target = is_resident ? resident->second : request_threads_.front();
+  if (is_call_for_shard(to, message)) {
+    if (!is_resident || target == nullptr || target == this) return refuse(to, std::move(message), shard_has_left());
+    if (!target->inbox_.has_room(message))
+      return refuse(to, std::move(message), {Errc::overloaded, "the shard's thread is too far behind; retry"});
+    const Call& call = *std::get<ClientRequest>(message).call;
+    if (call.origin.thread == number_) count_in_backlog(shared_, call, 1);
+    return post(*target, from, to, std::move(message));
   }
-  if (to.role == Role::client && tell_watchers(message)) return;
-  const auto elsewhere = everyone_->find(to);
-  ActorThread* target = elsewhere == everyone_->end() ? main_ : elsewhere->second;
-  // Whoever sent it has not heard yet that its receiver has left, or has heard before this node that it
-  // comes.
-  if (target == nullptr || (target == this && from.node != shared_.options.self)) {
+  const NodeId self = shared_.options.self;
+  if (target == this && !is_resident && from.node == self) return ports_->send(to, std::move(message));
+  const bool may_be_lost = from.node != self || to.node != self;
+  if (target == nullptr || target == this || (may_be_lost && !target->inbox_.has_room(message))) {
     ++shared_.counters.undeliverable;
     return;
   }
-  if (target == this) {
-    ports_->send(to, std::move(message));
-    return;
+  post(*target, from, to, std::move(message));
+}
+
+/// Only calls and replies gather. Any other message is there before its consequences can be.
+void ActorThread::post(ActorThread& target, const Address& from, const Address& to, Message&& message) {
+  if (target.number_ < outboxes_.size()) {
+    std::vector<Envelope>& outbox = outboxes_[target.number_];
+    if (std::holds_alternative<ClientRequest>(message) || std::holds_alternative<ClientReply>(message)) {
+      has_unposted_ = true;
+      return append(outbox, from, to, std::move(message));
+    }
+    if (!outbox.empty()) target.inbox_.post(outbox);
   }
-  target->inbox_.post({from, to, std::move(message)});
+  target.inbox_.post({from, to, std::move(message)});
+}
+
+void ActorThread::flush_outboxes() {
+  if (!std::exchange(has_unposted_, false)) return;
+  for (std::size_t i = 0; i < outboxes_.size(); ++i) {
+    if (!outboxes_[i].empty()) request_threads_[i]->inbox_.post(outboxes_[i]);
+  }
+}
+
+/// Answers a call in the member's place.
+void ActorThread::refuse(const Address& member, Message&& request, Error error) {
+  Effects answer;
+  send_answer(member.node, std::move(std::get<ClientRequest>(request).call), std::move(error), answer);
+  route(member, answer.sends.front().first, std::move(answer.sends.front().second));
+  replied_at_.reset();
 }
 
 /// What the watcher says leaves its thread right here, and never takes the main thread's time.

@@ -6,6 +6,7 @@
 // handler. What on_turn_end sends to actors here is handled in the next turn, which then does not wait.
 // While an actor blocks in on_turn_end (a log that syncs) messages gather: they are its next batch.
 // Clients' calls for shards get a few milliseconds of a turn. The others wait in the CallScheduler.
+// Calls and replies for other request threads gather, and leave a few times in a turn.
 #pragma once
 
 #include <array>
@@ -17,6 +18,7 @@
 
 #include "actors/runtime/actor.hpp"
 #include "actors/runtime/hosted_loop.hpp"
+#include "actors/runtime/zmq/doors.hpp"
 #include "actors/runtime/zmq/inbox.hpp"
 #include "actors/runtime/zmq/ports.hpp"
 #include "actors/runtime/zmq/shared.hpp"
@@ -33,7 +35,10 @@ using Residents = std::map<Address, ActorThread*>;
 
 class ActorThread {
  public:
-  ActorThread(std::string name, Shared& shared);
+  static constexpr std::size_t kNoNumber = SIZE_MAX;
+
+  /// `number`: of a request thread.
+  ActorThread(std::string name, Shared& shared, std::size_t number = kNoNumber);
 
   const std::string& name() const { return name_; }
   Inbox& inbox() { return inbox_; }
@@ -45,9 +50,11 @@ class ActorThread {
   void add(const Address& address, std::unique_ptr<Actor> actor);
   /// The main thread has the ports; what no actor of the node takes goes there.
   void set_ports(std::unique_ptr<Ports> ports) { ports_ = std::move(ports); }
+  /// Every request thread has doors.
+  void set_doors(std::unique_ptr<Doors> doors);
   /// The watcher's thread has this one.
   void set_watch_port(std::unique_ptr<WatchPort> port) { watch_port_ = std::move(port); }
-  void connect(std::shared_ptr<const Residents> everyone, ActorThread& main_thread);
+  void connect(std::shared_ptr<const Residents> everyone, std::vector<ActorThread*> request_threads);
 
   // On the thread; others order them through its inbox:
   /// From now on messages go by this.
@@ -58,7 +65,7 @@ class ActorThread {
   void dismiss(const std::vector<Address>& leaving);
   /// Runs `loop` around each turn from now on. Null: none.
   void host(HostedLoop* loop) { hosted_ = loop; }
-  /// Ends run().
+  /// Ends run(). Request threads go on until none of them owes a reply.
   void stop();
 
   // On the thread, in this order:
@@ -66,7 +73,7 @@ class ActorThread {
   void begin();
   /// Turns, until told to stop and nothing is owed any more.
   void run();
-  /// Destroys the actors and closes the sockets.
+  /// Destroys the actors and closes the sockets. A request thread must wait until all have left run().
   void finish();
 
  private:
@@ -79,15 +86,16 @@ class ActorThread {
 
   void turn();
   bool wait();
-  std::chrono::milliseconds patience() const;
+  std::chrono::milliseconds patience(bool is_held_back) const;
   void run_timers();
-  std::vector<Inbox::Order> gather();
+  void gather();
   void hand_over();
   void announce_requests(std::span<const Envelope> envelopes);
   void deliver(Envelope& envelope);
   void schedule(Envelope& envelope);
+  void run_call(Envelope& envelope);
   void run_waiting_calls();
-  void end_turn();
+  bool end_turn();
   bool may_end();
 
   template <class Handler>
@@ -95,31 +103,42 @@ class ActorThread {
   void carry_out(const Address& from);
   bool tell_watchers(const Message& message);
   void route(const Address& from, const Address& to, Message&& message);
+  void send_away(const Address& from, const Address& to, Message&& message);
+  void post(ActorThread& target, const Address& from, const Address& to, Message&& message);
+  void flush_outboxes();
+  void refuse(const Address& member, Message&& request, Error error);
+  /// Runs `work(ports)` on the main thread.
+  template <class Work>
+  void with_ports(Work work);
   Resident* find(const Address& address);
 
   const std::string name_;
   Shared& shared_;
+  const std::size_t number_;
   std::vector<Resident> residents_;  // ordered by address
   /// Where find() looks first: indexes into residents_, which may be out of date.
   std::array<std::uint16_t, 256> hints_{};
   std::shared_ptr<const Residents> everyone_;
-  ActorThread* main_ = nullptr;
+  std::vector<ActorThread*> request_threads_;
 
   Inbox inbox_;
   std::unique_ptr<Ports> ports_;
+  std::unique_ptr<Doors> doors_;
   std::unique_ptr<WatchPort> watch_port_;
   HostedLoop* hosted_ = nullptr;
   std::vector<Awaited*> awaited_;
 
   std::vector<Envelope> queue_;       // for actors of this thread
   std::vector<Envelope> delivering_;  // the older ones, while hand_over() runs
+  std::vector<std::vector<Envelope>> outboxes_;  // by request thread
+  bool has_unposted_ = false;
   TimePoint first_wake_{};            // of the residents, when this turn began
   Effects effects_;
   TimePoint now_{};
   TimePoint calls_until_{};  // later calls of this turn wait
-  TurnMeter meter_;          // used on the main thread
+  std::optional<TurnMeter> meter_;  // of a request thread
   std::optional<TimePoint> replied_at_;  // the replies of one handler share a reading of the clock
-  bool is_to_stop_ = false;
+  enum class Stop : std::uint8_t { no, owes_replies, awaits_others, last_turn } stop_ = Stop::no;
   TimePoint give_up_ = kNever;
 };
 

@@ -19,6 +19,7 @@ void CallScheduler::add(Envelope&& envelope) {
   const std::string_view connection =
       origin.door == kRpcDoor ? routing_id_of(origin.connection) : origin.connection;
   const std::uint64_t sender = origin.sender;
+  if (origin.door == kRpcDoor) shared_.backlogs[origin.thread].add(sender, Backlog::kWindow);
   waiting_.push(sender, std::move(envelope), std::hash<std::string_view>()(connection));
   measures_.queued_calls.set(waiting_.size());
 }
@@ -26,7 +27,10 @@ void CallScheduler::add(Envelope&& envelope) {
 Envelope CallScheduler::take() {
   last_sender_ = waiting_.next();
   measures_.queued_calls.set(waiting_.size() - 1);
-  return waiting_.pop(last_sender_);
+  Envelope envelope = waiting_.pop(last_sender_);
+  const Origin& origin = std::get<ClientRequest>(envelope.message).call->origin;
+  if (origin.door == kRpcDoor) shared_.backlogs[origin.thread].add(last_sender_, -Backlog::kWindow);
+  return envelope;
 }
 
 void CallScheduler::charge(Duration used) {

@@ -1,7 +1,7 @@
-// Bounds the time that a turn of the main thread spends on clients' calls, so that leases, replication and
+// Bounds the time that a turn of a request thread spends on clients' calls, so that leases, replication and
 // light users do not wait behind a flood. The calls that do not fit wait here, and their senders take turns.
 //
-// It refuses nothing: each port limits what it hands in.
+// It refuses nothing: each door limits what it hands in.
 #pragma once
 
 #include <cstdint>
@@ -9,6 +9,7 @@
 #include "actors/runtime/fair_queue.hpp"
 #include "actors/runtime/measures.hpp"
 #include "actors/runtime/message.hpp"
+#include "actors/runtime/zmq/shared.hpp"
 
 namespace dkv::runtime {
 
@@ -17,10 +18,9 @@ class CallScheduler {
   /// Long enough that cheap calls never wait, and share a sync. One call may pass it.
   static constexpr Duration kTurnTime = 4ms;
 
-  explicit CallScheduler(ThreadMeasures& measures) : measures_(measures) {}
+  CallScheduler(Shared& shared, ThreadMeasures& measures) : shared_(shared), measures_(measures) {}
 
   bool empty() const { return waiting_.empty(); }
-  bool has_calls_of(std::uint64_t sender) const { return waiting_.size_of(sender) > 0; }
 
   /// Requires a ClientRequest.
   void add(Envelope&& envelope);
@@ -30,6 +30,7 @@ class CallScheduler {
   void charge(Duration used);
 
  private:
+  Shared& shared_;
   ThreadMeasures& measures_;
   FairQueue<Envelope> waiting_;
   std::uint64_t last_sender_ = 0;

@@ -1,10 +1,11 @@
 // A thread's inbox: what other threads have for the actors of this one, in the order in which it came.
 //
-// Without a limit: the protocols of the actors bound what is in flight (a door gives up to a burst per
-// turn, a log answers what it was given), and a queue that could fill up would make one actor wait for
-// another. Whoever posts makes a system call only when the thread waits: under load hardly ever.
+// Posting never waits or fails, because no actor may wait for another. The actors' protocols bound what they
+// send each other. For calls and for messages between nodes, the poster asks has_room() first.
+// Whoever posts makes a system call only when the thread waits: under load hardly ever.
 #pragma once
 
+#include <atomic>
 #include <functional>
 #include <mutex>
 #include <vector>
@@ -18,11 +19,20 @@ class Inbox {
  public:
   using Order = std::function<void()>;
 
+  /// A message counts as so many bytes, plus those of a received frame.
+  static constexpr std::size_t kMessageBytes = 256;
+  /// Room for a call from each HTTP connection.
+  static constexpr std::size_t kMinBytes = 16'384 * kMessageBytes;
+
   /// Throws std::system_error if there is no descriptor left.
-  Inbox();
+  explicit Inbox(std::size_t max_bytes = kMinBytes);
 
   // From any thread:
+  /// Calls and frames with events may fill `max_bytes`. As much again is kept for leases and other messages.
+  bool has_room(const Message& message) const;
   void post(Envelope&& envelope);
+  /// Takes all of them. None may be a frame.
+  void post(std::vector<Envelope>& envelopes);
   /// What the thread itself is to do.
   void post(Order order);
 
@@ -36,12 +46,14 @@ class Inbox {
   void hush() const;
 
  private:
-  template <class What>
-  void add(std::vector<What>& list, What&& what);
+  template <class Append>
+  void add(std::size_t bytes, const Append& append);
 
   const Descriptor bell_;
+  const std::size_t max_bytes_;
   std::mutex mutex_;
   std::vector<Envelope> waiting_;
+  std::atomic<std::size_t> bytes_ = 0;  // of waiting_; changed under the mutex
   std::vector<Order> orders_;
   bool is_asleep_ = false;  // or about to be
 };

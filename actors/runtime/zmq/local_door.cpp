@@ -1,5 +1,6 @@
 #include "actors/runtime/zmq/local_door.hpp"
 
+#include <functional>
 #include <future>
 
 #include "messages/no_reply.hpp"
@@ -7,18 +8,30 @@
 
 namespace dkv::runtime {
 
-void LocalDoor::open(Inbox& main_inbox, std::thread::id main_thread) {
-  const std::lock_guard lock(mutex_);
-  inbox_ = &main_inbox;
-  main_thread_ = main_thread;
+namespace {
+
+/// Set on a request thread.
+thread_local const LocalDoor* own_door = nullptr;
+thread_local std::size_t own_thread = 0;
+
+}  // namespace
+
+void LocalDoor::open(std::size_t thread, Inbox& inbox) {
+  const std::lock_guard lock(lanes_[thread].mutex);
+  lanes_[thread].inbox = &inbox;
 }
 
-void LocalDoor::refuse() {
-  const std::lock_guard lock(mutex_);
-  inbox_ = nullptr;
-  main_thread_ = std::thread::id();
+void LocalDoor::enter(std::size_t thread) {
+  own_door = this;
+  own_thread = thread;
 }
 
+void LocalDoor::refuse(std::size_t thread) {
+  const std::lock_guard lock(lanes_[thread].mutex);
+  lanes_[thread].inbox = nullptr;
+}
+
+/// The call has no connection, so it goes to the main thread.
 rpc::Reply LocalDoor::call(rpc::Request request, std::chrono::milliseconds timeout) {
   rpc::Reply none{request.request_id, rpc::no_reply(rpc::has_writes(request))};
   auto promise = std::make_shared<std::promise<rpc::Reply>>();
@@ -26,31 +39,38 @@ rpc::Reply LocalDoor::call(rpc::Request request, std::chrono::milliseconds timeo
   const auto is_over = std::make_shared<std::atomic<bool>>(false);
   submit(make_call(std::move(request), [this, is_over, kept = std::move(promise)](CallPtr call) {
     if (!is_over->exchange(true)) return kept->set_value(std::move(call->reply));
-    ++owed_;
+    ++lanes_.front().owed;
     ++shared_.counters.late_replies;
   }));
   if (future.wait_for(timeout) == std::future_status::ready && *is_over) return future.get();
   if (is_over->exchange(true)) return future.get();  // the reply has just come
-  --owed_;                                           // it is late or lost, and a stop need not wait for it
+  --lanes_.front().owed;                             // it is late or lost, and a stop need not wait for it
   return none;
 }
 
 void LocalDoor::submit(CallPtr call) {
-  if (main_thread_.load(std::memory_order_relaxed) == std::this_thread::get_id()) {
-    ++owed_;
-    return own_.push_back(std::move(call));
+  const bool is_own = own_door == this;
+  const std::string& connection = call->origin.connection;
+  std::size_t thread = is_own ? own_thread : 0;
+  if (!is_own && !connection.empty()) thread = std::hash<std::string>()(connection) % lanes_.size();
+  call->origin.thread = static_cast<std::uint8_t>(thread);
+  Lane& lane = lanes_[thread];
+  if (is_own && lane.inbox != nullptr) {
+    ++lane.owed;
+    return lane.own.push_back(std::move(call));
   }
-  if (const std::lock_guard lock(mutex_); inbox_ != nullptr) {
-    ++owed_;
-    return inbox_->post(envelope_of(std::move(call), boot_now()));
+  if (const std::lock_guard lock(lane.mutex); lane.inbox != nullptr) {
+    ++lane.owed;
+    return lane.inbox.load()->post(envelope_of(std::move(call), boot_now()));
   }
   return_call(std::move(call),
               {0, Error{Errc::unavailable, "this node is not running; retry on another node"}});
 }
 
-void LocalDoor::drain(std::vector<Envelope>& arrived, TimePoint now) {
-  for (CallPtr& call : own_) arrived.push_back(envelope_of(std::move(call), now));
-  own_.clear();
+void LocalDoor::drain(std::size_t thread, std::vector<Envelope>& arrived, TimePoint now) {
+  std::vector<CallPtr>& own = lanes_[thread].own;
+  for (CallPtr& call : own) arrived.push_back(envelope_of(std::move(call), now));
+  own.clear();
 }
 
 Envelope LocalDoor::envelope_of(CallPtr call, TimePoint now) {
@@ -66,12 +86,12 @@ Envelope LocalDoor::envelope_of(CallPtr call, TimePoint now) {
     origin.sampled =
         std::make_shared<SampledRequest>(sampler, request.caller, own ? own->host : "", request.scan->shard);
   }
-  const NodeId self = shared_.options.self;
-  return {{self, Role::client, {}}, {self, Role::router, {}}, ClientRequest{std::move(call)}};
+  const Address router = router_address(shared_.options.self, origin.thread);
+  return {{router.node, Role::client, router.shard}, router, ClientRequest{std::move(call)}};
 }
 
 void LocalDoor::reply(CallPtr call) {
-  --owed_;
+  --lanes_[call->origin.thread].owed;
   return_call(std::move(call));
 }
 

@@ -1,12 +1,12 @@
 // The port for calls from this process: those of the HTTP server and of the node's own clients.
 //
-// A call from the main thread joins the next turn without a lock. Other threads post theirs to its inbox.
+// A call from a request thread joins that thread's next turn without a lock. Other threads post theirs to the
+// inbox of the call's connection.
 #pragma once
 
 #include <atomic>
 #include <cstdint>
 #include <mutex>
-#include <thread>
 #include <vector>
 
 #include "actors/runtime/zmq/inbox.hpp"
@@ -18,32 +18,36 @@ inline constexpr std::uint8_t kLocalDoor = 2;
 
 class LocalDoor {
  public:
-  explicit LocalDoor(Shared& shared) : shared_(shared) {}
+  explicit LocalDoor(Shared& shared) : shared_(shared), lanes_(shared.options.threads) {}
 
-  /// Before this, and after refuse(), calls are answered `unavailable`.
-  void open(Inbox& main_inbox, std::thread::id main_thread);
-  void refuse();
+  /// Before this, and after refuse(), calls for that request thread are answered `unavailable`.
+  void open(std::size_t thread, Inbox& inbox);
 
   /// See ZmqWorld for both.
   rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout);
   void submit(CallPtr call);
 
-  // From the main thread:
-  bool has_calls() const { return !own_.empty(); }
-  /// Adds the calls that the main thread has submitted.
-  void drain(std::vector<Envelope>& arrived, TimePoint now);
+  // On the request thread of that number:
+  void enter(std::size_t thread);
+  void refuse(std::size_t thread);
+  bool has_calls(std::size_t thread) const { return !lanes_[thread].own.empty(); }
+  /// Adds the calls that the thread itself has submitted.
+  void drain(std::size_t thread, std::vector<Envelope>& arrived, TimePoint now);
   void reply(CallPtr call);
-  bool owes_replies() const { return owed_ > 0; }
+  bool owes_replies(std::size_t thread) const { return lanes_[thread].owed > 0; }
 
  private:
+  struct alignas(64) Lane {
+    std::vector<CallPtr> own;
+    std::atomic<std::int64_t> owed = 0;
+    std::mutex mutex;                     // for changing `inbox`, and for posting to it
+    std::atomic<Inbox*> inbox = nullptr;  // set while open
+  };
+
   Envelope envelope_of(CallPtr call, TimePoint now);
 
   Shared& shared_;
-  std::atomic<std::thread::id> main_thread_{};  // set while open
-  std::vector<CallPtr> own_;
-  std::atomic<std::int64_t> owed_ = 0;
-  std::mutex mutex_;
-  Inbox* inbox_ = nullptr;  // set while open
+  std::vector<Lane> lanes_;
 };
 
 }  // namespace dkv::runtime

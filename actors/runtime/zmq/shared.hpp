@@ -1,11 +1,15 @@
 // What all parts of one ZmqWorld share: its options, its counters, its clock and its way to log.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
+#include <mutex>
 #include <set>
 #include <string>
 #include <time.h>
+#include <vector>
 
+#include "actors/runtime/zmq/backlog.hpp"
 #include "actors/runtime/zmq_world.hpp"
 #include "topology/inner.hpp"
 
@@ -19,11 +23,32 @@ inline TimePoint boot_now() {
 
 class Authenticator;
 
+/// The cluster's founders, as the peer port knows them. Thread-safe.
+class KnownFounders {
+ public:
+  void set(const Founders& founders) {
+    const std::lock_guard lock(mutex_);
+    founders_ = founders;
+  }
+  Founders get() const {
+    const std::lock_guard lock(mutex_);
+    return founders_;
+  }
+
+ private:
+  mutable std::mutex mutex_;
+  Founders founders_;
+};
+
 struct Shared {
   ZmqWorldOptions options;
   WorldCounters counters;
   Authenticator* authenticator = nullptr;  // null if the ports are open
   std::set<std::string> unresolved{};      // host names that were reported as such; main thread only
+  KnownFounders founders{};
+  std::vector<Backlog> backlogs = std::vector<Backlog>(options.threads);  // by Origin::thread
+  /// Request threads that have not begun to stop, or still owe replies.
+  std::atomic<std::size_t> owing_threads{options.threads};
 
   /// Where it listens.
   NodeInfo self() const {

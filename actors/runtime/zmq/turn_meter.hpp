@@ -1,4 +1,5 @@
-// Records the most CPU time that one turn of a thread has used, to within a millisecond.
+// Records the time that a request thread has used, and the most CPU time of one turn, to within a
+// millisecond.
 //
 // Reading a thread's CPU clock is a system call. So short turns share one reading.
 #pragma once
@@ -12,19 +13,24 @@ namespace dkv::runtime {
 
 class TurnMeter {
  public:
-  explicit TurnMeter(Tally& longest_us) : longest_us_(longest_us) {}
+  explicit TurnMeter(ThreadMeasures& measures) : measures_(measures) {}
 
   void begin(TimePoint now) {
     began_ = now;
     if (now - read_at_ < kPrecision) return;
     read_at_ = now;
     used_before_ = thread_cpu_time();
+    measures_.cpu_us.set(in_us(used_before_));
+    measures_.busy_us.set(in_us(busy_));
   }
 
-  void end(TimePoint now) {
-    if (in_us(now - began_) <= longest_us_.value()) return;
+  /// A turn without work has only looked for some.
+  void end(TimePoint now, bool had_work) {
+    if (had_work) busy_ += now - began_;
+    Tally& longest_us = measures_.longest_turn_us;
+    if (in_us(now - began_) <= longest_us.value()) return;
     const Duration used = std::min<Duration>(thread_cpu_time() - used_before_, now - began_);
-    longest_us_.set(std::max(longest_us_.value(), in_us(used)));
+    longest_us.set(std::max(longest_us.value(), in_us(used)));
   }
 
  private:
@@ -37,7 +43,8 @@ class TurnMeter {
     return std::chrono::seconds(time.tv_sec) + std::chrono::nanoseconds(time.tv_nsec);
   }
 
-  Tally& longest_us_;
+  ThreadMeasures& measures_;
+  Duration busy_{};
   TimePoint began_{};
   TimePoint read_at_{};
   Duration used_before_{};  // as of read_at_

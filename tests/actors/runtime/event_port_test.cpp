@@ -58,16 +58,16 @@ class EventPortFrames : public ::testing::TestWithParam<std::size_t> {};
 
 TEST_P(EventPortFrames, ReachEachFollowerOfTheirShardInOrder) {
   const auto topology = make_topology(2);
-  TestWorld one(topology, kOne);
-  TestWorld two(topology, kTwo);
+  TestWorld one(topology, kOne, 500ms, nullptr, 2);
+  TestWorld two(topology, kTwo, 500ms, nullptr, 2);
   // 7 and 77: one begins like the other when it is written in decimal.
   const ShardId other{77};
   one.spawn(kMainThread, member_of(kOne), publisher(kWorldShard, GetParam()));
-  one.spawn(kMainThread, member_of(kOne, other), publisher(other, GetParam()));
+  one.spawn(request_thread_name(1), member_of(kOne, other), publisher(other, GetParam()));
   const auto frames = std::make_shared<Seen<std::string>>();
   const auto other_frames = std::make_shared<Seen<std::string>>();
   two.spawn(kMainThread, member_of(kTwo), follower(kOne, frames));
-  two.spawn(kMainThread, member_of(kTwo, other), follower(kOne, other_frames));
+  two.spawn(request_thread_name(1), member_of(kTwo, other), follower(kOne, other_frames));
   one.start();
   two.start();
   constexpr std::size_t kCount = 20;

@@ -38,6 +38,24 @@ TEST(Inbox, WakesWhoWaitsForEachMessage) {
   for (std::thread& poster : posters) poster.join();
 }
 
+TEST(Inbox, KeepsRoomForLeasesWhenCallsAndFramesHaveFilledIt) {
+  constexpr std::size_t kBytes = 100'000;
+  const Message frame = EventFrame{std::make_shared<const std::string>(kBytes, 'x')};
+  const Message heartbeat = EventFrame{FramePacker().finish(ShardId{1}, Epoch{1}, {}, {})};
+  Inbox inbox(kBytes);
+  EXPECT_TRUE(inbox.has_room(frame));
+  inbox.post({{}, {}, frame});
+  EXPECT_FALSE(inbox.has_room(frame));
+  EXPECT_FALSE(inbox.has_room(ClientRequest()));
+  EXPECT_TRUE(inbox.has_room(heartbeat));
+  EXPECT_TRUE(inbox.has_room(peer::LeaseGrant{}));
+  inbox.post({{}, {}, frame});
+  EXPECT_FALSE(inbox.has_room(heartbeat));
+  std::vector<Envelope> arrived;
+  inbox.take(arrived);
+  EXPECT_TRUE(inbox.has_room(frame));
+}
+
 TEST(Inbox, WakesForAnOrder) {
   Inbox inbox;
   bool is_done = false;

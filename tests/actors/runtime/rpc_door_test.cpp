@@ -441,13 +441,28 @@ TEST_F(RpcDoor, SaysSoWhenARequestIsALittleTooLarge) {
   EXPECT_EQ(error_of(client.receive_reply()), Errc::too_large);
 }
 
+/// The port and its only door, without a thread.
+struct PortAndDoor : runtime::RpcDoor {
+  PortAndDoor(runtime::Shared& shared, std::unique_ptr<runtime::RpcPort> given)
+      : runtime::RpcDoor(shared, 0, *given), port(std::move(given)) {
+    port->attach(*this, inbox);
+  }
+  Result<void> bind() const { return port->bind(); }
+  void drain(std::vector<Envelope>& arrived) {
+    port->drain();
+    runtime::RpcDoor::drain(arrived);
+  }
+
+  std::unique_ptr<runtime::RpcPort> port;
+  runtime::Inbox inbox;
+};
+
 /// Whether a reply of so many bytes arrives when the door goes before the client, which asks on, has it.
 bool arrives_at_the_end(std::size_t bytes, std::launch reads) {
   const TopologyPtr topology = make_topology();
   runtime::Shared shared{{kSelf, topology, {}}, {}};
   auto context = runtime::make_context();
-  const runtime::CallScheduler scheduler(*shared.options.measures);
-  auto door = std::make_unique<runtime::RpcDoor>(context, shared, scheduler);
+  auto door = std::make_unique<PortAndDoor>(shared, std::make_unique<runtime::RpcPort>(context, shared));
   EXPECT_TRUE(door->bind());
   const std::string request = BareClient::message(rpc::encode(get_request(1, "k")));
   BareClient client(topology->nodes.front().rpc, request);
@@ -488,8 +503,7 @@ TEST(RpcDoorAlone, TakesWhatAClientHadSentBeforeItLeftWithoutItsReplies) {
   const TopologyPtr topology = make_topology();
   runtime::Shared shared{{kSelf, topology, {}}, {}};
   auto context = runtime::make_context();
-  const runtime::CallScheduler scheduler(*shared.options.measures);
-  runtime::RpcDoor door(context, shared, scheduler);
+  PortAndDoor door(shared, std::make_unique<runtime::RpcPort>(context, shared));
   ASSERT_TRUE(door.bind());
   const std::string request = BareClient::message(rpc::encode(get_request(1, "k")));
   std::vector<Envelope> arrived;

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include "actors/runtime/zmq/rpc/return_address.hpp"
+
 namespace dkv::runtime {
 namespace {
 
@@ -13,7 +15,7 @@ class UncheckedScan : public testing::Test {
     topology.shards.emplace_back().id = shard;
     topology.shards.front().since = shard == ShardId{1} ? 0 : 5;
     topology.shards.front().gained = Epoch{9};
-    guard_.learn(topology);
+    guard_.learn(topology, newest_);
   }
   Errc scan(bool checks_coverage = false) {
     auto what = std::make_shared<rpc::Scan>();
@@ -22,6 +24,7 @@ class UncheckedScan : public testing::Test {
     rpc::Request request;
     request.type = rpc::Type::scan;
     request.scan = what;
+    newest_ = serial_of(client_);
     auto refusal = guard_.check(client_, request);
     if (!refusal) refusal = guard_.check(client_, {1, rpc::ScanReply{}}, now_);
     return refusal ? refusal->code : Errc::ok;
@@ -32,6 +35,7 @@ class UncheckedScan : public testing::Test {
 
   ScanGuard guard_;
   std::string client_{"\0\xff\xff\xff\xff", 5};  // the last routing id before libzmq's counter wraps
+  std::optional<std::uint32_t> newest_;
   TimePoint now_{};
 };
 
@@ -54,7 +58,7 @@ TEST_F(UncheckedScan, IsOnlyDelayedOnANewConnection) {
 }
 
 TEST_F(UncheckedScan, TellsOldConnectionsFromNewByAnyRoutingId) {
-  guard_.check(client_, rpc::Request{});
+  newest_ = serial_of(client_);
   guard_.check("old", rpc::Request{});
   move_slots_to(ShardId{1});
   for (const std::string& routing_id : {std::string(5, '\0'), std::string("new"), std::string("old")}) {

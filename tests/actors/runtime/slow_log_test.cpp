@@ -24,7 +24,9 @@ class SlowLogTest : public testing::Test {
       return ShardId{};
     });
   }
-  SlowReport report(rpc::SlowDetail detail = rpc::SlowDetail::keys) { return log_.report({}, detail, now_); }
+  SlowReport report(rpc::SlowDetail detail = rpc::SlowDetail::keys) {
+    return log_.report(Measures(), detail, now_);
+  }
 
   std::vector<std::string> lines_;
   SlowLog log_{{}, [this](const std::string& line) { lines_.push_back(line); }};

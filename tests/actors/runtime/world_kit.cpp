@@ -128,19 +128,17 @@ Address member_of(NodeId node, ShardId shard) { return {node, Role::member, shar
 Address log_of(NodeId node, ShardId shard) { return {node, Role::log, shard}; }
 
 TestWorld::TestWorld(TopologyPtr topology_in, NodeId self_in, std::chrono::milliseconds grace,
-                     std::shared_ptr<AccessControl> access)
+                     std::shared_ptr<AccessControl> access, std::size_t threads)
     : topology(std::move(topology_in)),
       self(self_in),
-      world({self,
-             topology,
-             [kept = lines](LogLevel, std::string_view text) { kept->add(std::string(text)); },
-             grace,
-             {},
-             std::make_shared<Measures>(),
-             {},
-             {},
-             {},
-             std::move(access)}) {}
+      measures(std::make_shared<Measures>(threads)),
+      world({.self = self,
+             .topology = topology,
+             .log = [kept = lines](LogLevel, std::string_view text) { kept->add(std::string(text)); },
+             .stop_grace = grace,
+             .measures = measures,
+             .access = std::move(access),
+             .threads = threads}) {}
 
 void TestWorld::start() {
   const auto started = world.start();

@@ -86,7 +86,7 @@ inline const Address kClient{kSelf, Role::client, {}};
 class TestWorld {
  public:
   explicit TestWorld(TopologyPtr topology, NodeId self = NodeId{1}, std::chrono::milliseconds grace = 500ms,
-                     std::shared_ptr<AccessControl> access = nullptr);
+                     std::shared_ptr<AccessControl> access = nullptr, std::size_t threads = 1);
 
   void spawn(const std::string& thread, const Address& address, Script script) {
     world.spawn(thread, address, actor(std::move(script)));
@@ -99,6 +99,7 @@ class TestWorld {
   TopologyPtr topology;
   NodeId self;
   std::shared_ptr<Seen<std::string>> lines = std::make_shared<Seen<std::string>>();
+  std::shared_ptr<Measures> measures;
   ZmqWorld world;
 };
 

@@ -59,6 +59,7 @@ void EventPort::publish(const FrameBytes& frame) {
     DKV_ASSERT(large.has_value());
     return publish(FramePacker().finish(large->shard, large->epoch, large->last(), large->commit));
   }
+  const std::lock_guard lock(publishing_);
   // PUB never reports a full queue: it drops the frame for that subscriber.
   if (frame->size() < kMinCountedBytes) {
     send_part(publisher_, copied_message(*frame));
@@ -127,6 +128,7 @@ void EventPort::follow_connection(Subscription& subscription) {
 void EventPort::tidy() {
   if (guard_ != nullptr) guard_->disconnect_dropped_keys();
   for (Subscription& one : subscriptions_) connect(one);
+  const std::lock_guard lock(publishing_);
   poll_events(publisher_);
 }
 

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <memory>
+#include <mutex>
 #include <optional>
 #include <string>
 #include <vector>
@@ -28,6 +29,7 @@ class EventPort {
 
   Result<void> bind();
   void add_awaited(std::vector<Awaited*>& all);
+  /// Any thread. The other functions are for the main thread.
   void publish(const FrameBytes& frame);
 
   /// From now on, and until the member has left, `node`'s frames of its shard come to it, wherever the newest
@@ -65,6 +67,7 @@ class EventPort {
   Shared& shared_;
   const PeerAdmission& admission_;
   TopologyPtr topology_;
+  std::mutex publishing_;  // guards publisher_ and unsent_
   zmq::socket_t publisher_;
   PortGuard* guard_;  // null if the port is open
   std::shared_ptr<QueuedBytes> unread_ = std::make_shared<QueuedBytes>();

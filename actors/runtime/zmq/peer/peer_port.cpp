@@ -140,6 +140,7 @@ PeerPort::PeerPort(zmq::context_t& context, Shared& shared)
       guard_(guard_port(shared, socket_, "peer", PortGuard::Admits::nodes)),
       admission_(first_admission(shared.options)) {
   use_nodes_of(*shared.options.topology);
+  shared.founders.set(admission_.identity().founders);
 }
 
 Result<void> PeerPort::bind() { return bind_socket(socket_, shared_.self().peer, "peer"); }
@@ -195,6 +196,7 @@ peer::Identity PeerPort::identity_for(NodeId node) const {
 
 void PeerPort::publish_identity(const ClusterIdentity& before) {
   const ClusterIdentity& identity = admission_.identity();
+  shared_.founders.set(identity.founders);
   if (shared_.options.on_identity) shared_.options.on_identity(identity);
   if (identity.founders == before.founders && identity.is_blank() == before.is_blank()) return;
   for (auto& [node, link] : outgoing_) {

@@ -34,7 +34,7 @@ class RecentClients {
     client.routing_id = routing_id;
     client.address = peer_address_of(message);
     client.user.clear();
-    // The port waits until a sender's earlier calls have run, so it must not share a sender with HTTP.
+    // It is not the same sender over HTTP, whose calls would pass those that the door holds back.
     client.sender = ~std::hash<std::string_view>()(is_secure ? public_key_of(message) : client.address);
     client.has_left = is_generated(routing_id) ? std::make_shared<std::atomic<bool>>(false) : nullptr;
     return client;

@@ -13,7 +13,9 @@ namespace dkv::runtime {
 
 class ReplyBudget {
  public:
-  explicit ReplyBudget(std::size_t max_total_bytes) : max_total_bytes_(max_total_bytes) {}
+  /// Several budgets may share `total`.
+  ReplyBudget(std::shared_ptr<QueuedBytes> total, std::size_t max_total_bytes)
+      : max_total_bytes_(max_total_bytes), total_(std::move(total)) {}
 
   /// The message for `reply`, charged to the connection of the return address until libzmq releases it.
   /// Returns nothing if the connection has too many bytes unread.
@@ -23,7 +25,7 @@ class ReplyBudget {
   const std::shared_ptr<QueuedBytes>& unread_by(std::string_view routing_id);
 
   std::size_t max_total_bytes_;
-  std::shared_ptr<QueuedBytes> total_ = std::make_shared<QueuedBytes>();
+  std::shared_ptr<QueuedBytes> total_;
   std::map<std::string, std::shared_ptr<QueuedBytes>, std::less<>> connections_;
   std::size_t prune_at_ = 0;  // the size at which connections without unread replies are removed
 };

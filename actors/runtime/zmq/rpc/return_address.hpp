@@ -8,6 +8,8 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -33,6 +35,19 @@ inline std::string_view pop_address_part(std::string_view& address) {
 
 /// libzmq names a connection with a zero byte and a 32-bit counter, unless the client chose a routing id.
 inline bool is_generated(std::string_view routing_id) { return routing_id.size() == 5 && routing_id[0] == 0; }
+
+/// The counter in a generated routing id, which is big-endian.
+inline std::optional<std::uint32_t> serial_of(std::string_view routing_id) {
+  if (!is_generated(routing_id)) return std::nullopt;
+  std::uint32_t serial = 0;
+  for (const char byte : routing_id) serial = serial << 8 | static_cast<unsigned char>(byte);
+  return serial;
+}
+
+/// The counter starts at a random value and wraps around.
+inline bool is_later(std::uint32_t serial, std::optional<std::uint32_t> other) {
+  return !other || static_cast<std::int32_t>(serial - *other) > 0;
+}
 
 inline std::string_view routing_id_of(std::string_view address) { return pop_address_part(address); }
 

@@ -1,14 +1,10 @@
 #include "actors/runtime/zmq/rpc/rpc_door.hpp"
 
-#include <algorithm>
-#include <cstring>
+#include <functional>
 #include <utility>
 
 #include "actors/runtime/zmq/rpc/return_address.hpp"
-#include "actors/runtime/zmq/socket/authenticator.hpp"
-#include "actors/runtime/zmq/socket/sockets.hpp"
 #include "messages/authorizer.hpp"
-#include "messages/limits.hpp"
 #include "messages/value_buffers.hpp"
 #include "topology/access/access_control.hpp"
 #include "topology/access/keys.hpp"
@@ -17,27 +13,9 @@ namespace dkv::runtime {
 
 namespace {
 
-constexpr SocketOptions kRpcSocket{
-    .type = zmq::socket_type::router,
-    // A request slightly over the limit gets an error from the codec, and keeps its connection.
-    .max_part_bytes = kMaxRequestBytes + (std::size_t{64} << 10),
-    // All replies to a pipelining client may leave in one turn. ReplyBudget limits the bytes.
-    .send_queue = 65'536,
-    .linger = 200ms,
-};
-
-/// A smaller message shares libzmq's receive buffer, and would keep all of it allocated.
-constexpr std::size_t kReceiveBufferBytes = 8'192;
-
 /// Replies leave at the end of a turn. In short turns, libzmq and the clients work on the first replies while
 /// this thread executes the next requests.
 constexpr std::size_t kOperationsPerTurn = 512;
-/// Before it is known how long they take, these count as one operation, and a scan as so many.
-constexpr std::size_t kBytesPerOperation = 2'048;
-constexpr std::size_t kOperationsPerScan = 64;
-
-constexpr const char* kClientStalled = "dropped an rpc reply: the client is not reading";
-constexpr const char* kClientGone = "dropped an rpc reply: the client disconnected";
 
 /// The bytes of `body`, and their new owner. `body` stays valid.
 std::pair<std::string_view, std::shared_ptr<const void>> retain(zmq::message_t& body) {
@@ -52,49 +30,52 @@ std::pair<std::string_view, std::shared_ptr<const void>> retain(zmq::message_t& 
   return {bytes, std::move(kept)};
 }
 
-std::size_t memory_of(const zmq::message_t& body) { return std::max(body.size(), kReceiveBufferBytes); }
-
-bool fits_address(const zmq::message_t& part) { return part.size() <= kMaxAddressPartBytes; }
-
 }  // namespace
 
-RpcDoor::RpcDoor(zmq::context_t& context, Shared& shared, const CallScheduler& scheduler)
+RpcDoor::RpcDoor(Shared& shared, std::size_t thread, RpcPort& port)
     : shared_(shared),
-      scheduler_(scheduler),
-      socket_(make_socket(context, kRpcSocket)),
-      guard_(guard_port(shared, socket_, "rpc", PortGuard::Admits::users_and_nodes)),
-      reader_(socket_, kMaxEnvelopeParts + 2),
-      budget_(shared.options.queues.reply_bytes) {
-  socket_.set(zmq::sockopt::rcvhwm, static_cast<int>(shared.options.queues.received_messages));
-  socket_.set(zmq::sockopt::router_mandatory, true);
-  learn(*shared_.options.topology);
+      thread_(thread),
+      port_(port),
+      backlog_(shared.backlogs.at(thread)),
+      budget_(port.unread(), shared.options.queues.reply_bytes) {
+  learn(*shared_.options.topology, std::nullopt);
 }
 
-Result<void> RpcDoor::bind() { return bind_socket(socket_, shared_.self().rpc, "rpc"); }
-
-void RpcDoor::learn(const Topology& topology) {
-  scans_.learn(topology);
+void RpcDoor::learn(const Topology& topology, std::optional<std::uint32_t> newest_serial) {
+  scans_.learn(topology, newest_serial);
   shard_names_.clear();
   for (const ShardInfo& shard : topology.shards) shard_names_.emplace(shard.id, shard.name);
 }
 
 void RpcDoor::drain(std::vector<Envelope>& arrived) {
-  const TimePoint now = boot_now();
   turn_cost_ = 0;
-  reader_.read_burst([&](MessageParts parts) { receive(parts, now, arrived); },
-                     [&] { return read_ahead_bytes_ < shared_.options.queues.reply_bytes / 2; });
+  for (RpcRequest& request : new_requests_) receive(request, arrived);
+  new_requests_.clear();
   take_read_ahead(arrived);
 }
 
-/// A sender's requests stay here until its earlier ones have run, which bounds the scheduler's queue.
+void RpcDoor::receive(RpcRequest& request, std::vector<Envelope>& arrived) {
+  const std::string_view routing_id = routing_id_of(request.address);
+  const std::size_t connection = std::hash<std::string_view>()(routing_id);
+  const auto& client = clients_.note(routing_id, request.body, port_.is_secure());
+  Received received{std::move(request), client.sender, client.has_left};
+  if (read_ahead_.empty() && turn_cost_ < kOperationsPerTurn && backlog_.has_room(client.sender))
+    return take_request(received, arrived);
+  read_ahead_.push(client.sender, std::move(received), connection);
+}
+
+std::optional<std::uint64_t> RpcDoor::next_sender() const {
+  return read_ahead_.next([&](std::uint64_t sender) { return backlog_.has_room(sender); });
+}
+
 void RpcDoor::take_read_ahead(std::vector<Envelope>& arrived) {
   while (turn_cost_ < kOperationsPerTurn) {
-    const auto sender = read_ahead_.next([&](std::uint64_t one) { return !scheduler_.has_calls_of(one); });
+    const auto sender = next_sender();
     if (!sender) return;
     Received received = read_ahead_.pop(*sender);
-    read_ahead_bytes_ -= memory_of(received.body);
     if (received.has_left && *received.has_left) {
-      shared_.options.measures->threads[0].dropped_calls.add();
+      port_.release(received.request);
+      shared_.options.measures->threads[thread_].dropped_calls.add();
       continue;
     }
     const std::size_t before = turn_cost_;
@@ -103,36 +84,15 @@ void RpcDoor::take_read_ahead(std::vector<Envelope>& arrived) {
   }
 }
 
-void RpcDoor::receive(MessageParts parts, TimePoint now, std::vector<Envelope>& arrived) {
-  if (parts.size() < 2 || !fits_address(parts.front())) {  // no ZeroMQ library sends this
-    ++shared_.counters.requests_refused;
-    return;
-  }
-  std::string address;
-  append_address_part(address, parts.front().to_string_view());
-  if (guard_ != nullptr && !is_generated(routing_id_of(address))) {
-    const ConnectionId connection = connection_of(parts.back());
-    append_address_part(address, {reinterpret_cast<const char*>(&connection), sizeof connection});
-  }
-  const MessageParts envelope = parts.subspan(1, parts.size() - 2);
-  if (envelope.size() > kMaxEnvelopeParts || !std::all_of(envelope.begin(), envelope.end(), fits_address)) {
+void RpcDoor::take_request(Received& received, std::vector<Envelope>& arrived) {
+  port_.release(received.request);
+  std::string& address = received.request.address;
+  zmq::message_t& body = received.request.body;
+  if (!received.request.has_valid_envelope) {
     return refuse(std::move(address), 0,
                   {Errc::bad_request,
                    "a request must be one message part, after at most 8 envelope parts of up to 255 bytes"});
   }
-  for (const zmq::message_t& part : envelope) append_address_part(address, part.to_string_view());
-  const std::string_view routing_id = parts.front().to_string_view();
-  const auto& client = clients_.note(routing_id, parts.back(), guard_ != nullptr);
-  Received received{std::move(address), std::move(parts.back()), now, client.sender, client.has_left};
-  if (read_ahead_.empty() && turn_cost_ < kOperationsPerTurn && !scheduler_.has_calls_of(client.sender))
-    return take_request(received, arrived);
-  read_ahead_bytes_ += memory_of(received.body);
-  read_ahead_.push(client.sender, std::move(received), std::hash<std::string_view>()(routing_id));
-}
-
-void RpcDoor::take_request(Received& received, std::vector<Envelope>& arrived) {
-  std::string& address = received.address;
-  zmq::message_t& body = received.body;
   turn_cost_ += 1 + body.size() / kBytesPerOperation;
   auto [bytes, owner] = retain(body);
   std::uint64_t request_id = 0;
@@ -155,13 +115,14 @@ void RpcDoor::take_request(Received& received, std::vector<Envelope>& arrived) {
   if (request->scan || request->maintenance) turn_cost_ += kOperationsPerScan;
   if (!request->operations.empty()) turn_cost_ += request->operations.size() - 1;
   Origin origin{kRpcDoor,      std::move(address), asked_by(*request),
-                received.came, std::move(typed),   RequestSummary(*request)};
+                received.request.came, std::move(typed),   RequestSummary(*request)};
+  origin.thread = static_cast<std::uint8_t>(thread_);
   origin.sender = received.sender;
   origin.abandoned = std::move(received.has_left);
   if (shared_.options.sampler->is_on()) origin.sampled = sample(*request, body);
   ++owed_;
-  arrived.push_back({Address{shared_.options.self, Role::client, {}},
-                     Address{shared_.options.self, Role::router, {}},
+  const Address router = router_address(shared_.options.self, thread_);
+  arrived.push_back({Address{router.node, Role::client, router.shard}, router,
                      ClientRequest{std::move(origin), std::move(*request)}});
 }
 
@@ -180,7 +141,7 @@ std::shared_ptr<const SampledRequest> RpcDoor::sample(const rpc::Request& reques
 Result<void> RpcDoor::identify(std::string_view routing_id, const zmq::message_t& body,
                                rpc::Request& request) {
   AccessControl& access = *shared_.options.access;
-  if (guard_ != nullptr) {
+  if (port_.is_secure()) {
     auto caller = access.by_key(public_key_of(body));
     if (!caller) {
       access.log_refusal("rpc", peer_address_of(body), caller.error().message);
@@ -232,38 +193,9 @@ void RpcDoor::queue_reply(std::string address, const rpc::Reply& reply) {
                        "reply discarded: too many unread replies; read them, then retry"};
     body = budget_.admit(address, rpc::encode(rpc::Reply{reply.request_id, unread}));
   }
-  if (!body) return drop(kClientStalled);
-  replies_.push_back({std::move(address), std::move(*body)});
-}
-
-void RpcDoor::flush() {
-  if (replies_.empty()) return;
-  for (QueuedReply& queued : replies_) {
-    std::string_view rest = queued.address;
-    const std::string_view routing_id = pop_address_part(rest);
-    SendResult result = has_left(routing_id, rest) ? SendResult::unreachable
-                                                   : send_part(socket_, copied_message(routing_id), true);
-    while (!rest.empty() && result == SendResult::queued)
-      result = send_part(socket_, copied_message(pop_address_part(rest)), true);
-    if (result == SendResult::queued) result = send_part(socket_, std::move(queued.body));
-    if (result == SendResult::unreachable) clients_.note_left(routing_id);
-    if (result != SendResult::queued) drop(result == SendResult::full ? kClientStalled : kClientGone);
-  }
-  replies_.clear();
-  awaited().touched();
-}
-
-bool RpcDoor::has_left(std::string_view routing_id, std::string_view& rest_of_address) {
-  if (guard_ == nullptr || is_generated(routing_id)) return false;
-  ConnectionId connection;
-  std::memcpy(&connection, pop_address_part(rest_of_address).data(), sizeof connection);
-  guard_->catch_up();
-  return !guard_->is_open(connection);
-}
-
-void RpcDoor::drop(const char* why) {
+  if (body) return replies_.push_back({std::move(address), std::move(*body)});
   ++shared_.counters.replies_dropped;
-  dropped_.say(shared_, why);
+  dropped_.say(shared_, kClientStalled);
 }
 
 }  // namespace dkv::runtime

@@ -1,71 +1,71 @@
-// The `rpc` port: a ROUTER socket for DEALER and REQ clients, and for proxies. Requests go to the router
-// actor, and malformed ones are answered here. A client that does not read loses its replies and delays
-// nobody else.
+// The rpc connections of one request thread. Requests go to its router actor, and malformed ones are answered
+// here. A client that does not read loses its replies and delays nobody else.
 //
-// libzmq takes connections in turn, whoever they belong to. So the port reads ahead of the requests that it
-// hands in, and lets their senders take turns.
+// libzmq takes connections in turn, whoever they belong to. So the port reads ahead of the requests that a
+// door hands in, and the door lets their senders take turns.
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
-#include "actors/runtime/zmq/call_scheduler.hpp"
+#include "actors/runtime/fair_queue.hpp"
+#include "actors/runtime/move_behind.hpp"
 #include "actors/runtime/zmq/rpc/range_deletes.hpp"
 #include "actors/runtime/zmq/rpc/recent_clients.hpp"
 #include "actors/runtime/zmq/rpc/reply_budget.hpp"
+#include "actors/runtime/zmq/rpc/rpc_port.hpp"
 #include "actors/runtime/zmq/rpc/scan_guard.hpp"
 #include "actors/runtime/zmq/shared.hpp"
-#include "actors/runtime/zmq/socket/message_reader.hpp"
-#include "actors/runtime/zmq/socket/port_guard.hpp"
 
 namespace dkv::runtime {
 
 inline constexpr std::uint8_t kRpcDoor = 1;
 
+/// A smaller message shares libzmq's receive buffer, and would keep all of it allocated.
+inline constexpr std::size_t kReceiveBufferBytes = 8'192;
+inline constexpr const char* kClientStalled = "dropped an rpc reply: the client is not reading";
+
 class RpcDoor {
  public:
-  RpcDoor(zmq::context_t& context, Shared& shared, const CallScheduler& scheduler);
+  RpcDoor(Shared& shared, std::size_t thread, RpcPort& port);
 
-  Result<void> bind();
-  Awaited& awaited() { return reader_.awaited(); }
-  void learn(const Topology& topology);
+  // For the port:
+  /// `newest_serial`: see ScanGuard::learn().
+  void learn(const Topology& topology, std::optional<std::uint32_t> newest_serial);
+  void add(std::vector<RpcRequest>& requests) { move_behind(new_requests_, requests); }
+  void note_left(std::string_view routing_id) { clients_.note_left(routing_id); }
 
-  /// One burst of requests, appended to `arrived`.
+  /// Appends the requests of one turn to `arrived`.
   void drain(std::vector<Envelope>& arrived);
-  /// Whether drain() has requests that it has read already.
-  bool has_requests() const { return !read_ahead_.empty(); }
+  bool has_requests() const { return !new_requests_.empty() || !read_ahead_.empty(); }
+  /// False if all of them wait for earlier calls of their senders.
+  bool can_drain() const { return !new_requests_.empty() || next_sender().has_value(); }
   /// Queues the reply until flush().
   void reply(Call& call);
   /// The sender of a request, or null if it is no longer known.
   const RecentClients::Client* client_of(const Origin& origin) const {
     return clients_.find(routing_id_of(origin.connection));
   }
-  /// Passes the queued replies to libzmq together, so that its I/O thread wakes once.
-  void flush();
-  /// Requests that were read, less the replies that were handed out.
-  std::uint64_t owed() const { return owed_ + read_ahead_.size(); }
+  void flush() {
+    if (!replies_.empty()) port_.send(thread_, replies_);
+  }
+  bool owes_replies() const { return owed_ > 0 || has_requests(); }
   /// From now on, drain() answers requests with `unavailable`. They must still be read: closing a connection
   /// with unread input discards the replies in transit.
   void refuse_requests() { is_stopping_ = true; }
 
  private:
-  struct QueuedReply {
-    std::string address;
-    zmq::message_t body;
-  };
-
-  /// A request that is not decoded yet.
   struct Received {
-    std::string address;
-    zmq::message_t body;
-    TimePoint came;
+    RpcRequest request;
     std::uint64_t sender;
     std::shared_ptr<const std::atomic<bool>> has_left;
   };
 
-  void receive(MessageParts parts, TimePoint now, std::vector<Envelope>& arrived);
+  void receive(RpcRequest& request, std::vector<Envelope>& arrived);
+  std::optional<std::uint64_t> next_sender() const;
   void take_read_ahead(std::vector<Envelope>& arrived);
   void take_request(Received& received, std::vector<Envelope>& arrived);
   /// On a node with credentials: sets the request's caller, scopes its client id, and writes the audit log.
@@ -73,25 +73,21 @@ class RpcDoor {
   Result<void> identify(std::string_view routing_id, const zmq::message_t& body, rpc::Request& request);
   /// Null for a request that `top` does not count here.
   std::shared_ptr<const SampledRequest> sample(const rpc::Request& request, const zmq::message_t& body) const;
-  /// Whether a reply must be dropped because another client may have its routing id by now.
-  bool has_left(std::string_view routing_id, std::string_view& rest_of_address);
   void refuse(std::string address, std::uint64_t request_id, Error error);
   void queue_reply(std::string address, const rpc::Reply& reply);
-  void drop(const char* why);
 
   Shared& shared_;
-  const CallScheduler& scheduler_;
-  zmq::socket_t socket_;
-  PortGuard* guard_;  // null if the port is open
-  MessageReader reader_;
+  const std::size_t thread_;
+  RpcPort& port_;
+  const Backlog& backlog_;
   std::map<ShardId, std::string> shard_names_;  // for the audit log
   RangeDeletes range_deletes_;                  // likewise
   RecentClients clients_;
+  std::vector<RpcRequest> new_requests_;
   FairQueue<Received> read_ahead_;
-  std::size_t read_ahead_bytes_ = 0;
   std::size_t turn_cost_ = 0;  // of the requests that this turn has taken, in operations
   ReplyBudget budget_;
-  std::vector<QueuedReply> replies_;
+  std::vector<RpcReply> replies_;
   ScanGuard scans_;
   Complaint dropped_;
   std::uint64_t owed_ = 0;

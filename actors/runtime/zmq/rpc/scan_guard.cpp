@@ -19,19 +19,6 @@ Error scan_must_restart() {
           "repeat it with a new client object, or upgrade the client"};
 }
 
-/// The counter in a generated routing id, which is big-endian.
-std::optional<std::uint32_t> serial_of(std::string_view routing_id) {
-  if (!is_generated(routing_id)) return std::nullopt;
-  std::uint32_t serial = 0;
-  for (const char byte : routing_id) serial = serial << 8 | static_cast<unsigned char>(byte);
-  return serial;
-}
-
-/// The counter starts at a random value and wraps around.
-bool is_later(std::uint32_t serial, std::optional<std::uint32_t> other) {
-  return !other || static_cast<std::int32_t>(serial - *other) > 0;
-}
-
 }  // namespace
 
 ScanGuard::ClientState& ScanGuard::state_of(std::string_view routing_id) {
@@ -46,13 +33,13 @@ ScanGuard::ClientState& ScanGuard::state_of(std::string_view routing_id) {
   return recent_.emplace(routing_id, state).first->second;
 }
 
-void ScanGuard::learn(const Topology& topology) {
+void ScanGuard::learn(const Topology& topology, std::optional<std::uint32_t> newest_serial) {
   if (!topology.shards.empty() && topology.shards.front().since != 0)
     replaced_below_ = topology.shards.front().id;
   const std::uint64_t before = moved_in_;
   for (const ShardInfo& shard : topology.shards) moved_in_ = std::max(moved_in_, shard.gained.value);
   if (moved_in_ == before) return;
-  newest_before_move_ = newest_;
+  newest_before_move_ = newest_serial;
   for (Clients* clients : {&recent_, &older_}) {
     for (auto& [routing_id, state] : *clients)
       state = {.checks_coverage = state.checks_coverage, .predates_move = true};
@@ -60,11 +47,7 @@ void ScanGuard::learn(const Topology& topology) {
 }
 
 std::optional<Error> ScanGuard::check(std::string_view from, const rpc::Request& request) {
-  if (const auto serial = serial_of(from); !serial) {
-    state_of(from);  // only its entry can show that this connection predates a move
-  } else if (is_later(*serial, newest_)) {
-    newest_ = serial;
-  }
+  if (!is_generated(from)) state_of(from);  // only its entry can show that this connection predates a move
   if (request.type != rpc::Type::scan) return std::nullopt;
   if (request.scan->checks_coverage) {
     state_of(from).checks_coverage = true;

@@ -27,8 +27,9 @@ class ScanGuard {
   /// as new.
   static constexpr std::size_t kMaxClients = 32'768;
 
-  /// Must see a topology before any page that was read under it.
-  void learn(const Topology& topology);
+  /// Must see a topology before any page that was read under it. `newest_serial`: of the newest connection
+  /// that has sent a request to the port.
+  void learn(const Topology& topology, std::optional<std::uint32_t> newest_serial);
   /// Each returns the error to send instead, if there is one. `from` and `to` are routing ids.
   std::optional<Error> check(std::string_view from, const rpc::Request& request);
   std::optional<Error> check(std::string_view to, const rpc::Reply& reply, TimePoint now);
@@ -49,7 +50,6 @@ class ScanGuard {
 
   std::uint64_t moved_in_ = 0;  // the topology version in which slots last moved; 0: never
   ShardId replaced_below_{};    // a client that asks for a lower shard may know no shard that still exists
-  std::optional<std::uint32_t> newest_;  // the serial number of a routing id that libzmq generated
   std::optional<std::uint32_t> newest_before_move_;
   Clients recent_;
   Clients older_;  // replaced by recent_ when that is full

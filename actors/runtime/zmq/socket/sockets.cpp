@@ -30,6 +30,11 @@ constexpr int kIoThreads = 2;
 constexpr int kMaxSockets = 16'384;
 constexpr int kListenBacklog = 1'024;
 
+int client_threads(std::size_t request_threads) {
+  constexpr std::size_t kRequestThreadsEach = 4;
+  return request_threads == 1 ? 0 : static_cast<int>((request_threads - 1) / kRequestThreadsEach + 1);
+}
+
 /// A signal can interrupt even a libzmq call that does not wait.
 template <class Call>
 auto retry_interrupted(const Call& call) {
@@ -50,9 +55,15 @@ std::string prepare_address(zmq::socket_t& socket, const std::string& endpoint) 
 
 }  // namespace
 
-zmq::context_t make_context() {
+zmq::context_t make_context(std::size_t request_threads) {
   defer_errors_of_paused_connections();
-  return zmq::context_t(kIoThreads, kMaxSockets);
+  return zmq::context_t(kIoThreads + client_threads(request_threads), kMaxSockets);
+}
+
+void use_client_threads(zmq::socket_t& socket, std::size_t request_threads, bool only_one) {
+  const int count = client_threads(request_threads);
+  if (count == 0) return;
+  socket.set(zmq::sockopt::affinity, ((std::uint64_t{1} << (only_one ? 1 : count)) - 1) << kIoThreads);
 }
 
 zmq::socket_t make_socket(zmq::context_t& context, const SocketOptions& options) {

@@ -17,8 +17,10 @@ enum class IoThread : std::uint8_t { shards = 1, watchers = 2 };
 
 inline constexpr std::chrono::milliseconds kHandshakeTimeout{3'000};
 
-/// A context with one thread for each IoThread.
-zmq::context_t make_context();
+/// A context with one thread for each IoThread. With several request threads, it has more for rpc clients.
+zmq::context_t make_context(std::size_t request_threads = 1);
+/// Gives the socket's later connections to those, if the context has them, or only to the first of them.
+void use_client_threads(zmq::socket_t& socket, std::size_t request_threads, bool only_one);
 
 struct SocketOptions {
   zmq::socket_type type;
