@@ -469,7 +469,7 @@ void add_keeper_notice(const ClusterView& view, Findings& notices) {
                     keeper + " " + others[0] + " " + others[1]);
 }
 
-/// Both normally pass by themselves.
+/// These often pass by themselves.
 void add_capacity_notices(const Answer& node, Findings& notices) {
   constexpr std::uint64_t kNotableUnusedBytes = std::uint64_t{128} << 20;
   if (!node.status || !node.status->usage) return;
@@ -479,6 +479,8 @@ void add_capacity_notices(const Answer& node, Findings& notices) {
                       " of memory, above its budget of " + format_size(usage.memory_budget) +
                       ". If this lasts, raise --memory or move shards to other nodes.");
   }
+  if (const auto& threads = node.status->threads; threads && !threads->advice.empty())
+    notices.push_back("On node " + name + ", " + threads->advice);
   for (const MemberStatus& member : node.status->members) {
     const ShardUsage& usage = member.usage;
     if (usage.is_compacting || is_damaged(member) ||

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "actors/runtime/measures.hpp"
+#include "actors/runtime/request_thread.hpp"
 #include "gateway/diagnosis/moves.hpp"
 #include "gateway/diagnosis/primary_spread.hpp"
 #include "gateway/diagnosis/quota_findings.hpp"
@@ -87,6 +88,20 @@ Report report_node_usage(const NodeUsage& usage) {
           {"memory_budget_bytes", usage.memory_budget}};
 }
 
+Report report_threads(const std::vector<ThreadStatus>& threads) {
+  Report json = Report::array();
+  for (const ThreadStatus& thread : threads) {
+    json.push_back({{"name", request_thread_name(json.size())},
+                    {"cpu_ms", thread.cpu_ms},
+                    {"busy_ms", thread.busy_ms},
+                    {"requests", thread.requests},
+                    {"queued_requests", thread.queued_calls},
+                    {"shards", thread.shards},
+                    {"primaries", thread.primaries}});
+  }
+  return json;
+}
+
 Report report_node(const Answer& answer) {
   Report json{{"name", answer.node->name},
               {"zone", answer.node->zone},
@@ -99,6 +114,7 @@ Report report_node(const Answer& answer) {
   }
   json["status"] = Report::parse(http::status_json(*answer.status));
   if (const auto& usage = answer.status->usage) json["usage"] = report_node_usage(*usage);
+  if (const auto& threads = answer.status->threads) json["threads"] = report_threads(threads->each);
   return json;
 }
 

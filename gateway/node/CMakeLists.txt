@@ -4,6 +4,7 @@ dkv_library(dkv_node
           folder/ballast.cpp
           repair/disk_recovery.cpp repair/unreadable_files.cpp
           bootstrap/registered_host.cpp folder/set_aside_folder.cpp
+          memory/cgroups.cpp threads/machine_cores.cpp threads/thread_advisor.cpp threads/thread_count.cpp
   LINKS dkv_topology dkv_runtime dkv_clock
   USES dkv_actors dkv_client dkv_coordinator dkv_diagnosis dkv_http dkv_utf8 nlohmann_json::nlohmann_json PkgConfig::xxhash)
 

@@ -14,8 +14,10 @@
 
 #include "actors/runtime/copy_latency.hpp"
 #include "actors/runtime/node_usage.hpp"
+#include "actors/runtime/request_thread.hpp"
 #include "gateway/escaping.hpp"
 #include "gateway/http/server/target.hpp"
+#include "gateway/node/threads/thread_advisor.hpp"
 #include "messages/compat.hpp"
 
 namespace dkv {
@@ -367,14 +369,33 @@ void add_memory(const Measures& measures, const NodeLevels& levels, Page& page) 
 
 void add_turns(const ThreadMeasures& measures, Page& page) {
   page.family("distrikv_longest_turn_cpu_seconds", "gauge",
-              "The most CPU time that the request thread has used between two polls of its sockets.");
+              "The most CPU time that a request thread has used between two polls of its sockets.");
   page.sample("", static_cast<double>(measures.longest_turn_us.value()) / 1e6);
-  page.family("distrikv_queued_requests", "gauge",
-              "Requests that wait for their turn on the request thread.");
+  page.family("distrikv_queued_requests", "gauge", "Requests that wait for their turn on a request thread.");
   page.sample("", measures.queued_calls.value());
   page.family("distrikv_abandoned_requests_total", "counter",
               "Requests that were dropped there, because their clients had gone.");
   page.sample("", measures.dropped_calls.value());
+}
+
+void add_threads(const std::vector<ThreadStatus>& threads, Page& page) {
+  const auto family = [&](const char* name, const char* type, const char* help, const auto& value_of) {
+    page.family(name, type, help);
+    for (std::size_t i = 0; i < threads.size(); ++i)
+      page.sample("thread=\"" + request_thread_name(i) + '"', std::invoke(value_of, threads[i]));
+  };
+  family("distrikv_thread_cpu_seconds_total", "counter", "CPU time of the request thread.",
+         [](const ThreadStatus& thread) { return static_cast<double>(thread.cpu_ms) / 1e3; });
+  family("distrikv_thread_busy_seconds_total", "counter",
+         "Time in which the thread had work. At a rate of 1, it is full.",
+         [](const ThreadStatus& thread) { return static_cast<double>(thread.busy_ms) / 1e3; });
+  family("distrikv_thread_requests_total", "counter",
+         "Requests on the thread's connections, except those about the node.", &ThreadStatus::requests);
+  family("distrikv_thread_queued_requests", "gauge", "Requests that wait for their turn on the thread.",
+         &ThreadStatus::queued_calls);
+  family("distrikv_thread_shards", "gauge", "Copies of shards that run on the thread.",
+         &ThreadStatus::shards);
+  family("distrikv_thread_primaries", "gauge", "Those of them that are primaries.", &ThreadStatus::primaries);
 }
 
 }  // namespace
@@ -420,6 +441,7 @@ std::string metrics_page(const NodeStatus& status, const Measures& measures, con
   add_memory(measures, levels, page);
   const auto total = measures.total();
   add_turns(*total, page);
+  add_threads(thread_statuses(measures, status), page);
   add_members(status, page);
   add_replication(status, page);
   add_disk_health(status, page);

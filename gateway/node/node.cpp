@@ -33,6 +33,7 @@
 #include "gateway/node/repair/repairs.hpp"
 #include "gateway/node/repair/unreadable_files.hpp"
 #include "gateway/node/shard_storage.hpp"
+#include "gateway/node/threads/thread_advisor.hpp"
 #include "gateway/open_file_limit.hpp"
 #include "messages/compat.hpp"
 #include "topology/endpoint.hpp"
@@ -135,6 +136,7 @@ class RunningNode final : public Node {
                 .slow_log = slow_log_,
                 .sampler = sampler_,
                 .resources = [this] { return resources_of(data_); },
+                .thread_load = [this](const NodeStatus& status) { return thread_load(status); },
                 .threads = options_.threads}),
         coordinator_(
             world_,
@@ -231,6 +233,8 @@ class RunningNode final : public Node {
     data_.tend_ballast();
     clocks_.keep();
     memory_.tend();
+    if (const TimePoint now = runtime::boot_now(); advisor_.is_due(now))
+      advisor_.add(sample_threads(*options_.measures, cores_, now));
     for (const ShardId id : recovery_.tend(runtime::boot_now())) layout_.suspend(id);
     set_aside_.collect();
     repairs_.tend(std::chrono::system_clock::now());
@@ -304,6 +308,10 @@ class RunningNode final : public Node {
     DiskHealth health = repairs_.disk_health();
     health.scrub_interval_ms = in_ms(setup_.options.limits.scrub.interval);
     return health;
+  }
+
+  NodeThreads thread_load(const NodeStatus& status) const {
+    return {thread_statuses(*options_.measures, status), advisor_.advice()};
   }
 
   bool have_members_stopped() {
@@ -538,6 +546,7 @@ class RunningNode final : public Node {
       if (is_member(shard, self_.id)) memory_.add_copy(shard);
     }
     setup_.log(LogLevel::info, memory_.description());
+    setup_.log(LogLevel::info, setup_.options.threads_description);
     if (const std::uint64_t available = setup_.options.memory.machine;
         setup_.options.memory.is_explicit && setup_.options.memory.budget > available) {
       setup_.log(LogLevel::warning,
@@ -579,6 +588,8 @@ class RunningNode final : public Node {
   std::shared_ptr<SlowLog> slow_log_ = std::make_shared<SlowLog>(
       setup_.options.slow, [this](const std::string& line) { setup_.log(LogLevel::info, line); });
   std::shared_ptr<TrafficSampler> sampler_ = std::make_shared<TrafficSampler>();
+  MachineCores cores_;
+  ThreadAdvisor advisor_;
   ZmqWorld world_;
   Coordinator coordinator_;
   ClusterMonitor monitor_;

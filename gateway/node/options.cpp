@@ -12,6 +12,7 @@
 #include "gateway/node/bootstrap/addresses.hpp"
 #include "gateway/node/memory/machine_memory.hpp"
 #include "gateway/node/settings.hpp"
+#include "gateway/node/threads/thread_count.hpp"
 #include "messages/limits.hpp"
 #include "messages/operation.hpp"
 #include "topology/access/keys.hpp"
@@ -141,6 +142,13 @@ void choose_memory(const CLI::App& app, MemoryOptions& memory, CopyOptions& copy
   memory.keeps_owed_replies = app.count("--owed-replies") > 0;
   if (app.count("--memtable-growth") + app.count("--memtable") + app.count("--memtable-max") == 0)
     copy.most_growth = memtable_growth(memory.budget, copy.freeze_bytes);
+}
+
+void choose_threads(DaemonOptions& options) {
+  const ThreadCount chosen = choose_thread_count(options.threads, MachineCores(), options.memory.budget);
+  options.limits.threads = chosen.count;
+  options.limits.measures = std::make_shared<Measures>(chosen.count);
+  options.threads_description = chosen.description;
 }
 
 /// What is wrong with limits that are each right, or nothing.
@@ -306,6 +314,14 @@ void add_options(CLI::App& app, DaemonOptions& options) {
   app.add_option("--log-format", options.log_format, "text (the default), or json: one object per line")
       ->check(CLI::IsMember({"text", "json"}))
       ->option_text("FORMAT");
+  app.add_option("--threads", options.threads,
+                 "Threads that serve requests: 1 (the default) to 64, or auto for one per core that the CPU "
+                 "affinity, the cgroup and --memory allow")
+      ->option_text("N|auto")
+      ->check([](const std::string& setting) {
+        const auto valid = check_thread_setting(setting);
+        return valid ? "" : valid.error().message;
+      });
   add_memory_options(app, options);
   add_scrub_options(app, options.limits.scrub);
   add_slow_options(app, options);
@@ -336,6 +352,7 @@ OptionsOutcome read_options(int argc, char** argv, DaemonOptions& options) {
     if (const auto wrong = contradiction(options.limits); !wrong.empty()) throw CLI::ValidationError(wrong);
     options.limits.retains_idle_log = app.count("--log-retain") > 0;
     choose_memory(app, options.memory, options.limits.copy);
+    choose_threads(options);
     if (const auto fits = check_memory_budget(options.memory, options.limits, 1);
         !fits && options.memory.is_explicit)
       throw CLI::ValidationError(fits.error().message);

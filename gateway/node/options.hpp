@@ -30,6 +30,8 @@ struct DaemonOptions {
   std::string security = "require";
   std::string log_level = "info";
   std::string log_format = "text";
+  std::string threads;              // as given; limits.threads has the number
+  std::string threads_description;  // for the log
   NodeOptions limits;
   MemoryOptions memory;
   SlowLimits slow;

@@ -57,6 +57,15 @@ class NodeOptions(SystemTest):
                 self.assertIn(f"node.toml:2: {message}", self.refusal("--config", "node.toml"))
         self.assertFalse((self.folder / "data").exists())
 
+    def test_threads_are_a_number_or_auto(self) -> None:
+        for value in "0", "65", "-1", "2.5", "3x", "all", "", "9" * 30:
+            self.assertIn("--threads: must be a number from 1 to 64, or auto", self.refusal("--data", "data", "--threads", value))
+        self.assertIn("DISTRIKVD_THREADS: must be a number", self.refusal("--data", "data", DISTRIKVD_THREADS="many"))
+        self.config.write_text('threads = "auto"\n')
+        self.machine.launcher = lambda _: ["taskset", "--cpu-list", str(min(os.sched_getaffinity(0)))]
+        self.start("--config", "node.toml", "--data", "data", "--host", self.network + "2", DISTRIKVD_THREADS="")
+        self.wait_for_line(self.machine, "node", "request threads: 1 (--threads auto); ")
+
     def test_other_mistakes_name_their_source(self) -> None:
         self.assertIn("DISTRIKVD_LOG_FORMAT: xml not in", self.refusal("--data", "data", DISTRIKVD_LOG_FORMAT="xml"))
         self.assertIn("requires --credentials", self.refusal("--data", "data", DISTRIKVD_SECURITY="allow"))

@@ -85,6 +85,7 @@ class Cluster:
         self.scrubbed_ms = {}  # node: when its copy was last scrubbed
         self.failing = set()  # the nodes whose disks are
         self.transactions = {}  # node: commits, restarts, pending, and the keys that stay locked
+        self.thread_advice = {}  # node: what it says of its two threads
         self.on_control = lambda node, action, to: (CONTROL, ["done"])
         self.controls = []
         self.town = None  # a second shard, once commands have changed the cluster
@@ -167,6 +168,10 @@ class Cluster:
             return status
         copies = [[self.damage.get(name, ""), self.scrubbed_ms.get(name, 0)]] * len(members)
         disk = [3 * (name in self.failing), name in self.failing, WEEK_MS, copies]
+        if name in self.thread_advice:
+            usage = [1000, 0, 0, 0, [], [[0, 0, 0, 0, 0, 0, False]] * len(members), 2, 1, False]
+            threads = [[[900, 950, 70, 3, 1, 1], [5, 6, 0, 0, 0, 0]], self.thread_advice[name]]
+            return [*status, ["off", [], 0, b"", []], usage, disk, [[0, 0, 0, []]] * len(members), [[0, 0, 0]] * len(members), [], [], threads]
         transactions = [[self.transactions[name]] * len(members)] if name in self.transactions else []
         return [*status, ["off", [], 0, b"", []], [], disk, *transactions]
 
