@@ -45,6 +45,35 @@ TEST_F(Metrics, CountOperationsByDoorKindAndOutcome) {
   EXPECT_FALSE(shows("distrikv_operations_total{door=\"http\",operation=\"get\",outcome=\"ok\"} 0"));
 }
 
+TEST(ThreadMetrics, ShowEachThreadBesideTheSums) {
+  Measures measures(2);
+  const auto get = static_cast<std::size_t>(asked_by(OpCode::get));
+  measures.threads[0].http[get].add(reply_of({Errc::ok}), 1ms);
+  measures.threads[1].http[get].add(reply_of({Errc::ok, Errc::ok}), 1ms);
+  measures.threads[1].rpc[get].add(reply_of({Errc::ok}), 2h);
+  measures.threads[1].rpc[static_cast<std::size_t>(Asked::node)].add(reply_of({}), 1ms);
+  measures.threads[1].cpu_us.set(1'500'000);
+  measures.threads[1].busy_us.set(2'250'000);
+  measures.threads[0].queued_calls.set(3);
+  measures.threads[1].queued_calls.set(4);
+  NodeStatus status;
+  for (const char* shard : {"delhi", "pune"}) {
+    status.members.emplace_back().shard_name = shard;
+    measures.of(shard)->thread.set(1);
+  }
+  status.members.back().primary = true;
+  status.members.emplace_back().shard_name = "starting";
+  const std::string page = metrics_page(status, measures, {});
+  for (const std::string line :
+       {R"(operations_total{door="http",operation="get",outcome="ok"} 3)", "queued_requests 7",
+        R"(thread_requests_total{thread="main"} 1)", R"(thread_requests_total{thread="requests-1"} 2)",
+        R"(thread_cpu_seconds_total{thread="requests-1"} 1.5)",
+        R"(thread_busy_seconds_total{thread="requests-1"} 2.25)",
+        R"(thread_queued_requests{thread="requests-1"} 4)", R"(thread_shards{thread="main"} 0)",
+        R"(thread_shards{thread="requests-1"} 2)", R"(thread_primaries{thread="requests-1"} 1)"})
+    EXPECT_NE(page.find("\ndistrikv_" + line + "\n"), std::string::npos) << line;
+}
+
 TEST_F(Metrics, AFoldersNameCannotBreakALabel) {
   levels_.folders.push_back({"a\"} 1\n\\\xFF", 7, 0});
   EXPECT_TRUE(shows(R"(distrikv_log_bytes{shard="a\"} 1\\n\\\\xff"} 7)"));
