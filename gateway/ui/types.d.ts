@@ -41,6 +41,16 @@ interface MemberStatus {
   scrubbed_ms?: number;
 }
 
+interface ThreadReport {
+  name: string;
+  cpu_ms: number;
+  busy_ms: number;
+  requests: number;
+  queued_requests: number;
+  shards: number;
+  primaries: number;
+}
+
 interface NodeReport {
   name: string;
   zone: string;
@@ -49,6 +59,7 @@ interface NodeReport {
   error?: string;
   status?: { version: string; ready: boolean; isolated: boolean; members: MemberStatus[]; disk?: { failing: boolean } };
   usage?: NodeUsage;
+  threads?: ThreadReport[];
   resources?: { cpu_ms: number; disk_bytes: number; disk_free_bytes: number };
 }
 

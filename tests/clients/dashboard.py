@@ -295,6 +295,7 @@ class Dashboard(unittest.TestCase):
         self.visit("cluster")
         for column, text in ("Disk", " free of "), ("Memory", "iB of "), ("CPU", "% of a core"):
             self.page.see(text, f"[aria-label=Resources] [data-id=c] [data-label={column}]")
+        self.page.see("%", "[aria-label=Threads] [data-id='c/main'] [data-label=Busy]")
         self.ask("PUT", b"<i>huge\n", b"x" * (2 << 20))
         self.page.see(r"<i>huge\x0a", "[aria-label='Slow and large requests'] [data-label=Key]")
         self.page.see("2.0 MiB", "[aria-label='Slow and large requests'] [data-label=Size]")

@@ -72,3 +72,15 @@ export function cpuShare(before, after) {
   const used = after.resources.cpu_ms - before.resources.cpu_ms;
   return elapsed > 0 && used >= 0 ? used / elapsed : null;
 }
+
+/**
+ * How much a thread's counter has grown per millisecond. Null if a report lacks it, or the node has restarted.
+ * @param {NodeReport | undefined} before @param {NodeReport} after
+ * @param {number} index @param {"cpu_ms" | "busy_ms" | "requests"} counter
+ */
+export function threadRate(before, after, index, counter) {
+  const [old, now] = [before?.threads?.[index], after.threads?.[index]];
+  if (!old || !now || !before?.usage || !after.usage) return null;
+  const elapsed = after.usage.uptime_ms - before.usage.uptime_ms;
+  return elapsed > 0 && now[counter] >= old[counter] ? (now[counter] - old[counter]) / elapsed : null;
+}

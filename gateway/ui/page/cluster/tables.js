@@ -1,16 +1,17 @@
-// The tables of shards, nodes, their resources, and quotas.
+// The tables of shards, nodes, their resources and threads, and quotas.
 
 import { keyOfJson, showKey } from "../bytes.js";
 import { badge, button, card, h } from "../dom.js";
 import { counted, duration, number, size } from "../format.js";
 import { failOver } from "./commands.js";
-import { cpuShare } from "./rates.js";
+import { cpuShare, threadRate } from "./rates.js";
 import { colorOf } from "./ring.js";
 
 /** @typedef {import("../dom.js").Child} Child */
 
 const NEARLY_FULL = 0.9;
-const NUMERIC = new Set(["Slots", "Keys", "Size", "Uptime", "Took", "Reads/s", "Writes/s", "Read/s", "Written/s", "Largest value", "Refused writes", "Evicted keys"]);
+const NUMERIC = new Set(["Slots", "Keys", "Size", "Uptime", "Took", "Reads/s", "Writes/s", "Read/s", "Written/s", "Largest value", "Refused writes", "Evicted keys",
+  "Requests/s", "Queued", "Shards", "Primaries"]);
 
 /**
  * On a phone, each row becomes a block whose cells show `data-label`.
@@ -139,6 +140,27 @@ export function resourcesCard(report, before) {
     };
   });
   return card("Resources", null, table(rows, report.nodes.map((node) => node.name)));
+}
+
+/** @param {ClusterReport} report @param {ClusterReport | undefined} before */
+export function threadsCard(report, before) {
+  const percent = (/** @type {number | null} */ share) => (share === null ? "–" : gauge(share, `${Math.round(100 * Math.min(share, 1))}%`));
+  const threads = report.nodes.flatMap((node) => (node.threads ?? []).map((thread, index) => ({ node, thread, index })));
+  const rows = threads.map(({ node, thread, index }) => {
+    const old = before?.nodes.find(({ name }) => name === node.name);
+    const requests = threadRate(old, node, index, "requests");
+    return {
+      Node: h("b", {}, node.name),
+      Thread: thread.name,
+      Busy: percent(threadRate(old, node, index, "busy_ms")),
+      CPU: percent(threadRate(old, node, index, "cpu_ms")),
+      "Requests/s": requests === null ? "–" : number(Math.round(1000 * requests)),
+      Queued: number(thread.queued_requests),
+      Shards: number(thread.shards),
+      Primaries: number(thread.primaries),
+    };
+  });
+  return rows.length > 0 && card("Threads", null, table(rows, threads.map(({ node, thread }) => `${node.name}/${thread.name}`)));
 }
 
 /**

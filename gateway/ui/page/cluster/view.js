@@ -8,7 +8,7 @@ import { sampleOf } from "./rates.js";
 import { BusiestKeys, SlowRequests } from "./requests.js";
 import { ringCard } from "./ring.js";
 import { diagnosis, heading, outage, tiles } from "./summary.js";
-import { nodesCard, quotasCard, resourcesCard, shardsCard } from "./tables.js";
+import { nodesCard, quotasCard, resourcesCard, shardsCard, threadsCard } from "./tables.js";
 
 const POLL_MS = 1000;
 
@@ -97,6 +97,7 @@ export class ClusterView {
       h("div", { class: "pair" }, movesCard(report, this.#isAdmin), failoversCard(report)),
       nodesCard(report),
       resourcesCard(report, this.#report),
+      threadsCard(report, this.#report),
       quotasCard(report));
   }
 }
