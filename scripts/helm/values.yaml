@@ -25,6 +25,9 @@ security:
   # The Secret with the nodes' credentials folder. Default: RELEASE-credentials.
   secretName: ""
 
+# Threads that serve requests, 1 to 64. Request as many CPUs. `auto` follows the CPU limit, or the whole machine if there is none.
+threads: 1
+
 # More options of distrikvd, without the dashes, such as `log-format: json` or `initial-shards: 6`.
 options: {}
 

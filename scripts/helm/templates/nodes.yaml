@@ -92,6 +92,8 @@ spec:
               valueFrom: {configMapKeyRef: {name: {{ .Release.Name }}-state, key: existing-cluster}}
             - name: FORM_UNTIL
               valueFrom: {configMapKeyRef: {name: {{ .Release.Name }}-state, key: form-until, optional: true}}
+            - name: DISTRIKVD_THREADS
+              value: {{ default 1 .Values.threads | quote }}
             # A redirect would name a host that only pods know.
             - name: DISTRIKVD_FORWARD
               value: "true"

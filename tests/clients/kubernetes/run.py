@@ -38,7 +38,8 @@ class Chart(ShellTest):
     def test_wrong_values_are_refused_with_their_cause(self):
         for options, cause in (("image.repository=", "image.repository is required"), ("replicas=2", "at least initialNodes (3)"),
                                ("replica=5", "replica"), ("security.enabled=no", "boolean"), ("options.data=/tmp", "options.data"),
-                               ("restore.folder=kv", "backup.claimName is required"), ("backup.folder=../kv", "pattern")):
+                               ("restore.folder=kv", "backup.claimName is required"), ("backup.folder=../kv", "pattern"),
+                               ("threads=0", "threads"), ("threads=65", "threads"), ("threads=all", "threads")):
             with self.subTest(options):
                 done = self.attempt(f"{TEMPLATE} --set {options}")
                 self.assertNotEqual(done.returncode, 0)
@@ -53,6 +54,11 @@ class Chart(ShellTest):
         self.assertEqual(objects["PodDisruptionBudget"]["spec"]["unhealthyPodEvictionPolicy"], "AlwaysAllow")
         self.assertEqual(objects["CronJob"]["spec"]["jobTemplate"]["spec"]["activeDeadlineSeconds"], 21600)
         self.assertEqual(objects["StatefulSet"]["spec"]["volumeClaimTemplates"][0]["kind"], "PersistentVolumeClaim")
+
+    def test_the_nodes_get_the_number_of_threads(self):
+        for option, value in ("", "1"), ("--set threads=null", "1"), ("--set threads=12", "12"), ("--set threads=auto", "auto"):
+            [container] = self.render(option)["StatefulSet"]["spec"]["template"]["spec"]["containers"]
+            self.assertIn({"name": "DISTRIKVD_THREADS", "value": value}, container["env"])
 
     def test_the_alert_rules_are_those_of_prometheus_and_match_the_job(self):
         objects = self.render("--set monitoring.scrape=true,monitoring.alerts=true")
