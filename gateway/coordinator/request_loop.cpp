@@ -61,28 +61,32 @@ RequestLoop::RequestLoop(Options options)
 }
 
 void RequestLoop::submit(std::vector<ClusterRequest> requests) {
-  if (requests.empty()) return;
-  std::vector<CallPtr> refused;
-  std::vector<Pending> local;
-  {
-    const std::lock_guard lock(mutex_);
-    for (ClusterRequest& request : requests) {
-      const std::size_t bytes = pending_bytes_of(request.call->request);
-      if (is_stopped_ || (pending_bytes_ > 0 && pending_bytes_ + bytes > options_.max_pending_bytes)) {
-        refused.push_back(std::move(request.call));
-        continue;
-      }
-      pending_bytes_ += bytes;
-      Pending pending{std::move(request), {&pending_bytes_, Discharge{bytes}}};
-      if (is_plain_and_local(pending.call->request)) {
-        local.push_back(std::move(pending));
-      } else {
-        add_incoming(std::move(pending));
-      }
+  std::vector<Pending> others;
+  for (ClusterRequest& request : requests) {
+    const std::size_t bytes = pending_bytes_of(request.call->request);
+    if (is_stopped_ || !charge(bytes)) {
+      return_call(std::move(request.call), {0, too_many_requests()});
+      continue;
     }
+    Pending pending{std::move(request), {&pending_bytes_, Discharge{bytes}}};
+    is_plain_and_local(pending.call->request) ? send_to_router(std::move(pending))
+                                              : others.push_back(std::move(pending));
   }
-  for (Pending& pending : local) send_to_router(std::move(pending));
-  for (CallPtr& call : refused) return_call(std::move(call), {0, too_many_requests()});
+  if (others.empty()) return;
+  if (const std::lock_guard lock(mutex_); !is_stopped_) {
+    for (Pending& pending : others) add_incoming(std::move(pending));
+    return;
+  }
+  for (Pending& pending : others) return_call(std::move(pending.call), {0, too_many_requests()});
+}
+
+/// Adds to pending_bytes_, unless that would exceed the limit.
+bool RequestLoop::charge(std::size_t bytes) {
+  std::size_t before = pending_bytes_;
+  while (before == 0 || before + bytes <= options_.max_pending_bytes) {
+    if (pending_bytes_.compare_exchange_weak(before, before + bytes)) return true;
+  }
+  return false;
 }
 
 /// Requires mutex_, and that the loop is not stopped.
@@ -99,23 +103,25 @@ void RequestLoop::learn(const Topology& topology, NodeId self) {
   }
   std::ranges::sort(shards);
   forwards_limits_ = topology.resilience;
-  std::bitset<kSlotCount> slots;
-  for (std::size_t slot = 0; slot < kSlotCount; ++slot)
-    slots[slot] = std::ranges::binary_search(shards, topology.slots[slot]);
-  const std::lock_guard lock(mutex_);
-  local_slots_ = slots;
+  bool is_all_local = true;
+  for (std::size_t slot = 0; slot < kSlotCount; ++slot) {
+    const bool is_local = std::ranges::binary_search(shards, topology.slots[slot]);
+    is_local_slot_[slot].store(is_local, std::memory_order_relaxed);
+    is_all_local = is_all_local && is_local;
+  }
+  is_all_local_ = is_all_local;
 }
 
 /// The client keeps what needs its state across attempts: transactions, idempotent writes, sessions and
-/// waits. It also spreads replica reads, and asks several nodes at once. Requires mutex_.
+/// waits. It also spreads replica reads, and asks several nodes at once.
 bool RequestLoop::is_plain_and_local(const rpc::Request& request) const {
   if (request.atomic || request.client_id != 0 || request.session || request.wait ||
       request.read != ReadMode::linearizable || request.operations.size() > kMaxLocalOperations)
     return false;
-  const bool is_all_local = local_slots_.all();
+  const bool is_all_local = is_all_local_;
   std::size_t payload = 0;
   for (const Operation& operation : request.operations) {
-    if (is_on_lease(operation.code) || (!is_all_local && !local_slots_[slot_of(operation.key).value]))
+    if (is_on_lease(operation.code) || (!is_all_local && !is_local_slot_[slot_of(operation.key).value]))
       return false;
     payload += payload_bytes(operation);
   }

@@ -5,7 +5,8 @@
 // Senders take turns to start requests. One that is abandoned does not start, and is not retried.
 #pragma once
 
-#include <bitset>
+#include <array>
+#include <atomic>
 #include <map>
 #include <mutex>
 #include <thread>
@@ -65,6 +66,7 @@ class RequestLoop {
   };
   using PendingMap = std::multimap<std::chrono::steady_clock::time_point, Pending>;  // by deadline
 
+  bool charge(std::size_t bytes);
   bool is_plain_and_local(const rpc::Request& request) const;
   void send_to_router(Pending pending);
   void on_router_reply(Pending pending);
@@ -87,8 +89,10 @@ class RequestLoop {
   std::mutex mutex_;
   std::vector<Pending> incoming_;
   std::vector<std::uint64_t> incoming_cancels_;
-  std::bitset<kSlotCount> local_slots_;  // whose primary is this node
-  bool is_stopped_ = false;
+  // Every request thread submits, so a local batch reads these without the mutex.
+  std::atomic<bool> is_stopped_ = false;                       // changes under the mutex
+  std::array<std::atomic<bool>, kSlotCount> is_local_slot_{};  // its primary is this node
+  std::atomic<bool> is_all_local_ = false;
   std::atomic<bool> forwards_limits_{false};  // all nodes know Operation::max_value_bytes
 
   // Only the thread uses these.

@@ -173,7 +173,8 @@ class RunningNode final : public Node {
       foreign_.emplace(
           self_.id, [this] { return known(); }, identity_);
     HttpServerOptions http = http_options(self_, setup_, foreign_);
-    http.run_loop = [this](HostedLoop* loop) { world_.host(0, loop); };
+    http.loops = options_.threads;
+    http.run_loop = [this](std::size_t thread, HostedLoop* loop) { world_.host(thread, loop); };
     http.slow_log = slow_log_;
     http.max_scans = coordinator_.max_scans();
     http.spool_folder = data_.path();

@@ -17,8 +17,10 @@ Result<Caller> caller_of_token(const AccessControl& access, std::string_view tok
                        CRYPTO_memcmp(login.token.data(), token.data(), token.size()) == 0;
   if (is_same) return login.caller;
   auto caller = access.by_token(token);
-  if (caller) login = {std::string(token), *caller, generation};
-  return caller;
+  if (!caller) return caller;
+  // With a reference count of its own. All threads would contend for the user's, on every request.
+  login = {std::string(token), Caller(std::make_shared<const Caller>(*caller), caller->get()), generation};
+  return login.caller;
 }
 
 /// The password is the token, and the user name is ignored.

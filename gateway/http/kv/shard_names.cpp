@@ -45,14 +45,14 @@ bool ShardNames::learn(const rpc::Reply& reply) {
   const std::lock_guard lock(mutex_);
   topology_ = std::make_shared<const Topology>(std::move(*decoded));
   latest_ = topology_.get();
+  version_ = topology_->version;
   return true;
 }
 
 bool ShardNames::are_old() { return Clock::now() >= ask_at_.load(); }
 
 void ShardNames::saw_version(std::uint64_t version) {
-  const std::lock_guard lock(mutex_);
-  if (topology_ && topology_->version < version) ask_at_ = Clock::time_point();
+  if (version_ < version) ask_at_ = Clock::time_point();
 }
 
 [[gnu::noinline]] void ShardNames::refresh_if_old() {

@@ -51,6 +51,7 @@ class ShardNames {
   std::mutex mutex_;
   TopologyPtr topology_;
   std::atomic<const Topology*> latest_{nullptr};  // topology_, only to be compared
+  std::atomic<std::uint64_t> version_{UINT64_MAX};  // of topology_, once there is one
   std::atomic<Clock::time_point> ask_at_{};
 };
 

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <chrono>
+#include <cstddef>
 
 namespace dkv::http {
 
@@ -14,8 +15,8 @@ class BusyPoll {
   /// A client on this machine or in the same rack sends its next request within this time.
   static constexpr std::chrono::microseconds kWindow{120};
 
-  /// With one processor, polling would only delay the client.
-  explicit BusyPoll(unsigned processors) : is_allowed_(processors > 1) {}
+  /// Unless the loops leave a processor free, polling would only delay the client, or another loop.
+  BusyPoll(std::size_t processors, std::size_t loops) : is_allowed_(processors > loops) {}
 
   void answered(TimePoint now) {
     answered_at_ = now;

@@ -8,8 +8,11 @@ namespace dkv::http {
 
 namespace {
 
-/// A call's id ends with its connection's descriptor.
+/// A call's id is a counter, its loop's number and its connection's descriptor, so no two loops use the same.
+/// The counter wraps around below the highest bit, which marks the ids of PrefixWaits.
 constexpr int kDescriptorBits = 24;
+constexpr std::uint64_t kCallIdStep = std::uint64_t{kMaxRequestThreads} << kDescriptorBits;
+constexpr std::uint64_t kCallIdMask = UINT64_MAX >> 1;
 /// The backend ends a forwarded request after the same time, and can say more about its outcome.
 constexpr std::chrono::milliseconds kForwardSlack{500};
 /// The pauses after refusals double from the first to the longest.
@@ -39,6 +42,17 @@ CallPtr answered_call(rpc::Reply reply) {
   call->reply = std::move(reply);
   return call;
 }
+
+CallQueue::CallQueue(std::size_t loop, ConnectionTable& connections, Mailbox& mailbox, Backend& backend,
+                     const Slice& slice, std::chrono::milliseconds timeout,
+                     std::chrono::milliseconds retry_time)
+    : connections_(connections),
+      mailbox_(mailbox),
+      backend_(backend),
+      slice_(slice),
+      timeout_(timeout),
+      retry_time_(retry_time),
+      last_id_(std::uint64_t{loop} << kDescriptorBits) {}
 
 void CallQueue::ask_node(Held& held) {
   const auto now = slice_.now();
@@ -112,7 +126,8 @@ Held* CallQueue::sender_of(std::uint64_t id) const {
 }
 
 void CallQueue::number(Held& held) {
-  held.call_id = ++last_number_ << kDescriptorBits | static_cast<std::uint64_t>(held.fd);
+  last_id_ = (last_id_ + kCallIdStep) & kCallIdMask;
+  held.call_id = last_id_ | static_cast<std::uint64_t>(held.fd);
 }
 
 void CallQueue::add_forward(const Held& held) {

@@ -1,4 +1,4 @@
-// The event loop's calls to the backend. It numbers them, so that a late reply finds nobody, and decides when
+// An event loop's calls to the backend. It numbers them, so that a late reply finds nobody, and decides when
 // they leave: writes wait briefly for each other, and a call that a shard has no room for pauses. Replies
 // come to the mailbox.
 #pragma once
@@ -22,14 +22,8 @@ class CallQueue {
   static constexpr std::uint64_t kNoSender = 0;
 
   /// The references must outlive it. `timeout`: for a reply. `retry_time`: see HttpServerOptions.
-  CallQueue(ConnectionTable& connections, Mailbox& mailbox, Backend& backend, const Slice& slice,
-            std::chrono::milliseconds timeout, std::chrono::milliseconds retry_time)
-      : connections_(connections),
-        mailbox_(mailbox),
-        backend_(backend),
-        slice_(slice),
-        timeout_(timeout),
-        retry_time_(retry_time) {}
+  CallQueue(std::size_t loop, ConnectionTable& connections, Mailbox& mailbox, Backend& backend,
+            const Slice& slice, std::chrono::milliseconds timeout, std::chrono::milliseconds retry_time);
 
   /// Asks this node for the connection's key.
   void ask_node(Held& held);
@@ -72,7 +66,7 @@ class CallQueue {
   const Slice& slice_;
   const std::chrono::milliseconds timeout_;
   const std::chrono::milliseconds retry_time_;
-  std::uint64_t last_number_ = 0;
+  std::uint64_t last_id_;  // without the descriptor
   std::vector<CallPtr> ready_;
   std::vector<ClusterRequest> forwards_;
   std::vector<std::uint64_t> cancelled_;

@@ -101,7 +101,19 @@ Connection::Connection(int fd, Shared& shared)
 
 Connection::~Connection() {
   if (is_stranger_) --shared_.strangers;
+  leave_loop();
   --shared_.open;
+}
+
+void Connection::assign(std::size_t loop) {
+  leave_loop();
+  loop_ = loop;
+  counts_for_loop_ = true;
+  ++shared_.open_by_loop[loop_];
+}
+
+void Connection::leave_loop() {
+  if (std::exchange(counts_for_loop_, false)) --shared_.open_by_loop[loop_];
 }
 
 Wait Connection::first_wait() const {
@@ -308,7 +320,7 @@ bool Connection::begin_body(Responder& responder, Head& head) {
   input_.consume(std::get<std::size_t>(taken));
   if (!has_upload_room(responder) || !upload_->is_whole()) return false;
   if (may_have_left_ && transport_.has_peer_ended()) {
-    shared_.leaver = exchange_.sender;
+    shared_.room.note_leaver(exchange_.sender, Clock::now());
     need_.budget = &shared_.bodies;
     give_up_need(responder);
     return false;
@@ -422,6 +434,7 @@ std::string_view Connection::connection_header() const {
 void Connection::begin_stream() {
   input_.release();
   upload_.reset();
+  leave_loop();
   phase_ = Phase::stream;
 }
 

@@ -9,6 +9,7 @@
 // Every wait has a deadline. One request of a connection is under way at a time: answers come in order.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <chrono>
 #include <cstddef>
@@ -17,6 +18,7 @@
 #include <string>
 #include <string_view>
 
+#include "actors/runtime/request_thread.hpp"
 #include "gateway/http/access/authenticator.hpp"
 #include "gateway/http/files/terraform_classifier.hpp"
 #include "gateway/http/kv/watch.hpp"
@@ -25,6 +27,7 @@
 #include "gateway/http/server/exchange.hpp"
 #include "gateway/http/server/head.hpp"
 #include "gateway/http/server/pace.hpp"
+#include "gateway/http/server/room_queue.hpp"
 #include "gateway/http/server/slow_requests.hpp"
 #include "gateway/http/server/transport.hpp"
 #include "gateway/http/server/upload.hpp"
@@ -35,6 +38,9 @@ namespace dkv::http {
 class Responder;
 
 using Clock = std::chrono::steady_clock;
+
+/// What threads write often must lie so far from what other threads read.
+inline constexpr std::size_t kCacheLineBytes = 64;
 
 struct ConnectionLimits {
   HeadLimits head;
@@ -51,22 +57,24 @@ struct ConnectionLimits {
 /// What the connections of one server share.
 struct Shared {
   ConnectionLimits limits;
-  ByteBudget bodies;                    // large ones, while they arrive and are acted upon
+  alignas(kCacheLineBytes) ByteBudget bodies;  // large ones, while they arrive and are acted upon
   ByteBudget answers;                   // large ones, until they are sent
   ByteBudget scans;                     // counts those that run, in place of bytes
   ByteBudget running;                   // large bodies and transactions, while they are executed
-  SpoolFolder spools{};
-  std::atomic<std::size_t> open{0};     // connections
-  std::atomic<std::size_t> streams{0};  // of them, event streams
-  std::atomic<std::size_t> waits{0};    // of them, requests with `wait`
-  std::atomic<std::uint64_t> leaver{0};  // the sender whose client has last given up, until RoomQueue takes it
-  std::atomic<bool> stopping{false};    // answer what is there, then close
-  // Only on a secure node:
-  AccessControl* access = nullptr;
-  std::optional<TlsContext> tls{};
-  std::atomic<std::size_t> strangers{0};  // see Connection::is_stranger()
+  alignas(kCacheLineBytes) RoomQueue room;
 
+  // Every request reads these.
+  alignas(kCacheLineBytes) std::atomic<bool> stopping{false};  // answer what is there, then close
+  AccessControl* access = nullptr;                             // only on a secure node
   SlowLog* slow_log = nullptr;
+
+  alignas(kCacheLineBytes) SpoolFolder spools{};
+  std::optional<TlsContext> tls{};        // only on a secure node
+  std::atomic<std::size_t> open{0};       // connections
+  std::atomic<std::size_t> streams{0};    // of them, event streams
+  std::atomic<std::size_t> waits{0};      // of them, requests with `wait`
+  std::atomic<std::size_t> strangers{0};  // of them: see Connection::is_stranger()
+  std::array<std::atomic<std::size_t>, kMaxRequestThreads> open_by_loop{};  // without event streams
 };
 
 /// What a connection waits for.
@@ -113,6 +121,9 @@ class Connection {
   ~Connection();
 
   int fd() const { return transport_.fd(); }
+  /// The event loop that serves it, and to which it returns.
+  std::size_t loop() const { return loop_; }
+  void assign(std::size_t loop);
   /// For an event stream, which writes to the client itself.
   Transport& transport() { return transport_; }
   /// The client's; only on a secure node.
@@ -160,6 +171,7 @@ class Connection {
 
   /// Whether take_request() has something to look at.
   bool has_input() const { return phase_ == Phase::head ? !input_.view().empty() : phase_ == Phase::body; }
+  void leave_loop();
   std::optional<Wait> detect_tls(bool timed_out);
   void complete(Request& request, std::string_view body);
   bool admit(Responder& responder, Request& request, bool awaits_body);
@@ -190,6 +202,8 @@ class Connection {
 
   Transport transport_;
   Shared& shared_;
+  std::size_t loop_ = 0;
+  bool counts_for_loop_ = false;
   std::string address_;
   Login login_;
   Caller sender_;  // the user that Exchange::sender stands for

@@ -17,7 +17,11 @@ Held& ConnectionTable::add(ConnectionPtr connection) {
   if (index >= by_descriptor_.size()) by_descriptor_.resize(index + 1);
   by_descriptor_[index] = busy_.insert(busy_.end(), {std::move(connection), fd});
   Held& held = busy_.back();
-  if (held.connection->is_stranger()) strangers_.emplace(held.stranger = ++last_stranger_, &held);
+  if (held.connection->is_stranger()) {
+    const auto now = static_cast<std::uint64_t>(Clock::now().time_since_epoch().count());
+    held.stranger = last_stranger_ = std::max(last_stranger_ + 1, now);
+    strangers_.emplace(held.stranger, &held);
+  }
   return held;
 }
 

@@ -1,4 +1,4 @@
-// The connections that the event loop holds, by descriptor: their deadlines, the order in which they are
+// The connections that one event loop holds, by descriptor: their deadlines, the order in which they are
 // served, and which one is closed at the connection limit.
 #pragma once
 
@@ -25,13 +25,15 @@ struct Held {
   Clock::time_point deadline{};
   bool is_idle = false;
   bool is_due = false;
-  std::uint64_t stranger = 0;  // its number among the strangers
+  std::uint64_t stranger = 0;  // its rank among the strangers of all loops
   // Of CallQueue:
   std::uint64_t call_id = 0;        // of the reply that it waits for; 0: none
   bool may_forward = false;         // its call has gone only to this node
   bool is_paused = false;           // after a refusal; it asks again at its deadline
   std::uint8_t refusals = 0;        // of this request
   Clock::time_point gives_up_at{};  // while it is paused
+  // Of EventLoop:
+  std::shared_ptr<RoomQueue::Ticket> ticket{};  // while it waits for room
   // Of Waits:
   Waiting* waiting = nullptr;  // the exchange's, until the request is answered
   bool is_probed = false;      // by TCP keepalive

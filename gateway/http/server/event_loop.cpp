@@ -18,6 +18,11 @@ using namespace std::chrono_literals;
 constexpr std::size_t kAcceptsPerTurn = 64;
 /// At the connection limit, strangers may keep one connection in so many.
 constexpr std::size_t kStrangersShare = 10;
+/// The listener pauses while other loops have yet to close more than one connection in so many.
+constexpr std::size_t kExcessShare = 100;
+/// A request that runs for this part of its timeout waits for a lock or a dead shard. It loses its share of
+/// Shared::running if others want it.
+constexpr int kLongRunDivisor = 5;
 /// A client that only ends its sending does so at once, and still reads its answer. One that has waited for
 /// so long first has given up.
 constexpr std::chrono::milliseconds kHalfCloseTime{100};
@@ -31,16 +36,19 @@ unsigned usable_processors() {
 
 }  // namespace
 
-EventLoop::EventLoop(int listener, Shared& shared, Options options, Api& api, Backend& backend,
-                     ToWorker to_worker)
-    : shared_(shared),
+EventLoop::EventLoop(std::size_t number, LoopGroup& loops, int listener, Shared& shared, Options options,
+                     Api& api, Backend& backend, ToWorker to_worker)
+    : number_(number),
+      loops_(loops),
+      shared_(shared),
       options_(std::move(options)),
       shard_names_(api.shard_names()),
       backend_(backend),
       to_worker_(std::move(to_worker)),
       listener_(
-          listener, epoll_.get(), [this](int fd) { admit(fd); }, [this] { return make_room(); }),
-      busy_poll_(usable_processors()),
+          listener, epoll_.get(), [this](int fd) { return admit(fd); },
+          [this] { return make_room(nullptr, false); }),
+      busy_poll_(usable_processors(), loops.size()),
       responder_(api, shared) {
   if (!watch_descriptor(epoll_.get(), EPOLL_CTL_ADD, mailbox_.bell(), EPOLLIN | EPOLLET))
     throw std::system_error(errno, std::system_category(), "epoll");
@@ -49,15 +57,19 @@ EventLoop::EventLoop(int listener, Shared& shared, Options options, Api& api, Ba
 EventLoop::~EventLoop() { end(); }
 
 void EventLoop::start() {
-  options_.run_loop(this);
+  options_.run_loop(number_, this);
   runs_ = true;
+}
+
+void EventLoop::stop() {
+  mailbox_.post([](Mailbox::Mail& mail) { mail.stops = true; });
 }
 
 void EventLoop::end() {
   if (!std::exchange(runs_, false)) return;
   stop();
   mailbox_.expect_other_reader();
-  options_.run_loop(nullptr);
+  options_.run_loop(number_, nullptr);
   before_turn(true);
   read_mail();
   while (mailbox_.has_replies()) on_reply(mailbox_.next_reply());
@@ -73,23 +85,21 @@ void EventLoop::end() {
   submit();
 }
 
-bool EventLoop::tell(const WatchNews& news) {
-  if (!PrefixWaits::owns(news.watch)) return false;
+void EventLoop::tell(const WatchNews& news) {
   if (news.bytes != 0) backend_.tell_watcher(WatchTaken{news.watch, news.bytes});
   WatchNews brief;
   brief.watch = news.watch;
   brief.kind = news.kind;
   brief.shard = news.shard;
-  mailbox_.add_news(std::move(brief));
-  return true;
+  mailbox_.post([&](Mailbox::Mail& mail) { mail.news.push_back(std::move(brief)); });
 }
 
 // ---- turns ----
 
 /// Until the next deadline.
 std::chrono::nanoseconds EventLoop::patience() {
-  const auto until = std::min(
-      {connections_.wake_at(), listener_.wake_at(), calls_.wake_at(), room_.wake_at(), waits_.wake_at()});
+  const auto until = std::min({connections_.wake_at(), listener_.wake_at(), calls_.wake_at(),
+                               shared_.room.wake_at(), waits_.wake_at()});
   const auto now = Clock::now();
   if (connections_.due_count() != 0 || until <= now || mailbox_.has_replies()) return 0ns;
   if (busy_poll_.polls(now)) {
@@ -118,15 +128,25 @@ void EventLoop::after_turn() {
 }
 
 void EventLoop::read_mail() {
-  Mailbox::Mail mail = mailbox_.read();
+  std::optional<Mailbox::Mail> mail = mailbox_.read();
   if (waits_.have_users_changed()) review_waits();
+  if (mail) take_mail(*mail);
+}
+
+[[gnu::noinline]] void EventLoop::take_mail(Mailbox::Mail& mail) {
   for (const WatchNews& news : mail.news) waits_.prefixes().on_news(news);
   if (mail.stops && is_listening()) begin_stop();
   for (auto& [connection, wait] : mail.connections) {
-    // What happened while it was away was told to nobody: it is told anew.
-    if (watch_descriptor(epoll_.get(), EPOLL_CTL_MOD, connection->fd(), kAllChanges))
+    // Either call reports what has happened while the connection was away.
+    if (watch_descriptor(epoll_.get(), EPOLL_CTL_MOD, connection->fd(), kAllChanges) ||
+        watch_descriptor(epoll_.get(), EPOLL_CTL_ADD, connection->fd(), kAllChanges))
       settle(connections_.add(std::move(connection)), wait);
   }
+  for (ConnectionPtr& newcomer : mail.newcomers) make_room(std::move(newcomer), true);
+  if (!mail.newcomers.empty()) loops_.mailbox(0).post([](Mailbox::Mail& first) { first.may_accept = true; });
+  if (mail.may_accept) listener_.shorten_pause();
+  for (RoomQueue::Turn& turn : mail.turns) on_turn(turn);
+  if (mail.is_room_stalled) wake_slow_transfers();
 }
 
 void EventLoop::read_events() {
@@ -181,7 +201,8 @@ void EventLoop::expire() {
 }
 
 void EventLoop::submit() {
-  room_.resume(slice_.now());
+  if (has_other_loops_) loops_.publish(number_, connections_);
+  shared_.room.resume(slice_.now());
   waits_.tend(mailbox_);
   calls_.submit();
 }
@@ -197,22 +218,52 @@ void EventLoop::begin_stop() {
 
 // ---- connections ----
 
-void EventLoop::admit(int fd) {
+/// Returns false if other loops must make room before the next one.
+bool EventLoop::admit(int fd) {
   auto connection = std::make_unique<Connection>(fd, shared_);
-  if (shared_.open > options_.max_connections && !make_room()) return;
-  if (!watch_descriptor(epoll_.get(), EPOLL_CTL_ADD, fd, kAllChanges)) return;
-  const Wait wait = connection->first_wait();
-  settle(connections_.add(std::move(connection)), wait);
+  if (shared_.open > options_.max_connections) {
+    make_room(std::move(connection), false);
+    return shared_.open <= options_.max_connections + options_.max_connections / kExcessShare ||
+           shared_.stopping;
+  }
+  // Loops with equally few take turns.
+  const std::size_t first = (last_dealt_ + 1) % loops_.size();
+  last_dealt_ = first;
+  for (std::size_t step = 1; step < loops_.size(); ++step) {
+    const std::size_t loop = (first + step) % loops_.size();
+    if (shared_.open_by_loop[loop] < shared_.open_by_loop[last_dealt_]) last_dealt_ = loop;
+  }
+  deal(std::move(connection), last_dealt_);
+  return true;
 }
 
-/// Closes one connection, if one can be spared.
-bool EventLoop::make_room() {
-  // A few strangers are normal: every client starts as one. Many must not displace the users.
-  const bool has_many_strangers =
-      shared_.strangers > std::max<std::size_t>(options_.max_connections / kStrangersShare, 1);
-  Held* held = has_many_strangers ? connections_.oldest_stranger() : connections_.longest_idle();
-  if (held != nullptr) let_go(*held);
-  return held != nullptr;
+void EventLoop::deal(ConnectionPtr connection, std::size_t loop) {
+  connection->assign(loop);
+  const Wait wait = connection->first_wait();
+  if (loop != number_) return loops_.mailbox(loop).add(std::move(connection), wait);
+  if (watch_descriptor(epoll_.get(), EPOLL_CTL_ADD, connection->fd(), kAllChanges))
+    settle(connections_.add(std::move(connection)), wait);
+}
+
+/// Closes a connection that can be spared, and gives its place to `newcomer`, which is null if the system has
+/// no descriptors left. If another loop has an older one, the task goes there, and the result is false. If no
+/// loop has one, the newcomer is closed. `is_chosen`: another loop has passed the task to this one.
+bool EventLoop::make_room(ConnectionPtr newcomer, bool is_chosen) {
+  if (newcomer == nullptr || shared_.open > options_.max_connections) {
+    // A few strangers are normal: every client starts as one. Many must not displace the users.
+    const bool has_many_strangers =
+        shared_.strangers > std::max<std::size_t>(options_.max_connections / kStrangersShare, 1);
+    Held* held = has_many_strangers ? connections_.oldest_stranger() : connections_.longest_idle();
+    loops_.publish(number_, connections_);
+    const auto loop = is_chosen && held != nullptr ? number_ : loops_.find_oldest(has_many_strangers);
+    if (loop && *loop != number_)
+      loops_.mailbox(*loop).post([&](Mailbox::Mail& mail) { mail.newcomers.push_back(std::move(newcomer)); });
+    if (loop != number_ || held == nullptr) return false;
+    let_go(*held);
+  }
+  if (newcomer != nullptr) deal(std::move(newcomer), number_);
+  if (has_other_loops_) loops_.publish(number_, connections_);
+  return true;
 }
 
 /// Closes it, unless somebody takes it.
@@ -236,9 +287,10 @@ void EventLoop::on_events(Held& held, std::uint32_t events) {
 /// Drops a request that has not begun, if its client has gone.
 [[gnu::noinline]] void EventLoop::on_hang_up(Held& held, std::uint32_t events) {
   const bool is_reset = (events & (EPOLLHUP | EPOLLERR)) != 0;
+  if (held.ticket) held.ticket->has_ended = true;
   if (!is_reset && (held.connection->has_ended() || slice_.now() < held.exchange().asked_at + kHalfCloseTime))
     return;
-  if (held.waiting == nullptr) shared_.leaver = held.exchange().sender;
+  if (held.waiting == nullptr) shared_.room.note_leaver(held.exchange().sender, slice_.now());
   if (held.awaits == Wait::For::room) return connections_.await(held, slice_.now());
   if (held.exchange().abandon() && held.is_paused) held.gives_up_at = {};
 }
@@ -261,7 +313,7 @@ void EventLoop::serve(Held& held, bool timed_out) {
     case Wait::For::turn:
       return connections_.await_turn(held);
     case Wait::For::room:
-      return room_.add(held, slice_.now());
+      return await_room(held);
     case Wait::For::input:
     case Wait::For::output:
       if (wait.idle) return connections_.await_idle(held, slice_.now() + shared_.limits.idle_timeout);
@@ -273,17 +325,69 @@ void EventLoop::serve(Held& held, bool timed_out) {
   let_go(held);
 }
 
+// ---- room ----
+
+[[gnu::noinline]] void EventLoop::await_room(Held& held) {
+  calls_.hold(held, slice_.now() + options_.queue_timeout);
+  held.exchange().asked_at = slice_.now();
+  held.ticket = std::make_shared<RoomQueue::Ticket>(RoomQueue::Request{
+      held.connection->need(), held.exchange().sender, slice_.now(), number_, held.call_id});
+  held.ticket->has_ended = held.connection->has_ended();
+  shared_.room.add(held.ticket);
+}
+
+void EventLoop::on_turn(RoomQueue::Turn& turn) {
+  Held* held = calls_.sender_of(turn.id);
+  if (held == nullptr) return;
+  if (!turn.share) return connections_.await(*held, slice_.now());
+  held->ticket.reset();
+  held->exchange().room = std::move(*turn.share);
+  if (turn.may_have_left) held->connection->suspect_leaving();
+  held->call_id = 0;
+  held->awaits = Wait::For::turn;
+  connections_.await_turn(*held);
+}
+
+/// A transfer that moves notices the demand by itself.
+void EventLoop::wake_slow_transfers() {
+  const auto long_ago = slice_.now() - options_.call_timeout / kLongRunDivisor;
+  for (Held* held : connections_.busy()) {
+    if (held->connection->should_spool()) connections_.make_due(*held);
+    Exchange& exchange = held->exchange();
+    if (held->awaits == Wait::For::reply && exchange.asked_at <= long_ago) exchange.running.release();
+  }
+}
+
 // ---- calls ----
 
 void EventLoop::ask(Held& held) {
   Exchange& exchange = held.exchange();
-  // Before the key, so that its reply comes first.
-  if (!exchange.batch && shard_names_.claim_refresh(slice_.now())) calls_.add(ShardNames::question());
-  if (exchange.waiting() != nullptr) {
-    exchange.running.release();
-    return waits_.begin(held);
+  // Before the key, so that its reply comes first. Another loop's first reply might come later.
+  if (!exchange.batch && (shard_names_.claim_refresh(slice_.now()) || !has_asked_for_names_)) {
+    has_asked_for_names_ = true;
+    calls_.add(ShardNames::question());
   }
+  if (exchange.waiting() != nullptr) return begin_wait(held);
   exchange.batch ? calls_.ask_cluster(held, slice_.now()) : calls_.ask_node(held);
+}
+
+/// A request for a prefix waits on that prefix's loop.
+[[gnu::noinline]] void EventLoop::begin_wait(Held& held) {
+  Exchange& exchange = held.exchange();
+  exchange.running.release();
+  const std::size_t loop =
+      exchange.batch && is_listening() ? waits_.prefixes().loop_of(exchange.awaited().key) : number_;
+  if (loop == number_) return waits_.begin(held);
+  loops_.mailbox(loop).add(let_go(held), {Wait::For::reply, {}, false});
+}
+
+/// After such a wait, the connection's own loop sends the answer.
+[[gnu::noinline]] bool EventLoop::returns_home(Held& held) {
+  const std::size_t home = held.connection->loop();
+  if (home == number_ || !is_listening()) return false;
+  watch_descriptor(epoll_.get(), EPOLL_CTL_DEL, held.fd, 0);
+  loops_.mailbox(home).add(let_go(held), {Wait::For::turn, {}, false});
+  return true;
 }
 
 void EventLoop::on_reply(CallPtr call) {
@@ -300,7 +404,8 @@ void EventLoop::on_reply(CallPtr call) {
 
 void EventLoop::answer(Held& held, CallPtr call) {
   held.exchange().take(std::move(call));
-  if ((held.waiting != nullptr && waits_.continues(held)) || calls_.continues(held)) return;
+  if (held.waiting != nullptr && (waits_.continues(held) || returns_home(held))) return;
+  if (calls_.continues(held)) return;
   held.call_id = 0;
   defers_answers_ ? connections_.await_turn(held) : serve(held, false);
 }
@@ -308,6 +413,7 @@ void EventLoop::answer(Held& held, CallPtr call) {
 /// The deadline of a connection with a call id has passed.
 void EventLoop::give_up(Held& held) {
   if (held.awaits == Wait::For::room) {
+    held.ticket.reset();
     held.connection->give_up_need(responder_);
     return refuse(held);
   }

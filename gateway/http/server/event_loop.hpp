@@ -1,9 +1,10 @@
-// The loop that accepts connections and serves them (epoll), as long as that takes no waiting: it reads
-// requests, hands keys and batches to the backend many at a time, and writes the answers when the replies
-// have come. What has to wait for something else, or is large, goes to a worker and comes back.
-// It runs on the router's thread, in slices of about a millisecond.
-// It bounds the number of connections: beyond it the one that has been idle longest is closed for a new one.
-// On a secure node, connections that have not authenticated go first once they hold a tenth of the limit.
+// A loop that serves connections (epoll), as long as that takes no waiting: it reads requests, hands keys and
+// batches to the backend many at a time, and writes the answers when the replies have come. What has to wait
+// for something else, or is large, goes to a worker and comes back.
+// Each request thread runs one, in slices of about a millisecond. The first loop accepts connections, and
+// deals each to the loop that has the fewest. Beyond the connection limit, the one that has been idle longest
+// on any loop is closed for a new one. On a secure node, connections that have not authenticated go first
+// once they hold a tenth of the limit.
 //
 // Why not httplib's own accept loop: it ends for good on any error but EMFILE, has a backlog of 5, and
 // gives each connection a thread for its lifetime.
@@ -17,8 +18,8 @@
 #include "actors/runtime/hosted_loop.hpp"
 #include "gateway/http/server/busy_poll.hpp"
 #include "gateway/http/server/listener.hpp"
+#include "gateway/http/server/loop_group.hpp"
 #include "gateway/http/server/responder.hpp"
-#include "gateway/http/server/room_queue.hpp"
 #include "gateway/http/server/waits.hpp"
 
 namespace dkv::http {
@@ -34,24 +35,24 @@ class EventLoop final : private HostedLoop {
     std::chrono::milliseconds call_timeout{};
     std::chrono::milliseconds retry_time{};
     std::chrono::milliseconds queue_timeout{};
-    std::function<void(HostedLoop*)> run_loop{};
+    std::function<void(std::size_t, HostedLoop*)> run_loop{};
   };
 
-  /// Owns `listener`, a listening, non-blocking socket. Throws std::system_error when the system has no
-  /// descriptors left.
-  EventLoop(int listener, Shared& shared, Options options, Api& api, Backend& backend, ToWorker to_worker);
+  /// The loop with this `number` in `loops`. It owns `listener`, which is a listening, non-blocking socket
+  /// for the first loop, and -1 for the others. Throws std::system_error when the system has no descriptors
+  /// left.
+  EventLoop(std::size_t number, LoopGroup& loops, int listener, Shared& shared, Options options, Api& api,
+            Backend& backend, ToWorker to_worker);
   /// end()
   ~EventLoop() override;
 
   /// From here on `to_worker` is called.
   void start();
-  /// Any thread: a connection that a worker has served as far as it could.
-  void add(ConnectionPtr connection, const Wait& wait) { mailbox_.add(std::move(connection), wait); }
-  /// The watcher's thread. False if the watch is not one of a waiting request.
-  bool tell(const WatchNews& news);
+  /// The watcher's thread. Only for a watch of this loop: see PrefixWaits::loop_of().
+  void tell(const WatchNews& news);
   /// Has the listener closed, and every connection after its next answer or a short silence. Never waits.
   /// Idempotent; one thread at a time.
-  void stop() { mailbox_.stop(); }
+  void stop();
   /// Any thread. False once stop() has taken effect.
   bool is_listening() const { return listener_.is_open(); }
   /// stop(), and ends the loop: who still waits for a reply is told that there is none. Idempotent.
@@ -63,6 +64,7 @@ class EventLoop final : private HostedLoop {
   void before_turn(bool is_readable) override;
   void after_turn() override;
   void read_mail();
+  void take_mail(Mailbox::Mail& mail);
   void read_events();
   void serve_due();
   void answer_replies();
@@ -70,15 +72,22 @@ class EventLoop final : private HostedLoop {
   void submit();
   void begin_stop();
 
-  void admit(int fd);
-  bool make_room();
+  bool admit(int fd);
+  void deal(ConnectionPtr connection, std::size_t loop);
+  bool make_room(ConnectionPtr newcomer, bool is_chosen);
   ConnectionPtr let_go(Held& held);
   void on_events(Held& held, std::uint32_t events);
   void on_hang_up(Held& held, std::uint32_t events);
   void serve(Held& held, bool timed_out);
   void settle(Held& held, const Wait& wait);
 
+  void await_room(Held& held);
+  void on_turn(RoomQueue::Turn& turn);
+  void wake_slow_transfers();
+
   void ask(Held& held);
+  void begin_wait(Held& held);
+  bool returns_home(Held& held);
   void on_reply(CallPtr call);
   void answer(Held& held, CallPtr call);
   void give_up(Held& held);
@@ -86,6 +95,9 @@ class EventLoop final : private HostedLoop {
   void review_wait(Held& held);
   void review_waits();
 
+  const std::size_t number_;
+  LoopGroup& loops_;
+  const bool has_other_loops_ = loops_.size() > 1;
   Shared& shared_;
   const Options options_;
   ShardNames& shard_names_;
@@ -93,18 +105,27 @@ class EventLoop final : private HostedLoop {
   const ToWorker to_worker_;
   Descriptor epoll_{::epoll_create1(EPOLL_CLOEXEC)};
   Listener listener_;
-  Mailbox mailbox_;
+  Mailbox& mailbox_ = loops_.mailbox(number_);
   bool runs_ = false;  // known to whoever starts and stops it
 
   // All below belongs to the thread that runs the loop.
   Slice slice_;
   bool defers_answers_ = false;  // the slice is over
+  bool has_asked_for_names_ = false;
+  std::size_t last_dealt_ = 0;  // the loop
   BusyPoll busy_poll_;
   Responder responder_;
   ConnectionTable connections_;
-  CallQueue calls_{connections_, mailbox_, backend_, slice_, options_.call_timeout, options_.retry_time};
-  RoomQueue room_{connections_, calls_, shared_, options_.queue_timeout, options_.call_timeout / 5};
-  Waits waits_{connections_, calls_, shared_, backend_, options_.max_connections, options_.call_timeout};
+  CallQueue calls_{number_, connections_,          mailbox_,           backend_,
+                   slice_,  options_.call_timeout, options_.retry_time};
+  Waits waits_{number_,
+               loops_.size(),
+               connections_,
+               calls_,
+               shared_,
+               backend_,
+               options_.max_connections,
+               options_.call_timeout};
 };
 
 }  // namespace dkv::http

@@ -18,35 +18,17 @@ void Mailbox::add(CallPtr answered) {
   ring();
 }
 
-void Mailbox::add(ConnectionPtr connection, const Wait& wait) {
-  const std::lock_guard lock(mutex_);
-  mail_.connections.emplace_back(std::move(connection), wait);
-  ring();
-}
-
-void Mailbox::add_news(WatchNews news) {
-  const std::lock_guard lock(mutex_);
-  mail_.news.push_back(std::move(news));
-  ring();
-}
-
-void Mailbox::stop() {
-  const std::lock_guard lock(mutex_);
-  mail_.stops = true;
-  ring();
-}
-
 bool Mailbox::may_sleep() {
   const std::lock_guard lock(mutex_);
   sleeps_ = !is_new_;
   return sleeps_;
 }
 
-Mailbox::Mail Mailbox::read() {
+std::optional<Mailbox::Mail> Mailbox::read() {
   reader_.store(std::this_thread::get_id(), std::memory_order_relaxed);
   const std::lock_guard lock(mutex_);
   sleeps_ = false;
-  if (!std::exchange(is_new_, false)) return {};
+  if (!std::exchange(is_new_, false)) return std::nullopt;
   for (CallPtr& call : posted_replies_) replies_.push_back(std::move(call));
   posted_replies_.clear();
   return std::exchange(mail_, {});

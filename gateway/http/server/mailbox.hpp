@@ -1,10 +1,11 @@
-// What the backend and other threads have for the event loop. It is woken once for all that has gathered
+// What the backend and other threads have for an event loop. It is woken once for all that has gathered
 // since it fell asleep, and not at all while it is awake. A reply on the loop's own thread takes no lock.
 #pragma once
 
 #include <atomic>
 #include <deque>
 #include <mutex>
+#include <optional>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -17,8 +18,12 @@ namespace dkv::http {
 class Mailbox {
  public:
   struct Mail {
-    std::vector<std::pair<ConnectionPtr, Wait>> connections;  // that a worker has served as far as it could
+    std::vector<std::pair<ConnectionPtr, Wait>> connections;  // from a worker or another loop
+    std::vector<ConnectionPtr> newcomers;                     // see EventLoop::make_room()
     std::vector<WatchNews> news;                              // of waits, without the events
+    std::vector<RoomQueue::Turn> turns;
+    bool is_room_stalled = false;
+    bool may_accept = false;  // another loop has made room
     bool stops = false;
   };
 
@@ -27,9 +32,16 @@ class Mailbox {
 
   // Any thread:
   void add(CallPtr answered);
-  void add(ConnectionPtr connection, const Wait& wait);
-  void add_news(WatchNews news);
-  void stop();
+  void add(ConnectionPtr connection, const Wait& wait) {
+    post([&](Mail& mail) { mail.connections.emplace_back(std::move(connection), wait); });
+  }
+  /// Lets `change` add to the mail, under the lock.
+  template <class Change>
+  void post(const Change& change) {
+    const std::lock_guard lock(mutex_);
+    change(mail_);
+    ring();
+  }
   /// From now on, every reply takes the lock. Call it before the loop leaves its thread.
   void expect_other_reader() { has_one_reader_ = false; }
 
@@ -39,7 +51,7 @@ class Mailbox {
   /// Returns false if read() has messages. Otherwise the next message wakes the thread.
   bool may_sleep();
   /// Takes what is there, and queues the replies of other threads for next_reply().
-  Mail read();
+  std::optional<Mail> read();
   bool has_replies() const { return !replies_.empty(); }
   /// Requires has_replies().
   CallPtr next_reply();

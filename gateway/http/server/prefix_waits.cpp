@@ -147,7 +147,7 @@ void PrefixWaits::tend(Time now, Work& work) {
 void PrefixWaits::tend_waiters(Group& group, Time now, Work& work) {
   if (group.read != 0) return;
   if (!group.needs_read && group.watch == 0) {
-    group.watch = ++last_id_;
+    group.watch = next_id();
     by_id_.emplace(group.watch, &group);
     backend_.tell_watcher(OpenWatch{group.watch, {group.prefix}, {}});
   }
@@ -165,7 +165,8 @@ void PrefixWaits::tend_empty(Group& group, Time now, Work& work) {
   }
   if (group.ends_at == Time{}) group.ends_at = now + kGroupLinger;
   if (group.watch != 0) {
-    if (now < group.ends_at && groups_.size() <= kMaxLingeringGroups) return schedule(group, group.ends_at);
+    if (now < group.ends_at && groups_.size() * loops_ <= kMaxLingeringGroups)
+      return schedule(group, group.ends_at);
     backend_.tell_watcher(CloseWatch{group.watch});
     by_id_.erase(group.watch);
   }
@@ -174,7 +175,7 @@ void PrefixWaits::tend_empty(Group& group, Time now, Work& work) {
 
 ClusterRequest PrefixWaits::begin_read(Group& group, Time now) {
   group.needs_read = false;
-  group.read = ++last_id_;
+  group.read = next_id();
   group.room = std::make_shared<ByteBudget::Share>();
   by_id_.emplace(group.read, &group);
   const auto prefix = std::make_shared<const std::string>(group.prefix);

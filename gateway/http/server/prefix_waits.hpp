@@ -3,7 +3,8 @@
 //
 // A request is only answered from a read that began after it arrived, so waits are linearizable. It needs no
 // read to start waiting if it knows the ETag that the group saw last, because the watch reports any change.
-// Reads run with the node's rights: the caller must authorize each request. Only the event loop uses this.
+// Reads run with the node's rights: the caller must authorize each request. Only one event loop uses this.
+// Each prefix belongs to one loop, so all requests of the node share its group.
 #pragma once
 
 #include <chrono>
@@ -17,6 +18,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "actors/runtime/request_thread.hpp"
 #include "gateway/coordinator/backend.hpp"
 #include "gateway/http/kv/waiting.hpp"
 #include "gateway/http/server/byte_budget.hpp"
@@ -34,12 +36,23 @@ class PrefixWaits {
     std::vector<rpc::Reply> replies;
   };
 
-  /// `backend` and `answers` must outlive it.
-  PrefixWaits(Backend& backend, ByteBudget& answers, std::chrono::milliseconds read_timeout)
-      : backend_(backend), answers_(answers), read_timeout_(read_timeout) {}
+  /// For one of `loops` loops. `backend` and `answers` must outlive it.
+  PrefixWaits(std::size_t loop, std::size_t loops, Backend& backend, ByteBudget& answers,
+              std::chrono::milliseconds read_timeout)
+      : loops_(loops),
+        backend_(backend),
+        answers_(answers),
+        read_timeout_(read_timeout),
+        last_id_(kOwnId + loop) {}
 
   /// Whether this is the id of one of its reads or watches. Any thread.
   static bool owns(std::uint64_t id) { return (id & kOwnId) != 0; }
+  /// The loop of such an id.
+  static std::size_t loop_of(std::uint64_t id) { return id % kMaxRequestThreads; }
+  /// The loop that has this prefix's group.
+  std::size_t loop_of(std::string_view prefix) const {
+    return std::hash<std::string_view>()(prefix) % loops_;
+  }
 
   /// `waiting` must stay valid until remove().
   void add(std::uint64_t request, std::string_view prefix, Waiting& waiting);
@@ -85,6 +98,7 @@ class PrefixWaits {
     Time tend_at = Time::max();
   };
 
+  std::uint64_t next_id() { return last_id_ += kMaxRequestThreads; }
   Group* find(std::string_view prefix);
   void schedule(Group& group, Time at);
   void take_listing(Group& group, OperationResult& result, const Seen& seen);
@@ -94,6 +108,7 @@ class PrefixWaits {
   void tend_empty(Group& group, Time now, Work& work);
   ClusterRequest begin_read(Group& group, Time now);
 
+  const std::size_t loops_;
   Backend& backend_;
   ByteBudget& answers_;
   const std::chrono::milliseconds read_timeout_;
@@ -101,7 +116,7 @@ class PrefixWaits {
   std::unordered_map<std::uint64_t, Group*> by_id_;   // of their reads and watches
   std::set<std::pair<Time, Group*>> agenda_;
   std::vector<rpc::Reply> replies_;
-  std::uint64_t last_id_ = kOwnId;
+  std::uint64_t last_id_;
 };
 
 }  // namespace dkv::http

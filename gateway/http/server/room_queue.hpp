@@ -1,62 +1,86 @@
-// The connections that wait for a share of a budget. Senders take turns, and are charged what they get. While
-// it waits, a request holds only its own bytes: it starts again once it has its share.
+// The requests of all event loops that wait for a share of a budget. Senders take turns, and are charged what
+// they get. While it waits, a request holds only its own bytes: it starts again once it has its share.
 //
 // If a queue stalls, the slow transfers that hold its budget move to spools.
 // While a sender's clients are giving up, its newest request goes first: the oldest would be answered too
 // late.
 #pragma once
 
+#include <atomic>
+#include <chrono>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
+#include <memory>
+#include <mutex>
+#include <optional>
 #include <variant>
 
 #include "actors/runtime/fair_queue.hpp"
-#include "gateway/http/server/call_queue.hpp"
+#include "gateway/http/server/byte_budget.hpp"
 
 namespace dkv::http {
 
+/// Thread-safe. While nobody waits, resume() and wake_at() only read one word.
 class RoomQueue {
  public:
-  /// The references must outlive it. A connection's deadline passes when it has waited for `timeout`.
-  /// A request that runs for `long_run` waits for a lock or a dead shard, and loses its share of
-  /// Shared::running if others want it.
-  RoomQueue(ConnectionTable& connections, CallQueue& calls, Shared& shared, std::chrono::milliseconds timeout,
-            std::chrono::milliseconds long_run)
-      : connections_(connections), calls_(calls), shared_(shared), timeout_(timeout), long_run_(long_run) {}
+  using Time = std::chrono::steady_clock::time_point;
 
-  /// For a connection that waits for Wait::For::room.
-  void add(Held& held, Clock::time_point now);
-  /// Gives out the shares that fit, and makes their connections due.
-  void resume(Clock::time_point now) {
-    if (wake_at_ != Clock::time_point::max()) resume_all(now);
+  struct Request {
+    Need need;
+    std::uint64_t sender = 0;
+    Time since;
+    std::size_t loop = 0;
+    std::uint64_t id = 0;
+  };
+  /// A request waits as long as its ticket exists.
+  struct Ticket : Request {
+    explicit Ticket(const Request& request) : Request(request) {}
+
+    std::atomic<bool> has_ended = false;  // its client has closed the connection, or half of it
+  };
+  /// The end of a ticket's wait.
+  struct Turn {
+    std::uint64_t id = 0;
+    std::optional<ByteBudget::Share> share{};  // nothing: the request is refused
+    bool may_have_left = false;                // its client
+  };
+
+  /// resume() calls both with a lock held. `on_stall` is repeated while any queue stands still.
+  RoomQueue(std::function<void(std::size_t loop, Turn)> on_turn, std::function<void()> on_stall)
+      : on_turn_(std::move(on_turn)), on_stall_(std::move(on_stall)) {}
+
+  void add(const std::shared_ptr<const Ticket>& ticket);
+  /// One of this sender's clients has given up.
+  void note_leaver(std::uint64_t sender, Time now);
+  /// Gives out the shares that fit. Every loop calls it after its work, which may have returned some.
+  void resume(Time now) {
+    if (wake_at() != Time::max()) resume_all(now);
   }
-  Clock::time_point wake_at() const { return wake_at_; }
+  Time wake_at() const { return wake_at_; }
 
  private:
   struct Requests {
-    std::deque<std::uint64_t> call_ids;  // oldest first; some have given up
-    Clock::time_point gives_up_until;
+    std::deque<std::weak_ptr<const Ticket>> tickets;  // oldest first
+    Time gives_up_until;
   };
   struct Line {
-    FairQueue<std::monostate> turns;  // one for each call id
+    FairQueue<std::monostate> turns;  // one for each ticket
     std::map<std::uint64_t, Requests> by_sender;
-    Clock::time_point stalls_at;
+    Time stalls_at;
   };
 
-  void resume_all(Clock::time_point now);
-  void advance(Line& line, Clock::time_point now);
-  bool grant(Held& held, bool is_giving_up, Clock::time_point now);
-  void wake_slow_transfers(Clock::time_point now);
+  void resume_all(Time now);
+  void advance(Line& line, Time now);
+  bool grant(const Ticket& ticket, bool is_giving_up, Time now);
 
-  ConnectionTable& connections_;
-  CallQueue& calls_;
-  Shared& shared_;
-  const std::chrono::milliseconds timeout_;
-  const std::chrono::milliseconds long_run_;
+  const std::function<void(std::size_t, Turn)> on_turn_;
+  const std::function<void()> on_stall_;
+  std::atomic<Time> wake_at_ = Time::max();
+  std::mutex mutex_;  // guards the rest, and changes of wake_at_
   std::map<ByteBudget*, Line> lines_;
-  Clock::time_point wake_at_ = Clock::time_point::max();
-  Clock::time_point next_search_;
+  Time next_stall_report_;
 };
 
 }  // namespace dkv::http

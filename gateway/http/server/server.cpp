@@ -60,11 +60,14 @@ class HttpServer::Impl {
         backend_(backend),
         shared_{limits_of(options_), http::ByteBudget(options_.max_body_memory_bytes, kPassingBytes),
                 http::ByteBudget(options_.max_answer_memory_bytes, kPassingBytes),
-                http::ByteBudget(options_.max_scans), http::ByteBudget(options_.max_running_body_bytes)},
+                http::ByteBudget(options_.max_scans), http::ByteBudget(options_.max_running_body_bytes),
+                http::RoomQueue([this](std::size_t loop, http::RoomQueue::Turn turn) { give_turn(loop, std::move(turn)); },
+                                [this] { report_stall(); })},
         api_({options_.node_name, options_.max_value_bytes, options_.call_timeout,
               std::min(options_.max_value_bytes, options_.max_answer_memory_bytes), options_.forwards,
               options_.allowed_origins, options_.own_host, options_.is_foreign, options_.access.get()},
              backend, shared_.answers) {
+    DKV_ASSERT(options_.loops >= 1 && options_.loops <= kMaxRequestThreads);
     shared_.spools.path = options_.spool_folder;
     shared_.spools.max_files = options_.max_connections / kConnectionsPerSpool;
     shared_.access = options_.access.get();
@@ -76,7 +79,7 @@ class HttpServer::Impl {
     if (workers_) workers_->end();
     if (monitors_) monitors_->end();
     if (handshakes_) handshakes_->end();
-    if (loop_) loop_->end();
+    for (const auto& loop : loops_) loop->end();
   }
 
   Result<void> start() {
@@ -91,13 +94,8 @@ class HttpServer::Impl {
           shared_, options_.max_stream_memory_bytes,
           [this](WatchCommand command) { backend_.tell_watcher(std::move(command)); },
           [this](const ScanOptions& page) { return backend_.scan(page); });
-      loop_ = std::make_unique<http::EventLoop>(
-          listener->release(), shared_,
-          http::EventLoop::Options{options_.max_connections, options_.call_timeout, options_.retry_time, options_.queue_timeout, options_.run_loop}, api_,
-          backend_, [this](http::ConnectionPtr connection, bool timed_out) {
-            http::Workers& threads = threads_for(*connection);
-            threads.add(std::move(connection), timed_out);
-          });
+      group_ = std::make_unique<http::LoopGroup>(options_.loops);
+      while (loops_.size() < options_.loops) add_loop(loops_.empty() ? listener->release() : -1);
       workers_ = start_threads(options_.threads, http::ThreadKind::worker);
       monitors_ = start_threads(kMonitorThreads, http::ThreadKind::monitor);
       if (options_.access) {
@@ -106,7 +104,7 @@ class HttpServer::Impl {
             [this](http::ConnectionPtr connection, bool) { shake_hands(std::move(connection)); });
       }
       streams_->start();
-      loop_->start();
+      for (const auto& loop : loops_) loop->start();
     } catch (const std::system_error& error) {
       return Error{Errc::io_error, std::string("http: cannot start: ") + error.what()};
     }
@@ -115,12 +113,38 @@ class HttpServer::Impl {
 
   void close() {
     shared_.stopping = true;
-    if (loop_) loop_->stop();
+    for (const auto& loop : loops_) loop->stop();
     if (streams_) streams_->stop();
   }
 
  private:
   friend class HttpServer;
+
+  void add_loop(int listener) {
+    const http::EventLoop::Options options{options_.max_connections, options_.call_timeout, options_.retry_time,
+                                           options_.queue_timeout, options_.run_loop};
+    loops_.push_back(std::make_unique<http::EventLoop>(
+        loops_.size(), *group_, listener, shared_, options, api_, backend_,
+        [this](http::ConnectionPtr connection, bool timed_out) {
+          http::Workers& threads = threads_for(*connection);
+          threads.add(std::move(connection), timed_out);
+        }));
+  }
+
+  void give_turn(std::size_t loop, http::RoomQueue::Turn turn) {
+    group_->mailbox(loop).post([&](http::Mailbox::Mail& mail) { mail.turns.push_back(std::move(turn)); });
+  }
+
+  void report_stall() {
+    for (std::size_t loop = 0; loop < group_->size(); ++loop)
+      group_->mailbox(loop).post([](http::Mailbox::Mail& mail) { mail.is_room_stalled = true; });
+  }
+
+  void return_to_loop(http::ConnectionPtr connection, const http::Wait& wait) {
+    if (wait.what == http::Wait::For::nothing) return;
+    http::Mailbox& mailbox = group_->mailbox(connection->loop());
+    mailbox.add(std::move(connection), wait);
+  }
 
   std::unique_ptr<http::Workers> start_threads(std::size_t count, http::ThreadKind kind) {
     return std::make_unique<http::Workers>(count,
@@ -136,7 +160,7 @@ class HttpServer::Impl {
 
   void shake_hands(http::ConnectionPtr connection) {
     const auto wait = connection->shake_hands();
-    if (wait.what != http::Wait::For::nothing) loop_->add(std::move(connection), wait);
+    return_to_loop(std::move(connection), wait);
   }
 
   void serve(http::ThreadKind kind, http::ConnectionPtr connection, bool timed_out) {
@@ -144,8 +168,8 @@ class HttpServer::Impl {
     const auto wait = connection->serve(responder, timed_out);
     if (wait.what == http::Wait::For::events) {
       streams_->add(std::move(connection));
-    } else if (wait.what != http::Wait::For::nothing) {
-      loop_->add(std::move(connection), wait);
+    } else {
+      return_to_loop(std::move(connection), wait);
     }
   }
 
@@ -155,7 +179,8 @@ class HttpServer::Impl {
   http::Api api_;
   std::uint16_t port_ = 0;
   std::unique_ptr<http::Streams> streams_;
-  std::unique_ptr<http::EventLoop> loop_;
+  std::unique_ptr<http::LoopGroup> group_;
+  std::vector<std::unique_ptr<http::EventLoop>> loops_;
   std::unique_ptr<http::Workers> workers_;
   std::unique_ptr<http::Workers> monitors_;
   std::unique_ptr<http::Workers> handshakes_;  // on a secure node
@@ -171,14 +196,16 @@ Result<void> HttpServer::start() { return impl_->start(); }
 void HttpServer::stop() {
   impl_->close();
   const auto is_busy = [this] {
-    return (impl_->loop_ && impl_->loop_->is_listening()) || impl_->shared_.open > 0;
+    return (!impl_->loops_.empty() && impl_->loops_.front()->is_listening()) || impl_->shared_.open > 0;
   };
   const auto end = http::Clock::now() + impl_->options_.stop_grace;
   while (is_busy() && http::Clock::now() < end) std::this_thread::sleep_for(kStopStep);
 }
 
 void HttpServer::tell(const WatchNews& news) {
-  if (impl_->loop_ && !impl_->loop_->tell(news)) impl_->streams_->tell(news);
+  if (impl_->loops_.empty()) return;
+  if (!http::PrefixWaits::owns(news.watch)) return impl_->streams_->tell(news);
+  impl_->loops_.at(http::PrefixWaits::loop_of(news.watch))->tell(news);
 }
 
 void HttpServer::announce(const Topology& topology) {

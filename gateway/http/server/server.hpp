@@ -1,6 +1,6 @@
 // The HTTP door of a node: serves the API (gateway/docs/http.md) on one address, from a Backend.
 //
-// Keys and batches are served by an event loop, without a thread for each (event_loop.hpp); others by
+// Keys and batches are served by event loops, without a thread for each (event_loop.hpp); others by
 // threads, with cpp-httplib (httplib_server.hpp). Before both there is what it lacks: a strict head
 // (head.hpp), and keys taken apart byte for byte (target.hpp). Bounded: connections, heads, bodies, the
 // memory of large bodies and of large answers, every wait.
@@ -35,6 +35,7 @@ struct HttpServerOptions {
   /// Whose pages may write and read, as pages.hpp has it; and the host that clients know this node by.
   std::vector<std::string> allowed_origins{};
   std::string own_host{};
+  std::size_t loops = 1;     // one for each request thread, up to kMaxRequestThreads
   std::size_t threads = 64;  // for scans, administration, and large bodies and batches
   std::size_t max_scans = 16;  // at once
   std::size_t max_connections = 10'000;
@@ -67,8 +68,8 @@ struct HttpServerOptions {
   std::chrono::milliseconds stop_grace{3'000};  // for requests in progress
   /// Enables TLS and bearer tokens, according to its mode. Null: the port is open.
   std::shared_ptr<AccessControl> access{};
-  /// Runs the event loop on the backend's thread, as ZmqWorld::host() does. Required.
-  std::function<void(HostedLoop*)> run_loop{};
+  /// Runs an event loop on the backend's thread of this number, as ZmqWorld::host() does. Required.
+  std::function<void(std::size_t thread, HostedLoop*)> run_loop{};
   std::shared_ptr<SlowLog> slow_log{};  // optional
 };
 

@@ -29,15 +29,16 @@ void probe_client(int fd) {
 
 }  // namespace
 
-Waits::Waits(ConnectionTable& connections, CallQueue& calls, Shared& shared, Backend& backend,
-             std::size_t max_connections, std::chrono::milliseconds call_timeout)
+Waits::Waits(std::size_t loop, std::size_t loops, ConnectionTable& connections, CallQueue& calls,
+             Shared& shared, Backend& backend, std::size_t max_connections,
+             std::chrono::milliseconds call_timeout)
     : connections_(connections),
       calls_(calls),
       shared_(shared),
       backend_(backend),
       max_waits_(max_connections - max_connections / kSpareConnectionsShare),
       call_timeout_(call_timeout),
-      prefixes_(backend, shared.answers, call_timeout) {}
+      prefixes_(loop, loops, backend, shared.answers, call_timeout) {}
 
 [[gnu::noinline]] void Waits::begin(Held& held) {
   held.waiting = held.exchange().waiting();

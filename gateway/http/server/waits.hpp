@@ -1,4 +1,4 @@
-// The event loop's requests with `wait`. The backend repeats a key's request until it is answered or
+// An event loop's requests with `wait`. The backend repeats a key's request until it is answered or
 // cancelled. PrefixWaits answers those for a prefix.
 #pragma once
 
@@ -13,8 +13,8 @@ namespace dkv::http {
 class Waits {
  public:
   /// The references must outlive it.
-  Waits(ConnectionTable& connections, CallQueue& calls, Shared& shared, Backend& backend,
-        std::size_t max_connections, std::chrono::milliseconds call_timeout);
+  Waits(std::size_t loop, std::size_t loops, ConnectionTable& connections, CallQueue& calls, Shared& shared,
+        Backend& backend, std::size_t max_connections, std::chrono::milliseconds call_timeout);
 
   /// If the request may not wait, its deadline passes at once.
   void begin(Held& held);

@@ -17,27 +17,29 @@ BusyPoll::TimePoint answer_twice(BusyPoll& poll, std::chrono::microseconds pause
 }
 
 TEST(BusyPoll, PollsForOneWindowAfterAQuickClientsAnswer) {
-  BusyPoll poll(2);
+  BusyPoll poll(2, 1);
   const auto now = answer_twice(poll, BusyPoll::kWindow / 2);
   EXPECT_TRUE(poll.polls(now));
   EXPECT_FALSE(poll.polls(now + BusyPoll::kWindow));
 }
 
 TEST(BusyPoll, SleepsWhileTheRequestRuns) {
-  BusyPoll poll(2);
+  BusyPoll poll(2, 1);
   const auto now = answer_twice(poll, BusyPoll::kWindow / 2);
   poll.received(now);
   EXPECT_FALSE(poll.polls(now));
 }
 
 TEST(BusyPoll, SleepsForASlowClient) {
-  BusyPoll poll(2);
+  BusyPoll poll(2, 1);
   EXPECT_FALSE(poll.polls(answer_twice(poll, BusyPoll::kWindow)));
 }
 
-TEST(BusyPoll, SleepsOnOneProcessor) {
-  BusyPoll poll(1);
-  EXPECT_FALSE(poll.polls(answer_twice(poll, BusyPoll::kWindow / 2)));
+TEST(BusyPoll, SleepsUnlessTheLoopsLeaveAProcessorFree) {
+  for (const std::size_t loops : {1U, 4U}) {
+    BusyPoll poll(loops, loops);
+    EXPECT_FALSE(poll.polls(answer_twice(poll, BusyPoll::kWindow / 2)));
+  }
 }
 
 }  // namespace

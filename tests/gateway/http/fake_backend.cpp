@@ -71,6 +71,7 @@ void FakeBackend::submit_to_node(CallPtr asked) {
     changed_.notify_all();
     return submitted_.push_back(std::move(asked));
   } else {
+    ++calls_by_thread_[std::this_thread::get_id()];
     asked->answer(reply_to(asked->request));
   }
   return_call(std::move(asked));
@@ -206,6 +207,16 @@ OperationResult FakeBackend::moved(std::string_view) const {
   result.moved = std::make_shared<const Moved>(
       Moved{ShardId{2}, "mumbai", moves_to_node, "127.0.0.3:7001", "127.0.0.3:8080", 3});
   return result;
+}
+
+void FakeBackend::answer_all_with(OperationResult result) {
+  const std::lock_guard lock(mutex_);
+  answers_all = std::move(result);
+}
+
+std::map<std::thread::id, std::size_t> FakeBackend::calls_by_thread() const {
+  const std::lock_guard lock(mutex_);
+  return calls_by_thread_;
 }
 
 void FakeBackend::hold() {

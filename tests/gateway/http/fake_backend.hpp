@@ -8,6 +8,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <thread>
 
 #include "gateway/coordinator/backend.hpp"
 #include "topology/topology.hpp"
@@ -56,6 +57,8 @@ class FakeBackend : public Backend {
   ScanResult page;
   Session shows;  // by each answer to a session
 
+  /// Sets answers_all while requests run.
+  void answer_all_with(OperationResult result);
   /// From here on operations and scans wait, until release().
   void hold();
   /// With `holds_next`, later operations wait again.
@@ -69,6 +72,8 @@ class FakeBackend : public Backend {
   std::ptrdiff_t abandoned_calls() const;
   std::size_t operations() const;
   std::size_t topology_fetches() const;
+  /// The requests with operations that each thread has submitted to this node, unless they were held.
+  std::map<std::thread::id, std::size_t> calls_by_thread() const;
   std::map<std::string, std::string> records() const;
   rpc::Request last() const;
   /// Waits for the next that the watcher is told.
@@ -94,6 +99,7 @@ class FakeBackend : public Backend {
   std::uint64_t seq_ = 0;
   std::size_t operations_ = 0;
   std::size_t topology_fetches_ = 0;
+  std::map<std::thread::id, std::size_t> calls_by_thread_;
   rpc::Request last_;
   struct Record {
     std::string value;

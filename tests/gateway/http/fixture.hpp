@@ -1,6 +1,8 @@
 // A server on a free port of 127.0.0.1, before a FakeBackend.
 #pragma once
 
+#include <array>
+#include <cstdlib>
 #include <gtest/gtest.h>
 #include <memory>
 
@@ -18,7 +20,8 @@ class ServerTest : public ::testing::Test {
     options.node_name = "delhi";
     options.threads = 8;
     options.retry_time = {};
-    options.run_loop = [this](HostedLoop* loop) { loop_host_.host(loop); };
+    options.run_loop = [this](std::size_t thread, HostedLoop* loop) { loop_hosts_.at(thread).host(loop); };
+    if (const char* loops = std::getenv("DKV_HTTP_LOOPS")) options.loops = std::stoul(loops);
   }
   ~ServerTest() override { backend.release(); }
 
@@ -47,7 +50,7 @@ class ServerTest : public ::testing::Test {
   FakeBackend backend;
 
  private:
-  LoopHost loop_host_;
+  std::array<LoopHost, 3> loop_hosts_;
   std::unique_ptr<HttpServer> server_;
 };
 

@@ -1,4 +1,4 @@
-// Runs a server's event loop as a node's main thread does, with empty turns in place of the actors'.
+// Runs a server's event loop as a request thread does, with empty turns in place of the actors'.
 #pragma once
 
 #include <array>
