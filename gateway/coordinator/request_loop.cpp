@@ -218,13 +218,14 @@ bool RequestLoop::take_incoming() {
   cancelled_waits_ = std::exchange(incoming_cancels_, {});
   const bool is_running = !is_stopped_;
   lock.unlock();
-  windows_.advance(std::chrono::steady_clock::now());
+  const auto now = std::chrono::steady_clock::now();
+  for (const Pending& pending : incoming) senders_.note(pending.call->origin.sender, now.time_since_epoch());
+  windows_.advance(now);
   for (Pending& pending : incoming) {
     // A request that waits is no load, and one that has been tried may have written.
     const bool takes_turns = !pending.call->request.wait && !pending.is_for_waits && !pending.was_tried;
     const std::uint64_t sender = pending.call->origin.sender;
     if (takes_turns && sender != 0) {
-      windows_.note_arrival(sender);
       if (!windows_.may_start(sender) || queued_.size_of(sender) != 0) {
         queued_.push(sender, std::move(pending));
         continue;

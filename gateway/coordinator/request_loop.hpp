@@ -14,10 +14,10 @@
 #include <vector>
 
 #include "actors/runtime/fair_queue.hpp"
+#include "actors/runtime/sender_windows.hpp"
 #include "gateway/client/options.hpp"
 #include "gateway/coordinator/backend.hpp"
 #include "gateway/coordinator/router_link.hpp"
-#include "gateway/coordinator/sender_windows.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
@@ -52,6 +52,10 @@ class RequestLoop {
   void stop();
 
  private:
+  using Windows = SenderWindows<std::chrono::steady_clock::time_point>;
+  /// In units of a small request. Other nodes see all that this node forwards as one sender's.
+  static constexpr std::size_t kWindowCost = 256;
+
   /// Takes a request's bytes out of pending_bytes_.
   struct Discharge {
     std::size_t bytes;
@@ -62,7 +66,7 @@ class RequestLoop {
     bool was_tried = false;  // call->reply has the router's results
     std::shared_ptr<Session> session{};
     Ticket ticket{};
-    SenderWindows::Work work{};
+    Windows::Work work{};
   };
   using PendingMap = std::multimap<std::chrono::steady_clock::time_point, Pending>;  // by deadline
 
@@ -96,7 +100,8 @@ class RequestLoop {
   std::atomic<bool> forwards_limits_{false};  // all nodes know Operation::max_value_bytes
 
   // Only the thread uses these.
-  SenderWindows windows_;
+  ActiveSenders senders_;
+  Windows windows_{senders_, kWindowCost};
   FairQueue<Pending> queued_;  // their senders have enough in flight
   std::chrono::steady_clock::time_point next_sweep_;
   PendingMap pending_;

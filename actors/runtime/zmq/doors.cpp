@@ -13,7 +13,11 @@ void Doors::reply(CallPtr call, TimePoint now) {
   by_kind[static_cast<std::size_t>(origin.asked)].add(call->reply, now - origin.came);
   note_if_slow(*call, now);
   if (origin.sampled) origin.sampled->finish(call->reply);
-  if (origin.asked == Asked::node) complete_report(call->reply, now);
+  if (origin.asked == Asked::node) {
+    complete_report(call->reply, now);
+  } else {
+    shared_.senders.note(origin.sender, now.time_since_epoch());
+  }
   if (is_rpc) {
     rpc_.reply(*call);
   } else {

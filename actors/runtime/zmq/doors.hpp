@@ -29,7 +29,7 @@ class Doors {
   /// Appends the new calls of one turn.
   void drain(std::vector<Envelope>& arrived, TimePoint now) {
     local_.drain(thread_, arrived, now);
-    if (rpc_.has_requests()) rpc_.drain(arrived);
+    if (rpc_.has_requests()) rpc_.drain(arrived, now);
   }
   /// Whether there are calls that can run, and that no descriptor announces.
   bool has_calls() const {

@@ -9,6 +9,7 @@
 #include <time.h>
 #include <vector>
 
+#include "actors/runtime/active_senders.hpp"
 #include "actors/runtime/zmq/backlog.hpp"
 #include "actors/runtime/zmq_world.hpp"
 #include "topology/inner.hpp"
@@ -46,6 +47,7 @@ struct Shared {
   Authenticator* authenticator = nullptr;  // null if the ports are open
   std::set<std::string> unresolved{};      // host names that were reported as such; main thread only
   KnownFounders founders{};
+  ActiveSenders senders{};
   std::vector<Backlog> backlogs = std::vector<Backlog>(options.threads);  // by Origin::thread
   /// Request threads that have not begun to stop, or still owe replies.
   std::atomic<std::size_t> owing_threads{options.threads};

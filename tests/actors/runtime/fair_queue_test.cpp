@@ -5,6 +5,8 @@
 #include <random>
 #include <string>
 
+#include "actors/runtime/sender_windows.hpp"
+
 namespace dkv::test {
 namespace {
 
@@ -71,6 +73,34 @@ TEST(FairQueue, ReturnsEveryItemOnceAndInTheOrderOfItsConnection) {
     }
   }
   EXPECT_EQ(popped, pushed);
+}
+
+TEST(SenderWindows, LimitASenderOnlyBesideAnotherAndOnlyForAWindow) {
+  ActiveSenders senders;
+  SenderWindows<TimePoint> windows(senders, 100);
+  TimePoint now{1h};
+  const auto fills = [&](std::uint64_t sender) {
+    senders.note(sender, now.time_since_epoch());
+    windows.advance(now);
+    return windows.start(sender, 100);
+  };
+  fills(1);
+  senders.note(0, now.time_since_epoch());
+  fills(1);
+  EXPECT_TRUE(windows.may_start(1));
+  const auto work = fills(2);
+  EXPECT_TRUE(windows.may_start(1) && !windows.may_start(2));
+  windows.end(work);
+  EXPECT_TRUE(windows.may_start(2));
+  const auto late = fills(2);
+  windows.advance(now += SenderWindows<TimePoint>::kWindow);
+  EXPECT_TRUE(windows.may_start(2));
+  fills(2);
+  windows.end(late);
+  EXPECT_FALSE(windows.may_start(2));
+  now += ActiveSenders::kActiveTime;
+  fills(2);
+  EXPECT_TRUE(windows.may_start(2));
 }
 
 }  // namespace

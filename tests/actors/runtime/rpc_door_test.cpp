@@ -448,9 +448,9 @@ struct PortAndDoor : runtime::RpcDoor {
     port->attach(*this, inbox);
   }
   Result<void> bind() const { return port->bind(); }
-  void drain(std::vector<Envelope>& arrived) {
+  void drain(std::vector<Envelope>& arrived, TimePoint now = {}) {
     port->drain();
-    runtime::RpcDoor::drain(arrived);
+    runtime::RpcDoor::drain(arrived, now);
   }
 
   std::unique_ptr<runtime::RpcPort> port;
@@ -497,6 +497,38 @@ TEST(RpcDoorAlone, SendsWhatIsOnItsWayWhenItGoes) {
   bool arrives = false;
   for (int i = 0; i < 10 && !arrives; ++i) arrives = arrives_at_the_end(4'000'000, std::launch::async);
   EXPECT_TRUE(arrives);
+}
+
+TEST(RpcDoorAlone, LimitsASendersUnansweredWritesBesideAnotherSender) {
+  constexpr std::size_t kBatch = 512;
+  constexpr std::size_t kInAWindow = runtime::RpcDoor::kWriteWindow / kBatch;
+  const TopologyPtr topology = make_topology();
+  runtime::Shared shared{{kSelf, topology, {}}, {}};
+  auto context = runtime::make_context();
+  PortAndDoor door(shared, std::make_unique<runtime::RpcPort>(context, shared));
+  ASSERT_TRUE(door.bind());
+  rpc::Request batch = put_request(1, "k", "");
+  batch.operations.resize(kBatch, batch.operations.front());
+  RawSocket client(zmq::socket_type::dealer, topology->nodes.front().rpc);
+  for (std::size_t i = 0; i < 5 * kInAWindow; ++i) ASSERT_TRUE(client.send({rpc::encode(batch)}));
+  std::vector<Envelope> arrived;
+  TimePoint now{1h};
+  const auto taken = [&] {
+    EXPECT_TRUE(eventually([&] {
+      door.drain(arrived, now);
+      return arrived.size() == 5 * kInAWindow || (door.has_requests() && !door.can_drain());
+    }));
+    return arrived.size();
+  };
+  shared.senders.note(1, now.time_since_epoch());
+  shared.senders.note(2, now.time_since_epoch());
+  EXPECT_EQ(taken(), kInAWindow);
+  door.reply(*std::get<ClientRequest>(arrived.front().message).call);
+  EXPECT_EQ(taken(), kInAWindow + 1);
+  now += SenderWindows<TimePoint>::kWindow;  // its shard may be down
+  EXPECT_EQ(taken(), 2 * kInAWindow + 1);
+  now += ActiveSenders::kActiveTime;
+  EXPECT_EQ(taken(), 5 * kInAWindow);
 }
 
 TEST(RpcDoorAlone, TakesWhatAClientHadSentBeforeItLeftWithoutItsReplies) {

@@ -153,31 +153,6 @@ TEST_F(RequestLoopTest, ServesAllRequestsOfSendersThatTakeTurns) {
   for (std::uint64_t id = 1; id <= 20; ++id) EXPECT_EQ(results(id).back().value, "local");
 }
 
-TEST(SenderWindows, LimitASenderOnlyBesideAnotherAndOnlyForAWindow) {
-  SenderWindows windows;
-  SenderWindows::Clock::time_point now{1h};
-  const auto fills = [&](std::uint64_t sender) {
-    windows.advance(now);
-    windows.note_arrival(sender);
-    return windows.start(sender, SenderWindows::kMaxCost);
-  };
-  fills(1);
-  EXPECT_TRUE(windows.may_start(1));
-  const auto work = fills(2);
-  EXPECT_TRUE(windows.may_start(1) && !windows.may_start(2));
-  windows.end(work);
-  EXPECT_TRUE(windows.may_start(2));
-  const auto late = fills(2);
-  windows.advance(now += SenderWindows::kWindow);
-  EXPECT_TRUE(windows.may_start(2));
-  fills(2);
-  windows.end(late);
-  EXPECT_FALSE(windows.may_start(2));
-  now += 2 * SenderWindows::kActiveTime;
-  fills(2);
-  EXPECT_TRUE(windows.may_start(2));
-}
-
 /// The loop believes that every key is local. The test answers for the router what is sent directly.
 class DirectBatch : public RequestLoopTest {
  protected:

@@ -1,10 +1,12 @@
 #include "actors/runtime/zmq/rpc/rpc_door.hpp"
 
+#include <algorithm>
 #include <functional>
 #include <utility>
 
 #include "actors/runtime/zmq/rpc/return_address.hpp"
 #include "messages/authorizer.hpp"
+#include "messages/no_reply.hpp"
 #include "messages/value_buffers.hpp"
 #include "topology/access/access_control.hpp"
 #include "topology/access/keys.hpp"
@@ -37,6 +39,7 @@ RpcDoor::RpcDoor(Shared& shared, std::size_t thread, RpcPort& port)
       thread_(thread),
       port_(port),
       backlog_(shared.backlogs.at(thread)),
+      writes_(shared.senders, std::max(kWriteWindow / shared.options.threads, 2 * kOperationsPerTurn)),
       budget_(port.unread(), shared.options.queues.reply_bytes) {
   learn(*shared_.options.topology, std::nullopt);
 }
@@ -47,7 +50,8 @@ void RpcDoor::learn(const Topology& topology, std::optional<std::uint32_t> newes
   for (const ShardInfo& shard : topology.shards) shard_names_.emplace(shard.id, shard.name);
 }
 
-void RpcDoor::drain(std::vector<Envelope>& arrived) {
+void RpcDoor::drain(std::vector<Envelope>& arrived, TimePoint now) {
+  if (writes_.advance(now)) counted_writes_.clear();
   turn_cost_ = 0;
   for (RpcRequest& request : new_requests_) receive(request, arrived);
   new_requests_.clear();
@@ -59,13 +63,13 @@ void RpcDoor::receive(RpcRequest& request, std::vector<Envelope>& arrived) {
   const std::size_t connection = std::hash<std::string_view>()(routing_id);
   const auto& client = clients_.note(routing_id, request.body, port_.is_secure());
   Received received{std::move(request), client.sender, client.has_left};
-  if (read_ahead_.empty() && turn_cost_ < kOperationsPerTurn && backlog_.has_room(client.sender))
+  if (read_ahead_.empty() && turn_cost_ < kOperationsPerTurn && has_room(client.sender))
     return take_request(received, arrived);
   read_ahead_.push(client.sender, std::move(received), connection);
 }
 
 std::optional<std::uint64_t> RpcDoor::next_sender() const {
-  return read_ahead_.next([&](std::uint64_t sender) { return backlog_.has_room(sender); });
+  return read_ahead_.next([&](std::uint64_t sender) { return has_room(sender); });
 }
 
 void RpcDoor::take_read_ahead(std::vector<Envelope>& arrived) {
@@ -93,6 +97,7 @@ void RpcDoor::take_request(Received& received, std::vector<Envelope>& arrived) {
                   {Errc::bad_request,
                    "a request must be one message part, after at most 8 envelope parts of up to 255 bytes"});
   }
+  const std::size_t cost_before = turn_cost_;
   turn_cost_ += 1 + body.size() / kBytesPerOperation;
   auto [bytes, owner] = retain(body);
   std::uint64_t request_id = 0;
@@ -121,9 +126,13 @@ void RpcDoor::take_request(Received& received, std::vector<Envelope>& arrived) {
   origin.abandoned = std::move(received.has_left);
   if (shared_.options.sampler->is_on()) origin.sampled = sample(*request, body);
   ++owed_;
+  auto call = std::make_unique<Call>(std::move(origin), std::move(*request));
+  if (!call->request.wait && rpc::has_writes(call->request)) {
+    const auto work = writes_.start(received.sender, turn_cost_ - cost_before);
+    if (work.window != 0) counted_writes_[call.get()] = work;
+  }
   const Address router = router_address(shared_.options.self, thread_);
-  arrived.push_back({Address{router.node, Role::client, router.shard}, router,
-                     ClientRequest{std::move(origin), std::move(*request)}});
+  arrived.push_back({{router.node, Role::client, router.shard}, router, ClientRequest{std::move(call)}});
 }
 
 std::shared_ptr<const SampledRequest> RpcDoor::sample(const rpc::Request& request,
@@ -176,6 +185,7 @@ void RpcDoor::refuse(std::string address, std::uint64_t request_id, Error error)
 
 void RpcDoor::reply(Call& call) {
   if (owed_ > 0) --owed_;
+  if (const auto counted = counted_writes_.extract(&call)) writes_.end(counted.mapped());
   auto* results = std::get_if<std::vector<OperationResult>>(&call.reply.body);
   if (results != nullptr) part_types(*results, call.origin.typed);
   if (auto refusal = scans_.check(routing_id_of(call.origin.connection), call.reply, call.origin.came))

@@ -9,10 +9,12 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <unordered_map>
 #include <vector>
 
 #include "actors/runtime/fair_queue.hpp"
 #include "actors/runtime/move_behind.hpp"
+#include "actors/runtime/sender_windows.hpp"
 #include "actors/runtime/zmq/rpc/range_deletes.hpp"
 #include "actors/runtime/zmq/rpc/recent_clients.hpp"
 #include "actors/runtime/zmq/rpc/reply_budget.hpp"
@@ -30,6 +32,9 @@ inline constexpr const char* kClientStalled = "dropped an rpc reply: the client 
 
 class RpcDoor {
  public:
+  /// Beside other senders, one sender may have about so many operations in unanswered writes on all threads.
+  static constexpr std::size_t kWriteWindow = 4'096;
+
   RpcDoor(Shared& shared, std::size_t thread, RpcPort& port);
 
   // For the port:
@@ -39,7 +44,7 @@ class RpcDoor {
   void note_left(std::string_view routing_id) { clients_.note_left(routing_id); }
 
   /// Appends the requests of one turn to `arrived`.
-  void drain(std::vector<Envelope>& arrived);
+  void drain(std::vector<Envelope>& arrived, TimePoint now);
   bool has_requests() const { return !new_requests_.empty() || !read_ahead_.empty(); }
   /// False if all of them wait for earlier calls of their senders.
   bool can_drain() const { return !new_requests_.empty() || next_sender().has_value(); }
@@ -65,6 +70,7 @@ class RpcDoor {
   };
 
   void receive(RpcRequest& request, std::vector<Envelope>& arrived);
+  bool has_room(std::uint64_t sender) const { return backlog_.has_room(sender) && writes_.may_start(sender); }
   std::optional<std::uint64_t> next_sender() const;
   void take_read_ahead(std::vector<Envelope>& arrived);
   void take_request(Received& received, std::vector<Envelope>& arrived);
@@ -80,6 +86,8 @@ class RpcDoor {
   const std::size_t thread_;
   RpcPort& port_;
   const Backlog& backlog_;
+  SenderWindows<TimePoint> writes_;  // that wait for their commit
+  std::unordered_map<const Call*, SenderWindows<TimePoint>::Work> counted_writes_;  // of this window
   std::map<ShardId, std::string> shard_names_;  // for the audit log
   RangeDeletes range_deletes_;                  // likewise
   RecentClients clients_;
