@@ -337,6 +337,7 @@ void EventLoop::serve(Held& held, bool timed_out) {
 }
 
 void EventLoop::on_turn(RoomQueue::Turn& turn) {
+  if (PrefixWaits::owns(turn.id)) return waits_.prefixes().on_turn(turn);
   Held* held = calls_.sender_of(turn.id);
   if (held == nullptr) return;
   if (!turn.share) return connections_.await(*held, slice_.now());
@@ -422,6 +423,7 @@ void EventLoop::give_up(Held& held) {
   const Waiting* waiting = held.waiting;
   const bool is_owed_reply = waiting == nullptr || waiting->is_asking;
   if (!is_owed_reply && !waiting->ended) return waits_.time_out(held);
+  if (waiting != nullptr && waits_.extends(held)) return;
   held.may_forward = false;  // there is no time left
   held.exchange().abandon();
   const Error error = is_owed_reply ? rpc::no_reply(held.exchange().has_writes()) : *waiting->ended;

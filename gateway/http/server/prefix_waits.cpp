@@ -29,9 +29,10 @@ void PrefixWaits::schedule(Group& group, Time at) {
 
 // ---- requests
 
-void PrefixWaits::add(std::uint64_t request, std::string_view prefix, Waiting& waiting) {
+void PrefixWaits::add(std::uint64_t request, std::string_view prefix, Waiting& waiting,
+                      std::uint64_t sender) {
   Group& group = groups_.try_emplace(std::string(prefix), Group{std::string(prefix)}).first->second;
-  group.waiters.emplace(request, Waiter{&waiting, last_id_});
+  group.waiters.emplace(request, Waiter{&waiting, sender, last_id_});
   group.ends_at = {};
   if (!group.seen || !waiting.is_unchanged(group.seen->etag)) group.needs_read = true;
   schedule(group, {});
@@ -62,6 +63,11 @@ void PrefixWaits::on_timeout(std::uint64_t request, std::string_view prefix) {
   remove(request, prefix);
 }
 
+bool PrefixWaits::is_delayed(std::string_view prefix) {
+  const Group* group = find(prefix);
+  return group != nullptr && group->is_delayed;
+}
+
 void PrefixWaits::reply(std::uint64_t request, const Seen& seen) {
   std::vector<OperationResult> results(1);
   results.front().version = seen.etag;
@@ -89,7 +95,10 @@ void PrefixWaits::on_reply(rpc::Reply&& reply) {
   if (entry.empty()) return;  // it was cancelled
   Group& group = *entry.mapped();
   OperationResult result = std::move(results_of(std::move(reply.body), 1).front());
-  if (result.code == Errc::ok) {
+  group.is_delayed = false;
+  if (group.room->missing_bytes != 0) {
+    await_room(group, 2 * group.room->missing_bytes);  // it may grow meanwhile
+  } else if (result.code == Errc::ok) {
     take_listing(group, result, group.seen.emplace(Seen{group.read, result.version, reply.session}));
   } else {
     take_failure(group, {result.code, result.message}, group.read);
@@ -100,8 +109,45 @@ void PrefixWaits::on_reply(rpc::Reply&& reply) {
   schedule(group, {});
 }
 
+/// The group takes the turn of one of its senders.
+void PrefixWaits::await_room(Group& group, std::size_t bytes) {
+  group.needs_read = true;
+  if (group.waiters.empty()) return;
+  group.is_delayed = true;
+  group.ticket = std::make_shared<RoomQueue::Ticket>(RoomQueue::Request{{&answers_, bytes},
+                                                                        group.waiters.begin()->second.sender,
+                                                                        std::chrono::steady_clock::now(),
+                                                                        options_.loop,
+                                                                        next_id()});
+  by_id_.emplace(group.ticket->id, &group);
+  queue_.add(group.ticket);
+}
+
+void PrefixWaits::on_turn(RoomQueue::Turn& turn) {
+  const auto found = by_id_.find(turn.id);
+  if (found == by_id_.end()) return;
+  Group& group = *found->second;
+  schedule(group, {});
+  if (!turn.share) return give_up_room(group);
+  leave_queue(group);
+  group.room = std::make_shared<Room>(Room{std::move(*turn.share)});
+}
+
+void PrefixWaits::leave_queue(Group& group) {
+  if (group.ticket) by_id_.erase(std::exchange(group.ticket, nullptr)->id);
+}
+
+/// Requests that still have time try again.
+void PrefixWaits::give_up_room(Group& group) {
+  leave_queue(group);
+  group.is_delayed = false;
+  take_failure(group, {Errc::overloaded, "too many large responses are being sent; retry later"}, next_id());
+}
+
 void PrefixWaits::take_listing(Group& group, OperationResult& result, const Seen& seen) {
-  const auto listing = std::make_shared<PrefixListing>(std::move(result.value), group.room, answers_);
+  const auto listing = std::make_shared<PrefixListing>(
+      std::move(result.value), std::shared_ptr<const ByteBudget::Share>(group.room, &group.room->share),
+      answers_);
   std::erase_if(group.waiters, [&](const auto& one) {
     const auto& [request, waiter] = one;
     const bool is_unchanged = waiter.waiting->is_unchanged(seen.etag);
@@ -146,6 +192,11 @@ void PrefixWaits::tend(Time now, Work& work) {
 
 void PrefixWaits::tend_waiters(Group& group, Time now, Work& work) {
   if (group.read != 0) return;
+  if (group.ticket) {
+    const Time gives_up_at = group.ticket->since + options_.queue_timeout;
+    if (now >= gives_up_at) give_up_room(group);
+    return schedule(group, gives_up_at);
+  }
   if (!group.needs_read && group.watch == 0) {
     group.watch = next_id();
     by_id_.emplace(group.watch, &group);
@@ -160,12 +211,14 @@ void PrefixWaits::tend_empty(Group& group, Time now, Work& work) {
   if (group.read != 0) {
     work.cancelled_reads.push_back(group.read);
     by_id_.erase(std::exchange(group.read, 0));
-    group.room.reset();
     group.needs_read = true;
   }
+  leave_queue(group);
+  group.room.reset();
+  group.is_delayed = false;
   if (group.ends_at == Time{}) group.ends_at = now + kGroupLinger;
   if (group.watch != 0) {
-    if (now < group.ends_at && groups_.size() * loops_ <= kMaxLingeringGroups)
+    if (now < group.ends_at && groups_.size() * options_.loops <= kMaxLingeringGroups)
       return schedule(group, group.ends_at);
     backend_.tell_watcher(CloseWatch{group.watch});
     by_id_.erase(group.watch);
@@ -176,7 +229,7 @@ void PrefixWaits::tend_empty(Group& group, Time now, Work& work) {
 ClusterRequest PrefixWaits::begin_read(Group& group, Time now) {
   group.needs_read = false;
   group.read = next_id();
-  group.room = std::make_shared<ByteBudget::Share>();
+  if (!group.room) group.room = std::make_shared<Room>();
   by_id_.emplace(group.read, &group);
   const auto prefix = std::make_shared<const std::string>(group.prefix);
   ClusterRequest call{std::make_unique<Call>()};
@@ -186,9 +239,10 @@ ClusterRequest PrefixWaits::begin_read(Group& group, Time now) {
   request.operations.push_back({.key = *prefix, .value = {}, .is_prefix = true});
   request.owner = prefix;
   request.session = std::make_shared<const Session>();  // for the requests that have one
-  call.deadline = now + read_timeout_;
+  call.deadline = now + options_.read_timeout;
   call.reserve_value = [room = group.room, budget = &answers_](std::size_t bytes) {
-    return bytes <= kSmallBytes || room->cover_in_turn(*budget, bytes);
+    if (bytes > kSmallBytes && !room->share.cover(*budget, bytes)) room->missing_bytes = bytes;
+    return room->missing_bytes == 0;
   };
   call.is_for_waits = true;
   return call;

@@ -29,16 +29,15 @@ void probe_client(int fd) {
 
 }  // namespace
 
-Waits::Waits(std::size_t loop, std::size_t loops, ConnectionTable& connections, CallQueue& calls,
-             Shared& shared, Backend& backend, std::size_t max_connections,
-             std::chrono::milliseconds call_timeout)
+Waits::Waits(ConnectionTable& connections, CallQueue& calls, Shared& shared, Backend& backend,
+             std::size_t max_connections, const PrefixWaits::Options& prefixes)
     : connections_(connections),
       calls_(calls),
       shared_(shared),
       backend_(backend),
       max_waits_(max_connections - max_connections / kSpareConnectionsShare),
-      call_timeout_(call_timeout),
-      prefixes_(loop, loops, backend, shared.answers, call_timeout) {}
+      call_timeout_(prefixes.read_timeout),
+      prefixes_(prefixes, backend, shared.answers, shared.room) {}
 
 [[gnu::noinline]] void Waits::begin(Held& held) {
   held.waiting = held.exchange().waiting();
@@ -50,7 +49,7 @@ Waits::Waits(std::size_t loop, std::size_t loops, ConnectionTable& connections, 
   if (!std::exchange(held.is_probed, true)) probe_client(held.fd);
   if (!held.exchange().batch) return ask(held);
   calls_.hold(held, held.waiting->until);
-  prefixes_.add(held.call_id, held.exchange().awaited().key, *held.waiting);
+  prefixes_.add(held.call_id, held.exchange().awaited().key, *held.waiting, held.exchange().sender);
 }
 
 /// For a key.
@@ -63,6 +62,13 @@ void Waits::time_out(Held& held) {
   held.waiting->is_asking = true;
   prefixes_.on_timeout(held.call_id, held.exchange().awaited().key);
   connections_.await(held, Clock::now() + call_timeout_ + kLastReadSlack);
+}
+
+bool Waits::extends(Held& held) {
+  if (!held.exchange().batch || held.waiting->ended || !prefixes_.is_delayed(held.exchange().awaited().key))
+    return false;
+  connections_.await(held, Clock::now() + call_timeout_ + kLastReadSlack);
+  return true;
 }
 
 bool Waits::continues(Held& held) {

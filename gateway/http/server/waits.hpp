@@ -13,8 +13,8 @@ namespace dkv::http {
 class Waits {
  public:
   /// The references must outlive it.
-  Waits(std::size_t loop, std::size_t loops, ConnectionTable& connections, CallQueue& calls, Shared& shared,
-        Backend& backend, std::size_t max_connections, std::chrono::milliseconds call_timeout);
+  Waits(ConnectionTable& connections, CallQueue& calls, Shared& shared, Backend& backend,
+        std::size_t max_connections, const PrefixWaits::Options& prefixes);
 
   /// If the request may not wait, its deadline passes at once.
   void begin(Held& held);
@@ -27,6 +27,8 @@ class Waits {
   std::optional<Error> review(Held& held);
   /// A prefix's time is over. It may still need a read.
   void time_out(Held& held);
+  /// That read is late. Returns true if it gets more time, because it has had to wait for room.
+  bool extends(Held& held);
   /// The connection is closed without an answer.
   void abandon(Held& held);
 

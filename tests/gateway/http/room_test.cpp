@@ -147,6 +147,47 @@ TEST_F(Room, ReadsOfEveryKindWaitForIt) {
   for (auto& reader : readers) EXPECT_GT(reader.receive().body.size(), http::kSmallBytes);
 }
 
+class ListingRoom : public Room {
+ protected:
+  ListingRoom() {
+    options.spool_folder.clear();
+    listing_.version = {Epoch{5}, Seq{5}};
+    listing_.value = rpc::encode_items({{"web/a", {Epoch{1}, Seq{2}}, value}});
+  }
+
+  /// The client has all the room for answers until it reads.
+  RawClient take_all_room() {
+    EXPECT_EQ(ask("PUT", path, std::string(kMaxValueBytes, 'v')).status, 201);
+    RawClient client(server().port(), 65'536);
+    client.send(request("GET", path));
+    EXPECT_EQ(client.line(), "HTTP/1.1 200 OK");
+    backend.answer_all_with(listing_);
+    return client;
+  }
+
+ private:
+  OperationResult listing_;
+};
+
+TEST_F(ListingRoom, APrefixWaitsItsTurnWithoutPolling) {
+  std::optional<RawClient> holder(take_all_room());
+  auto client = connect();
+  client.send(request("GET", "/v1/kv?prefix=web/&wait=0s"));
+  while (backend.operations() < 3) std::this_thread::sleep_for(1ms);
+  std::this_thread::sleep_for(300ms);
+  EXPECT_EQ(backend.operations(), 3U);
+  holder.reset();
+  EXPECT_GT(client.receive().body.size(), value.size());
+  EXPECT_EQ(backend.operations(), 4U);
+}
+
+TEST_F(ListingRoom, APrefixIsRefusedOnlyWhenTheQueueTimesOut) {
+  options.call_timeout = 2s;
+  options.queue_timeout = 2600ms;  // later than the deadline of a read
+  const RawClient holder = take_all_room();
+  EXPECT_EQ(ask("GET", "/v1/kv?prefix=web/&wait=0s").status, 429);
+}
+
 TEST_F(Room, SendersTakeTurns) {
   backend.hold();
   std::vector<RawClient> flood;
