@@ -62,7 +62,7 @@ Result<std::shared_ptr<Waiting>> read_waiting(const Parameters& parameters, cons
 
 bool is_prefix_wait(const Request& request, const Target& target) {
   if (target.path != "/v1/kv" || request.method == "DELETE") return false;
-  return target.query.starts_with("wait=") || target.query.find("&wait=") != std::string_view::npos;
+  return has_parameter(target.query, "wait");
 }
 
 OnceId new_once_id() {

@@ -295,9 +295,11 @@ bool Connection::begin_body(Responder& responder, Head& head) {
   }
   phase_ = Phase::body;
   if (head.chunked || body_bytes_ > kSmallBytes) {
+    const auto target = parse_target(head.target);
+    const bool waits = target && has_parameter(target->query, "wait");
     upload_ = std::make_unique<Upload>(input_.view().substr(0, head_bytes_),
                                        head.chunked ? std::nullopt : std::optional(body_bytes_),
-                                       shared_.limits.head, shared_.bodies);
+                                       shared_.limits.head, waits ? shared_.waiting_bodies : shared_.bodies);
     owes_continue_ = body_is_held_back;
     may_have_left_ = false;
     input_.consume(head_bytes_);
@@ -400,10 +402,11 @@ void Connection::give_up_need(Responder& responder) {
   const ByteBudget* budget = std::exchange(need_.budget, nullptr);
   if (shared_.stopping)
     return refuse(responder, {503, "unavailable", "the node is shutting down; retry on another node"});
-  const std::string what = budget == &shared_.scans     ? "scans are running"
-                           : budget == &shared_.answers ? "large responses are being sent"
-                                                        : budget == &shared_.running ? "large writes or transactions are running"
-                                                        : "large bodies are being received";
+  const std::string what = budget == &shared_.scans            ? "scans are running"
+                           : budget == &shared_.answers        ? "large responses are being sent"
+                           : budget == &shared_.running        ? "large writes or transactions are running"
+                           : budget == &shared_.waiting_bodies ? "large puts are waiting"
+                                                               : "large bodies are being received";
   refuse(responder, {429, "overloaded", "too many " + what + "; retry later"});
 }
 

@@ -58,6 +58,7 @@ struct ConnectionLimits {
 struct Shared {
   ConnectionLimits limits;
   alignas(kCacheLineBytes) ByteBudget bodies;  // large ones, while they arrive and are acted upon
+  ByteBudget waiting_bodies;            // likewise with `wait`, which may keep its share for an hour
   ByteBudget answers;                   // large ones, until they are sent
   ByteBudget scans;                     // counts those that run, in place of bytes
   ByteBudget running;                   // large bodies and transactions, while they are executed

@@ -59,6 +59,7 @@ class HttpServer::Impl {
       : options_(std::move(options)),
         backend_(backend),
         shared_{limits_of(options_), http::ByteBudget(options_.max_body_memory_bytes, kPassingBytes),
+                http::ByteBudget(options_.max_body_memory_bytes, kPassingBytes),
                 http::ByteBudget(options_.max_answer_memory_bytes, kPassingBytes),
                 http::ByteBudget(options_.max_scans), http::ByteBudget(options_.max_running_body_bytes),
                 http::RoomQueue([this](std::size_t loop, http::RoomQueue::Turn turn) { give_turn(loop, std::move(turn)); },

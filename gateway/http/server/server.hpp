@@ -43,6 +43,7 @@ struct HttpServerOptions {
   /// What the clients of event streams have not taken yet: past it, those who are behind are cut.
   std::size_t max_stream_memory_bytes = std::size_t{256} << 20;
   // Over all connections: large bodies until they are acted upon, large answers until they are sent.
+  // Bodies of requests with `wait` have a second budget of the same size.
   std::size_t max_body_memory_bytes = std::size_t{256} << 20;
   std::size_t max_answer_memory_bytes = std::size_t{256} << 20;
   /// Large bodies and transactions that are being executed. Small writes queue behind the former, and shards

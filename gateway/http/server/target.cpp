@@ -126,6 +126,16 @@ Result<void> Parameters::add(std::string_view encoded, std::span<const std::stri
   return {};
 }
 
+bool has_parameter(std::string_view query, std::string_view name) {
+  while (!query.empty()) {
+    const auto piece = query.substr(0, query.find('&'));
+    query.remove_prefix(std::min(piece.size() + 1, query.size()));
+    if (const auto found = percent_decode(piece.substr(0, piece.find('=')), true); found && *found == name)
+      return true;
+  }
+  return false;
+}
+
 const std::string* Parameters::find(std::string_view name) const {
   for (const auto& parameter : all_) {
     if (parameter.name == name) return &parameter.value;

@@ -67,6 +67,9 @@ class Parameters {
   std::vector<Parameter> all_;
 };
 
+/// Whether the query has this parameter, however its name is encoded.
+bool has_parameter(std::string_view query, std::string_view name);
+
 /// Errors: bad_request if the query has any.
 inline Result<void> expect_no_parameters(const Target& target) { return Parameters().add(target.query, {}); }
 

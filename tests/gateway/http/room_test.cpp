@@ -297,6 +297,22 @@ TEST_F(Room, ALargeWriteThatIsStuckLetsTheNextOneRun) {
   EXPECT_EQ(second.receive().status, 201);
 }
 
+TEST_F(Room, LargePutsThatWaitHaveTheirOwn) {
+  options.queue_timeout = 50ms;
+  const std::string_view if_missing = "If-None-Match: *\r\n";
+  backend.hold();
+  auto waiter = connect();
+  waiter.send(request("PUT", path + "?wait=1h", value, if_missing));
+  backend.await_held(1);
+  EXPECT_EQ(ask("PUT", path + "?ack=local&%77ait=1h", value, if_missing).status, 429);
+  auto writer = connect();
+  writer.send(request("PUT", other_path, value));
+  backend.await_held(2);
+  backend.release();
+  EXPECT_EQ(writer.receive().status, 201);
+  EXPECT_EQ(waiter.receive().status, 201);
+}
+
 TEST_F(Room, ScansWaitWithoutAThread) {
   options.max_scans = 2;
   options.threads = 3;
