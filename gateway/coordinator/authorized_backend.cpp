@@ -1,8 +1,11 @@
 #include "gateway/coordinator/authorized_backend.hpp"
 
+#include <future>
+
 #include "actors/runtime/traffic_sampler.hpp"
 #include "gateway/remove_all.hpp"
 #include "messages/authorizer.hpp"
+#include "messages/no_reply.hpp"
 #include "messages/own_bytes.hpp"
 
 namespace dkv {
@@ -17,6 +20,23 @@ KeyRange whole_range(const Options& options) {
   whole.start = options.start;
   whole.end = options.end;
   return range_of(whole);
+}
+
+/// Executes a batch on the owners of its keys, and waits.
+rpc::Reply execute_batch(Backend& backend, rpc::Request batch, std::chrono::milliseconds timeout,
+                         std::uint64_t sender) {
+  // The batch has a reply by its deadline, unless the router has it.
+  constexpr std::chrono::milliseconds kReplySlack{500};
+  const rpc::Reply none{0, rpc::no_reply(rpc::has_writes(batch))};
+  const auto promise = std::make_shared<std::promise<rpc::Reply>>();
+  std::future<rpc::Reply> future = promise->get_future();
+  std::vector<ClusterRequest> requests;
+  requests.push_back(
+      {make_call(std::move(batch), [promise](CallPtr call) { promise->set_value(std::move(call->reply)); }),
+       std::chrono::steady_clock::now() + timeout});
+  requests.front().call->origin.sender = sender;
+  backend.submit_to_cluster(std::move(requests));
+  return future.wait_for(timeout + kReplySlack) == std::future_status::ready ? future.get() : none;
 }
 
 }  // namespace
@@ -59,13 +79,17 @@ rpc::Reply AuthorizedBackend::call(rpc::Request request, std::chrono::millisecon
 
 Result<RemovedKeys> AuthorizedBackend::delete_range(const RemoveOptions& range, AckMode ack,
                                                     const std::shared_ptr<Session>& session,
-                                                    std::chrono::milliseconds timeout) const {
+                                                    std::chrono::milliseconds timeout,
+                                                    std::uint64_t sender) const {
   if (const auto allowed = audited(authorize(caller_, whole_range(range), Access::write)); !allowed)
     return allowed.error();
   if (access_ != nullptr) access_->log_range_delete(caller_, address_, whole_range(range));
   return remove_all(
       range, std::chrono::steady_clock::now() + timeout / 2,
-      [&](const ScanOptions& page) { return backend_.scan(page); },
+      [&](ScanOptions page) {
+        page.sender = sender;
+        return backend_.scan(page);
+      },
       [&](const std::vector<Operation>& deletes) {
         rpc::Request batch;
         batch.ack = ack;
@@ -74,7 +98,7 @@ Result<RemovedKeys> AuthorizedBackend::delete_range(const RemoveOptions& range, 
         own_bytes(batch.operations, *keys);
         batch.owner = keys;
         batch.session = session;
-        rpc::Reply reply = backend_.call(std::move(batch), timeout, Scope::cluster);
+        rpc::Reply reply = execute_batch(backend_, std::move(batch), timeout, sender);
         if (TrafficSampler* sampler = backend_.sampler(); sampler != nullptr && sampler->is_on())
           SampledRequest(*sampler, caller_, address_, deletes).finish(reply);
         if (session && reply.session) session->take(*reply.session);

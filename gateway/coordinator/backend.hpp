@@ -20,7 +20,7 @@ class TrafficSampler;
 /// Who may execute a request.
 enum class Scope {
   node,     ///< This node. A key that it does not serve gets Errc::moved.
-  cluster,  ///< The owner of each key, on any node. For operations and handovers.
+  cluster,  ///< The primary of the shard, on any node. For handovers.
 };
 
 /// Operations for the owners of their keys, on any nodes.

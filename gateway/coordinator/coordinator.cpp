@@ -1,11 +1,9 @@
 #include "gateway/coordinator/coordinator.hpp"
 
 #include <algorithm>
-#include <future>
 
 #include "actors/runtime/zmq_world.hpp"
 #include "gateway/coordinator/errors.hpp"
-#include "messages/no_reply.hpp"
 
 namespace dkv {
 
@@ -19,9 +17,6 @@ constexpr std::uint64_t kBudgetPerClient = std::uint64_t{128} << 20;
 /// libzmq counts the replies that it queues, and each may hold a largest value.
 constexpr std::uint64_t kBudgetPerQueuedReply = std::uint64_t{64} << 20;
 constexpr std::uint64_t kMaxQueuedReplies = 1024;
-
-/// A request to the cluster has a reply by its deadline, unless the router has it.
-constexpr std::chrono::milliseconds kReplySlack{500};
 
 RequestLoop::Options loop_options(ZmqWorld& world, const Coordinator::Options& node) {
   const auto queued =
@@ -75,20 +70,10 @@ rpc::Reply Coordinator::call(rpc::Request request, std::chrono::milliseconds tim
     if (auto* status = std::get_if<NodeStatus>(&reply.body)) options_.amend_status(*status);
     return reply;
   }
-  if (request.type == rpc::Type::control) {
-    auto done = clients_.hand_over(*request.control);
-    if (!done) return {request.request_id, done.error()};
-    return {request.request_id, rpc::ControlReply{std::move(*done)}};
-  }
-  rpc::Reply none{request.request_id, rpc::no_reply(rpc::has_writes(request))};
-  const auto promise = std::make_shared<std::promise<rpc::Reply>>();
-  std::future<rpc::Reply> future = promise->get_future();
-  std::vector<ClusterRequest> requests;
-  requests.push_back(
-      {make_call(std::move(request), [promise](CallPtr call) { promise->set_value(std::move(call->reply)); }),
-       std::chrono::steady_clock::now() + timeout});
-  submit_to_cluster(std::move(requests));
-  return future.wait_for(timeout + kReplySlack) == std::future_status::ready ? future.get() : none;
+  DKV_ASSERT(request.type == rpc::Type::control);
+  auto done = clients_.hand_over(*request.control);
+  if (!done) return {request.request_id, done.error()};
+  return {request.request_id, rpc::ControlReply{std::move(*done)}};
 }
 
 void Coordinator::submit_to_node(CallPtr call) { world_.submit(std::move(call)); }

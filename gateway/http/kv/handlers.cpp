@@ -35,7 +35,7 @@ Answer handle_delete_range(const Context& context, const Request& request, const
   const auto session = session_of(request.fields);
   if (!session) return answer_to(session.error());
   const auto removed =
-      context.backend.delete_range(asked->options, asked->ack, *session, context.options.call_timeout);
+      context.backend.delete_range(asked->options, asked->ack, *session, context.options.call_timeout, request.sender);
   if (!removed) return answer_to(removed.error());
   return with_session(json_answer(removed_json(*removed)), *session);
 }
@@ -48,6 +48,7 @@ Answer handle_watch(const Context& context, const Request& request, const Target
     if (const auto allowed = context.backend.admit_watch(prefix); !allowed) return answer_to(allowed.error());
   }
   asked->caller = request.caller;
+  asked->sender = request.sender;
   Answer answer{200, kStreamType, "", {}};
   if (request.method == "HEAD") return answer;
   answer.watch = std::make_shared<const WatchAsked>(std::move(*asked));

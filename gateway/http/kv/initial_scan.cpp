@@ -26,6 +26,7 @@ std::string InitialScan::read_page(const Scan& scan) {
   options.prefix = *prefix_;
   options.start = start_;
   options.keys_only = asked_->keys_only;
+  options.sender = asked_->sender;
   options.limit = kMaxScanItems;
   options.session = std::make_shared<Session>();
   // The watch starts in all shards, unless its only prefix has a hash tag.

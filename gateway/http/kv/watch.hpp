@@ -24,6 +24,7 @@ struct WatchAsked {
   bool keys_only = false;
   std::string opening = "open";  // the first event's name
   Caller caller{};
+  std::uint64_t sender = 0;  // see Origin::sender
 };
 
 /// Errors: bad_request.

@@ -48,8 +48,8 @@ Responder::Outcome Responder::respond(Request& request, Exchange& exchange, std:
   if (route->kind == Route::Kind::key || route->kind == Route::Kind::file)
     return begin_key(request, *target, exchange, connection, output);
   if (route->kind == Route::Kind::batch) return begin_batch(request, *target, exchange, connection, output);
-  if (route->kind == Route::Kind::stream) return open_stream(*route, request, connection, output);
   request.sender = exchange.sender;
+  if (route->kind == Route::Kind::stream) return open_stream(*route, request, connection, output);
   return run_httplib(request, exchange.room, connection, output);
 }
 

@@ -77,9 +77,7 @@ void FakeBackend::submit_to_node(CallPtr asked) {
   return_call(std::move(asked));
 }
 
-rpc::Reply FakeBackend::call(rpc::Request request, std::chrono::milliseconds, Scope scope) {
-  return scope == Scope::node || request.control ? call(request) : execute({make_call(std::move(request))});
-}
+rpc::Reply FakeBackend::call(rpc::Request request, std::chrono::milliseconds, Scope) { return call(request); }
 
 void FakeBackend::submit_to_cluster(std::vector<ClusterRequest> requests) {
   if (std::unique_lock lock(mutex_); held_) {
@@ -128,6 +126,7 @@ rpc::Reply FakeBackend::execute(const ClusterRequest& call) {
   const auto session = request.session ? std::make_shared<Session>(*request.session) : nullptr;
   const std::lock_guard lock(mutex_);
   keep_as_last(request);
+  last_cluster_sender = call.call->origin.sender;
   if (session) {
     last_.session = std::make_shared<const Session>(*session);
     session->take(shows);

@@ -53,6 +53,7 @@ class FakeBackend : public Backend {
   Topology topology = two_shards();  // what it says that it has
   NodeStatus status;
   ScanOptions last_scan;
+  std::uint64_t last_cluster_sender = 0;
   rpc::Control last_control;
   ScanResult page;
   Session shows;  // by each answer to a session

@@ -313,6 +313,21 @@ TEST_F(Room, LargePutsThatWaitHaveTheirOwn) {
   EXPECT_EQ(waiter.receive().status, 201);
 }
 
+TEST_F(Room, ARangeDeleteAndAnInitialScanTakeTheTurnsOfTheirSender) {
+  backend.page.items = {{"a", {Epoch{1}, Seq{2}}, ""}};
+  ASSERT_EQ(ask("GET", "/v1/kv").status, 200);
+  const std::uint64_t sender = backend.last_scan.sender;
+  ASSERT_NE(sender, 0U);
+  ASSERT_EQ(ask("DELETE", "/v1/kv?prefix=a").status, 200);
+  EXPECT_EQ(backend.last_scan.sender, sender);
+  EXPECT_EQ(backend.last_cluster_sender, sender);
+  auto watcher = connect();
+  watcher.send(request("GET", "/v1/watch?prefix=b&initial=true"));
+  for (int i = 0; i < 2; ++i) backend.next_command();  // the second follows the scan
+  EXPECT_EQ(backend.last_scan.prefix, "b");
+  EXPECT_EQ(backend.last_scan.sender, sender);
+}
+
 TEST_F(Room, ScansWaitWithoutAThread) {
   options.max_scans = 2;
   options.threads = 3;
