@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "gateway/http/admin/ask_node.hpp"
 #include "gateway/http/json.hpp"
+#include "gateway/http/kv/scan.hpp"
 #include "gateway/ui/files.hpp"
 #include "messages/top.hpp"
 
@@ -55,14 +57,9 @@ Answer handle_slow_requests(const Context& context, const Request&, const Target
 Answer handle_top(const Context& context, const Request&, const Target& target) {
   Parameters parameters;
   if (const auto added = parameters.add(target.query, {"limit"}); !added) return answer_to(added.error());
-  const std::string* given = parameters.find("limit");
-  const auto limit =
-      given != nullptr ? static_cast<std::size_t>(parse_counter(*given).value_or(0)) : kDefaultTopRows;
-  if (limit == 0 || limit > kMaxTopRows) {
-    return answer_to(
-        Error{Errc::bad_request, "the parameter 'limit' must be from 1 to " + std::to_string(kMaxTopRows)});
-  }
-  auto top = context.backend.top(limit);
+  const auto limit = read_positive(parameters, "limit", kMaxTopRows, kDefaultTopRows);
+  if (!limit) return answer_to(limit.error());
+  auto top = context.backend.top(*limit);
   return top ? json_answer(std::move(*top)) : answer_to(top.error());
 }
 
@@ -74,14 +71,10 @@ Answer handle_failover(const Context& context, const Request& request, const Tar
   if (to != nullptr && to->empty())
     return answer_to(Error{Errc::bad_request, "the parameter 'to' is empty: name a replica, or omit it"});
   if (!context.name) return answer_to(context.name.error());
-  rpc::Request command;
-  command.type = rpc::Type::control;
-  command.control = std::make_shared<const rpc::Control>(
-      rpc::Control{rpc::ControlAction::hand_over, *context.name, to != nullptr ? *to : "", {}, 0});
-  const auto reply = context.backend.call(std::move(command), context.options.call_timeout, Scope::cluster);
-  if (const auto* done = std::get_if<rpc::ControlReply>(&reply.body)) return plain(200, done->text + "\n");
-  const auto* error = std::get_if<Error>(&reply.body);
-  return answer_to(error != nullptr ? *error : Error{Errc::internal, "unexpected reply from the primary"});
+  const auto done =
+      send_command(context, {rpc::ControlAction::hand_over, *context.name, to != nullptr ? *to : "", {}, 0},
+                   Scope::cluster);
+  return done ? plain(200, done->text + "\n") : answer_to(done.error());
 }
 
 Answer handle_whoami(const Context&, const Request& request, const Target& target) {

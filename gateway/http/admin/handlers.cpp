@@ -1,5 +1,6 @@
 #include "gateway/http/admin/handlers.hpp"
 
+#include "gateway/http/admin/ask_node.hpp"
 #include "gateway/http/admin/openapi.hpp"
 #include "gateway/http/json.hpp"
 #include "messages/authorizer.hpp"
@@ -103,13 +104,6 @@ std::string ready_text(const NodeStatus& status) {
   return "ready\n";
 }
 
-rpc::Reply local_status(const Context& context) {
-  rpc::Request request;
-  request.type = rpc::Type::status;
-  request.with_disk = request.with_problems = true;
-  return context.backend.call(std::move(request), context.options.call_timeout);
-}
-
 }  // namespace
 
 Answer handle_index(const Context&, const Request& request, const Target& target) {
@@ -142,24 +136,17 @@ Answer handle_readiness(const Context& context, const Request& request, const Ta
     const bool is_ready = context.backend.is_ready(context.options.call_timeout);
     return is_ready ? plain(200, "ready\n") : answer_to(Error{Errc::unavailable, "not ready"});
   }
-  const auto reply = local_status(context);
-  if (const auto* status = std::get_if<NodeStatus>(&reply.body)) {
-    // Isolated it serves on: were it "not ready", the loss of the keepers would take every node out of
-    // service.
-    if (status->ready) return plain(200, ready_text(*status));
-    return {503, "application/json", not_ready_json(*status), {{"Retry-After", "1"}}};
-  }
-  const auto* error = std::get_if<Error>(&reply.body);
-  return answer_to(
-      Error{Errc::unavailable, "not ready: " + (error ? error->message : "the node returned no status")});
+  const auto status = ask_status(context);
+  if (!status) return answer_to(Error{Errc::unavailable, "not ready: " + status.error().message});
+  // Isolated it serves on: were it "not ready", the loss of the keepers would take every node out of service.
+  if (status->ready) return plain(200, ready_text(*status));
+  return {503, "application/json", not_ready_json(*status), {{"Retry-After", "1"}}};
 }
 
 Answer handle_status(const Context& context, const Request&, const Target& target) {
   if (const auto none = expect_no_parameters(target); !none) return answer_to(none.error());
-  const auto reply = local_status(context);
-  if (const auto* status = std::get_if<NodeStatus>(&reply.body)) return json_answer(status_json(*status));
-  if (const auto* error = std::get_if<Error>(&reply.body)) return answer_to(*error);
-  return answer_to(Error{Errc::internal, "the node returned no status"});
+  const auto status = ask_status(context);
+  return status ? json_answer(status_json(*status)) : answer_to(status.error());
 }
 
 Answer handle_topology(const Context& context, const Request& asked, const Target& target) {
@@ -168,10 +155,8 @@ Answer handle_topology(const Context& context, const Request& asked, const Targe
   request.type = rpc::Type::topology;
   request.whole = authorize(asked.caller, UserRole::monitor).has_value();
   request.reads_extended_format = request.reads_transactions_format = request.whole;
-  const auto reply = context.backend.call(std::move(request), context.options.call_timeout);
-  if (const auto* error = std::get_if<Error>(&reply.body)) return answer_to(*error);
-  const auto* encoded = std::get_if<rpc::TopologyReply>(&reply.body);
-  if (!encoded) return answer_to(Error{Errc::internal, "the node returned no topology"});
+  const auto encoded = ask_node<rpc::TopologyReply>(context, std::move(request));
+  if (!encoded) return answer_to(encoded.error());
   const auto decoded = decode_topology(encoded->encoded);
   if (!decoded)
     return answer_to(Error{Errc::internal, "cannot decode the topology: " + decoded.error().message});

@@ -2,9 +2,9 @@
 
 #include <algorithm>
 #include <array>
-#include <charconv>
 #include <tuple>
 
+#include "gateway/http/admin/ask_node.hpp"
 #include "gateway/http/kv/scan.hpp"
 #include "messages/compat.hpp"
 #include "topology/placement.hpp"
@@ -16,28 +16,15 @@ namespace {
 
 constexpr std::array<const char*, 5> kServices = {"http", "rpc", "events", "peer", "watch"};
 
-/// 0 when absent.
-template <class Number>
-Result<Number> number_of(const Parameters& parameters, const char* name) {
-  const std::string* text = parameters.find(name);
-  if (text == nullptr) return Number{0};
-  Number number = 0;
-  const char* end = text->data() + text->size();
-  const auto [at, error] = std::from_chars(text->data(), end, number);
-  if (error == std::errc() && at == end && number > 0) return number;
-  return Error{Errc::bad_request,
-               std::string("the parameter '") + name + "' must be a positive integer within range"};
-}
-
 Result<std::vector<std::string>> addresses_of(const Parameters& parameters) {
   const std::string* host = parameters.find("host");
   if (host == nullptr)
     return Error{Errc::bad_request, "the parameter 'host' is missing; give the node's address"};
   ServicePorts ports{};
   for (std::size_t i = 0; i < kServices.size(); ++i) {
-    const auto port = number_of<std::uint16_t>(parameters, kServices[i]);
+    const auto port = read_positive(parameters, kServices[i], UINT16_MAX);
     if (!port) return port.error();
-    ports[i] = *port;
+    ports[i] = static_cast<std::uint16_t>(*port);
   }
   const std::string* clients = parameters.find("clients");
   return node_addresses(*host, clients != nullptr ? *clients : "", ports);
@@ -56,13 +43,6 @@ std::vector<std::string> split(std::string_view text) {
     at = end + 1;
   }
   return parts;
-}
-
-/// 0 when absent.
-Result<std::uint64_t> weight_of(const Parameters& parameters) {
-  auto weight = number_of<std::uint64_t>(parameters, "weight");
-  if (!weight || *weight <= kMaxWeight) return weight;
-  return Error{Errc::bad_request, "the parameter 'weight' must be from 1 to " + std::to_string(kMaxWeight)};
 }
 
 Result<rpc::Control> read_enable(rpc::ControlAction action, const Target& target, Parameters& parameters) {
@@ -115,7 +95,7 @@ Result<rpc::Control> read_copy(const Request& request, const Target& target, con
   if (!added) return added.error();
   if (removes) {
     command.action = rpc::ControlAction::remove_copy;
-    const auto copies = number_of<std::uint64_t>(parameters, "copies");
+    const auto copies = read_positive(parameters, "copies", UINT32_MAX);
     if (!copies) return copies.error();
     compat::set_min_copies(command, *copies);
   }
@@ -132,7 +112,7 @@ Result<rpc::Control> read_shard(const Request& request, const Target& target, co
                              : parameters.add(target.query, {"nodes", "auto", "weight", "store", "dry-run"});
   if (!added) return added.error();
   if (removes) return command;
-  const auto weight = weight_of(parameters);
+  const auto weight = read_positive(parameters, "weight", kMaxWeight);
   if (!weight) return weight.error();
   compat::set_weight(command, *weight);
   const std::string* nodes = parameters.find("nodes");
@@ -170,11 +150,11 @@ Result<rpc::Control> read_rebalance(const Request&, const Target& target, const 
     compat::set_move_rate_kib(command, amount);
     ++chosen;
   }
-  const auto mib = number_of<std::uint32_t>(parameters, "limit");
+  const auto mib = read_positive(parameters, "limit", UINT32_MAX);
   if (!mib) return mib.error();
   if (*mib > 0) {
     command.action = rpc::ControlAction::limit_moves;
-    compat::set_move_rate_kib(command, std::min<std::uint64_t>(std::uint64_t{*mib} << 10, kAnyMoveRate));
+    compat::set_move_rate_kib(command, std::min<std::uint64_t>(*mib << 10, kAnyMoveRate));
     ++chosen;
   }
   if (chosen > 1) return Error{Errc::bad_request, "give only one of 'pause', 'resume', 'stop' and 'limit'"};
@@ -194,7 +174,7 @@ Result<rpc::Control> read_keepers(const Request&, const Target& target, const st
 Result<rpc::Control> read_min_in_sync(const Request&, const Target& target, const std::string&,
                                       Parameters& parameters) {
   if (auto added = parameters.add(target.query, {"copies", "dry-run"}); !added) return added.error();
-  const auto copies = number_of<std::uint64_t>(parameters, "copies");
+  const auto copies = read_positive(parameters, "copies", UINT32_MAX);
   if (!copies) return copies.error();
   if (*copies == 0)
     return Error{Errc::bad_request, "the parameter 'copies' is missing; give the number that a write needs"};
@@ -222,16 +202,10 @@ Answer change_layout(const Context& context, const Request& request, const Targe
   const auto only_tells = read_flag(parameters, "dry-run");
   if (!only_tells) return answer_to(only_tells.error());
   command->only_tells = *only_tells;
-  rpc::Request asked;
-  asked.type = rpc::Type::control;
-  asked.control = std::make_shared<const rpc::Control>(std::move(*command));
-  const auto reply = context.backend.call(std::move(asked), context.options.call_timeout);
-  if (const auto* done = std::get_if<rpc::ControlReply>(&reply.body)) return plain(200, done->text + "\n");
-  const auto* error = std::get_if<Error>(&reply.body);
-  if (error == nullptr)
-    return answer_to(Error{Errc::internal, "unexpected reply from the node; see its log"});
-  Answer answer = answer_to(*error);
-  if (compat::step_in_progress(*error)) answer.headers.add("X-In-Progress", "true");
+  const auto done = send_command(context, std::move(*command));
+  if (done) return plain(200, done->text + "\n");
+  Answer answer = answer_to(done.error());
+  if (compat::step_in_progress(done.error())) answer.headers.add("X-In-Progress", "true");
   return answer;
 }
 

@@ -6,6 +6,7 @@
 #include <nlohmann/json.hpp>
 #include <thread>
 
+#include "gateway/http/admin/ask_node.hpp"
 #include "gateway/http/admin/prefix_usage.hpp"
 #include "gateway/http/json.hpp"
 #include "gateway/http/kv/scan.hpp"
@@ -23,22 +24,6 @@ constexpr std::chrono::milliseconds kQuotaPollInterval{50};
 /// Bounds the answer of /v1/usage.
 constexpr std::uint64_t kMaxUsageEntries = 1000;
 
-/// Sends a request to this node. `Body` is the reply that it expects.
-template <class Body>
-Result<Body> ask_node(const Context& context, rpc::Request request) {
-  rpc::Reply reply = context.backend.call(std::move(request), context.options.call_timeout);
-  if (auto* body = std::get_if<Body>(&reply.body)) return std::move(*body);
-  const auto* error = std::get_if<Error>(&reply.body);
-  return error != nullptr ? *error : Error{Errc::internal, "unexpected reply from the node; see its log"};
-}
-
-Result<NodeStatus> status_with_quotas(const Context& context) {
-  rpc::Request request;
-  request.type = rpc::Type::status;
-  request.with_disk = request.with_problems = true;
-  return ask_node<NodeStatus>(context, std::move(request));
-}
-
 Result<Topology> topology_with_quotas(const Context& context) {
   rpc::Request request;
   request.type = rpc::Type::topology;
@@ -49,11 +34,7 @@ Result<Topology> topology_with_quotas(const Context& context) {
 }
 
 Result<rpc::ControlReply> send_quota_command(const Context& context, rpc::ControlAction action, Quota quota) {
-  rpc::Request request;
-  request.type = rpc::Type::control;
-  request.control = std::make_shared<const rpc::Control>(
-      rpc::Control{.action = action, .shard = {}, .node = {}, .quota = std::move(quota)});
-  return ask_node<rpc::ControlReply>(context, std::move(request));
+  return send_command(context, {.action = action, .shard = {}, .node = {}, .quota = std::move(quota)});
 }
 
 /// An unset shell variable must not stand for every key.
@@ -80,16 +61,6 @@ Result<Quota> read_new_quota(const Context& context, const Target& target) {
   return Quota{*prefix, *bytes, *evicts};
 }
 
-/// Leaves `number` as it is if the parameter is absent.
-Result<void> read_positive(const Parameters& parameters, const std::string& name, std::uint64_t max,
-                           std::uint64_t& number) {
-  const std::string* text = parameters.find(name);
-  if (text == nullptr) return {};
-  number = static_cast<std::uint64_t>(parse_counter(*text).value_or(0));
-  if (number >= 1 && number <= max) return {};
-  return Error{Errc::bad_request, "the parameter '" + name + "' must be from 1 to " + std::to_string(max)};
-}
-
 Result<UsageQuery> read_usage_query(const Parameters& parameters) {
   const std::string* prefix = parameters.find("prefix");
   UsageQuery query{prefix != nullptr ? *prefix : "", parameters.values("delimiter")};
@@ -97,9 +68,12 @@ Result<UsageQuery> read_usage_query(const Parameters& parameters) {
     return Error{Errc::bad_request, "the parameter 'prefix' exceeds the maximum key length"};
   if (query.delimiters.size() > kMaxUsageDelimiters || std::ranges::count(query.delimiters, "") != 0)
     return Error{Errc::bad_request, "the parameter 'delimiter' must not be empty, or appear over 8 times"};
-  if (auto read = read_positive(parameters, "depth", kMaxUsageDepth, query.depth); !read) return read.error();
-  if (auto read = read_positive(parameters, "limit", kMaxUsageEntries, query.limit); !read)
-    return read.error();
+  const auto depth = read_positive(parameters, "depth", kMaxUsageDepth, query.depth);
+  if (!depth) return depth.error();
+  query.depth = *depth;
+  const auto limit = read_positive(parameters, "limit", kMaxUsageEntries, query.limit);
+  if (!limit) return limit.error();
+  query.limit = *limit;
   const std::string* sort = parameters.find("sort");
   if (sort != nullptr && *sort != "bytes" && *sort != "keys")
     return Error{Errc::bad_request, "the parameter 'sort' must be bytes or keys"};
@@ -114,8 +88,8 @@ Result<PrefixUsage> measure_usage(const Context& context, const Request& request
       parameters.add(target.query, {"prefix", "delimiter", "depth", "limit", "sort", "max_keys", "cursor"});
   const auto query = added ? read_usage_query(parameters) : added.error();
   if (!query) return query.error();
-  std::uint64_t max_keys = INT64_MAX;
-  if (auto read = read_positive(parameters, "max_keys", INT64_MAX, max_keys); !read) return read.error();
+  const auto max_keys = read_positive(parameters, "max_keys", INT64_MAX, INT64_MAX);
+  if (!max_keys) return max_keys.error();
   PrefixUsage usage(*query);
   if (const std::string* cursor = parameters.find("cursor")) {
     if (auto resumed = usage.resume(*cursor); !resumed) return resumed.error();
@@ -127,7 +101,7 @@ Result<PrefixUsage> measure_usage(const Context& context, const Request& request
     next.sender = request.sender;
     const auto page = context.backend.scan(next);
     if (auto counted = page ? usage.add(*page) : page.error(); !counted) return counted.error();
-  } while (!usage.is_complete() && usage.total().keys - earlier < max_keys &&
+  } while (!usage.is_complete() && usage.total().keys - earlier < *max_keys &&
            std::chrono::steady_clock::now() < until);
   return usage;
 }
@@ -194,7 +168,7 @@ std::string quota_in_force_text(const QuotaStatus& quota) {
 Answer handle_list_quotas(const Context& context, const Request& request, const Target& target) {
   if (const auto none = expect_no_parameters(target); !none) return answer_to(none.error());
   if (!request.body.empty()) return answer_to(no_body_expected());
-  const auto status = status_with_quotas(context);
+  const auto status = ask_status(context);
   if (!status) return answer_to(status.error());
   const nlohmann::ordered_json json{{"quotas", quotas_json(status->quotas, false)}};
   return json_answer(escape_json_controls(json.dump()) + '\n');
@@ -208,7 +182,7 @@ Answer handle_set_quota(const Context& context, const Request& request, const Ta
   if (const auto stored = send_quota_command(context, rpc::ControlAction::set_quota, *quota); !stored)
     return answer_to(stored.error());
   while (true) {
-    const auto status = status_with_quotas(context);
+    const auto status = ask_status(context);
     if (const QuotaStatus* counted = status ? counted_quota(*status, *quota) : nullptr) {
       std::string text = quota_in_force_text(*counted) + '\n';
       for (const std::string& warning : quota_warnings(*counted, status->quotas))

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "gateway/http/admin/ask_node.hpp"
 #include "gateway/http/json.hpp"
 #include "gateway/http/kv/scan.hpp"
 #include "topology/user_plan.hpp"
@@ -183,15 +184,8 @@ Answer handle_change_user(const Context& context, const Request& request, const 
   const auto before = context.backend.users();
   if (!before) return answer_to(before.error());
   // This node's users may be outdated, so the command is sent even for a user that it does not know.
-  rpc::Request asked;
-  asked.type = rpc::Type::control;
-  asked.control = std::make_shared<const rpc::Control>(command->control);
-  const auto reply = context.backend.call(std::move(asked), context.options.call_timeout);
-  const auto* done = std::get_if<rpc::ControlReply>(&reply.body);
-  if (done == nullptr) {
-    const auto* error = std::get_if<Error>(&reply.body);
-    return user_failure(*command, error ? *error : Error{Errc::internal, "unexpected reply from the node"});
-  }
+  const auto done = send_command(context, command->control);
+  if (!done) return user_failure(*command, done.error());
   const ControlAction action = command->control.action;
   const std::string& name = command->control.user.name;
   if (action == ControlAction::remove_user && user_named(*before, name) == nullptr) return missing_user(name);

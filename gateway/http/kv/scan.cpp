@@ -15,15 +15,6 @@ namespace {
 /// An item without its key and value, or a page without its items.
 constexpr std::size_t kUsualItemBytes = 64;
 
-Result<std::size_t> read_limit(const std::string* text) {
-  if (text == nullptr) return ScanOptions().limit;
-  std::size_t limit = 0;
-  const char* end = text->data() + text->size();
-  const auto [at, error] = std::from_chars(text->data(), end, limit);
-  if (error == std::errc() && at == end && limit > 0 && limit <= kMaxScanItems) return limit;
-  return Error{Errc::bad_request, "the parameter 'limit' must be from 1 to " + std::to_string(kMaxScanItems)};
-}
-
 // A cursor is a key in hex digits, which mean nothing to a URL or to JSON.
 Result<std::string> read_cursor(const std::string* text) {
   std::string bytes;
@@ -79,6 +70,18 @@ Result<bool> read_confirmation(const Parameters& parameters, const char* name) {
                std::string("the parameter '") + name + "' is empty: it must be true or false"};
 }
 
+Result<std::uint64_t> read_positive(const Parameters& parameters, const char* name, std::uint64_t max,
+                                    std::uint64_t if_absent) {
+  const std::string* text = parameters.find(name);
+  if (text == nullptr) return if_absent;
+  std::uint64_t number = 0;
+  const char* end = text->data() + text->size();
+  const auto [at, error] = std::from_chars(text->data(), end, number);
+  if (error == std::errc() && at == end && number > 0 && number <= max) return number;
+  return Error{Errc::bad_request,
+               std::string("the parameter '") + name + "' must be from 1 to " + std::to_string(max)};
+}
+
 Result<ScanOptions> read_scan(const Target& target) {
   Parameters parameters;
   if (const auto added = parameters.add(target.query, {"prefix", "start", "end", "limit", "cursor", "reverse",
@@ -98,7 +101,7 @@ Result<ScanOptions> read_scan(const Target& target) {
   options.count_only = *count;
   if (options.count_only && parameters.find("limit") != nullptr)
     return Error{Errc::bad_request, "'count' and 'limit' cannot be combined"};
-  const auto limit = read_limit(parameters.find("limit"));
+  const auto limit = read_positive(parameters, "limit", kMaxScanItems, options.limit);
   if (!limit) return limit.error();
   options.limit = *limit;
   const auto reverse = read_flag(parameters, "reverse");

@@ -17,6 +17,9 @@ class ValueWriter;
 Result<bool> read_flag(const Parameters& parameters, const char* name);
 /// The same for a flag that deletes data or changes the cluster: "name=" is an error too.
 Result<bool> read_confirmation(const Parameters& parameters, const char* name);
+/// A whole number from 1 to `max`, or `if_absent`. Errors: bad_request.
+Result<std::uint64_t> read_positive(const Parameters& parameters, const char* name, std::uint64_t max,
+                                    std::uint64_t if_absent = 0);
 
 /// From the query. Errors: bad_request.
 Result<ScanOptions> read_scan(const Target& target);
