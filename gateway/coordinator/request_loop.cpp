@@ -39,13 +39,9 @@ std::size_t total_payload_of(const rpc::Request& request) {
   return payload;
 }
 
-std::size_t pending_bytes_of(const rpc::Request& request) {
+std::size_t pending_bytes_of(const rpc::Request& request, std::size_t payload) {
   return kPendingRequestBytes + request.operations.size() * kPendingOperationBytes +
-         kPendingCopies * std::min(total_payload_of(request), kMaxCountedPayloadBytes);
-}
-
-std::size_t window_cost_of(const rpc::Request& request) {
-  return 1 + request.operations.size() / kOperationsPerCost + total_payload_of(request) / kBytesPerCost;
+         kPendingCopies * std::min(payload, kMaxCountedPayloadBytes);
 }
 
 Error not_started() { return {Errc::overloaded, "the request waited too long for its turn; retry later"}; }
@@ -63,14 +59,15 @@ RequestLoop::RequestLoop(Options options)
 void RequestLoop::submit(std::vector<ClusterRequest> requests) {
   std::vector<Pending> others;
   for (ClusterRequest& request : requests) {
-    const std::size_t bytes = pending_bytes_of(request.call->request);
+    const std::size_t payload = total_payload_of(request.call->request);
+    const std::size_t bytes = pending_bytes_of(request.call->request, payload);
     if (is_stopped_ || !charge(bytes)) {
       return_call(std::move(request.call), {0, too_many_requests()});
       continue;
     }
-    Pending pending{std::move(request), {&pending_bytes_, Discharge{bytes}}};
-    is_plain_and_local(pending.call->request) ? send_to_router(std::move(pending))
-                                              : others.push_back(std::move(pending));
+    Pending pending{std::move(request), {&pending_bytes_, Discharge{bytes}}, payload};
+    is_plain_and_local(pending.call->request, payload) ? send_to_router(std::move(pending))
+                                                       : others.push_back(std::move(pending));
   }
   if (others.empty()) return;
   if (const std::lock_guard lock(mutex_); !is_stopped_) {
@@ -114,18 +111,20 @@ void RequestLoop::learn(const Topology& topology, NodeId self) {
 
 /// The client keeps what needs its state across attempts: transactions, idempotent writes, sessions and
 /// waits. It also spreads replica reads, and asks several nodes at once.
-bool RequestLoop::is_plain_and_local(const rpc::Request& request) const {
+bool RequestLoop::is_plain_and_local(const rpc::Request& request, std::size_t payload) const {
   if (request.atomic || request.client_id != 0 || request.session || request.wait ||
-      request.read != ReadMode::linearizable || request.operations.size() > kMaxLocalOperations)
+      request.read != ReadMode::linearizable || request.operations.size() > kMaxLocalOperations ||
+      payload > kMaxLocalPayloadBytes)
     return false;
   const bool is_all_local = is_all_local_;
-  std::size_t payload = 0;
-  for (const Operation& operation : request.operations) {
-    if (is_on_lease(operation.code) || (!is_all_local && !is_local_slot_[slot_of(operation.key).value]))
-      return false;
-    payload += payload_bytes(operation);
-  }
-  return payload <= kMaxLocalPayloadBytes;
+  return std::ranges::all_of(request.operations, [&](const Operation& operation) {
+    return !is_on_lease(operation.code) && (is_all_local || is_local_slot_[slot_of(operation.key).value]);
+  });
+}
+
+std::size_t RequestLoop::window_cost_of(const Pending& pending) {
+  return 1 + pending.call->request.operations.size() / kOperationsPerCost +
+         pending.payload_bytes / kBytesPerCost;
 }
 
 void RequestLoop::send_to_router(Pending pending) {
@@ -230,7 +229,7 @@ bool RequestLoop::take_incoming() {
         queued_.push(sender, std::move(pending));
         continue;
       }
-      pending.work = windows_.start(sender, window_cost_of(pending.call->request));
+      pending.work = windows_.start(sender, window_cost_of(pending));
     }
     admit(std::move(pending));
   }
@@ -251,7 +250,7 @@ void RequestLoop::admit_queued() {
       return_call(std::move(pending.call), {0, not_started()});
       continue;
     }
-    pending.work = windows_.start(*sender, window_cost_of(pending.call->request));
+    pending.work = windows_.start(*sender, window_cost_of(pending));
     admit(std::move(pending));
   }
 }

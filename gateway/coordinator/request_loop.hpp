@@ -63,6 +63,7 @@ class RequestLoop {
   };
   struct Pending : ClusterRequest {
     std::unique_ptr<std::atomic<std::size_t>, Discharge> charge{};
+    std::size_t payload_bytes = 0;
     bool was_tried = false;  // call->reply has the router's results
     std::shared_ptr<Session> session{};
     Ticket ticket{};
@@ -71,7 +72,8 @@ class RequestLoop {
   using PendingMap = std::multimap<std::chrono::steady_clock::time_point, Pending>;  // by deadline
 
   bool charge(std::size_t bytes);
-  bool is_plain_and_local(const rpc::Request& request) const;
+  bool is_plain_and_local(const rpc::Request& request, std::size_t payload) const;
+  static std::size_t window_cost_of(const Pending& pending);
   void send_to_router(Pending pending);
   void on_router_reply(Pending pending);
   void add_incoming(Pending pending);
