@@ -98,7 +98,7 @@ std::size_t BatchRequest::transaction_bytes() const {
 }
 
 bool BatchRequest::may_pause(const rpc::Reply& reply) const {
-  return is_refused_whole(reply) && !waiting_ && (has_room_ || memory_bytes() <= kSmallBytes);
+  return is_refused_whole(reply) && !waiting_ && (has_room_ || is_small());
 }
 
 [[gnu::noinline]] std::size_t BatchRequest::missing_room(const rpc::Reply& reply, ByteBudget::Share& room) {

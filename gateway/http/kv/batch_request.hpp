@@ -31,6 +31,8 @@ class BatchRequest {
   std::size_t transaction_bytes() const;
   /// Whether nothing has run because too many requests are unfinished, and the batch may stay in memory.
   bool may_pause(const rpc::Reply& reply) const;
+  /// Whether it may stay in memory without a share of a budget.
+  bool is_small() const { return memory_bytes() <= kSmallBytes; }
   /// See Exchange::missing_room().
   std::size_t missing_room(const rpc::Reply& reply, ByteBudget::Share& room);
   const std::vector<Operation>& operations() const { return request_.operations; }

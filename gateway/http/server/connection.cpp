@@ -358,6 +358,7 @@ bool Connection::respond(Responder& responder, Head& head, std::string_view body
   // Again after a body, because the caller's rights may have changed while it arrived.
   complete(head, body);
   if (!admit(responder, head, false)) {
+    exchange_.parsed.reset();
     end_request();
     return true;
   }

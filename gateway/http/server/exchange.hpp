@@ -44,6 +44,8 @@ class Exchange {
 
   std::unique_ptr<KeyRequest> key;  // a spare one while `batch` is set, and between requests
   std::unique_ptr<BatchRequest> batch;
+  /// A batch that waits for room, so that it is not parsed again. It was authorized for `caller`.
+  std::unique_ptr<BatchRequest> parsed;
   ByteBudget::Share room;     // that the request has waited for, or has taken for its answer
   ByteBudget::Share running;  // of Shared::running
   std::uint64_t sender = 0;   // see Origin::sender

@@ -82,23 +82,38 @@ Responder::Outcome Responder::begin_key(const Request& request, const Target& ta
 
 Responder::Outcome Responder::begin_batch(const Request& request, const Target& target, Exchange& exchange,
                                           std::string_view connection, std::string& output) {
+  // The caller is another object if the users have changed meanwhile.
+  if (exchange.parsed && exchange.caller == request.caller)
+    return start_batch(std::move(exchange.parsed), request, exchange);
+  exchange.parsed.reset();
   if (!may_wait() && request.body.size() > kMaxInlineBatchBytes) return {.needed_thread = ThreadKind::worker};
   Answer refusal;
   try {
     auto begun = api_.begin_batch(request, target);
-    if (auto* batch = std::get_if<std::unique_ptr<BatchRequest>>(&begun)) {
-      if (const Need need = take_turn(exchange, (*batch)->transaction_bytes())) return {.need = need};
-      const std::size_t bytes = (*batch)->reserve(exchange.room);
-      if (bytes != 0) return {.need = {&shared_.answers, bytes}};
-      exchange.batch = std::move(*batch);
-      return {.needs_reply = true};
-    }
+    if (auto* batch = std::get_if<std::unique_ptr<BatchRequest>>(&begun))
+      return start_batch(std::move(*batch), request, exchange);
     refusal = std::get<Answer>(std::move(begun));
   } catch (const std::exception&) {
     refusal = failed_inside();
   }
   append_answer(refusal, request.method == "HEAD", connection, date_.now(), output);
   return {};
+}
+
+Responder::Outcome Responder::start_batch(std::unique_ptr<BatchRequest> batch, const Request& request,
+                                          Exchange& exchange) {
+  Need need = take_turn(exchange, batch->transaction_bytes());
+  if (const std::size_t bytes = need ? 0 : batch->reserve(exchange.room); bytes != 0)
+    need = {&shared_.answers, bytes};
+  if (!need) {
+    exchange.batch = std::move(batch);
+    return {.needs_reply = true};
+  }
+  if (batch->is_small() && request.body.size() <= kSmallBytes) {
+    exchange.parsed = std::move(batch);
+    exchange.caller = request.caller;
+  }
+  return {.need = need};
 }
 
 Answer Responder::answer_to_reply(Exchange& exchange) {

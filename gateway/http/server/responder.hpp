@@ -49,6 +49,7 @@ class Responder {
                     std::string_view connection, std::string& output);
   Outcome begin_batch(const Request& request, const Target& target, Exchange& exchange,
                       std::string_view connection, std::string& output);
+  Outcome start_batch(std::unique_ptr<BatchRequest> batch, const Request& request, Exchange& exchange);
   Answer answer_to_reply(Exchange& exchange);
   Outcome open_stream(const Route& route, const Request& request, std::string_view connection,
                       std::string& output);

@@ -6,7 +6,7 @@
 #include <thread>
 
 #include "gateway/http/server/upload.hpp"
-#include "tests/gateway/http/fixture.hpp"
+#include "tests/gateway/http/secure_fixture.hpp"
 
 namespace dkv::testing {
 namespace {
@@ -338,6 +338,34 @@ TEST_F(Room, ScansWaitWithoutAThread) {
   EXPECT_EQ(ask("GET", "/").status, 200);
   backend.release();
   for (auto& client : clients) EXPECT_EQ(client.receive().status, 200);
+}
+
+using SecureRoom = SecureServerTest;
+
+TEST_F(SecureRoom, ABatchThatHasWaitedRunsWithThePresentRightsOfItsUser) {
+  options.call_timeout = options.queue_timeout = 300s;
+  options.max_answer_memory_bytes = kMaxValueBytes;
+  const auto batch_of = [](const std::string& user, const std::string& key) {
+    return request(
+        "POST", "/v1/batch",
+        R"({"operations":[{"op":"put","key":")" + key + R"(","value":""},{"op":"get","key":"k"}]})",
+        bearer(user));
+  };
+  for (const char* user : {"ada", "bob"}) set_user({user, UserRole::user, {{"", Access::write}}});
+  backend.hold();
+  std::vector<RawClient> clients;
+  clients.emplace_back(connect_tls()).send(batch_of("admin", "admin"));
+  backend.await_held(1);
+  clients.emplace_back(connect_tls()).send(batch_of("ada", "ada"));
+  clients.emplace_back(connect_tls()).send(batch_of("bob", "bob") + batch_of("admin", "next"));
+  EXPECT_EQ(https("GET", "/healthz").status, 200);
+  set_user({"ada", UserRole::user, {{"", Access::read}}});
+  remove_user("bob");
+  backend.release();
+  EXPECT_EQ(clients[1].receive().status, 403);
+  EXPECT_EQ(clients[2].receive().status, 401);
+  EXPECT_EQ(clients[2].receive().status, 200);
+  EXPECT_EQ(backend.records(), (std::map<std::string, std::string>{{"admin", ""}, {"next", ""}}));
 }
 
 }  // namespace
