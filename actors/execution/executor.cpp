@@ -25,9 +25,13 @@ constexpr std::size_t kReplyBytes = 256;
 constexpr std::size_t kResultBytes = 128;
 // The longest delay of a write's reply during a checkpoint. Clients wait longer than this.
 constexpr Duration kMaxPacing = 1s;
-// A touch logs a value that its request does not contain. Once a request has copied this much for them, its
-// remaining operations are refused, and clients send those again.
-constexpr std::uint64_t kMaxTouchWork = kMaxValueBytes;
+// What a batch may read apart from its results, such as the values that touches log again, and the large
+// records of older releases. Beyond this it is refused, and clients send it again.
+constexpr std::uint64_t kMaxBatchWork = kMaxValueBytes;
+
+OperationResult turn_is_used() {
+  return OperationResult::failed(Errc::overloaded, "the batch has used its turn; retry");
+}
 
 TimePoint paced_until(const PrimaryState& state, TimePoint now) {
   return std::clamp(state.copy.throttle().answer_at(), now, now + kMaxPacing);
@@ -129,6 +133,7 @@ ReplyTerms Executor::run_operations(const rpc::Request& request, rpc::Reply& rep
 
 WorkingSet& Executor::begin(TimePoint now) {
   records_.begin(now);
+  verified_before_ = state_.copy.records().once_verified_bytes();
   state_.copy.reserved().highest_numbers().advance(
       now, options_.stored_outcomes ? options_.keep_outcomes : Duration::min());
   return records_;
@@ -162,10 +167,12 @@ ReplyTerms Executor::conclude(const rpc::Request& request, rpc::Reply& reply) {
 
 void Executor::run_each(const rpc::Request& request, TimePoint now, Results& results, Effects& out) {
   std::size_t room = kMaxReplyValueBytes;
-  std::uint64_t touch_work = 0;
+  const CopyRecords& stored = state_.copy.records();
+  const std::uint64_t fetched_before = stored.fetched_bytes();
   for (const Operation& operation : request.operations) {
+    if (!results.empty() && has_used_turn(stored.fetched_bytes() - fetched_before))
+      return results.resize(request.operations.size(), turn_is_used());
     const OnceId id = operation_id(request, operation);
-    const std::uint64_t work_before = operation.code == OpCode::touch ? state_.copy.records().work() : 0;
     if (!state_.owns(operation.key)) {
       results.push_back(moved_result(*state_.topology, operation.key));
     } else if (id && writes(operation)) {
@@ -175,12 +182,13 @@ void Executor::run_each(const rpc::Request& request, TimePoint now, Results& res
       results.emplace_back(ResultOf<decltype(run)>{run});
       records_.flush(out);
     }
-    if (operation.code != OpCode::touch) continue;
-    touch_work += state_.copy.records().work() - work_before;
-    if (touch_work < kMaxTouchWork) continue;
-    return results.resize(request.operations.size(),
-                          OperationResult::failed(Errc::overloaded, "the batch has used its turn; retry"));
   }
+}
+
+/// The retry of an atomic batch starts over. So only work that the retry skips counts for it, and what it
+/// fetches is bounded by what it may write.
+bool Executor::has_used_turn(std::uint64_t fetched_bytes) const {
+  return state_.copy.records().once_verified_bytes() - verified_before_ + fetched_bytes >= kMaxBatchWork;
 }
 
 void Executor::run_atomically(Operations operations, OnceId id, TimePoint now, Results& results, Effects& out,
@@ -211,7 +219,7 @@ void Executor::remove_expired(Operations operations, TimePoint now, Effects& out
   if (now < state_.copy.memtables().expiries().next_record() || journal_.backpressure()) return;
   for (const Operation& operation : operations) {
     if (operation.is_prefix || is_on_lease(operation.code)) continue;
-    if (!records_.look_up(operation.key, Store::Check::header)) break;
+    if (has_used_turn() || !records_.look_up(operation.key, Store::Check::header)) break;
   }
   records_.flush(out);
 }
@@ -227,7 +235,8 @@ Errc Executor::run_all(Operations operations, const Run& run, Results& results, 
     if (run.report_created) operation.report_created = operation.code == OpCode::put;
     has_written = has_written || writes(operation);
     OperationResult result =
-        operation.is_prefix && !has_written
+        has_used_turn() ? turn_is_used()
+        : operation.is_prefix && !has_written
             ? run_prefix(operation, run, head_before, room, out)
             : run_operation(operation, records_, options_.max_value_bytes, room, run.is_part);
     if (may_span_slots && is_answer(result.code) &&

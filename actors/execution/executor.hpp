@@ -112,6 +112,7 @@ class Executor {
   OperationResult run_prefix(const Operation& operation, const Run& run, Seq head_before, std::size_t& room,
                              Effects& out);
 
+  bool has_used_turn(std::uint64_t fetched_bytes = 0) const;
   void remove_expired(Operations operations, TimePoint now, Effects& out);
   std::shared_ptr<const Session> session_at(Seq depends_on) const;
 
@@ -119,7 +120,8 @@ class Executor {
   Journal& journal_;
   ExecutorOptions options_;
   WorkingSet records_;
-  std::string outcome_;  // of the write that is being executed; kept for its memory
+  std::uint64_t verified_before_ = 0;  // CopyRecords::once_verified_bytes() at begin()
+  std::string outcome_;                // of the write that is being executed; kept for its memory
 };
 
 }  // namespace dkv

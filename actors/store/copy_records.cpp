@@ -13,23 +13,32 @@ const Error& CopyRecords::noted(const Error& error) const {
   return error;
 }
 
-Result<std::optional<StoredRecord>> CopyRecords::get(std::string_view key, std::size_t most_bytes) {
+template <class Hit, class Miss, class Fail>
+auto CopyRecords::find(std::string_view key, std::size_t most_bytes, const Hit& hit, const Miss& miss,
+                       const Fail& fail) {
   ++reads_;
-  const Record* record = memtables_.find(key);
-  if (record == nullptr) return get_stored(key, most_bytes);
-  if (record->removed) return std::optional<StoredRecord>{};
-  const std::size_t size = record->value.size();
-  if (size <= most_bytes) work_ += size;
-  return std::optional(StoredRecord{record->version, size,
-                                    size <= most_bytes ? copy_value(record->value) : std::string(),
-                                    record->expires_ms});
+  if (const Record* record = memtables_.find(key)) {
+    if (record->removed) return miss();
+    return hit({record->version, record->expires_ms, record->value.size()},
+               [&] { return copy_value(record->value); });
+  }
+  auto stored = store_.get(key, most_bytes);
+  if (!stored) return fail(noted(stored.error()));
+  if (!*stored) return miss();
+  StoredRecord& record = **stored;
+  if (!checkpoints_.is_suspended()) memtables_.add_stored(key, record);
+  return hit({record.version, record.expires_ms, record.size}, [&] { return std::move(record.value); });
 }
 
-Result<std::optional<StoredRecord>> CopyRecords::get_stored(std::string_view key, std::size_t most_bytes) {
-  auto stored = store_.get(key, most_bytes);
-  if (!stored) return noted(stored.error());
-  if (*stored && !checkpoints_.is_suspended()) memtables_.add_stored(key, **stored);
-  return stored;
+Result<std::optional<StoredRecord>> CopyRecords::get(std::string_view key, std::size_t most_bytes) {
+  using Found = Result<std::optional<StoredRecord>>;
+  const auto hit = [&](RecordHead head, const auto& take_value) -> Found {
+    std::string value = head.size <= most_bytes ? take_value() : std::string();
+    fetched_bytes_ += value.size();
+    return std::optional(StoredRecord{head.version, head.size, std::move(value), head.expires_ms});
+  };
+  const auto miss = []() -> Found { return std::optional<StoredRecord>{}; };
+  return find(key, most_bytes, hit, miss, [](const Error& error) -> Found { return error; });
 }
 
 Result<std::optional<TypedRecord>> CopyRecords::get_typed(std::string_view key, std::size_t most_bytes) {
@@ -52,9 +61,14 @@ Result<CopyRecords::Presence> CopyRecords::look_up(std::string_view key, Store::
     return Presence{record->removed ? std::nullopt : std::optional(record->version), record->version.seq,
                     record->expires_ms, record->value.size()};
   }
+  constexpr std::size_t kLargeValueBytes = 4096;  // a smaller one is verified at every lookup
+  const std::uint64_t checked_before = checked_bytes();
   const auto stored = store_.head_of(key, check);
   if (!stored) return noted(stored.error());
   if (!*stored) return Presence{};
+  if (const std::size_t size = (*stored)->size;
+      size >= kLargeValueBytes && checked_bytes() - checked_before >= size)
+    once_verified_bytes_ += size;
   return Presence{(*stored)->version, {}, (*stored)->expires_ms, (*stored)->size};
 }
 
@@ -88,9 +102,16 @@ void add_type(Result<std::shared_ptr<const std::string>> type, OperationResult& 
       result.version = removed->version;
     return result;
   };
+  const auto fail = [](const Error& error) { return OperationResult::failed(error.code, error.message); };
   const auto hit = [&](RecordHead head, const auto& take_value) {
     OperationResult result;
     const bool is_omitted = head.size > operation.max_value_bytes;
+    // The store has judged an omitted value's header only by Check::header.
+    if (is_omitted) {
+      if (const auto checked = look_up(operation.key, Store::Check::record); !checked)
+        result = fail(checked.error());
+    }
+    if (result.code != Errc::ok) return result;
     if (expired != nullptr && options_.clock->is_over(head.expires_ms, now)) {
       *expired = true;
     } else if (head.size > room && !is_omitted) {
@@ -111,22 +132,7 @@ void add_type(Result<std::shared_ptr<const std::string>> type, OperationResult& 
     }
     return result;
   };
-  ++reads_;
-  if (const Record* record = memtables_.find(operation.key)) {
-    if (record->removed) return miss();
-    return hit({record->version, record->expires_ms, record->value.size()},
-               [&] { return copy_value(record->value); });
-  }
-  auto stored = get_stored(operation.key, std::min<std::size_t>(room, operation.max_value_bytes));
-  if (!stored) return OperationResult::failed(stored.error().code, stored.error().message);
-  if (!*stored) return miss();
-  StoredRecord& record = **stored;
-  // The store has judged an omitted value's header only by Check::header.
-  if (record.size > operation.max_value_bytes) {
-    if (const auto checked = look_up(operation.key, Store::Check::record); !checked)
-      return OperationResult::failed(checked.error().code, checked.error().message);
-  }
-  return hit({record.version, record.expires_ms, record.size}, [&] { return std::move(record.value); });
+  return find(operation.key, std::min<std::size_t>(room, operation.max_value_bytes), hit, miss, fail);
 }
 
 namespace {

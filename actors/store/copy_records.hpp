@@ -82,13 +82,20 @@ class CopyRecords {
   std::uint64_t checked_bytes() const { return store_.checked_bytes(); }
   /// A running total of what reads have cost, in bytes: values that were verified or copied, and
   /// kWorkPerScannedKey for each key that a scan has met.
-  std::uint64_t work() const { return work_ + checked_bytes(); }
+  std::uint64_t work() const { return work_ + fetched_bytes_ + checked_bytes(); }
   static constexpr std::uint64_t kWorkPerScannedKey = 1024;
+  /// A running total of the values that get() has returned.
+  std::uint64_t fetched_bytes() const { return fetched_bytes_; }
+  /// Likewise of the large values that look_up() has verified whole, because they have no head checksum. The
+  /// store remembers that.
+  std::uint64_t once_verified_bytes() const { return once_verified_bytes_; }
   /// The number of gets since the last call.
   std::uint64_t take_reads() { return std::exchange(reads_, 0); }
 
  private:
-  Result<std::optional<StoredRecord>> get_stored(std::string_view key, std::size_t most_bytes);
+  /// Returns hit(head, take_value), miss() or fail(error). Only a value of up to `most_bytes` may be taken.
+  template <class Hit, class Miss, class Fail>
+  auto find(std::string_view key, std::size_t most_bytes, const Hit& hit, const Miss& miss, const Fail& fail);
   /// Returns `error`, after noting it if it is damage.
   const Error& noted(const Error& error) const;
 
@@ -99,7 +106,9 @@ class CopyRecords {
   Prefetcher& prefetcher_;
   const CopyOptions& options_;
   std::uint64_t reads_ = 0;
-  std::uint64_t work_ = 0;  // without checked_bytes()
+  std::uint64_t work_ = 0;  // of read() and scans
+  std::uint64_t fetched_bytes_ = 0;
+  std::uint64_t once_verified_bytes_ = 0;
 };
 
 }  // namespace dkv

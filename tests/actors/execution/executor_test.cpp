@@ -1,6 +1,8 @@
 // The executor alone: what it gives to the journal, and what its replies depend on.
 #include "actors/execution/executor.hpp"
 
+#include <set>
+
 #include "actors/execution/prefix_read.hpp"
 #include "messages/reserved/keys.hpp"
 #include "tests/actors/primary/primary_kit.hpp"
@@ -34,6 +36,21 @@ class RecordingJournal final : public Journal {
   }
 
   PrimaryState& state_;
+};
+
+/// Every key that starts with "old-" has a record of 8 MiB without a head checksum.
+class OlderStore final : public MemoryStore {
+ public:
+  Result<std::optional<RecordHead>> head_of(std::string_view key, Check check) override {
+    if (!key.starts_with("old-")) return MemoryStore::head_of(key, check);
+    if (check == Check::record) verified_.emplace(key);
+    return std::optional(RecordHead{{Epoch{1}, Seq{1}}, 0, kBytes});
+  }
+  std::uint64_t checked_bytes() const override { return verified_.size() * kBytes; }
+
+ private:
+  static constexpr std::size_t kBytes = kMaxValueBytes / 2;
+  std::set<std::string> verified_;
 };
 
 class ExecutorTest : public testing::Test {
@@ -103,7 +120,7 @@ class ExecutorTest : public testing::Test {
 
   TopologyPtr topology_ = one_shard();
   PrimaryState state_{.self = kPrimary,
-                      .copy = inheritance().copy,
+                      .copy = inheritance({}, {}, std::make_shared<OlderStore>()).copy,
                       .topology = topology_,
                       .shard = &topology_->shards.front(),
                       .head = {Epoch{1}, Seq{1}},
@@ -376,6 +393,30 @@ TEST_F(ExecutorTest, TouchesOfLargeValuesEndTheirBatchEarly) {
   EXPECT_EQ(journal_.appends, (Appends{"put large", "put large"}));
   for (std::size_t i = 0; i < operations.size(); ++i)
     EXPECT_EQ(result(response, i).code, i < 2 ? Errc::ok : Errc::overloaded) << i;
+}
+
+TEST_F(ExecutorTest, APrefixReadPassesABoundedNumberOfDeletedKeys) {
+  for (int i = 0; i < 200'000; ++i)
+    journal_.append({EventType::remove, "job/" + std::to_string(1'000'000 + i), ""}, out_);
+  put("job/last", "v");
+  const std::uint64_t work = state_.copy.records().work();
+  EXPECT_EQ(run_one(get_prefix("job/")).code, Errc::unavailable);
+  EXPECT_LT(state_.copy.records().work() - work, 175'000 * CopyRecords::kWorkPerScannedKey);
+  EXPECT_EQ(keys_in(run_one(get_prefix("job/"))), "job/last ");
+}
+
+TEST_F(ExecutorTest, LargeRecordsOfOlderReleasesEndABatchAndItsRetryContinues) {
+  const std::vector<std::string> keys{"old-1", "old-2", "old-3", "old-4", "old-5"};
+  std::vector<Operation> checks;
+  checks.reserve(keys.size());
+  for (const std::string& key : keys)
+    checks.push_back(
+        {.code = OpCode::check, .key = key, .value = "", .condition = {Condition::Kind::exists}});
+  const Response response = run(each(checks));
+  for (std::size_t i = 0; i < keys.size(); ++i)
+    EXPECT_EQ(result(response, i).code, i < 2 ? Errc::ok : Errc::overloaded) << i;
+  EXPECT_EQ(result(run(atomic(checks)), 4).code, Errc::overloaded);
+  EXPECT_EQ(result(run(atomic(checks)), 4).code, Errc::ok);
 }
 
 TEST_F(ExecutorTest, ThePrefixesOfABatchShareOneLimitOnExpiredKeys) {
