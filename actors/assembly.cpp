@@ -10,6 +10,7 @@
 #include "actors/quota/quota_ledger.hpp"
 #include "actors/router/router_actor.hpp"
 #include "actors/runtime/memory_disk.hpp"
+#include "actors/runtime/request_thread.hpp"
 #include "actors/steward/steward_actor.hpp"
 #include "actors/store/checkpoint/checkpoint_actor.hpp"
 #include "actors/store/memory_store.hpp"
@@ -56,7 +57,7 @@ std::function<void(bool)> prepare_replay_memory(CopyOptions& copy) {
 }
 
 PlacedActor unopened_member(const ShardInfo& shard, NodeId node, const NodeOptions& options,
-                            const Error& damage) {
+                            const std::string& thread, const Error& damage) {
   // No marker: the next start finds the damage again, unless the files have been put right.
   options.copy.health->note_damage(damage.message, false);
   MemberOptions member_options;
@@ -64,8 +65,9 @@ PlacedActor unopened_member(const ShardInfo& shard, NodeId node, const NodeOptio
   member_options.timing = options.timing;
   member_options.process = options.process;
   member_options.rules = options.member_rules;
+  member_options.routers = options.threads;
   const Address member{node, Role::member, shard.id};
-  return {"main", member, std::make_unique<MemberActor>(member, nullptr, member_options)};
+  return {thread, member, std::make_unique<MemberActor>(member, nullptr, member_options)};
 }
 
 }  // namespace
@@ -85,20 +87,23 @@ Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId no
   // A damaged copy keeps the time too. It may open after a reboot, and then needs a recent reading.
   options.copy.clock =
       is_volatile ? std::make_shared<ShardClock>(std::nullopt, options.machine) : options.open_clock(shard);
+  const std::size_t place = options.place_copy ? options.place_copy(shard) : shard.id.value % options.threads;
+  options.measures->of(shard.name)->thread.set(place);
+  const std::string thread = request_thread_name(place);
   std::vector<PlacedActor> actors;
   const Address clock{node, Role::clock, shard.id};
   if (options.shares_time) {
     actors.push_back(
-        {"main", clock, std::make_unique<ClockActor>(clock, options.copy.clock, shard, options.process)});
+        {thread, clock, std::make_unique<ClockActor>(clock, options.copy.clock, shard, options.process)});
   }
   if (!storage) {
-    actors.push_back(unopened_member(shard, node, options, storage.error()));
+    actors.push_back(unopened_member(shard, node, options, thread, storage.error()));
     return actors;
   }
   NodeOptions limits = options;
   limits.primary.history = storage->history;
   limits.copy.measures = options.measures->of(shard.name);
-  // Here, because the search may read from the disk, and the main thread must not.
+  // Here, because the search may read from the disk, and a request thread must not.
   limits.copy.has_types = std::make_shared<bool>(may_hold_types(*storage->store));
   storage->store->end_batch();
   const auto on_replay = prepare_replay_memory(limits.copy);
@@ -111,7 +116,7 @@ Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId no
                                      replica_options,      options.timing,
                                      options.process,      storage->incarnation,
                                      options.member_rules, options.crash_loop ? kSteadyTime : Duration{},
-                                     options.verdicts};
+                                     options.verdicts,     options.threads};
   // Thread names show in tools and hold 15 characters.
   const std::string number = std::to_string(shard.id.value);
   const LogOptions log_options{shard.id,
@@ -123,7 +128,7 @@ Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId no
                                on_replay};
   const CompactorOptions compactor_options{shard.name, limits.copy.measures, limits.is_compacting};
   limits.scrub.unix_time_at_zero = limits.machine.system - limits.machine.steady.time_since_epoch();
-  actors.push_back({"main", member, std::make_unique<MemberActor>(member, storage->store, member_options)});
+  actors.push_back({thread, member, std::make_unique<MemberActor>(member, storage->store, member_options)});
   actors.push_back(
       {"log-" + number, log,
        std::make_unique<LogActor>(log, std::move(storage->log), log_options, limits.copy.measures)});
@@ -137,19 +142,22 @@ Result<std::vector<PlacedActor>> assemble_node(const Topology& topology, NodeId 
                                                const NodeOptions& options, const OpenStorage& open_storage,
                                                const OpenKeeper& open_keeper) {
   std::vector<PlacedActor> actors;
-  const Address router{node, Role::router, {}};
-  actors.push_back(
-      {"main", router,
-       std::make_unique<RouterActor>(router, options.primary.max_value_bytes, options.disk_health,
-                                     options.problems,
-                                     [ledger = options.primary.quotas.ledger] { return ledger->status(); })});
+  std::vector<Address> listeners{{node, Role::world, {}}};
+  const auto quotas = [ledger = options.primary.quotas.ledger] { return ledger->status(); };
+  for (std::size_t i = 0; i < options.threads; ++i) {
+    const Address router = listeners.emplace_back(router_address(node, i));
+    actors.push_back({request_thread_name(i), router,
+                      std::make_unique<RouterActor>(router, options.primary.max_value_bytes,
+                                                    options.disk_health, options.problems, quotas)});
+  }
   const Address quota{node, Role::quota, {}};
-  actors.push_back({"main", quota, std::make_unique<QuotaActor>(quota, options.process, options.primary.quotas)});
+  actors.push_back(
+      {kMainThread, quota, std::make_unique<QuotaActor>(quota, options.process, options.primary.quotas)});
   const Address watcher{node, Role::watcher, {}};
   actors.push_back(
       {"watch", watcher, std::make_unique<WatchActor>(watcher, options.process, options.primary.moves)});
   const Address steward{node, Role::steward, {}};
-  actors.push_back({"main", steward,
+  actors.push_back({kMainThread, steward,
                     std::make_unique<StewardActor>(steward, options.process, options.register_rules,
                                                    options.user_policy)});
   for (const ShardInfo& shard : topology.shards) {
@@ -161,7 +169,7 @@ Result<std::vector<PlacedActor>> assemble_node(const Topology& topology, NodeId 
   for (std::uint32_t i = 0; options.copy.has_readers && i < kReaders; ++i)
     actors.push_back(
         {"reader-" + std::to_string(i), reader_address(node, i), std::make_unique<ReaderActor>()});
-  const std::vector<Address> listeners{{node, Role::world, {}}, router, watcher, steward, quota};
+  listeners.insert(listeners.end(), {watcher, steward, quota});
   if (auto placed = place_register(actors, topology, node, options, listeners, open_keeper); !placed)
     return placed.error();
   return actors;
@@ -171,7 +179,7 @@ Result<void> place_register(std::vector<PlacedActor>& actors, const Topology& fi
                             const NodeOptions& options, const std::vector<Address>& listeners,
                             const OpenKeeper& open_keeper) {
   const Address registrar{node, Role::registrar, {}};
-  actors.push_back({"main", registrar,
+  actors.push_back({kMainThread, registrar,
                     std::make_unique<RegisterActor>(
                         registrar, std::make_shared<const Topology>(file),
                         RegisterOptions{options.process, options.register_rules, listeners,

@@ -1,5 +1,5 @@
 // Which actors make a node: the topology's members on it, each with its log and checkpoint actors, behind
-// one router. The same for every world.
+// one router for each request thread. The same for every world.
 #pragma once
 
 #include <atomic>
@@ -62,8 +62,10 @@ struct NodeOptions {
     return std::make_shared<ShardClock>();
   };
   std::function<DiskHealth()> disk_health{};
-  /// NodeStatus::problems. Called on the main thread, so it must not wait.
+  /// NodeStatus::problems. Like disk_health, it is called on any request thread, and must not wait.
   std::function<std::vector<std::string>()> problems{};
+  /// The request thread of a copy's member and clock. Without it, the shard's id decides.
+  std::function<std::size_t(const ShardInfo&)> place_copy{};
   UserPolicy user_policy{};
   std::size_t threads = 1;   // request threads
   SafetyRule shares_time{};  // what a test may break: nodes go by one clock in each shard
@@ -86,7 +88,7 @@ using OpenKeeper = std::function<Result<std::unique_ptr<Disk>>()>;
 Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId node,
                                                const NodeOptions& options, const OpenStorage& open_storage);
 
-/// All actors of `node`. The router still has to get TopologyChanged before all else. Errors: whatever
+/// All actors of `node`. Each router still has to get TopologyChanged before all else. Errors: whatever
 /// `open_storage` or `open_keeper` reports.
 Result<std::vector<PlacedActor>> assemble_node(const Topology& topology, NodeId node,
                                                const NodeOptions& options, const OpenStorage& open_storage,

@@ -39,6 +39,8 @@ constexpr std::array<WaitPolicy, kWaitReasons> kWaitPolicies{{
     {"earlier replies to leave", Stage::queue, ConnectionOrder::blocks, 1s},
     // A silent node is given up after 2 s.
     {"a quota's count or eviction", Stage::throttle, ConnectionOrder::blocks, 4s},
+    // A transaction keeps no order with other requests. It may then run for 2 s, and the gateway waits for 5.
+    {"earlier transactions to finish", Stage::queue, ConnectionOrder::leaves, 3s},
     // Clients repeat these for hours, so they must leave room for the others.
     {"a key to change", Stage::queue, ConnectionOrder::leaves, std::nullopt, SIZE_MAX, std::nullopt, 2},
 }};
@@ -86,15 +88,14 @@ std::optional<WaitFor> AdmissionQueue::attempt(ShardCall& call, std::uint64_t ar
 void AdmissionQueue::add(ShardCall& call, std::uint64_t arrival, WaitFor wait, TimePoint since, TimePoint now,
                          Effects& out) {
   const WaitPolicy& policy = policy_of(wait.reason);
-  if (bytes_ >= ceiling_.cap(max_bytes_) / policy.budget_divisor ||
-      count(wait.reason) >= policy.max_requests) {
+  if (is_full(wait.reason)) {
     const Error error{Errc::overloaded,
                       std::string("too many requests are waiting for ") + policy.awaited + "; retry shortly"};
     return send_reply(node_, std::move(call), handler_.refusal(call->request, wait.reason, error), out);
   }
   const Ticket ticket = ++last_number_;
   const std::size_t bytes = bytes_while_waiting(call->request);
-  bytes_ += bytes;
+  set_bytes(bytes_ + bytes);
   ++counts_[static_cast<std::size_t>(wait.reason)];
   if (wait.reason != WaitReason::disk) call.disk = {};
   Waiter waiter{std::move(call), policy.order == ConnectionOrder::leaves ? 0 : arrival, wait,
@@ -110,10 +111,25 @@ void AdmissionQueue::add(ShardCall& call, std::uint64_t arrival, WaitFor wait, T
   if (added.line) hurry_first(lines_.find(*added.line)->second);
 }
 
+/// One transaction can be larger than a small budget. So those that wait borrow from the node, and so do
+/// the requests whose room they have taken.
+bool AdmissionQueue::is_full(WaitReason reason) const {
+  const WaitPolicy& policy = policy_of(reason);
+  if (count(reason) >= policy.max_requests) return true;
+  if (bytes_ < ceiling_.cap(max_bytes_) / policy.budget_divisor) return false;
+  const bool borrows = reason == WaitReason::transaction_room || count(WaitReason::transaction_room) != 0;
+  return !borrows || backlog_.quota().room() == 0;
+}
+
+void AdmissionQueue::set_bytes(std::size_t bytes) {
+  bytes_ = bytes;
+  backlog_.set(bytes - std::min(bytes, ceiling_.cap(max_bytes_)));
+}
+
 /// Requires that it is awake.
 AdmissionQueue::Waiter AdmissionQueue::remove(Ticket ticket) {
   Waiter waiter = std::move(waiters_.extract(ticket).mapped());
-  bytes_ -= waiter.bytes;
+  set_bytes(bytes_ - waiter.bytes);
   --counts_[static_cast<std::size_t>(waiter.wait.reason)];
   woken_.erase(ticket);
   if (waiter.line) {
@@ -196,6 +212,15 @@ void AdmissionQueue::release(WaitReason reason, TimePoint now, Effects& out) {
   wake(reason, 0, UINT64_MAX, [](const ShardCall&) { return true; });
   for (const Ticket ticket : oldest) retry(ticket, now, out);
   resume_parked(now, out);
+}
+
+bool AdmissionQueue::run_oldest(WaitReason reason, TimePoint now, Effects& out) {
+  const auto oldest = asleep_.lower_bound({reason, 0, 0});
+  if (oldest == asleep_.end() || std::get<0>(*oldest) != reason) return false;
+  const Ticket ticket = std::get<2>(*oldest);
+  rouse(ticket);
+  retry(ticket, now, out);
+  return true;
 }
 
 void AdmissionQueue::resume(TimePoint now, Effects& out) {

@@ -35,7 +35,8 @@ struct ShardCall : CallPtr {
   }
 
   DiskWait disk;
-  std::shared_ptr<KeyLock> lock;  // its position in the queue for locked keys, once it has met one
+  std::shared_ptr<KeyLock> lock;     // its position in the queue for locked keys, once it has met one
+  bool has_waited_for_room = false;  // see WaitReason::transaction_room
   // Of a request with rpc::Wait:
   TimePoint waits_since = kNever;           // on this primary
   std::shared_ptr<QueuePosition> position;  // among the puts that wait for its key
@@ -50,6 +51,7 @@ enum class WaitReason : std::uint8_t {
   transaction,
   reply_room,
   quota,
+  transaction_room,
   change
 };
 inline constexpr std::size_t kWaitReasons = static_cast<std::size_t>(WaitReason::change) + 1;
@@ -80,10 +82,15 @@ class AdmissionQueue {
  public:
   using Condition = std::function<bool(const ShardCall&)>;
 
-  /// `ceiling` caps `max_bytes`. It and `handler` must outlive the queue. `keeps_order` is R26.
-  AdmissionQueue(NodeId node, RequestHandler& handler, std::size_t max_bytes, const Ceiling& ceiling,
+  /// `share.waiting` caps `max_bytes`. It and `handler` must outlive the queue. `keeps_order` is R26.
+  AdmissionQueue(NodeId node, RequestHandler& handler, std::size_t max_bytes, const MemoryShare& share,
                  SafetyRule keeps_order = {})
-      : node_(node), handler_(handler), max_bytes_(max_bytes), ceiling_(ceiling), keeps_order_(keeps_order) {}
+      : node_(node),
+        handler_(handler),
+        max_bytes_(max_bytes),
+        ceiling_(share.waiting),
+        backlog_(share.backlog),
+        keeps_order_(keeps_order) {}
 
   /// Runs the call at once, or makes it wait. One that does not wait costs no allocation here.
   void submit(ShardCall&& call, TimePoint now, Effects& out) {
@@ -102,6 +109,9 @@ class AdmissionQueue {
   /// Runs all requests with this reason now, so that no new request passes them. If the reason blocks
   /// connections, it runs the oldest ones, and wakes the others.
   void release(WaitReason reason, TimePoint now, Effects& out);
+  /// Runs the oldest request that waits for this reason, which must not block connections. False: there is
+  /// none.
+  bool run_oldest(WaitReason reason, TimePoint now, Effects& out);
   /// Call at the end of each turn. Runs a bounded share of the woken requests, and refuses overdue ones.
   void resume(TimePoint now, Effects& out);
   /// When resume() has work.
@@ -139,6 +149,8 @@ class AdmissionQueue {
   std::optional<WaitFor> attempt(ShardCall& call, std::uint64_t arrival, TimePoint now, Effects& out);
   void add(ShardCall& call, std::uint64_t arrival, WaitFor wait, TimePoint since, TimePoint now,
            Effects& out);
+  bool is_full(WaitReason reason) const;
+  void set_bytes(std::size_t bytes);
   Waiter remove(Ticket ticket);
   void sleep(Ticket ticket);
   void rouse(Ticket ticket);
@@ -153,6 +165,7 @@ class AdmissionQueue {
   RequestHandler& handler_;
   std::size_t max_bytes_;
   const Ceiling& ceiling_;
+  MemoryCharge backlog_;  // what waits beyond that
   SafetyRule keeps_order_;
 
   std::map<Ticket, Waiter> waiters_;

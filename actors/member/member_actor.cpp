@@ -18,7 +18,7 @@ MemberActor::MemberActor(Address self, std::shared_ptr<Store> store, MemberOptio
     : store_(std::move(store)),
       options_(std::move(options)),
       view_{self,           options_.process,     options_.incarnation, options_.timing,
-            options_.rules, options_.copy.health, options_.verdicts},
+            options_.rules, options_.copy.health, options_.verdicts,    options_.routers},
       grantor_(view_, *options_.copy.clock),
       election_(view_, grantor_, stop_, proposer_, surveyor_,
                 ElectionTimer(view_, *options_.copy.clock, options_.lets_others_go_first)) {}
@@ -201,7 +201,7 @@ void MemberActor::learn(const TopologyPtr& newer, TimePoint now, Effects& out) {
   const ShardInfo* before = std::exchange(view_.shard, shard);
   options_.primary.history->add({shard->epoch, shard->change});
   const bool was_member = before != nullptr && is_member(*before, self.node);
-  if (!was_member && is_member(*shard, self.node)) out.send({self.node, Role::router, {}}, MemberStarted{});
+  if (!was_member && is_member(*shard, self.node)) view_.tell_routers(MemberStarted{newer->version}, out);
   election_.on_topology(before, now);
   handover_.on_topology(before);
   backoff_.on_topology(before, now);

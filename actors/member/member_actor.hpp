@@ -31,6 +31,7 @@ struct MemberOptions {
   Duration lets_others_go_first{0};
   /// Shared by the members of one process.
   std::shared_ptr<NodeVerdicts> verdicts = std::make_shared<NodeVerdicts>();
+  std::size_t routers = 1;  // of its node
 };
 
 class MemberActor final : public Actor {

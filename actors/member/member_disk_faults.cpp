@@ -29,7 +29,7 @@ bool MemberActor::tick_disk_faults(TimePoint now, Effects& out) {
   primary_.reset();
   replica_.reset();
   store_.reset();
-  out.send({view_.self.node, Role::router, {}}, Stopping{});
+  view_.tell_routers(Stopping{}, out);
   faults.note_closed();
   return true;
 }

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "actors/primary/store_time.hpp"
+
 namespace dkv {
 
 namespace {
@@ -11,7 +13,6 @@ constexpr Duration kLeastStall = 250ms;
 constexpr Duration kLongestStall = 2s;
 // Checkpoints follow the writes by seconds, and delay syncs.
 constexpr Duration kLoadHalfLife = 2s;
-constexpr Duration kTimePerByte = 100ns;
 
 constexpr unsigned kSlowSyncsForVerdict = 3;
 // In stall limits: 1.5 s on a calm node.
@@ -23,31 +24,42 @@ constexpr Duration kSlowVerdictLifetime = 3s;
 constexpr Duration kStallVerdictLifetime = 1s;
 }  // namespace
 
-Duration NodeVerdicts::time_for(std::uint64_t bytes) {
-  return static_cast<Duration::rep>(bytes) * kTimePerByte;
-}
-
 void NodeVerdicts::note_load(std::uint64_t bytes, TimePoint now) {
-  if (now - halved_at_ >= kLoadHalfLife) {
-    const auto halvings = std::min<Duration::rep>((now - halved_at_) / kLoadHalfLife, 62);
-    recent_bytes_ >>= halvings;
-    recent_peak_ /= Duration::rep{1} << halvings;
-    halved_at_ = now;
-  }
-  recent_bytes_ += bytes;
+  if (now - halved_at_.load() >= kLoadHalfLife) halve_load(now);
+  if (bytes != 0) recent_bytes_ += bytes;
 }
 
-void NodeVerdicts::note_usual(Duration time) { recent_peak_ = std::max(recent_peak_, time); }
+void NodeVerdicts::halve_load(TimePoint now) {
+  const std::lock_guard lock(mutex_);
+  const auto halvings = std::min<Duration::rep>((now - halved_at_.load()) / kLoadHalfLife, 62);
+  if (halvings <= 0) return;  // another thread has just done it
+  const std::uint64_t bytes = recent_bytes_;
+  recent_bytes_ -= bytes - (bytes >> halvings);
+  recent_peak_ = recent_peak_.load() / (Duration::rep{1} << halvings);
+  halved_at_ = now;
+}
+
+void NodeVerdicts::note_usual(Duration time) {
+  if (time <= recent_peak_.load()) return;
+  const std::lock_guard lock(mutex_);
+  recent_peak_ = std::max(recent_peak_.load(), time);
+}
 
 Duration NodeVerdicts::stall_limit() const {
-  return std::min(std::max(kLeastStall, 4 * recent_peak_) + time_for(recent_bytes_), kLongestStall);
+  const Duration usual = std::max(kLeastStall, 4 * recent_peak_.load());
+  return std::min(usual + time_to_store(recent_bytes_), kLongestStall);
 }
 
 void NodeVerdicts::note_fast(NodeId node) {
+  if (!has_slow_syncs_) return;
+  const std::lock_guard lock(mutex_);
   if (const auto found = nodes_.find(node); found != nodes_.end()) found->second.slow_syncs = 0;
+  has_slow_syncs_ = std::ranges::any_of(nodes_, [](const auto& one) { return one.second.slow_syncs != 0; });
 }
 
 void NodeVerdicts::note_slow(NodeId node, Duration lag, TimePoint now) {
+  const std::lock_guard lock(mutex_);
+  has_slow_syncs_ = true;
   Node& known = nodes_[node];
   if (now - known.last_slow_at > kSlowRunGap) known.slow_syncs = 0;
   // One pause delays a sync in every shard, and counts once.
@@ -55,19 +67,34 @@ void NodeVerdicts::note_slow(NodeId node, Duration lag, TimePoint now) {
   if (known.slow_syncs++ == 0) known.first_slow_at = now - lag;
   known.last_slow_at = now;
   if (known.slow_syncs >= kSlowSyncsForVerdict && now - known.first_slow_at >= kSlowRunLength * stall_limit())
-    known.slow_until = now + kSlowVerdictLifetime;
+    known.slow_until = verdict_until(now + kSlowVerdictLifetime);
 }
 
 void NodeVerdicts::note_stall(NodeId node, TimePoint now) {
-  nodes_[node].stalled_until = now + kStallVerdictLifetime;
+  const std::lock_guard lock(mutex_);
+  nodes_[node].stalled_until = verdict_until(now + kStallVerdictLifetime);
+}
+
+void NodeVerdicts::end_stall(NodeId node) {
+  const std::lock_guard lock(mutex_);
+  nodes_[node].stalled_until = {};
+}
+
+TimePoint NodeVerdicts::verdict_until(TimePoint end) {
+  verdicts_end_at_ = std::max(verdicts_end_at_.load(), end);
+  return end;
 }
 
 bool NodeVerdicts::is_slow(NodeId node, TimePoint now) const {
+  if (!may_hold_verdict(now)) return false;
+  const std::lock_guard lock(mutex_);
   const auto found = nodes_.find(node);
   return found != nodes_.end() && now < found->second.slow_until;
 }
 
 bool NodeVerdicts::is_stalled(NodeId node, TimePoint now) const {
+  if (!may_hold_verdict(now)) return false;
+  const std::lock_guard lock(mutex_);
   const auto found = nodes_.find(node);
   return found != nodes_.end() && now < found->second.stalled_until;
 }

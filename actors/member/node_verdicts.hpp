@@ -1,9 +1,13 @@
 // G4: what the primaries of one node have found out about the speed of nodes, their own included. A slow or
-// hung disk affects every shard on it, so all shards act on the evidence of any. Main thread only.
+// hung disk affects every shard on it, so all shards act on the evidence of any.
+//
+// Thread-safe. While all nodes are healthy, the calls of a turn take no lock.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <map>
+#include <mutex>
 
 #include "actors/runtime/time.hpp"
 #include "messages/ids.hpp"
@@ -12,9 +16,6 @@ namespace dkv {
 
 class NodeVerdicts {
  public:
-  /// What a healthy but busy machine may need to store so many bytes.
-  static Duration time_for(std::uint64_t bytes);
-
   /// A primary has logged so many more bytes.
   void note_load(std::uint64_t bytes, TimePoint now);
   /// The faster copies of a shard took this long for an event.
@@ -28,12 +29,14 @@ class NodeVerdicts {
   void note_slow(NodeId node, Duration lag, TimePoint now);
   /// Repeat it while the stall lasts.
   void note_stall(NodeId node, TimePoint now);
-  void end_stall(NodeId node) { nodes_[node].stalled_until = {}; }
+  void end_stall(NodeId node);
 
   /// Every sync on `node` has been slow for a while.
   bool is_slow(NodeId node, TimePoint now) const;
   bool is_stalled(NodeId node, TimePoint now) const;
-  bool is_sick(NodeId node, TimePoint now) const { return is_slow(node, now) || is_stalled(node, now); }
+  bool is_sick(NodeId node, TimePoint now) const {
+    return may_hold_verdict(now) && (is_slow(node, now) || is_stalled(node, now));
+  }
 
  private:
   struct Node {
@@ -44,10 +47,18 @@ class NodeVerdicts {
     TimePoint stalled_until{};
   };
 
+  bool may_hold_verdict(TimePoint now) const { return now < verdicts_end_at_.load(); }
+  void halve_load(TimePoint now);
+  /// Requires the mutex. Returns `end`.
+  TimePoint verdict_until(TimePoint end);
+
+  mutable std::mutex mutex_;      // for nodes_, and for all changes but additions to recent_bytes_
   std::map<NodeId, Node> nodes_;  // only those that have been slow
-  std::uint64_t recent_bytes_ = 0;
-  Duration recent_peak_{};
-  TimePoint halved_at_{};
+  std::atomic<bool> has_slow_syncs_ = false;
+  std::atomic<TimePoint> verdicts_end_at_{};
+  std::atomic<Duration> recent_peak_{};
+  std::atomic<TimePoint> halved_at_{};
+  alignas(64) std::atomic<std::uint64_t> recent_bytes_ = 0;  // changes often, unlike the fields above
 };
 
 }  // namespace dkv

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "actors/primary/primary_actor.hpp"
+#include "actors/primary/store_time.hpp"
 
 namespace dkv {
 
@@ -58,7 +59,7 @@ void Pace::await_sample(Copy& copy, TimePoint now) {
     const Duration usual = awake_ - *copy.sent_at;
     verdicts.note_usual(usual);
     // Under full load, everything in flight queues at the slowest copy, however small the difference is.
-    copy.tolerance = kLeastSlowLag + 4 * usual + NodeVerdicts::time_for(primary_.in_flight_bytes());
+    copy.tolerance = kLeastSlowLag + 4 * usual + time_to_store(primary_.in_flight_bytes());
   }
   const Duration lag = awake_ - *copy.passed_at;
   // A failover costs more than a drop. A log that waits for space still moves().

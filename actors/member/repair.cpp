@@ -219,8 +219,8 @@ void Repair::dispose(Disposal disposal, Effects& out) {
     return;
   }
   is_released_ = true;
-  // The router answers for this member until the next one has started.
-  out.send({view_.self.node, Role::router, {}}, Stopping{});
+  // The routers answer for this member until the next one has started.
+  view_.tell_routers(Stopping{}, out);
   view_.health->release(disposal == Disposal::keep, destroys);
 }
 

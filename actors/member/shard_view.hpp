@@ -11,6 +11,7 @@
 #include "actors/member/node_verdicts.hpp"
 #include "actors/member/rules.hpp"
 #include "actors/runtime/actor.hpp"
+#include "actors/runtime/request_thread.hpp"
 #include "actors/store/copy_health.hpp"
 #include "topology/members.hpp"
 
@@ -24,6 +25,7 @@ struct ShardView {
   MemberRules rules;
   std::shared_ptr<CopyHealth> health = std::make_shared<CopyHealth>();
   std::shared_ptr<NodeVerdicts> verdicts = std::make_shared<NodeVerdicts>();
+  std::size_t routers = 1;
 
   TimePoint started_at{};
   bool isolated = true;         // from a majority of the keepers
@@ -54,6 +56,10 @@ struct ShardView {
     return nodes;
   }
   const std::string& node_name(NodeId node) const { return topology->find_node(node)->name; }
+
+  void tell_routers(const Message& message, Effects& out) const {
+    for (std::size_t i = 0; i < routers; ++i) out.send(router_address(self.node, i), Message(message));
+  }
 
   /// Logs `text` after the shard's name.
   void log(LogLevel level, const std::string& text, Effects& out) const {

@@ -37,7 +37,7 @@ void LogHold::tick(TimePoint now) {
 /// Deletes and checkpoints need the rest of the reserve.
 bool LogHold::is_out_of_space(TimePoint now) const {
   if (!state_.copy.room().is_low()) return false;
-  return !commits_.log_problem().empty() || now < state_.copy.room().disk().ledger().stuck_until ||
+  return !commits_.log_problem().empty() || now < state_.copy.room().disk().ledger().stuck_until.load() ||
          state_.copy.store().disk_level().usable == 0;
 }
 

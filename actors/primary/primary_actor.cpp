@@ -5,6 +5,7 @@
 
 #include "actors/execution/lease_operations.hpp"
 #include "actors/key_lease/lease_queries.hpp"
+#include "actors/primary/store_time.hpp"
 #include "actors/verify/range_hash.hpp"
 #include "messages/compat.hpp"
 #include "messages/no_reply.hpp"
@@ -17,8 +18,6 @@ namespace dkv {
 namespace {
 // How long a commit may stall before the primary counts as stuck: a slow sync plus a network delay.
 constexpr Duration kCommitPatience = 500ms;
-// A frame commits only as a whole. One that is larger than a pull gets the time of a link with 80 Mbit/s.
-constexpr Duration kPatiencePerByte = 100ns;
 
 /// The replica's records, with the rest of its log applied.
 PrimaryState inherit_state(Address self, Inheritance& from, const PrimaryOptions& options) {
@@ -80,8 +79,7 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
                 {options.max_value_bytes, options.keep_outcomes, options.scans_wait, options.outcomes_of_all,
                  options.stored_outcomes}),
       transactions_(state_, executor_, commits_, *this, options.transactions, options.max_owed_bytes),
-      admission_(self.node, *this, options.max_owed_bytes, state_.copy.share().waiting,
-                 options.connection_order),
+      admission_(self.node, *this, options.max_owed_bytes, state_.copy.share(), options.connection_order),
       sweeper_(state_, commits_, options.moves.owner_expires),
       snapshots_(commits_, options.sound_source),
       backups_(state_, commits_, options.history, options.cuts),
@@ -171,6 +169,8 @@ void PrimaryActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) 
 void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
   if (is_serving()) transactions_.tick(handing_over_, now, out);
   if (is_serving() && !handing_over_) key_leases_.tick(now, out);
+  while (admits_waiting_transaction() && admission_.run_oldest(WaitReason::transaction_room, now, out))
+    continue;
   waits_.tick(now);
   if (admission_.wake_at() <= now) {
     if (handing_over_) admission_.refuse_blocking("the shard is changing its primary; retry", out);
@@ -263,6 +263,7 @@ TimePoint PrimaryActor::wake_at() const {
   // Chunks are read one per turn, so the next turn is due at once.
   if ((snapshots_.has_chunk_to_read() && !is_overloaded()) || migration_source_.has_chunk_to_read())
     return {};
+  if (admits_waiting_transaction()) return {};
   if (!handing_over_ && lease_until_ != TimePoint{}) wake = std::min(wake, sweeper_.wake_at());
   if (state_.quotas != nullptr) wake = std::min(wake, quotas_.wake_at());
   if (!handing_over_) wake = std::min({wake, key_leases_.wake_at(), lease_grace_.wake_at()});
@@ -309,6 +310,8 @@ std::optional<WaitFor> PrimaryActor::run(ShardCall& call, TimePoint now, Effects
   };
   if (has_failed()) return refuse(Errc::unavailable, "the shard's primary has stopped: " + problem_);
   if (!is_serving()) return refuse(Errc::unavailable, "the shard is starting; retry shortly");
+  if (handing_over_ && call.has_waited_for_room)
+    return refuse(Errc::unavailable, "the shard is changing its primary; retry");
   if (is_overloaded()) return WaitFor{WaitReason::reply_room};
   if (request.maintenance && request.maintenance->service == rpc::Service::backup) {
     backups_.on_query(std::move(call), commits_.visible(), now, out);
@@ -332,6 +335,7 @@ std::optional<WaitFor> PrimaryActor::run(ShardCall& call, TimePoint now, Effects
       return wait;
     if (auto refused = executor_.refuse_batch(request, now)) return reply_now(std::move(*refused));
     if (!is_within(*state_.topology, state_.self.shard, request.operations)) {
+      if (const auto wait = wait_for_room(call)) return wait;
       count_operations(request, rpc::has_writes(request));
       transactions_.begin(std::move(call), now, out);
       return std::nullopt;
@@ -381,7 +385,8 @@ void PrimaryActor::count_operations(const rpc::Request& request, bool has_writes
 /// The earlier attempt that a retry has waited for may still commit.
 rpc::Reply PrimaryActor::refusal(const rpc::Request& request, WaitReason reason, Error error) const {
   if (reason == WaitReason::transaction) error.code = Errc::unknown_outcome;
-  if (reason == WaitReason::reply_room) error.code = Errc::overloaded;
+  if (reason == WaitReason::reply_room || reason == WaitReason::transaction_room)
+    error.code = Errc::overloaded;
   if (reason == WaitReason::lock) {
     const std::vector<LockedKeys> locked = transactions_.status(kNever).locked;  // of any age
     const auto oldest = std::ranges::max_element(locked, {}, &LockedKeys::oldest_ms);
@@ -416,6 +421,19 @@ bool PrimaryActor::is_overloaded() const {
 }
 
 // ---- transactions
+
+/// A new transaction does not pass those that wait.
+std::optional<WaitFor> PrimaryActor::wait_for_room(ShardCall& call) {
+  const bool is_next = call.has_waited_for_room || admission_.count(WaitReason::transaction_room) == 0;
+  if (is_next && transactions_.has_room()) return std::nullopt;
+  call.has_waited_for_room = true;
+  call.lock.reset();  // or running transactions could queue behind it
+  return WaitFor{WaitReason::transaction_room};
+}
+
+bool PrimaryActor::admits_waiting_transaction() const {
+  return admission_.count(WaitReason::transaction_room) != 0 && transactions_.has_room();
+}
 
 void PrimaryActor::recover_transactions(TimePoint now, Effects& out) {
   if (const auto recovered = transactions_.recover(now, out); !recovered)
@@ -459,6 +477,7 @@ Response PrimaryActor::answer_lease_query(const rpc::Request& request, TimePoint
 // ---- quotas
 
 void PrimaryActor::handle(QuotaChanged&, const Address&, TimePoint now, Effects& out) {
+  quotas_.on_changed(now);
   if (!handing_over_) return admission_.release(WaitReason::quota, now, out);
   wake(WaitReason::quota, 0);  // the end of the turn refuses them
 }
@@ -584,8 +603,9 @@ bool PrimaryActor::moves(TimePoint now) const {
   if (!is_serving()) return false;
   const Duration stalled = now - commits_.progressed_at();
   if (stalled < kCommitPatience || !commits_.log_problem().empty()) return true;
+  // A frame commits only as a whole, so one that is larger than a pull gets more time.
   const std::size_t excess = std::max(commits_.largest_frame_bytes(), kMaxPullBytes) - kMaxPullBytes;
-  return stalled < kCommitPatience + static_cast<Duration::rep>(excess) * kPatiencePerByte;
+  return stalled < kCommitPatience + time_to_store(excess);
 }
 
 bool PrimaryActor::waits_for_own_log() const {

@@ -155,6 +155,8 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   }
   void answer(CallPtr&& call, Response&& response) override;
   void wake(WaitReason reason, std::uint64_t subject) override;
+  std::optional<WaitFor> wait_for_room(ShardCall& call);
+  bool admits_waiting_transaction() const;
   void recover_transactions(TimePoint now, Effects& out);
 
   bool accepts_renewals(TimePoint now) const;

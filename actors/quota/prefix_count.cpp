@@ -17,7 +17,11 @@ constexpr Duration kCountPauseAfterError = 1s;
 
 PrefixCount::PrefixCount(const PrimaryState& state, const QuotaOptions& options,
                          std::shared_ptr<QuotaAccount> account)
-    : state_(state), options_(options), account_(std::move(account)), next_key_(prefix()) {
+    : state_(state),
+      options_(options),
+      account_(std::move(account)),
+      prefix_(account_->quota().prefix),
+      next_key_(prefix_) {
   if (account_->quota().evicts) victims_.emplace(state, options);
 }
 
@@ -36,7 +40,6 @@ peer::QuotaSum PrefixCount::sum(bool may_evict) const {
 }
 
 void PrefixCount::on_change(std::string_view key, QuotaCharge before, QuotaCharge after) {
-  account_->note_write(before.bytes, after.bytes);
   if (!sum_.is_counted && key >= next_key_ && options_.rules.behind_cursor) return;
   if (before.bytes != 0) subtract(key, before);
   if (after.bytes != 0) add(key, after);
@@ -63,7 +66,7 @@ void PrefixCount::subtract(std::string_view key, QuotaCharge charge) {
 
 TimePoint PrefixCount::wake_at() const {
   const bool has_work =
-      !sum_.is_counted || is_in_doubt_ || (victims_ && victims_->is_low() && account_->is_nearly_full());
+      !sum_.is_counted || is_in_doubt_ || (victims_ && victims_->is_low() && is_nearly_full_);
   return has_work && !disk_.is_pending() ? not_before_ : kNever;
 }
 

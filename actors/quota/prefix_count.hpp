@@ -23,11 +23,11 @@ struct QuotaCharge {
 
 class PrefixCount {
  public:
-  /// `state` and `options` must outlive it.
+  /// `state` and `options` must outlive it. Only this call requires the ledger's lock.
   PrefixCount(const PrimaryState& state, const QuotaOptions& options, std::shared_ptr<QuotaAccount> account);
 
   QuotaAccount& account() const { return *account_; }
-  const std::string& prefix() const { return account_->quota().prefix; }
+  const std::string& prefix() const { return prefix_; }
   /// Whether the key is a user's, is under the quota, and belongs to this shard.
   bool covers(std::string_view key) const;
   /// Null unless the quota evicted when the count began.
@@ -39,6 +39,8 @@ class PrefixCount {
   void on_change(std::string_view key, QuotaCharge before, QuotaCharge after);
   /// A change has replaced a record that could not be read, so the next step counts from the start.
   void doubt() { is_in_doubt_ = true; }
+  /// Victims are searched for only while the quota is nearly full.
+  void set_nearly_full(bool is_nearly_full) { is_nearly_full_ = is_nearly_full; }
   /// Runs one step of the count, or of the search for victims. Requires now >= wake_at().
   void step(TimePoint now, Effects& out);
   TimePoint wake_at() const;
@@ -52,10 +54,12 @@ class PrefixCount {
   const PrimaryState& state_;
   const QuotaOptions& options_;
   std::shared_ptr<QuotaAccount> account_;
+  std::string prefix_;
   peer::QuotaSum sum_;
   std::string next_key_;  // where the count goes on
   std::optional<VictimQueue> victims_;
   bool is_in_doubt_ = false;
+  bool is_nearly_full_ = false;
   TimePoint not_before_{};
   DiskWait disk_;
   ReadErrors errors_;

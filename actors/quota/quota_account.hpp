@@ -1,5 +1,5 @@
 // One quota as a node sees it: the last sum of each shard, and what follows from them for writes and for
-// eviction. Main thread only.
+// eviction. Every use requires QuotaLedger::lock().
 #pragma once
 
 #include <cstdint>

@@ -21,8 +21,9 @@ QuotaActor::QuotaActor(Address self, std::uint64_t process, const QuotaOptions& 
 }
 
 void QuotaActor::on_message(Envelope&& envelope, TimePoint now, Effects&) {
+  const auto lock = ledger_->lock(now);
   if (const auto* changed = std::get_if<TopologyChanged>(&envelope.message)) {
-    ledger_->learn(changed->topology, now);
+    ledger_->learn(changed->topology);
     update_peers(now);
   } else if (const auto* report = std::get_if<peer::QuotaReport>(&envelope.message)) {
     on_report(envelope.from.node, *report, now);
@@ -30,8 +31,9 @@ void QuotaActor::on_message(Envelope&& envelope, TimePoint now, Effects&) {
 }
 
 void QuotaActor::update_peers(TimePoint now) {
+  topology_ = ledger_->context().topology;
   if (ledger_->accounts().empty()) return peers_.clear();
-  const Topology& topology = *ledger_->context().topology;
+  const Topology& topology = *topology_;
   std::erase_if(peers_, [&](const auto& peer) { return topology.find_node(peer.first) == nullptr; });
   for (const NodeInfo& node : topology.nodes) {
     if (node.id != self_.node) peers_.try_emplace(node.id, Peer{.deaf_at = now + kQuotaSilence});
@@ -45,7 +47,6 @@ void QuotaActor::on_report(NodeId from, const peer::QuotaReport& report, TimePoi
   if (report.process == peer.process && report.serial <= peer.serial) return;
   const auto sums = peer::decode_sums(report.sums);
   if (!sums) return;
-  ledger_->context().now = now;
   ledger_->on_report(from, report.serial, *sums);
   peer.process = report.process;
   peer.serial = report.serial;
@@ -56,9 +57,11 @@ void QuotaActor::on_report(NodeId from, const peer::QuotaReport& report, TimePoi
 }
 
 void QuotaActor::on_turn_end(TimePoint now, Effects& out) {
+  const auto lock = ledger_->lock(now);
+  const QuotaContext& context = ledger_->context();
+  if (topology_ != context.topology) update_peers(now);  // a primary has got it first
+  wake_at_ = kNever;
   if (ledger_->accounts().empty()) return;
-  QuotaContext& context = ledger_->context();
-  context.now = now;
   end_round_if_acknowledged(now);
   std::set<ShardId> woken = ledger_->review();
   const bool is_regular = now >= next_report_at_;
@@ -73,6 +76,8 @@ void QuotaActor::on_turn_end(TimePoint now, Effects& out) {
     woken.merge(ledger_->review());
   }
   for (const ShardId shard : woken) out.send({self_.node, Role::member, shard}, QuotaChanged{});
+  const bool is_round_due = round_ == 0 && context.is_report_due;
+  wake_at_ = is_round_due ? std::min(next_round_at_, next_report_at_) : next_report_at_;
 }
 
 void QuotaActor::end_round_if_acknowledged(TimePoint now) {
@@ -103,12 +108,6 @@ void QuotaActor::send_reports(bool to_all, TimePoint now, Effects& out) {
   if (!to_all) return;
   next_report_at_ = now + kReportInterval;
   next_round_at_ = now + kRoundPause + static_cast<Duration::rep>(sums.size()) * kPausePerReportByte;
-}
-
-TimePoint QuotaActor::wake_at() const {
-  if (ledger_->accounts().empty()) return kNever;
-  const bool is_round_due = round_ == 0 && ledger_->context().is_report_due;
-  return is_round_due ? std::min(next_round_at_, next_report_at_) : next_report_at_;
 }
 
 }  // namespace dkv

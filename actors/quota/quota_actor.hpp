@@ -14,12 +14,12 @@ namespace dkv {
 
 class QuotaActor : public Actor {
  public:
-  /// It must run on the thread of the node's primaries, with which it shares the ledger.
+  /// It shares the ledger with the node's primaries, none of which may run yet.
   QuotaActor(Address self, std::uint64_t process, const QuotaOptions& options);
 
   void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
   void on_turn_end(TimePoint now, Effects& out) override;
-  TimePoint wake_at() const override;
+  TimePoint wake_at() const override { return wake_at_; }
   const QuotaLedger& ledger() const { return *ledger_; }
 
  private:
@@ -44,6 +44,8 @@ class QuotaActor : public Actor {
   std::uint64_t round_ = 0;    // the serial of the open round's first report; 0: there is none
   TimePoint next_round_at_{};  // at the earliest
   TimePoint next_report_at_{};
+  TimePoint wake_at_ = kNever;
+  TopologyPtr topology_;  // of peers_
 };
 
 }  // namespace dkv

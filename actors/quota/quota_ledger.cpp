@@ -28,8 +28,13 @@ std::map<ShardId, std::uint64_t> hash_slots(const Topology& topology) {
   return hashes;
 }
 
-void QuotaLedger::learn(const TopologyPtr& topology, TimePoint now) {
-  context_.now = now;
+std::unique_lock<std::mutex> QuotaLedger::lock(TimePoint now) {
+  std::unique_lock held(mutex_);
+  context_.now = std::max(context_.now, now);  // each thread has the time of its own turn
+  return held;
+}
+
+void QuotaLedger::learn(const TopologyPtr& topology) {
   if (context_.topology && topology->version <= context_.topology->version) return;
   const bool is_first = !context_.topology;
   context_.topology = topology;
@@ -61,14 +66,15 @@ void QuotaLedger::learn_shards() {
 }
 
 std::vector<QuotaStatus> QuotaLedger::status() const {
+  const std::lock_guard held(mutex_);
   std::vector<QuotaStatus> all;
   all.reserve(accounts_.size());
   for (const auto& account : accounts_) all.push_back(account->status());
   return all;
 }
 
-bool QuotaLedger::note_primary(ShardId shard, Epoch epoch, std::uint64_t slots_hash, TimePoint now) {
-  context_.now = now;
+bool QuotaLedger::note_primary(ShardId shard, Epoch epoch, std::uint64_t slots_hash) {
+  const TimePoint now = context_.now;
   const auto found = context_.sources.find(shard);
   if (found == context_.sources.end()) return false;
   SumSource& source = found->second;

@@ -1,10 +1,13 @@
 // What a node knows of all quotas. Its primaries enter their sums directly, and its QuotaActor those of the
-// other nodes. Main thread only.
+// other nodes.
+//
+// They run on several threads. Except for status(), every use of the ledger or an account requires lock().
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <set>
 #include <utility>
 #include <vector>
@@ -27,9 +30,12 @@ class QuotaLedger {
   QuotaLedger(const QuotaLedger&) = delete;
   QuotaLedger& operator=(const QuotaLedger&) = delete;
 
+  /// Also advances the ledger's time. Read no record while holding it, since that may wait for the disk.
+  [[nodiscard]] std::unique_lock<std::mutex> lock(TimePoint now = {});
+
   /// Whoever gets a topology first calls it. An older one is ignored.
-  void learn(const TopologyPtr& topology, TimePoint now);
-  /// Ordered by prefix. Drop an account before the next use once the topology has lost its quota.
+  void learn(const TopologyPtr& topology);
+  /// Ordered by prefix. An account whose quota has gone stays usable, but is no longer kept up to date.
   const Accounts& accounts() const { return accounts_; }
   QuotaContext& context() { return context_; }
   std::vector<QuotaStatus> status() const;
@@ -37,7 +43,7 @@ class QuotaLedger {
   // For the primaries of this node.
 
   /// Repeat it at least every 200 ms. False if a later primary has reported, whose sums must stay.
-  bool note_primary(ShardId shard, Epoch epoch, std::uint64_t slots_hash, TimePoint now);
+  bool note_primary(ShardId shard, Epoch epoch, std::uint64_t slots_hash);
   /// The shard gets QuotaChanged after the QuotaActor's next turn.
   void wake_later(ShardId shard) { sleepers_.insert(shard); }
   /// Whether the caller must send QuotaChanged to the QuotaActor.
@@ -57,6 +63,7 @@ class QuotaLedger {
  private:
   void learn_shards();
 
+  mutable std::mutex mutex_;
   QuotaContext context_;
   Accounts accounts_;
   std::set<ShardId> sleepers_;

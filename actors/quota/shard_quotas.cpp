@@ -32,8 +32,9 @@ ShardQuotas::~ShardQuotas() = default;
 // ---- counts
 
 void ShardQuotas::on_topology(TimePoint now) {
-  ledger_.learn(state_.topology, now);
   std::vector<Entry> before = std::exchange(entries_, {});
+  const auto lock = ledger_.lock(now);
+  ledger_.learn(state_.topology);
   state_.quotas = ledger_.accounts().empty() ? nullptr : this;
   pending_ = {};
   if (state_.quotas == nullptr) return;
@@ -78,18 +79,27 @@ void ShardQuotas::before_event(const Event& event) {
   for (; entry != nullptr; entry = entry->outer) {
     entry->count->on_change(event.key, before.value_or(QuotaCharge{}), after);
     if (!before) entry->count->doubt();
+    const auto lock = ledger_.lock();
+    entry->count->account().note_write(before.value_or(QuotaCharge{}).bytes, after.bytes);
     publish(*entry);
   }
 }
 
-void ShardQuotas::publish(const Entry& entry) {
-  if (is_current_) entry.count->account().set_local(state_.self.shard, entry.count->sum(may_evict_));
+void ShardQuotas::publish(Entry& entry) {
+  QuotaAccount& account = entry.count->account();
+  if (is_current_) account.set_local(state_.self.shard, entry.count->sum(may_evict_));
+  must_wake_actor_ = ledger_.must_wake_actor() || must_wake_actor_;
+  const VictimQueue* victims = entry.count->victims();
+  if (victims == nullptr) return;
+  entry.count->set_nearly_full(victims->is_low() && account.is_nearly_full());
+  const QuotaAccount::Share* share = account.share_of(state_.self.shard);
+  entry.owed_bytes = is_current_ && may_evict_ && share != nullptr ? share->sum.owed_bytes : 0;
 }
 
 void ShardQuotas::publish_all(TimePoint now) {
-  is_current_ = ledger_.note_primary(state_.self.shard, state_.epoch, slots_hash_, now);
+  is_current_ = ledger_.note_primary(state_.self.shard, state_.epoch, slots_hash_);
   publish_at_ = now + kPublishInterval;
-  for (const Entry& entry : entries_) publish(entry);
+  for (Entry& entry : entries_) publish(entry);
 }
 
 // ---- writes
@@ -104,7 +114,6 @@ bool ShardQuotas::prepare(const rpc::Request& request, DiskWait& wait) {
 
 /// The size of a key on another shard is not known here, so a transaction's put counts as new.
 bool ShardQuotas::must_wait(const rpc::Request& request, TimePoint now) {
-  ledger_.context().now = now;
   for (const Operation& operation : request.operations) {
     const bool is_put = operation.code == OpCode::put;
     if (!is_put && operation.code != OpCode::increment) continue;
@@ -113,16 +122,18 @@ bool ShardQuotas::must_wait(const rpc::Request& request, TimePoint now) {
     bool waits = false;
     for (const Entry* entry = innermost(operation.key); entry != nullptr; entry = entry->outer) {
       const QuotaAccount& account = entry->count->account();
+      auto lock = ledger_.lock(now);
       if (account.judge(bytes, operation.uses_quota_reserve) == QuotaVerdict::pass) continue;
+      lock.unlock();
       if (!before) before = stored_charge(operation.key).value_or(QuotaCharge{}).bytes;
       if (bytes <= *before) break;
+      lock.lock();
       const QuotaVerdict verdict = account.judge(bytes - *before, operation.uses_quota_reserve);
+      if (verdict == QuotaVerdict::wait) ledger_.wake_later(state_.self.shard);
       waits = verdict == QuotaVerdict::wait || (waits && verdict == QuotaVerdict::pass);
       if (verdict == QuotaVerdict::refuse) break;
     }
-    if (!waits) continue;
-    ledger_.wake_later(state_.self.shard);
-    return true;
+    if (waits) return true;
   }
   return false;
 }
@@ -135,11 +146,14 @@ std::optional<Error> ShardQuotas::refusal(const Operation& operation, std::size_
   std::optional<std::uint64_t> before;
   for (Entry* entry = innermost(operation.key); entry != nullptr; entry = entry->outer) {
     QuotaAccount& account = entry->count->account();
+    auto lock = ledger_.lock();
     if (account.judge(pending.bytes() + bytes, operation.uses_quota_reserve) == QuotaVerdict::pass) continue;
+    lock.unlock();
     if (!before) before = bytes_after(pending, operation.key);
     if (bytes <= *before) return std::nullopt;
     const std::int64_t growth = entry->pending_bytes + static_cast<std::int64_t>(bytes - *before);
     if (growth <= 0) continue;
+    lock.lock();
     const QuotaVerdict verdict =
         account.judge(static_cast<std::uint64_t>(growth), operation.uses_quota_reserve);
     if (verdict == QuotaVerdict::refuse) return account.refuse(static_cast<std::uint64_t>(growth));
@@ -176,18 +190,21 @@ std::uint64_t ShardQuotas::bytes_after(const WriteBatch& pending, std::string_vi
 // ---- turns
 
 void ShardQuotas::tick(TimePoint now, bool may_write, const CopyRecords::Passer& is_locked, Effects& out) {
-  ledger_.context().now = now;
   const bool may_evict = may_write && !journal_.backpressure();
-  if (std::exchange(may_evict_, may_evict) != may_evict || now >= publish_at_) publish_all(now);
+  if (std::exchange(may_evict_, may_evict) != may_evict || now >= publish_at_) {
+    const auto lock = ledger_.lock(now);
+    publish_all(now);
+  }
   if (Entry* entry = next_entry(next_to_step_, [&](Entry& any) { return any.count->wake_at() <= now; })) {
     entry->count->step(now, out);
+    const auto lock = ledger_.lock(now);
     publish(*entry);
   }
   if (!victims_disk_.is_pending()) {
-    if (Entry* entry = next_entry(next_to_evict_, [&](Entry& any) { return owed_bytes(any) != 0; }))
+    if (Entry* entry = next_entry(next_to_evict_, [&](Entry& any) { return any.owed_bytes != 0; }))
       evict(*entry, now, is_locked, out);
   }
-  if (ledger_.must_wake_actor()) out.send({state_.self.node, Role::quota, {}}, QuotaChanged{});
+  if (std::exchange(must_wake_actor_, false)) out.send({state_.self.node, Role::quota, {}}, QuotaChanged{});
 }
 
 template <class IsDue>
@@ -200,9 +217,9 @@ ShardQuotas::Entry* ShardQuotas::next_entry(std::size_t& turn, const IsDue& is_d
 }
 
 TimePoint ShardQuotas::wake_at() const {
-  TimePoint wake = publish_at_;
+  TimePoint wake = must_wake_actor_ ? TimePoint{} : publish_at_;
   for (const Entry& entry : entries_) {
-    if (owed_bytes(entry) != 0 && !victims_disk_.is_pending()) return {};
+    if (entry.owed_bytes != 0 && !victims_disk_.is_pending()) return {};
     wake = std::min(wake, entry.count->wake_at());
   }
   return wake;
@@ -210,19 +227,12 @@ TimePoint ShardQuotas::wake_at() const {
 
 // ---- eviction
 
-std::uint64_t ShardQuotas::owed_bytes(const Entry& entry) const {
-  if (!is_current_ || !may_evict_ || entry.count->victims() == nullptr) return 0;
-  const QuotaAccount::Share* share = entry.count->account().share_of(state_.self.shard);
-  return share == nullptr ? 0 : share->sum.owed_bytes;
-}
-
 /// About as many as the shard owes, with their pages. Nothing while those are being loaded.
 std::optional<std::vector<Expiry>> ShardQuotas::load_victims(const Entry& entry,
                                                              const CopyRecords::Passer& is_locked) {
   const peer::QuotaSum sum = entry.count->sum(true);
   const std::uint64_t usual_bytes = sum.bytes / std::max<std::uint64_t>(sum.keys, 1) + 1;
-  const std::uint64_t count =
-      std::min<std::uint64_t>(owed_bytes(entry) / usual_bytes + 1, kMaxEvictedPerStep);
+  const std::uint64_t count = std::min<std::uint64_t>(entry.owed_bytes / usual_bytes + 1, kMaxEvictedPerStep);
   std::vector<Expiry> victims;
   std::vector<std::string> type_keys;
   for (const Expiry& victim : entry.count->victims()->keys()) {
@@ -242,25 +252,39 @@ std::optional<std::vector<Expiry>> ShardQuotas::load_victims(const Entry& entry,
 void ShardQuotas::evict(Entry& entry, TimePoint now, const CopyRecords::Passer& is_locked, Effects& out) {
   const auto victims = load_victims(entry, is_locked);
   if (!victims) return;
-  QuotaAccount& account = entry.count->account();
-  const ShardId shard = state_.self.shard;
-  if (victims->empty() || !account.quota().evicts) return account.forgive(shard);
+  if (victims->empty()) return forgive(entry);
   for (const Expiry& victim : *victims) {
-    const std::uint64_t owed = owed_bytes(entry);
-    if (owed == 0) break;
+    if (entry.owed_bytes == 0) break;
     // Q4: the record itself must have this expiry time. An attached key has none.
     const QuotaCharge charge = stored_charge(victim.key).value_or(QuotaCharge{});
     if (charge.bytes == 0 || charge.expires_ms != victim.at_ms) {
       entry.count->victims()->remove(victim.at_ms, victim.key);
+      const auto lock = ledger_.lock(now);
       publish(entry);
       continue;
     }
-    if (charge.bytes > owed && !account.share_of(shard)->rounds_up) return account.forgive(shard);
-    account.note_evicted(shard, charge.bytes);
+    if (!claim_victim(entry, charge.bytes)) return forgive(entry);
     WorkingSet& records = executor_.begin(now);
     records.remove(victim.key, true);
     records.flush(out);
   }
+}
+
+/// Counts a key of this size as evicted. False if it must stay.
+bool ShardQuotas::claim_victim(Entry& entry, std::uint64_t bytes) {
+  const auto lock = ledger_.lock();
+  QuotaAccount& account = entry.count->account();
+  const QuotaAccount::Share* share = account.share_of(state_.self.shard);
+  if (share == nullptr || !account.quota().evicts) return false;
+  if (bytes > share->sum.owed_bytes && !share->rounds_up) return false;
+  account.note_evicted(state_.self.shard, bytes);
+  return true;
+}
+
+void ShardQuotas::forgive(Entry& entry) {
+  const auto lock = ledger_.lock();
+  entry.count->account().forgive(state_.self.shard);
+  publish(entry);
 }
 
 }  // namespace dkv

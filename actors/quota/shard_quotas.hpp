@@ -1,7 +1,10 @@
 // A primary's part in the quotas: it keeps the shard's counts in the node's ledger, checks writes against the
 // ledger, and evicts what the shard owes. Without quotas, writes do not call it.
+//
+// It locks the ledger for keys under a quota, and five times a second. Turns use what it has last read there.
 #pragma once
 
+#include <algorithm>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -29,6 +32,8 @@ class ShardQuotas final : public QuotaCheck {
 
   /// Call it when the primary begins to serve, and then for each topology, before any other event.
   void on_topology(TimePoint now);
+  /// Call it for QuotaChanged.
+  void on_changed(TimePoint now) { publish_at_ = std::min(publish_at_, now); }
 
   /// Requests the pages that tell the old sizes of the request's keys. False if that leaves `wait` pending.
   bool prepare(const rpc::Request& request, DiskWait& wait);
@@ -47,6 +52,7 @@ class ShardQuotas final : public QuotaCheck {
     std::unique_ptr<PrefixCount> count;
     Entry* outer = nullptr;          // the next quota that covers all its keys
     std::int64_t pending_bytes = 0;  // what the batch in Pending adds
+    std::uint64_t owed_bytes = 0;    // what the shard must evict
   };
   /// How far a request's pending writes have been added up.
   struct Pending {
@@ -60,9 +66,11 @@ class ShardQuotas final : public QuotaCheck {
   std::uint64_t bytes_after(const WriteBatch& pending, std::string_view key);
   template <class IsDue>
   Entry* next_entry(std::size_t& turn, const IsDue& is_due);
-  void publish(const Entry& entry);
+  // These two require the ledger's lock.
+  void publish(Entry& entry);
   void publish_all(TimePoint now);
-  std::uint64_t owed_bytes(const Entry& entry) const;
+  bool claim_victim(Entry& entry, std::uint64_t bytes);
+  void forgive(Entry& entry);
   void evict(Entry& entry, TimePoint now, const CopyRecords::Passer& is_locked, Effects& out);
   std::optional<std::vector<Expiry>> load_victims(const Entry& entry, const CopyRecords::Passer& is_locked);
 
@@ -75,6 +83,7 @@ class ShardQuotas final : public QuotaCheck {
   std::uint64_t slots_hash_ = 0;
   bool is_current_ = false;  // the ledger knows of no later primary
   bool may_evict_ = false;
+  bool must_wake_actor_ = false;
   std::size_t next_to_step_ = 0;  // entries take turns
   std::size_t next_to_evict_ = 0;
   TimePoint publish_at_ = kNever;

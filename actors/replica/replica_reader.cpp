@@ -15,7 +15,7 @@ constexpr std::size_t kMaxWaitingReadBytes = std::size_t{8} << 20;
 }  // namespace
 
 ReplicaReader::ReplicaReader(ReplicaState& state)
-    : state_(state), queue_(state.self.node, *this, kMaxWaitingReadBytes, state.copy.share().waiting) {}
+    : state_(state), queue_(state.self.node, *this, kMaxWaitingReadBytes, state.copy.share()) {}
 
 void ReplicaReader::end_turn(TimePoint now, Effects& out) {
   if (!state_.topology) return;

@@ -40,11 +40,8 @@ RouterActor::RouterActor(Address self, std::size_t max_value_bytes, std::functio
       quotas_(std::move(quotas)) {}
 
 void RouterActor::on_message(Envelope&& envelope, TimePoint, Effects& out) {
-  if (std::holds_alternative<MemberStarted>(envelope.message)) {
-    members_.insert(envelope.from.shard);
-    if (topology_) learn_places();
-    return;
-  }
+  if (const auto* started = std::get_if<MemberStarted>(&envelope.message))
+    return on_member_started(envelope.from.shard, started->version);
   // That member is about to be replaced, and what is sent to it meanwhile would be lost.
   if (std::holds_alternative<Stopping>(envelope.message) && envelope.from.role == Role::member) {
     members_.erase(envelope.from.shard);
@@ -61,13 +58,22 @@ void RouterActor::handle(TopologyChanged message, Effects&) {
   topology_ = std::move(message.topology);
   if (const NodeInfo* node = topology_->find_node(self_.node)) name_ = node->name;
   for (const ShardInfo& shard : topology_->shards) {
-    if (!is_member(shard, self_.node)) {
-      members_.erase(shard.id);
-    } else if (is_first) {
-      members_.insert(shard.id);
-    }
+    if (is_first && is_member(shard, self_.node)) members_.try_emplace(shard.id, topology_->version);
   }
+  std::erase_if(members_, [this](const auto& one) { return has_left(one.first, one.second); });
   learn_places();
+}
+
+/// The member is on another thread, so this router's topology may be older or newer than `version`.
+void RouterActor::on_member_started(ShardId shard, std::uint64_t version) {
+  if (topology_ && has_left(shard, version)) return;
+  members_[shard] = version;
+  if (topology_) learn_places();
+}
+
+bool RouterActor::has_left(ShardId shard, std::uint64_t started_version) const {
+  const ShardInfo* info = topology_->find_shard(shard);
+  return topology_->version >= started_version && (info == nullptr || !is_member(*info, self_.node));
 }
 
 void RouterActor::learn_places() {
@@ -288,6 +294,8 @@ std::vector<CallPtr> RouterActor::make_parts(Call& whole, std::span<const Operat
     Call* part = is_alone ? nullptr : open[place.index];
     if (part == nullptr) {
       part = parts.emplace_back(make_call(request)).get();
+      part->origin.door = whole.origin.door;
+      part->origin.thread = whole.origin.thread;
       part->origin.connection = whole.origin.connection;
       part->origin.sender = whole.origin.sender;
       part->origin.abandoned = whole.origin.abandoned;

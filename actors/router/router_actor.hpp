@@ -1,4 +1,4 @@
-// The router actor: one per node, behind every door. It hashes keys, hands a request to the local member
+// The router actor: one per request thread. It hashes keys, hands a request to the local member
 // that it is for, and tells where the rest lives (Errc::moved). A request for one local shard, the common
 // case, is handed on whole and answered by the member; one whose keys are spread is split, and its parts'
 // results are put together here, in the order they were asked for.
@@ -61,6 +61,8 @@ class RouterActor : public Actor {
   template <class Other>
   void handle(const Other&, Effects&) {}
 
+  void on_member_started(ShardId shard, std::uint64_t version);
+  bool has_left(ShardId shard, std::uint64_t started_version) const;
   void learn_places();
   Error not_enabled(const Error& error) const;
   Result<void> admit(const rpc::Request& request, const Operation& operation) const;
@@ -95,7 +97,9 @@ class RouterActor : public Actor {
   std::map<ShardId, Place> places_;
   SlotTable<const Place*> place_of_slot_;
   std::vector<ShardId> local_shards_;
-  std::set<ShardId> members_;  // that are here: a new copy is in the topology before it is
+  /// Those that run, each with the version of the topology that it started with. A new copy is in the
+  /// topology before it runs.
+  std::map<ShardId, std::uint64_t> members_;
   std::map<std::uint64_t, Gathering> gatherings_;
   std::map<std::uint64_t, StatusGathering> status_gatherings_;
   std::map<std::uint64_t, CallPtr> controls_;  // operators' requests

@@ -44,6 +44,7 @@ class MemoryCharge {
   }
   void add(std::uint64_t bytes) { set(bytes_ + bytes); }
   void remove(std::uint64_t bytes) { set(bytes_ - bytes); }
+  std::uint64_t bytes() const { return bytes_; }
   const MemoryQuota& quota() const { return *quota_; }
 
  private:

@@ -66,11 +66,11 @@ std::optional<Error> CopyRoom::refusal(std::size_t bytes) const {
 std::optional<Error> CopyRoom::replica_refusal(std::size_t bytes) const {
   std::optional<Error> error;
   for (const LowReplica& replica : low_replicas_) {
-    const auto report = disk_.ledger().reports.find(replica.node);
-    if (report == disk_.ledger().reports.end() || !disk_.rules().replica_room) continue;
-    const peer::Headroom& left = report->second.headroom;
+    const auto report = disk_.ledger().report_of(replica.node);
+    if (!report || !disk_.rules().replica_room) continue;
+    const peer::Headroom& left = *report;
     const std::uint64_t parts = replica.primary_nodes + 1;
-    if ((bytes + 2 * disk_.ledger().uncommitted->used()) * parts < left.now) continue;
+    if ((bytes + 2 * disk_.uncommitted_on_node()) * parts < left.now) continue;
     if (bytes * parts >= left.later) {
       return Error{Errc::disk_full, "the disk is full on replica " + replica.name +
                                         (left.later == 0 ? ": only deletes are accepted until space is freed"

@@ -35,12 +35,24 @@ constexpr std::uint64_t kLeastTailShare = 64;  // the same, once the reserve is 
 std::uint64_t bytes_beyond(std::uint64_t bytes, std::uint64_t taken) {
   return bytes == UINT64_MAX ? bytes : bytes - std::min(bytes, taken);
 }
+
+void extend_until(std::atomic<TimePoint>& until, TimePoint end) {
+  TimePoint known = until;
+  while (known < end && !until.compare_exchange_weak(known, end)) continue;
+}
 }  // namespace
 
 /// A node that sends only reports without a headroom has gone back to an older release.
 void DiskLedger::note_report(NodeId node, const peer::Headroom& headroom, TimePoint now) {
-  Report& report = reports[node];
+  const std::lock_guard lock(mutex_);
+  Report& report = reports_[node];
   if (headroom != peer::Headroom{} || now >= report.heard_at + kHeadroomLifetime) report = {headroom, now};
+}
+
+std::optional<peer::Headroom> DiskLedger::report_of(NodeId node) const {
+  const std::lock_guard lock(mutex_);
+  const auto found = reports_.find(node);
+  return found == reports_.end() ? std::nullopt : std::optional(found->second.headroom);
 }
 
 DiskBudget::DiskBudget(const Store& store, std::shared_ptr<DiskLedger> ledger, DiskRules rules)
@@ -54,6 +66,17 @@ void DiskBudget::claim_at_least(std::uint64_t store_bytes) {
       std::max(unmeasured_log_bytes_ + std::exchange(unclaimed_bytes_, 0), in_flight_bytes_);
   claimed_bytes_ = std::max(claimed_bytes_, store_bytes + unmeasured_log_bytes_);
   claim_.set(claimed_bytes_);
+  if (promise_.bytes() != 0) promise(0);
+}
+
+void DiskBudget::promise(std::uint64_t bytes) const {
+  promise_.set(2 * bytes);
+  uncommitted_promise_.set(bytes);
+}
+
+std::uint64_t DiskBudget::ever_claimed() const {
+  const std::uint64_t claims = ledger_->claims->used();
+  return claims + ledger_->settled_bytes;
 }
 
 void DiskBudget::raise_claim(std::uint64_t store_bytes) {
@@ -77,13 +100,14 @@ void DiskBudget::tick(const Pending& pending, TimePoint now) {
 /// A claim is lowered only here, when the free space shows what has been written.
 void DiskBudget::measure(const Pending& pending, TimePoint now) {
   const bool was_ample = had_room_at_ && level_.room >= kScarceRoomBytes;
+  settled_at_measure_ = ledger_->settled_bytes;  // first: the level may lack what others settle from now on
   level_ = store_->disk_level();
-  if (was_ample && level_.room < kScarceRoomBytes) ledger_->reclaims_until = now + kReclaimTime;
+  if (was_ample && level_.room < kScarceRoomBytes) extend_until(ledger_->reclaims_until, now + kReclaimTime);
   unmeasured_log_bytes_ = in_flight_bytes_;
   const std::uint64_t before = std::exchange(claimed_bytes_, pending.store_bytes + unmeasured_log_bytes_);
-  claim_.set(claimed_bytes_);
   ledger_->settled_bytes += before - claimed_bytes_;
-  settled_at_measure_ = ledger_->settled_bytes;
+  settled_at_measure_ += before - claimed_bytes_;
+  claim_.set(claimed_bytes_);
   claimed_at_measure_ = ever_claimed();
   measures_at_ = now + kDiskMeasureInterval;
 }
@@ -91,13 +115,12 @@ void DiskBudget::measure(const Pending& pending, TimePoint now) {
 void DiskBudget::judge(const Pending& pending, TimePoint now) {
   const bool is_scarce = level_.room < kScarceRoomBytes;
   if (pending.failed_checkpoints >= (is_scarce ? 2 : kFailuresUntilFull)) {
-    ledger_->stuck_until = now + kReclaimTime;
+    extend_until(ledger_->stuck_until, now + kReclaimTime);
   } else if (is_scarce && pending.log_bytes + in_flight_bytes_ >= kReclaimableLogBytes) {
-    ledger_->reclaims_until =
-        std::max(ledger_->reclaims_until, now + kReclaimInterval + kDiskMeasureInterval);
+    extend_until(ledger_->reclaims_until, now + kReclaimInterval + kDiskMeasureInterval);
   }
-  is_stuck_ = now < ledger_->stuck_until;
-  is_reclaiming_ = now < ledger_->reclaims_until;
+  is_stuck_ = now < ledger_->stuck_until.load();
+  is_reclaiming_ = now < ledger_->reclaims_until.load();
   if (level_.room > (is_full_ ? std::min(kResumeBytes, level_.reserve / kResumeShare) : 0)) {
     had_room_at_ = now;
     is_full_ = false;
@@ -125,18 +148,21 @@ peer::Headroom DiskBudget::headroom() const {
   // What other copies have settled since the measurement may be on the disk by now.
   std::uint64_t claims = bytes_beyond(ever_claimed(), settled_at_measure_);
   if (ledger_->settled_bytes != settled_at_measure_ && claims >= level.room / 2) {
-    level = store_->disk_level();
     claims = ledger_->claims->used();
+    level = store_->disk_level();
   }
+  claims -= std::min(claims, promise_.bytes());
   const bool has_room = bytes_beyond(claims, level.reserve / kOverdraftShare) < level.room;
   return {has_room ? bytes_beyond(level.usable, claims) : 0,
           is_reclaiming_ || level.room == 0 ? UINT64_MAX : level.usable};
 }
 
 std::optional<Error> DiskBudget::refusal(std::uint64_t bytes) const {
-  const peer::Headroom left = headroom();
   const std::uint64_t needed = 2 * bytes;  // in the log and in the store
+  if (bytes >= kClaimStepBytes) promise(std::max(uncommitted_promise_.bytes(), bytes));
+  const peer::Headroom left = headroom();
   if (needed < left.now) return std::nullopt;
+  promise(0);
   if (needed < left.later)
     return Error{Errc::overloaded, "the disk is nearly full, and space is being reclaimed; retry shortly"};
   std::string message = is_full_ ? "the disk is full: only deletes are accepted until space is freed"

@@ -2,9 +2,11 @@
 // need in the log and the store, so that no two writes count on the same bytes. See "Full disk" in README.md.
 #pragma once
 
+#include <atomic>
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <mutex>
 #include <optional>
 
 #include "actors/runtime/memory_quota.hpp"
@@ -23,22 +25,27 @@ struct DiskRules {
   SafetyRule catch_up{};       // F5: a replica may use the reserve to finish catching up
 };
 
-/// Shared by the durable copies of a node. Apart from the sums, it belongs to the main thread.
+/// Shared by the durable copies of a node. Thread-safe.
 struct DiskLedger {
   std::shared_ptr<MemoryQuota> copies = std::make_shared<MemoryQuota>();
   std::shared_ptr<MemoryQuota> claims = std::make_shared<MemoryQuota>();
   std::shared_ptr<MemoryQuota> uncommitted = std::make_shared<MemoryQuota>();  // of its primaries
-  std::uint64_t settled_bytes = 0;  // the total by which claims have been lowered
-  TimePoint reclaims_until{};       // checkpoints and log trimming may still free space
-  TimePoint stuck_until{};          // a checkpoint does not fit
+  /// The total by which claims have been lowered. It rises before they fall, so read it after them.
+  std::atomic<std::uint64_t> settled_bytes = 0;
+  std::atomic<TimePoint> reclaims_until{};  // checkpoints and log trimming may still free space
+  std::atomic<TimePoint> stuck_until{};     // a checkpoint does not fit
 
+  void note_report(NodeId node, const peer::Headroom& headroom, TimePoint now);
+  /// The latest report of another node, through whichever shard.
+  std::optional<peer::Headroom> report_of(NodeId node) const;
+
+ private:
   struct Report {
     peer::Headroom headroom;
     TimePoint heard_at;
   };
-  /// The latest report of each other node, through whichever shard.
-  std::map<NodeId, Report> reports;
-  void note_report(NodeId node, const peer::Headroom& headroom, TimePoint now);
+  mutable std::mutex mutex_;
+  std::map<NodeId, Report> reports_;
 };
 
 class DiskBudget {
@@ -73,8 +80,13 @@ class DiskBudget {
   /// No write may add data, and only deletes or more space can change that.
   bool is_full() const { return is_full_; }
   peer::Headroom headroom() const;
-  /// Why a write of `bytes` does not fit on this disk: overloaded, or disk_full.
+  /// Why a write of `bytes` does not fit on this disk: overloaded, or disk_full. A large write that fits
+  /// is claimed at once, until the turn ends, because copies on other threads may be asking too.
   std::optional<Error> refusal(std::uint64_t bytes) const;
+  /// What the node's primaries have in flight, without the write that refusal() has just let pass.
+  std::uint64_t uncommitted_on_node() const {
+    return ledger_->uncommitted->used() - uncommitted_promise_.bytes();
+  }
   /// Whether a catching-up replica can take `bytes` by using the reserve.
   bool fits_reserve(std::uint64_t bytes) const;
   /// Whether the active memtable, which stands for `log_bytes`, should be checkpointed to free space.
@@ -89,9 +101,10 @@ class DiskBudget {
   static constexpr std::uint64_t kClaimStepBytes = std::uint64_t{16} << 10;
 
   void claim_at_least(std::uint64_t store_bytes);
+  void promise(std::uint64_t bytes) const;
   void measure(const Pending& pending, TimePoint now);
   void judge(const Pending& pending, TimePoint now);
-  std::uint64_t ever_claimed() const { return ledger_->claims->used() + ledger_->settled_bytes; }
+  std::uint64_t ever_claimed() const;
 
   const Store* store_;
   std::shared_ptr<DiskLedger> ledger_;
@@ -99,6 +112,8 @@ class DiskBudget {
   MemoryCharge membership_{ledger_->copies};
   MemoryCharge claim_{ledger_->claims};
   MemoryCharge uncommitted_{ledger_->uncommitted};
+  mutable MemoryCharge promise_{ledger_->claims};  // see refusal()
+  mutable MemoryCharge uncommitted_promise_{ledger_->uncommitted};
   std::uint64_t claimed_bytes_ = 0;
   std::uint64_t store_bytes_ = 0;  // of claimed_bytes_
   std::uint64_t unclaimed_bytes_ = 0;

@@ -1,7 +1,7 @@
 // Fetches a ShardCopy's keys before they are read: from the disk, and into the processor's cache. Keys lie
 // all over the memory, so fetching many at once costs little more than fetching one.
 //
-// No result depends on it. A page that it misses blocks the main thread until the disk has delivered it.
+// No result depends on it. A page that it misses blocks a request thread until the disk has delivered it.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // The keys that a request will look up, so that their pages can be fetched before it runs. It mirrors
-// actors/execution. A key that it misses may block the main thread, but changes no result.
+// actors/execution. A key that it misses may block a request thread, but changes no result.
 #pragma once
 
 #include <deque>

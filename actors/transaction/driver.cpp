@@ -19,12 +19,12 @@ constexpr Duration kDecidedLifetime = 4s;
 void TransactionDriver::begin(ShardCall&& call, TimePoint now, Effects& out) {
   const rpc::Request& request = call->request;
   if (recall(call, now)) return;
-  const bool is_exhausted = request.read_charge && request.read_charge->is_exhausted();
-  if (auto error = is_exhausted ? ReadCharge::refusal() : context_.lacks_memory())
-    return send_answer(context_.state.self.node, std::move(call), std::move(*error), out);
+  if (request.read_charge && request.read_charge->is_exhausted())
+    return send_answer(context_.state.self.node, std::move(call), ReadCharge::refusal(), out);
   const SlotId home = home_slot(*context_.state.topology, request.operations);
   const OnceId id = rpc::has_writes(request) ? OnceId{request.client_id, request.number} : OnceId{};
-  MemoryCharge charge = context_.charge(bytes_in_transaction(request.operations));
+  MemoryCharge charge =
+      context_.charge(TransactionContext::Side::home, bytes_in_transaction(request.operations));
   context_.claim(id);
   call.lock.reset();  // it may have waited as a batch within this shard
   Transaction transaction{std::move(call), home, id, context_.new_ticket(), now, std::move(charge)};

@@ -28,9 +28,10 @@ void Intents::adopt(const AttemptId& attempt, IntentVersion at, const Intent& in
   Prepared& prepared =
       attempts_.try_emplace(attempt, Prepared{intent.home, now, now + kStepRepeat}).first->second;
   if (prepared.slots.contains(at.slot)) return;
-  Record record{.version = at.version,
-                .charge = context_.charge(bytes_of_writes(intent.writes)),
-                .is_receipt = intent.is_receipt()};
+  Record record{
+      .version = at.version,
+      .charge = context_.charge(TransactionContext::Side::participant, bytes_of_writes(intent.writes)),
+      .is_receipt = intent.is_receipt()};
   if (locks && !intent.is_receipt()) {
     Footprint keys;
     for (const PlannedWrite& write : intent.writes) keys.exclusive.push_back(write.key);

@@ -1,5 +1,7 @@
 #include "actors/transaction/participant.hpp"
 
+#include <algorithm>
+
 namespace dkv {
 
 void Participant::on_prepare(const Address& from, TransactionStep&& message, TimePoint now, Effects& out) {
@@ -8,25 +10,26 @@ void Participant::on_prepare(const Address& from, TransactionStep&& message, Tim
     if (known->second.vote) post_vote(known->second, now);  // if its lock is lost, Confirm will tell
     return;
   }
-  if (intents_.has(attempt)) return refuse(from, attempt, message.home, out);
-  const std::optional<Error> no_memory = context_.lacks_memory();
+  if (intents_.has(attempt) || !admits(message.ticket)) return refuse(from, attempt, message.home, out);
   const auto at = parts_
                       .emplace(attempt, Work{from, std::move(message), now + kAttemptLifetime, kNever,
-                                             context_.charge(0)})
+                                             context_.charge(TransactionContext::Side::participant, 0)})
                       .first;
   Work& work = at->second;
   auto part = peer::decode_part(work.prepare.payload);
   if (!part) return forget(attempt);
   work.part = std::move(*part);
-  if (no_memory) {
-    Plan refused{std::vector(work.part.operations.size(), aborted()), {}, no_memory->code};
-    refused.results.front() = failed_result(*no_memory);
-    return vote(at, std::move(refused), {}, now, out);
-  }
   work.charge.add(bytes_in_transaction(work.part.operations));
   work.lock = std::make_unique<KeyLock>(context_.locks, LockOwner{LockOwner::Role::participant, attempt},
                                         work.prepare.ticket, Footprint::of(work.part.operations));
   run(at, now, out);
+}
+
+/// A refused attempt restarts with its ticket. The oldest one needs no room, so transactions that each hold
+/// memory on some shard cannot keep each other out.
+bool Participant::admits(LockTicket ticket) const {
+  return context_.has_room(TransactionContext::Side::participant) ||
+         std::ranges::all_of(parts_, [&](const auto& one) { return ticket < one.second.prepare.ticket; });
 }
 
 void Participant::refuse(const Address& driver, const AttemptId& attempt, SlotId home, Effects& out,

@@ -48,6 +48,7 @@ class Participant {
   };
   using Parts = std::map<AttemptId, Work>;
 
+  bool admits(LockTicket ticket) const;
   void run(Parts::iterator at, TimePoint now, Effects& out);
   void vote(Parts::iterator at, Plan plan, Seq depends_on, TimePoint now, Effects& out);
   void post_vote(Work& work, TimePoint now);

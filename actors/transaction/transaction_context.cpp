@@ -81,14 +81,8 @@ void TransactionContext::release(OnceId id) {
 
 // ---- memory
 
-std::optional<Error> TransactionContext::lacks_memory() const {
-  if (used_->used() < budget()) return std::nullopt;
-  return Error{Errc::overloaded,
-               "too many transactions are in progress on shard " + state.shard->name + "; retry shortly"};
-}
-
-MemoryCharge TransactionContext::charge(std::size_t bytes) const {
-  MemoryCharge taken(used_);
+MemoryCharge TransactionContext::charge(Side side, std::size_t bytes) const {
+  MemoryCharge taken(used_by(side));
   taken.set(kTransactionEntryBytes + bytes);
   return taken;
 }

@@ -85,12 +85,14 @@ class TransactionContext {
   void release(OnceId id);
   bool is_claimed(OnceId id) const { return claimed_.contains({id.client_id, id.number}); }
 
-  // Memory.
+  // Memory. The home's side and the participant's have half of the budget each. Otherwise two shards whose
+  // own transactions had filled their memory would wait for each other.
 
-  /// Nothing if a new transaction or part may begin. The last one may exceed the budget.
-  std::optional<Error> lacks_memory() const;
-  MemoryCharge charge(std::size_t bytes) const;
-  std::size_t used_bytes() const { return used_->used(); }
+  enum class Side : std::uint8_t { home, participant };
+  /// Whether a new transaction or part may begin. The last one may exceed the budget.
+  bool has_room(Side side) const { return used_by(side)->used() < budget() / 2; }
+  MemoryCharge charge(Side side, std::size_t bytes) const;
+  std::size_t used_bytes() const { return home_->used() + participant_->used(); }
 
   // Steps.
 
@@ -116,13 +118,17 @@ class TransactionContext {
 
  private:
   std::size_t budget() const { return state.copy.share().waiting.cap(max_bytes_) / 2; }
+  const std::shared_ptr<MemoryQuota>& used_by(Side side) const {
+    return side == Side::home ? home_ : participant_;
+  }
 
   Outbox& outbox_;
   std::size_t max_bytes_;
   std::uint64_t clock_ = 0;
   std::vector<LockOwner> cold_;
   std::multiset<std::pair<std::uint64_t, std::uint64_t>> claimed_;
-  std::shared_ptr<MemoryQuota> used_ = std::make_shared<MemoryQuota>();
+  std::shared_ptr<MemoryQuota> home_ = std::make_shared<MemoryQuota>();
+  std::shared_ptr<MemoryQuota> participant_ = std::make_shared<MemoryQuota>();
   std::shared_ptr<MemoryQuota> posted_ = std::make_shared<MemoryQuota>();
 };
 

@@ -25,6 +25,8 @@ class Transactions {
 
   /// T10: set if a transaction with this idempotency key has no outcome yet.
   std::optional<WaitFor> wait_for_first_attempt(OnceId id) const;
+  /// Whether another transaction may begin.
+  bool has_room() const { return context_.has_room(TransactionContext::Side::home); }
   /// See TransactionDriver::begin().
   void begin(ShardCall&& call, TimePoint now, Effects& out);
   LockTable& locks() { return context_.locks; }

@@ -19,6 +19,7 @@
 #include "gateway/node/bootstrap/addresses.hpp"
 #include "gateway/node/bootstrap/discovery.hpp"
 #include "gateway/node/bootstrap/foreign_nodes.hpp"
+#include "gateway/node/copy_placement.hpp"
 #include "gateway/node/folder/clock_files.hpp"
 #include "gateway/node/folder/data_folder.hpp"
 #include "gateway/node/folder/folder_files.hpp"
@@ -478,6 +479,7 @@ class RunningNode final : public Node {
     repairs_.forget(id);
     recovery_.on_ended(id, runtime::boot_now());
     memory_.remove_copy(id);
+    placement_.remove(id);
     clocks_.forget(data_.shard_paths(name).log + "/clock");
     histories_.forget(data_.shard_paths(name).log);
     options_.measures->forget(name);
@@ -535,6 +537,7 @@ class RunningNode final : public Node {
       return health;
     };
     options.open_clock = [this](const ShardInfo& shard) { return clocks_.open(clock_file(shard)); };
+    options.place_copy = [this](const ShardInfo& shard) { return placement_.place(shard); };
     options.disk_health = [this] { return disk_health(); };
     options.problems = [this] { return set_aside_.problems(); };
     options.crash_loop = data_.crashes() >= kCrashLoop;
@@ -573,6 +576,7 @@ class RunningNode final : public Node {
   NodeOptions options_ = setup_.options.limits;  // with what the node sets itself
   MemoryBudget memory_{setup_.options.memory, options_};
   NodeInfo self_;
+  CopyPlacement placement_{options_.threads, *setup_.first.topology, self_.id};
   DataFolder data_;
   SetAsideFolder set_aside_{data_, [this](const std::string& text) { setup_.log(LogLevel::warning, text); }};
   KnownIdentity identity_;

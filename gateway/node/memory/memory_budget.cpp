@@ -52,6 +52,7 @@ void MemoryBudget::divide() {
   share.uncommitted.set(shares_.uncommitted);
   share.waiting.set(shares_.waiting);
   share.overdraft->set_limit(overdraft_limit(memory_.budget));
+  share.backlog->set_limit(backlog_limit(memory_.budget));
   share.volatile_data->set_limit(volatile_data_limit(memory_, shares_, copies_.size()));
   limits_.primary.max_recent_bytes = shares_.change_feed;
   // A huge page is resident as a whole, however little of it a small memtable uses.

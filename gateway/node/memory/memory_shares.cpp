@@ -15,6 +15,8 @@ namespace {
 constexpr std::uint64_t kShareMiB = std::uint64_t{1} << 20;
 /// Stacks, libraries and the topology.
 constexpr std::uint64_t kProgramBytes = 16 * kShareMiB;
+/// Of each further request thread: its stack, spare value buffers and decoders.
+constexpr std::uint64_t kRequestThreadBytes = 2 * kShareMiB;
 constexpr std::uint64_t kLeastCopyBytes = 6 * kShareMiB;
 constexpr std::uint64_t kLeastMemtableBytes = kShareMiB / 4;
 /// Beside the unwritten memtables, in units of one: the cache, spare blocks, and hash tables while they grow.
@@ -86,7 +88,8 @@ PortShares port_shares(std::uint64_t budget) {
 
 CopyShares copy_shares(const MemoryOptions& memory, const NodeOptions& limits, std::size_t copies,
                        bool has_volatile) {
-  const std::uint64_t for_all = room_for_copies(memory.budget) / (has_volatile ? 4 : 1);
+  const std::uint64_t for_threads = (limits.threads - 1) * kRequestThreadBytes;
+  const std::uint64_t for_all = left_of(room_for_copies(memory.budget), for_threads) / (has_volatile ? 4 : 1);
   const std::uint64_t room = std::max(kLeastCopyBytes, for_all / std::max<std::size_t>(1, copies));
   const PrimaryOptions& primary = limits.primary;
   CopyShares shares;
@@ -103,6 +106,8 @@ CopyShares copy_shares(const MemoryOptions& memory, const NodeOptions& limits, s
 std::uint64_t overdraft_limit(std::uint64_t budget) {
   return std::max<std::uint64_t>(budget / 8, kMaxRequestBytes);
 }
+
+std::uint64_t backlog_limit(std::uint64_t budget) { return overdraft_limit(budget / 2); }
 
 std::uint64_t volatile_data_limit(const MemoryOptions& memory, const CopyShares& shares, std::size_t copies) {
   // The kernel, and large values in transit, need some of the machine too.

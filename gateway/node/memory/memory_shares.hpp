@@ -58,6 +58,9 @@ CopyShares copy_shares(const MemoryOptions& memory, const NodeOptions& limits, s
 /// For MemoryShare::overdraft.
 std::uint64_t overdraft_limit(std::uint64_t budget);
 
+/// For MemoryShare::backlog.
+std::uint64_t backlog_limit(std::uint64_t budget);
+
 /// For MemoryShare::volatile_data, if each of `copies` has `shares`. Only a budget that the operator has set
 /// limits it: the default leaves half of the machine to the page cache, which volatile shards do not use.
 std::uint64_t volatile_data_limit(const MemoryOptions& memory, const CopyShares& shares, std::size_t copies);

@@ -64,8 +64,8 @@ class Admission : public ::testing::Test, public RequestHandler {
     return all;
   }
 
-  Ceiling ceiling_;
-  AdmissionQueue queue_{kPrimaryNode, *this, SIZE_MAX, ceiling_};
+  MemoryShare share_;
+  AdmissionQueue queue_{kPrimaryNode, *this, SIZE_MAX, share_};
   DiskReads disk_{kPrimaryNode, true};
   TimePoint now_ = TimePoint{} + 1000s;
   Effects out_;
@@ -234,7 +234,7 @@ TEST_F(Admission, WaitingAgainDoesNotExtendTheDeadline) {
 }
 
 TEST_F(Admission, AFullQueueRefusesOnlyRequestsThatWouldWait) {
-  ceiling_.set(1);
+  share_.waiting.set(1);
   submit(1, "a", kHold);
   submit(2, "b", kDisk);
   submit(3, "c");

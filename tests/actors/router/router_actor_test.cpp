@@ -79,6 +79,51 @@ TEST_F(Router, TellsOfTheNewPrimaryOnceItsTopologyDoes) {
             (Moved{kShard, "city", "beta", "127.0.0.2:2", "127.0.0.2:1", 10}));
 }
 
+TEST_F(Router, KnowsItsMembersInAnyOrderOfTheirStartAndItsTopologies) {
+  const auto tell_topology = [&](std::uint64_t version, bool has_copy) {
+    auto next = std::make_shared<Topology>(*topology_);
+    next->version = version;
+    if (has_copy) next->shards[1].replicas = {kPrimaryNode};
+    world_.tell(TopologyChanged{next});
+  };
+  Effects out;
+  const auto tell = [&](const Address& from, Message message) {
+    router_.on_message({from, {}, std::move(message)}, {}, out);
+  };
+  const Address member{kPrimaryNode, Role::member, kFar};
+  const auto reaches_member = [&] {
+    rpc::Request request = get(key_of(kFar));
+    request.read = ReadMode::replica;
+    tell({}, ClientRequest{{}, std::move(request)});
+    return out.sends.back().first == member;
+  };
+  tell(member, MemberStarted{11});
+  tell_topology(10, false);
+  tell_topology(11, true);
+  EXPECT_TRUE(reaches_member());
+  tell_topology(12, false);
+  tell_topology(13, true);
+  EXPECT_FALSE(reaches_member());
+  tell_topology(14, false);
+  tell(member, MemberStarted{13});
+  tell_topology(15, true);
+  EXPECT_FALSE(reaches_member());
+  tell(member, MemberStarted{15});
+  EXPECT_TRUE(reaches_member());
+  tell(member, Stopping{});
+  EXPECT_FALSE(reaches_member());
+}
+
+TEST_F(Router, PartsKeepTheThreadAndThePortOfTheirCall) {
+  auto both = request_of({{OpCode::get, {key_of(kShard), ""}}, {OpCode::get, {key_of(kNear), ""}}});
+  world_.tell(ClientRequest{{.door = 3, .thread = 2}, std::move(both)});
+  for (int part = 0; part < 2; ++part) {
+    const auto request = world_.said<ClientRequest>();
+    EXPECT_EQ(request.call->origin.door, 3);
+    EXPECT_EQ(request.call->origin.thread, 2);
+  }
+}
+
 TEST_F(Router, AReplicaAnswersReadsThatAllowIt) {
   rpc::Request request = get(key_of(kReplicated));
   ask(request);

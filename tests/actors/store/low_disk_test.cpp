@@ -15,6 +15,7 @@
 
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/checkpoint_turn.hpp"
+#include "actors/store/disk_budget.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
 #include "actors/store/lmdb/store_check.hpp"
 #include "actors/store/store_space.hpp"
@@ -139,6 +140,21 @@ class LowDisk : public testing::Test {
   std::map<std::string, std::string> model_;
   std::uint64_t seq_ = 0;
 };
+
+TEST_F(LowDisk, CopiesOnTwoThreadsDoNotBothGetTheLastRoom) {
+  constexpr std::uint64_t kValueBytes = std::uint64_t{16} << 20;
+  free_mib = kReserveMib + 8;
+  const auto ledger = std::make_shared<DiskLedger>();
+  DiskBudget first(*store_, ledger, {});
+  DiskBudget second(*store_, ledger, {});
+  for (DiskBudget* budget : {&first, &second}) budget->tick({}, {});
+  EXPECT_FALSE(first.refusal(kValueBytes));
+  EXPECT_EQ(first.uncommitted_on_node(), 0U);
+  EXPECT_EQ(second.uncommitted_on_node(), kValueBytes);
+  EXPECT_EQ(second.refusal(kValueBytes).value_or(Error{}).code, Errc::overloaded);
+  first.tick({}, {});  // it has not made the write after all
+  EXPECT_FALSE(second.refusal(kValueBytes));
+}
 
 TEST_F(LowDisk, ADamagedFreeListErasesNoLeaf) {
   fill_and_thin_out(900);

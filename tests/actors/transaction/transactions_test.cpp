@@ -489,17 +489,61 @@ TEST_F(Transaction, AFullDiskRefusesPrepareAndDelaysCommit) {
   EXPECT_EQ(read("a1").code, Errc::not_found);
 }
 
-TEST_F(Transaction, TheMemoryBudgetRefusesNewOnesAndLetsOldOnesFinish) {
-  nodes_[kB].copy.share->waiting.set(4096);
+TEST_F(Transaction, WithoutMemoryNewOnesWaitAndBeginInTheirOrder) {
+  nodes_[kA].copy.share->waiting.set(4096);
   const std::string large(4096, 'x');
-  delay(Kind::commit, kB);
-  const auto first = ask(kA, batch({adding("a"), writing("b", large)}));
-  EXPECT_EQ(code(ask(kA, batch({adding("a1"), adding("b1")}))), Errc::overloaded);
-  EXPECT_EQ(code(ask(kB, batch({adding("b1"), adding("a1")}))), Errc::overloaded);
+  delay(Kind::prepare, kB);
+  std::vector<std::uint64_t> ids(4);
+  for (std::uint64_t& id : ids) id = ask(kA, batch({adding("a"), writing("b", large)}), "pipeline");
+  EXPECT_EQ(status(kA).pending, 1U);
+  EXPECT_EQ(code(ask(kA, plain(adding("a1")), "pipeline")), Errc::ok);
   resume();
-  EXPECT_EQ(code(first), Errc::ok);
   expect_nothing_stays();
-  EXPECT_EQ(code(ask(kA, batch({adding("a1"), adding("b1")}))), Errc::ok);
+  for (std::size_t i = 0; i < ids.size(); ++i) EXPECT_EQ(results(ids[i]).at(0).value, std::to_string(i + 1));
+}
+
+TEST_F(Transaction, ShardsWithoutMemoryDoNotWaitForEachOther) {
+  const std::string large(4096, 'x');
+  for (const std::size_t shard : {kA, kB, kC}) {
+    nodes_[shard].copy.share->waiting.set(4096);
+    delay(Kind::prepare, shard);
+  }
+  std::vector<std::uint64_t> ids;
+  for (int i = 0; i < 3; ++i) {
+    ids.push_back(ask(kA, batch({writing("a1", large), adding("b1"), adding("c1")})));
+    ids.push_back(ask(kB, batch({writing("b2", large), adding("c2"), adding("a2")})));
+    ids.push_back(ask(kC, batch({writing("c3", large), adding("a3"), adding("b3")})));
+  }
+  resume();
+  pass(1s);
+  for (const std::uint64_t id : ids) EXPECT_EQ(code(id), Errc::ok) << id;
+  expect_nothing_stays();
+}
+
+TEST_F(Transaction, OnlyAFullBacklogOrALongWaitForMemoryRefusesOne) {
+  nodes_[kA].copy.share->waiting.set(4096);
+  nodes_[kA].copy.share->backlog->set_limit(4096);
+  const std::string large(4096, 'x');
+  const auto send = [&] { return ask(kA, batch({adding("a"), writing("b", large)})); };
+  delay(Kind::applied, kA);
+  send();
+  const std::vector waiting{send(), send()};
+  EXPECT_EQ(code(send()), Errc::overloaded);
+  pass(2900ms);
+  for (const std::uint64_t id : waiting) EXPECT_FALSE(is_answered(id));
+  pass(200ms);
+  for (const std::uint64_t id : waiting) EXPECT_EQ(code(id), Errc::overloaded);
+  EXPECT_EQ(nodes_[kA].copy.share->backlog->used(), 0U);
+}
+
+TEST_F(Transaction, AHandoverRefusesThoseThatWaitForMemory) {
+  nodes_[kA].copy.share->waiting.set(1024);
+  delay(Kind::prepare, kB);
+  ask(kA, batch({adding("a"), adding("b")}));
+  const auto waiting = ask(kA, batch({adding("a1"), adding("b1")}));
+  primary(kA).set_handing_over(true);
+  settle();
+  EXPECT_EQ(code(waiting), Errc::unavailable);
 }
 
 TEST_F(Transaction, WritesOfAllShardsCountAgainstOneLimit) {
