@@ -175,6 +175,7 @@ class RunningNode final : public Node {
           self_.id, [this] { return known(); }, identity_);
     HttpServerOptions http = http_options(self_, setup_, foreign_);
     http.loops = options_.threads;
+    http.cores = static_cast<std::size_t>(cores_.usable());
     http.run_loop = [this](std::size_t thread, HostedLoop* loop) { world_.host(thread, loop); };
     http.slow_log = slow_log_;
     http.max_scans = coordinator_.max_scans();

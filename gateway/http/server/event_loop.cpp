@@ -29,11 +29,6 @@ constexpr std::chrono::milliseconds kHalfCloseTime{100};
 /// Each change is told once, so that nothing has to be set anew between requests.
 constexpr std::uint32_t kAllChanges = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET;
 
-unsigned usable_processors() {
-  cpu_set_t usable;
-  return ::sched_getaffinity(0, sizeof usable, &usable) == 0 ? static_cast<unsigned>(CPU_COUNT(&usable)) : 1;
-}
-
 }  // namespace
 
 EventLoop::EventLoop(std::size_t number, LoopGroup& loops, int listener, Shared& shared, Options options,
@@ -48,7 +43,7 @@ EventLoop::EventLoop(std::size_t number, LoopGroup& loops, int listener, Shared&
       listener_(
           listener, epoll_.get(), [this](int fd) { return admit(fd); },
           [this] { return make_room(nullptr, false); }),
-      busy_poll_(usable_processors(), loops.size()),
+      busy_poll_(options_.cores, loops.size()),
       responder_(api, shared) {
   if (!watch_descriptor(epoll_.get(), EPOLL_CTL_ADD, mailbox_.bell(), EPOLLIN | EPOLLET))
     throw std::system_error(errno, std::system_category(), "epoll");

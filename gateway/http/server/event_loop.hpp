@@ -36,6 +36,7 @@ class EventLoop final : private HostedLoop {
     std::chrono::milliseconds retry_time{};
     std::chrono::milliseconds queue_timeout{};
     std::function<void(std::size_t, HostedLoop*)> run_loop{};
+    std::size_t cores = 1;
   };
 
   /// The loop with this `number` in `loops`. It owns `listener`, which is a listening, non-blocking socket

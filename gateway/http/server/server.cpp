@@ -123,7 +123,7 @@ class HttpServer::Impl {
 
   void add_loop(int listener) {
     const http::EventLoop::Options options{options_.max_connections, options_.call_timeout, options_.retry_time,
-                                           options_.queue_timeout, options_.run_loop};
+                                           options_.queue_timeout, options_.run_loop, options_.cores};
     loops_.push_back(std::make_unique<http::EventLoop>(
         loops_.size(), *group_, listener, shared_, options, api_, backend_,
         [this](http::ConnectionPtr connection, bool timed_out) {

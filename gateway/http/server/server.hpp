@@ -36,6 +36,7 @@ struct HttpServerOptions {
   std::vector<std::string> allowed_origins{};
   std::string own_host{};
   std::size_t loops = 1;     // one for each request thread, up to kMaxRequestThreads
+  std::size_t cores = 1;     // that the process may use; the loops poll only if there are more than loops
   std::size_t threads = 64;  // for scans, administration, and large bodies and batches
   std::size_t max_scans = 16;  // at once
   std::size_t max_connections = 10'000;

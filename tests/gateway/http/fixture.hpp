@@ -18,6 +18,7 @@ class ServerTest : public ::testing::Test {
   ServerTest() {
     options.port = 0;
     options.node_name = "delhi";
+    options.cores = 2;
     options.threads = 8;
     options.retry_time = {};
     options.run_loop = [this](std::size_t thread, HostedLoop* loop) { loop_hosts_.at(thread).host(loop); };

@@ -72,7 +72,7 @@ TEST_F(Loops, TheLongestIdleConnectionOfAnyLoopIsClosedForANewOne) {
   }
   for (int i = 0; i < 100; ++i) clients.push_back(connect());
   EXPECT_EQ(get(clients.back()), 404);
-  EXPECT_EQ(server().open().connections, 12U);
+  await_connections(12);
 }
 
 TEST_F(Loops, ANewConnectionIsRefusedWhileNoLoopCanSpareOne) {
