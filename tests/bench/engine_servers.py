@@ -69,9 +69,14 @@ def our_commands(node: Node, work: Work, seconds: float) -> dict[str, list[str]]
 class Ours(Node):
     """One distrikvd with all the shards."""
 
-    def __init__(self, folder: Path, programs: Path, shards: int = 1):
+    def __init__(self, folder: Path, programs: Path, shards: int = 1, threads: int = 1):
         super().__init__(folder, programs, "solo", HOST, dict(zip(PORTS, free_ports(len(PORTS)))))
         self.shards = ["all"] if shards == 1 else [f"s{i + 1}" for i in range(shards)]
+        self.threads = threads
+
+    def command(self) -> list[str]:
+        """A baseline may lack --threads."""
+        return [*super().command(), *(["--threads", str(self.threads)] if self.threads > 1 else [])]
 
     def topology(self) -> str:
         shards = "".join(f'[[shard]]\nname = "{name}"\nprimary = "solo"\n' for name in self.shards)

@@ -13,6 +13,7 @@ import sys
 import tempfile
 from pathlib import Path
 
+from counted_clients import HttpClients
 from counted_node import CountedNode
 from servers import Failed
 from session import say
@@ -40,7 +41,7 @@ def measure_http(programs: Path, profiles: Path | None) -> dict[str, int]:
         for method in ("GET", "PUT"):
             name = f"http-{method.lower()}"
             say(f"counting {name}")
-            found[name], profile = node.count(method)
+            found[name], profile = node.count(HttpClients(node), method)
             if profiles is not None:
                 profiles.mkdir(parents=True, exist_ok=True)
                 shutil.copy(profile, profiles / name)

@@ -37,7 +37,7 @@ class Secure(Open):
         run([distrikv, "credentials", "new", str(folder), "--topology", str(self.folder / "topology.toml")])
         self.launch()
         self.credentials = str(folder / "bench.json")
-        run([distrikv, "user", "add", "bench", "--write=key:", f"--out={self.credentials}", "--timeout=60",
+        run([distrikv, "user", "add", "bench", "--write=key", f"--out={self.credentials}", "--timeout=60",
              f"--node={self.endpoint}", f"--credentials={folder / 'admin.json'}"])
 
     def command(self) -> list[str]:

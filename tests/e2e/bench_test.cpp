@@ -459,6 +459,22 @@ TEST_F(Bench, GatewayComparesForwardedAndHttpsGetsWithABaseline) {
   EXPECT_NE(written.find("| Forwarded |"), std::string::npos) << written;
 }
 
+TEST_F(Bench, ThreadsMeasuresSharesInstructionsAndThroughput) {
+  if (run({"/bin/sh", "-c", "command -v valgrind"}).code != 0) GTEST_SKIP() << "needs valgrind";
+  const std::string written = written_by("request_threads.py", {"--baseline", test::programs_folder()});
+  const Json report = found();
+  for (const char* load : {"HTTP GET", "HTTP PUT", "HTTPS GET", "ZeroMQ batches"}) {
+    const Json& summary = report["loads"][load]["4"];
+    expect_load_figures(summary);
+    EXPECT_GT(summary["thread_us"]["requests"].get<double>(), 0.0) << load;
+    EXPECT_LT(summary["busiest_share"].get<double>(), 1.0) << load;
+    for (const char* build : {"many", "one", "baseline"}) EXPECT_GT(report["instructions"][build][load], 1000);
+  }
+  const Json& batches = report["loads"]["JSON batches"];
+  expect_ratio(report["throughput"]["JSON batches"], batches["2"], batches["1"]);
+  EXPECT_NE(written.find("| 2 threads: throughput"), std::string::npos) << written;
+}
+
 TEST_F(Bench, SharedMeasuresOverloadFloodsAndTurns) {
   const std::string written = written_by("shared.py", {});
   const Json rows = found()["rows"];
