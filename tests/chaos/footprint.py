@@ -10,7 +10,7 @@ from collections.abc import Sequence
 
 MEMORY, DESCRIPTORS, THREADS = "memory KiB", "descriptors", "threads"
 NODE_PORTS = {8080: "http", 7001: "rpc", 7002: "events", 7003: "peer", 7004: "watch"}
-SLACK = {MEMORY: 8192, DESCRIPTORS: 6, THREADS: 2}  # growth that still counts as flat; malloc keeps a varying part of freed memory
+SLACK = {MEMORY: 4096, DESCRIPTORS: 6, THREADS: 2}  # growth that still counts as flat; malloc keeps a varying part of freed memory
 Footprint = collections.Counter[str]
 
 
