@@ -5,6 +5,7 @@ Use it only inside the private network and mount namespaces that run.py makes. T
 
 import json
 import pathlib
+import random
 import re
 import subprocess
 import threading
@@ -22,6 +23,7 @@ DISK_BYTES = 96 << 20
 # Small limits make checkpoints and new log segments frequent.
 SMALL_LIMITS = ["--memtable", "1MiB", "--memtable-max", "8MiB", "--log-segment", "1MiB"]
 FREQUENT_SCRUBS = ["--scrub-interval", "1s", "--scrub-rate", "100MiB"]
+MAX_THREADS = 4
 HEALTH_S = 5  # the wait for a healthy cluster; a dropped replica must first keep pace for 2 s or more
 NOWHERE = "02:00:00:00:00:00"  # no interface has this address, so packets for it vanish
 
@@ -46,7 +48,7 @@ class Machines(Cluster):
     disk_bytes = DISK_BYTES
 
     def __init__(self, folder: pathlib.Path, shards: Mapping[str, Sequence[str]], keepers: Sequence[str],
-                 journal: Journal, named: bool = False, short_of_memory: bool = False, ext4: bool = False) -> None:
+                 journal: Journal, seed: int, named: bool = False, short_of_memory: bool = False, ext4: bool = False) -> None:
         self._ext4 = ext4
         self.disks: dict[str, Disk] = {}  # with `ext4`: those that can be sick
         self.short_of_memory = short_of_memory
@@ -70,7 +72,11 @@ class Machines(Cluster):
         self.options = list(SMALL_LIMITS)
         if short_of_memory:
             self.options = ["--memory", "160MiB", "--idle-after", "1", "--memtable-log", "1MiB", "--log-segment", "1MiB"]
-        self.scrubs = "--scrub-interval" in subprocess.check_output([self.programs / "distrikvd", "--help"], text=True)
+        usage = subprocess.check_output([self.programs / "distrikvd", "--help"], text=True)
+        self.scrubs = "--scrub-interval" in usage
+        self._has_threads = "--threads" in usage
+        self._seed = seed
+        self._thread_choices: dict[str, random.Random] = {}  # by node, so that the order of the starts does not matter
         if self.scrubs:
             self.options += FREQUENT_SCRUBS
 
@@ -101,6 +107,9 @@ class Machines(Cluster):
     def command_line(self, node: str, arguments: Sequence[str]) -> list[str]:
         if release := self.old_nodes.get(node):
             return [*self.launcher(node), str(release / "distrikvd"), *arguments, *SMALL_LIMITS]
+        if self._has_threads:
+            threads = self._thread_choices.setdefault(node, random.Random(f"{self._seed} threads {node}")).randint(1, MAX_THREADS)
+            arguments = [*arguments, "--threads", str(threads)]
         return super().command_line(node, arguments)
 
     def join(self, node: str, *through: str) -> None:
@@ -179,8 +188,8 @@ class Pods(Machines):
 
     disk_bytes = chart_machines.DISK_BYTES
 
-    def __init__(self, folder: pathlib.Path, journal: Journal, ext4: bool) -> None:
-        super().__init__(folder, {"unused": chart_machines.NODES}, chart_machines.NODES, journal, named=True, ext4=ext4)
+    def __init__(self, folder: pathlib.Path, journal: Journal, seed: int, ext4: bool) -> None:
+        super().__init__(folder, {"unused": chart_machines.NODES}, chart_machines.NODES, journal, seed, named=True, ext4=ext4)
         self.options = [*chart_machines.CHART_OPTIONS, *FREQUENT_SCRUBS]
 
     def new_host(self, node: str) -> str:

@@ -35,7 +35,7 @@ def random_cluster(folder: pathlib.Path, seed: int, journal: Journal, is_current
     choice = random.Random(f"{seed} cluster")
     nodes = [f"n{number}" for number in range(1, choice.randint(3, 5) + 1)]
     shards = {f"s{number}": choice.sample(nodes, choice.choice([2, 3])) for number in range(1, choice.randint(2, 4) + 1)}
-    return Machines(folder, shards, choice.sample(nodes, choice.choice([1, 3, 3, 3])), journal, named=is_current and seed % 3 == 0,
+    return Machines(folder, shards, choice.sample(nodes, choice.choice([1, 3, 3, 3])), journal, seed, named=is_current and seed % 3 == 0,
                     short_of_memory=is_current and seed % 4 == 0, ext4=seed % 2 == 1 and not sickness.absence())
 
 
@@ -53,7 +53,7 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         return random.Random(f"{seed} {purpose}")
 
     is_current = PROGRAMS == tools.resolve() and not release  # other programs may be too old for host names, --memory and strangers
-    cluster = Pods(folder, journal, ext4=not sickness.absence()) if chart else random_cluster(folder, seed, journal, is_current)
+    cluster = Pods(folder, journal, seed, ext4=not sickness.absence()) if chart else random_cluster(folder, seed, journal, is_current)
     cluster.is_resilient = not release and can_enable(PROGRAMS, "resilience")
     if release:
         cluster.old_nodes = dict.fromkeys(cluster.first_nodes, release)
