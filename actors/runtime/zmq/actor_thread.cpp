@@ -73,6 +73,7 @@ void ActorThread::set_doors(std::unique_ptr<Doors> doors) {
 void ActorThread::add(const Address& address, std::unique_ptr<Actor> actor) {
   const auto place = std::ranges::lower_bound(residents_, address, {}, &Resident::address);
   residents_.insert(place, Resident{address, std::move(actor)});
+  places_ = {};
 }
 
 void ActorThread::set_priority() const {
@@ -90,7 +91,10 @@ void ActorThread::connect(std::shared_ptr<const Residents> everyone, std::vector
   request_threads_ = std::move(request_threads);
 }
 
-void ActorThread::meet(std::shared_ptr<const Residents> everyone) { everyone_ = std::move(everyone); }
+void ActorThread::meet(std::shared_ptr<const Residents> everyone) {
+  everyone_ = std::move(everyone);
+  places_ = {};
+}
 
 void ActorThread::welcome(std::vector<PlacedActor> actors) {
   std::vector<Address> arrived;
@@ -116,6 +120,7 @@ void ActorThread::dismiss(const std::vector<Address>& leaving) {
     if (std::erase_if(residents_, [&](const Resident& one) { return one.address == address; }) > 0)
       with_ports([address](Ports& ports) { ports.end_subscriptions(address); });
   }
+  places_ = {};
 }
 
 void ActorThread::stop() {
@@ -263,7 +268,7 @@ void ActorThread::announce_requests(std::span<const Envelope> envelopes) {
 void ActorThread::deliver(Envelope& envelope) {
   if (Resident* here = find(envelope.to)) {
     handle(*here, [&](Actor& actor) { actor.on_message(std::move(envelope), now_, effects_); });
-  } else if (envelope.from.node == shared_.options.self && everyone_->contains(envelope.to)) {
+  } else if (envelope.from.node == shared_.options.self && place_of(envelope.to).is_resident) {
     ++shared_.counters.undeliverable;  // it has left, and a successor on another thread must not get this
   } else {
     route(envelope.from, envelope.to, std::move(envelope.message));
@@ -355,9 +360,9 @@ void ActorThread::route(const Address& from, const Address& to, Message&& messag
 void ActorThread::send_away(const Address& from, const Address& to, Message&& message) {
   if (std::holds_alternative<ClientReply>(message) && to.shard.value != number_ && to.role != Role::member)
     return post(*request_threads_.at(to.shard.value), from, to, std::move(message));
-  const auto resident = everyone_->find(to);
-  const bool is_resident = resident != everyone_->end();
-  ActorThread* target = is_resident ? resident->second : request_threads_.front();
+  const Place& place = place_of(to);
+  const bool is_resident = place.is_resident;
+  ActorThread* target = place.home;
   if (is_call_for_shard(to, message)) {
     if (!is_resident || target == nullptr || target == this) return refuse(to, std::move(message), shard_has_left());
     if (!target->inbox_.has_room(message))
@@ -416,18 +421,19 @@ bool ActorThread::tell_watchers(const Message& message) {
   return true;
 }
 
-ActorThread::Resident* ActorThread::find(const Address& address) {
-  std::uint16_t& hint = hints_[(address.shard.value * 2 + static_cast<std::size_t>(address.role)) % hints_.size()];
-  if (hint < residents_.size() && residents_[hint].address == address) return &residents_[hint];
-  // All residents are of one node, so one number orders them.
-  const auto rank = [](const Address& of) {
-    return static_cast<std::uint64_t>(of.role) << 32 | of.shard.value;
-  };
-  const auto place = std::ranges::lower_bound(residents_, rank(address), {},
-                                              [&](const Resident& one) { return rank(one.address); });
-  if (place == residents_.end() || place->address != address) return nullptr;
-  hint = static_cast<std::uint16_t>(place - residents_.begin());
-  return &*place;
+const ActorThread::Place& ActorThread::place_of(const Address& address) {
+  const std::size_t hash = address.shard.value * 13 + static_cast<std::size_t>(address.role) + address.node.value * 101;
+  Place& place = places_[hash % places_.size()];
+  if (place.address != address) place = look_up(address);
+  return place;
+}
+
+[[gnu::noinline]] ActorThread::Place ActorThread::look_up(const Address& address) {
+  const auto here = std::ranges::lower_bound(residents_, address, {}, &Resident::address);
+  const auto anywhere = everyone_->find(address);
+  const bool is_resident = anywhere != everyone_->end();
+  return {address, here != residents_.end() && here->address == address ? &*here : nullptr, is_resident,
+          is_resident ? anywhere->second : request_threads_.front()};
 }
 
 }  // namespace dkv::runtime

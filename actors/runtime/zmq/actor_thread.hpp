@@ -84,6 +84,14 @@ class ActorThread {
     std::vector<const rpc::Request*> upcoming{};  // of announce_requests(); kept for its memory
   };
 
+  /// Where an address lives.
+  struct Place {
+    std::optional<Address> address{};
+    Resident* here = nullptr;
+    bool is_resident = false;     // of this node, now or earlier
+    ActorThread* home = nullptr;  // the main thread for all others
+  };
+
   void turn();
   bool wait();
   std::chrono::milliseconds patience(bool is_held_back) const;
@@ -110,14 +118,16 @@ class ActorThread {
   /// Runs `work(ports)` on the main thread.
   template <class Work>
   void with_ports(Work work);
-  Resident* find(const Address& address);
+  Resident* find(const Address& address) { return place_of(address).here; }
+  /// Valid until the next call.
+  const Place& place_of(const Address& address);
+  Place look_up(const Address& address);
 
   const std::string name_;
   Shared& shared_;
   const std::size_t number_;
   std::vector<Resident> residents_;  // ordered by address
-  /// Where find() looks first: indexes into residents_, which may be out of date.
-  std::array<std::uint16_t, 256> hints_{};
+  std::array<Place, 256> places_{};  // a cache, cleared whenever residents_ or everyone_ changes
   std::shared_ptr<const Residents> everyone_;
   std::vector<ActorThread*> request_threads_;
 
