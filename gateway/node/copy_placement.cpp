@@ -1,18 +1,23 @@
 #include "gateway/node/copy_placement.hpp"
 
 #include <algorithm>
+#include <cstdint>
+#include <tuple>
 #include <utility>
 #include <vector>
 
 namespace dkv {
 
-/// One primary node after the other, so that the totals are even too. This node is the first.
+/// This node's primaries come first. After a planned stop it has none, but the shards that it has lent, and
+/// gets back, have the latest epochs.
 CopyPlacement::CopyPlacement(std::size_t threads, const Topology& topology, NodeId node) : threads_(threads) {
   std::vector<const ShardInfo*> shards;
   for (const ShardInfo& shard : topology.shards) {
     if (is_member(shard, node)) shards.push_back(&shard);
   }
-  const auto rank = [node](const ShardInfo* one) { return std::pair(one->primary != node, one->primary); };
+  const auto rank = [node](const ShardInfo* one) {
+    return std::tuple(one->primary != node, UINT64_MAX - one->epoch.value, one->primary);
+  };
   std::ranges::stable_sort(shards, {}, rank);
   for (const ShardInfo* shard : shards) place(*shard);
 }

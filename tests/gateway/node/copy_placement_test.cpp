@@ -33,6 +33,21 @@ TEST(CopyPlacement, SpreadsTheShardsOfEachPrimaryNodeAndAllTogether) {
   EXPECT_EQ(copies, (std::vector{2, 3, 2, 2}));
 }
 
+TEST(CopyPlacement, SpreadsTheShardsThatARestartedNodeGetsBack) {
+  Topology topology = with_shards(12);
+  std::vector<const ShardInfo*> lent;
+  for (ShardInfo& shard : topology.shards) {
+    if (shard.primary != kPlacingNode) continue;
+    std::swap(shard.primary, shard.replicas.front());
+    shard.epoch = Epoch{20 + shard.id.value};
+    lent.push_back(&shard);
+  }
+  CopyPlacement placement(2, topology, kPlacingNode);
+  std::vector<int> primaries(2);
+  for (const ShardInfo* shard : lent) ++primaries.at(placement.place(*shard));
+  EXPECT_EQ(primaries, (std::vector{2, 2}));
+}
+
 TEST(CopyPlacement, ANewCopyTakesTheThreadThatARemovedOneHasLeft) {
   const Topology topology = with_shards(3);
   CopyPlacement placement(3, topology, kPlacingNode);
