@@ -333,8 +333,14 @@ std::optional<WaitFor> PrimaryActor::run(ShardCall& call, TimePoint now, Effects
   if (request.atomic) {
     if (const auto wait = transactions_.wait_for_first_attempt({request.client_id, request.number}))
       return wait;
-    if (auto refused = executor_.refuse_batch(request, now)) return reply_now(std::move(*refused));
-    if (!is_within(*state_.topology, state_.self.shard, request.operations)) {
+    const bool is_transaction = !is_within(*state_.topology, state_.self.shard, request.operations);
+    if (auto refused = executor_.refuse_batch(request, now)) {
+      const auto* error = std::get_if<Error>(&refused->body);
+      const bool is_congested =
+          error != nullptr && error->code == Errc::overloaded && commits_.backpressure();
+      if (!is_transaction || !is_congested) return reply_now(std::move(*refused));  // else its driver waits
+    }
+    if (is_transaction) {
       if (const auto wait = wait_for_room(call)) return wait;
       count_operations(request, rpc::has_writes(request));
       transactions_.begin(std::move(call), now, out);

@@ -96,6 +96,11 @@ void TransactionDriver::start(At at, TimePoint now, Effects& out) {
                   ? Plan{}
                   : context_.executor.plan(own.operations, own.indexes, now, out, &attempt.disk);
   if (attempt.disk.is_pending()) return context_.await_pages(owner);
+  if (plan.failure == Errc::overloaded && records.backpressure()) {
+    attempt = {};  // the next sweep tries again
+    transaction.obstacle = context_.state.self.shard;
+    return;
+  }
   attempt.depends_on = records.depends_on();
   take_results(transaction, own, std::move(plan.results));
   if (plan.failure != Errc::ok) return fail(at, merge(transaction), now, out);
@@ -234,8 +239,11 @@ void TransactionDriver::decide_if_ready(At at, TimePoint now, Effects& out) {
   }
   if (transaction.id || attempt.written_bytes != 0) {
     const bool adds_data = !std::ranges::all_of(attempt.writes, &PlannedWrite::removes);
-    if (auto error = context_.executor.begin(now).refusal(adds_data, bytes_of_writes(attempt.writes)))
+    const WorkingSet& records = context_.executor.begin(now);
+    if (auto error = records.refusal(adds_data, bytes_of_writes(attempt.writes))) {
+      if (error->code == Errc::overloaded && records.backpressure()) return void(restart(at, true, out));
       return refuse(at, std::move(*error), out);
+    }
   }
   if (attempt.disk.is_pending() || !context_.executor.prepare(attempt.writes, attempt.disk))
     return context_.await_pages({LockOwner::Role::driver, at->first});

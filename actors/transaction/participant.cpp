@@ -61,8 +61,9 @@ void Participant::run(Parts::iterator at, TimePoint now, Effects& out) {
                     ? Plan{}
                     : context_.executor.plan(part.operations, part.indexes, now, out, &work.disk);
     if (work.disk.is_pending()) return context_.await_pages({LockOwner::Role::participant, attempt});
-    if (plan.failure != Errc::corrupt || !context_.host.awaits_successor())
-      return vote(at, std::move(plan), records.depends_on(), now, out);
+    const bool may_succeed_later = (plan.failure == Errc::corrupt && context_.host.awaits_successor()) ||
+                                   (plan.failure == Errc::overloaded && records.backpressure());
+    if (!may_succeed_later) return vote(at, std::move(plan), records.depends_on(), now, out);
   }
   refuse(work.driver, attempt, work.prepare.home, out);
   parts_.erase(at);

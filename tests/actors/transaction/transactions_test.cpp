@@ -536,6 +536,28 @@ TEST_F(Transaction, OnlyAFullBacklogOrALongWaitForMemoryRefusesOne) {
   EXPECT_EQ(nodes_[kA].copy.share->backlog->used(), 0U);
 }
 
+TEST_F(Transaction, WaitsWhileAShardHasTooManyWritesInFlight) {
+  const std::string large(4096, 'x');
+  for (const bool is_prepared : {false, true}) {
+    for (const std::size_t shard : {kA, kB}) {
+      nodes_[shard].copy.share->uncommitted.set(2048);
+      const auto send = [&] { return ask(kA, batch({adding("a"), adding("b")})); };
+      delay(Kind::prepare, kB);
+      std::uint64_t id = is_prepared ? send() : 0;
+      nodes_[shard].syncs = false;
+      ask(shard, plain(writing(shard == kA ? "a1" : "b1", large)));
+      if (!is_prepared) id = send();
+      resume();
+      pass(100ms);
+      EXPECT_FALSE(is_answered(id));
+      nodes_[shard].syncs = true;
+      expect_nothing_stays();
+      EXPECT_EQ(code(id), Errc::ok);
+    }
+  }
+  EXPECT_EQ(read("a").value, "4");
+}
+
 TEST_F(Transaction, AHandoverRefusesThoseThatWaitForMemory) {
   nodes_[kA].copy.share->waiting.set(1024);
   delay(Kind::prepare, kB);
