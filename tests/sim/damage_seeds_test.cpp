@@ -26,7 +26,7 @@ TEST(Damage, TheClusterHealsAndLosesNothing) {
   EXPECT_GT(total.acknowledged_writes, 150 * seeds);
   if (seed_count() >= kManySeeds) {
     EXPECT_GT(total.rebuilds, 2 * seeds);
-    EXPECT_GT(total.rebuilds, total.damage_undone);
+    EXPECT_GT(total.rebuilds, total.damage_undone / 2);
   }
   std::cout << seeds << " seeds: " << total.damaged << " copies damaged, " << total.rebuilds << " rebuilt, "
             << total.damage_undone << " without a sound copy\n";

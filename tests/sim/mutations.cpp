@@ -32,9 +32,9 @@ void without(NodeOptions& options) {
 const std::vector<Mutation>& mutations() {
   static const std::vector<Mutation> kAll = {
       {"R1 all-ack", "commit does not wait for replicas",
-       [](NodeOptions& o) { o.member_rules.all_ack = SafetyRule::disabled(); }, 2},
+       [](NodeOptions& o) { o.member_rules.all_ack = SafetyRule::disabled(); }, 8},
       {"R2 sync-first", "the primary counts what it has not synced",
-       [](NodeOptions& o) { o.primary.sync_first = SafetyRule::disabled(); }, 17},
+       [](NodeOptions& o) { o.primary.sync_first = SafetyRule::disabled(); }, 6},
       {"R2 sync-first", "a replica acknowledges what it has not synced",
        [](NodeOptions& o) { o.replica_rules.sync_first = SafetyRule::disabled(); }, 0,
        "both-end-while-a-disk-is-slow"},
@@ -51,7 +51,7 @@ const std::vector<Mutation>& mutations() {
       {"R6 fresh-epoch", "a primary that restarts goes on in its epoch",
        [](NodeOptions& o) { o.member_rules.fresh_epoch = SafetyRule::disabled(); }, 1},
       {"R7 lease-all", "replies leave without a lease",
-       [](NodeOptions& o) { o.member_rules.lease_all = SafetyRule::disabled(); }, 8},
+       [](NodeOptions& o) { o.member_rules.lease_all = SafetyRule::disabled(); }, 2},
       {"R8 lease-sent", "a lease counts from when its answer came",
        [](NodeOptions& o) { o.member_rules.lease_from_sending = SafetyRule::disabled(); }, 0, "slow-answers"},
       {"R9 grace", "the grace time is shorter than the lease", [](NodeOptions& o) { o.timing.grace = 700ms; },
@@ -66,12 +66,12 @@ const std::vector<Mutation>& mutations() {
        [](NodeOptions& o) { o.register_rules.exact_change = SafetyRule::disabled(); }, 0,
        "change-made-from-an-old-state"},
       {"R12 exact-change", "less than a majority of keepers is enough",
-       [](NodeOptions& o) { o.register_rules.need_majority = SafetyRule::disabled(); }, 4},
+       [](NodeOptions& o) { o.register_rules.need_majority = SafetyRule::disabled(); }, 1},
       {"R13 unknown-is-both", "who asks for a replica to be dropped no longer counts it",
        [](NodeOptions& o) { o.member_rules.unknown_is_both = SafetyRule::disabled(); }, 0,
        "isolated-primary"},
       {"R14 in-sync-only", "any copy takes over",
-       [](NodeOptions& o) { o.member_rules.in_sync_only = SafetyRule::disabled(); }, 45},
+       [](NodeOptions& o) { o.member_rules.in_sync_only = SafetyRule::disabled(); }, 25},
       {"R15 count-first", "a replica is admitted without having been counted",
        [](NodeOptions& o) { o.member_rules.count_first = SafetyRule::disabled(); }, 0,
        "admitted-unknown-to-its-primary"},
@@ -144,7 +144,7 @@ const std::vector<Mutation>& mutations() {
        [](NodeOptions& o) { o.register_rules.never_older = SafetyRule::disabled(); }, 0,
        "new-writes-outlive-an-older-keeper"},
       {"R22 vouched", "a restarted member leads by its own folder alone",
-       [](NodeOptions& o) { o.member_rules.vouched_first = SafetyRule::disabled(); }, 8, nullptr, false,
+       [](NodeOptions& o) { o.member_rules.vouched_first = SafetyRule::disabled(); }, 2, nullptr, false,
        true},
       {"R22 vouched", "a copy that the register does not name leads beside one that has more",
        [](NodeOptions& o) { o.member_rules.contains_all = SafetyRule::disabled(); }, 0,
@@ -191,7 +191,7 @@ const std::vector<Mutation>& mutations() {
        [](NodeOptions& o) { o.register_rules.raise_epochs = SafetyRule::disabled(); }, 0,
        "raised-epochs-lose-nothing"},
       {"C1 confirm-copies", "a copy is removed on the word of the topology alone",
-       [](NodeOptions& o) { o.register_rules.confirm_copies = SafetyRule::disabled(); }, 6, nullptr, false,
+       [](NodeOptions& o) { o.register_rules.confirm_copies = SafetyRule::disabled(); }, 2, nullptr, false,
        false, false, true},
       {"C2 keep-quorum", "a live keeper is replaced while another one is dead",
        [](NodeOptions& o) { o.register_rules.keep_quorum = SafetyRule::disabled(); }, 0,
@@ -200,26 +200,26 @@ const std::vector<Mutation>& mutations() {
        [](NodeOptions& o) {
          o.register_rules.keep_quorum = o.register_rules.casting_vote = SafetyRule::disabled();
        },
-       2, nullptr, false, false, false, true},
+       36, nullptr, false, false, false, true},
       {"C3 casting-vote", "a keeper that is being replaced never votes",
        [](NodeOptions& o) { o.register_rules.casting_vote = SafetyRule::disabled(); }, 0,
        "half-accepted-keeper-change"},
       {"M1 exact-owner", "slots change their owner whatever state the giver is in",
-       [](NodeOptions& o) { o.primary.moves.exact_change = SafetyRule::disabled(); }, 18},
+       [](NodeOptions& o) { o.primary.moves.exact_change = SafetyRule::disabled(); }, 11},
       {"M2 hold-all", "the giver answers reads of what it holds",
        [](NodeOptions& o) { o.primary.moves.hold_all = SafetyRule::disabled(); }, 0, "slots-leave-unheard"},
       {"M3 no-timeout", "the giver goes on when it has waited for long",
-       [](NodeOptions& o) { o.primary.moves.no_timeout = SafetyRule::disabled(); }, 26},
+       [](NodeOptions& o) { o.primary.moves.no_timeout = SafetyRule::disabled(); }, 16},
       {"M4 last-first", "the taker does not wait for the giver's last event",
-       [](NodeOptions& o) { o.primary.moves.last_first = SafetyRule::disabled(); }, 5},
+       [](NodeOptions& o) { o.primary.moves.last_first = SafetyRule::disabled(); }, 11},
       {"M5 new-epoch", "the taker goes on in its epoch",
        [](NodeOptions& o) { o.primary.moves.new_epoch = SafetyRule::disabled(); }, 1},
       {"M6 owner-check", "a primary answers for slots that are not its shard's",
        [](NodeOptions& o) { o.primary.moves.owner_check = SafetyRule::disabled(); }, 8},
       {"M6 owner-check", "a replica answers for slots that its log or its topology does not give it",
-       [](NodeOptions& o) { o.replica_rules.owner_check = SafetyRule::disabled(); }, 89, nullptr, true},
+       [](NodeOptions& o) { o.replica_rules.owner_check = SafetyRule::disabled(); }, 63, nullptr, true},
       {"M8 from-the-oldest", "what was copied first is followed from where the last record was copied",
-       [](NodeOptions& o) { o.primary.moves.from_the_oldest = SafetyRule::disabled(); }, 8},
+       [](NodeOptions& o) { o.primary.moves.from_the_oldest = SafetyRule::disabled(); }, 5},
       {"M9 empty-first", "a copy begins on top of what was left of the slots",
        [](NodeOptions& o) { o.primary.moves.empty_first = SafetyRule::disabled(); }, 0,
        "slots-return-at-once"},
@@ -234,12 +234,12 @@ const std::vector<Mutation>& mutations() {
        [](NodeOptions& o) { o.primary.moves.same_placement = SafetyRule::disabled(); }, 0,
        "move-is-restarted"},
       {"M13 same-placement", "the same, in random runs",
-       [](NodeOptions& o) { o.primary.moves.same_placement = SafetyRule::disabled(); }, 51},
+       [](NodeOptions& o) { o.primary.moves.same_placement = SafetyRule::disabled(); }, 232},
       {"M14 owner-expires", "the destination expires records that it does not own yet",
        [](NodeOptions& o) { o.primary.moves.owner_expires = SafetyRule::disabled(); }, 0,
        "keys-expire-during-a-move"},
       {"M14 owner-expires", "the same, in random runs",
-       [](NodeOptions& o) { o.primary.moves.owner_expires = SafetyRule::disabled(); }, 14, nullptr, false,
+       [](NodeOptions& o) { o.primary.moves.owner_expires = SafetyRule::disabled(); }, 82, nullptr, false,
        false, true},
       {"M15 same-expiry", "a time to live counts from when the reply is read",
        [](NodeOptions& o) { o.primary.moves.same_expiry = SafetyRule::disabled(); }, 0,
@@ -248,7 +248,7 @@ const std::vector<Mutation>& mutations() {
        [](NodeOptions& o) { o.primary.moves.unseen_is_gap = SafetyRule::disabled(); }, 0,
        "paused-watch-misses-a-shard"},
       {"M16 unseen-is-gap", "the same, in random runs",
-       [](NodeOptions& o) { o.primary.moves.unseen_is_gap = SafetyRule::disabled(); }, 10, nullptr, false,
+       [](NodeOptions& o) { o.primary.moves.unseen_is_gap = SafetyRule::disabled(); }, 33, nullptr, false,
        false, true, true},
       {"B1 nothing-revealed", "a check passes after a commit above the mark",
        [](NodeOptions& o) { o.primary.cuts.nothing_committed = SafetyRule::disabled(); }, 0,
@@ -411,7 +411,7 @@ const std::vector<Mutation>& mutations() {
       {.rule = "T13 confirm",
        .what = "the same, in random runs",
        .breaks = without<&TransactionRules::confirms>,
-       .seed = 17,
+       .seed = 12,
        .transactions = true},
       {"T13 confirm", "Confirm does not wait for all votes", without<&TransactionRules::confirm_after_votes>,
        0, "key-changes-during-a-read"},
@@ -575,17 +575,28 @@ std::optional<Noticed> by_seed(const Mutation& mutation, std::uint64_t seed) {
                             (mutation.transactions ? "--transactions" : "--upgraded");
   return Noticed{flags + " seed " + std::to_string(seed), result.violations[0]};
 }
+
+/// A script aims at a short window, which the threads and delays of some seeds miss.
+std::optional<Noticed> by_scenario(const Mutation& mutation) {
+  constexpr std::uint64_t kSeeds = 8;
+  HolderRules holder_rules;
+  if (mutation.holder_rule != nullptr) holder_rules.*mutation.holder_rule = SafetyRule::disabled();
+  Scenario scenario = *find_scenario(mutation.scenario);
+  for (const std::uint64_t first = scenario.seed; scenario.seed < first + kSeeds; ++scenario.seed) {
+    const FailoverResult result =
+        run_scenario(scenario, mutation.breaks, backup_rules_of(mutation), holder_rules);
+    if (result.violations.empty()) continue;
+    if (scenario.seed == first) return Noticed{scenario.name, result.violations[0]};
+    // Only the first seed is known to hold with the rule.
+    if (run_scenario(scenario).violations.empty())
+      return Noticed{scenario.name + (" seed " + std::to_string(scenario.seed)), result.violations[0]};
+  }
+  return std::nullopt;
+}
 }  // namespace
 
 std::optional<Noticed> notice(const Mutation& mutation, std::uint64_t most_seeds) {
-  if (mutation.scenario != nullptr) {
-    HolderRules holder_rules;
-    if (mutation.holder_rule != nullptr) holder_rules.*mutation.holder_rule = SafetyRule::disabled();
-    const FailoverResult result = run_scenario(*find_scenario(mutation.scenario), mutation.breaks,
-                                               backup_rules_of(mutation), holder_rules);
-    if (result.violations.empty()) return std::nullopt;
-    return Noticed{mutation.scenario, result.violations[0]};
-  }
+  if (mutation.scenario != nullptr) return by_scenario(mutation);
   if (auto noticed = by_seed(mutation, mutation.seed)) return noticed;
   for (std::uint64_t seed = 1; seed <= most_seeds; ++seed) {
     if (auto noticed = by_seed(mutation, seed)) return noticed;

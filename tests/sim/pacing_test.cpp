@@ -115,7 +115,7 @@ class Pacing {
       Writer& who = writers_[i];
       EXPECT_GT(results->front().version.seq, who.last_seq) << "an answer overtook the one before it";
       who.last_seq = results->front().version.seq;
-      who.acknowledged = std::max(who.acknowledged, number);
+      who.acknowledged = number;  // its two writes may take different routers, and run in either order
       ++written;
       slowest = std::max(slowest, took);
       if (took > 20ms) ++paced;

@@ -9,13 +9,6 @@ std::string RepairCheck::observe(const Envelope& envelope) {
                                                                        ? world_.store_of(to.node, to.shard)
                                                                        : nullptr);
   }
-  if (std::holds_alternative<Stopping>(envelope.message) && from.role == Role::member) {
-    const auto* member = dynamic_cast<MemberActor*>(world_.actor(from));
-    ReplicaActor* replica = member == nullptr ? nullptr : member->replica();
-    behind_.erase(from);
-    if (replica != nullptr && replica->needs_replacement() && !replica->copy().health().is_damaged())
-      behind_.insert(from);
-  }
   const auto* answer = std::get_if<peer::SourceChecked>(&envelope.message);
   if (answer == nullptr || answer->epoch == kDamagedSource) return {};
   checked_.insert(to);
@@ -24,6 +17,13 @@ std::string RepairCheck::observe(const Envelope& envelope) {
   if (source == nullptr || source != world_.store_of(from.node, from.shard) || !source->has_first_damage())
     return {};
   return "node " + std::to_string(from.node.value) + " offered its damaged store as the source of a repair";
+}
+
+void RepairCheck::on_release(const Address& address) {
+  ReplicaActor* replica = dynamic_cast<MemberActor&>(*world_.actor(address)).replica();
+  behind_.erase(address);
+  if (replica != nullptr && replica->needs_replacement() && !replica->copy().health().is_damaged())
+    behind_.insert(address);
 }
 
 std::string RepairCheck::on_rebuild(NodeId node, ShardId shard) {

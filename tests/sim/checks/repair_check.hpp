@@ -17,6 +17,7 @@ class RepairCheck {
  public:
   explicit RepairCheck(SimWorld& world) : world_(world) {}
 
+  void on_release(const Address& address);
   /// Each returns a violation, or an empty string.
   std::string observe(const Envelope& envelope);
   std::string on_rebuild(NodeId node, ShardId shard);

@@ -81,6 +81,7 @@ FailoverCluster::FailoverCluster(std::uint64_t seed, TopologyPtr topology, const
       began_(world_.now()) {
   for (const ShardInfo& shard : world_.topology().shards) guess_[shard.id] = shard.primary;
   world_.observe([this](const Envelope& envelope) { watch(envelope); });
+  world_.on_release([this](const Address& member) { repairs_.on_release(member); });
   world_.on_rebuild([this](NodeId node, ShardId shard) {
     if (!repairs_.is_only_behind(node, shard)) ++result_.rebuilds;
     if (auto problem = repairs_.on_rebuild(node, shard); !problem.empty()) violated(std::move(problem));
@@ -119,8 +120,11 @@ void FailoverCluster::watch(const Envelope& envelope) {
     kept_.look_at(envelope.to.node);  // it may be primary no longer
     kept_.learn(*news->topology);
     learn(news->topology);
-  } else if (news != nullptr && envelope.to.role == Role::watcher) {
-    learn(news->topology);  // a node without copies may be the first to know
+  } else if (news != nullptr && envelope.from.role == Role::registrar) {
+    learn(news->topology);  // a router, or a node without copies, may be the first to know
+  } else if (const auto* settled = std::get_if<ChangeSettled>(&envelope.message);
+             settled != nullptr && settled->topology) {
+    learn(settled->topology);
   }
 }
 

@@ -167,7 +167,8 @@ class LayoutRun : public Life {
     if (is_over()) return;
     if (probes == 0) return cluster_.violated("the register is stuck although only one keeper is down");
     std::vector<NodeId> nodes = shuffled_nodes(*cluster_.newest(), random());
-    std::erase(nodes, dead);
+    // If all copies are on the dead node, the list also has the removed ones.
+    std::erase_if(nodes, [&](NodeId node) { return node == dead || world_.is_removed(node); });
     ask(nodes.front(), {ControlAction::remove_shard, "none", ""}, [this, dead, probes](Errc code) {
       if (code != Errc::ok)
         return world_.at(world_.now() + 1s, [this, dead, probes] { probe_register(dead, probes - 1); });

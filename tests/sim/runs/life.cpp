@@ -221,7 +221,8 @@ void Life::crash(NodeId node) {
 }
 
 void Life::freeze(NodeId node) {
-  world_.freeze(node, world_.now() + random().between(Duration{50ms}, Duration{4s}));
+  const TimePoint until = world_.now() + random().between(Duration{50ms}, Duration{4s});
+  random().chance(400'000) ? world_.pause_some_thread(node, until) : world_.freeze(node, until);
 }
 
 void Life::partition(NodeId a, NodeId b) {

@@ -132,6 +132,7 @@ void damaged_replica_is_the_last_resort(FailoverCluster& cluster) {
 
 /// B is down, has the key `cold`, and needs a snapshot.
 void leave_b_behind(FailoverCluster& cluster) {
+  cluster.world().never_cut_checkpoints();  // or the log may still reach back to B
   store_cold_key(cluster);
   cluster.crash(kB);
   cluster.run_for(2s);

@@ -297,12 +297,13 @@ void any_sick_node_is_destroyed(Trio& trio) {
 }
 
 /// `first_keeper` 0 puts the keepers on other nodes, so that two copies can fail.
-template <auto kScript>
+template <auto kScript, bool kHasOneThread = false>
 Scenario on_trio(const char* name, std::size_t first_keeper = 1) {
   return {
       .name = name,
       .script =
           [](FailoverCluster& cluster) {
+            if (kHasOneThread) cluster.world().use_one_thread();
             Trio trio(cluster);
             kScript(trio);
           },
@@ -336,7 +337,8 @@ const std::vector<Scenario>& sick_scenarios() {
       on_trio<all_disks_are_slow>("all-disks-are-slow"),
       on_trio<follower_hangs>("follower-hangs"),
       on_trio<follower_flaps>("follower-flaps"),
-      on_trio<probation_ends_on_a_starved_machine>("probation-ends-on-a-starved-machine"),
+      // With more threads the primary often resumes before the next write, and admits C at once.
+      on_trio<probation_ends_on_a_starved_machine, true>("probation-ends-on-a-starved-machine"),
       on_trio<probation_ends_despite_rare_hiccups>("probation-ends-despite-rare-hiccups"),
       on_trio<slow_replica_stays_out>("slow-replica-stays-out"),
       on_trio<primary_hangs>("primary-hangs"),

@@ -29,7 +29,8 @@ void slow_disk_delays_only_cold_reads(FailoverCluster& cluster) {
   settle(cluster);
   const Epoch epoch = cluster.newest_of(kShard).epoch;
   cluster.world().slow_reads(4s);
-  ask_primary(cluster, {OpCode::put, "hot", "value"});
+  const LateResult written = ask_primary(cluster, {OpCode::put, "hot", "value"});
+  cluster.run_until("the key is written", 100ms, [&] { return written->has_value(); });
   for (int round = 0; round < 3; ++round) {
     const LateResult cold = ask_primary(cluster, {OpCode::get, "cold", {}});
     const LateResult hot = ask_primary(cluster, {OpCode::get, "hot", {}});

@@ -3,11 +3,15 @@
 #include <algorithm>
 #include <malloc.h>
 
+#include "actors/runtime/request_thread.hpp"
+
 namespace dkv::sim {
 
 namespace {
 constexpr Duration kTurnCost = 5us;
 constexpr Duration kHandOverMost = 50us;  // between threads of a node
+constexpr std::uint64_t kPreemptionsPerMillion = 20'000;
+constexpr Duration kLongestPreemption = 2ms;
 constexpr std::size_t kBurst = 256;
 constexpr std::size_t kMaxAlarms = 100;
 constexpr Duration kYearsSince1970 = 500'000h;
@@ -38,7 +42,11 @@ MemberStatus status_of(Actor& member, TimePoint now) {
 }
 
 SimWorld::SimWorld(std::uint64_t seed, TopologyPtr topology, NodeOptions options, Assemble assemble)
-    : random_(seed), topology_(std::move(topology)), options_(options), assemble_(std::move(assemble)) {
+    : random_(seed),
+      scheduler_(~seed),
+      topology_(std::move(topology)),
+      options_(options),
+      assemble_(std::move(assemble)) {
   // Restarts free and allocate memtables all the time. Keeping that memory saves a sixth of a run.
   ::mallopt(M_TRIM_THRESHOLD, 1 << 30);
   ::mallopt(M_MMAP_THRESHOLD, 32 << 20);
@@ -65,10 +73,12 @@ void SimWorld::start(NodeId id) {
   DKV_ASSERT(!node.up && !is_removed(id));
   node.up = true;
   ++node.generation;
-  node.frozen_until = {};
+  node.frozen_until = node.paused_until = {};
   set_clock(node);
   NodeOptions options = options_;
   options.process = random_.next();
+  options.threads = 1 + scheduler_.below(most_threads_);
+  options.place_copy = [this, count = options.threads](const ShardInfo&) { return scheduler_.below(count); };
   options.verdicts = std::make_shared<NodeVerdicts>();
   options.primary.quotas.ledger = make_quota_ledger();
   options.machine = machine_time(node);
@@ -91,8 +101,10 @@ void SimWorld::start(NodeId id) {
   auto placed = assemble_(*begins, id, options, storage_of(id), open_keeper);
   DKV_ASSERT(placed.has_value());
   place(id, std::move(*placed));
-  const Address router{id, Role::router, {}};
-  deliver({router, router, TopologyChanged{begins}});
+  for (std::size_t i = 0; i < options.threads; ++i) {
+    node.threads[request_thread_name(i)].serves_requests = true;
+    deliver({router_address(id, i), router_address(id, i), TopologyChanged{begins}});
+  }
   keep_times(id, node.generation);
 }
 
@@ -167,7 +179,7 @@ void SimWorld::end_copy(NodeId id, ShardId shard) {
 void SimWorld::end_actors(NodeId id, ShardId shard) {
   Node& node = nodes_.at(id);
   const auto is_its = [&](const Address& address) {
-    return address.shard == shard && address.role != Role::client;
+    return address.shard == shard && address.role != Role::client && address.role != Role::router;
   };
   for (auto& [name, thread] : node.threads) {
     std::erase_if(thread.actors, [&](const auto& actor) { return is_its(actor.first); });
@@ -215,6 +227,14 @@ void SimWorld::crash(NodeId id) {
 }
 
 void SimWorld::freeze(NodeId id, TimePoint until) { nodes_.at(id).frozen_until = until; }
+
+void SimWorld::pause_some_thread(NodeId id, TimePoint until) {
+  Node& node = nodes_.at(id);
+  if (!node.up) return;
+  Thread& thread = node.threads.at(request_thread_name(scheduler_.below(node.options.threads)));
+  thread.busy_until = std::max(thread.busy_until, until);
+  node.paused_until = std::max(node.paused_until, until);
+}
 
 // ---- folders
 
@@ -432,12 +452,22 @@ void SimWorld::schedule_turn(NodeId id, Thread& thread, TimePoint at) {
   turns_.push({at, next_order_++, id, node.generation, &thread});
 }
 
+/// Usually zero. A request thread may fall behind the others before a turn, or between two of its messages.
+Duration SimWorld::preemption(const Node& node, const Thread& thread) {
+  if (!thread.serves_requests || node.options.threads == 1 || !scheduler_.chance(kPreemptionsPerMillion))
+    return {};
+  return scheduler_.between(kTurnCost, kLongestPreemption);
+}
+
 void SimWorld::begin_turn(const Turn& turn) {
   const Node& node = nodes_.at(turn.node);
   if (node.generation != turn.generation || turn.thread->turn_at != turn.at) return;
-  if (node.frozen_until > now_) {
+  const TimePoint begins =
+      std::max({now_ + preemption(node, *turn.thread), node.frozen_until, turn.thread->busy_until});
+  if (begins > now_) {
     turn.thread->turn_at = kNever;
-    return schedule_turn(turn.node, *turn.thread, node.frozen_until);
+    if (node.frozen_until <= now_) turn.thread->busy_until = begins;
+    return schedule_turn(turn.node, *turn.thread, begins);
   }
   take_turn(turn.node, *turn.thread);
 }
@@ -446,7 +476,7 @@ void SimWorld::take_turn(NodeId id, Thread& thread) {
   Node& node = nodes_.at(id);
   thread.turn_at = kNever;
   watch_ = {now_, kTurnCost, node.sickness};
-  read_costs_.is_main_thread = read_costs_.usual != Duration{} && &thread == &node.threads.at("main");
+  read_costs_.is_main_thread = read_costs_.usual != Duration{} && thread.serves_requests;
   const TimePoint local = local_time(node);
   Effects effects;
   std::vector<std::pair<Address, Actor*>> touched;
@@ -487,8 +517,10 @@ void SimWorld::take_turn(NodeId id, Thread& thread) {
 /// What a turn sends leaves when the turn is over: after what it waited for.
 void SimWorld::carry_out(NodeId id, const Address& from, Thread& thread, Effects& effects) {
   Node& node = nodes_.at(id);
-  const TimePoint leaves = now_ + watch_.spent;
   for (auto& [to, message] : effects.sends) {
+    const TimePoint leaves = now_ + watch_.spent;
+    if (on_release_ && to == router_address(id, 0) && std::holds_alternative<Stopping>(message))
+      on_release_(from);
     if (const auto* news = std::get_if<WatchNews>(&message)) {
       if (on_news_) on_news_(id, *news);
     } else if (to.role == Role::world) {
@@ -515,6 +547,7 @@ void SimWorld::carry_out(NodeId id, const Address& from, Thread& thread, Effects
       this->at(arrives, [this, envelope, generation = node.generation] {
         if (nodes_.at(envelope->to.node).generation == generation) deliver(std::move(*envelope));
       });
+      watch_.spent += preemption(node, thread);
     }
   }
   for (const FrameBytes& frame : effects.publications) publish(from, frame);
@@ -661,7 +694,8 @@ void SimWorld::ask(NodeId id, rpc::Request request, Done done) {
   if (!node.up) return;
   Origin origin{0, std::to_string(next_connection_++)};
   node.waiting[origin.connection] = std::move(done);
-  const Address router{id, Role::router, {}};
+  origin.thread = static_cast<std::uint8_t>(scheduler_.below(node.options.threads));
+  const Address router = router_address(id, origin.thread);
   deliver({{id, Role::client, {}}, router, ClientRequest{std::move(origin), std::move(request)}});
 }
 

@@ -2,8 +2,11 @@
 // doubles, reorders and partitions; disks that lose what was not synced; nodes that crash, freeze and
 // restart. It runs the same actors as ZmqWorld, by the same rules: threads that take turns, messages
 // within a node in order and never lost, everything between nodes encoded and at the network's mercy.
+//
+// Each process draws its number of request threads, and the thread of each copy and each connection.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <functional>
 #include <map>
@@ -66,6 +69,8 @@ class SimWorld {
 
   /// Those of every node that starts from now on.
   NodeOptions& start_options() { return options_; }
+  /// Nodes that start from now on have one request thread.
+  void use_one_thread() { most_threads_ = 1; }
   /// Starts every node that is down.
   void start_all();
   void start(NodeId node);
@@ -73,6 +78,8 @@ class SimWorld {
   void crash(NodeId node);
   /// Nothing runs on the node until `until`; what arrives waits.
   void freeze(NodeId node, TimePoint until);
+  /// The same for one of its request threads.
+  void pause_some_thread(NodeId node, TimePoint until);
   /// Empties a stopped node's folders.
   void wipe(NodeId node);
   /// The same, but its keeper's folder stays.
@@ -137,6 +144,8 @@ class SimWorld {
     nodes_.at(node).obstacle = std::move(obstacle);
   }
   OldFolders old_folders(NodeId node, ShardId shard) { return nodes_.at(node).old_folders[shard]; }
+  /// Calls back when a member tells its routers that it has given up its copy.
+  void on_release(std::function<void(const Address&)> callback) { on_release_ = std::move(callback); }
   /// Calls back just before a copy is set aside.
   void on_rebuild(std::function<void(NodeId, ShardId)> callback) { on_rebuild_ = std::move(callback); }
   /// Ends all faults but damage, and starts every node that is down.
@@ -148,7 +157,10 @@ class SimWorld {
   TimePoint now() const { return now_; }
   /// What the node's clock shows.
   TimePoint now_at(NodeId node) const { return local_time(nodes_.at(node)); }
-  bool is_frozen(NodeId node) const { return nodes_.at(node).frozen_until > now_; }
+  /// Also if only one of its threads is paused.
+  bool is_frozen(NodeId node) const {
+    return std::max(nodes_.at(node).frozen_until, nodes_.at(node).paused_until) > now_;
+  }
   /// Different in every process of the node.
   std::uint64_t generation(NodeId node) const { return nodes_.at(node).generation; }
   Random& random() { return random_; }
@@ -206,6 +218,7 @@ class SimWorld {
     TimePoint busy_until{};
     TimePoint turn_at = kNever;     // a turn is due then
     std::vector<Address> starting;  // of its actors, those that have not begun
+    bool serves_requests = false;
   };
   struct Node {
     bool up = false;
@@ -213,6 +226,7 @@ class SimWorld {
     TimePoint started_at{};
     std::uint64_t crashes = 0;  // of processes in a row that did not last
     TimePoint frozen_until{};
+    TimePoint paused_until{};  // of some thread
     Sickness sickness;
     TimePoint sends_from{};  // when its link has passed on what is queued
     TimePoint receives_from{};
@@ -292,6 +306,7 @@ class SimWorld {
   Done reporting_writes(const rpc::Request& request, Done done);
   void deliver(Envelope envelope);
   void schedule_turn(NodeId node, Thread& thread, TimePoint at);
+  Duration preemption(const Node& node, const Thread& thread);
   void begin_turn(const Turn& turn);
   void take_turn(NodeId node, Thread& thread);
   void carry_out(NodeId node, const Address& from, Thread& thread, Effects& effects);
@@ -309,6 +324,8 @@ class SimWorld {
   void mix(std::uint64_t value);
 
   Random random_;
+  Random scheduler_;  // for threads
+  std::uint64_t most_threads_ = 4;
   TopologyPtr topology_;  // the file's
   Topology everyone_;
   NodeOptions options_;
@@ -335,6 +352,7 @@ class SimWorld {
   std::vector<Published> on_publish_;
   Watcher on_news_;
   Acknowledged on_acknowledged_;
+  std::function<void(const Address&)> on_release_;
   std::function<void(NodeId, ShardId)> on_rebuild_;
 };
 
