@@ -17,7 +17,7 @@ import distrikv
 from nodes import NO_ANSWER, PATIENCE_S, PROGRAMS, connect, eventually
 from system_test import SystemTest
 
-NODE = [*os.environ.get("DKV_NODE_LAUNCHER", "").split(), os.environ.get("DKV_NODE", str(PROGRAMS / "distrikvd"))]
+NODE = [*os.environ.get("DKV_NODE_LAUNCHER", "").split(), os.environ.get("DKV_NODE", str(PROGRAMS / "distrikvd")), "--threads=3"]
 SMALL_LIMITS = ["--memtable=1MiB", "--memtable-log=2MiB", "--log-segment=1MiB"]  # for many checkpoints
 PAGES = ("/metrics", "/readyz", "/v1/status", "/v1/cluster", "/v1/slow", "/v1/top", "/v1/topology", "/v1/kv?prefix=key/")
 ACCOUNTS = [f"account/{number}" for number in range(6)]
@@ -40,7 +40,7 @@ class Users:
     def __init__(self, cluster):
         self.cluster = cluster
         self.acknowledged = []
-        self.steps = (self.keys, self.large_values, self.batches, self.waits, self.watches, self.pages, self.rpc)
+        self.steps = (self.keys, self.large_values, self.cache, self.batches, self.waits, self.watches, self.pages, self.rpc)
         self.done = collections.Counter()
         self.stop = threading.Event()
 
@@ -60,7 +60,7 @@ class Users:
 
     def reply(self, connection):
         reply = connection.getresponse()
-        if reply.status in (410, 429, 503, 504):  # 410: the node has repeated the deletion of a lease
+        if reply.status in (410, 429, 503, 504, 507):  # 410: the node has repeated the deletion of a lease. 507: a quota is full
             raise Unavailable
         assert reply.status < 300, (reply.status, reply.read())
         return reply
@@ -77,6 +77,9 @@ class Users:
     def large_values(self, node, number):
         self.call(node, "PUT", f"/v1/files/large/{number % 8}", bytes(300_000))
         assert self.call(node, "GET", f"/v1/files/large/{number % 8}") == bytes(300_000)
+
+    def cache(self, node, number):
+        self.call(node, "PUT", f"/v1/kv/cache/{number}?ttl=1h", bytes(2000))
 
     def batches(self, node, _):
         for operation, atomic in ("increment", True), ("get", False):
@@ -126,6 +129,7 @@ class Threads(SystemTest):
         cluster.start(*"abc")
         cluster.wait_ready(*"abc")
         cluster.wait_for_successors(*"abc")
+        self.succeeds(cluster.cli("--timeout=100", "quota", "set", "cache/", "40KiB", "--evict"))
 
         users = Users(cluster)
         with ThreadPoolExecutor(len(users.steps)) as threads, contextlib.ExitStack() as running:
