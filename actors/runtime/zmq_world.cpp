@@ -301,6 +301,12 @@ void ZmqWorld::submit(CallPtr call) { impl_->door_.submit(std::move(call)); }
 
 void ZmqWorld::tell_watcher(Message message) { impl_->watch_door_.post(std::move(message)); }
 
+bool ZmqWorld::has_hung_thread(Duration limit) const {
+  const TimePoint long_ago = runtime::boot_now() - limit;
+  return std::ranges::any_of(impl_->shared_.turns,
+                             [&](const auto& turn) { return turn.began_at.load() < long_ago; });
+}
+
 const WorldCounters& ZmqWorld::counters() const { return impl_->shared_.counters; }
 
 }  // namespace dkv

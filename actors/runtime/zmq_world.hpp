@@ -149,6 +149,9 @@ class ZmqWorld {
   /// start() and once stop() has begun nobody hears it.
   void tell_watcher(Message message);
 
+  /// Whether a request thread has been in one turn for longer than `limit`. Any thread; never waits.
+  bool has_hung_thread(Duration limit) const;
+
   const WorldCounters& counters() const;
 
  private:

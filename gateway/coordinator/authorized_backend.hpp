@@ -52,8 +52,9 @@ class AuthorizedBackend {
   Result<std::string> top(std::size_t limit) const;
   /// As far as this node knows them. Errors: also bad_request on an open node.
   Result<std::vector<User>> users() const;
-  /// The only call that needs no rights. It reveals one bit.
+  /// The only calls that need no rights. Each reveals one bit.
   bool is_ready(std::chrono::milliseconds timeout) const;
+  bool has_hung_thread() const { return backend_.has_hung_thread(); }
 
  private:
   Result<void> audited(Result<void> decision) const;

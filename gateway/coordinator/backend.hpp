@@ -72,6 +72,8 @@ class Backend {
   virtual Result<std::string> top(std::size_t limit, bool with_keys) = 0;
   /// Where the API counts its operations for top(). Null: nowhere. It never changes.
   virtual TrafficSampler* sampler() { return nullptr; }
+  /// Whether a request thread has stopped serving. Never waits.
+  virtual bool has_hung_thread() { return false; }
   /// The watcher answers through HttpServer::tell().
   virtual void tell_watcher(WatchCommand command) = 0;
 };

@@ -18,6 +18,9 @@ constexpr std::uint64_t kBudgetPerClient = std::uint64_t{128} << 20;
 constexpr std::uint64_t kBudgetPerQueuedReply = std::uint64_t{64} << 20;
 constexpr std::uint64_t kMaxQueuedReplies = 1024;
 
+/// Requests have timed out by then.
+constexpr std::chrono::seconds kHungTurn{5};
+
 RequestLoop::Options loop_options(ZmqWorld& world, const Coordinator::Options& node) {
   const auto queued =
       std::clamp<std::uint64_t>(node.memory_budget / kBudgetPerQueuedReply, 1, kMaxQueuedReplies);
@@ -104,6 +107,8 @@ Result<LeasePage> Coordinator::list_leases(const LeaseListing& listing) {
 Result<lease_admin::Entry> Coordinator::revoke_lease(const LeaseId& lease, bool ends_now) {
   return blaming_node_key(clients_.revoke_lease(lease, ends_now));
 }
+
+bool Coordinator::has_hung_thread() { return world_.has_hung_thread(kHungTurn); }
 
 void Coordinator::tell_watcher(WatchCommand command) {
   std::visit([&](auto& one) { world_.tell_watcher(std::move(one)); }, command);

@@ -47,6 +47,7 @@ class Coordinator final : public Backend {
     return options_.top(limit, with_keys);
   }
   TrafficSampler* sampler() override { return options_.sampler; }
+  bool has_hung_thread() override;
   void tell_watcher(WatchCommand command) override;
 
   /// Tells which keys are local, so that their batches go straight to the router. Any thread.

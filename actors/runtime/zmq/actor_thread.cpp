@@ -67,7 +67,7 @@ ActorThread::ActorThread(std::string name, Shared& shared, std::size_t number)
 
 void ActorThread::set_doors(std::unique_ptr<Doors> doors) {
   doors_ = std::move(doors);
-  meter_.emplace(doors_->measures());
+  meter_.emplace(doors_->measures(), shared_.turns.at(number_));
 }
 
 void ActorThread::add(const Address& address, std::unique_ptr<Actor> actor) {

@@ -41,6 +41,10 @@ class KnownFounders {
   Founders founders_;
 };
 
+struct alignas(64) CurrentTurn {
+  std::atomic<TimePoint> began_at{kNever};  // kNever while its thread waits
+};
+
 struct Shared {
   ZmqWorldOptions options;
   WorldCounters counters;
@@ -49,6 +53,7 @@ struct Shared {
   KnownFounders founders{};
   ActiveSenders senders{};
   std::vector<Backlog> backlogs = std::vector<Backlog>(options.threads);  // by Origin::thread
+  std::vector<CurrentTurn> turns = std::vector<CurrentTurn>(options.threads);
   /// Request threads that have not begun to stop, or still owe replies.
   std::atomic<std::size_t> owing_threads{options.threads};
 

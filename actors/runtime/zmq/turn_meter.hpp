@@ -8,15 +8,17 @@
 #include <ctime>
 
 #include "actors/runtime/measures.hpp"
+#include "actors/runtime/zmq/shared.hpp"
 
 namespace dkv::runtime {
 
 class TurnMeter {
  public:
-  explicit TurnMeter(ThreadMeasures& measures) : measures_(measures) {}
+  TurnMeter(ThreadMeasures& measures, CurrentTurn& turn) : measures_(measures), turn_(turn) {}
 
   void begin(TimePoint now) {
     began_ = now;
+    turn_.began_at.store(now, std::memory_order_relaxed);
     if (now - read_at_ < kPrecision) return;
     read_at_ = now;
     used_before_ = thread_cpu_time();
@@ -26,6 +28,7 @@ class TurnMeter {
 
   /// A turn without work has only looked for some.
   void end(TimePoint now, bool had_work) {
+    turn_.began_at.store(kNever, std::memory_order_relaxed);
     if (had_work) busy_ += now - began_;
     Tally& longest_us = measures_.longest_turn_us;
     if (in_us(now - began_) <= longest_us.value()) return;
@@ -44,6 +47,7 @@ class TurnMeter {
   }
 
   ThreadMeasures& measures_;
+  CurrentTurn& turn_;
   Duration busy_{};
   TimePoint began_{};
   TimePoint read_at_{};

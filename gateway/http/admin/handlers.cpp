@@ -118,8 +118,10 @@ Answer handle_openapi(const Context&, const Request& request, const Target& targ
   return json_answer(std::string(kOpenApi));
 }
 
-Answer handle_health(const Context&, const Request&, const Target& target) {
+Answer handle_health(const Context& context, const Request&, const Target& target) {
   if (const auto none = expect_no_parameters(target); !none) return answer_to(none.error());
+  if (context.backend.has_hung_thread())
+    return answer_to(Error{Errc::unavailable, "a request thread of this node hangs"});
   return plain(200, "ok\n");
 }
 

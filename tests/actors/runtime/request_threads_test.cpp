@@ -173,6 +173,15 @@ TEST_F(RequestThreads, RefuseCallsForAThreadWhoseInboxIsFull) {
   EXPECT_GE(ran_.now().size(), kRoom);
 }
 
+TEST_F(RequestThreads, CountAsHungOnlyDuringALongTurn) {
+  start();
+  hold_thread_1();
+  EXPECT_TRUE(eventually([&] { return test_.world.has_hung_thread(10ms); }));
+  EXPECT_FALSE(test_.world.has_hung_thread(1h));
+  is_stuck_ = false;
+  EXPECT_TRUE(eventually([&] { return !test_.world.has_hung_thread(0ms); }));
+}
+
 TEST_F(RequestThreads, AnswerACallForAMemberThatHasLeft) {
   start();
   test_.world.retire({member_on(2)});
