@@ -9,8 +9,9 @@ namespace {
 constexpr Duration kTransactionSweep = 20ms;
 // How long the removal of decisions and receipts waits for another write, to share its sync.
 constexpr Duration kCleanupDelay = 100ms;
-// How long a handover waits for decided transactions.
-constexpr Duration kHandoverGrace = 100ms;
+// How long a handover waits for decided transactions. A participant on the same node may be handing over too,
+// and its successor hears only a repeated Commit.
+constexpr Duration kHandoverGrace = 2 * kStepRepeat + 100ms;
 constexpr const char* kHandingOver = "the shard is changing its primary; retry";
 }  // namespace
 

@@ -367,7 +367,7 @@ TEST_F(Transaction, AHandoverEndsAttemptsAndWaitsBrieflyForDecisions) {
   settle();
   EXPECT_EQ(code(undecided), Errc::unavailable);
   EXPECT_FALSE(primary(kA).is_idle());
-  pass(120ms);
+  pass(520ms);
   EXPECT_EQ(code(decided), Errc::unknown_outcome);
   const std::size_t frames = nodes_[kA].log.size();
   resume();
@@ -376,6 +376,18 @@ TEST_F(Transaction, AHandoverEndsAttemptsAndWaitsBrieflyForDecisions) {
   EXPECT_EQ(nodes_[kA].log.size(), frames);
   fail_over(kA);
   expect_nothing_stays();
+}
+
+TEST_F(Transaction, ADecidedOneIsAnsweredWhenBothOfItsShardsHandOver) {
+  delay(Kind::commit, kB);
+  const auto decided = ask(kA, batch({adding("a"), adding("b")}));
+  primary(kA).set_handing_over(true);
+  primary(kB).set_handing_over(true);
+  pass(1ms);
+  resume();
+  fail_over(kB);
+  pass(300ms);
+  EXPECT_EQ(results(decided).at(1).value, "1");
 }
 
 // ---- migration
