@@ -456,6 +456,7 @@ class RunningNode final : public Node {
 
   Result<void> start_copy(const ShardInfo& shard) {
     memory_.add_copy(shard);
+    placement_.learn(*known());
     // A rebuilt copy must not inherit the acknowledgements of the one that it replaces.
     NodeOptions options = options_;
     options.process = random_number();

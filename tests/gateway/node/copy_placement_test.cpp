@@ -33,19 +33,22 @@ TEST(CopyPlacement, SpreadsTheShardsOfEachPrimaryNodeAndAllTogether) {
   EXPECT_EQ(copies, (std::vector{2, 3, 2, 2}));
 }
 
-TEST(CopyPlacement, SpreadsTheShardsThatARestartedNodeGetsBack) {
+TEST(CopyPlacement, SpreadsTheShardsThatReturnAfterARestart) {
   Topology topology = with_shards(12);
   std::vector<const ShardInfo*> lent;
   for (ShardInfo& shard : topology.shards) {
+    shard.epoch = Epoch{2};
     if (shard.primary != kPlacingNode) continue;
-    std::swap(shard.primary, shard.replicas.front());
-    shard.epoch = Epoch{20 + shard.id.value};
+    std::swap(shard.primary, shard.replicas.at(lent.size() % 2));
+    shard.epoch = Epoch{3 + lent.size() / 2};
     lent.push_back(&shard);
   }
-  CopyPlacement placement(2, topology, kPlacingNode);
-  std::vector<int> primaries(2);
-  for (const ShardInfo* shard : lent) ++primaries.at(placement.place(*shard));
-  EXPECT_EQ(primaries, (std::vector{2, 2}));
+  for (const std::size_t threads : {2U, 4U}) {
+    CopyPlacement placement(threads, topology, kPlacingNode);
+    std::vector<std::size_t> primaries(threads);
+    for (const ShardInfo* shard : lent) ++primaries.at(placement.place(*shard));
+    EXPECT_EQ(primaries, std::vector(threads, lent.size() / threads));
+  }
 }
 
 TEST(CopyPlacement, ANewCopyTakesTheThreadThatARemovedOneHasLeft) {
