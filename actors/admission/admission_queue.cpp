@@ -111,14 +111,16 @@ void AdmissionQueue::add(ShardCall& call, std::uint64_t arrival, WaitFor wait, T
   if (added.line) hurry_first(lines_.find(*added.line)->second);
 }
 
-/// One transaction can be larger than a small budget. So those that wait borrow from the node, and so do
-/// the requests whose room they have taken.
+/// One transaction can be larger than a small budget, and so can the waits that one HTTP port allows. So
+/// those borrow from the node, and so do the requests whose room they have taken.
 bool AdmissionQueue::is_full(WaitReason reason) const {
   const WaitPolicy& policy = policy_of(reason);
   if (count(reason) >= policy.max_requests) return true;
   if (bytes_ < ceiling_.cap(max_bytes_) / policy.budget_divisor) return false;
-  const bool borrows = reason == WaitReason::transaction_room || count(WaitReason::transaction_room) != 0;
-  return !borrows || backlog_.quota().room() == 0;
+  const auto waits = [&](WaitReason one) { return reason == one || count(one) != 0; };
+  const bool borrows = (reason != WaitReason::change && waits(WaitReason::transaction_room)) ||
+                       (waits(WaitReason::change) && bytes_ < max_bytes_ / policy.budget_divisor);
+  return !borrows || backlog_.quota().used() >= backlog_.quota().limit() / policy.budget_divisor;
 }
 
 void AdmissionQueue::set_bytes(std::size_t bytes) {

@@ -246,6 +246,18 @@ TEST_F(Admission, AFullQueueRefusesOnlyRequestsThatWouldWait) {
   EXPECT_EQ(end_turn(), (RequestIds{3, 1}));
 }
 
+TEST_F(Admission, WaitsForAChangeBorrowHalfOfTheNodesBacklog) {
+  share_.waiting.set(2);
+  share_.backlog->set_limit(1 << 20);
+  for (std::uint64_t id = 1; id <= 100; ++id) submit(id, "a", WaitFor{WaitReason::change});
+  EXPECT_EQ(refusals(), Refusals{});
+  for (std::uint64_t id = 101; id <= 5'000; ++id) submit(id, "a", WaitFor{WaitReason::change});
+  EXPECT_EQ(refusals().size(), 5'000 - queue_.count(WaitReason::change));
+  EXPECT_LT(share_.backlog->used(), 600'000U);
+  submit(9'000, "b", kDisk);
+  EXPECT_EQ(queue_.count(WaitReason::disk), 1U);
+}
+
 TEST_F(Admission, ATurnResumesABoundedShareAndConnectionsTakeTurns) {
   submit(0, "a", kDisk);
   for (std::uint64_t id = 1; id <= 3000; ++id) submit(id, "a");
