@@ -65,8 +65,10 @@ Result<std::unique_ptr<Disk>> open_keeper(const DataFolder& data) {
 /// HTTP clients must not take the descriptors that stores, logs and other nodes need.
 void fit_to_open_file_limit(HttpServerOptions& options, const NodeSetup& setup) {
   constexpr std::size_t kSparedDescriptors = 2048;
+  constexpr std::size_t kDescriptorsPerThread = 4;
   const std::size_t limit = open_file_limit();
-  const std::size_t left = limit - std::min(limit / 2, kSparedDescriptors);
+  const std::size_t for_threads = kDescriptorsPerThread * (setup.options.limits.threads - 1);
+  const std::size_t left = limit - std::min({limit / 4 * 3, limit / 2 + for_threads, kSparedDescriptors});
   if (left >= options.max_connections) return;
   setup.log(LogLevel::warning, "the limit of " + std::to_string(limit) + " open files allows only " +
                                    std::to_string(left) + " HTTP connections; raise it to " +

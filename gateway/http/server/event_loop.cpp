@@ -29,6 +29,12 @@ constexpr std::chrono::milliseconds kHalfCloseTime{100};
 /// Each change is told once, so that nothing has to be set anew between requests.
 constexpr std::uint32_t kAllChanges = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET;
 
+int create_epoll() {
+  const int epoll = ::epoll_create1(EPOLL_CLOEXEC);
+  if (epoll < 0) throw std::system_error(errno, std::system_category(), "epoll");
+  return epoll;
+}
+
 }  // namespace
 
 EventLoop::EventLoop(std::size_t number, LoopGroup& loops, int listener, Shared& shared, Options options,
@@ -40,6 +46,7 @@ EventLoop::EventLoop(std::size_t number, LoopGroup& loops, int listener, Shared&
       shard_names_(api.shard_names()),
       backend_(backend),
       to_worker_(std::move(to_worker)),
+      epoll_(create_epoll()),
       listener_(
           listener, epoll_.get(), [this](int fd) { return admit(fd); },
           [this] { return make_room(nullptr, false); }),

@@ -104,7 +104,7 @@ class EventLoop final : private HostedLoop {
   ShardNames& shard_names_;
   Backend& backend_;
   const ToWorker to_worker_;
-  Descriptor epoll_{::epoll_create1(EPOLL_CLOEXEC)};
+  Descriptor epoll_;
   Listener listener_;
   Mailbox& mailbox_ = loops_.mailbox(number_);
   bool runs_ = false;  // known to whoever starts and stops it

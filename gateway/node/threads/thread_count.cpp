@@ -43,10 +43,12 @@ ThreadCount choose_thread_count(std::string_view setting, const MachineCores& co
                                   usable_cores_text(cores) + cap};
   };
   if (setting.empty()) return chosen(1, "default; see --threads");
-  if (setting != kAutomaticThreads) return chosen(thread_number(setting), "--threads");
+  const std::size_t carried = std::max<std::size_t>(1, budget / kBudgetPerThread);
+  if (const std::size_t count = thread_number(setting); setting != kAutomaticThreads)
+    return chosen(count, "--threads",
+                  count > carried ? "; so many threads leave the shards little of --memory" : "");
   // Rounded down: a cgroup that exceeds its limit stops all threads for the rest of the period.
   const auto wanted = std::max<std::size_t>(1, static_cast<std::size_t>(cores.usable()));
-  const std::size_t carried = std::max<std::size_t>(1, budget / kBudgetPerThread);
   const std::size_t count = std::min({wanted, carried, kMaxRequestThreads});
   return chosen(count, "--threads auto",
                 count == wanted               ? ""
