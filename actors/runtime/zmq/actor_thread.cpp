@@ -182,7 +182,7 @@ void ActorThread::turn() {
   if (doors_ != nullptr) run_waiting_calls();
   const bool had_work = end_turn();
   if (hosted_ != nullptr) hosted_->after_turn();
-  if (meter_) meter_->end(boot_now(), had_work || is_hosted_readable);
+  if (meter_) meter_->end(boot_now(), had_work || is_hosted_readable || !is_polling_);
 }
 
 /// Whether the hosted loop has input.
@@ -193,8 +193,10 @@ bool ActorThread::wait() {
   first_wake_ = kNever;
   for (const Resident& one : residents_) first_wake_ = std::min(first_wake_, one.actor->wake_at());
   const std::chrono::nanoseconds own = patience(!reads_all_ports);
+  is_polling_ = false;
   if (hosted_ == nullptr) return wait_for(inbox_, awaited_, -1, own);
   const std::chrono::nanoseconds hosted = own == 0ns ? own : hosted_->patience();
+  is_polling_ = own != 0ns && hosted == 0ns;
   return wait_for(inbox_, awaited_, hosted_->descriptor(),
                   own < 0ns || hosted < 0ns ? std::max(own, hosted) : std::min(own, hosted));
 }

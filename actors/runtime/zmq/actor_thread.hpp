@@ -143,6 +143,7 @@ class ActorThread {
   std::vector<std::vector<Envelope>> outboxes_;  // by request thread
   bool has_unposted_ = false;
   TimePoint first_wake_{};            // of the residents, when this turn began
+  bool is_polling_ = false;  // this turn began only because the hosted loop polls for its next request
   Effects effects_;
   TimePoint now_{};
   TimePoint calls_until_{};  // later calls of this turn wait
