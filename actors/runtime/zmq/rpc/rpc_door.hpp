@@ -33,7 +33,7 @@ inline constexpr const char* kClientStalled = "dropped an rpc reply: the client 
 class RpcDoor {
  public:
   /// Beside other senders, one sender may have about so many operations in unanswered writes on all threads.
-  static constexpr std::size_t kWriteWindow = 4'096;
+  static constexpr std::size_t kWriteWindow = 2'048;
 
   RpcDoor(Shared& shared, std::size_t thread, RpcPort& port);
 
