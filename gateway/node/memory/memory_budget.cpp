@@ -77,13 +77,7 @@ void MemoryBudget::tend() {
   const bool has_released = std::exchange(releases_, releases) != releases;
   // Another thread frees what a copy releases, and may not have finished yet.
   const bool is_repeat = std::exchange(trims_again_, has_released);
-  // Otherwise each page that the heap has ever used stays resident. Trimming a large heap would delay
-  // requests.
-  constexpr std::uint64_t kCallsPerTrim = 20;
-  constexpr std::uint64_t kSmallHeapBytes = std::uint64_t{512} << 20;
-  const std::uint64_t used = memory_in_use();
-  const bool is_due = ++calls_ % kCallsPerTrim == 0 && used < kSmallHeapBytes;
-  if (has_released || is_repeat || is_due || used > memory_.budget / 4 * 3) ::malloc_trim(0);
+  if (has_released || is_repeat || memory_in_use() > memory_.budget / 4 * 3) ::malloc_trim(0);
 }
 
 }  // namespace dkv

@@ -33,7 +33,6 @@ class MemoryBudget {
   std::string description() const;
 
   /// Call about once a second. Trims the heap after a copy has released memory, and when little is left.
-  /// A small heap is also trimmed regularly.
   void tend();
 
  private:
@@ -46,7 +45,6 @@ class MemoryBudget {
   std::set<ShardId> volatile_copies_;  // some of copies_
   CopyShares shares_;
   std::uint64_t releases_ = 0;
-  std::uint64_t calls_ = 0;  // of tend()
   bool trims_again_ = false;
 };
 
