@@ -140,6 +140,7 @@ TEST_F(KeyWait, ALeavingPrimaryRefusesItsWaiters) {
 
 TEST_F(KeyWait, WaitersLeaveHalfOfTheMemoryToOtherRequests) {
   nodes_[kA].copy.share->waiting.set(64 << 10);
+  nodes_[kA].copy.share->backlog->set_limit(0);
   std::uint64_t id = 0;
   do {
     id = observe({});

@@ -30,6 +30,7 @@ class FakeBackend : public Backend {
   Result<ScanResult> scan(const ScanOptions& options) override;
   Result<LeasePage> list_leases(const LeaseListing& listing) override;
   Result<lease_admin::Entry> revoke_lease(const LeaseId& lease, bool ends_now) override;
+  bool has_hung_thread() override { return hangs; }
   std::string metrics() override { return "up 1\n"; }
   Result<std::string> cluster_report() override;
   Result<std::string> slow_requests(bool with_keys) override {
@@ -44,6 +45,7 @@ class FakeBackend : public Backend {
 
   // Set before requests come.
   std::optional<Error> refuses_all;            // every request as a whole
+  std::atomic<bool> hangs = false;
   std::optional<OperationResult> answers_all;  // every operation
   std::string moves_to_node = "mumbai";        // keys of the other shard
   int overloads = 0;                           // so many operations are refused first

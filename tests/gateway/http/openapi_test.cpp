@@ -224,7 +224,9 @@ class OpenApi : public SecureServerTest {
       if (is_of_the_node(path)) backend.refuses_all = Error{error->second, "for a test"};
       backend.status.ready = false;
     }
+    backend.hangs = status == "503";
     auto response = ask(asked);
+    backend.hangs = false;
     backend.answers_all.reset();
     backend.refuses_all.reset();
     backend.status.ready = true;
