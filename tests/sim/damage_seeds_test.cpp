@@ -11,7 +11,8 @@ namespace {
 
 TEST(Damage, TheClusterHealsAndLosesNothing) {
   FailoverResult total;
-  const std::uint64_t seeds = std::max<std::uint64_t>(seed_count() / 8, 2);
+  // The totals below vary too much over a dozen runs.
+  const std::uint64_t seeds = std::max<std::uint64_t>(seed_count() / 8, seed_count() >= kManySeeds ? 25 : 2);
   for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
     const bool repeats = seed % 2 == 0;
     const FailoverResult result = run_damage({.seed = seed, .repeats = repeats});
@@ -26,7 +27,7 @@ TEST(Damage, TheClusterHealsAndLosesNothing) {
   EXPECT_GT(total.acknowledged_writes, 150 * seeds);
   if (seed_count() >= kManySeeds) {
     EXPECT_GT(total.rebuilds, 2 * seeds);
-    EXPECT_GT(total.rebuilds, total.damage_undone / 2);
+    EXPECT_GT(total.rebuilds, total.damage_undone);
   }
   std::cout << seeds << " seeds: " << total.damaged << " copies damaged, " << total.rebuilds << " rebuilt, "
             << total.damage_undone << " without a sound copy\n";

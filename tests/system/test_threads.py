@@ -58,9 +58,9 @@ class Users:
         connection.request(method, target, body)
         return contextlib.closing(connection)
 
-    def reply(self, connection):
+    def reply(self, connection, refusals=()):
         reply = connection.getresponse()
-        if reply.status in (410, 429, 503, 504, 507):  # 410: the node has repeated the deletion of a lease. 507: a quota is full
+        if reply.status in (410, 429, 503, 504, *refusals):  # 410: the node has repeated the deletion of a lease
             raise Unavailable
         assert reply.status < 300, (reply.status, reply.read())
         return reply
@@ -79,7 +79,8 @@ class Users:
         assert self.call(node, "GET", f"/v1/files/large/{number % 8}") == bytes(300_000)
 
     def cache(self, node, number):
-        self.call(node, "PUT", f"/v1/kv/cache/{number}?ttl=1h", bytes(2000))
+        with self.send(node, "PUT", f"/v1/kv/cache/{number}?ttl=1h", bytes(2000)) as connection:
+            self.reply(connection, refusals=[507]).read()  # the quota is full
 
     def batches(self, node, _):
         for operation, atomic in ("increment", True), ("get", False):

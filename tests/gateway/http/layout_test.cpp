@@ -91,10 +91,10 @@ TEST_F(LayoutPaths, SayWhatIsWrong) {
       {"/v1/keepers", "'nodes' is missing"},
       {"/v1/shards/pune", "'nodes' is missing"},
       {"/v1/shards/pune?weight=2&store=memory", "'nodes' is missing"},
-      {"/v1/shards/pune?nodes=delhi&weight=0", "'weight' must be from 1 to"},
+      {"/v1/shards/pune?nodes=delhi&weight=0", "'weight' must be from 1 to 1000"},
       {"/v1/shards/pune?weight=1001", "1 to 1000"},
       {"/v1/shards/pune?wait=2", "wait"},
-      {"/v1/rebalance?limit=fast", "'limit' must be from 1 to"},
+      {"/v1/rebalance?limit=fast", "'limit' must be from 1 to 4294967295"},
       {"/v1/rebalance?pause=maybe", "'pause' must be true or false"},
       {"/v1/rebalance?pause=true&limit=3", "one of 'pause'"},
   };
