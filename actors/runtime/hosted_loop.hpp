@@ -1,5 +1,5 @@
 // An event loop that runs on a request thread, between the actors' turns. The thread that reads a request
-// then also answers it, and no other thread has to wake.
+// then also answers it. If the shard lives there too, no other thread has to wake.
 #pragma once
 
 #include <chrono>

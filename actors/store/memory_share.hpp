@@ -30,7 +30,7 @@ struct MemoryShare {
   Ceiling waiting;      // each of: requests that wait for the disk; owed replies, or frames beyond a gap
   /// For all copies together: what their memtables hold beyond `unwritten`, because a write was that large.
   std::shared_ptr<MemoryQuota> overdraft = std::make_shared<MemoryQuota>();
-  /// For all primaries together: waiting requests beyond `waiting`, while transactions wait for memory.
+  /// For all primaries together: waiting requests beyond `waiting`. See AdmissionQueue::is_full().
   std::shared_ptr<MemoryQuota> backlog = std::make_shared<MemoryQuota>();
   /// For all volatile copies together: their stores and logs.
   std::shared_ptr<MemoryQuota> volatile_data = std::make_shared<MemoryQuota>();

@@ -32,7 +32,8 @@ inline constexpr const char* kClientStalled = "dropped an rpc reply: the client 
 
 class RpcDoor {
  public:
-  /// Beside other senders, one sender may have about so many operations in unanswered writes on all threads.
+  /// Beside other senders, one sender may have about so many operations in unanswered writes. The threads
+  /// divide it, but each allows at least two turns of them.
   static constexpr std::size_t kWriteWindow = 2'048;
 
   RpcDoor(Shared& shared, std::size_t thread, RpcPort& port);
