@@ -57,8 +57,10 @@ void RouterActor::handle(TopologyChanged message, Effects&) {
   is_confirmed_ = !is_first;
   topology_ = std::move(message.topology);
   if (const NodeInfo* node = topology_->find_node(self_.node)) name_ = node->name;
-  for (const ShardInfo& shard : topology_->shards) {
-    if (is_first && is_member(shard, self_.node)) members_.try_emplace(shard.id, topology_->version);
+  if (is_first) {
+    for (const ShardInfo& shard : topology_->shards) {
+      if (is_member(shard, self_.node)) members_.try_emplace(shard.id, topology_->version);
+    }
   }
   std::erase_if(members_, [this](const auto& one) { return has_left(one.first, one.second); });
   learn_places();

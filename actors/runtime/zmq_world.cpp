@@ -9,6 +9,7 @@
 #include <memory>
 #include <mutex>
 #include <pthread.h>
+#include <span>
 #include <thread>
 #include <utility>
 #include <vector>
@@ -74,7 +75,7 @@ class ZmqWorld::Impl {
   void connect(std::size_t first);
   void run(std::size_t first);
   void live(runtime::ActorThread& thread, std::latch& started);
-  void order_all(std::size_t count, const std::function<void(runtime::ActorThread&)>& what);
+  static void order_all(std::span<Home> homes, const std::function<void(runtime::ActorThread&)>& what);
   static void end(Home& home);
   static void join(Homes& homes);
 
@@ -116,8 +117,9 @@ void ZmqWorld::Impl::spawn(std::vector<PlacedActor> actors) {
   if (state_ != State::running) return;
   // Every thread knows the new actors before the first of them starts, and has handled what was for old ones.
   connect(running);
-  order_all(running, [&](runtime::ActorThread& one) { one.meet(residents_); });
-  order_all(running, [&](runtime::ActorThread& one) {
+  const auto started = std::span(homes_).first(running);
+  order_all(started, [&](runtime::ActorThread& one) { one.meet(residents_); });
+  order_all(started, [&](runtime::ActorThread& one) {
     const auto here = arriving.find(&one);
     if (here != arriving.end()) one.welcome(std::move(here->second));
   });
@@ -188,11 +190,12 @@ void ZmqWorld::Impl::live(runtime::ActorThread& thread, std::latch& started) {
   thread.finish();
 }
 
-/// Of the first `count` homes; returns when each has done it.
-void ZmqWorld::Impl::order_all(std::size_t count, const std::function<void(runtime::ActorThread&)>& what) {
-  const auto done = make_latch(count);
-  for (std::size_t i = 0; i < count; ++i) {
-    homes_[i].actors->inbox().post([&what, done, &actors = *homes_[i].actors] {
+/// Returns when each of them has done it.
+void ZmqWorld::Impl::order_all(std::span<Home> homes,
+                               const std::function<void(runtime::ActorThread&)>& what) {
+  const auto done = make_latch(homes.size());
+  for (Home& home : homes) {
+    home.actors->inbox().post([&what, done, &actors = *home.actors] {
       what(actors);
       done->count_down();
     });
@@ -206,7 +209,7 @@ void ZmqWorld::Impl::retire(const std::vector<Address>& leaving) {
   auto residents = std::make_shared<runtime::Residents>(*residents_);
   for (const Address& address : leaving) (*residents)[address] = nullptr;
   residents_ = std::move(residents);
-  order_all(homes_.size(), [&](runtime::ActorThread& one) {
+  order_all(homes_, [&](runtime::ActorThread& one) {
     one.dismiss(leaving);
     one.meet(residents_);
   });
@@ -239,9 +242,8 @@ void ZmqWorld::Impl::join(Homes& homes) {
 void ZmqWorld::Impl::host(std::size_t thread, HostedLoop* loop) {
   const std::lock_guard lock(changing_);
   if (state_ != State::running) return;
-  order_all(thread + 1, [loop, host = request_threads_.at(thread)](runtime::ActorThread& one) {
-    if (&one == host) one.host(loop);
-  });
+  DKV_ASSERT(thread < request_threads_.size());
+  order_all({&homes_[thread], 1}, [loop](runtime::ActorThread& one) { one.host(loop); });
 }
 
 void ZmqWorld::Impl::announce_stop() {

@@ -29,6 +29,13 @@ std::size_t authority_length(std::string_view raw) {
   return 0;
 }
 
+/// Removes the first "name=value" from `query`, and returns it.
+std::string_view take_parameter(std::string_view& query) {
+  const auto piece = query.substr(0, query.find('&'));
+  query.remove_prefix(std::min(piece.size() + 1, query.size()));
+  return piece;
+}
+
 std::string list(std::span<const std::string_view> names) {
   if (names.size() == 0) return "none are";
   std::string text;
@@ -106,9 +113,7 @@ std::string percent_encode_path(std::string_view raw) {
 
 Result<void> Parameters::add(std::string_view encoded, std::span<const std::string_view> allowed) {
   while (!encoded.empty()) {
-    const auto end = encoded.find('&');
-    const auto piece = encoded.substr(0, end);
-    encoded = end == encoded.npos ? std::string_view() : encoded.substr(end + 1);
+    const auto piece = take_parameter(encoded);
     if (piece.empty()) continue;
     const auto equals = piece.find('=');
     auto name = percent_decode(piece.substr(0, equals), true);
@@ -128,8 +133,7 @@ Result<void> Parameters::add(std::string_view encoded, std::span<const std::stri
 
 bool has_parameter(std::string_view query, std::string_view name) {
   while (!query.empty()) {
-    const auto piece = query.substr(0, query.find('&'));
-    query.remove_prefix(std::min(piece.size() + 1, query.size()));
+    const auto piece = take_parameter(query);
     if (const auto found = percent_decode(piece.substr(0, piece.find('=')), true); found && *found == name)
       return true;
   }

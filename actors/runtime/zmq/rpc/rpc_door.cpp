@@ -59,12 +59,11 @@ void RpcDoor::drain(std::vector<Envelope>& arrived, TimePoint now) {
 }
 
 void RpcDoor::receive(RpcRequest& request, std::vector<Envelope>& arrived) {
-  const std::string_view routing_id = routing_id_of(request.address);
-  const std::size_t connection = std::hash<std::string_view>()(routing_id);
-  const auto& client = clients_.note(routing_id, request.body, port_.is_secure());
+  const auto& client = clients_.note(routing_id_of(request.address), request.body, port_.is_secure());
   Received received{std::move(request), client.sender, client.has_left};
   if (read_ahead_.empty() && turn_cost_ < kOperationsPerTurn && has_room(client.sender))
     return take_request(received, arrived);
+  const std::size_t connection = std::hash<std::string_view>()(routing_id_of(received.request.address));
   read_ahead_.push(client.sender, std::move(received), connection);
 }
 
