@@ -46,14 +46,6 @@ void count_in_backlog(Shared& shared, const Call& call, int sign) {
   shared.backlogs[call.origin.thread].add(call.origin.sender, sign * Backlog::operations_in(call.request));
 }
 
-/// In place: a message is slow to move.
-void append(std::vector<Envelope>& queue, const Address& from, const Address& to, Message&& message) {
-  Envelope& envelope = queue.emplace_back();
-  envelope.from = from;
-  envelope.to = to;
-  envelope.message = std::move(message);
-}
-
 Error shard_has_left() { return {Errc::unavailable, "the shard has left this node; retry"}; }
 
 }  // namespace
@@ -250,7 +242,7 @@ void ActorThread::hand_over() {
     queue_.insert(queue_.begin(), std::move_iterator(delivering_.begin() + std::ssize(round)),
                   std::move_iterator(delivering_.end()));
     delivering_.clear();
-    flush_outboxes();
+    outboxes_.flush();
   }
 }
 
@@ -317,7 +309,7 @@ bool ActorThread::end_turn() {
     handle(one, [&](Actor& actor) { actor.on_turn_end(now_, effects_); });
     had_work = std::exchange(one.busy, false);
   }
-  flush_outboxes();
+  outboxes_.flush();
   if (ports_ != nullptr) ports_->end_turn();
   if (doors_ != nullptr) doors_->rpc().flush();
   return had_work;
@@ -353,7 +345,7 @@ void ActorThread::route(const Address& from, const Address& to, Message&& messag
     if (!replied_at_) replied_at_ = boot_now();
     return doors_->reply(std::move(reply->call), *replied_at_);
   }
-  if (find(to) != nullptr) return append(queue_, from, to, std::move(message));
+  if (find(to) != nullptr) return append_envelope(queue_, from, to, std::move(message));
   if (to.role != Role::client || !tell_watchers(message)) send_away(from, to, std::move(message));
 }
 
@@ -383,24 +375,8 @@ void ActorThread::send_away(const Address& from, const Address& to, Message&& me
   post(*target, from, to, std::move(message));
 }
 
-/// Only calls and replies gather. Any other message is there before its consequences can be.
 void ActorThread::post(ActorThread& target, const Address& from, const Address& to, Message&& message) {
-  if (target.number_ < outboxes_.size()) {
-    std::vector<Envelope>& outbox = outboxes_[target.number_];
-    if (std::holds_alternative<ClientRequest>(message) || std::holds_alternative<ClientReply>(message)) {
-      has_unposted_ = true;
-      return append(outbox, from, to, std::move(message));
-    }
-    if (!outbox.empty()) target.inbox_.post(outbox);
-  }
-  target.inbox_.post({from, to, std::move(message)});
-}
-
-void ActorThread::flush_outboxes() {
-  if (!std::exchange(has_unposted_, false)) return;
-  for (std::size_t i = 0; i < outboxes_.size(); ++i) {
-    if (!outboxes_[i].empty()) request_threads_[i]->inbox_.post(outboxes_[i]);
-  }
+  outboxes_.post(target.number_, target.inbox_, from, to, std::move(message));
 }
 
 /// Answers a call in the member's place.

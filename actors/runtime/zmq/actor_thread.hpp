@@ -20,6 +20,7 @@
 #include "actors/runtime/hosted_loop.hpp"
 #include "actors/runtime/zmq/doors.hpp"
 #include "actors/runtime/zmq/inbox.hpp"
+#include "actors/runtime/zmq/outboxes.hpp"
 #include "actors/runtime/zmq/ports.hpp"
 #include "actors/runtime/zmq/shared.hpp"
 #include "actors/runtime/zmq/turn_meter.hpp"
@@ -113,7 +114,6 @@ class ActorThread {
   void route(const Address& from, const Address& to, Message&& message);
   void send_away(const Address& from, const Address& to, Message&& message);
   void post(ActorThread& target, const Address& from, const Address& to, Message&& message);
-  void flush_outboxes();
   void refuse(const Address& member, Message&& request, Error error);
   /// Runs `work(ports)` on the main thread.
   template <class Work>
@@ -140,8 +140,7 @@ class ActorThread {
 
   std::vector<Envelope> queue_;       // for actors of this thread
   std::vector<Envelope> delivering_;  // the older ones, while hand_over() runs
-  std::vector<std::vector<Envelope>> outboxes_;  // by request thread
-  bool has_unposted_ = false;
+  Outboxes outboxes_;
   TimePoint first_wake_{};            // of the residents, when this turn began
   bool is_polling_ = false;  // this turn began only because the hosted loop polls for its next request
   Effects effects_;

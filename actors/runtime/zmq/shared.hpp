@@ -3,7 +3,6 @@
 
 #include <atomic>
 #include <cstdint>
-#include <mutex>
 #include <set>
 #include <string>
 #include <time.h>
@@ -11,6 +10,8 @@
 
 #include "actors/runtime/active_senders.hpp"
 #include "actors/runtime/zmq/backlog.hpp"
+#include "actors/runtime/zmq/current_turn.hpp"
+#include "actors/runtime/zmq/peer/known_founders.hpp"
 #include "actors/runtime/zmq_world.hpp"
 #include "topology/inner.hpp"
 
@@ -23,27 +24,6 @@ inline TimePoint boot_now() {
 }
 
 class Authenticator;
-
-/// The cluster's founders, as the peer port knows them. Thread-safe.
-class KnownFounders {
- public:
-  void set(const Founders& founders) {
-    const std::lock_guard lock(mutex_);
-    founders_ = founders;
-  }
-  Founders get() const {
-    const std::lock_guard lock(mutex_);
-    return founders_;
-  }
-
- private:
-  mutable std::mutex mutex_;
-  Founders founders_;
-};
-
-struct alignas(64) CurrentTurn {
-  std::atomic<TimePoint> began_at{kNever};  // kNever while its thread waits
-};
 
 struct Shared {
   ZmqWorldOptions options;

@@ -8,7 +8,7 @@
 #include <ctime>
 
 #include "actors/runtime/measures.hpp"
-#include "actors/runtime/zmq/shared.hpp"
+#include "actors/runtime/zmq/current_turn.hpp"
 
 namespace dkv::runtime {
 
