@@ -1,5 +1,6 @@
 """A node stays within --memory, and an idle shard releases memory."""
 
+import collections
 import concurrent.futures
 import contextlib
 import http.client
@@ -24,6 +25,14 @@ WRITERS = 4
 def anonymous_bytes(cluster: Cluster, node: str) -> int:
     status = pathlib.Path(f"/proc/{cluster.processes[node].pid}/status").read_text(encoding="utf-8")
     return int(re.findall(r"RssAnon:\s*(\d+) kB", status)[0]) * 1024
+
+
+def deep_stacks(cluster: Cluster, node: str) -> int:
+    """The number of thread stacks that hold more than 128 KiB."""
+    maps = pathlib.Path(f"/proc/{cluster.processes[node].pid}/smaps").read_text(encoding="utf-8")
+    sizes = re.findall(r"^Size: +(\d+) kB\n(?:.*\n)*?Anonymous: +(\d+) kB", maps, re.MULTILINE)
+    stack_kib, _ = collections.Counter(size for size, _ in sizes if int(size) >= 1024).most_common(1)[0]
+    return sum(size == stack_kib and int(used) > 128 for size, used in sizes)
 
 
 @contextlib.contextmanager
@@ -79,6 +88,12 @@ class Memory(SystemTest):
         largest = b"x" * (16 * MIB)
         self.assertEqual(cluster.http("a", "PUT", "/v1/kv/largest", largest).status, 201)
         self.assertTrue(cluster.http("a", "GET", "/v1/kv/largest").body == largest)
+
+    def test_idle_http_workers_free_their_stacks(self) -> None:
+        cluster = self.cluster({"s1": ["a"]}, keepers=["a"])
+        with concurrent.futures.ThreadPoolExecutor(64) as pool:
+            self.assertEqual(set(pool.map(lambda _: cluster.http("a", "GET", "/v1/usage").status, range(320))), {200})
+        eventually(lambda: deep_stacks(cluster, "a") < 16, "the workers have freed their stacks")
 
     def test_recovery_of_a_larger_log_stays_within_the_budget(self) -> None:
         cluster = self.cluster({"s1": ["a"]}, keepers=["a"], start=False)

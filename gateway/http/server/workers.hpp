@@ -1,5 +1,6 @@
 // The threads that serve connections where that may take long: each waits for the backend's answer within
-// it. The queue is bounded by the number of connections, and senders take turns in it.
+// it. The queue is bounded by the number of connections, and senders take turns in it. The worker
+// that became idle last is woken first, so the number of threads that hold memory follows the load.
 #pragma once
 
 #include <condition_variable>
@@ -33,12 +34,14 @@ class Workers {
     bool timed_out = false;
   };
 
-  void run();
-  bool next(Task& task);
+  void run(std::condition_variable& signal);
+  bool next(Task& task, std::condition_variable& signal);
+  void sleep(std::unique_lock<std::mutex>& lock, std::condition_variable& signal);
 
   const Serve serve_;
   std::mutex mutex_;
-  std::condition_variable came_;
+  std::vector<std::condition_variable> signals_;  // one for each thread
+  std::vector<std::condition_variable*> idle_;    // in the order in which they became idle
   FairQueue<Task> queue_;
   bool ends_ = false;
   std::vector<std::thread> threads_;
