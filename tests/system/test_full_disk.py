@@ -10,6 +10,7 @@ import os
 import platform
 import random
 import shutil
+import struct
 import subprocess
 import threading
 import time
@@ -21,12 +22,21 @@ from nodes import NO_ANSWER, PATIENCE_S, PROGRAMS, eventually, poll, request
 from system_test import SystemTest
 
 MIB = 1 << 20
+PAGE, LAST_PAGE_OFFSET = os.sysconf("SC_PAGESIZE"), 136
 DISK_BYTES = int(os.environ.get("DKV_DISK_MIB", "128")) * MIB
 LARGEST = min(16 * MIB, DISK_BYTES // 64)
 VALUE = random.Random(1).randbytes(16 * MIB)
 ONE_NODE = {"s1": ["a"], "s2": ["a"], "s3": ["a"]}
 FALLOCATE = {"x86_64": 285, "aarch64": 47}.get(platform.machine())
 THREE_NODES = {"s1": ["a", "b", "c"], "s2": ["b", "c", "a"], "s3": ["c", "a", "b"]}
+
+
+def uncommitted_bytes(store):
+    """What a failed commit has left past the last page of a data.mdb."""
+    with open(store, "rb") as file:
+        metas = file.read(2 * PAGE)
+    last_page = max(struct.unpack_from("Q", metas, start + LAST_PAGE_OFFSET)[0] for start in (0, PAGE))
+    return store.stat().st_size - (last_page + 1) * PAGE
 
 
 class FullDisk(SystemTest):
@@ -358,6 +368,8 @@ class FullDisk(SystemTest):
 
     def recover_from_release(self, kind):
         cluster = self.small_cluster(ONE_NODE, kind, self.release("2bd0112"))
+        spare = cluster.data("a").parent / "spare"
+        spare.write_bytes(VALUE[:MIB])
 
         def overfill():
             self.fill(cluster, 16 * MIB, timeout_s=3)
@@ -371,10 +383,13 @@ class FullDisk(SystemTest):
         eventually(overfill, "the release runs out of space", 3 * PATIENCE_S)
         cluster.kill("a")
         self.take_last_byte(cluster)
+        reclaimable = sum(map(uncommitted_bytes, cluster.data("a").glob("*/store/data.mdb")))
         cluster.programs = PROGRAMS
         cluster.start("a")
         cluster.wait_ready("a")
         self.expect_values(cluster)
+        if reclaimable < MIB:  # rare: a commit that succeeded took the last blocks
+            spare.unlink()
         for key in set(self.succeeds(cluster.cli("scan", "k", "--keys-only")).split()) - set(self.sizes):  # these puts timed out
             eventually(lambda key=key: cluster.http("a", "DELETE", f"/v1/kv/{key}").status in (204, 404), f"{key} is deleted")
         self.delete_a_quarter(cluster)
@@ -395,6 +410,28 @@ class FullDisk(SystemTest):
 
     def test_an_ext4_that_an_older_release_has_filled_recovers(self):
         self.recover_from_release("ext4")
+
+    def test_status_says_when_deletes_need_other_space(self):
+        cluster = self.small_cluster({"s1": ["a"]}, programs=self.release("2bd0112"))  # which holds no space back
+        for _ in range(8):
+            self.assertEqual(self.put(cluster, MIB), 201)
+        self.delete_a_quarter(cluster)
+        cluster.kill("a")
+        store = cluster.data("a") / "shard-s1/store/data.mdb"
+        empty = store.read_bytes()
+        cluster.programs = PROGRAMS
+        self.take_last_byte(cluster)
+        cluster.start("a")  # it frees what the release has left in its logs
+        self.wait_for_line(cluster, "a", "error store: ")
+        cluster.kill("a")
+        store.write_bytes(empty)  # without free pages
+        self.take_last_byte(cluster)
+        cluster.start("a")
+        self.expect_values(cluster)
+        eventually(lambda: "deletes make room only once 1 MiB is free" in cluster.cli("status").stdout, "status names the remedy")
+        other = cluster.data("a").parent / "other"
+        os.truncate(other, other.stat().st_size - MIB)
+        eventually(lambda: "only once" not in cluster.cli("status").stdout, "the deletes are in the store")
 
     def test_low_disks_do_not_disturb_a_rolling_upgrade(self):
         cluster = self.small_cluster(THREE_NODES, programs=self.release("2bd0112"))

@@ -461,7 +461,11 @@ Result<void> LmdbStore::Databases::write_sparingly(const Memtable& memtable, Pos
   auto removal = memtable.seek();
   while (!removal.at_end() && !removal.record().removed) removal.next();
   if (!removal.at_end() || memtable.outcomes().horizon_ms != 0) {
-    if (auto removed = run(CheckpointPass::removals); !removed) return removed;
+    if (auto removed = run(CheckpointPass::removals); !removed) {
+      Error error = removed.error();
+      if (error.code == Errc::disk_full) error.message += "; deletes make room only once 1 MiB is free";
+      return error;
+    }
   }
   auto written = run(CheckpointPass::missing);
   // The records that it has replaced may have made room.
