@@ -3,6 +3,7 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 
+#include "gateway/decimal_option.hpp"
 #include "gateway/help_formatter.hpp"
 
 namespace dkv::cli {
@@ -46,6 +47,7 @@ void Option::exclusive(const std::vector<Option>& options) {
 template <class Value>
 Option Usage::option(const char* name, const char* placeholder, Value& target, const char* help) {
   CLI::Option* added = command_.add_option(name, target, help);
+  if constexpr (std::is_integral_v<Value>) added->transform(decimal_option());
   // Otherwise a list option would also take the arguments that follow it.
   if (added->nonpositional()) added->allow_extra_args(false);
   return with_placeholder(added, placeholder);

@@ -7,6 +7,7 @@
 #include <memory>
 #include <set>
 
+#include "gateway/decimal_option.hpp"
 #include "gateway/duration_text.hpp"
 #include "gateway/help_formatter.hpp"
 #include "gateway/node/bootstrap/addresses.hpp"
@@ -28,6 +29,7 @@ constexpr std::uint64_t kOptionMiB = 1 << 20;
 CLI::Validator size_in_bytes() {
   const auto convert = [](std::string& text) -> std::string {
     try {
+      decimal_option()(text);
       return CLI::AsSizeValue(false)(text);
     } catch (const CLI::ValidationError&) {
       return "must be a whole number, with a unit as in 512MiB or 4GiB";
@@ -68,6 +70,7 @@ void add_limits(CLI::App& app, NodeOptions& limits) {
                  "Maximum factor (1 to 64) by which --memtable and --memtable-max grow with the store. "
                  "Default: what --memory allows, or 1 if either is set")
       ->option_text("N")
+      ->transform(decimal_option())
       ->check(CLI::Range(1, 64));
   add_limit(app, "--log-segment", limits.log_segment_bytes, kOptionMiB, kOptionMiB << 10,
             "Size of a log file");
@@ -187,6 +190,7 @@ void add_port_options(CLI::App& app, ServicePorts& ports) {
   const auto defaults = node_addresses("localhost");
   for (std::size_t i = 0; i < ports.size(); ++i) {
     app.add_option(std::string("--") + kPortNames[i] + "-port", ports[i], kUses[i])
+        ->transform(decimal_option())
         ->check(CLI::Range(1, int{UINT16_MAX}))
         ->option_text("PORT=" + std::to_string(parse_endpoint((*defaults)[i])->port))
         ->group("Ports of a one-node store, of --initial-hosts, or of a new node with --join");
@@ -210,11 +214,13 @@ void add_initial_options(CLI::App& app, DaemonOptions& options, InitialInput& in
           ->excludes("--topology")
           ->group(group);
   app.add_option("--initial-shards", input.shards, "Shards of the new cluster (default: one per host)")
+      ->transform(decimal_option())
       ->check(CLI::Range(1, static_cast<int>(kMaxShards)))
       ->option_text("N")
       ->needs(hosts)
       ->group(group);
   app.add_option("--initial-min-in-sync", input.min_in_sync, "Copies that must be in sync for a write")
+      ->transform(decimal_option())
       ->option_text("N")
       ->needs(hosts)
       ->group(group);

@@ -43,6 +43,11 @@ class NodeOptions(SystemTest):
         self.assertEqual(request(node, "PUT", "/v1/kv/k", b"1", {"Origin": "https://file.example"}).status, 403)
         self.assertIn("warning ignoring the environment variable DISTRIKVD_PROT", self.log.read_text())
 
+    def test_a_leading_zero_does_not_make_a_number_octal(self) -> None:
+        self.start("--data", "data", "--host", self.network + "3", "--memory", "0400MiB", DISTRIKVD_HTTP_PORT="08081")
+        eventually(lambda: request(self.network + "3:8081", "GET", "/readyz").status == 200, "the node is ready")
+        self.assertIn("memory budget: 400 MiB", self.log.read_text())
+
     def test_a_mistake_in_the_file_is_reported_with_its_line_and_key(self) -> None:
         for line, message in [
                 ('log-levle = "info"', "log-levle: unknown key"), ('config = "other"', "config: unknown key"),

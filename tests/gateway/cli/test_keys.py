@@ -30,6 +30,11 @@ class KeysTest(OneNodeTest):
         self.assertEqual(self.distrikv("incr", "new", "--if-missing").returncode, 1)
         self.assertEqual(self.stored(), {"new": "1"})
 
+    def test_a_leading_zero_does_not_make_a_number_octal(self):
+        for amount, total in ("010", b"10\n"), ("09", b"19\n"), ("00", b"19\n"), ("-011", b"8\n"), ("0x10", b"24\n"):
+            self.assertEqual(self.distrikv("incr", "--", "counter", amount).stdout, total, amount)
+        self.assertEqual(self.stored(), {"counter": "24"})
+
     def test_counts_lists_and_deletes_what_is_under_a_prefix(self):
         for key in ("d/a", "d/a/1", "d/a/2", "d/b\n/1", "e", "f"):
             self.distrikv("set", key, "v")
