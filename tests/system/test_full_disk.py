@@ -412,26 +412,27 @@ class FullDisk(SystemTest):
         self.recover_from_release("ext4")
 
     def test_status_says_when_deletes_need_other_space(self):
-        cluster = self.small_cluster({"s1": ["a"]}, programs=self.release("2bd0112"))  # which holds no space back
+        """Only the store is on the full disk, so neither the ballast nor a log can make room for it."""
+        cluster = self.cluster({"s1": ["a"]}, ["a"], start=False)
+        cluster.options = ["--idle-after", "0"]
+        cluster.start("a")
+        cluster.wait_ready("a")
         for _ in range(8):
-            self.assertEqual(self.put(cluster, MIB), 201)
+            self.assertEqual(self.put(cluster, 100), 201)
         self.delete_a_quarter(cluster)
         cluster.kill("a")
-        store = cluster.data("a") / "shard-s1/store/data.mdb"
-        empty = store.read_bytes()
-        cluster.programs = PROGRAMS
-        self.take_last_byte(cluster)
-        cluster.start("a")  # it frees what the release has left in its logs
-        self.wait_for_line(cluster, "a", "error store: ")
-        cluster.kill("a")
-        store.write_bytes(empty)  # without free pages
-        self.take_last_byte(cluster)
+        store = cluster.data("a") / "shard-s1/store"
+        saved = store.rename(cluster.folder / "store")
+        self.mount(store, "tmpfs", 8 * MIB)
+        shutil.copytree(saved, store, dirs_exist_ok=True)
+        with contextlib.suppress(OSError):
+            (store / "other").write_bytes(VALUE)
         cluster.start("a")
         self.expect_values(cluster)
         eventually(lambda: "deletes make room only once 1 MiB is free" in cluster.cli("status").stdout, "status names the remedy")
-        other = cluster.data("a").parent / "other"
-        os.truncate(other, other.stat().st_size - MIB)
-        eventually(lambda: "only once" not in cluster.cli("status").stdout, "the deletes are in the store")
+        os.truncate(store / "other", (store / "other").stat().st_size - MIB)
+        eventually(lambda: cluster.metric("a", "distrikv_checkpoints_total") > 0, "the deletes are in the store")
+        self.expect_values(cluster)
 
     def test_low_disks_do_not_disturb_a_rolling_upgrade(self):
         cluster = self.small_cluster(THREE_NODES, programs=self.release("2bd0112"))
