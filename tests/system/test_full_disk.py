@@ -388,7 +388,7 @@ class FullDisk(SystemTest):
         cluster.start("a")
         cluster.wait_ready("a")
         self.expect_values(cluster)
-        if reclaimable < MIB:  # rare: a commit that succeeded took the last blocks
+        if reclaimable < MIB:  # a commit that succeeded has taken the last blocks
             spare.unlink()
         for key in set(self.succeeds(cluster.cli("scan", "k", "--keys-only")).split()) - set(self.sizes):  # these puts timed out
             eventually(lambda key=key: cluster.http("a", "DELETE", f"/v1/kv/{key}").status in (204, 404), f"{key} is deleted")
