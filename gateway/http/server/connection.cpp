@@ -337,6 +337,7 @@ bool Connection::has_upload_room(Responder& responder) {
   const Need need = upload_->need();
   if (!need) return true;
   if (!exchange_.room.cover(*need.budget, need.bytes)) {
+    if (responder.may_wait() && upload_->measure_in_spool(shared_.spools)) return true;
     need_ = need;
     return false;
   }

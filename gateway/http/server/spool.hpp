@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 
 #include "actors/runtime/descriptor.hpp"
 
@@ -33,6 +34,8 @@ class Spool {
 
   /// Adds all of `bytes`, or none and returns false.
   bool append(std::string_view bytes);
+  /// Nothing more is appended, so other spools may count on the rest of its `max_bytes`.
+  void end_appends() { folder_.reserved_bytes -= std::exchange(max_bytes_, end_) - end_; }
   /// Moves the oldest bytes, at most `max_bytes`, to the end of `text`. Returns false if they are lost.
   bool take(std::size_t max_bytes, std::string& text);
   /// Not yet taken.
@@ -40,7 +43,7 @@ class Spool {
 
  private:
   SpoolFolder& folder_;
-  const std::size_t max_bytes_;
+  std::size_t max_bytes_;
   Descriptor file_;
   std::size_t begin_ = 0;
   std::size_t end_ = 0;

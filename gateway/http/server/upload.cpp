@@ -28,11 +28,21 @@ bool Upload::move_to_memory(ByteBudget::Share room) {
 
 void Upload::move_to_spool(SpoolFolder& folder) {
   may_spool_ = false;
+  if (start_spool(folder)) room_.release();
+}
+
+bool Upload::measure_in_spool(SpoolFolder& folder) {
+  if (!chunks_ || is_whole() || !may_spool_ || !start_spool(folder)) return false;
+  may_spool_ = false;
+  return true;
+}
+
+bool Upload::start_spool(SpoolFolder& folder) {
   auto spool = Spool::create(folder, max_bytes_);
-  if (!spool || !spool->append(bytes_)) return;
+  if (!spool || !spool->append(bytes_)) return false;
   spool_ = std::move(spool);
   free_body();
-  room_.release();
+  return true;
 }
 
 std::variant<std::size_t, Refusal> Upload::take(std::string_view bytes) {
@@ -49,6 +59,7 @@ std::variant<std::size_t, Refusal> Upload::take(std::string_view bytes) {
     has_spool_failed_ = !spool_->append(bytes_);
     if (!has_spool_failed_) bytes_.clear();
   }
+  if (spool_ && is_whole()) spool_->end_appends();
   return taken;
 }
 

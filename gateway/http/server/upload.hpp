@@ -1,8 +1,8 @@
 // A request whose body is large or comes in chunks, from its head to its answer.
 //
 // A large body takes room for all of it before it is read, so no two can wait for each other. Without a
-// length, that is room for the largest body. A slow one can move to a spool, and takes room again when it is
-// whole, or when the spool fails.
+// length, that is room for the largest body, or a spool if that much is not free. A slow one can move to a
+// spool too. A spooled body takes room when it is whole, or when the spool fails.
 #pragma once
 
 #include <cstddef>
@@ -33,6 +33,9 @@ class Upload {
   bool should_spool() const { return room_.is_wanted() && may_spool_ && !is_whole(); }
   /// Gives the room back, if a spool can be had. It tries only once.
   void move_to_spool(SpoolFolder& folder);
+  /// Instead of waiting for need(), a body of unknown length finds its length in a spool. Returns whether it
+  /// has got one.
+  bool measure_in_spool(SpoolFolder& folder);
 
   /// Says how many of `bytes` belong to the body, or why it is refused. Requires !need().
   std::variant<std::size_t, Refusal> take(std::string_view bytes);
@@ -46,6 +49,8 @@ class Upload {
   void free_body() { std::string().swap(bytes_); }
 
  private:
+  bool start_spool(SpoolFolder& folder);
+
   const std::string head_;
   const std::size_t max_bytes_;
   ByteBudget& budget_;

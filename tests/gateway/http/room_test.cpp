@@ -74,6 +74,34 @@ TEST_F(Room, ASlowSenderOfChunksLeavesItToOthers) {
   EXPECT_TRUE(backend.records().at(key) == value);
 }
 
+TEST_F(Room, ChunkedBodiesShareItByTheirTrueSizes) {
+  backend.hold();
+  std::vector<RawClient> clients;
+  for (int i = 1; i <= 3; ++i) {
+    clients.emplace_back(connect()).send(request("PUT", path, "", "Transfer-Encoding: chunked\r\n") +
+                                         "493e0\r\n" + value.substr(0, 300'000) + "\r\n0\r\n\r\n");
+    backend.await_held(i);
+  }
+  backend.release();
+  for (auto& client : clients) EXPECT_LT(client.receive().status, 300);
+  EXPECT_TRUE(backend.records().at(key) == value.substr(0, 300'000));
+}
+
+TEST_F(Room, AWholeBodyLeavesTheDiskThatItDoesNotNeedToOtherSpools) {
+  http::ByteBudget budget(1'000'000);
+  http::SpoolFolder folder{options.spool_folder, 1};
+  {
+    http::Upload upload("head", std::nullopt, {}, budget);
+    upload.take("186a0\r\n" + value.substr(0, 100'000));
+    ASSERT_TRUE(upload.measure_in_spool(folder));
+    EXPECT_GT(folder.reserved_bytes, 1'000'000U);
+    upload.take("\r\n0\r\n\r\n");
+    EXPECT_EQ(folder.reserved_bytes, 100'000U);
+    EXPECT_EQ(upload.need().bytes, 100'000U);
+  }
+  EXPECT_EQ(folder.reserved_bytes, 0U);
+}
+
 TEST_F(Room, WithoutASpoolABodyWaitsForTheOneBeforeIt) {
   options.spool_folder = "/dev/null/missing";
   auto first = begin_upload();
