@@ -90,6 +90,16 @@ class QuotaAdmin(SystemTest):
             self.assertIn("has a TTL is now disposable", self.run_cli("quota", "set", prefix, "1100B", "--evict"))
         self.await_output(r'(?s)\A(?!.*cache/).*the quota on "state/" is nearly full', "status")
 
+    def test_a_change_that_evicts_keys_or_ends_eviction_says_so(self) -> None:
+        self.nodes = self.cluster(ONE_NODE, ["a"])
+        for number in range(4):
+            self.run_cli("set", f"cache/{number}", "x" * 10_000, "--ttl=1h")
+        self.assertNotIn("the keys used", self.run_cli("quota", "set", "cache/", "20G", "--evict"))
+        self.assertNotIn("the keys used", self.run_cli("quota", "set", "cache/", "10G", "--evict"))
+        self.assertIn("the keys used 39.1 KiB of 10.0 GiB before", self.run_cli("quota", "set", "cache/", "20K", "--evict"))
+        self.assertIn(b"warning: the quota no longer evicts", self.ask("PUT", "/v1/quotas/cache/?size=1G").body)
+        self.assertNotIn("warning", self.run_cli("quota", "set", "cache/", "2G"))
+
     def test_mistakes_are_refused_or_named(self) -> None:
         self.nodes = self.cluster(ONE_NODE, ["a"])
         for arguments, why in ((["a/", "10"], "needs a unit"), (["a/", "0"], "remove the quota"), (["10G", "a/"], "is not a size"),

@@ -64,12 +64,14 @@ class QuotaSetCommand final : public Command {
 
   Result<int> run(const GlobalOptions& options) override {
     if (auto valid = prefix_.check(); !valid) return valid.error();
+    const auto before = look_at_quotas(options);
+    if (!before) return before.error();
     const auto view = set_quotas(options, {{prefix_.text, max_bytes_, evicts_}});
     if (!view) return view.error();
     const std::vector<QuotaStatus> all = quotas_of(*view);
     const auto set = std::ranges::find(all, prefix_.text, &QuotaStatus::prefix);
     if (set == all.end()) return Error{Errc::bad_request, "another command has removed the quota"};
-    for (const std::string& warning : http::quota_warnings(*set, all)) warn(warning);
+    for (const std::string& warning : http::quota_warnings(*set, all, quotas_of(*before))) warn(warning);
     return print_message(http::quota_in_force_text(*set), options.json);
   }
 

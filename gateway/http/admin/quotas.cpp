@@ -116,6 +116,20 @@ std::string prefix_mistake(std::string_view prefix) {
   return {};
 }
 
+/// What a slip of the unit or a forgotten flag has done. Empty if nothing.
+std::string effect_of_change(const QuotaStatus& set, const std::vector<QuotaStatus>& before) {
+  const auto old = std::ranges::find(before, set.prefix, &QuotaStatus::prefix);
+  if (old == before.end()) {
+    const bool is_shrinking = set.evicts && set.evictable_bytes != 0 && set.bytes > set.max_bytes;
+    return is_shrinking ? "the keys use more than the quota, so keys are being evicted" : "";
+  }
+  if (old->evicts && !set.evicts) return "the quota no longer evicts, so it refuses writes once it is full";
+  if (!set.evicts || old->bytes <= set.max_bytes || (old->evicts && old->max_bytes <= set.max_bytes))
+    return {};
+  return "the keys used " + format_size(old->bytes) + " of " + format_size(old->max_bytes) +
+         " before, so those with a TTL are evicted until the rest fits";
+}
+
 }  // namespace
 
 const QuotaStatus* counted_quota(const NodeStatus& node, const Quota& quota) {
@@ -125,8 +139,11 @@ const QuotaStatus* counted_quota(const NodeStatus& node, const Quota& quota) {
   return found == node.quotas.end() ? nullptr : &*found;
 }
 
-std::vector<std::string> quota_warnings(const QuotaStatus& set, const std::vector<QuotaStatus>& all) {
+std::vector<std::string> quota_warnings(const QuotaStatus& set, const std::vector<QuotaStatus>& all,
+                                        const std::vector<QuotaStatus>& before) {
   std::vector<std::string> warnings;
+  if (std::string effect = effect_of_change(set, before); !effect.empty())
+    warnings.push_back(std::move(effect));
   if (set.evicts) {
     warnings.push_back((set.prefix.empty() ? "every key" : "every key under " + quota_subject(set.prefix)) +
                        " that has a TTL is now disposable, and may be deleted long before it expires");
@@ -179,13 +196,15 @@ Answer handle_set_quota(const Context& context, const Request& request, const Ta
   const auto quota = read_new_quota(context, target);
   if (!quota) return answer_to(quota.error());
   const auto until = std::chrono::steady_clock::now() + context.options.call_timeout;
+  const auto before = ask_status(context);
+  if (!before) return answer_to(before.error());
   if (const auto stored = send_quota_command(context, rpc::ControlAction::set_quota, *quota); !stored)
     return answer_to(stored.error());
   while (true) {
     const auto status = ask_status(context);
     if (const QuotaStatus* counted = status ? counted_quota(*status, *quota) : nullptr) {
       std::string text = quota_in_force_text(*counted) + '\n';
-      for (const std::string& warning : quota_warnings(*counted, status->quotas))
+      for (const std::string& warning : quota_warnings(*counted, status->quotas, before->quotas))
         text += "warning: " + warning + '\n';
       return plain(200, text);
     }
