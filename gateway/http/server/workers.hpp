@@ -34,17 +34,23 @@ class Workers {
     bool timed_out = false;
   };
 
-  void run(std::condition_variable& signal);
-  bool next(Task& task, std::condition_variable& signal);
-  void sleep(std::unique_lock<std::mutex>& lock, std::condition_variable& signal);
+  struct Worker {
+    std::condition_variable woken;
+    std::thread thread;
+    std::thread former;  // until its successor has joined it
+  };
+
+  std::thread start_thread(Worker& worker);
+  void run(Worker& worker);
+  void serve_queue(std::unique_lock<std::mutex>& lock);
+  bool renew(Worker& worker);
 
   const Serve serve_;
   std::mutex mutex_;
-  std::vector<std::condition_variable> signals_;  // one for each thread
-  std::vector<std::condition_variable*> idle_;    // in the order in which they became idle
+  std::vector<Worker> workers_;
+  std::vector<Worker*> idle_;  // in the order in which they became idle
   FairQueue<Task> queue_;
   bool ends_ = false;
-  std::vector<std::thread> threads_;
 };
 
 }  // namespace dkv::http
