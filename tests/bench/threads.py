@@ -14,7 +14,7 @@ LEAST_SHARE = 0.03  # of a row's CPU time; threads that stay below it in every r
 def thread_seconds(pid: int) -> dict[tuple[str, str], float]:
     """User and system time, by thread id and kind."""
     found: dict[tuple[str, str], float] = {}
-    for task in sorted(Path(f"/proc/{pid}/task").iterdir(), key=lambda task: int(task.name)):
+    for task in Path(f"/proc/{pid}/task").iterdir():  # oldest first
         try:
             name, _, fields = (task / "stat").read_text().partition("(")[2].rpartition(")")
             exact = task / "schedstat"  # not in every kernel; stat rounds to ticks

@@ -56,6 +56,15 @@ def eventually(condition: Callable[[], T], what: str, timeout_s: float = PATIENC
     return result
 
 
+def thread_names(pid: int) -> dict[int, str]:
+    """By thread id, oldest first. An idle HTTP worker's thread may end at any time."""
+    names = {}
+    for task in pathlib.Path(f"/proc/{pid}/task").iterdir():
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            names[int(task.name)] = (task / "comm").read_text().strip()
+    return names
+
+
 def launch(command: Command, log: pathlib.Path, **options: Any) -> subprocess.Popen[bytes]:
     """Starts a server, and appends its output to `log`. `options` are those of Popen."""
     with open(log, "ab") as output:

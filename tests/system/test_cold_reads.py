@@ -1,12 +1,12 @@
 """Nodes whose stores are not in the page cache give the same answers."""
 
 import asyncio
+import contextlib
 import os
-import pathlib
 import subprocess
 
 import distrikv
-from nodes import PATIENCE_S, Cluster, eventually
+from nodes import PATIENCE_S, Cluster, eventually, thread_names
 from system_test import SystemTest
 
 KEYS = 3000
@@ -45,9 +45,11 @@ class ColdReads(SystemTest):
         usual = os.getpriority(os.PRIO_PROCESS, 0)
         if usual == 19:
             self.skipTest("the tests run at the lowest priority")
-        threads = pathlib.Path(f"/proc/{self.cluster({'s': ['a']}).processes['a'].pid}/task")
-        lowered = [(thread / "comm").read_text().strip() for thread in threads.iterdir()
-                   if os.getpriority(os.PRIO_PROCESS, int(thread.name)) > usual]
+        lowered = []
+        for thread, name in thread_names(self.cluster({"s": ["a"]}).processes["a"].pid).items():
+            with contextlib.suppress(ProcessLookupError):
+                if os.getpriority(os.PRIO_PROCESS, thread) > usual:
+                    lowered.append(name)
         self.assertCountEqual(lowered, [f"reader-{number}" for number in range(4)])
 
     def test_a_prefix_read_waits_for_its_pages(self) -> None:

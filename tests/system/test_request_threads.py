@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 import distrikv
 import msgpack
 import zmq
-from nodes import PATIENCE_S, connect, eventually
+from nodes import PATIENCE_S, connect, eventually, thread_names
 from system_test import SystemTest
 
 THREADS = ["main", "requests-1", "requests-2"]
@@ -145,8 +145,9 @@ class RequestThreads(SystemTest):
         cluster = self.node(shards=1)
         for connection in self.http_connections(cluster):
             self.ask(connection, "PUT", "key", b"value")
-        tasks = sorted(pathlib.Path(f"/proc/{cluster.processes['a'].pid}/task").iterdir(), key=lambda task: -int(task.name))
-        files = {name: task / "status" for task in tasks if (name := (task / "comm").read_text().strip()) in THREADS}
+        pid = cluster.processes["a"].pid
+        files = {name: pathlib.Path(f"/proc/{pid}/task/{thread}/status")
+                 for thread, name in reversed(thread_names(pid).items()) if name in THREADS}
         self.assertEqual(sorted(files), THREADS)
 
         def field(name):
