@@ -62,7 +62,8 @@ class WaitingRequests(SystemTest):
             values = [cluster.http("a", "GET", f"/v1/kv/{key}?forward=true").body for key in (near, far)]
             done = [cluster.http("a", "POST", "/v1/batch", batch(*operations[:2])).json()["done"] for operations in (puts, gets)]
             topology = cluster.http("a", "GET", "/v1/topology").status  # needs a worker
-            self.assertLessEqual(len(os.listdir(tasks)), threads + 8)  # a worker's new thread overlaps its old one
+            # A worker's new thread overlaps its old one for a moment. The attempt counts only if the requests still wait afterwards.
+            eventually(lambda: len(os.listdir(tasks)) <= threads, "the node has no more threads than before")
             ended_early = answered.poll(0)
             cluster.thaw("c")
             statuses = {status_of(connection) for connection in waiting}
