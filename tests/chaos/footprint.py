@@ -8,6 +8,8 @@ import re
 import statistics
 from collections.abc import Sequence
 
+from nodes import thread_names
+
 MEMORY, DESCRIPTORS, THREADS = "memory KiB", "descriptors", "threads"
 NODE_PORTS = {8080: "http", 7001: "rpc", 7002: "events", 7003: "peer", 7004: "watch"}
 SLACK = {MEMORY: 4096, DESCRIPTORS: 6, THREADS: 2}  # growth that still counts as flat; malloc keeps a varying part of freed memory
@@ -33,9 +35,8 @@ def footprint_of(pid: int) -> Footprint:
         with contextlib.suppress(FileNotFoundError):
             target = os.readlink(link)
             found.update([DESCRIPTORS, f"{DESCRIPTORS}: {sockets.get(target) or re.sub(r'.*/|[0-9]', '', target)}"])
-    for task in (process / "task").iterdir():
-        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-            found.update([THREADS, f"{THREADS}: {re.sub(r'[0-9]', '', (task / 'comm').read_text()).strip()}"])
+    for name in thread_names(pid).values():
+        found.update([THREADS, f"{THREADS}: {re.sub(r'[0-9]', '', name).strip()}"])
     return found
 
 
