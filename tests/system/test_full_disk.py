@@ -429,9 +429,11 @@ class FullDisk(SystemTest):
             (store / "other").write_bytes(VALUE)
         cluster.start("a")
         self.expect_values(cluster)
-        eventually(lambda: "deletes make room only once 1 MiB is free" in cluster.cli("status").stdout, "status names the remedy")
+        remedy = "deletes make room only once 1 MiB is free"
+        eventually(lambda: remedy in cluster.cli("status").stdout, "status names the remedy")
         os.truncate(store / "other", (store / "other").stat().st_size - MIB)
         eventually(lambda: cluster.metric("a", "distrikv_checkpoints_total") > 0, "the deletes are in the store")
+        eventually(lambda: "All is well" in (report := cluster.cli("status").stdout) and remedy not in report, "the warning clears")
         self.expect_values(cluster)
 
     def test_low_disks_do_not_disturb_a_rolling_upgrade(self):

@@ -91,9 +91,14 @@ class Memory(SystemTest):
 
     def test_idle_http_workers_free_their_stacks(self) -> None:
         cluster = self.cluster({"s1": ["a"]}, keepers=["a"])
-        with concurrent.futures.ThreadPoolExecutor(64) as pool:
-            self.assertEqual(set(pool.map(lambda _: cluster.http("a", "GET", "/v1/usage").status, range(320))), {200})
-        eventually(lambda: deep_stacks(cluster, "a") < 16, "the workers have freed their stacks")
+        at_start = deep_stacks(cluster, "a")
+
+        def deep_stacks_after_load() -> int:
+            with concurrent.futures.ThreadPoolExecutor(64) as pool:
+                self.assertEqual(set(pool.map(lambda _: cluster.http("a", "GET", "/v1/usage").status, range(320))), {200})
+            return deep_stacks(cluster, "a")
+        eventually(lambda: deep_stacks_after_load() >= at_start + 8, "many workers have deep stacks")
+        eventually(lambda: deep_stacks(cluster, "a") <= at_start + 3, "the workers have freed their stacks")
 
     def test_recovery_of_a_larger_log_stays_within_the_budget(self) -> None:
         cluster = self.cluster({"s1": ["a"]}, keepers=["a"], start=False)
@@ -151,16 +156,22 @@ class Memory(SystemTest):
             eventually(lambda: cluster.http("a", "PUT", f"/v1/kv/{key}", b"v" * 16 * MIB).status < 300, f"{key} is stored")
         eventually(lambda: anonymous_bytes(cluster, "a") < 32 * MIB, "the values are only on disk")
         batch = json.dumps({"operations": [{"op": "get", "key": key} for key in keys]}).encode()
-        with sampling(cluster) as samples, concurrent.futures.ThreadPoolExecutor(4) as pool:
-            responses = list(pool.map(lambda _: cluster.http("a", "POST", "/v1/batch", batch), range(4)))
-        self.assertLess(max(samples), 160 * MIB)
-        self.assertLessEqual({response.status for response in responses}, {200, 429})
 
-        def sizes_of_values() -> list[int]:
+        def sizes_of_values() -> set[int]:
+            with concurrent.futures.ThreadPoolExecutor(4) as pool:
+                responses = list(pool.map(lambda _: cluster.http("a", "POST", "/v1/batch", batch), range(4)))
+            self.assertLessEqual({response.status for response in responses}, {200, 429})
+            results = [one for response in responses for one in response.json().get("results", [])]
+            return {len(one["value"]) for one in results if "value" in one}
+        with sampling(cluster) as samples:
+            # On a busy machine, all four may time out.
+            self.assertEqual(eventually(sizes_of_values, "one of four concurrent batches gets a value"), {16 * MIB})
+        self.assertLess(max(samples), 160 * MIB)
+
+        def sizes_for_a_lone_batch() -> list[int]:
             results = cluster.http("a", "POST", "/v1/batch", batch).json().get("results", [])
             return [len(one["value"]) for one in results if "value" in one]
-        # On a busy machine, all four may have timed out.
-        self.assertEqual(eventually(sizes_of_values, "a lone batch gets a value"), [16 * MIB])
+        self.assertEqual(eventually(sizes_for_a_lone_batch, "a lone batch gets a value"), [16 * MIB])
 
     def test_a_budget_that_cannot_be_kept_is_refused(self) -> None:
         data = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "data"
