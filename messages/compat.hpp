@@ -92,14 +92,19 @@ inline constexpr std::uint64_t kAsksForExtendedFormat = std::uint64_t{1} << 60;
 inline constexpr std::uint64_t kAsksForTransactions = std::uint64_t{1} << 59;
 /// The same for format 7.
 inline constexpr std::uint64_t kAsksForResilience = std::uint64_t{1} << 57;
+/// The same for format 8.
+inline constexpr std::uint64_t kAsksForFormat8 = std::uint64_t{1} << 56;
 inline constexpr std::uint64_t kFormatQuestions =
-    kAsksForExtendedFormat | kAsksForTransactions | kAsksForResilience;
+    kAsksForExtendedFormat | kAsksForTransactions | kAsksForResilience | kAsksForFormat8;
 
 /// As peer::LeaseGrant::sent_ns: the replica is stopping. Older primaries see only an expired lease.
 inline constexpr std::uint64_t kRevokedLease = 0;
 
 /// Whether the node reads topology format 7. 0.2.0 is the only older release that reports its disk.
 inline bool knows_resilience(const NodeStatus& node) { return node.disk && node.version != "0.2.0"; }
+inline bool knows_format_8(const NodeStatus& node) {
+  return knows_resilience(node) && node.version != "0.3.0";
+}
 
 // The two meanings of MemberStatus::lag_events.
 

@@ -266,6 +266,7 @@ bool is_complete(const Control& control) {
     case ControlAction::set_min_in_sync:
     case ControlAction::enable_transactions:
     case ControlAction::enable_resilience:
+    case ControlAction::enable_all:
     case ControlAction::rebuild_keepers:
     case ControlAction::set_quota:
     case ControlAction::remove_quota:
@@ -319,8 +320,8 @@ void list_maintenance(auto& io, Is<ReadMode> auto& read, Is<Maintenance> auto& m
 }
 
 /// The body of a topology or status request is a list of flags that ends with the last one that is set.
-std::size_t detail_fields(bool whole, bool second, bool third, bool fourth, bool fifth) {
-  return !whole ? 0 : fifth ? 5 : fourth ? 4 : third ? 3 : second ? 2 : 1;
+std::size_t detail_fields(bool whole, bool second, bool third, bool fourth, bool fifth, bool sixth) {
+  return !whole ? 0 : sixth ? 6 : fifth ? 5 : fourth ? 4 : third ? 3 : second ? 2 : 1;
 }
 
 void list_detail(auto& io, Is<Request> auto& m) {
@@ -331,8 +332,9 @@ void list_detail(auto& io, Is<Request> auto& m) {
   const auto& required_by_fourth = is_status ? third : second;
   auto& fifth = is_status ? m.with_problems : m.reads_resilience_format;
   const auto fields = [&] {
-    return detail_fields(m.whole, second, third, fourth && required_by_fourth,
-                         fifth && required_by_fourth && (is_status || fourth));
+    const bool has_fifth = fifth && required_by_fourth && (is_status || fourth);
+    return detail_fields(m.whole, second, third, fourth && required_by_fourth, has_fifth,
+                         !is_status && has_fifth && m.reads_format_8);
   };
   const std::size_t count = io.varying_array(fields());
   if (count >= 1) io.elements(m.whole);
@@ -340,6 +342,7 @@ void list_detail(auto& io, Is<Request> auto& m) {
   if (count >= 3) io.elements(third);
   if (count >= 4) io.elements(fourth);
   if (count >= 5) io.elements(fifth);
+  if (count >= 6) io.elements(m.reads_format_8);
   io.require(count == fields());
 }
 

@@ -111,8 +111,9 @@ enum class ControlAction : std::uint8_t {
   rebuild_keepers = 27,      ///< rebuilds the register, although most keepers have lost their folders
   set_quota = 28,            ///< adds `quota`, or replaces the one on its prefix
   remove_quota = 29,         ///< removes the quota on the prefix of `quota`, if there is one
+  enable_all = 30,           ///< sets Topology::format_8 and all that it implies, for good
 };
-inline constexpr ControlAction kLastControlAction = ControlAction::remove_quota;
+inline constexpr ControlAction kLastControlAction = ControlAction::enable_all;
 
 inline constexpr std::size_t kNodeAddresses = 5;
 /// More than the copies of a shard.
@@ -214,6 +215,8 @@ struct Request {
   bool reads_transactions_format = false;
   /// Of the topology: the caller reads format 7. Requires `reads_transactions_format`. 0.2.0 refuses it.
   bool reads_resilience_format = false;
+  /// Of the topology: the caller reads format 8. Requires `reads_resilience_format`. 0.3.0 refuses it.
+  bool reads_format_8 = false;
   /// Of the status: with its `problems`. Requires `with_disk`. 0.2.0 refuses it.
   bool with_problems = false;
   /// Of `slow`: the report is kProbeBytes of filler, which tests the network. 0.2.0 refuses it.

@@ -16,6 +16,9 @@ inline constexpr std::size_t kMaxUsers = 1'000;
 inline constexpr std::size_t kMaxGrants = 64;
 inline constexpr std::size_t kMaxGrantBytes = std::size_t{256} << 10;  // all prefixes of all users
 
+/// The last second of the year 9999.
+inline constexpr std::uint64_t kLatestExpiry = 253'402'300'799;
+
 inline constexpr std::size_t kTokenHashBytes = 32;
 /// A CURVE key in Z85.
 inline constexpr std::size_t kCurveKeyBytes = 40;
@@ -42,6 +45,8 @@ struct User {
   std::vector<Grant> grants{};  // ordered by prefix, each once
   std::string token_hash{};     // SHA-256 of the token
   std::string public_key{};     // of the CURVE key that is derived from the token
+  /// Format 8: the Unix time at which the token expires. 0: never.
+  std::uint64_t expires_at_s = 0;
   bool operator==(const User&) const = default;
 };
 

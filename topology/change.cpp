@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "topology/check.hpp"
+#include "topology/lineage.hpp"
+#include "topology/raise.hpp"
 
 namespace dkv {
 
@@ -22,6 +24,7 @@ Result<void> make_edit(Topology& next, const ShardEdit& edit, std::uint64_t chan
   const ShardInfo before = std::exchange(*shard, edit.next);
   const bool begins_epoch = edit.begins_epoch || edit.next.primary != before.primary;
   shard->epoch = begins_epoch ? Epoch{next.version} : before.epoch;
+  shard->cut = next.format_8 && begins_epoch && edit.cuts_history ? shard->epoch : before.cut;
   shard->change = change;
   shard->weight = before.weight;
   shard->since = before.since;
@@ -31,6 +34,13 @@ Result<void> make_edit(Topology& next, const ShardEdit& edit, std::uint64_t chan
   shard->writes_alone = next.resilience && shard->in_sync.empty() && shard->replicas.size() >= 2 &&
                         (shard->writes_alone || before.replicas.size() < 2);
   return {};
+}
+
+/// Earlier formats recorded no cuts, so any earlier epoch may have ended in one.
+void enable_format_8(Topology& next) {
+  next.is_rebuilt = has_register_restarted(next) && !is_raised(next.version);
+  next.transactions = next.resilience = next.format_8 = true;
+  for (ShardInfo& shard : next.shards) shard.cut = shard.epoch;
 }
 
 Result<void> make_edit(Topology& next, const LayoutEdit& edit, std::uint64_t change) {
@@ -47,6 +57,7 @@ Result<void> make_edit(Topology& next, const LayoutEdit& edit, std::uint64_t cha
     next.allows_one_copy = false;
   }
   if (edit.enables_transactions) next.transactions = true;
+  if (edit.enables_format_8 && !next.format_8) enable_format_8(next);
   for (const SeatEdit& seat : edit.seats) {
     const Keeper keeper{seat.to, seat.incarnation, next.version};
     if (!seat.from) {
@@ -86,6 +97,8 @@ Result<void> make_edit(Topology& next, const PlacementEdit& edit, std::uint64_t 
 Result<void> make_edit(Topology& next, const OwnerEdit& edit) {
   ShardInfo* to = find_shard(next, edit.to);
   if (to == nullptr) return impossible("slots are assigned to an unknown shard");
+  // The source may be removed, while a node that is down still has a copy of it.
+  if (const ShardInfo* from = next.find_shard(edit.from)) to->cut = std::max(to->cut, from->cut);
   to->gained = Epoch{next.version};
   to->gained_from = edit.from;
   to->gained_upto = edit.last;

@@ -24,6 +24,8 @@ struct ShardEdit {
   /// The primary begins an epoch, the new topology's version, though it may be the same node (R6). A change
   /// of primary begins one without being asked.
   bool begins_epoch = false;
+  /// The new epoch may lack acknowledged writes, and becomes ShardInfo::cut.
+  bool cuts_history = false;
 };
 
 /// A keeper's seat: given to another node, or a new one.
@@ -44,6 +46,7 @@ struct LayoutEdit {
   bool enables_transactions = false;
   bool enables_resilience = false;
   std::optional<std::vector<Quota>> quotas{};  // all of them, if they change
+  bool enables_format_8 = false;               // and all earlier formats
 };
 
 /// Which shards there are, how much each is to hold, and so where slots are to be.

@@ -122,6 +122,7 @@ Result<void> check_users(const Topology& topology) {
     if (user.token_hash.size() != kTokenHashBytes || user.public_key.size() != kCurveKeyBytes ||
         !secrets.insert(user.token_hash).second || !secrets.insert(user.public_key).second)
       return broken("each user needs a token of its own");
+    if (user.expires_at_s != 0 && !topology.format_8) return broken("tokens that expire require format 8");
     if (user.grants.size() > kMaxGrants) return broken("a user can have at most 64 grants");
     for (std::size_t k = 0; k < user.grants.size(); ++k) {
       const std::string& prefix = user.grants[k].prefix;

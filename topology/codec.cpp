@@ -24,12 +24,14 @@ constexpr std::uint64_t kExtendedFormat = 5;
 constexpr std::uint64_t kTransactionsFormat = 6;
 /// With the rules for sick machines, and quotas.
 constexpr std::uint64_t kResilienceFormat = 7;
+/// With each shard's cut, and tokens that expire.
+constexpr std::uint64_t kFormat8 = 8;
 /// What the cluster's id is made of.
 constexpr std::uint64_t kIdentityFormat = 1;
-constexpr std::size_t kMaxUserTokens = 6 + 3 * kMaxGrants;
+constexpr std::size_t kMaxUserTokens = 7 + 3 * kMaxGrants;
 /// What the largest valid topology unpacks to, value by value: it bounds the memory of hostile input.
-constexpr std::size_t kMaxTokens = 22 + kMaxNodes * 10 +
-                                   kMaxShards * (13 + 2 * kMaxReplicas + 3 * (kMaxReplicas + 1)) + 5 * 4 +
+constexpr std::size_t kMaxTokens = 24 + kMaxNodes * 10 +
+                                   kMaxShards * (14 + 2 * kMaxReplicas + 3 * (kMaxReplicas + 1)) + 5 * 4 +
                                    2 * kSlotCount * 4 + 1 + kMaxUsers * kMaxUserTokens + 1 + kMaxQuotas * 4;
 
 /// The fields that a shard's encoding and the cluster's id share.
@@ -106,9 +108,14 @@ void list_topology(auto& io, Is<Topology> auto& m, std::uint64_t format, bool ha
   io.array(m.shards.size());
   for (auto& shard : m.shards) io.elements(shard.writes_alone);
   io.elements(at_most(m.quotas, kMaxQuotas));
+  if (format < kFormat8) return;
+  io.array(m.shards.size());
+  for (auto& shard : m.shards) io.elements(shard.cut);
+  io.elements(m.is_rebuilt);
 }
 
 std::uint64_t format_of(const Topology& topology) {
+  if (topology.format_8) return kFormat8;
   if (topology.resilience) return kResilienceFormat;
   if (topology.transactions) return kTransactionsFormat;
   if (needs_extended_format(topology)) return kExtendedFormat;
@@ -118,6 +125,7 @@ std::uint64_t format_of(const Topology& topology) {
 
 /// Without the optional last field of format 2.
 std::size_t fields_of(std::uint64_t format) {
+  if (format == kFormat8) return 21;
   if (format == kResilienceFormat) return 19;
   return format == kFormatVersion ? 9 : format == kChangedFormat ? 13 : format == kUsersFormat ? 14 : 16;
 }
@@ -196,15 +204,16 @@ Result<Topology> decode_topology(std::string_view bytes) {
   const std::size_t fields = in.array();
   const std::uint64_t format = in.uint();
   if (!in.ok()) return malformed();
-  if (format < kFormatVersion || format > kResilienceFormat) {
+  if (format < kFormatVersion || format > kFormat8) {
     return Error{Errc::wrong_version, "topology format " + std::to_string(format) +
-                                          " is not supported; this release reads formats 2 to 7"};
+                                          " is not supported; this release reads formats 2 to 8"};
   }
   if (fields != fields_of(format) && (format != kFormatVersion || fields != 10)) return malformed();
 
   Topology topology;
   topology.transactions = format >= kTransactionsFormat;
   topology.resilience = format >= kResilienceFormat;
+  topology.format_8 = format >= kFormat8;
   FieldReader reader(in);
   list_topology(reader, topology, format, fields >= 10);
   if (!in.done() || format != format_of(topology)) return malformed();  // one topology has one encoding

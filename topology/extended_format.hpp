@@ -11,8 +11,16 @@ inline bool needs_extended_format(const Topology& topology) {
   return topology.transactions || topology.min_in_sync > 1 || has_zones(topology);
 }
 
+/// What 0.3.0 can read of it.
+inline void strip_format_8(Topology& topology) {
+  topology.format_8 = topology.is_rebuilt = false;
+  for (ShardInfo& shard : topology.shards) shard.cut = {};
+  for (User& user : topology.users) user.expires_at_s = 0;
+}
+
 /// What 0.2.0 can read of it.
 inline void strip_resilience(Topology& topology) {
+  strip_format_8(topology);
   topology.resilience = topology.allows_one_copy = false;
   topology.quotas.clear();
   for (ShardInfo& shard : topology.shards) shard.writes_alone = false;

@@ -39,7 +39,9 @@ Lineage lineage_of(const Topology& topology) {
   return lineage;
 }
 
-bool has_register_restarted(const Topology& topology) { return topology.version > kRegisterRestartGap; }
+bool has_register_restarted(const Topology& topology) {
+  return topology.format_8 ? topology.is_rebuilt : topology.version > kRegisterRestartGap;
+}
 
 bool share_a_keeper(const Lineage& one, const Lineage& other) {
   const auto has_same_folder = [](const Keeper& a, const Keeper& b) {

@@ -24,8 +24,8 @@ struct Lineage {
 
 Lineage lineage_of(const Topology& topology);
 
-/// Whether the register may have restarted after it lost its keepers. Judged by the version, which a restore
-/// raises too, so for advice only.
+/// Whether the register may have restarted after it lost its keepers. For advice only: before format 8 it is
+/// judged by the version, which an import raises too.
 bool has_register_restarted(const Topology& topology);
 
 /// Proves that both are the same cluster. membership_of() also accepts one that only may be.

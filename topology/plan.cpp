@@ -421,6 +421,13 @@ Planned enable_resilience(const Topology& topology) {
   return checked(topology, std::move(change));
 }
 
+Planned enable_all(const Topology& topology) {
+  if (topology.format_8) return Step{};
+  TopologyChange change = layout_of(topology);
+  change.layout->enables_format_8 = true;
+  return checked(topology, std::move(change));
+}
+
 /// Always 0 for a command that has a single step.
 std::size_t steps_done(const Topology& topology, const rpc::Control& command) {
   if (command.action == rpc::ControlAction::remove_node) {
@@ -503,6 +510,8 @@ std::string describe(const Topology& topology, const TopologyChange& change, std
   if (!change.layout) return "every shard begins a new epoch";
   if (change.layout->users) return "the users are updated";
   if (change.layout->quotas) return "the quotas are updated";
+  if (change.layout->enables_format_8)
+    return "all features are enabled, after which no node can be downgraded";
   if (change.layout->enables_resilience)
     return "shards with three copies need two for a write, and no node can be downgraded";
   if (change.layout->enables_transactions)
@@ -565,6 +574,8 @@ Planned next_step(const Topology& topology, const rpc::Control& command, const K
       return enable_transactions(topology);
     case rpc::ControlAction::enable_resilience:
       return enable_resilience(topology);
+    case rpc::ControlAction::enable_all:
+      return enable_all(topology);
     case rpc::ControlAction::set_quota:
     case rpc::ControlAction::remove_quota:
       return next_quota_step(topology, command);

@@ -74,6 +74,8 @@ struct ShardInfo {
   /// Format 7: G1 is suspended until a replica is in sync. Set by a forced promotion, or when a primary that
   /// was already alone gets its second replica.
   bool writes_alone = false;
+  /// Format 8: the latest epoch that may have begun without some acknowledged writes. 0: there was none.
+  Epoch cut{};
   bool operator==(const ShardInfo&) const = default;
 };
 
@@ -125,6 +127,10 @@ struct Topology {
   bool allows_one_copy = false;
   /// Ordered by prefix, and part of the layout. Requires `resilience`.
   std::vector<Quota> quotas{};
+  /// Every node runs 0.4.0 or later. Implies `resilience`. Never cleared.
+  bool format_8 = false;
+  /// Format 8: the register was rebuilt after most keepers were lost. Never cleared.
+  bool is_rebuilt = false;
 
   /// Commands have changed what the file said. Older releases cannot read such a topology.
   bool is_changed() const { return layout != 0 || placement != 0; }

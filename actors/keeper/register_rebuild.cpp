@@ -49,15 +49,18 @@ Topology RegisterActor::begun_anew(Effects& out) const {
   };
   first.transactions = first.transactions || all_read(compat::kAsksForTransactions);
   first.resilience = first.resilience || all_read(compat::kAsksForResilience);
+  first.format_8 = first.format_8 || all_read(compat::kAsksForFormat8);
   first.allows_one_copy = first.allows_one_copy && first.resilience;
   const TopologyPtr& newest = round_->newest() || file_->change == 0 ? round_->newest() : file_;
   if (newest) {
     first = successor_of(*newest, change);
     first.version += kRestartStep;
+    first.is_rebuilt = first.format_8;
     for (ShardInfo& shard : first.shards) {
       shard.in_sync.clear();
       shard.folders.clear();
       shard.epoch = Epoch{first.version};
+      if (first.format_8) shard.cut = shard.epoch;
       shard.change = change;
     }
     out.log(LogLevel::warning,

@@ -260,8 +260,12 @@ void list_fields(auto& io, Is<Grant> auto& m) {
   io(at_most(m.prefix, kMaxKeyBytes), at_most(m.access, Access::write));
 }
 void list_fields(auto& io, Is<User> auto& m) {
-  io(wire_name(m.name), at_most(m.role, UserRole::admin), at_most(m.grants, kMaxGrants),
-     at_most(m.token_hash, kTokenHashBytes), text_of_at_most(m.public_key, kCurveKeyBytes));
+  const auto fields = [&]() -> std::size_t { return m.expires_at_s == 0 ? 5 : 6; };
+  const std::size_t count = io.varying_array(fields());
+  io.elements(wire_name(m.name), at_most(m.role, UserRole::admin), at_most(m.grants, kMaxGrants),
+              at_most(m.token_hash, kTokenHashBytes), text_of_at_most(m.public_key, kCurveKeyBytes));
+  if (count == 6) io.elements(at_most(m.expires_at_s, kLatestExpiry));
+  io.require(count == fields());
 }
 
 }  // namespace dkv

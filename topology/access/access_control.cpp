@@ -46,7 +46,8 @@ constexpr std::array<std::string_view, static_cast<std::size_t>(rpc::kLastContro
     "enable resilience",
     "rebuild-keepers",
     "quota set",
-    "quota remove"};
+    "quota remove",
+    "enable"};
 static_assert(!kCommandNames.back().empty(), "every ControlAction needs a name");
 
 /// Arguments come from the network, and must not start a line of their own.
