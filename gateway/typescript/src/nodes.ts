@@ -35,7 +35,8 @@ export interface HttpRequest {
 
 export class Reply {
   /** `abort` ends a stream. Cancelling its body is not enough, because Bun then keeps the request open. */
-  constructor(readonly response: Response, readonly body: Uint8Array, readonly sent: Stopwatch, readonly abort: () => void) {}
+  constructor(readonly response: Response, readonly body: Uint8Array, readonly sent: Stopwatch, readonly abort: () => void,
+    readonly node: string) {}
 
   header(name: string): string | undefined {
     return this.response.headers.get(name) ?? undefined;
@@ -145,11 +146,11 @@ export class Nodes {
         const body = request.isStream && response.ok ? new Uint8Array() : await readBody(response, late);
         any.throwIfAborted(); // Bun ends the body of an aborted request without an error
         this.#failures.delete(node);
-        return new Reply(response, body, sent, abort);
+        return new Reply(response, body, sent, abort, node);
       });
     } catch (error) {
       signal?.throwIfAborted();
-      this.#failures.set(node, new Stopwatch());
+      this.avoid(node);
       if (late.signal.aborted) {
         this.#silences.get(node)?.abort(late.signal.reason);
         this.#silences.delete(node);
@@ -159,6 +160,11 @@ export class Nodes {
       late.stop();
       this.#uploadBytes -= bytes;
     }
+  }
+
+  /** Asks the node last for a while. */
+  avoid(node: string): void {
+    this.#failures.set(node, new Stopwatch());
   }
 
   async #isAlive(node: string, signal: AbortSignal): Promise<boolean> {

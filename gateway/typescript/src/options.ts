@@ -24,7 +24,7 @@ const OF_CALL = {
   scan: [...READ, ...RANGE, "reverse", "keysOnly", "pageSize", "delimiter"],
   count: [...READ, ...RANGE],
   deleteAll: [...WAIT, ...RANGE, "everything"],
-  watch: ["signal", "after", "initial", "keysOnly", "reconnectTimeoutMs"],
+  watch: ["signal", "after", "initial", "keysOnly", "progress", "reconnectTimeoutMs"],
   wait: WAIT,
   lease: ["signal"],
   lock: [...WAIT, "value", "ttlMs"],
