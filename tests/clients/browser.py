@@ -1,5 +1,6 @@
 """A headless Chromium: fetch() and EventSource of a page. browser.py URL"""
 
+import base64
 import http.client
 import json
 import subprocess
@@ -84,6 +85,17 @@ class Browser:
     def run(self, script: str, *arguments: Any) -> Any:
         """What the script gives to the function that is its last argument."""
         return self.tell("execute/async", {"script": script, "args": arguments})
+
+    def devtools(self, command: str, **parameters: Any) -> Any:
+        return self.tell("goog/cdp/execute", {"cmd": command, "params": parameters})
+
+    def resize(self, width: int, height: int) -> None:
+        """Sets the size of the page's area, in pixels."""
+        self.devtools("Emulation.setDeviceMetricsOverride", width=width, height=height, deviceScaleFactor=1, mobile=False)
+
+    def picture(self) -> bytes:
+        """What is visible, as a PNG file."""
+        return base64.b64decode(self.devtools("Page.captureScreenshot")["data"])
 
     def click(self, selector: str) -> bool:
         """False: the page has no such thing."""

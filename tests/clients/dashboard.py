@@ -18,6 +18,19 @@ SAME_ORIGIN_PUT = """
 const done = arguments[0];
 fetch("../v1/kv/by-fetch?forward=true", {method: "PUT", body: "v"}).then(response => done(response.status));
 """
+BARS = "arguments[1]([...document.querySelectorAll(`${arguments[0]} progress`)].map(bar => bar.position));"
+OVERFLOW = "const page = document.documentElement; arguments[0]([page.scrollWidth > page.clientWidth, page.scrollHeight > page.clientHeight]);"
+FAKE_WATCH = """
+const [heartbeatMs, done] = arguments;
+window.plainFetch ??= fetch;
+window.fetch = async (url, options) => {
+  if (!url.pathname.endsWith("/watch")) return plainFetch(url, options);
+  window.tokens = [...window.tokens ?? [], url.searchParams.get("after")];
+  const start = stream => window.send = text => stream.enqueue(new TextEncoder().encode(text));
+  return new Response(new ReadableStream({start}), {headers: {"X-Heartbeat-Ms": heartbeatMs}});
+};
+done();
+"""
 SHARDS_WITH_A_LOCK = """
 const done = arguments[0];
 Promise.all([import("./cluster/tables.js"), fetch("../v1/cluster").then(response => response.json())]).then(([tables, report]) => {
@@ -277,8 +290,9 @@ class Dashboard(unittest.TestCase):
         self.put_many({"du/a:1": "x" * 1018, "du/b/1": "x" * 2042, "du/b/2/x": "x" * 1016, "du/c": ""})
         nodes.eventually(lambda: self.cluster.cli("quota", "set", "du/b/", "1MiB", "--evict").returncode == 0, "the quota is set")
         self.addCleanup(self.cluster.cli, "quota", "remove", "du/b/")
-        self.visit("cluster")
+        self.visit("cluster/quotas")
         self.page.see("3.0 KiB of 1.0 MiB", "[aria-label=Quotas] [data-id='du/b/'] [data-label=Used]")
+        self.assertEqual(self.page.run(BARS, "[data-id='du/b/']"), [3 / 1024])
         self.visit("keys?prefix=du/")
         self.page.see_exactly(["a:", "b/", "c"], KEYS)
         self.page.act("css selector", "[name=usage]", "click", {})
@@ -287,15 +301,39 @@ class Dashboard(unittest.TestCase):
         self.page.see_exactly(["2 keys", "3.0 KiB", "1 key", "1.0 KiB", "4 B"], ".entries .size")
         self.page.see_exactly(["Quota 1.0 MiB, evicts"], ".entries .tag")
         self.page.see("4 keys, 4.0 KiB in all", ".list footer")
+        self.assertEqual(self.page.run(BARS, ".entries"), [3 / 1024, 1024 / 4100, 4 / 4100])
         self.page.press("b/")
         self.page.see_exactly(["1", "2/"], KEYS)
         self.page.see("Quota 1.0 MiB", ".list footer")
 
-    def test_resources_large_requests_and_the_busiest_keys(self) -> None:
-        self.visit("cluster")
-        for column, text in ("Disk", " free of "), ("Memory", "iB of "), ("CPU", "% of a core"):
-            self.page.see(text, f"[aria-label=Resources] [data-id=c] [data-label={column}]")
-        self.page.see("%", "[aria-label=Threads] [data-id='c/main'] [data-label=Busy]")
+    def test_the_overview_fits_one_screen_and_no_tab_is_wider_than_a_phone(self) -> None:
+        self.addCleanup(self.page.devtools, "Emulation.clearDeviceMetricsOverride")
+        self.page.resize(1280, 720)
+        for route in ("", "cluster", "cluster/unknown"):
+            self.visit(route)
+            self.page.see_exactly(["Overview"], ".tabs [aria-current]")
+            self.page.see("", "#diagnosis .banner")  # other tests may leave a notice
+            self.page.see("Reads", ".charts")
+            patiently(lambda: self.assertEqual(self.page.run(OVERFLOW), [False, False]))
+        self.page.resize(360, 640)
+        for tab, text in ("Nodes", "keepers reachable"), ("Shards", "Slot ring"), ("Traffic", "Busiest keys"), ("Quotas", "no quotas"):
+            self.page.press(tab)
+            self.page.see(text, "main")
+            self.assertNotIn("Throughput", self.page.texts("main")[0])
+            self.assertFalse(self.page.run(OVERFLOW)[0], tab)
+
+    def test_a_node_has_one_row_that_leads_to_its_threads(self) -> None:
+        self.visit("cluster/nodes")
+        for column, text in ("Disk", " free of "), ("Memory", "iB of "), ("CPU", "% of a core"), ("Busiest thread", "%"):
+            self.page.see(text, f"[aria-label=Nodes] [data-id=c] [data-label='{column}']")
+        self.assertEqual(self.page.texts("tbody tr td:first-child a"), ["a", "b", "c"])
+        self.page.press("c")
+        self.page.see("%", "[aria-label=Threads] [data-id=main] [data-label=Busy]")
+        self.visit("cluster/nodes?node=gone")
+        self.page.see("The cluster has no node gone")
+
+    def test_large_requests_and_the_busiest_keys(self) -> None:
+        self.visit("cluster/traffic")
         self.ask("PUT", b"<i>huge\n", b"x" * (2 << 20))
         self.page.see(r"<i>huge\x0a", "[aria-label='Slow and large requests'] [data-label=Key]")
         self.page.see("2.0 MiB", "[aria-label='Slow and large requests'] [data-label=Size]")
@@ -326,6 +364,22 @@ class Dashboard(unittest.TestCase):
         self.page.see_exactly(["changed"], "textarea")
         self.page.press("Watch live")
 
+    def test_a_watch_shows_what_it_cannot_reach_skips_no_event_and_leaves_a_silent_node(self) -> None:
+        def send(text: str) -> None:
+            patiently(lambda: self.page.run("arguments[1](send(arguments[0]));", text))
+
+        self.visit("keys?prefix=fake/")
+        self.addCleanup(self.page.tell, "refresh", {})
+        self.page.run(FAKE_WATCH, 60_000)
+        self.page.press("Watch live")
+        send("event: open\ndata: {}\nid: first\n\n:\nunreachable: s2\n\n")
+        self.page.see("Cannot reach s2", ".live")
+        send(":\n\n")
+        self.page.see("Watching", ".live")
+        self.page.run(FAKE_WATCH, 10)
+        send("event: put\ndata: {\nid: second\n\n")
+        patiently(lambda: self.assertEqual(self.page.run("arguments[0](tokens.slice(0, 3));"), [None, "first", "first"]))
+
     def test_any_page_behind_the_proxy_can_write_to_its_own_origin(self) -> None:
         self.visit("keys")
         patiently(lambda: self.assertIn(self.page.run(SAME_ORIGIN_PUT), (200, 201)))
@@ -337,7 +391,7 @@ class Dashboard(unittest.TestCase):
         self.page.see(" ago", ".tile:last-child")
 
     def test_transactions_and_locked_keys(self) -> None:
-        self.visit("cluster")
+        self.visit("cluster/shards")
         batch = json.dumps({"atomic": True, "operations": [{"op": "increment", "key": f"sum/{i}"} for i in range(20)]})
 
         def commits() -> int:
@@ -368,7 +422,7 @@ class Dashboard(unittest.TestCase):
         self.assertEqual(self.cluster.http("a", "POST", f"/v1/leases/{lease}").status, 410)
 
     def test_failovers(self) -> None:
-        self.visit("cluster")
+        self.visit("cluster/shards")
         self.page.see("Healthy", "#health")
         old = self.shard("s2")["primary"]
         new = {"b": "c", "c": "b"}[old]
@@ -380,8 +434,10 @@ class Dashboard(unittest.TestCase):
         self.cluster.kill(new)
         self.addCleanup(self.cluster.wait_healthy)
         self.addCleanup(self.cluster.start, new)
-        self.page.see("Unreachable", f"[aria-label=Nodes] [data-id={new}]")
         self.page.see(f"s2: {new} → {old}", "[aria-label='Recent failovers']")
+        self.page.press("Nodes")
+        self.page.see("Unreachable", f"[aria-label=Nodes] [data-id={new}]")
+        self.page.press("Overview")
         patiently(lambda: self.assertEqual(self.page.texts("#diagnosis .bad li"),
                                            json.loads(self.cluster.cli("status", "--json", "--timeout", "1").stdout)["problems"]))
         self.page.see("Degraded", "#health")
@@ -390,7 +446,7 @@ class Dashboard(unittest.TestCase):
         """At 1 MiB/s, it would take half a minute."""
         for part in range(4):
             self.put_many({f"large/{part}/{number}": "x" * 80_000 for number in range(100)})
-        self.visit("cluster")
+        self.visit("cluster/shards")
         nodes.eventually(lambda: self.cluster.http("a", "POST", "/v1/rebalance?limit=1").status == 200, "moves are limited")
 
         def is_moving() -> bool:
@@ -400,7 +456,9 @@ class Dashboard(unittest.TestCase):
         self.page.see("records copied", "[aria-label=Rebalance]")
         self.page.press("Pause")
         self.page.confirm("Pause")
+        self.page.press("Overview")
         self.page.see("Migration is paused", "#diagnosis")
+        self.page.press("Shards")
         self.page.see("→ s3", "[aria-label=Rebalance]")
         self.assertEqual(self.cluster.http("a", "GET", "/v1/topology").json()["move_rate"], 0)
         self.page.press("Resume")
@@ -416,12 +474,15 @@ class Dashboard(unittest.TestCase):
         cluster.wait_ready("a")
         self.addCleanup(self.page.open, "about:blank")
         self.assertEqual(cluster.http("a", "PUT", "/v1/kv/k", b"a value to damage").status, 201)
-        self.page.open(f"http://{cluster.hosts['a']}:8080/ui/#/cluster")
+        self.page.open(f"http://{cluster.hosts['a']}:8080/ui/#/cluster/nodes?node=a")
         self.page.see(" s ago", "[data-label='Last scrub']")
         cluster.damage_value("a", b"a value to damage")
         cluster.start("a")
-        self.page.see("s: damaged", "[data-label='Last scrub']")
+        self.page.see("Damaged", "[data-label='Last scrub']")
+        self.page.see("s: damaged", "[data-label='Primary of']")
+        self.page.press("Shards")
         self.page.see("Damaged", "[aria-label=Shards] [data-id=s]")
+        self.page.press("Overview")
         self.page.see("distrikv salvage DATA_DIR --shard s", "#diagnosis .bad code")
         self.page.see("Degraded", "#health")
 

@@ -32,7 +32,7 @@ function askForToken(main) {
         resolve(await getJson("v1/whoami"));
       } catch (error) {
         setToken(null);
-        patch(problem, banner("bad", statusOf(error) === 401 ? "The token is wrong, or has been revoked." : messageOf(error)));
+        patch(problem, banner("bad", statusOf(error) === 401 ? "The token is wrong, has expired, or has been revoked." : messageOf(error)));
         token.select();
       }
     };

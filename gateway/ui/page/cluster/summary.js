@@ -1,4 +1,4 @@
-// The top of the cluster view: health, totals and the diagnosis.
+// The overview of the cluster: health, totals and the diagnosis.
 
 import { badge, banner, h } from "../dom.js";
 import { compact, counted, duration, number, size } from "../format.js";
@@ -74,7 +74,9 @@ export function diagnosis(report) {
     findings.length > 0 &&
     h("div", { class: `banner ${tone}`, "data-id": tone }, h("b", {}, title),
       h("ul", {}, ...findings.map((finding) => h("li", {}, ...withCommands(finding)))));
+  const isWell = report.writable && report.problems.length + report.warnings.length + report.notices.length === 0;
   return [
+    isWell && banner("good", h("b", {}, "All is well. "), "There is nothing to do."),
     group("bad", counted(report.problems.length, "problem"), report.problems),
     group("warning", counted(report.warnings.length, "warning"), report.warnings),
     group("info", counted(report.notices.length, "notice"), report.notices),

@@ -1,35 +1,47 @@
-// The cluster view. Polls /v1/cluster while it is visible.
+// The cluster view and its tabs. Polls /v1/cluster while it is visible.
 
 import { getJson, messageOf, sleep, statusOf } from "../api.js";
 import { h, patch, placeholder } from "../dom.js";
 import { failoversCard, movesCard } from "./activity.js";
 import { Charts } from "./charts.js";
+import { nodeCards } from "./nodes.js";
 import { sampleOf } from "./rates.js";
 import { BusiestKeys, SlowRequests } from "./requests.js";
 import { ringCard } from "./ring.js";
 import { diagnosis, heading, outage, tiles } from "./summary.js";
-import { nodesCard, quotasCard, resourcesCard, shardsCard, threadsCard } from "./tables.js";
+import { quotasCard, shardsCard } from "./tables.js";
 
 const POLL_MS = 1000;
+/** By their names in the URL. The first is the default. */
+const TABS = new Map([["", "Overview"], ["nodes", "Nodes"], ["shards", "Shards"], ["traffic", "Traffic"], ["quotas", "Quotas"]]);
 
 /** @implements {View} */
 export class ClusterView {
   #status = h("div", {}, placeholder("Asking the nodes…"));
   #heading = h("div", { class: "heading" });
+  #tabs = h("nav", { class: "tabs", "aria-label": "Cluster" });
   #diagnosis = h("div", { class: "stack", id: "diagnosis" });
   #tiles = h("dl", { class: "tiles" });
   #charts = new Charts();
-  #details = h("div", { class: "stack" });
-  #content = h("div", { class: "stack", hidden: true }, this.#heading, this.#diagnosis, this.#tiles, this.#charts.element, this.#details);
+  #overview = h("div", { class: "overview" }, this.#diagnosis, this.#tiles, this.#charts.element);
+  #traffic = h("div", { class: "stack" });
+  #tables = h("div", { class: "stack" });
+  #content = h("div", { class: "stack", hidden: true }, this.#heading, this.#tabs, this.#overview, this.#traffic, this.#tables);
   element = h("div", { class: "stack" }, this.#status, this.#content);
 
   #isAdmin;
   #slow;
   #busiest = new BusiestKeys();
+  #tab = "";
+  /** @type {string | undefined} */
+  #node;
   /** @type {AbortController | undefined} */
   #polling;
   /** @type {ClusterReport | undefined} */
   #report;
+  /** @type {ClusterReport | undefined} The report before, for rates. */
+  #before;
+  #isStale = false;
   /** @type {Topology | undefined} */
   #topology;
 
@@ -37,10 +49,17 @@ export class ClusterView {
   constructor(account) {
     this.#isAdmin = account.role === "admin";
     this.#slow = new SlowRequests(this.#isAdmin);
-    this.#content.append(this.#slow.element, this.#busiest.element);
+    this.#traffic.append(this.#slow.element, this.#busiest.element);
   }
 
-  show() {
+  /** @param {import("../route.js").Route} route */
+  show({ tab, node }) {
+    this.#tab = TABS.has(tab) ? tab : "";
+    this.#node = node;
+    if (this.#report) {
+      this.#draw(this.#report);
+      this.#refreshTraffic(this.#report);
+    }
     if (this.#polling) return;
     this.#polling = new AbortController();
     this.#poll(this.#polling.signal);
@@ -67,37 +86,54 @@ export class ClusterView {
     /** @type {ClusterReport} */
     const report = await getJson("v1/cluster");
     if (this.#topology?.version !== report.topology_version) this.#topology = await getJson("v1/topology");
+    if (report.time_ms === this.#report?.time_ms && !this.#isStale) return;
     patch(this.#status);
-    this.#content.hidden = false;
-    this.#content.classList.remove("stale");
-    if (report.time_ms === this.#report?.time_ms) return;
-    this.#charts.add(sampleOf(this.#report ?? report, report));
+    this.#isStale = false;
+    [this.#before, this.#report] = [this.#report, report];
     this.#draw(report);
-    this.#report = report;
-    await Promise.all([this.#slow.refresh(report.time_ms), this.#busiest.refresh()]);
+    this.#charts.add(sampleOf(this.#before ?? report, report));
+    await this.#refreshTraffic(report);
+  }
+
+  /**
+   * These requests reach every node, so they are made only for a visible tab.
+   * @param {ClusterReport} report
+   */
+  async #refreshTraffic(report) {
+    if (this.#tab === "traffic") await Promise.all([this.#slow.refresh(report.time_ms), this.#busiest.refresh()]);
   }
 
   /** @param {unknown} error */
   #showFailure(error) {
     if (statusOf(error) === 429 && !this.#report) return; // the node is preparing its first report
     patch(this.#status, outage(messageOf(error), this.#report !== undefined));
-    patch(this.#heading, h("h1", {}, this.#report?.cluster));
-    this.#content.classList.add("stale");
-    if (this.#report) this.#report = { ...this.#report, time_ms: 0 }; // so that the next report is drawn
+    this.#isStale = true;
+    if (this.#report) this.#draw(this.#report);
   }
 
   /** @param {ClusterReport} report */
   #draw(report) {
     document.title = `${report.cluster} · distri-kv`;
-    patch(this.#heading, ...heading(report));
+    this.#content.hidden = false;
+    this.#content.classList.toggle("stale", this.#isStale);
+    this.#overview.hidden = this.#tab !== "";
+    this.#traffic.hidden = this.#tab !== "traffic";
+    patch(this.#heading, ...(this.#isStale ? [h("h1", {}, report.cluster)] : heading(report)));
+    patch(this.#tabs, ...[...TABS].map(([tab, title]) =>
+      h("a", { href: tab ? `#/cluster/${tab}` : "#/cluster", "aria-current": tab === this.#tab && "page" }, title)));
     patch(this.#diagnosis, ...diagnosis(report));
     patch(this.#tiles, ...tiles(report));
-    patch(this.#details,
+    patch(this.#tables, ...this.#cards(report));
+  }
+
+  /** @param {ClusterReport} report */
+  #cards(report) {
+    if (this.#tab === "nodes") return nodeCards(report, this.#before, this.#node);
+    if (this.#tab === "quotas") return [quotasCard(report)];
+    if (this.#tab !== "shards") return [];
+    return [
       h("div", { class: "layout" }, ringCard(report, this.#topology), shardsCard(report, this.#isAdmin)),
       h("div", { class: "pair" }, movesCard(report, this.#isAdmin), failoversCard(report)),
-      nodesCard(report),
-      resourcesCard(report, this.#report),
-      threadsCard(report, this.#report),
-      quotasCard(report));
+    ];
   }
 }

@@ -2,6 +2,7 @@
 
 import { messageOf } from "../api.js";
 import { showKey } from "../bytes.js";
+import { NEARLY_FULL } from "../cluster/tables.js";
 import { banner, button, h, icon, patch, placeholder } from "../dom.js";
 import { counted, duration, number, size } from "../format.js";
 import { keysLink } from "../route.js";
@@ -34,6 +35,16 @@ function moveFocus(event) {
   if (!next) return;
   event.preventDefault();
   next.querySelector("a")?.focus();
+}
+
+/**
+ * The used share of the entry's quota, or else its share of the list.
+ * @param {number} bytes @param {number} listedBytes @param {Quota | undefined} quota
+ */
+function usageBar(bytes, listedBytes, quota) {
+  const share = bytes / Math.max(quota?.max_bytes ?? listedBytes, 1);
+  const title = `${Math.round(100 * share)}% of ${quota ? "its quota" : "this prefix"}`;
+  return h("progress", { value: share, title, class: !!quota && (share > NEARLY_FULL && !quota.evicts ? "full" : "quota") });
 }
 
 export class KeyList {
@@ -168,7 +179,7 @@ export class KeyList {
       quotaTag(quota),
       keys !== undefined && h("span", { class: "size" }, counted(keys, "key")),
       bytes !== undefined && h("span", { class: "size" }, size(bytes)),
-      "bytes" in this.#page && h("progress", { value: (bytes ?? 0) / this.#page.bytes, "aria-hidden": "true" })));
+      "bytes" in this.#page && usageBar(bytes ?? 0, this.#page.bytes, quota)));
   }
 
   #draw() {

@@ -11,21 +11,28 @@ const KEPT_EVENTS = 50;
 /** However busy the keys are, the page is updated only this often. */
 const REDRAW_MS = 500;
 const RECONNECT_MS = 1000;
+/** A node that misses so many heartbeats counts as frozen. */
+const MISSED_HEARTBEATS = 3;
 
 /**
- * Yields the fields of each server-sent event.
+ * Yields the fields of each server-sent event and heartbeat. Ends if the heartbeats that the node has announced stop.
  * @param {Response} response
  */
 async function* eventsOf(response) {
   const reader = /** @type {ReadableStream<Uint8Array>} */ (response.body).getReader();
   const decoder = new TextDecoder();
+  const patienceMs = MISSED_HEARTBEATS * Number(response.headers.get("X-Heartbeat-Ms"));
+  const read = () => {
+    const timer = patienceMs > 0 ? setTimeout(() => reader.cancel(), patienceMs) : undefined;
+    return reader.read().finally(() => clearTimeout(timer));
+  };
   let unread = "";
-  for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+  for (let chunk = await read(); !chunk.done; chunk = await read()) {
     const blocks = (unread + decoder.decode(chunk.value, { stream: true })).split("\n\n");
     unread = blocks.pop() ?? "";
     for (const block of blocks) {
       const fields = block.split("\n").map((line) => /^(\w+): ?(.*)$/s.exec(line)?.slice(1) ?? ["", ""]);
-      yield /** @type {{event?: string, data?: string, id?: string}} */ (Object.fromEntries(fields));
+      yield /** @type {{event?: string, data?: string, id?: string, unreachable?: string}} */ (Object.fromEntries(fields));
     }
   }
 }
@@ -66,14 +73,24 @@ export class LiveFeed {
     /** @type {string | undefined} */
     let after;
     while (!signal.aborted) {
+      const ended = new AbortController();
+      const end = () => ended.abort();
+      signal.addEventListener("abort", end);
       try {
-        const response = await request("GET", "v1/watch", { prefix: this.prefix, keys_only: "true", after }, { signal });
-        for await (const { event, data, id } of eventsOf(response)) {
-          after = id ?? after;
+        const response = await request("GET", "v1/watch", { prefix: this.prefix, keys_only: "true", after }, { signal: ended.signal });
+        let isOpen = false;
+        for await (const { event, data, id, unreachable } of eventsOf(response)) {
           if (event) this.#take(event, JSON.parse(data ?? "{}"));
+          after = id ?? after;
+          isOpen ||= event === "open";
+          if (unreachable) this.#setState(badge("warning", `Cannot reach ${unreachable}`));
+          else if (event ? event === "open" : isOpen) this.#setState(badge("good", "Watching"));
         }
       } catch (error) {
         if ([400, 403].includes(statusOf(error) ?? 0)) return this.#setState(badge("bad", messageOf(error)));
+      } finally {
+        signal.removeEventListener("abort", end);
+        end();
       }
       this.#setState(badge("warning", "Reconnecting"));
       await sleep(RECONNECT_MS);
@@ -85,7 +102,6 @@ export class LiveFeed {
     const key = event === "put" || event === "delete" ? keyOfJson(data.key, data.key_b64) : undefined;
     this.#hasNews = true;
     this.#hasOpenKeyChanged ||= key === undefined || key === this.openKey || (!!this.openKey && lockedKeyOf(key) === this.openKey);
-    if (event === "open") this.#setState(badge("good", "Watching"));
     if (key === undefined && event !== "gap") return;
     this.#events.unshift({ time: Date.now(), event: data.expired ? "expired" : event, key, message: data.message });
     if (this.#events.length > KEPT_EVENTS) this.#events.pop();
