@@ -1,14 +1,17 @@
 """Adapts the manual, which is written in GitHub's Markdown for readers of the sources, to mkdocs."""
 
+import html
 import pathlib
-import posixpath
 import re
-import textwrap
 from typing import Any
 
+import pygments
+from pygments.formatters import HtmlFormatter
+from pygments.lexers import BashLexer
+
 FENCE = re.compile(r"(^```.*?^```$)", re.MULTILINE | re.DOTALL)
-FENCE_IN_LIST = re.compile(r"^ +```\w*\n(.*?)^ +```$", re.MULTILINE | re.DOTALL)
-LINK_TO_SOURCES = re.compile(r"!?\[([^]]*)]\((\.\./[^)#]*)[^)]*\)")
+COMMAND = re.compile(r"^\$ ((?:.*[\\|\[,]\n)*.*\n?)", re.MULTILINE)  # as tests/README.md defines it
+UNUSED_FILE = re.compile(r"assets/javascripts/(lunr|workers)/|.*\.map$|sitemap")
 
 
 def github_anchor(heading: str, separator: str) -> str:
@@ -24,30 +27,26 @@ def navigation(contents: str) -> list[Any]:
     return [{"Contents": "README.md"}, *groups]
 
 
-def name_source_file(link: re.Match[str]) -> str:
-    """The site has only the manual, so a link to any other file becomes its path."""
-    return f"{link[1]} (`{posixpath.normpath('gateway/docs/' + link[2])}` in the sources)"
-
-
-def adapt_prose(text: str) -> str:
-    """Python-Markdown needs four spaces to continue a list item, and has no fenced code in lists."""
-    text = re.sub(r"(?m)^ {2,3}", "    ", LINK_TO_SOURCES.sub(name_source_file, text))
-    return FENCE_IN_LIST.sub(lambda code: textwrap.indent(textwrap.dedent(code[1]), " " * 8), text)
+def format_console(source: str, *_: Any, **__: Any) -> str:
+    """Marks prompts and output, which the copy button leaves out. Pygments would take a command's second line for output."""
+    parts = [f'<span class="gp">$ </span>{pygments.highlight(part, BashLexer(), HtmlFormatter(nowrap=True))}' if index % 2
+             else f'<span class="go">{html.escape(part)}</span>' for index, part in enumerate(COMMAND.split(source))]
+    return f'<div class="highlight"><pre><code>{"".join(parts)}</code></pre></div>'
 
 
 def on_config(config: Any) -> None:
     config["nav"] = navigation(pathlib.Path(config["docs_dir"], "README.md").read_text(encoding="utf-8"))
+    config["theme"].static_templates.clear()  # 404.html and the sitemap need a public address
     config["mdx_configs"]["toc"]["slugify"] = github_anchor
+    console = {"name": "console", "class": "console", "format": format_console}
+    config["mdx_configs"]["pymdownx.superfences"] = {"custom_fences": [console]}
 
 
 def on_page_markdown(markdown: str, **_: Any) -> str:
-    return "".join(part if FENCE.match(part) else adapt_prose(part) for part in FENCE.split(markdown))
+    """Python-Markdown needs four spaces to continue a list item."""
+    return "".join(part if FENCE.match(part) else re.sub(r"(?m)^ {2,3}", "    ", part) for part in FENCE.split(markdown))
 
 
-def on_post_build(config: Any) -> None:
-    for sitemap in pathlib.Path(config["site_dir"]).glob("sitemap.*"):  # empty without a public address
-        sitemap.unlink()
-    # A page that is opened as a file may load a script, but may not fetch JSON.
-    index = pathlib.Path(config["site_dir"], "search/search_index.json")
-    index.with_name("index.js").write_text(f"const searchIndex = {index.read_text(encoding='utf-8')};\n", encoding="utf-8")
-    index.unlink()
+def on_files(files: Any, **_: Any) -> None:
+    for file in [file for file in files if UNUSED_FILE.match(file.src_uri)]:
+        files.remove(file)

@@ -2,14 +2,30 @@
 site_name: distri-kv
 docs_dir: ../../gateway/docs
 use_directory_urls: false  # links must work without a web server
-hooks: [hooks.py]
-plugins: [search]
+hooks: [hooks.py, linked_sources.py, search_index.py]
+plugins: [search]  # makes the theme show partials/search.html
 markdown_extensions:
   - sane_lists
+  - pymdownx.highlight
+  - pymdownx.superfences
   - toc: {permalink: "#", toc_depth: 3}
+extra_css: [distrikv-manual.css]
+extra_javascript: [search/index.js, search.js]
 
-# The themes of mkdocs load scripts from the internet, and their search does not work in pages that are opened as files.
+# Debian 12 has Material 8, and Debian 13 has Material 9.
 theme:
-  name: null
+  name: material
   custom_dir: theme
-  search_index_only: true
+  font: false  # they would come from the internet
+  favicon: icon.svg
+  logo: icon.svg
+  features: [content.code.copy, navigation.sections, navigation.footer]
+  palette:
+    - {media: "(prefers-color-scheme: light)", scheme: default, toggle: {icon: material/weather-night, name: Dark colors}}
+    - {media: "(prefers-color-scheme: dark)", scheme: slate, toggle: {icon: material/weather-sunny, name: Light colors}}
+
+extra:
+  # A search for one of these terms finds its section first. List terms that the section's title lacks.
+  search_terms:
+    http.html#time-to-live: [ttl, expire, expiration]
+    http.html#conditions: [compare and swap, compare and set, cas, optimistic locking]

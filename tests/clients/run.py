@@ -29,6 +29,7 @@ sys.path += [str(HERE.parent / "system"), str(HERE.parent / "bench"), str(HERE.p
 import nodes  # noqa: E402
 from browser import COOKIE, EVENTS, FETCH, FORM, IMAGE, NEW_LINES, TEXT, Browser  # noqa: E402
 from dashboard import Dashboard  # noqa: E402
+from manual_site import ManualSite  # noqa: E402
 from own_network import LAN, enter_own_network  # noqa: E402
 from proxy import Proxy  # noqa: E402
 from typescript_page import TypeScriptPage  # noqa: E402
@@ -452,7 +453,7 @@ class Secure(unittest.TestCase):
 
 def load_tests(loader: unittest.TestLoader, *_: object) -> unittest.TestSuite:
     """Not OnACluster itself."""
-    return unittest.TestSuite(map(loader.loadTestsFromTestCase, (Forwarding, Redirecting, Secure, Dashboard, TypeScriptPage)))
+    return unittest.TestSuite(map(loader.loadTestsFromTestCase, (Forwarding, Redirecting, Secure, Dashboard, ManualSite, TypeScriptPage)))
 
 
 if __name__ == "__main__":

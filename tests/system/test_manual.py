@@ -178,16 +178,19 @@ class Site(unittest.TestCase):
     def test_every_page_is_listed_searchable_and_works_offline(self) -> None:
         built = self.build()
         self.assertEqual((built.returncode, built.stderr), (0, ""))
-        pages = {path.name: path.read_text(encoding="utf-8") for path in self.out.glob("*.html")}
+        pages = {path: path.read_text(encoding="utf-8") for path in self.out.rglob("*.html")}
         index = (self.out / "search/index.js").read_text(encoding="utf-8")
         for name in (f"{path.stem}.html" for path in DOCS.glob("*.md") if path.stem != "README"):
-            self.assertTrue(f'<li><a href="{name}"' in pages["index.html"], f"the manual's README.md does not list {name}")
+            self.assertTrue(f'<a href="{name}" class="md-nav__link"' in pages[self.out / "index.html"],
+                            f"the manual's README.md does not list {name}")
             self.assertTrue(f'"{name}#' in index, f"{name} is not in the search index")
-        for name, html in pages.items():
-            self.assertEqual(re.findall(r"```.*|<p>\|.*", html), [], f"{name} has Markdown that was not rendered")
-            for file, anchor in re.findall(r'(?:src=|<link rel="stylesheet" href=|<a href=(?!"http))"([^"#]*)#?([^"]*)"', html):
-                self.assertTrue((self.out / (file or name)).is_file(), f"{name} needs {file}")
-                self.assertTrue(not anchor or f'id="{anchor}"' in pages[file or name], f"{name} links to {file}#{anchor}")
+        for path, html in pages.items():
+            self.assertEqual(re.findall(r"```.*|<p>\|.*", html), [], f"{path} has Markdown that was not rendered")
+            for file, anchor in set(re.findall(r'(?:src=|<link [^>]*href=|<a [^>]*href=(?!"http))"([^"#]*)#?([^"]*)"', html)):
+                target = pathlib.Path(os.path.normpath(path.parent / (file or path.name)))
+                self.assertTrue(target.is_relative_to(self.out) and target.is_file(), f"{path} needs {file}")
+                self.assertTrue(not anchor or f'id="{anchor}"' in pages[target], f"{path} links to {file}#{anchor}")
+        self.assertIn('<a href="sources/messages/index.html">wire protocol</a>', pages[self.out / "index.html"])
 
     def test_a_folder_with_other_files_is_refused(self) -> None:
         (self.out / "notes.txt").touch()

@@ -1,20 +1,19 @@
-// Searches the sections in the index of mkdocs. It matches text as typed, so options and names such as --log-retain are found.
+// Searches the sections that search_index.py lists. It matches text as typed, so options and names such as --log-retain are found.
 "use strict";
 
 const MAX_RESULTS = 30;
 const EXCERPT_LENGTH = 220;
-const query = document.getElementById("query");
-const results = document.getElementById("results");
+const TERM_SCORE = 1000;
+const query = document.getElementById("search-query");
+const results = document.getElementById("search-results");
+const isOpen = document.getElementById("__search");
 
-const pageTitles = new Map(searchIndex.docs.map((entry) => [entry.location, entry.title]));
-const sections = searchIndex.docs.filter((entry) => entry.location.includes("#")).map((entry) => {
-  const page = pageTitles.get(entry.location.split("#")[0]);
-  const title = page === entry.title ? page : `${page}: ${entry.title}`;
-  return { ...entry, title, lowerTitle: title.toLowerCase(), lowerText: entry.text.toLowerCase() };
-});
+const sections = searchIndex.map((section) =>
+  ({ ...section, lowerTitle: section.title.toLowerCase(), lowerText: [section.text, ...section.terms].join(" ").toLowerCase() }));
 
-// Returns 0 unless the section has every word. A match in a short title counts most, then repeated matches in the text.
+// Returns 0 unless the section has every word. One of its terms counts most, then a match in a short title, then matches in the text.
 function score(section, words) {
+  if (section.terms.includes(words.join(" ").replaceAll("-", " "))) return TERM_SCORE;
   const scores = words.map((word) => (section.lowerTitle.includes(word) ? 3 + 10 * word.length / section.title.length : 0) +
     Math.log(section.lowerText.split(word).length));
   return scores.includes(0) ? 0 : scores.reduce((sum, one) => sum + one) + (section.lowerText.includes(words.join(" ")) ? 2 : 0);
@@ -27,7 +26,7 @@ function element(tag, ...children) {
 }
 
 function excerpt(section, word) {
-  const at = section.lowerText.indexOf(word);
+  const at = section.text.toLowerCase().indexOf(word);
   if (at < 0) return [section.text.slice(0, EXCERPT_LENGTH), "…"];
   const start = section.text.lastIndexOf(" ", at - EXCERPT_LENGTH / 3) + 1;
   const end = at + word.length;
@@ -37,29 +36,32 @@ function excerpt(section, word) {
 
 function show() {
   const words = query.value.toLowerCase().split(/\s+/).filter(Boolean);
-  results.hidden = words.length === 0;
-  document.getElementById("page").hidden = !results.hidden;
-  if (results.hidden) return;
-  const found = sections.map((section) => ({ section, score: score(section, words) })).filter((one) => one.score > 0);
+  const found = words.length === 0 ? [] : sections.map((section) => ({ section, score: score(section, words) })).filter((one) => one.score > 0);
   found.sort((a, b) => b.score - a.score);
-  results.replaceChildren(element("h1", found.length ? "Search results" : "Nothing found"));
-  for (const { section } of found.slice(0, MAX_RESULTS)) {
-    const link = Object.assign(element("a", section.title), { href: section.location });
-    results.append(element("h3", link), element("p", ...excerpt(section, words[0])));
-  }
-  scrollTo(0, 0);
+  document.getElementById("search-count").textContent = words.length === 0 ? "Type to search the manual" : `Sections found: ${found.length}`;
+  results.replaceChildren(...found.slice(0, MAX_RESULTS).map(({ section }) => {
+    const link = element("a", element("b", section.title), element("p", ...excerpt(section, words[0])));
+    link.href = query.dataset.base + section.location;
+    return Object.assign(element("li", link), { className: "md-search-result__item" });
+  }));
 }
 
-query.addEventListener("input", show);
-query.addEventListener("keydown", (event) => {
-  if (event.key === "Enter" && !results.hidden) results.querySelector("a")?.click();
-});
-// A link may lead to a section of this page, which the results hide.
-document.addEventListener("click", (event) => {
-  if (!event.target.closest("a") || event.ctrlKey || event.metaKey) return;
-  query.value = "";
+function openSearch() {
+  isOpen.checked = true;
   show();
-});
+}
 
-const current = document.querySelector("nav [aria-current]");
-current?.closest("nav").scrollTo(0, current.offsetTop - innerHeight / 3);
+function closeSearch() {
+  isOpen.checked = false;
+  query.blur();
+}
+
+query.addEventListener("focus", openSearch);
+query.addEventListener("input", openSearch);
+query.addEventListener("keydown", (event) => event.key === "Escape" && closeSearch());
+query.form.addEventListener("submit", (event) => {
+  event.preventDefault();
+  results.querySelector("a")?.click();
+});
+isOpen.addEventListener("change", () => isOpen.checked && query.focus());
+results.addEventListener("click", (event) => event.ctrlKey || event.metaKey || closeSearch());
