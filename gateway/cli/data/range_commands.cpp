@@ -8,6 +8,7 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/call_settings.hpp"
+#include "gateway/cli/data/folder_export.hpp"
 #include "gateway/cli/data/leased_keys.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/data/record_format.hpp"
@@ -221,41 +222,59 @@ class DelAllCommand final : public Command {
 class ExportCommand final : public Command {
  public:
   Help help() const override {
-    return {.name = "export",
-            .summary = "Write records to stdout in a format that import reads",
-            .details = "Keys that have a lease are skipped, because a copy would outlive their owner.",
-            .examples =
-                "distrikv export user/ >users.jsonl\n"
-                "distrikv export --format msgpack >all.msgpack\n",
-            .exit_codes = kRangeExitCodes};
+    return {
+        .name = "export",
+        .summary = "Write records to stdout in a format that import reads",
+        .details =
+            "The export is not one moment of the cluster: it may have a part of a transaction that runs "
+            "meanwhile. Keys that have a lease are skipped, because a copy would outlive their owner. With "
+            "--data, it needs no cluster, and prints what those files hold, which may be out of date.",
+        .examples =
+            "distrikv export user/ >users.jsonl\n"
+            "distrikv export --format msgpack >all.msgpack\n"
+            "distrikv export --data /var/lib/distrikv/kept-main-1 >old.jsonl\n",
+        .exit_codes =
+            "0 success, 1 the files of --data are damaged and the output is incomplete, 2 usage error, "
+            "3 cluster unavailable"};
   }
 
   void declare(Usage& usage) override {
     declare_range(usage, range_);
     usage.choice("--format", format_, {{"json", Format::json}, {"msgpack", Format::msgpack}},
                  "JSON Lines (the default), or msgpack, which is smaller and faster");
+    usage.option("--data", "DIR", data_, "Read the data folder of a stopped node, or one copy's folder")
+        .not_empty();
+    usage.option("--scratch", "DIR", scratch_, "With --data: the folder for a temporary copy of a shard");
   }
 
   Result<int> run(const GlobalOptions& options) override {
     const bool is_terminal = isatty(STDOUT_FILENO) != 0;
     if (is_terminal && format_ == Format::msgpack)
       return Error{Errc::bad_request, "msgpack is binary; redirect stdout to a file or a pipe"};
+    ProgressMeter progress("Exporting", ProgressMeter::Unit::records);
+    std::string buffer;
+    const auto write = [&](const ScanResult& page) {
+      for (const rpc::ScanItem& item : page.items) {
+        if (format_ == Format::msgpack) {
+          append_packed(buffer, item);
+        } else {
+          append_json_line(buffer, item, false);
+        }
+      }
+      progress.add(page.items.size());
+      if (is_terminal) buffer = escape_json_controls(buffer);
+      return write_page(buffer);
+    };
+    if (!data_.empty()) {
+      const auto done = export_folder(data_, range_, scratch_, write);
+      progress.clear();
+      if (!done) return done.error();
+      for (const std::string& warning : done->warnings) warn(warning);
+      warn_of_skipped_leases(done->leased);
+      return done->is_complete ? kOk : kProblems;
+    }
     range_.limit = kMaxScanItems;
     return settings_.with_client(options, [&](Client& client, const CallOptions&) -> Result<int> {
-      ProgressMeter progress("Exporting", ProgressMeter::Unit::records);
-      std::string buffer;
-      const auto write = [&](const ScanResult& page) {
-        for (const rpc::ScanItem& item : page.items) {
-          if (format_ == Format::msgpack) {
-            append_packed(buffer, item);
-          } else {
-            append_json_line(buffer, item, false);
-          }
-        }
-        progress.add(page.items.size());
-        if (is_terminal) buffer = escape_json_controls(buffer);
-        return write_page(buffer);
-      };
       KeyGroup leased;
       const auto scan = [&](const ScanOptions& next) -> Result<ScanResult> {
         auto page = client.scan(next);
@@ -275,6 +294,8 @@ class ExportCommand final : public Command {
  private:
   ScanOptions range_;
   Format format_ = Format::json;
+  std::string data_;
+  std::string scratch_;
   CallSettings settings_;
 };
 

@@ -1,0 +1,204 @@
+#include "gateway/cli/data/folder_export.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <cstring>
+#include <filesystem>
+#include <optional>
+#include <set>
+#include <utility>
+
+#include "actors/log/log_segment.hpp"
+#include "actors/runtime/posix_disk.hpp"
+#include "actors/runtime/time.hpp"
+#include "gateway/cli/restore/lmdb_scratch.hpp"
+#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/node/folder/saved_state.hpp"
+#include "gateway/salvage/copy_remains.hpp"
+#include "messages/reserved/leases.hpp"
+#include "messages/reserved/transactions.hpp"
+#include "messages/reserved/values.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+constexpr std::size_t kFolderPageBytes = std::size_t{64} << 10;
+
+/// Precedes each value in the scratch map. A deleted key has no bytes at all.
+struct ScratchHeader {
+  Position version;
+  std::uint64_t expires_ms;
+};
+
+std::string to_scratch(const dkv::Record& record) {
+  if (record.removed) return {};
+  const ScratchHeader header{record.version, record.expires_ms};
+  return std::string(reinterpret_cast<const char*>(&header), sizeof(header)).append(record.value);
+}
+
+dkv::Record from_scratch(std::string_view bytes) {
+  if (bytes.empty()) return {{}, true, {}};
+  ScratchHeader header{};
+  std::memcpy(&header, bytes.data(), sizeof(header));
+  return {header.version, false, bytes.substr(sizeof(header)), header.expires_ms};
+}
+
+bool holds_copy(const std::filesystem::path& folder) {
+  std::error_code code;
+  if (std::filesystem::exists(folder / "store/data.mdb", code)) return true;
+  const auto files = PosixDisk(folder, PosixDisk::Access::read_only).list();
+  return files &&
+         std::ranges::any_of(*files, [](const std::string& name) { return segment_number(name) != 0; });
+}
+
+class FolderExporter {
+ public:
+  FolderExporter(const ScanOptions& range, std::filesystem::path scratch_folder, const TakePage& take)
+      : range_(range), scratch_folder_(std::move(scratch_folder)), take_(take) {}
+
+  /// `topology`, which may be null, is the last one that the copy's node has saved.
+  Result<void> export_copy(const std::filesystem::path& folder, const Topology* topology) {
+    const auto scratch = make_lmdb_scratch(scratch_folder_);
+    if (!scratch) return scratch.error();
+    Result<void> stored;
+    const auto copy = CopyRemains::read(folder, [&](std::string_view key, const dkv::Record& record) {
+      if (stored && is_needed(key)) stored = (*scratch)->put(key, to_scratch(record));
+    });
+    if (!copy || !stored) return copy ? stored.error() : copy.error();
+    note_damage(*copy);
+    // A migration leaves records of other shards for a while. The slots change only with the epoch.
+    const ShardInfo* shard =
+        topology != nullptr && copy->log.shard() ? topology->find_shard(*copy->log.shard()) : nullptr;
+    const bool knows_slots = shard != nullptr && shard->epoch == copy->end().epoch;
+    std::uint64_t undecided = 0;
+    auto done = (*scratch)->for_each([&](std::string_view key, std::string_view bytes) -> Result<void> {
+      const dkv::Record record = from_scratch(bytes);
+      if (record.removed) return {};
+      if (record_kind(key) == RecordKind::intent) {
+        const auto intent = decode_intent(record.value);
+        if (!intent || !intent->is_receipt()) ++undecided;
+      }
+      if (is_reserved(key) || (knows_slots && !topology->owns(shard->id, key))) return {};
+      return add(key, record, **scratch);
+    });
+    if (undecided > 0)
+      result.warnings.push_back(
+          folder.string() + ": left out the writes of unfinished transactions: " + std::to_string(undecided));
+    return done ? flush() : done;
+  }
+
+  FolderExport result;
+
+ private:
+  bool is_needed(std::string_view key) const {
+    const RecordKind kind = record_kind(key);
+    if (kind != RecordKind::user)
+      return kind == RecordKind::content_type || kind == RecordKind::marker || kind == RecordKind::intent;
+    return key.starts_with(range_.prefix) && key >= range_.start && (range_.end.empty() || key < range_.end);
+  }
+
+  void note_damage(const CopyRemains& copy) {
+    const auto lacks = [&](const char* what) {
+      result.is_complete = false;
+      result.warnings.push_back(copy.folder + ": " + what);
+    };
+    if (copy.store.is_partial) lacks("records are missing, because this copy was still being filled");
+    if (!copy.lost_ranges().empty()) lacks("records are missing, because the store is damaged");
+    if (!copy.lost_events.empty())
+      lacks("some records may be missing or out of date, because the log is damaged");
+  }
+
+  Result<void> add(std::string_view key, const dkv::Record& record, backup::Scratch& scratch) {
+    if (record.expires_ms != 0 && record.expires_ms <= now_ms_) return {};
+    const std::uint16_t slot = slot_of(key).value;
+    const auto stored_marker = scratch.get(marker_key(slot, key));
+    const auto stored_type = scratch.get(type_key(slot, key));
+    if (!stored_marker || !stored_type) return stored_marker ? stored_type.error() : stored_marker.error();
+    const dkv::Record marker = from_scratch(stored_marker->value_or(""));
+    if (!marker.removed && is_marker_of(marker.version, record.version)) {
+      result.leased.add(key);
+      return {};
+    }
+    rpc::ScanItem item{std::string(key), record.version, std::string(record.value)};
+    if (record.expires_ms != 0) item.ttl_ms = record.expires_ms - now_ms_;
+    const dkv::Record type = from_scratch(stored_type->value_or(""));
+    if (!type.removed && is_type_of(type.version, record.version)) item.content_type = type.value;
+    page_.items.push_back(std::move(item));
+    page_bytes_ += key.size() + record.value.size();
+    return page_bytes_ < kFolderPageBytes ? Result<void>{} : flush();
+  }
+
+  Result<void> flush() {
+    page_bytes_ = 0;
+    if (take_(std::exchange(page_, {}))) return {};
+    return Error{Errc::aborted, {}};
+  }
+
+  const ScanOptions& range_;
+  std::filesystem::path scratch_folder_;
+  const TakePage& take_;
+  ScanResult page_;
+  std::size_t page_bytes_ = 0;
+  std::uint64_t now_ms_ = dkv::in_ms(std::chrono::system_clock::now().time_since_epoch());
+};
+
+/// False for a copy that was set aside.
+bool is_current_copy(const std::filesystem::path& folder) {
+  return folder.filename().string().starts_with("shard-");
+}
+
+/// `folder` itself if it is a copy, or else its current copies. The warnings name the others.
+Result<std::set<std::filesystem::path>> find_copies(const std::filesystem::path& folder,
+                                                    std::vector<std::string>& warnings) {
+  if (holds_copy(folder)) return std::set{folder};
+  std::set<std::filesystem::path> copies;
+  std::error_code code;
+  for (std::filesystem::directory_iterator entry(folder, code), end; !code && entry != end;
+       entry.increment(code)) {
+    if (!holds_copy(entry->path())) continue;
+    if (is_current_copy(entry->path())) {
+      copies.insert(entry->path());
+    } else {
+      warnings.push_back("left out an old copy. To read it, run: distrikv export --data " +
+                         entry->path().string());
+    }
+  }
+  if (code) return Error{Errc::bad_request, system_error(code.value(), "cannot list folder", folder).message};
+  if (copies.empty() && !DataFolder::is_taken(folder))
+    return Error{Errc::bad_request, folder.string() + " is neither a data folder nor the folder of a copy"};
+  if (copies.empty()) warnings.push_back(folder.string() + " holds no current copy of a shard");
+  return copies;
+}
+
+}  // namespace
+
+Result<FolderExport> export_folder(const std::string& path, const ScanOptions& range,
+                                   const std::string& scratch_folder, const TakePage& take) {
+  FolderExporter exporter(range, scratch_folder.empty() ? default_scratch_folder().string() : scratch_folder,
+                          take);
+  std::error_code code;
+  std::filesystem::path folder = std::filesystem::absolute(path, code).lexically_normal();
+  if (!folder.has_filename()) folder = folder.parent_path();
+  // A running node changes its current copies, but not the old ones.
+  const std::filesystem::path data =
+      is_current_copy(folder) && holds_copy(folder) ? folder.parent_path() : folder;
+  std::optional<DataFolder> lock;
+  if (DataFolder::is_taken(data)) {
+    auto locked = DataFolder::inspect(data);
+    if (!locked) return locked.error();
+    lock.emplace(std::move(*locked));
+  }
+  const auto copies = find_copies(folder, exporter.result.warnings);
+  if (!copies) return copies.error();
+  const auto saved = read_saved_state(data);
+  for (const std::filesystem::path& copy : *copies) {
+    const auto done = exporter.export_copy(copy, saved ? saved->chosen.get() : nullptr);
+    if (done) continue;
+    if (done.error().code == Errc::aborted) break;
+    return done.error();
+  }
+  return std::move(exporter.result);
+}
+
+}  // namespace dkv::cli
