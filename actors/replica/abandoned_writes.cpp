@@ -1,21 +1,13 @@
 #include "actors/replica/abandoned_writes.hpp"
 
 #include "actors/snapshot/chunk.hpp"
-#include "topology/era.hpp"
-#include "topology/lineage.hpp"
-#include "topology/raise.hpp"
+#include "topology/cut.hpp"
 
 namespace dkv {
 
 namespace {
 // Each attempt may fill the disk for a moment.
 constexpr Duration kSetAsideRetry = 10s;
-
-/// Whether `own` may be of a rebuilt register, and `primary` of the one that it replaced. That one wins on
-/// its return only if its epochs were raised meanwhile, and it still names this folder.
-bool may_be_overruled(Epoch own, Epoch primary) {
-  return own.value >= kRestartStep && is_raised(primary.value) && primary.value > own.value + kEpochsPerEra;
-}
 }  // namespace
 
 AbandonedWrites::Verdict AbandonedWrites::judge(const Range& range, Epoch epoch) const {

@@ -159,6 +159,11 @@ Result<void> PosixFile::write(std::uint64_t offset, const std::vector<std::strin
 Result<void> PosixFile::sync() {
   // Not repeated after EINTR or anything else: after a failure nothing may be assumed.
   if (::fdatasync(descriptor_.get()) != 0) return not_synced(errno, path_);
+  // Not fstat(): asking for the timestamps makes newer kernels update them with every write.
+  struct statx about {};
+  if (::statx(descriptor_.get(), "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, STATX_NLINK, &about) == 0 &&
+      (about.stx_mask & STATX_NLINK) != 0 && about.stx_nlink == 0)
+    return Error{Errc::io_error, "cannot sync " + path_ + ": the file was deleted"};
   return {};
 }
 

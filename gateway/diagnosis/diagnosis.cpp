@@ -59,7 +59,7 @@ std::string given_up_warning(const Topology& topology, NodeId node) {
                   [&](const ShardInfo& shard) { return folder_of(shard, node) != nullptr; });
   if (is_registered || !has_register_restarted(topology)) return {};
   return " If it was given up (--give-up-missing), never start it with its old data folder: use an empty "
-         "one.";
+         "one. Keep the old one, which may hold lost writes: distrikv export --data reads it.";
 }
 
 void add_node_problems(const ClusterView& view, const Answer& answer, Findings& problems) {

@@ -50,9 +50,9 @@ bool Layout::follow(TimePoint now) {
   }
   const bool is_saved = save(*topology);
   if (topology->find_node(self_) == nullptr) return false;
-  // Also on a full disk, where this makes room.
+  // Also on a full disk, where FormerCopies then makes room.
   end_copies(*topology, now);
-  if (may_have_unused_folders_) delete_unused_folders(*topology);
+  if (may_have_unused_folders_) set_unused_folders_aside(*topology);
   if (is_saved) start_copies(*topology);  // no copy begins that the next process would not know of
   return true;
 }
@@ -62,9 +62,8 @@ void Layout::suspend(ShardId id) {
   may_have_unused_folders_ = true;  // the copy may be removed before it starts again
 }
 
-/// Those of copies that were removed while the node was down, or could not be deleted before.
-void Layout::delete_unused_folders(const Topology& topology) {
-  data_.finish_removals();
+/// Those of copies that were removed while the node was down, or could not be renamed before.
+void Layout::set_unused_folders_aside(const Topology& topology) {
   const auto names = data_.shard_names();
   if (!names) return actions_.warn(names.error().message);
   may_have_unused_folders_ = false;
@@ -78,8 +77,8 @@ void Layout::delete_unused_folders(const Topology& topology) {
       const auto logged = logged_shard(data_, name);
       if (!logged || topology.find_shard(*logged) != nullptr) continue;
     }
-    if (auto removed = data_.remove_shard(name); !removed) {
-      actions_.warn(removed.error().message);
+    if (auto aside = data_.set_aside(name, DataFolder::kFormerPrefix); !aside) {
+      actions_.warn(aside.error().message);
       may_have_unused_folders_ = true;
     }
   }
@@ -120,7 +119,7 @@ void Layout::end_copies(const Topology& topology, TimePoint now) {
     }
     actions_.end(at->first, at->second.shard);
     // At once, because a new shard of the same name may be waiting for the folder. A failure is retried.
-    if (!data_.remove_shard(at->second.shard)) may_have_unused_folders_ = true;
+    if (!data_.set_aside(at->second.shard, DataFolder::kFormerPrefix)) may_have_unused_folders_ = true;
     at = copies_.erase(at);
   }
 }

@@ -1,6 +1,6 @@
 // How a node follows a layout that commands change: it remembers the newest topology, so that its next
 // process begins with that, starts the copies that it is given, and ends, some seconds later, those that are
-// taken away.
+// taken away. It leaves their folders to FormerCopies.
 #pragma once
 
 #include <functional>
@@ -41,7 +41,7 @@ class Layout {
   void start_copies(const Topology& topology);
   void end_copies(const Topology& topology, TimePoint now);
   bool runs_copy_named(const std::string& shard) const;
-  void delete_unused_folders(const Topology& topology);
+  void set_unused_folders_aside(const Topology& topology);
 
   const DataFolder& data_;
   NodeId self_;

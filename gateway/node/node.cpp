@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <atomic>
 #include <chrono>
+#include <cstdlib>
 #include <mutex>
 #include <optional>
 #include <thread>
@@ -22,11 +23,13 @@
 #include "gateway/node/copy_placement.hpp"
 #include "gateway/node/folder/clock_files.hpp"
 #include "gateway/node/folder/data_folder.hpp"
+#include "gateway/node/folder/files_in_use.hpp"
 #include "gateway/node/folder/folder_files.hpp"
 #include "gateway/node/folder/history_files.hpp"
 #include "gateway/node/folder/known_identity.hpp"
 #include "gateway/node/folder/saved_state.hpp"
 #include "gateway/node/folder/set_aside_folder.hpp"
+#include "gateway/node/former_copies.hpp"
 #include "gateway/node/layout.hpp"
 #include "gateway/node/memory/memory_budget.hpp"
 #include "gateway/node/metrics.hpp"
@@ -208,6 +211,7 @@ class RunningNode final : public Node {
   }
 
   ~RunningNode() override {
+    exit_if_files_are_lost();
     world_.announce_stop();
     if (!failed_) data_.forget_crashes();
     // The world after HTTP, so that what came in through HTTP is still answered.
@@ -225,6 +229,7 @@ class RunningNode final : public Node {
   }
 
   State tend() override {
+    exit_if_files_are_lost();
     save_identity();
     if (is_outdated_by(introduced(), false)) return State::outdated;
     if (!setup_.security.reload()) {
@@ -244,6 +249,7 @@ class RunningNode final : public Node {
     set_aside_.collect();
     repairs_.tend(std::chrono::system_clock::now());
     if (!layout_.follow(runtime::boot_now())) return State::removed;
+    former_copies_.tend(runtime::boot_now());
     const auto status = this->status();
     if (!status) return State::serves;
     if (has_lost_its_cluster(status->isolated)) return State::outdated;
@@ -264,6 +270,14 @@ class RunningNode final : public Node {
   }
 
  private:
+  /// An orderly stop would write new files, and the next start would refuse a folder that has only those.
+  void exit_if_files_are_lost() const {
+    const auto lost = in_use_.find_lost();
+    if (!lost) return;
+    setup_.log(LogLevel::error, *lost + " was deleted or moved while the node was running; exiting");
+    std::_Exit(EXIT_FAILURE);
+  }
+
   /// Nothing while the actors are too busy to give one.
   std::optional<NodeStatus> status(bool with_usage = false) {
     rpc::Request request;
@@ -480,6 +494,7 @@ class RunningNode final : public Node {
       actors.push_back({self_.id, role, id});
     world_.retire(actors);
     set_aside_.collect();
+    in_use_.remove(store_file(name));
     repairs_.forget(id);
     recovery_.on_ended(id, runtime::boot_now());
     memory_.remove_copy(id);
@@ -515,11 +530,16 @@ class RunningNode final : public Node {
     return data_.shard_paths(shard.name).log + "/clock";
   }
 
+  std::string store_file(const std::string& shard) const {
+    return data_.shard_paths(shard).store + "/data.mdb";
+  }
+
   Result<MemberStorage> open_storage(const ShardInfo& shard) {
     recovery_.watch(shard);
     auto storage =
         open_shard_storage(data_, shard, setup_.log, {.transaction_bytes = memory_.transaction_bytes()});
     if (!storage) return recovery_.on_open_failed(shard, storage.error());
+    in_use_.add(store_file(shard.name));
     storage->history = histories_.open(data_.shard_paths(shard.name).log);
     const auto syncs = std::make_shared<CopyLatency>(setup_.options.slow.slow);
     options_.measures->of(shard.name)->show_latency({}, syncs);
@@ -571,6 +591,7 @@ class RunningNode final : public Node {
         [this](const ShardInfo& shard) { return open_storage(shard); },
         [this] { return open_keeper(data_); });
     if (!actors) return actors.error();
+    in_use_.add(data_.path() + "/" + DataFolder::kKeeperFolder);
     for (PlacedActor& one : *actors) world_.spawn(one.thread, one.address, std::move(one.actor));
     return {};
   }
@@ -583,6 +604,7 @@ class RunningNode final : public Node {
   CopyPlacement placement_{options_.threads, *setup_.first.topology, self_.id};
   DataFolder data_;
   SetAsideFolder set_aside_{data_, [this](const std::string& text) { setup_.log(LogLevel::warning, text); }};
+  FilesInUse in_use_;
   KnownIdentity identity_;
   ClockFiles clocks_;
   HistoryFiles histories_;
@@ -602,6 +624,7 @@ class RunningNode final : public Node {
   ZmqWorld world_;
   Coordinator coordinator_;
   ClusterMonitor monitor_;
+  FormerCopies former_copies_{data_, coordinator_.node_client_options(), setup_.log};
   std::optional<ForeignNodes> foreign_;
   std::optional<HttpServer> http_;
   const double began_ =

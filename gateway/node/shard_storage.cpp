@@ -6,6 +6,7 @@
 #include "actors/log/log_segment.hpp"
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
+#include "gateway/node/folder/delete_copy.hpp"
 #include "gateway/node/folder/small_file.hpp"
 
 namespace dkv {
@@ -59,7 +60,7 @@ Result<MemberStorage> open(const DataFolder& data, const ShardInfo& shard,
   const auto missing = missing_part(data.shard_paths(shard.name), shard.id);
   if (!missing) return missing.error();
   if (!missing->empty() && holds_only_incarnation(data.shard_paths(shard.name).log)) {
-    if (auto removed = data.remove_shard(shard.name); !removed) return removed.error();
+    if (auto deleted = delete_copy(data.shard_paths(shard.name).log); !deleted) return deleted.error();
     say(LogLevel::warning, "shard " + shard.name + ": its folder has no log and no store; it restarts empty");
   } else if (!missing->empty()) {
     const auto aside = data.set_aside(shard.name);
@@ -94,7 +95,7 @@ Result<MemberStorage> open_shard_storage(const DataFolder& data, const ShardInfo
     return open(data, shard, say, options);
   }
   // Another shard had this one's name, and was removed while this node was away.
-  if (auto removed = data.remove_shard(shard.name); !removed) return removed.error();
+  if (auto aside = data.set_aside(shard.name, DataFolder::kFormerPrefix); !aside) return aside.error();
   return open(data, shard, say, options);
 }
 

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/actors/conversation.hpp"
+#include "topology/cut.hpp"
 
 namespace dkv {
 namespace {
@@ -41,6 +42,31 @@ TEST_F(Change, MakesTheNextVersionAndKeepsTheEpochUnlessThePrimaryBeginsOne) {
   EXPECT_EQ(next->shards[0].change, 80U);
   EXPECT_EQ(next->shards[0].epoch, Epoch{5});
   EXPECT_EQ(next->shards[0].in_sync, std::vector<NodeId>{kReplicaNode});
+}
+
+TEST_F(Change, ACutIsRememberedThroughLaterEpochs) {
+  first_.transactions = first_.resilience = first_.format_8 = true;
+  TopologyChange start = change();
+  start.shards[0].begins_epoch = true;
+  EXPECT_FALSE(may_hold_lost_writes(*made(start), kShard, Epoch{5}));
+  start.shards[0].cuts_history = true;
+  first_ = *made(start);
+  first_ = *made({90, {{80, first_.shards[0], true}}});
+  ASSERT_EQ(first_.shards[0].epoch, Epoch{9});
+  for (const ShardId shard : {kShard, ShardId{99}}) {  // the second has been removed
+    EXPECT_TRUE(may_hold_lost_writes(first_, shard, Epoch{5}));
+    EXPECT_FALSE(may_hold_lost_writes(first_, shard, Epoch{8}));
+  }
+  EXPECT_TRUE(may_hold_lost_writes(first_, kShard, Epoch{10})) << "the register has forgotten that epoch";
+}
+
+TEST_F(Change, EnablingFormat8DistrustsEarlierEpochs) {
+  TopologyChange enable{80, {}};
+  enable.layout = LayoutEdit{.nodes = first_.nodes, .seats = {}, .enables_format_8 = true};
+  const auto next = made(enable);
+  ASSERT_TRUE(next);
+  EXPECT_TRUE(may_hold_lost_writes(*next, kShard, Epoch{4}));
+  EXPECT_FALSE(may_hold_lost_writes(*next, kShard, Epoch{5}));
 }
 
 TEST_F(Change, AStartOfThePrimaryIsAnEpoch) {

@@ -17,6 +17,7 @@
 
 #include "actors/runtime/posix_disk.hpp"
 #include "gateway/node/folder/ballast.hpp"
+#include "gateway/node/folder/delete_copy.hpp"
 #include "gateway/node/folder/small_file.hpp"
 
 namespace dkv {
@@ -26,7 +27,6 @@ namespace {
 constexpr std::uint64_t kFormat = 2;
 constexpr std::string_view kShardPrefix = "shard-";
 constexpr const char* kLockFile = "lock";
-constexpr std::string_view kRemovedPrefix = "removed-";
 /// In the root of every ext4 volume.
 constexpr const char* kLostAndFound = "lost+found";
 constexpr const char* kStartsFile = "starts";
@@ -213,6 +213,7 @@ Result<DataFolder> DataFolder::take(const std::string& wanted_path, const std::s
   if (!locked) return locked.error();
   DataFolder folder(path, *locked);
   if (auto claimed = folder.claim(node, cluster_id); !claimed) return claimed.error();
+  finish_deletions(path);
   folder.count_start();
   folder.tend_ballast();
   return folder;
@@ -315,39 +316,33 @@ DataFolder::ShardFolder DataFolder::shard_paths(const std::string& shard_name) c
 }
 
 Result<std::string> DataFolder::set_aside(const std::string& shard_name, const char* prefix) const {
-  const std::string from = shard_paths(shard_name).log;
+  return rename_aside(shard_paths(shard_name).log, prefix + shard_name);
+}
+
+Result<std::string> DataFolder::rename_aside(const std::string& folder, const std::string& stem) const {
   std::error_code code;
   for (int number = 1;; ++number) {
-    const std::string to = path_ + "/" + prefix + shard_name + "-" + std::to_string(number);
+    const std::string to = path_ + "/" + stem + "-" + std::to_string(number);
     if (std::filesystem::exists(to, code)) continue;
-    std::filesystem::rename(from, to, code);
-    if (code) return system_error(code.value(), "cannot rename", from);
+    std::filesystem::rename(folder, to, code);
+    if (code) return system_error(code.value(), "cannot rename", folder);
     if (auto synced = sync_folder(path_); !synced) return synced.error();
     return to;
   }
 }
 
-/// Another name first: half of a shard's folder would be a damaged one.
-Result<void> DataFolder::remove_shard(const std::string& shard_name) const {
-  const std::string from = shard_paths(shard_name).log;
-  const std::string to = path_ + "/" + std::string(kRemovedPrefix) + shard_name;
-  std::error_code code;
-  std::filesystem::remove_all(to, code);
-  std::filesystem::rename(from, to, code);
-  if (code) return system_error(code.value(), "cannot rename", from);
-  if (auto synced = sync_folder(path_); !synced) return synced;
-  std::filesystem::remove_all(to, code);
-  if (code) return system_error(code.value(), "cannot remove", to);
-  return {};
-}
-
-void DataFolder::finish_removals() const {
+std::map<std::filesystem::path, std::string> DataFolder::former_copies() const {
+  const std::string_view prefix = kFormerPrefix;
+  std::map<std::filesystem::path, std::string> folders;
   std::error_code code;
   for (std::filesystem::directory_iterator entry(path_, code), end; !code && entry != end;
        entry.increment(code)) {
-    if (entry->path().filename().string().starts_with(kRemovedPrefix))
-      std::filesystem::remove_all(entry->path(), code);
+    const std::string name = entry->path().filename().string();
+    const std::size_t dash = name.find_last_not_of("0123456789");
+    if (name.starts_with(prefix) && dash > prefix.size() && dash + 1 < name.size() && name[dash] == '-')
+      folders[entry->path()] = name.substr(prefix.size(), dash - prefix.size());
   }
+  return folders;
 }
 
 Result<std::string> DataFolder::set_all_aside() const {

@@ -16,6 +16,8 @@
 #pragma once
 
 #include <cstdint>
+#include <filesystem>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -33,6 +35,9 @@ class DataFolder {
   static constexpr const char* kFoundersFile = "founders";
   static constexpr const char* kIdentityFile = "node.json";
   static constexpr const char* kSeenClusterFile = "seen-cluster";
+  // For set_aside(): see gateway/node/former_copies.hpp.
+  static constexpr const char* kFormerPrefix = "former-";
+  static constexpr const char* kKeptPrefix = "kept-";
   // In a shard's folder.
   static constexpr const char* kIncarnationFile = "incarnation";
   static constexpr const char* kClockFile = "clock";
@@ -78,10 +83,10 @@ class DataFolder {
   Result<ShardFolder> shard_folder(const std::string& shard_name) const;
   /// Gives what is there of a shard another name, which is returned: its folder is to be made anew.
   Result<std::string> set_aside(const std::string& shard_name, const char* prefix = "damaged-") const;
-  /// Of a copy that this node has no more.
-  Result<void> remove_shard(const std::string& shard_name) const;
-  /// Deletes what an interrupted remove_shard() has left.
-  void finish_removals() const;
+  /// Renames any folder in it to `stem`-N, and returns that path.
+  Result<std::string> rename_aside(const std::string& folder, const std::string& stem) const;
+  /// The folders that were set aside with kFormerPrefix, and the names of their shards.
+  std::map<std::filesystem::path, std::string> former_copies() const;
   /// Moves the shards, the topology, the founders and the keeper's state into a new subfolder, and returns
   /// its path.
   Result<std::string> set_all_aside() const;

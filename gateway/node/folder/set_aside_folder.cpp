@@ -31,7 +31,7 @@ std::set<std::filesystem::path> kept_folders_in(const std::filesystem::path& dat
   for (std::filesystem::directory_iterator entry(data, code), end; !code && entry != end;
        entry.increment(code)) {
     const std::string name = entry->path().filename().string();
-    for (const char* kind : {"damaged-", "replaced-", "salvaged-", "split-"}) {
+    for (const char* kind : {"damaged-", "replaced-", "salvaged-", "split-", DataFolder::kKeptPrefix}) {
       if (name.starts_with(kind)) folders.insert(entry->path());
     }
   }
@@ -72,9 +72,11 @@ void SetAsideFolder::collect() {
     if (std::ranges::find(before, found.back()) == before.end()) warn_(found.back());
   }
   for (const std::filesystem::path& kept : kept_folders_in(data, *shards)) {
-    found.push_back(
-        std::string(kKeptFolder) + kept.string() +
-        ". They may hold records that the cluster lacks. Delete the folder when you no longer need it");
+    found.push_back(std::string(kKeptFolder) + kept.string() +
+                    ". They may hold records that the cluster lacks. Delete the folder when you no longer "
+                    "need it. To read "
+                    "it, run on that node: distrikv export --data " +
+                    kept.string());
   }
   const std::lock_guard lock(mutex_);
   problems_ = std::move(found);

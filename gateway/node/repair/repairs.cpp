@@ -5,6 +5,7 @@
 
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/disk_level.hpp"
+#include "gateway/node/folder/delete_copy.hpp"
 #include "gateway/node/folder/small_file.hpp"
 #include "messages/repair.hpp"
 
@@ -28,16 +29,6 @@ std::uintmax_t store_bytes_in(const fs::path& folder) {
   std::error_code code;
   const std::uintmax_t bytes = fs::file_size(folder / "store/data.mdb", code);
   return code ? 0 : bytes;
-}
-
-/// The marker goes last, so that the next process finishes an interrupted deletion.
-std::error_code delete_marked_folder(const fs::path& folder) {
-  std::error_code code;
-  for (const fs::path& entry : entries_of(folder, code)) {
-    if (!code && entry.filename() != Repairs::kMarkerFile) fs::remove_all(entry, code);
-  }
-  if (!code) fs::remove_all(folder, code);
-  return code;
 }
 
 }  // namespace
@@ -175,7 +166,7 @@ void Repairs::rebuild(ShardId id, const CopyHealth::State& state, RepairHistory:
       log(LogLevel::warning, copy.name, counted.error().message);
   }
   if (state.discards_old_files) {
-    const auto removed = data_.remove_shard(copy.name);
+    const auto removed = delete_copy(data_.shard_paths(copy.name).log);
     return log(LogLevel::warning, copy.name,
                removed ? "deleted this copy, to rebuild it from the primary" : removed.error().message);
   }
@@ -208,8 +199,8 @@ void Repairs::keep_old_folders(Copy& copy) const {
 
 void Repairs::delete_old_folders(Copy& copy, const std::string& reason) const {
   for (const fs::path& folder : std::exchange(copy.old_folders, {})) {
-    if (const std::error_code code = delete_marked_folder(folder)) {
-      log(LogLevel::warning, copy.name, "cannot delete " + folder.string() + ": " + code.message());
+    if (const auto deleted = delete_copy(folder); !deleted) {
+      log(LogLevel::warning, copy.name, deleted.error().message);
     } else {
       log(LogLevel::info, copy.name, reason + "; deleted " + folder.string());
     }

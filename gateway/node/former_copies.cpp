@@ -1,0 +1,102 @@
+#include "gateway/node/former_copies.hpp"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include "actors/log/log.hpp"
+#include "actors/runtime/posix_disk.hpp"
+#include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/node/folder/delete_copy.hpp"
+#include "topology/cut.hpp"
+
+namespace dkv {
+
+namespace {
+
+/// Each review asks every node, and a shard may be down for days.
+constexpr Duration kLongestReviewPause = 8s;
+constexpr std::chrono::seconds kReviewNodeTimeout{2};
+
+/// Whether the primary serves in the shard's current epoch, and every in-sync replica follows it.
+bool has_confirmed_copies(const ClusterView& view, const ShardInfo& shard) {
+  const auto is_sound = [&](NodeId node) {
+    const MemberStatus* copy = view.member(node, shard.id);
+    return copy != nullptr && copy->epoch == shard.epoch && !is_damaged(*copy) &&
+           (copy->ready || is_read_only(*copy));
+  };
+  return !shard.folders.empty() && is_sound(shard.primary) && std::ranges::all_of(shard.in_sync, is_sound);
+}
+
+}  // namespace
+
+FormerCopies::FormerCopies(const DataFolder& data, ClientOptions client,
+                           std::function<void(LogLevel, std::string_view)> log)
+    : data_(data), client_(std::move(client)), log_(std::move(log)) {
+  client_.deadline = kReviewNodeTimeout;
+}
+
+void FormerCopies::tend(TimePoint now) {
+  if (review_.valid() && review_.wait_for(0s) != std::future_status::ready) return;
+  const std::map<std::filesystem::path, std::string> folders = data_.former_copies();
+  std::erase_if(copies_, [&](const auto& copy) { return !folders.contains(copy.first); });
+  for (const auto& [folder, shard_name] : folders) {
+    if (!copies_.try_emplace(folder, Copy{shard_name}).second) continue;
+    review_at_ = now;
+    pause_ = {};
+  }
+  if (copies_.empty() || now < review_at_) return;
+  review_at_ = now + pause_;
+  pause_ = std::min(pause_ + Duration{1s}, kLongestReviewPause);
+  review_ = std::async(std::launch::async, [this] { review(); });
+}
+
+void FormerCopies::review() {
+  for (auto& [folder, copy] : copies_) {
+    if (copy.shard) continue;
+    Log log(std::make_unique<PosixDisk>(folder, PosixDisk::Access::read_only), LogOptions{});
+    const auto survey = log.verify(std::nullopt, [](std::uint64_t) {});
+    if (!survey) continue;
+    const Position end = std::max(survey->end, survey->sealed_end);
+    std::error_code code;
+    const bool has_store = std::filesystem::exists(folder / "store/data.mdb", code) || code;
+    copy.shard = survey->shard;
+    copy.head = end.epoch;
+    copy.is_empty = survey->problems.count == 0 && end == Position{} && (survey->shard || !has_store);
+  }
+  Observer client(client_);
+  const auto view = look_at_cluster(client);
+  if (!view) return;
+  for (auto& [folder, copy] : copies_) dispose_of(folder, copy, *view);
+}
+
+void FormerCopies::dispose_of(const std::filesystem::path& folder, Copy& copy,
+                              const ClusterView& view) const {
+  const auto log = [&](LogLevel level, const std::string& text) {
+    log_(level, "shard " + copy.shard_name + ": " + text);
+  };
+  const Topology& topology = *view.topology;
+  const ShardInfo* shard =
+      copy.shard ? topology.find_shard(*copy.shard) : topology.find_shard(copy.shard_name);
+  const bool must_keep =
+      !copy.is_empty && may_hold_lost_writes(topology, shard != nullptr ? shard->id : ShardId{}, copy.head);
+  if (!must_keep) {
+    // The records of a removed shard may be in any other.
+    const auto confirms = [&](const ShardInfo& one) { return has_confirmed_copies(view, one); };
+    if (!copy.is_empty &&
+        !(shard != nullptr ? confirms(*shard) : std::ranges::all_of(topology.shards, confirms))) {
+      if (!std::exchange(copy.is_wait_logged, true))
+        log(LogLevel::info, "the removed copy stays in " + folder.string() + " until the other copies serve");
+      return;
+    }
+    const auto deleted = delete_copy(folder);
+    if (deleted) return log(LogLevel::info, "deleted the removed copy");
+    if (deleted.error().code != Errc::in_use) return log(LogLevel::warning, deleted.error().message);
+  }
+  const auto kept = data_.rename_aside(folder, DataFolder::kKeptPrefix + copy.shard_name);
+  log(LogLevel::warning,
+      kept ? "the removed copy may hold writes that the shard has lost. It is kept in " + *kept
+           : kept.error().message);
+}
+
+}  // namespace dkv
