@@ -20,6 +20,7 @@ from faults import Faults
 from flooder import Flooder
 from journal import Journal
 from load import Load, has_command
+from lost_writes import LostWrites, can_export_folders
 from machines import Machines, Pods, system
 from nodes import PROGRAMS, ROOT, eventually
 from quota_load import QuotaLoad
@@ -114,6 +115,8 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         recovery.check_removed_nodes(cluster)
         restores.join()  # the next check may kill a shard's only copy, and then no backup can continue
         recovery.check_spread(cluster, commands)
+        if can_export_folders(PROGRAMS):
+            LostWrites(cluster, commands, choice("lost writes")).check()
         recovery.check_failover(cluster, choice("failover"))
     finally:
         cluster.check_exits()
