@@ -35,6 +35,14 @@ WatchedEvent watched_event(Position at, const Event& event, const UserWrite& wri
 }
 }  // namespace
 
+bool may_have_keys(const Topology& topology, ShardId shard, const std::set<std::string>& prefixes) {
+  return std::ranges::any_of(prefixes, [&](const std::string& prefix) {
+    const auto slot = slot_of_prefix(prefix);
+    return slot ? topology.slots[slot->value] == shard
+                : std::ranges::find(topology.slots, shard) != topology.slots.end();
+  });
+}
+
 void ShardStream::follow(std::uint64_t watch, std::set<std::string> prefixes, std::optional<Position> from) {
   const auto [place, is_new] = followers_.emplace(watch, Follower{watch, std::move(prefixes)});
   DKV_ASSERT(is_new);
@@ -336,6 +344,11 @@ void ShardStream::leave_boundary(Follower& follower, Position newest, const Topo
     return;
   }
   const ShardInfo& shard = *topology.find_shard(shard_);
+  if (shard.gained < follower.boundary.epoch && may_have_keys(topology, shard_, follower.prefixes)) {
+    // It had such slots before the boundary, so the token is not of these keys, and has no position here.
+    follower.boundary = {};
+    return place(follower, {});
+  }
   const bool got_no_slots = shard.gained < follower.boundary.epoch && newest.epoch <= shard.epoch;
   if (newest > follower.boundary && !got_no_slots)
     return place(follower, topology.resilience ? follower.boundary : Position{});

@@ -25,6 +25,9 @@ inline Position boundary_after(const Topology& topology) { return {Epoch{topolog
 /// Whether it is the start of an epoch, and not an event.
 inline bool is_boundary(Position position) { return position.epoch != Epoch{} && position.seq == Seq{}; }
 
+/// Whether the shard owns a slot that a key with one of these prefixes can have.
+bool may_have_keys(const Topology& topology, ShardId shard, const std::set<std::string>& prefixes);
+
 /// One watch in one shard.
 struct Follower {
   enum class State : std::uint8_t {
@@ -69,6 +72,9 @@ class ShardStream {
 
   /// It is not known where it begins.
   bool is_fresh(std::uint64_t watch) const;
+
+  /// It has no slot here, and does not need the shard.
+  bool is_asleep(std::uint64_t watch) const { return followers_.at(watch).state == Follower::State::asleep; }
 
   /// Requires is_fresh(), and ends it.
   void begin_at(std::uint64_t watch, Position boundary);

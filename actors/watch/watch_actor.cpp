@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "messages/watch_progress.hpp"
 #include "topology/raise.hpp"
 
 namespace dkv {
@@ -9,8 +10,6 @@ namespace dkv {
 namespace {
 // The `watch` port, among the watches: no door uses this number.
 constexpr std::uint64_t kPort = 0;
-// How often those are told where they are who are told of no event. It also shows that the watch lives.
-constexpr Duration kProgressInterval = 10s;
 // What an event counts beside its key and value.
 constexpr std::uint64_t kEventBytes = 64;
 
@@ -21,14 +20,33 @@ std::uint64_t bytes_of(const std::vector<WatchedEvent>& events) {
   return bytes;
 }
 
-/// Where a watch is to begin in a shard; none: at once. Who comes back and does not name a shard that was
-/// added has not heard of it, and is told all that happened there.
-std::optional<Position> beginning(const ShardPositions& from, const ShardInfo& shard) {
+std::optional<Position> position_in(const ShardPositions& from, ShardId shard) {
   for (const auto& [id, position] : from) {
-    if (id == shard.id) return position;
+    if (id == shard) return position;
   }
-  if (!from.empty() && shard.since != 0) return Position{};
   return std::nullopt;
+}
+
+/// Whether each prefix has a hash tag, and its slot has been in one shard since `from`.
+bool has_settled_slots(const ShardPositions& from, const std::set<std::string>& prefixes,
+                       const Topology& topology) {
+  return topology.resilience && std::ranges::all_of(prefixes, [&](const std::string& prefix) {
+           const auto slot = slot_of_prefix(prefix);
+           if (!slot) return false;
+           const ShardInfo& owner = *topology.find_shard(topology.slots[slot->value]);
+           return owner.gained <= position_in(from, owner.id).value_or(Position{}).epoch;
+         });
+}
+
+/// Where a watch begins in a shard; none: at its newest event. A token may omit a shard that was added later,
+/// or that its session has not used. Any event there may then be new to the client.
+std::optional<Position> beginning(const ShardPositions& from, const std::set<std::string>& prefixes,
+                                  ShardId shard, const Topology& topology) {
+  if (from.empty()) return std::nullopt;
+  if (const auto named = position_in(from, shard)) return named;
+  if (has_settled_slots(from, prefixes, topology) && !may_have_keys(topology, shard, prefixes))
+    return std::nullopt;
+  return Position{};
 }
 
 /// B9: whether a resume token is from the cluster that this one has replaced. Its positions prove nothing,
@@ -110,6 +128,10 @@ void WatchActor::learn_shards(const TopologyPtr& before, Effects& out) {
         watch.removed[stream->first] = stream->second.position(number);
       }
     }
+    if (!subscriptions_.empty()) {
+      const bool is_fresh = stream->second.is_fresh(kPort);
+      port_removed_[stream->first] = is_fresh ? boundary_after(*topology_) : stream->second.position(kPort);
+    }
     stream = streams_.erase(stream);
   }
   // Who comes back later must name the shard that was added.
@@ -126,7 +148,7 @@ void WatchActor::handle(OpenWatch message, TimePoint now, Effects& out) {
   watch.scanned = std::move(message.scanned);
   std::erase_if(watch.scanned, [](const auto& one) { return is_boundary(one.second); });
   if (!watch.scanned.empty()) catching_up_.insert(message.watch);
-  if (progress_at_ == kNever) progress_at_ = now + kProgressInterval;
+  if (progress_at_ == kNever) progress_at_ = now + kWatchProgressInterval;
   if (!topology_) return;
   place(message.watch, watch);
   open_if_begun(message.watch, watch, out);
@@ -136,8 +158,7 @@ void WatchActor::place(std::uint64_t number, Watch& watch) {
   watch.placed = true;
   if (is_of_replaced_cluster(watch.from, *topology_)) {
     for (auto& [shard, stream] : streams_) {
-      const auto from = beginning(watch.from, *topology_->find_shard(shard));
-      stream.follow_after_gap(number, watch.prefixes, from.value_or(Position{}));
+      stream.follow_after_gap(number, watch.prefixes, position_in(watch.from, shard).value_or(Position{}));
     }
     // The resume token keeps every shard that it names. A stale position would cause this gap again.
     for (const auto& [shard, position] : watch.from) {
@@ -146,7 +167,7 @@ void WatchActor::place(std::uint64_t number, Watch& watch) {
     return;
   }
   for (auto& [shard, stream] : streams_) {
-    const auto from = beginning(watch.from, *topology_->find_shard(shard));
+    const auto from = beginning(watch.from, watch.prefixes, shard, *topology_);
     stream.follow(number, watch.prefixes, from);
     if (!from) ++watch.unbegun;
   }
@@ -254,7 +275,9 @@ void WatchActor::handle(CloseWatch message, TimePoint, Effects&) {
   if (watches_.erase(message.watch) == 0) return;
   catching_up_.erase(message.watch);
   for (auto& [shard, stream] : streams_) stream.leave(message.watch);
-  if (watches_.empty()) progress_at_ = kNever;
+  if (!watches_.empty()) return;
+  progress_at_ = kNever;
+  stalled_.clear();
 }
 
 void WatchActor::handle(WatchTaken message, TimePoint, Effects&) {
@@ -284,7 +307,9 @@ void WatchActor::handle(WatchSubscription message, TimePoint, Effects&) {
       stream.remove_prefix(kPort, message.prefix);
     }
   }
-  if (!had_any) begin_in_empty_shards(kPort);
+  if (had_any) return;
+  port_removed_.clear();
+  begin_in_empty_shards(kPort);
 }
 
 void WatchActor::handle(RegisterReach message, TimePoint, Effects&) { isolated_ = message.isolated; }
@@ -320,8 +345,7 @@ bool WatchActor::may_go_on(std::uint64_t number, const SlotsCame& came) const {
   if (came.epoch.value > topology_->version) return false;  // this node does not know of it yet
   const auto stream = streams_.find(came.from);
   if (stream != streams_.end()) return stream->second.position(number) >= came.last;
-  if (number == kPort) return true;
-  const auto& removed = watches_.at(number).removed;
+  const auto& removed = number == kPort ? port_removed_ : watches_.at(number).removed;
   const auto there = removed.find(came.from);
   // M16: the shard was added and removed while this watch, or this node, was away.
   if (there == removed.end()) return !rules_.unseen_is_gap;
@@ -336,7 +360,7 @@ void WatchActor::tend_held(Effects& out) {
       const bool is_lost = came.epoch.value <= topology_->version && !streams_.contains(came.from);
       if (!may_go_on(number, came)) {
         if (!is_lost) continue;
-        watches_.at(number).removed[came.from] = came.last;
+        (number == kPort ? port_removed_ : watches_.at(number).removed)[came.from] = came.last;
         ShardStream::Told told{number, {}};
         tell({{}, {}, WatchNews::Kind::too_old, {}, {}}, id, told, out);
         // Where those slots were before that, nobody can say any more: what is older than this gap may still be
@@ -355,7 +379,8 @@ void WatchActor::tend_held(Effects& out) {
 
 void WatchActor::tell(const ShardStream::News& news, ShardId shard, ShardStream::Told& told, Effects& out) {
   if (told.watch == kPort) {
-    if (!told.events.empty())
+    // Without events, it stands for a gap.
+    if (!told.events.empty() || news.kind != WatchNews::Kind::events)
       out.send({self_.node, Role::client, {}}, WatchBroadcast{shard, std::move(told.events), news.owner});
     return;
   }
@@ -383,9 +408,9 @@ void WatchActor::send(WatchNews news, Effects& out) const {
 
 void WatchActor::on_turn_end(TimePoint now, Effects& out) {
   if (now >= progress_at_) {
-    stalled_ = stalled_shard(now);
+    find_stalled_shards(now);
     tell_progress(out);
-    progress_at_ = now + kProgressInterval;
+    progress_at_ = now + kWatchProgressInterval;
   }
   tend_held(out);
   for (auto& [id, stream] : streams_) {
@@ -396,13 +421,26 @@ void WatchActor::on_turn_end(TimePoint now, Effects& out) {
   }
 }
 
-/// An isolated node may be following a deposed primary.
-ShardId WatchActor::stalled_shard(TimePoint now) const {
+void WatchActor::find_stalled_shards(TimePoint now) {
+  stalled_.clear();
   for (const auto& [shard, stream] : streams_) {
     const bool has_slots = std::ranges::find(empty_shards_, shard) == empty_shards_.end();
-    if (has_slots && (isolated_ || stream.is_stalled(now))) return shard;
+    if (has_slots && stream.is_stalled(now)) stalled_.push_back(shard);
   }
-  return {};
+}
+
+/// An isolated node may be following a deposed primary, which still answers.
+void WatchActor::name_unreachable(WatchNews& progress) const {
+  if (isolated_) {
+    progress.shard_name = kUnreachableKeepers;
+    if (!streams_.empty()) progress.shard = streams_.begin()->first;
+  }
+  for (const ShardId shard : stalled_) {
+    const auto stream = streams_.find(shard);
+    if (stream == streams_.end() || stream->second.is_asleep(progress.watch)) continue;
+    progress.shard = shard;
+    progress.shard_name += (progress.shard_name.empty() ? "" : " ") + topology_->find_shard(shard)->name;
+  }
 }
 
 void WatchActor::tell_progress(Effects& out) {
@@ -413,7 +451,7 @@ void WatchActor::tell_progress(std::uint64_t number, Effects& out) {
   WatchNews news;
   news.watch = number;
   news.kind = WatchNews::Kind::progress;
-  news.shard = stalled_;
+  name_unreachable(news);
   // Where it has not begun it has no position to go on from.
   if (watches_.at(number).opened) news.positions = positions(number);
   send(std::move(news), out);

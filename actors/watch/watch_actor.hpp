@@ -63,7 +63,8 @@ class WatchActor : public Actor {
   bool has_passed(std::uint64_t number, ShardId shard, Position scanned) const;
   void open_if_begun(std::uint64_t number, Watch& watch, Effects& out);
   void tell(const ShardStream::News& news, ShardId shard, ShardStream::Told& told, Effects& out);
-  ShardId stalled_shard(TimePoint now) const;
+  void find_stalled_shards(TimePoint now);
+  void name_unreachable(WatchNews& progress) const;
   void tell_progress(Effects& out);
   void tell_progress(std::uint64_t number, Effects& out);
   ShardPositions positions(std::uint64_t number) const;
@@ -79,7 +80,8 @@ class WatchActor : public Actor {
   std::map<std::uint64_t, Watch> watches_;
   std::set<std::uint64_t> catching_up_;  // watches that have `scanned` positions
   std::set<std::string> subscriptions_;  // of the `watch` port
-  ShardId stalled_;  // zero, or a shard whose changes did not arrive at the last progress
+  std::map<ShardId, Position> port_removed_;  // as Watch::removed
+  std::vector<ShardId> stalled_;  // whose changes did not arrive at the last progress
   TimePoint progress_at_ = kNever;
 };
 

@@ -53,7 +53,7 @@ class SystemTest(unittest.TestCase):
         return tuple(map(int, printed.split("-")))
 
     def watch(self, cluster: Cluster, after: str = "") -> Iterator[dict[str, str]]:
-        """Yields the fields of each event. Ends after several heartbeats in a row."""
+        """Yields the fields of each event. Ends after a minute of nothing but heartbeats."""
         connection = http.client.HTTPConnection(cluster.hosts["a"], 8080, timeout=PATIENCE_S)
         connection.request("GET", "/v1/watch", headers={"Last-Event-ID": after} if after else {})
         fields: dict[str, str] = {}
@@ -66,7 +66,7 @@ class SystemTest(unittest.TestCase):
             elif "event" in fields:
                 yield fields
                 fields, heartbeats = {}, 0
-            elif heartbeats > 6:
+            elif heartbeats > PATIENCE_S:
                 return
 
     def release(self, commit):

@@ -8,6 +8,7 @@
 #include "gateway/http/kv/value_writer.hpp"
 #include "gateway/json_bytes.hpp"
 #include "messages/limits.hpp"
+#include "messages/watch_progress.hpp"
 
 namespace dkv::http {
 
@@ -75,7 +76,8 @@ Result<WatchAsked> read_watch(const Target& target, const Fields& fields) {
   // A session's token is one too: up to where a scan has shown the shards.
   auto session = parse_session(place);
   auto from = session ? Result<ShardPositions>(std::move(session->seen)) : parse_positions(place);
-  if (!from) {
+  // A session without positions would silently mean "from now on".
+  if (!from || (from->empty() && !place.empty())) {
     return Error{Errc::bad_request,
                  std::string(fields.last_event_id ? "Last-Event-ID" : "the parameter 'after'") +
                      " must be an event's id or a session, such as 1:7-1042,2:5-33"};
@@ -88,6 +90,7 @@ std::string stream_head(std::string_view date, std::string_view header_lines) {
   std::string head = "HTTP/1.1 200 OK\r\nContent-Type: " + std::string(kStreamType) +
                      "\r\nDate: " + std::string(date) +
                      "\r\nCache-Control: no-store\r\nX-Accel-Buffering: no\r\nConnection: close\r\n";
+  head += "X-Heartbeat-Ms: " + std::to_string(kWatchProgressInterval.count()) + "\r\n";
   return head.append(header_lines).append("\r\n");
 }
 

@@ -10,6 +10,7 @@
 
 #include "gateway/http/json.hpp"
 #include "messages/authorizer.hpp"
+#include "messages/watch_progress.hpp"
 
 namespace dkv::http {
 
@@ -25,6 +26,8 @@ constexpr std::uint64_t kToldBytes = std::uint64_t{256} << 10;
 constexpr std::size_t kKeptBytes = std::size_t{64} << 10;
 /// After a page that could not be read.
 constexpr std::chrono::milliseconds kRescanPause{50};
+/// In a heartbeat, in place of the shards that a scan cannot read.
+constexpr std::string_view kUnreachableRecords = "(records)";
 
 std::string empty_event(std::string_view name) { return "event: " + std::string(name) + "\ndata: {}\n"; }
 
@@ -204,6 +207,7 @@ void Streams::take_page(std::uint64_t number, std::unique_ptr<InitialScan> scan,
   Stream& stream = found->second;
   const std::size_t before = stream.output.size();
   stream.output += events;
+  stream.scan_fails = scan->has_failed();
   if (scan->is_done()) {
     stream.phase = Phase::catching_up;
     stream.at.clear();
@@ -264,10 +268,26 @@ void Streams::tell(const WatchNews& news) {
       break;
     case WatchNews::Kind::progress:
       if (is_stuck(stream)) return end(found);
-      if (!stream.waits) append(stream, ":\n");
+      if (!stream.waits) return send_heartbeat(found, news.shard_name);
       break;
   }
   send(found, before);
+}
+
+/// A stream that began at an isolated node stays, or its client could reconnect for ever. So does one that has
+/// no resume token yet.
+void Streams::send_heartbeat(Map::iterator found, std::string_view unreachable) {
+  const std::uint64_t number = found->first;
+  Stream& stream = found->second;
+  const bool is_isolated = unreachable.starts_with(kUnreachableKeepers);
+  const bool is_cut_off = is_isolated && unreachable != kUnreachableKeepers;
+  const bool ends = is_cut_off && stream.had_keepers && stream.phase != Phase::opening;
+  stream.had_keepers = stream.had_keepers || !is_isolated;
+  if (unreachable.empty() && stream.scan_fails) unreachable = kUnreachableRecords;
+  const std::size_t before = stream.output.size();
+  append(stream, unreachable.empty() ? ":\n" : ":\nunreachable: " + std::string(unreachable) + "\n");
+  send(found, before);
+  if (const auto left = streams_.find(number); ends && left != streams_.end()) end(left);
 }
 
 /// Sends what was appended to the `counted_bytes` of output that `pending_` has already.

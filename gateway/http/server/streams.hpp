@@ -2,6 +2,7 @@
 // are told is written by whoever tells it, as far as the client takes it, and the rest by one thread (epoll)
 // when it does. Who takes nothing is told no more (see actors/watch/README.md: its output is bounded by
 // that), and who has taken nothing for half a minute is cut; it can go on from its last event's id.
+// A stream also ends when its node is cut off, so that any client that reconnects can reach another node.
 // On a secure node, a stream ends with an error event as soon as its user loses the right to watch.
 // A second thread reads the present records for streams that begin with them, one page for each in turn. A
 // stream gets its next page when its client has taken the last.
@@ -64,6 +65,8 @@ class Streams {
     std::uint64_t untaken = 0;  // as the watcher counts
     Clock::time_point moved;    // when output began to wait, or some was taken, last
     bool waits = false;         // for the client to take output
+    bool scan_fails = false;    // its last page could not be read
+    bool had_keepers = false;   // a heartbeat has shown that the node was not isolated
   };
   using Map = std::unordered_map<std::uint64_t, Stream>;
 
@@ -73,6 +76,7 @@ class Streams {
   void take_page(std::uint64_t number, std::unique_ptr<InitialScan> scan, const std::string& events);
   Map::iterator replace_watch(Map::iterator stream, OpenWatch watch);
   void restart(Map::iterator stream);
+  void send_heartbeat(Map::iterator stream, std::string_view unreachable);
   void send(Map::iterator stream, std::size_t counted_bytes);
   void end_forbidden();
   void end_if_forbidden(Map::iterator stream);

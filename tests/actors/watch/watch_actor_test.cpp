@@ -28,6 +28,11 @@ class Watcher : public testing::Test {
     if (from != Position{}) positions.emplace_back(kShard, from);
     world_.tell(OpenWatch{watch, {prefix}, positions});
   }
+  /// Lets time pass, and drops the heartbeats.
+  void wait(Duration time) {
+    world_.pass(time);
+    while (world_.has_said<WatchNews>()) EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::progress);
+  }
   peer::ChangesRequest asked() { return world_.said<peer::ChangesRequest>(); }
   void answer(const peer::ChangesRequest& request, Position upto, std::string frames = {},
               peer::PullOutcome outcome = peer::PullOutcome::ok) {
@@ -71,12 +76,18 @@ TEST_F(Watcher, AsksNobodyAnythingWhileNobodyWatches) {
 TEST_F(Watcher, ProgressNamesAShardThatDoesNotAnswer) {
   world_.tell(RegisterReach{false});
   const auto question = begin(1, "a", at(3, 10));
-  world_.pass(10s);
-  EXPECT_EQ(world_.said<WatchNews>().shard, kShard);
-  world_.pass(9s);
+  world_.pass(3s);
+  const auto stalled = world_.said<WatchNews>();
+  EXPECT_EQ(stalled.shard, kShard);
+  EXPECT_EQ(stalled.shard_name, "city");
   answer(question, at(3, 10));
   world_.pass(1s);
   EXPECT_EQ(world_.said<WatchNews>().shard, ShardId{});
+  world_.tell(RegisterReach{true});
+  world_.pass(1s);
+  EXPECT_EQ(world_.said<WatchNews>().shard_name, "(keepers)");
+  world_.pass(1s);
+  EXPECT_EQ(world_.said<WatchNews>().shard_name, "(keepers) city");
 }
 
 TEST_F(Watcher, TellsWhatBeginsWithThePrefixInOrderFromNowOn) {
@@ -112,7 +123,7 @@ TEST_F(Watcher, WhoComesWhileItIsAskedWhereTheHistoryIsWaitsForTheNextAnswer) {
   EXPECT_EQ(world_.said<WatchNews>().watch, 1U);
   EXPECT_FALSE(world_.has_said<WatchNews>());
   world_.forget();
-  world_.pass(5s);  // its question was lost with the others
+  wait(5s);  // its question was lost with the others
   for (auto question = asked();; question = asked()) {
     if (question.from != Position{}) continue;
     answer(question, at(3, 12));
@@ -191,7 +202,7 @@ TEST_F(Watcher, AnotherHistorysFrameIsNotTold) {
 
 TEST_F(Watcher, AsksAgainWhatIsNotAnsweredAndTakesOneAnswer) {
   const auto first = begin(1, "", at(3, 10));
-  world_.pass(3s);
+  wait(3s);
   const auto second = asked();
   EXPECT_EQ(second.from, first.from);
   EXPECT_EQ(second.request, first.request);  // so that an answer counts though it took long
@@ -324,7 +335,7 @@ TEST_F(Watcher, WhoTakesNothingIsParkedAndGoesOnWhereItWas) {
   open(2, "", at(3, 10));
   world_.said<WatchNews>();
   world_.forget();
-  world_.pass(3s);
+  wait(3s);
   FramePacker packer;
   const std::string large(WatchActor::kMaxUntakenBytes + 1, 'x');
   packer.add({EventType::put, "k", large});
@@ -521,6 +532,47 @@ TEST_F(WatcherOfTwoShards, ATaggedWatchAsksAnotherShardOnlyOnceThatGainsSlots) {
   EXPECT_EQ(keys(1), Keys{"{t}old"});
   answer_for(kTaker, at(10, 900), gained);
   EXPECT_EQ(keys(1), Keys{"{t}new"});
+}
+
+TEST_F(WatcherOfTwoShards, AShardThatATokenOmitsIsFollowedFromItsFirstEvent) {
+  world_.tell(OpenWatch{1, {""}, {{kTaker, at(9, 6)}}});
+  EXPECT_EQ(asked_of(kShard).from, peer::kBeginning);
+}
+
+TEST_F(WatcherOfTwoShards, ATaggedWatchNeedsAnOmittedShardOnlyIfItsSlotMayHaveBeenThere) {
+  auto topology = two_shards();
+  topology->resilience = true;
+  topology->shards[0].gained = Epoch{3};
+  learn(topology);
+  world_.tell(RegisterReach{false});
+  world_.tell(OpenWatch{1, {"{t}"}, {{kShard, at(3, 10)}}});
+  EXPECT_EQ(world_.said<WatchNews>().positions, (ShardPositions{{kShard, at(3, 10)}, {kTaker, at(10, 0)}}));
+  world_.tell(OpenWatch{2, {"{t}"}, {{kShard, at(2, 5)}}});
+  EXPECT_EQ(world_.said<WatchNews>().positions, (ShardPositions{{kShard, at(2, 5)}, {kTaker, {}}}));
+  world_.pass(3s);
+  EXPECT_EQ(world_.said<WatchNews>().shard_name, "city");
+  EXPECT_EQ(world_.said<WatchNews>().shard_name, "city other");
+}
+
+TEST_F(WatcherOfTwoShards, ABoundaryIsNoPositionInAShardThatHadTheKeys) {
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(10, 0)}, {kTaker, at(9, 6)}}});
+  answer_for(kShard, at(3, 10));
+  EXPECT_EQ(asked_of(kShard).from, peer::kBeginning);
+}
+
+TEST_F(WatcherOfTwoShards, TheWatchPortHasAGapIfAShardIsRemovedBeforeItsLastEventsAreRead) {
+  world_.tell(WatchSubscription{"a", true});
+  answer_for(kShard, at(3, 10));
+  answer_for(kTaker, at(4, 5));
+  answer_for(kTaker, at(9, 7), taken(at(4, 5)));
+  auto changed = two_shards();
+  ++changed->version;
+  changed->shards.erase(changed->shards.begin());
+  changed->slots.fill(kTaker);
+  learn(changed);
+  EXPECT_TRUE(world_.said<WatchBroadcast>().events.empty());
+  answer_for(kTaker, at(9, 7), taken(at(4, 5)));
+  EXPECT_EQ(world_.said<WatchBroadcast>().events.size(), 1U);
 }
 
 TEST_F(WatcherOfTwoShards, AKeysChangesAreToldInOrderWhenItHasMoved) {  // M12
@@ -731,7 +783,7 @@ TEST_F(Watcher, ABoundaryOfAnotherClusterIsAGap) {
   for (const Duration pause : {Duration{11s}, Duration{1s}}) {
     answer(asked(), at(3, 10));
     world_.forget();
-    world_.pass(pause);
+    wait(pause);
   }
   answer(asked(), at(3, 10));
   EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::diverged);

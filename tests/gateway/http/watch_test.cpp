@@ -193,7 +193,7 @@ TEST_F(WatchTest, InitialRecordsThatCannotBeReadAreWaitedForWithAComment) {
   progress.watch = opened().watch;
   progress.kind = WatchNews::Kind::progress;
   server().tell(progress);
-  EXPECT_EQ(lines(client, 2), (Lines{":", "id: reset"}));
+  EXPECT_EQ(lines(client, 3), (Lines{":", "unreachable: (records)", "id: reset"}));
 }
 
 TEST(InitialScan, RetriesAPageAndKeepsTheLastPositionOfEachEpoch) {
@@ -228,6 +228,22 @@ TEST_F(WatchTest, WhoIsToldNothingIsToldItsPlace) {
   progress.positions = {{kDelhi, at(7, 99)}};
   server().tell(progress);
   EXPECT_EQ(lines(client, 5), (Lines{"event: open", "data: {}", "id: 1:7-10", ":", "id: 1:7-99"}));
+}
+
+TEST_F(WatchTest, AHeartbeatNamesWhatIsUnreachableAndAStreamEndsWhenItsNodeBecomesCutOff) {
+  auto client = watch("");
+  WatchNews progress;
+  progress.watch = opened().watch;
+  progress.kind = WatchNews::Kind::progress;
+  say_opened(progress.watch, {{kDelhi, at(7, 10)}});
+  lines(client, 3);
+  for (const std::string names : {"(keepers) delhi", "delhi", "(keepers)", "(keepers) delhi"}) {
+    progress.shard_name = names;
+    server().tell(progress);
+    EXPECT_EQ(lines(client, 3), (Lines{":", "unreachable: " + names, "id: 1:7-10"}));
+  }
+  EXPECT_EQ(client.line("\n"), "");
+  EXPECT_TRUE(client.closes());
 }
 
 TEST_F(WatchTest, WhatIsNoPlaceIsRefused) {

@@ -110,6 +110,13 @@ bool WatchPort::unsubscribe(const std::string& prefix) {
 
 void WatchPort::publish(const WatchBroadcast& broadcast) {
   if (guard_) guard_->recheck();
+  if (broadcast.events.empty()) {
+    // A gap. Any subscription may have lost events, and a jump of its count says so.
+    for (auto& [prefix, subscription] : subscriptions_) {
+      ++subscription.events;
+      subscription.is_new = true;
+    }
+  }
   for (const WatchedEvent& event : broadcast.events) {
     count(event.key);
     if (counts_.empty()) continue;  // its last subscriber has just gone

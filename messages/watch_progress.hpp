@@ -1,0 +1,16 @@
+// The heartbeat of a watch: WatchNews of the kind `progress`.
+#pragma once
+
+#include <chrono>
+#include <string_view>
+
+namespace dkv {
+
+/// Client libraries leave a node after three intervals of silence.
+inline constexpr std::chrono::milliseconds kWatchProgressInterval{1'000};
+
+/// Its `shard_name` lists what the node cannot reach, separated by spaces: first this if it is isolated, and
+/// then those of the watch's shards that do not answer. No shard can have this name.
+inline constexpr std::string_view kUnreachableKeepers = "(keepers)";
+
+}  // namespace dkv
