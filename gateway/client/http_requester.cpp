@@ -1,7 +1,5 @@
 #include "gateway/client/http_requester.hpp"
 
-#include <charconv>
-
 #include "messages/operation.hpp"
 #include "topology/access/tls.hpp"
 
@@ -29,16 +27,16 @@ std::string percent_encoded(std::string_view bytes) {
 }
 
 std::optional<Position> version_in(std::string_view etag) {
+  if (etag.starts_with("W/")) etag.remove_prefix(2);
   if (etag.size() < 2) return std::nullopt;
   return parse_position(etag.substr(1, etag.size() - 2));
 }
 
-std::string_view HttpReply::header(const std::string& name) const {
-  const std::string start = "\r\n" + name + ": ";
-  const std::size_t at = head.find(start);
-  if (at == std::string::npos) return {};
-  const std::string_view rest = std::string_view(head).substr(at + start.size());
-  return rest.substr(0, rest.find('\r'));
+bool receive_reply(HttpConnection& connection, HttpReply& reply) {
+  std::string bytes;
+  const bool is_open = connection.receive(bytes);
+  reply.take(bytes);
+  return is_open;
 }
 
 Result<SSL_CTX*> HttpRequester::tls_context() {
@@ -53,8 +51,11 @@ Result<SSL_CTX*> HttpRequester::tls_context() {
   return context_.get();
 }
 
-Result<std::unique_ptr<HttpConnection>> HttpRequester::send(const std::string& endpoint, std::string head,
+Result<std::unique_ptr<HttpConnection>> HttpRequester::send(const std::string& endpoint,
+                                                            const std::string& target,
+                                                            const std::string& headers,
                                                             HttpConnection::Time until) {
+  std::string head = "GET " + target + " HTTP/1.1\r\nConnection: close\r\n" + headers;
   const Error silent{Errc::unavailable, endpoint + " does not answer"};
   const auto address = parse_endpoint(endpoint);
   if (!address) return silent;
@@ -84,23 +85,18 @@ Result<std::unique_ptr<HttpConnection>> HttpRequester::send(const std::string& e
   return connection;
 }
 
-/// With HTTP/1.0 the body has no chunks, and ends with the connection.
 Result<HttpReply> HttpRequester::get(const std::string& endpoint, const std::string& target,
                                      const std::string& headers, std::chrono::milliseconds wait) {
   const auto soon = [] { return std::chrono::steady_clock::now() + kReplyPatience; };
-  const auto connection = send(endpoint, "GET " + target + " HTTP/1.0\r\n" + headers, soon());
+  const auto connection = send(endpoint, target, headers, soon());
   if (!connection) return connection.error();
   const HttpConnection::Time begins_by = soon() + wait;
-  std::string bytes;
+  HttpReply reply;
   bool is_open = true;
-  while (is_open && bytes.size() < kMaxHttpReplyBytes &&
-         (*connection)->wait(bytes.empty() ? begins_by : soon()))
-    is_open = (*connection)->receive(bytes);
-  const std::size_t end = bytes.find("\r\n\r\n");
-  const std::size_t space = bytes.find(' ');
-  if (end == std::string::npos || space > end) return Error{Errc::unavailable, endpoint + " does not answer"};
-  HttpReply reply{0, bytes.substr(0, end), bytes.substr(end + 4)};
-  std::from_chars(bytes.data() + space + 1, bytes.data() + end, reply.status);
+  while (is_open && !reply.has_ended() && reply.body.size() < kMaxHttpReplyBytes &&
+         (*connection)->wait(reply.status == 0 ? begins_by : soon()))
+    is_open = receive_reply(**connection, reply);
+  if (reply.status == 0) return Error{Errc::unavailable, endpoint + " does not answer"};
   return reply;
 }
 

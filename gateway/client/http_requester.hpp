@@ -9,32 +9,27 @@
 
 #include "gateway/client/credentials_source.hpp"
 #include "gateway/client/http_connection.hpp"
+#include "gateway/client/http_reply.hpp"
 #include "messages/ids.hpp"
 
 namespace dkv::client {
 
 /// For a query.
 std::string percent_encoded(std::string_view bytes);
-/// The version in an ETag, which has quotes.
+/// The version in an ETag, which has quotes. A proxy that compresses makes it weak.
 std::optional<Position> version_in(std::string_view etag);
 
-struct HttpReply {
-  int status = 0;
-  std::string head;
-  std::string body;  // as much as has come
-
-  /// Empty if there is none. `name` must be spelt as the nodes do.
-  std::string_view header(const std::string& name) const;
-};
+/// Passes what has arrived to `reply`. False at the end of the connection.
+bool receive_reply(HttpConnection& connection, HttpReply& reply);
 
 class HttpRequester {
  public:
   explicit HttpRequester(CredentialsSource credentials) : credentials_(std::move(credentials)) {}
 
-  /// Opens a connection and sends `head`, which is a request line and any headers, each with its CRLF.
+  /// Opens a connection and sends a GET. Each of the `headers` ends with CRLF.
   /// Errors: unavailable; unauthenticated, which names the cause.
-  Result<std::unique_ptr<HttpConnection>> send(const std::string& endpoint, std::string head,
-                                               HttpConnection::Time until);
+  Result<std::unique_ptr<HttpConnection>> send(const std::string& endpoint, const std::string& target,
+                                               const std::string& headers, HttpConnection::Time until);
   /// Reads a whole response, which may take `wait` longer than usual to begin. Errors: those of send().
   Result<HttpReply> get(const std::string& endpoint, const std::string& target,
                         const std::string& headers = {}, std::chrono::milliseconds wait = {});

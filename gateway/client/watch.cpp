@@ -1,10 +1,12 @@
 #include "gateway/client/watch.hpp"
 
 #include <algorithm>
+#include <charconv>
 #include <thread>
 
 #include "gateway/client/http_requester.hpp"
 #include "gateway/client/login_grace.hpp"
+#include "gateway/client/watch_moves.hpp"
 #include "gateway/client/watch_nodes.hpp"
 #include "gateway/json_bytes.hpp"
 #include "messages/operation.hpp"
@@ -17,8 +19,9 @@ using Time = Clock::time_point;
 using Json = nlohmann::ordered_json;
 
 constexpr std::chrono::milliseconds kConnectPatience{2'000};
-/// A node says something every ten seconds.
-constexpr std::chrono::milliseconds kSilenceLimit{25'000};
+/// A node before 0.4.0 announces no interval, and sends a heartbeat every ten seconds.
+constexpr std::chrono::milliseconds kOldNodeSilenceLimit{25'000};
+constexpr int kMissedHeartbeats = 3;
 constexpr std::chrono::milliseconds kFirstPause{50};
 constexpr std::chrono::milliseconds kLongestPause{1'000};
 /// A line is at most an event with the largest value, in JSON.
@@ -50,8 +53,29 @@ std::string error_field(const std::string& text, const char* name) {
   return error.contains(name) && error[name].is_string() ? error[name].get<std::string>() : "";
 }
 
-/// Nothing where it makes no sense.
-std::optional<WatchEvent> event_of(const std::string& name, const std::string& data) {
+std::chrono::milliseconds silence_limit_of(const client::HttpReply& reply) {
+  const std::string_view text = reply.header("X-Heartbeat-Ms");
+  std::uint32_t interval_ms = 0;
+  std::from_chars(text.data(), text.data() + text.size(), interval_ms);
+  return interval_ms != 0 ? kMissedHeartbeats * std::chrono::milliseconds(interval_ms) : kOldNodeSilenceLimit;
+}
+
+/// The lines of one event or heartbeat.
+struct EventFields {
+  std::string name;
+  std::string data;
+  std::string id;
+  std::string unreachable;
+
+  bool is_heartbeat() const { return name.empty() && data.empty(); }
+  bool is_of_later_release() const {
+    constexpr std::string_view kKnown[] = {"", "open", "put", "delete", "gap", "reset", "synced"};
+    return std::ranges::find(kKnown, name) == std::end(kKnown);
+  }
+};
+
+/// Nothing if it cannot be parsed.
+std::optional<WatchEvent> event_of(const std::string& name, const std::string& data) try {
   WatchEvent event;
   Json json = Json::parse(data, nullptr, false);
   if (!json.is_object()) return std::nullopt;
@@ -78,6 +102,8 @@ std::optional<WatchEvent> event_of(const std::string& name, const std::string& d
   event.ttl_ms = json.value("ttl_ms", std::uint64_t{0});
   event.expired = json.value("expired", false);
   return event;
+} catch (const Json::exception&) {
+  return std::nullopt;  // a field of the wrong type
 }
 }  // namespace
 
@@ -100,8 +126,8 @@ class Watch::Impl {
         on_attempt(connect());
         continue;
       }
-      const Time silent = heard_ + kSilenceLimit;
-      if (!connection_->wait(std::min(until, silent))) {
+      const Time silent = heard_ + silence_limit_;
+      if (!reply_.has_ended() && !connection_->wait(std::min(until, silent))) {
         if (Clock::now() < silent) return none();
         problem_ = node() + " stopped responding";
         set_back();
@@ -127,11 +153,9 @@ class Watch::Impl {
 
   void disconnect() {
     connection_.reset();
-    unread_.clear();
+    reply_ = {};
     taken_ = searched_ = 0;
-    name_.clear();
-    data_.clear();
-    id_.clear();
+    fields_ = {};
   }
 
   /// To the next node, and after all of them have been tried, later.
@@ -190,48 +214,41 @@ class Watch::Impl {
     requester_.reload_credentials();
     const Time until = Clock::now() + kConnectPatience;
     const Error silent{Errc::unavailable, node() + " does not answer"};
-    std::string request = "GET " + watch_target(options_) + " HTTP/1.1\r\n";
-    if (!place_.empty()) request += "Last-Event-ID: " + place_ + "\r\n";
-    auto sent = requester_.send(node(), std::move(request), until);
+    const std::string headers = place_.empty() ? "" : "Last-Event-ID: " + place_ + "\r\n";
+    auto sent = requester_.send(node(), watch_target(options_), headers, until);
     if (!sent) return sent.error();
     connection_ = std::move(*sent);
-    std::size_t end = std::string::npos;
-    while ((end = unread_.find("\r\n\r\n")) == std::string::npos) {
+    while (reply_.status == 0) {
       if (!connection_->wait(until) || !receive()) return silent;
     }
-    const std::string status = unread_.substr(0, unread_.find("\r\n"));
-    unread_.erase(0, end + 4);
+    silence_limit_ = silence_limit_of(reply_);
     // The check comes after the stream has begun, because that reports only later changes.
-    if (status.find(" 200 ") != std::string::npos) return nodes_.check(requester_, node());
-    // What it says about it comes with the head, or soon after.
-    if (unread_.empty() && connection_->wait(until)) static_cast<void>(receive());
-    if (status.find(" 401 ") != std::string::npos || error_field(unread_, "code") == "https_required")
+    if (reply_.status == 200) return nodes_.check(requester_, node());
+    for (bool goes_on = true; goes_on && Clock::now() < until;) goes_on = connection_->wait(until) && receive();
+    if (reply_.status == 401 || error_field(reply_.body, "code") == "https_required")
       return requester_.login_error(node());
-    if (status.find(" 403 ") != std::string::npos)
-      return Error{Errc::forbidden, node() + " refused the watch: " + error_field(unread_, "message")};
-    const bool is_ours = status.find(" 400 ") != std::string::npos;
-    return Error{is_ours ? Errc::bad_request : Errc::unavailable,
-                 node() + " returned " + status + ": " + unread_};
+    if (reply_.status == 403)
+      return Error{Errc::forbidden, node() + " refused the watch: " + error_field(reply_.body, "message")};
+    return Error{reply_.status == 400 ? Errc::bad_request : Errc::unavailable,
+                 node() + " returned status " + std::to_string(reply_.status) + ": " + reply_.body};
   }
 
   bool receive() {
-    if (unread_.size() > kMaxLineBytes) return false;
-    const std::size_t before = unread_.size();
-    const bool is_open = connection_->receive(unread_);
-    if (unread_.size() > before) heard_ = Clock::now();
-    return is_open;
+    if (reply_.has_ended() || reply_.body.size() > kMaxLineBytes) return false;
+    heard_ = Clock::now();
+    return client::receive_reply(*connection_, reply_);
   }
 
   /// The next whole event of what has come. (The format is that of the HTML standard, 9.2.6; this server ends
   /// lines with LF, and has one line of data.)
   std::optional<WatchEvent> take_event() {
     while (connection_) {
-      const std::size_t end = unread_.find('\n', searched_);
+      const std::size_t end = reply_.body.find('\n', searched_);
       if (end == std::string::npos) {
-        searched_ = unread_.size();
+        searched_ = reply_.body.size();
         return std::nullopt;
       }
-      const std::string line = unread_.substr(taken_, end - taken_);
+      const std::string line = reply_.body.substr(taken_, end - taken_);
       taken_ = searched_ = end + 1;
       if (line.empty()) {
         auto event = dispatch();
@@ -239,13 +256,13 @@ class Watch::Impl {
       } else {
         take_line(line);
       }
-      if (taken_ > kReadBytes || taken_ == unread_.size()) compact();
+      if (taken_ > kReadBytes || taken_ == reply_.body.size()) compact();
     }
     return std::nullopt;
   }
 
   void compact() {
-    unread_.erase(0, taken_);
+    reply_.body.erase(0, taken_);
     taken_ = searched_ = 0;
   }
 
@@ -260,20 +277,48 @@ class Watch::Impl {
       }
       return;
     }
-    std::string& value = field == "event" ? name_ : field == "data" ? data_ : field == "id" ? id_ : unknown_;
-    value = line.substr(colon + 2);
+    if (field == "event") fields_.name = line.substr(colon + 2);
+    if (field == "data") fields_.data = line.substr(colon + 2);
+    if (field == "id") fields_.id = line.substr(colon + 2);
+    if (field == "unreachable") fields_.unreachable = line.substr(colon + 2);
   }
 
   std::optional<WatchEvent> dispatch() {
-    if (name_ == "error") {
-      on_error_event(std::exchange(data_, {}));
+    const EventFields fields = std::exchange(fields_, {});
+    if (fields.name == "error") {
+      on_error_event(fields.data);
       return std::nullopt;
     }
-    if (!id_.empty()) place_ = std::exchange(id_, {});
-    auto event = data_.empty() ? std::nullopt : event_of(name_, data_);
-    name_.clear();
-    data_.clear();
+    if (fields.is_heartbeat()) return on_heartbeat(fields);
+    auto event = event_of(fields.name, fields.data);
+    if (!event && !fields.is_of_later_release()) {
+      on_unreadable_event();
+      return std::nullopt;
+    }
+    if (!fields.id.empty()) place_ = fields.id;
+    can_resume_ = !place_.empty();
     return event;
+  }
+
+  std::optional<WatchEvent> on_heartbeat(const EventFields& fields) {
+    const bool has_advanced = !fields.id.empty() && std::exchange(place_, fields.id) != fields.id;
+    const std::string& names = fields.unreachable;
+    const auto count = static_cast<std::size_t>(names.empty() ? 0 : 1 + std::ranges::count(names, ' '));
+    if (can_resume_ && moves_.should_leave(count)) {
+      problem_ = node() + " cannot reach " + names;
+      set_back();
+    }
+    if (!has_advanced || !options_.progress) return std::nullopt;
+    WatchEvent progress;
+    progress.kind = WatchEvent::Kind::progress;
+    return progress;
+  }
+
+  /// The next connection resumes before the event. If it is unreadable there too, the caller must know.
+  void on_unreadable_event() {
+    problem_ = node() + " sent an event that cannot be parsed";
+    if (std::exchange(unreadable_at_, place_) == place_) failure_ = Error{Errc::internal, problem_};
+    set_back();
   }
 
   WatchOptions options_;
@@ -292,10 +337,14 @@ class Watch::Impl {
   std::size_t failed_attempts_ = 0;  // since then
   client::LoginGrace ended_;         // for servers that accept a watch and then end it
   std::optional<Error> failure_;     // for next() to return
-  std::string unread_;
-  std::size_t taken_ = 0;                   // of unread_
+  client::WatchMoves moves_;
+  bool can_resume_ = true;  // false from a change that has no resume token until the first token
+  std::optional<std::string> unreadable_at_;  // the place before the last event that could not be parsed
+  std::chrono::milliseconds silence_limit_ = kOldNodeSilenceLimit;
+  client::HttpReply reply_;
+  std::size_t taken_ = 0;                   // of its body
   std::size_t searched_ = 0;                // for a line's end
-  std::string name_, data_, id_, unknown_;  // of the event that is coming
+  EventFields fields_;  // of the event that is coming
 };
 
 Watch::Watch(WatchOptions options) : impl_(std::make_unique<Impl>(std::move(options))) {}

@@ -1,5 +1,5 @@
 // Watches a cluster's keys over HTTP (GET /v1/watch, gateway/docs/http.md), through any of its nodes: when
-// that one ends, or says nothing any more, it goes on at another one from where it is. Nothing is lost or
+// that one ends, falls silent or cannot reach the shards, it resumes at another one. Nothing is lost or
 // repeated, or a gap is told. It learns of new nodes and addresses from the cluster, and refuses nodes of
 // another cluster.
 //
@@ -37,6 +37,8 @@ struct WatchOptions {
   /// Begins with `reset`, a `put` for each present record, and `synced`, unless `after` resumes such a watch.
   /// The same replaces a `gap`. So applying all events in order keeps a copy of the records.
   bool initial = false;
+  /// Also returns `progress`, about once a second, if only other keys have changed. Store place() then too.
+  bool progress = false;
 };
 
 struct WatchEvent {
@@ -47,6 +49,7 @@ struct WatchEvent {
     gap,     ///< events were left out: `text` says of which shard and why. Read the keys again
     reset,   ///< only with WatchOptions::initial: empty your copy; the present records follow
     synced,  ///< likewise: your copy is complete. Also once for each connection that resumes
+    progress,  ///< only with WatchOptions::progress: place() has advanced
   };
   Kind kind = Kind::open;
   std::string key;
@@ -68,9 +71,10 @@ class Watch {
   /// The next event, in the order of its shard. Errors: unavailable, none came within `timeout` (the message
   /// says so) or no node could be asked: call again; bad_request, a node refuses what is asked for;
   /// unauthenticated or forbidden, nodes have refused the credentials for a second, and none has accepted
-  /// them.
+  /// them; internal, the next event could not be parsed on two connections. It is not skipped.
   Result<WatchEvent> next(std::chrono::milliseconds timeout);
-  /// Behind the last event that next() returned: for WatchOptions::after. Empty before the first `open`.
+  /// The resume token after the last event that next() returned, for WatchOptions::after. It also advances
+  /// while next() waits. Empty before the first `open`.
   const std::string& place() const;
   /// How long no node of the cluster has served the watch; zero while one does. Use it to decide when to give
   /// up.

@@ -23,8 +23,7 @@ Result<TopologyPtr> watched_topology(const GlobalOptions& options) {
 }
 
 const char* name_of(WatchEvent::Kind kind) {
-  constexpr const char* kNames[] = {"open", "put",   "delete",
-                                    "gap",  "reset", "synced"};  // in the order of Kind
+  constexpr const char* kNames[] = {"open", "put", "delete", "gap", "reset", "synced", "progress"};  // in the order of Kind
   return kNames[static_cast<int>(kind)];
 }
 
@@ -77,11 +76,13 @@ class WatchCommand final : public Command {
     usage.argument("PREFIX", prefixes_, "Only keys with one of these prefixes").optional();
     usage.flag("--initial", initial_, "Begin with the present keys");
     usage.flag("--keys-only", keys_only_, "Omit values");
+    usage.flag("--progress", progress_, "With --json: also print the resume token while only other keys change");
     usage.option("--after", "PLACE", after_, "Resume after this token, the place field of watch --json");
     usage.option("--limit", "N", remaining_, "Exit after N changes").positive();
   }
 
   Result<int> run(const GlobalOptions& options) override {
+    if (progress_ && !options.json) return Error{Errc::bad_request, "--progress requires --json"};
     const auto topology = watched_topology(options);
     if (!topology) return topology.error();
     std::vector<std::string> nodes;
@@ -94,7 +95,8 @@ class WatchCommand final : public Command {
                  options.credentials,
                  options.allow_open,
                  prefixes_,
-                 initial_});
+                 initial_,
+                 progress_});
     const auto patience = options.timeout.value_or(kDefaultTimeout);
     bool has_begun = false;
     while (remaining_ > 0) {
@@ -124,6 +126,7 @@ class WatchCommand final : public Command {
   std::string after_;
   bool keys_only_ = false;
   bool initial_ = false;
+  bool progress_ = false;
   std::uint64_t remaining_ = UINT64_MAX;
 };
 

@@ -2,11 +2,12 @@
 import { type Bytes, checkedBytes } from "./bytes.js";
 import { type Abortable, Call } from "./call.js";
 import { Entry, type EntryJson, Keyed, keyOf } from "./entry.js";
-import { DistriKVError, isTransient, Unavailable } from "./errors.js";
+import { DistriKVError, InternalError, isTransient, Unavailable } from "./errors.js";
 import type { HttpRequest, Nodes } from "./nodes.js";
 import { checkedOptions } from "./options.js";
 import { Backoff, checkedMs, onAbort, Stopwatch } from "./time.js";
 import { fromEtag, type Version } from "./versions.js";
+import { WatchMoves } from "./watch_moves.js";
 
 export interface WatchOptions extends Abortable {
   /** The `resumeToken` of an event. Default: now. */
@@ -14,6 +15,8 @@ export interface WatchOptions extends Abortable {
   /** Begin with the present records, between the events "reset" and "synced". There is then no "gap". */
   initial?: boolean | undefined;
   keysOnly?: boolean | undefined;
+  /** Also yield "progress", about once a second, if only other keys have changed. It has a newer `resumeToken`. */
+  progress?: boolean | undefined;
   /** Throw Unavailable after this long without a node. Default: 30,000. Infinity never gives up. */
   reconnectTimeoutMs?: number | undefined;
 }
@@ -35,13 +38,14 @@ type Change =
   | (Entry & { kind: "put" })
   | (Deletion & { kind: "delete" })
   | { kind: "gap"; shard: string; reason: "too_old" | "diverged"; message: string }
-  | { kind: "open" | "reset" | "synced" };
+  | { kind: "open" | "reset" | "synced" | "progress" };
 
 /** "open" repeats at each reconnection. `resumeToken` is undefined only before the first "open". */
 export type WatchEvent = Change & { resumeToken: string | undefined };
 
-/** A node sends something every ten seconds. */
-const SILENCE_MS = 25_000;
+/** A node before 0.4.0 announces no interval, and sends a heartbeat every ten seconds. */
+const OLD_NODE_SILENCE_MS = 25_000;
+const MISSED_HEARTBEATS = 3;
 const RECONNECT_TIMEOUT_MS = 30_000;
 /** Another node may already know a new user or grant, or be upgraded. */
 const REFUSAL_GRACE_MS = 1000;
@@ -49,10 +53,13 @@ const REFUSAL_GRACE_MS = 1000;
 interface Stream {
   body: ReadableStream<Uint8Array>;
   abort: () => void;
+  node: string;
+  silenceMs: number;
 }
 
 /** Yields the fields of each event. Ends when the stream ends, fails or is silent, or the signal is aborted. */
-async function* fieldsOf({ body, abort }: Stream, signal: AbortSignal | undefined): AsyncGenerator<Map<string, string>, void> {
+async function* fieldsOf({ body, abort, silenceMs }: Stream,
+  signal: AbortSignal | undefined): AsyncGenerator<Map<string, string>, void> {
   const reader = body.getReader();
   const close = (): void => {
     reader.cancel().catch(() => undefined);
@@ -64,7 +71,7 @@ async function* fieldsOf({ body, abort }: Stream, signal: AbortSignal | undefine
   let partial = "";
   try {
     for (;;) {
-      const timer = setTimeout(close, SILENCE_MS);
+      const timer = setTimeout(close, silenceMs);
       const chunk = await reader.read().catch(() => undefined);
       clearTimeout(timer);
       if (!chunk?.value) return;
@@ -85,11 +92,21 @@ async function* fieldsOf({ body, abort }: Stream, signal: AbortSignal | undefine
   }
 }
 
-/** Undefined for comments and unknown events. After "error" the stream ends, and the next connection gets the refusal. */
-function changeOf(kind: string | undefined, data = "{}"): Change | undefined {
+function recordOf(data: string): EntryJson {
+  const json = JSON.parse(data) as EntryJson;
+  if (keyOf(json).length === 0) throw new TypeError("the event has no key");
+  return json;
+}
+
+/**
+ * Undefined for heartbeats and unknown events. After "error" the stream ends, and the next connection gets the refusal.
+ * Throws if the event cannot be parsed.
+ */
+function changeOf(kind: string | undefined, data = ""): Change | undefined {
+  if (kind === undefined && data !== "") throw new TypeError("the event has no name");
   switch (kind) {
-    case "put": return Object.assign(new Entry(JSON.parse(data) as EntryJson), { kind });
-    case "delete": return Object.assign(new Deletion(JSON.parse(data) as EntryJson), { kind });
+    case "put": return Object.assign(new Entry(recordOf(data)), { kind });
+    case "delete": return Object.assign(new Deletion(recordOf(data)), { kind });
     case "gap": return { ...(JSON.parse(data) as Extract<Change, { kind: "gap" }>), kind };
     case "open": case "reset": case "synced": return { kind };
     default: return undefined;
@@ -99,10 +116,45 @@ function changeOf(kind: string | undefined, data = "{}"): Change | undefined {
 function connect(nodes: Nodes, request: HttpRequest, retryMs: number, signal: AbortSignal | undefined): Promise<Stream> {
   return new Call(nodes, "harmless", { signal }).run(request, (reply) => {
     const { body } = reply.expect(200).response;
-    if (body && reply.header("Content-Type")?.startsWith("text/event-stream")) return { body, abort: reply.abort };
+    const silenceMs = MISSED_HEARTBEATS * Number(reply.header("X-Heartbeat-Ms")) || OLD_NODE_SILENCE_MS;
+    if (body && reply.header("Content-Type")?.startsWith("text/event-stream")) return { body, abort: reply.abort, node: reply.node, silenceMs };
     reply.abort();
     throw reply.error();
   }, retryMs);
+}
+
+/** Where a watch is, across its connections. */
+class Follower {
+  readonly #moves = new WatchMoves();
+  /** False from a change that has no resume token until the first token. */
+  #canResume = true;
+  /** The token before the last event that could not be parsed. */
+  #unreadableAt: string | undefined | null = null;
+
+  constructor(public resumeToken: string | undefined, private readonly reportsProgress: boolean) {}
+
+  /** Takes the fields of an event or a heartbeat. Throws Unavailable if the watch should continue at another node. */
+  take(fields: Map<string, string>, node: string): Change | undefined {
+    const change = this.#parse(fields, node);
+    const before = this.resumeToken;
+    this.resumeToken = fields.get("id") ?? before;
+    this.#canResume = Boolean(this.resumeToken) || (this.#canResume && !change);
+    if (fields.has("event")) return change;
+    const unreachable = fields.get("unreachable")?.split(" ") ?? [];
+    if (this.#canResume && this.#moves.shouldLeave(unreachable.length)) throw new Unavailable(`${node} cannot reach ${unreachable.join(" ")}`);
+    return this.reportsProgress && this.resumeToken !== before ? { kind: "progress" } : undefined;
+  }
+
+  /** The next connection resumes before an event that cannot be parsed. If it is unreadable there too, the caller must know. */
+  #parse(fields: Map<string, string>, node: string): Change | undefined {
+    try {
+      return changeOf(fields.get("event"), fields.get("data"));
+    } catch (cause) {
+      const isRepeated = this.#unreadableAt === this.resumeToken;
+      this.#unreadableAt = this.resumeToken;
+      throw new (isRepeated ? InternalError : Unavailable)(`${node} sent an event that cannot be parsed`, { cause });
+    }
+  }
 }
 
 export async function* watch(nodes: Nodes, prefixes: Bytes | readonly Bytes[], options: WatchOptions): AsyncGenerator<WatchEvent, void> {
@@ -111,23 +163,25 @@ export async function* watch(nodes: Nodes, prefixes: Bytes | readonly Bytes[], o
   const prefix = [prefixes].flat().map((one) => checkedBytes("prefix", one));
   if (prefix.length === 0) throw new TypeError('a watch needs at least one prefix; "" means all keys');
   const query = { prefix, initial: options.initial, keys_only: options.keysOnly };
-  let resumeToken = options.after;
+  const follower = new Follower(options.after, options.progress ?? false);
   let lost: Stopwatch | undefined = new Stopwatch();
   let backoff = new Backoff();
   for (;;) {
+    let stream: Stream | undefined;
     try {
-      const request = { method: "GET", path: "/v1/watch", query: { ...query, after: resumeToken }, isStream: true } as const;
-      const stream = await connect(nodes, request, timeoutMs - lost.elapsedMs, signal);
+      const request = { method: "GET", path: "/v1/watch", query: { ...query, after: follower.resumeToken }, isStream: true } as const;
+      stream = await connect(nodes, request, timeoutMs - lost.elapsedMs, signal);
       for await (const fields of fieldsOf(stream, signal)) {
         signal?.throwIfAborted();
-        resumeToken = fields.get("id") ?? resumeToken;
-        const change = changeOf(fields.get("event"), fields.get("data"));
+        const change = follower.take(fields, stream.node);
         if (fields.get("event") !== "error") [lost, backoff] = [undefined, new Backoff()];
-        if (change) yield Object.assign(change, { resumeToken });
+        if (change) yield Object.assign(change, { resumeToken: follower.resumeToken });
       }
       throw new Unavailable("the watch has lost its connection");
     } catch (error) {
       signal?.throwIfAborted();
+      if (stream && error instanceof InternalError) throw error;
+      if (stream) nodes.avoid(stream.node);
       lost ??= new Stopwatch();
       if (!(error instanceof DistriKVError) || lost.elapsedMs > (isTransient(error) ? timeoutMs : REFUSAL_GRACE_MS)) throw error;
     }
