@@ -20,7 +20,7 @@ from transaction_load import TransactionLoad
 from workload import CONTENT_TYPE, EXPIRING, FIXED, LONG_TTL_S, Worker, get
 
 BATCH = 1000
-CATCH_UP_S = 40  # a watch leaves a silent node after 25 s
+CATCH_UP_S = 40  # a watch leaves a silent node of an older release after 25 s
 
 
 def has_command(name: str) -> bool:
@@ -34,14 +34,18 @@ class Load:
         self.hosts, self.tools, self.seed, self.journal, self.admin = hosts, tools, seed, journal, admin
         self.coordination: CoordinationLoad | None = None
         self.history = History()
+        self.abandoned: set[bytes] = set()  # keys whose writes a forced promotion has discarded
         self._stop = threading.Event()
         self.fixed_at = self._store_fixed()
         self.watchers = [watchers.Watcher(name, events, journal) for name, events in (
             ("python", watchers.python_events(hosts, distrikv.Client)), ("asyncio", watchers.python_events(hosts, AsyncBridge)),
-            ("cli", watchers.cli_events(hosts, PROGRAMS)),
-            ("http", watchers.http_events(hosts, random.Random(f"{seed} watch"), self._stop)))]
+            ("cli", watchers.cli_events(hosts, PROGRAMS)), ("relay", watchers.relay_events(hosts, random.Random(f"{seed} relay"))))]
+        self.watchers.append(watchers.Watcher("http", watchers.http_events(hosts, random.Random(f"{seed} watch"), self._stop), journal,
+                                              falls_behind=True))
         self.watchers += [watchers.Watcher("ts", watchers.typescript_events(client), journal) for client in clients.typescript(hosts)]
         eventually(lambda: all(watcher.is_open for watcher in self.watchers), "all watches are open")
+        self.watchers.append(watchers.Watcher("session", watchers.session_events(hosts, random.Random(f"{seed} session"), self._stop),
+                                              journal, falls_behind=True))
         first = f"{hosts()[0]}:7001"
         kinds = [doors.Python(first, clients.TIMEOUT_S), clients.Cpp(first, str(tools / "conformance_driver")),
                  clients.Http(hosts, random.Random(f"{seed} http")), clients.Forward(hosts, random.Random(f"{seed} forward")),
@@ -102,11 +106,12 @@ class Load:
         began = time.monotonic()
         for watcher in self.watchers:
             # On a busy machine a watch may be far behind. It has failed only once it is silent.
-            while (missing := watcher.missing(self.history)) and time.monotonic() < max(began, watcher.last_event_at) + CATCH_UP_S:
+            while (missing := watcher.missing(self.history, self.abandoned)) and (
+                    time.monotonic() < max(began, watcher.last_event_at) + CATCH_UP_S):
                 time.sleep(1)
             if missing:
                 self.journal.violation("watch", f"{watcher.name}: {len(missing)} changes were not reported: {missing[:3]}")
-            if watcher.last_gap_at and not allows_gaps and watcher.name != "http":  # that one falls behind on purpose
+            if watcher.gaps and not allows_gaps and not watcher.falls_behind:
                 self.journal.violation("watch", f"{watcher.name}: a gap without a cause")
 
     def _check_replicas(self, keys: list[bytes]) -> None:

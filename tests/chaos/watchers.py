@@ -1,19 +1,22 @@
 """Watches that last a whole run, and the comparison of their events with the history."""
 
+import contextlib
 import json
+import math
 import pathlib
 import random
 import subprocess
 import threading
 import time
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
+import distrikv
 from clients import Hosts, TypeScript
 from doors import Version, version_of
-from history import History
+from history import Call, History
 from journal import Journal
-from nodes import NO_ANSWER, connect
+from nodes import NO_ANSWER, PATIENCE_S, connect, eventually, request
 from workload import EXPIRING
 
 PREFIX = "live/"
@@ -25,6 +28,7 @@ class Event(NamedTuple):
     value: bytes
     version: Version | None
     message: str
+    arrived: float = 0.0
 
 
 def python_events(hosts: Hosts, client_type: type, prefix: str | list[str] = PREFIX, **options: bool) -> Iterator[Event]:
@@ -84,20 +88,51 @@ def http_events(hosts: Hosts, choice: random.Random, hurry: threading.Event, que
         time.sleep(0.1)
 
 
+def relay_events(hosts: Hosts, choice: random.Random) -> Iterator[Event]:
+    """Ends its watch every few seconds, and begins another from the last token, which may be a heartbeat's."""
+    client, place = distrikv.Client([f"{host}:7001" for host in hosts()], PATIENCE_S), ""
+    while True:
+        restart_at = time.monotonic() + choice.uniform(1, 5)
+        with contextlib.suppress(distrikv.Unavailable):
+            for event in client.watch(PREFIX, after=place, progress=True):
+                if event.kind != "progress":
+                    yield Event(event.kind, event.key, event.value, event.version, event.message)
+                place = event.place
+                if place and time.monotonic() > restart_at:
+                    break
+
+
+def session_events(hosts: Hosts, choice: random.Random, begin: threading.Event) -> Iterator[Event]:
+    """Makes one write now. At `begin`, watches from its session, which names only one shard."""
+    def write() -> str | None:
+        answer = request(f"{hosts()[0]}:8080", "PUT", f"/v1/kv/{PREFIX}watch-session", b"", {"X-Session": "new"})
+        return answer.headers["X-Session"] if answer.status in (200, 201) else None
+
+    session = eventually(write, "a session has begun")
+
+    def events() -> Iterator[Event]:
+        begin.wait()
+        yield from http_events(hosts, choice, begin, f"prefix={PREFIX}&after={session}")
+    return events()
+
+
 class Watcher:
-    def __init__(self, name: str, events: Iterator[Event], journal: Journal) -> None:
-        self.name, self._journal = name, journal
+    """`falls_behind`: it does so on purpose, and may get a gap in any run."""
+
+    def __init__(self, name: str, events: Iterator[Event], journal: Journal, falls_behind: bool = False) -> None:
+        self.name, self._journal, self.falls_behind = name, journal, falls_behind
         self.is_open = False
-        self.last_gap_at = self.last_event_at = 0.0
+        self.last_event_at = 0.0
+        self.gaps: list[float] = []  # when each arrived
         self.events: dict[bytes, list[Event]] = {}
-        journal.spawn(lambda: self._follow(events))
+        self.thread = journal.spawn(lambda: self._follow(events))
 
     def _follow(self, events: Iterator[Event]) -> None:
         for event in events:
             if event.kind == "open":
                 self.is_open = True
             elif event.kind == "gap":
-                self.last_gap_at = time.monotonic()
+                self.gaps.append(time.monotonic())
                 self._journal.count("gaps")
                 self._journal.note(f"{self.name} watch: gap: {event.message}")
             else:
@@ -106,27 +141,55 @@ class Watcher:
                 earlier = self.events.setdefault(event.key, [])
                 if earlier and (event.version <= earlier[-1].version or self._expired_twice(earlier[-1], event)):
                     self._journal.violation("watch order", f"{self.name}: {event} came after {earlier[-1]}")
-                earlier.append(event)
+                earlier.append(event._replace(arrived=self.last_event_at))
 
     @staticmethod
     def _expired_twice(first: Event, second: Event) -> bool:
         return first.key.startswith(EXPIRING) and first.kind == second.kind == "delete"
 
-    def missing(self, history: History) -> list[str]:
-        """The changes that it has not reported. A gap excuses all that came before it."""
-        missing = []
-        for _, operation, answer, invoked, _ in history:
-            key, is_read = operation["key"], operation["op"] == "get"
-            may_be_older = is_read or "once" in operation
-            if answer.code != "ok" or not key.startswith(PREFIX.encode()) or invoked < self.last_gap_at or (
-                    may_be_older and self.last_gap_at):
-                continue
-            # A value that was read counts too: a replica must show only what is committed.
-            events, value = self.events.get(key, []), operation.get("value", answer.value)
-            kind = "delete" if operation["op"] == "delete" else "put"
-            if not any(event.kind == kind and answer.version in (None, event.version) and value in (None, event.value)
-                       for event in events):
-                missing.append(f"{operation['op']} of {key.decode()}, version {answer.version}")
-            elif key.startswith(EXPIRING) and events[-1].kind != "delete":
-                missing.append(f"expiry of {key.decode()}, version {answer.version}")
+    def _has_gap(self, after: float, before: float = math.inf) -> bool:
+        return any(after <= gap <= before for gap in self.gaps)
+
+    def missing(self, history: History, abandoned: Collection[bytes] = ()) -> list[str]:
+        """The acknowledged changes for which it has reported neither an event nor a gap.
+
+        A forced promotion has discarded all writes of the `abandoned` keys. A watch need not have seen them, but if it has,
+        a gap must follow."""
+        missing = [f"the loss of {key.decode()}" for key in abandoned
+                   if key in self.events and not self._has_gap(self.events[key][-1].arrived)]
+        matched: set[Event] = set()
+        for call in history:
+            key = call.operation["key"]
+            if key.startswith(PREFIX.encode()) and key not in abandoned:
+                events = self.events.get(key, [])
+                if change := self._missing_write(call, events, matched) or self._missing_delete(call, events):
+                    missing.append(f"{change} of {key.decode()}, version {call.answer.version}")
         return missing
+
+    def _missing_write(self, call: Call, events: list[Event], matched: set[Event]) -> str | None:
+        """A value that was read counts too: a replica must show only what is committed."""
+        operation, answer = call.operation, call.answer
+        if answer.code != "ok":
+            return None
+        may_be_older = operation["op"] == "get" or "once" in operation
+        needs_own_event = not may_be_older and answer.version is None  # else one delete would stand for all of its key
+        kind, value = "delete" if operation["op"] == "delete" else "put", operation.get("value", answer.value)
+        for event in events:
+            if event.kind == kind and answer.version in (None, event.version) and value in (None, event.value):
+                if not needs_own_event:
+                    return None
+                if event not in matched:
+                    matched.add(event)
+                    return None
+        # A gap comes too late once the key's next change has been reported.
+        passed = next((event.arrived for event in events if answer.version and event.version > answer.version), math.inf)
+        return None if self._has_gap(0 if may_be_older else call.invoked, passed) else operation["op"]
+
+    def _missing_delete(self, call: Call, events: list[Event]) -> str | None:
+        """Expiries and range deletes are not in the history. A short TTL or a later read shows them."""
+        if not events or events[-1].kind != "put":
+            return None
+        if call.operation["key"].startswith(EXPIRING):
+            return None if self._has_gap(call.invoked) else "expiry"
+        is_gone = call.answer.code == "not_found" and not call.operation.get("replica") and call.invoked > events[-1].arrived
+        return "delete" if is_gone and not self.gaps else None
