@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <ctime>
 #include <map>
+#include <unistd.h>
 
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/commands.hpp"
@@ -21,6 +22,8 @@
 namespace dkv::cli {
 
 namespace {
+
+constexpr std::size_t kNarrowStatusWidth = 100;
 
 Cell sync_cell(const ClusterView& view, const ShardInfo& shard, NodeId node) {
   const SyncState state = view.sync_state(shard, node);
@@ -77,7 +80,7 @@ void add_row(Table& table, const ClusterView& view, const ShardInfo& shard, cons
              scrub_cell(*member, now_ms)});
 }
 
-void print_table(const ClusterView& view, std::uint64_t now_ms) {
+void print_table(const ClusterView& view, std::uint64_t now_ms, bool is_wide) {
   Table table({"NODE", "SHARD", "ROLE", "STATE", "EPOCH", "HEAD", "COMMIT", "LAG", "IN SYNC", "LEASE",
                "LIVE / ALLOCATED", "SCRUBBED"});
   for (const Answer& answer : view.answers) {
@@ -90,6 +93,12 @@ void print_table(const ClusterView& view, std::uint64_t now_ms) {
     if (placed) continue;
     const Cell state = answer.status ? Cell{"running", Tone::good} : Cell{"unreachable", Tone::bad};
     table.add({{answer.node->name}, {"-"}, {"-"}, state});
+  }
+  if (!is_wide) {
+    for (const char* column : {"EPOCH", "HEAD", "COMMIT", "LEASE"}) table.drop_column(column);
+    for (const char* column : {"SCRUBBED", "LIVE / ALLOCATED"}) {
+      if (table.width() > kNarrowStatusWidth) table.drop_column(column);
+    }
   }
   table.print();
 }
@@ -172,6 +181,10 @@ class StatusCommand final : public Command {
                 "read-only, or no node is reachable"};
   }
 
+  void declare(Usage& usage) override {
+    usage.flag("--wide", is_wide_, "Show all columns, as in a pipe or a file");
+  }
+
   Result<int> run(const GlobalOptions& options) override {
     auto made = client_options(options);
     if (!made) return made.error();
@@ -192,11 +205,14 @@ class StatusCommand final : public Command {
     if (options.json) {
       print(report_json(*view, diagnosis, security));
     } else {
-      print_table(*view, now_ms);
+      print_table(*view, now_ms, is_wide_ || isatty(STDOUT_FILENO) == 0);
       print_diagnosis(*view, diagnosis, security);
     }
     return diagnosis.is_writable ? kOk : kUnavailable;
   }
+
+ private:
+  bool is_wide_ = false;
 };
 
 }  // namespace

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <cstdlib>
+#include <numeric>
 #include <unistd.h>
 
 #include "gateway/escaping.hpp"
@@ -31,12 +32,28 @@ void Table::add(std::vector<Cell> row) {
   rows_.push_back(std::move(row));
 }
 
-void Table::print() const {
+void Table::drop_column(const std::string& heading) {
+  const auto column = std::ranges::find(headings_, heading, &Cell::text) - headings_.begin();
+  headings_.erase(headings_.begin() + column);
+  for (auto& row : rows_) row.erase(row.begin() + column);
+}
+
+std::size_t Table::width() const {
+  const std::vector<std::size_t> widths = column_widths();
+  return std::accumulate(widths.begin(), widths.end(), 2 * (widths.size() - 1));
+}
+
+std::vector<std::size_t> Table::column_widths() const {
   std::vector<std::size_t> widths;
   for (const Cell& heading : headings_) widths.push_back(heading.text.size());
   for (const auto& row : rows_) {
     for (std::size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].text.size());
   }
+  return widths;
+}
+
+void Table::print() const {
+  const std::vector<std::size_t> widths = column_widths();
   print_row(headings_, widths, true);
   for (const auto& row : rows_) print_row(row, widths, false);
 }

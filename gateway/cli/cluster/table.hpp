@@ -18,10 +18,15 @@ class Table {
   explicit Table(std::vector<std::string> headings);
   /// Missing cells at the end are "-".
   void add(std::vector<Cell> row);
+  /// Requires a column with this heading.
+  void drop_column(const std::string& heading);
+  /// Of the longest line that print() could write.
+  std::size_t width() const;
   /// On stdout, with two spaces between columns.
   void print() const;
 
  private:
+  std::vector<std::size_t> column_widths() const;
   void print_row(const std::vector<Cell>& row, const std::vector<std::size_t>& widths, bool bold) const;
 
   std::vector<Cell> headings_;

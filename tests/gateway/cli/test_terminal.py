@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import pty
+import re
 import subprocess
 import tty
 
@@ -40,6 +41,16 @@ class TerminalTest(OneNodeTest):
                 self.assertNotRegex(shown, CONTROLS)
                 record = json.JSONDecoder().raw_decode(shown, shown.index("{"))[0]
                 self.assertEqual(record.get("results", [record])[0]["value"], HOSTILE + "\n\tend")
+
+    def test_status_is_narrow_only_on_a_terminal(self):
+        def columns(shown):
+            return re.split(r"  +", re.sub("\x1b\\[\\d+m", "", shown).splitlines()[0])
+
+        narrow = ["NODE", "SHARD", "ROLE", "STATE", "LAG", "IN SYNC", "LIVE / ALLOCATED", "SCRUBBED"]
+        wide = [*narrow[:4], "EPOCH", "HEAD", "COMMIT", *narrow[4:6], "LEASE", *narrow[6:]]
+        self.assertEqual(columns(self.on_terminal("status")), narrow)
+        self.assertEqual(columns(self.on_terminal("status", "--wide")), wide)
+        self.assertEqual(columns(self.distrikv("status").stdout.decode()), wide)
 
     def test_errors_are_escaped(self):
         batch = json.dumps({"operations": [{"op": "get", "key": "k", HOSTILE + "\nforged": 1}]})
