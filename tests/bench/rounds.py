@@ -59,4 +59,5 @@ def spread_text(summary: Figures, figure: str = RATE, scale: float = 1) -> str:
 
 
 def ratio_text(found: Figures) -> str:
-    return f"{found['median']:.2f} ({found['min']:.2f}-{found['max']:.2f})"
+    spread = f" ({found['min']:.2f}-{found['max']:.2f})" if found["min"] != found["max"] else ""
+    return f"{found['median']:.2f}{spread}"
