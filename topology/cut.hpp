@@ -18,7 +18,7 @@ inline bool may_be_overruled(Epoch own, Epoch primary) {
 }
 
 /// Whether a copy of `shard` whose log ends in the epoch `head` may hold writes that the cluster has lost
-/// (C5). The shard may have been removed. Before format 8, this does not notice a salvage.
+/// (C6). The shard may have been removed. Before format 8, this does not notice a salvage.
 inline bool may_hold_lost_writes(const Topology& topology, ShardId shard, Epoch head) {
   const auto was_cut_since = [&](const ShardInfo& one) {
     return topology.format_8 ? head < one.cut : head < one.epoch && !is_same_era(head, one.epoch);

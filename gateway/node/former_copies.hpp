@@ -1,6 +1,6 @@
 // The folders `former-NAME-N`, of copies that the cluster has removed from this node. The node may learn of a
 // removal long after the other copies were lost. So a folder that may hold lost writes becomes `kept-NAME-N`,
-// for an operator (C5). Any other is deleted once the remaining copies have confirmed theirs anew (C1).
+// for an operator (C6). Any other is deleted once the remaining copies have confirmed theirs anew (C1).
 #pragma once
 
 #include <filesystem>
