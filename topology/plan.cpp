@@ -62,7 +62,7 @@ Result<NodeInfo> described(const Topology& topology, const rpc::Control& command
     if (!topology.transactions && endpoint->host.find('_') != std::string::npos)
       return refusal(
           "older releases cannot read a host name with '_'. Upgrade every node, and first run: "
-          "distrikv enable transactions");
+          "distrikv enable");
     *addresses[i] = to_string(*endpoint);
   }
   return node;

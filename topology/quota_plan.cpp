@@ -8,9 +8,7 @@ namespace dkv {
 
 Result<void> check_quotas_enabled(const Topology& topology) {
   if (topology.resilience) return {};
-  return refusal(
-      "quotas are not enabled in this cluster. Upgrade every node to 0.3.0 or later, then run: distrikv "
-      "enable resilience");
+  return refusal("quotas are not enabled in this cluster. Upgrade every node, then run: distrikv enable");
 }
 
 const Quota* find_quota(const Topology& topology, std::string_view prefix) {

@@ -9,7 +9,7 @@ from test_transactions import APART, TransactionTest, put
 
 RELEASE = "2bd0112"
 THREE_COPIES = {"s1": "abc", "s2": "bca", "s3": "cab"}
-ADVICE = "distrikv enable resilience"
+ADVICE = "run: distrikv enable"
 TYPESCRIPT_USER = """
 import assert from "node:assert/strict";
 import { Client } from "./package/dist/index.js";

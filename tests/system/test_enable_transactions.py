@@ -19,7 +19,7 @@ class EnableTransactions(SystemTest):
             return b"" if response.status > 500 or b"unavailable" in response.body else response.body
 
         body = eventually(settled_answer, "the batch is answered")
-        if b"distrikv enable transactions" in body:
+        if b"distrikv enable" in body:
             return False
         self.assertTrue(json.loads(body)["done"], body)
         return True
@@ -55,9 +55,9 @@ class EnableTransactions(SystemTest):
         cluster.start("a")
         cluster.wait_ready("a", "b")
         self.assertFalse(self.has_transactions(cluster))
-        self.assertIn(b"distrikv enable transactions", cluster.http("a", "POST", "/v1/leases?ttl=15s").body)
+        self.assertIn(b"distrikv enable", cluster.http("a", "POST", "/v1/leases?ttl=15s").body)
         for command in ["lock", "k", "--", "true"], ["lease", "create", "15s"], ["get", "k", "--wait", "1s"]:
-            self.assertIn("distrikv enable transactions", cluster.cli(*command).stderr, command)
+            self.assertIn("distrikv enable", cluster.cli(*command).stderr, command)
 
     def test_an_operation_that_a_released_primary_lacks_fails_no_other_request(self) -> None:
         cluster = self.cluster({"s1": ["b", "a"]}, ["a"], start=False)
@@ -73,7 +73,7 @@ class EnableTransactions(SystemTest):
         self.assertIn(200, statuses[1::2])
         self.assertNotIn(400, statuses[1::2])
         for request in requests[0], ("GET", "/v1/kv/plain?wait=1s"):
-            self.assertIn(b"distrikv enable transactions", cluster.http("a", *request).body)
+            self.assertIn(b"distrikv enable", cluster.http("a", *request).body)
 
     def test_status_names_a_released_node_that_joins_later(self) -> None:
         cluster = self.cluster(PAIR, ["a"])
@@ -87,7 +87,7 @@ class EnableTransactions(SystemTest):
     def test_an_upgraded_cluster_needs_the_command_and_every_node(self) -> None:
         cluster = self.upgrade_from("1bbb26c", self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"], start=False))
         self.assertFalse(self.has_transactions(cluster))
-        self.assertIn(b"distrikv enable transactions", cluster.http("a", "POST", "/v1/kv/n/incr?max=5").body)
+        self.assertIn(b"distrikv enable", cluster.http("a", "POST", "/v1/kv/n/incr?max=5").body)
 
         def restart_b(programs):
             cluster.stop("b")

@@ -11,7 +11,7 @@ from system_test import SystemTest
 
 ONE_NODE = {"s": ["a"]}
 PATIENT = "--timeout=60"
-ENABLE = "distrikv enable resilience"
+ENABLE = "distrikv enable"
 
 
 class QuotaAdmin(SystemTest):
@@ -185,7 +185,7 @@ class QuotaAdmin(SystemTest):
             self.nodes.start(node)
             self.nodes.wait_healthy()
             self.assertIn(ENABLE.encode(), self.ask("PUT", "/v1/quotas/app/?size=1B").body)
-        self.run_cli("enable", "resilience")
+        self.run_cli("enable")
         self.run_cli("quota", "set", "app/", "1B")
 
         self.nodes.programs = release  # its command line keeps working, and keeps the quota

@@ -63,7 +63,7 @@ TEST_F(QuotaCommands, RefuseWhatExceedsALimit) {
 
 TEST_F(QuotaCommands, NameTheCommandThatEnablesThem) {
   now_.resilience = false;
-  EXPECT_TRUE(set({"a/", 1}).ends_with("distrikv enable resilience"));
+  EXPECT_TRUE(set({"a/", 1}).ends_with("distrikv enable"));
 }
 
 TEST_F(QuotaCommands, OtherChangesKeepQuotasAndOlderReadersSeeNone) {

@@ -62,6 +62,13 @@ std::string warning_for(const Topology& topology, const rpc::Control& command, b
          (is_volatile ? "without" : "with") + " --volatile";
 }
 
+/// Describes the releases that lack a form of `enable`. Null for other commands.
+const char* release_without(rpc::ControlAction action) {
+  if (action == rpc::ControlAction::enable_transactions) return "without transactions";
+  if (action == rpc::ControlAction::enable_resilience) return "before 0.3.0";
+  return action == rpc::ControlAction::enable_all ? "before 0.4.0" : nullptr;
+}
+
 /// Sends a command to one node until that fails, then to another.
 class Sender {
  public:
@@ -83,10 +90,9 @@ class Sender {
     auto answer = client_.control(node_, command);
     if (answer) return nothing_there_.empty() ? *answer : nothing_there_;
     // Only a node that does not know this command rejects it. Another one can name all that are too old.
-    if (command.action == rpc::ControlAction::enable_transactions && compat::lacks_request(answer.error()))
-      answer = Error{Errc::unavailable, node_ + " runs a release without transactions. Upgrade every node"};
-    if (command.action == rpc::ControlAction::enable_resilience && compat::lacks_request(answer.error()))
-      answer = Error{Errc::unavailable, node_ + " runs a release before 0.3.0. Upgrade every node"};
+    if (const char* lacking = release_without(command.action);
+        lacking && compat::lacks_request(answer.error()))
+      answer = Error{Errc::unavailable, node_ + " runs a release " + lacking + ". Upgrade every node"};
     if (!compat::step_in_progress(answer.error())) {
       ++failures_[std::exchange(node_, {})];
     } else if (const auto topology = observer.whole_topology_of(node_)) {

@@ -15,7 +15,6 @@ namespace {
 
 constexpr CommandGroup kNodeGroup{"node", "Add, move or remove nodes, or choose the keepers"};
 constexpr CommandGroup kShardGroup{"shard", "Add, resize or remove shards and their replicas"};
-constexpr CommandGroup kEnableGroup{"enable", "Enable a feature of this release in an upgraded cluster"};
 
 /// What a command line gives. Each command declares some of the fields.
 struct LayoutInput {
@@ -120,6 +119,13 @@ void declare_min_in_sync(Usage& usage, LayoutInput& input) {
   usage.argument("N", input.copies, "Copies, including the primary's").range(1, kMaxMinInSync);
 }
 
+void declare_enable(Usage& usage, LayoutInput& input) {
+  usage.choice("FEATURE", input.request.action,
+               {{"transactions", rpc::ControlAction::enable_transactions},
+                {"resilience", rpc::ControlAction::enable_resilience}},
+               "Enable only what 0.2.0 or 0.3.0 added. resilience also undoes min-in-sync 1");
+}
+
 /// Moves the values that parsing has left beside the request into it.
 Result<void> complete_request(LayoutInput& input) {
   using enum rpc::ControlAction;
@@ -192,10 +198,8 @@ constexpr LayoutKind kLayoutKinds[] = {
      "distrikv rebalance --limit 10\n"},
     {nullptr, "min-in-sync", rpc::ControlAction::set_min_in_sync, declare_min_in_sync,
      "Refuse writes to a shard that has fewer than N copies in sync", "distrikv min-in-sync 2\n"},
-    {&kEnableGroup, "transactions", rpc::ControlAction::enable_transactions, [](Usage&, LayoutInput&) {},
-     "Enable transactions once all nodes are upgraded; bars downgrades", "distrikv enable transactions\n"},
-    {&kEnableGroup, "resilience", rpc::ControlAction::enable_resilience, [](Usage&, LayoutInput&) {},
-     "Require two of three copies, and avoid sick nodes; bars downgrades", "distrikv enable resilience\n"},
+    {nullptr, "enable", rpc::ControlAction::enable_all, declare_enable,
+     "Turn on all new features after an upgrade; bars downgrades", "distrikv enable\n"},
 };
 
 class LayoutCommand final : public Command {

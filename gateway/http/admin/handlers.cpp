@@ -67,8 +67,9 @@ Cluster
   curl -X PUT 'HOST/v1/nodes/pune?host=127.0.0.10'       add a node; -X DELETE removes it
   curl -X PUT 'HOST/v1/nodes/pune?zone=west'             set a node's zone
   curl -X PUT 'HOST/v1/min-in-sync?copies=2'             refuse writes that fewer copies would hold
-  curl -X PUT HOST/v1/enable/transactions                enable transactions after an upgrade
-  curl -X PUT HOST/v1/enable/resilience                  enable the rules for sick machines after an upgrade
+  curl -X PUT HOST/v1/enable                             turn on all new features after an upgrade
+  curl -X PUT HOST/v1/enable/transactions                only those of 0.2.0
+  curl -X PUT HOST/v1/enable/resilience                  only those up to 0.3.0
   curl -X PUT HOST/v1/copies/delhi/pune                  add a replica; -X DELETE removes it
   curl -X PUT 'HOST/v1/keepers?nodes=delhi,mumbai,pune'  set the keepers
   curl -X PUT 'HOST/v1/shards/pune?nodes=pune,delhi'     add a shard; -X DELETE removes it

@@ -183,6 +183,11 @@ Result<rpc::Control> read_min_in_sync(const Request&, const Target& target, cons
   return command;
 }
 
+Result<rpc::Control> read_enable_all(const Request&, const Target& target, const std::string&,
+                                     Parameters& parameters) {
+  return read_enable(rpc::ControlAction::enable_all, target, parameters);
+}
+
 Result<rpc::Control> read_enable_transactions(const Request&, const Target& target, const std::string&,
                                               Parameters& parameters) {
   return read_enable(rpc::ControlAction::enable_transactions, target, parameters);

@@ -184,7 +184,7 @@ TEST_F(Router, SendsATransactionToItsHomeOnceTransactionsAreEnabled) {
   };
   expect_refusals(Errc::unavailable, "keepers");  // the node's first topology may be stale
   world_.tell(TopologyChanged{topology_});
-  expect_refusals(Errc::bad_request, "distrikv enable transactions");
+  expect_refusals(Errc::bad_request, "distrikv enable");
   auto enabled = std::make_shared<Topology>(*topology_);
   enabled->transactions = true;
   world_.tell(TopologyChanged{enabled});
@@ -207,7 +207,7 @@ TEST_F(Router, RefusesAWaitThatCannotBeServedAndRedirectsOthers) {
   };
   auto next = std::make_shared<Topology>(*topology_);
   world_.tell(TopologyChanged{next});
-  expect_refusal(wait(get("k")), "distrikv enable transactions");
+  expect_refusal(wait(get("k")), "distrikv enable");
   next->transactions = true;
   EXPECT_EQ(result_of(wait(get(key_of(kFar)))).code, Errc::moved);
   expect_refusal(wait(get("k"), {.wait_ms = rpc::kMaxWaitMs + 1}), "1 h");
@@ -296,7 +296,7 @@ TEST_F(Router, MakesEachWriteWithALeaseAPartAndOrdersThoseOfOneKey) {
   world_.tell(TopologyChanged{topology_});  // now it is the register's
   world_.tell(answered(ask_attaching(key_of(kShard)), versions({1})));
   const std::string refusal = result_of(world_.said<ClientReply>()).message;
-  EXPECT_NE(refusal.find("distrikv enable transactions"), std::string::npos) << refusal;
+  EXPECT_NE(refusal.find("distrikv enable"), std::string::npos) << refusal;
 
   auto enabled = std::make_shared<Topology>(*topology_);
   enabled->transactions = true;
