@@ -2,6 +2,9 @@
 // file says when either is needed.
 #pragma once
 
+#include <algorithm>
+#include <utility>
+
 #include "topology/topology.hpp"
 #include "topology/zones.hpp"
 
@@ -15,7 +18,12 @@ inline bool needs_extended_format(const Topology& topology) {
 inline void strip_format_8(Topology& topology) {
   topology.format_8 = topology.is_rebuilt = false;
   for (ShardInfo& shard : topology.shards) shard.cut = {};
-  for (User& user : topology.users) user.expires_at_s = 0;
+  for (User& user : topology.users) {
+    if (std::exchange(user.expires_at_s, 0) == 0) continue;
+    // An older backup would otherwise restore a token that works forever. No token matches these.
+    std::ranges::reverse(user.token_hash);
+    std::ranges::reverse(user.public_key);
+  }
 }
 
 /// What 0.2.0 can read of it.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "topology/access/token_expiry.hpp"
 #include "topology/check.hpp"
 #include "topology/plan_step.hpp"
 
@@ -47,7 +48,8 @@ Result<void> edit_users(std::vector<User>& users, const rpc::Control& command) {
     // The same token means that this command is being repeated.
     if (exists && at->token_hash == given.token_hash) return {};
     if (exists) return refusal("user " + given.name + " already exists");
-    add_grants(*users.insert(at, {given.name, given.role, {}, given.token_hash, given.public_key}),
+    add_grants(*users.insert(
+                   at, {given.name, given.role, {}, given.token_hash, given.public_key, given.expires_at_s}),
                given.grants);
     return {};
   }
@@ -63,6 +65,7 @@ Result<void> edit_users(std::vector<User>& users, const rpc::Control& command) {
   } else {
     at->token_hash = given.token_hash;
     at->public_key = given.public_key;
+    at->expires_at_s = expiry_after(command, at->expires_at_s);
   }
   return {};
 }
@@ -72,12 +75,18 @@ Result<void> edit_users(std::vector<User>& users, const rpc::Control& command) {
 Result<Step> next_user_step(const Topology& topology, const rpc::Control& command, const User& first_admin) {
   if (!is_name(command.user.name))
     return refusal("a user name must have 1 to 63 characters of a-z, 0-9 and -, and not start with -");
+  if (auto enabled = check_expiry_enabled(topology, command); !enabled) return enabled.error();
   const std::vector<User> before = topology.users.empty() ? std::vector{first_admin} : topology.users;
   std::vector<User> users = before;
   if (auto edited = edit_users(users, command); !edited) return edited.error();
   if (users == before) return Step{};
   if (std::none_of(users.begin(), users.end(), [](const User& one) { return one.role == UserRole::admin; }))
     return refusal("user " + command.user.name + " is the last admin: add another one first");
+  // Neither a missed date nor a wrong clock may lock all admins out.
+  if (std::ranges::none_of(
+          users, [](const User& one) { return one.role == UserRole::admin && one.expires_at_s == 0; }))
+    return refusal("user " + command.user.name +
+                   " is the last admin whose token never expires: add another one first");
   TopologyChange change = layout_of(topology);
   change.layout->users = std::move(users);
   return checked(topology, std::move(change));

@@ -9,6 +9,7 @@
 #include "gateway/diagnosis/ca_rotation.hpp"
 #include "topology/access/keys.hpp"
 #include "topology/access/tls.hpp"
+#include "topology/access/token_expiry.hpp"
 #include "topology/endpoint.hpp"
 
 namespace dkv {
@@ -97,11 +98,35 @@ std::string open_nodes_warning(const SecurityStatus& status, const std::vector<s
          '.';
 }
 
+/// The topology has users only for an admin or a node.
+std::vector<std::string> token_warnings(const Topology& topology, std::uint64_t now) {
+  constexpr std::size_t kMaxNamedUsers = 5;
+  std::vector<const User*> due;
+  for (const User& user : topology.users) {
+    if (is_due_for_rotation(user, now)) due.push_back(&user);
+  }
+  // Those that still work come first, so that forgotten users do not hide them.
+  std::ranges::stable_sort(
+      due, {}, [now](const User* user) { return std::pair(has_expired(*user, now), user->expires_at_s); });
+  std::vector<std::string> warnings;
+  for (const User* user : due) {
+    if (warnings.size() == kMaxNamedUsers) {
+      warnings.push_back(std::to_string(due.size()) +
+                         " tokens in all expire soon or have expired. See distrikv user list");
+      break;
+    }
+    warnings.push_back(describe_expiry(*user, now) + ". Remove the user, or run: distrikv user rotate " +
+                       user->name + " --expires 90d");
+  }
+  return warnings;
+}
+
 }  // namespace
 
 SecurityFindings inspect_security(const ClusterView& view, const std::string& ca_pem, CaOwner owner,
                                   std::int64_t now) {
   SecurityFindings findings;
+  findings.warnings = token_warnings(*view.topology, static_cast<std::uint64_t>(now));
   const CaRotation rotation = find_ca_rotation(view, ca_pem, now);
   const bool has_switch_begun = !rotation.switched.empty();
   if (!has_switch_begun && !rotation.unswitched.empty())

@@ -1,4 +1,4 @@
-// What `status` says about certificates and open ports. Does no I/O.
+// What `status` says about certificates, tokens and open ports. Does no I/O.
 #pragma once
 
 #include <cstdint>

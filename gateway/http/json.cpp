@@ -154,6 +154,7 @@ Json user_object(const User& user) {
     set_bytes(one, "prefix", grant.prefix);
     one["access"] = name_of(grant.access);
   }
+  if (user.expires_at_s != 0) json["expires"] = user.expires_at_s;
   return json;
 }
 

@@ -340,6 +340,11 @@ void add_node(const NodeStatus& status, const NodeLevels& levels, Page& page) {
               "When the renewal of that certificate or CA is overdue, in seconds since the Unix epoch.");
   if (const auto& trust = levels.security.trust; trust && trust->renewal_due > 0)
     page.sample("", static_cast<std::uint64_t>(trust->renewal_due));
+  page.family("distrikv_token_expiry_timestamp_seconds", "gauge",
+              "When a user's token expires, in seconds since the Unix epoch. Absent if it never does.");
+  for (const User& user : levels.users) {
+    if (user.expires_at_s != 0) page.sample("user=\"" + user.name + '"', user.expires_at_s);
+  }
   one("distrikv_access_refusals_total", "counter",
       "Connections and requests that were refused for their credentials or rights.", levels.access_refusals);
   // A file system that reports no size must not look full.

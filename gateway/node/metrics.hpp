@@ -9,6 +9,7 @@
 #include "gateway/node/folder/data_folder.hpp"
 #include "messages/status.hpp"
 #include "messages/top.hpp"
+#include "messages/user.hpp"
 
 namespace dkv {
 
@@ -30,6 +31,7 @@ struct NodeLevels {
   double processor_seconds = 0;
   double start_time = 0;  // in seconds since 1970
   SecurityStatus security{};
+  std::vector<User> users{};
   std::uint64_t access_refusals = 0;
   std::uint64_t slow_requests = 0;
   std::uint64_t large_requests = 0;

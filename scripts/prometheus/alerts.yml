@@ -145,6 +145,13 @@ groups:
         annotations:
           summary: "The certificate of {{ $labels.instance }} or its CA expires soon."
 
+      # Every node reports every user. It goes on after the expiry, until the user is rotated or removed.
+      - alert: DistrikvTokenExpires
+        expr: max by (job, user) (distrikv_token_expiry_timestamp_seconds) - 14 * 86400 < time()
+        labels: {severity: warning}
+        annotations:
+          summary: "The token of user {{ $labels.user }} expires within 14 days, or has expired. Run distrikv user list."
+
       # The lowest age that any copy reports. Nodes forget it when they restart, so the last week's samples count too.
       - alert: DistrikvBackupIsOld
         expr: |

@@ -20,8 +20,9 @@ Effect = Callable[[dict[str, Any]], bool]  # whether a topology shows what a com
 
 @functools.cache
 def can_enable(programs: pathlib.Path, feature: str) -> bool:
+    """An empty `feature` stands for the command without a name."""
     usage = subprocess.run([programs / "distrikv", "enable", "--help"], capture_output=True, text=True, check=False).stdout
-    return f"  {feature} " in usage
+    return "[FEATURE]" in usage or (feature != "" and f"  {feature} " in usage)
 
 
 def copies(topology: dict[str, Any], shard: str) -> list[str]:

@@ -5,10 +5,10 @@ import json
 import pathlib
 import random
 
-from commands import Commands
+from commands import Commands, can_enable
 from history import LINEAR
 from machines import Machines
-from nodes import eventually
+from nodes import PROGRAMS, eventually
 from quota_load import QUOTAS
 
 CLIENT_PREFIXES = ("live/", "fixed/", "many/", "refused/", "copy/", LINEAR.decode())
@@ -41,7 +41,12 @@ class Users:
 
     def change_one(self) -> None:
         user = next(self._names)
-        if not self.commands.run(f"user add {user} --read probe/ --out {self._file(user)}", 8):
+        # An expiry is refused until the upgrade is complete.
+        expires = self.choice.choice(["", "", "--expires 3s", "--expires 90d"]) if can_enable(PROGRAMS, "") else ""
+        if not self.commands.run(f"user add {user} --read probe/ {expires} --out {self._file(user)}", 8):
+            return
+        if expires == "--expires 3s":
+            self._expected[user] = 401
             return
         line, status = self.choice.choice([("user list", 404), (f"user revoke {user} --prefix probe/", 403),
                                            (f"user rotate {user}", 401), (f"user remove {user}", 401)])
@@ -49,7 +54,7 @@ class Users:
             self._expected[user] = status
 
     def check(self) -> None:
-        """After healing. No restart, lost folder or change of keepers has lost or revived a right."""
+        """After healing. No restart, lost folder or change of keepers has lost or revived a right, or an expiry."""
         for (user, status), node in itertools.product(self._expected.items(), self.cluster.nodes()):
             headers = {"Authorization": f"Bearer {json.loads(self._file(user).read_text())['token']}"}
             eventually(lambda: self.cluster.http(node, "GET", "/v1/kv/probe/x", headers=headers).status == status,

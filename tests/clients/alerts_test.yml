@@ -133,6 +133,20 @@ tests:
           - exp_labels: {job: distrikv, instance: a, severity: warning}
             exp_annotations: {summary: "The certificate of a or its CA expires soon."}
 
+  - name: a token is reported once, from 14 days before it expires until it is replaced
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_token_expiry_timestamp_seconds{job="distrikv", instance="a", user="shop"}', values: 1210200x20 9000000x10}
+      - {series: 'distrikv_token_expiry_timestamp_seconds{job="distrikv", instance="b", user="shop"}', values: 1210200x20 9000000x10}
+    alert_rule_test:
+      - {alertname: DistrikvTokenExpires, eval_time: 10m, exp_alerts: []}
+      - alertname: DistrikvTokenExpires
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {job: distrikv, user: shop, severity: warning}
+            exp_annotations: {summary: "The token of user shop expires within 14 days, or has expired. Run distrikv user list."}
+      - {alertname: DistrikvTokenExpires, eval_time: 25m, exp_alerts: []}
+
   - name: the newest backup of a shard counts, also after its nodes have restarted
     interval: 1m
     input_series:

@@ -29,8 +29,8 @@ TEST(OlderForms, ATopologyRequestStaysWhole) {
   rpc::Request request;
   request.type = rpc::Type::topology;
   request.whole = request.with_founders = request.reads_extended_format = true;
-  request.reads_transactions_format = request.reads_resilience_format = true;
-  EXPECT_EQ(count_forms(request), 5U);
+  request.reads_transactions_format = request.reads_resilience_format = request.reads_format_8 = true;
+  EXPECT_EQ(count_forms(request), 6U);
 }
 
 TEST(OlderForms, AScanLosesSizesThenCoverageThenGroups) {

@@ -358,6 +358,19 @@ TEST(Rpc, TransactionsAreInAStatusOnlyWithTheDisk) {
   EXPECT_EQ(std::get<NodeStatus>(decoded->body), status);
 }
 
+TEST(Rpc, TheRequestsOfFormatEightHaveTheirDocumentedBytes) {
+  const auto decoded = [](const std::string& hex) {
+    const std::string bytes = test::from_hex(hex);
+    auto request = decode_request(bytes);
+    EXPECT_EQ(test::to_hex(rpc::encode(request.value())), hex);
+    return *std::move(request);
+  };
+  EXPECT_TRUE(decoded("96010259000096c3c3c2c3c3c3").reads_format_8);
+  EXPECT_EQ(decoded("960104590000961ea0a09000c2").control->action, rpc::ControlAction::enable_all);
+  EXPECT_EQ(decoded("9601045900009711a0a09000c295a1750090c400a0").control->user.expires_at_s, 0U);
+  EXPECT_EQ(decoded("9601045900009711a0a09000c296a1750090c400a0cef4865700").control->user.expires_at_s, 4'102'444'800U);
+}
+
 TEST(RpcReply, PeeksTheIdInWhicheverFormItIs) {
   for (const std::string& id : {"\x05"s, "\xcc\x05"s, "\xcf\0\0\0\0\0\0\0\x05"s, "\xd0\x05"s, "\xd1\0\x05"s,
                                 "\xd3\0\0\0\0\0\0\0\x05"s}) {

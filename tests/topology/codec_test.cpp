@@ -8,6 +8,7 @@
 
 #include "messages/codec/pack.hpp"
 #include "topology/check.hpp"
+#include "topology/extended_format.hpp"
 #include "topology/placement.hpp"
 
 namespace dkv {
@@ -132,6 +133,28 @@ TEST(TopologyCodec, TransactionsNeedFormatSixWhichClientsDoNotSee) {
   EXPECT_TRUE(*decode_topology(encode(enabled)) == enabled);
   EXPECT_EQ(encode_for_clients(enabled), encode(before));
   EXPECT_EQ(cluster_id_of(enabled), cluster_id_of(before));
+}
+
+TEST(TopologyCodec, FormatEightAddsTheCutsWhichOlderReadersDoNotSee) {
+  Topology seven = ring(2, 1);
+  seven.transactions = seven.resilience = true;
+  seven.shards[1].epoch = Epoch{5};
+  Topology eight = seven;
+  eight.format_8 = eight.is_rebuilt = true;
+  eight.shards[1].cut = Epoch{5};
+  std::string bytes = encode(eight);
+  EXPECT_EQ(bytes, std::string("\xdc\x00\x15\x08", 4) + encode(seven).substr(4) + std::string("\x92\x00\x05\xc3", 4));
+  EXPECT_TRUE(*decode_topology(bytes) == eight);
+  EXPECT_EQ(encode_for_clients(eight), encode_for_clients(seven));
+  EXPECT_EQ(cluster_id_of(eight), cluster_id_of(seven));
+  strip_format_8(eight);
+  EXPECT_EQ(encode(eight), encode(seven));
+
+  EXPECT_FALSE(decode_topology(bytes.substr(0, bytes.size() - 4) + "\x91\x05\xc3")) << "each shard has a cut";
+  bytes[3] = 7;
+  EXPECT_FALSE(decode_topology(bytes));
+  bytes[3] = 9;
+  EXPECT_EQ(decode_topology(bytes).error().code, Errc::wrong_version);
 }
 
 TEST(TopologyCodec, ClientsOfEveryReleaseReadItAfterItsLayoutHasChanged) {

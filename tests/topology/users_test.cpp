@@ -3,7 +3,9 @@
 #include "messages/backup.hpp"
 #include "tests/actors/conversation.hpp"
 #include "topology/access/access_control.hpp"
+#include "topology/access/token_expiry.hpp"
 #include "topology/codec.hpp"
+#include "topology/extended_format.hpp"
 #include "topology/user_plan.hpp"
 
 namespace dkv {
@@ -78,6 +80,57 @@ TEST_F(UserCommands, AGrantReplacesItsPrefixAndARevocationRemovesAllBelow) {
   EXPECT_EQ(now_.users.back().role, UserRole::monitor);
   ASSERT_EQ(run(ControlAction::revoke, {"app", UserRole::monitor, {{"a/"}}}), "");
   EXPECT_EQ(now_.users.back(), user_named("app", UserRole::user, {{"b", Access::write}}));
+}
+
+User expiring(User user, std::uint64_t time) {
+  user.expires_at_s = time;
+  return user;
+}
+
+TEST_F(UserCommands, AnExpiryNeedsFormatEightAndAnAdminWithoutOne) {
+  using rpc::ControlAction;
+  const User guest = expiring(user_named("guest", UserRole::admin), 1000);
+  EXPECT_TRUE(is_refused(ControlAction::add_user, guest, "distrikv enable"));
+  now_.transactions = now_.resilience = now_.format_8 = true;
+  ASSERT_EQ(run(ControlAction::add_user, guest), "");
+  EXPECT_EQ(*decode_topology(encode(now_)), now_);
+  EXPECT_TRUE(is_refused(ControlAction::remove_user, {"admin"}, "never expires"));
+  EXPECT_TRUE(is_refused(ControlAction::revoke, {"admin", UserRole::admin}, "never expires"));
+  EXPECT_TRUE(is_refused(ControlAction::rotate_token, expiring(admin_, 1000), "never expires"));
+
+  Topology older = now_;
+  older.format_8 = false;
+  EXPECT_FALSE(decode_topology(encode(older))) << "format 7 has no expiries";
+  strip_format_8(older);
+  ASSERT_EQ(*decode_topology(encode(older)), older);
+  EXPECT_EQ(older.users.front(), admin_);
+  EXPECT_NE(older.users.back().token_hash, guest.token_hash);
+  EXPECT_NE(older.users.back().public_key, guest.public_key);
+}
+
+TEST(TokenExpiry, FollowsTheClockInBothDirections) {
+  std::uint64_t now = 99;
+  AccessControl access(SecurityMode::require, {{new_key()}, user_named("admin", UserRole::admin), "", ""}, {},
+                       [&now] { return now; });
+  access.set_users({expiring(user_named("a"), 100), expiring(user_named("b"), 200), user_named("c")}, true);
+  const Caller a = *access.by_token("token of a");
+  auto changes_at = [&, seen = access.generation()](std::uint64_t time) mutable {
+    now = time;
+    const std::uint64_t generation = access.generation();
+    return std::exchange(seen, generation) != generation;
+  };
+  EXPECT_FALSE(changes_at(99));
+  EXPECT_TRUE(changes_at(100));
+  EXPECT_EQ(access.by_token("token of a").error().code, Errc::unauthenticated);
+  EXPECT_EQ(access.refresh(a).error().code, Errc::unauthenticated);
+  EXPECT_TRUE(access.by_token("token of b"));
+  EXPECT_FALSE(changes_at(199));
+  EXPECT_TRUE(changes_at(kLatestExpiry));
+  EXPECT_FALSE(access.by_token("token of b"));
+  EXPECT_TRUE(access.by_token("token of c"));
+  EXPECT_TRUE(changes_at(50));
+  EXPECT_TRUE(access.refresh(a));
+  EXPECT_TRUE(changes_at(100)) << "a token expires again after the clock was corrected";
 }
 
 class Authentication : public ::testing::Test {

@@ -117,6 +117,26 @@ TEST_F(ZonePlan, ThreeCopiesNeedTwoUnlessAnOperatorSaysOne) {
   EXPECT_EQ(needed(), 1U) << "adding a copy must not stop the writes of a lone primary";
 }
 
+TEST_F(ZonePlan, EnablingEverythingKeepsTheOperatorsMinInSync) {
+  const rpc::Control enable{rpc::ControlAction::enable_all, "", ""};
+  const Topology first = now_;
+  step(enable);
+  EXPECT_TRUE(now_.transactions && now_.resilience && now_.format_8);
+  EXPECT_EQ(now_.min_in_sync, 2U);
+  EXPECT_FALSE(next_step(now_, enable, answering_)->change);
+
+  now_ = first;
+  step({rpc::ControlAction::add_copy, "s", "e"});
+  step({rpc::ControlAction::enable_resilience, "", ""});
+  EXPECT_FALSE(now_.format_8);
+  step({rpc::ControlAction::set_min_in_sync, "", "", {}, 1});
+  step(enable);
+  EXPECT_TRUE(now_.format_8);
+  EXPECT_EQ(copies_for_write(now_, now_.shards[0]), 1U);
+  step({rpc::ControlAction::enable_resilience, "", ""});
+  EXPECT_EQ(copies_for_write(now_, now_.shards[0]), 2U);
+}
+
 TEST(Zones, AnExplicitMinInSyncOfOneIsKeptAndLeavesTheClusterId) {
   const Topology plain = *parse_topology(zoned_file(""), "file");
   const Topology one = *parse_topology(zoned_file("min_in_sync = 1"), "file");

@@ -7,6 +7,7 @@
 #include "messages/backup.hpp"
 #include "messages/lease_admin.hpp"
 #include "messages/verify.hpp"
+#include "topology/access/token_expiry.hpp"
 
 namespace dkv {
 
@@ -78,7 +79,11 @@ std::string command_line_of(const rpc::Control& command) {
   add(command.node);
   std::for_each(command.names.begin(), command.names.end(), add);
   add(command.user.name);
-  if (command.amount != 0) line += ' ' + std::to_string(command.amount);
+  if (command.user.expires_at_s != 0) {
+    line += " --expires " + expiry_text(command.user.expires_at_s);
+  } else if (command.amount != 0) {
+    line += rpc::concerns_users(command.action) ? " --expires never" : ' ' + std::to_string(command.amount);
+  }
   if (rpc::concerns_quotas(command.action)) line += ' ' + quoted_for_log(command.quota.prefix);
   if (command.quota.max_bytes != 0) line += ' ' + std::to_string(command.quota.max_bytes);
   if (command.quota.evicts) line += " --evict";
@@ -95,8 +100,10 @@ std::string_view name_of(SecurityMode mode) {
   return mode == SecurityMode::allow ? "allow" : mode == SecurityMode::prefer ? "prefer" : "require";
 }
 
-AccessControl::AccessControl(SecurityMode mode, NodeCredentials credentials, Log log)
-    : mode_(mode), log_(log ? std::move(log) : [](bool, const std::string&) {}) {
+AccessControl::AccessControl(SecurityMode mode, NodeCredentials credentials, Log log, WallClock clock)
+    : mode_(mode),
+      log_(log ? std::move(log) : [](bool, const std::string&) {}),
+      clock_(clock ? std::move(clock) : WallClock(unix_seconds)) {
   set_credentials(std::move(credentials));
 }
 
@@ -147,14 +154,42 @@ void AccessControl::index_callers() {
     if (!is_current_) first.role = UserRole::monitor;
     add(std::move(first));
   }
-  ++generation_;
+  has_expiries_ = std::ranges::any_of(users_, [](const User& user) { return user.expires_at_s != 0; });
+  begin_generation();
+}
+
+void AccessControl::begin_generation() const {
+  const std::uint64_t now = clock_();
+  std::uint64_t last = 0;
+  std::uint64_t next = UINT64_MAX;
+  for (const User& user : users_) {
+    if (user.expires_at_s <= now) {
+      last = std::max(last, user.expires_at_s);
+    } else {
+      next = std::min(next, user.expires_at_s);
+    }
+  }
+  ++generation_;  // first, so that a thread that sees the new bounds also sees the new generation
+  last_expiry_s_ = last;
+  next_expiry_s_ = next;
+}
+
+/// No timer is involved, so tokens expire even while the node's other threads wait for a disk.
+void AccessControl::follow_clock() const {
+  if (const std::uint64_t now = clock_(); now >= last_expiry_s_.load() && now < next_expiry_s_.load()) return;
+  const std::lock_guard lock(mutex_);
+  begin_generation();
 }
 
 Result<Caller> AccessControl::find(const Callers& callers, std::string_view secret,
                                    const char* refusal) const {
   const std::lock_guard lock(mutex_);
-  if (const auto found = callers.find(secret); found != callers.end()) return found->second;
-  if (is_current_) return Error{Errc::unauthenticated, refusal};
+  const auto found = callers.find(secret);
+  const User* user = found != callers.end() ? found->second.get() : nullptr;
+  const std::uint64_t now = user != nullptr && user->expires_at_s != 0 ? clock_() : 0;
+  if (user != nullptr && !has_expired(*user, now)) return found->second;
+  if (is_current_)
+    return Error{Errc::unauthenticated, user != nullptr ? describe_expiry(*user, now) : refusal};
   return Error{Errc::unavailable,
                "this node does not know the credentials, and has not reached the cluster's keepers yet"};
 }

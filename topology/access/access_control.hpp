@@ -38,8 +38,11 @@ class AccessControl {
  public:
   /// Takes a line for the audit log. `is_refusal`: it is a warning. No other line may be dropped.
   using Log = std::function<void(bool is_refusal, const std::string& line)>;
+  /// Returns the Unix time in seconds, by which tokens expire. It may jump either way.
+  using WallClock = std::function<std::uint64_t()>;
 
-  AccessControl(SecurityMode mode, NodeCredentials credentials, Log log);
+  /// Without a `clock`, it uses the machine's.
+  AccessControl(SecurityMode mode, NodeCredentials credentials, Log log, WallClock clock = {});
 
   SecurityMode mode() const { return mode_; }
   std::shared_ptr<const NodeCredentials> credentials() const;
@@ -53,10 +56,15 @@ class AccessControl {
   /// Whether the last set_users() was current. If not, a refusal should be sent as `unavailable`.
   bool is_current() const;
 
-  /// Changes with the users and the credentials. Long-lived callers must then be checked again.
-  std::uint64_t generation() const { return generation_.load(); }
+  /// Changes with the users and the credentials, and when a token expires. Long-lived callers must then be
+  /// checked again.
+  std::uint64_t generation() const {
+    if (has_expiries_.load()) follow_clock();
+    return generation_.load();
+  }
 
-  /// A result is never null. Errors: unauthenticated; unavailable until the users are current.
+  /// A result is never null. Errors: unauthenticated, also for an expired token; unavailable until the users
+  /// are current.
   Result<Caller> by_token(std::string_view token) const;
   /// `public_key` is in Z85. A node key gives an admin for which is_node() holds.
   Result<Caller> by_key(std::string_view public_key) const;
@@ -90,13 +98,22 @@ class AccessControl {
 
   /// REQUIRES: the mutex.
   void index_callers();
+  /// REQUIRES: the mutex.
+  void begin_generation() const;
+  /// Begins a generation if the clock has passed an expiry, in either direction.
+  void follow_clock() const;
   Result<Caller> find(const Callers& callers, std::string_view secret, const char* refusal) const;
   /// Logs `line` unless this run of the command has logged it.
   void log_once(std::uint64_t run, const std::string& line);
 
   const SecurityMode mode_;
   const Log log_;
-  std::atomic<std::uint64_t> generation_{0};
+  const WallClock clock_;
+  mutable std::atomic<std::uint64_t> generation_{0};
+  std::atomic<bool> has_expiries_{false};
+  // The expiries around the time at which the generation began.
+  mutable std::atomic<std::uint64_t> last_expiry_s_{0};
+  mutable std::atomic<std::uint64_t> next_expiry_s_{UINT64_MAX};
   std::atomic<std::uint64_t> refusals_{0};
   mutable std::mutex mutex_;
   std::shared_ptr<const NodeCredentials> credentials_;

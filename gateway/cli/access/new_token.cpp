@@ -9,6 +9,7 @@
 #include "gateway/cli/access/user_registry.hpp"
 #include "gateway/cli/console.hpp"
 #include "topology/access/pem.hpp"
+#include "topology/access/token_expiry.hpp"
 
 namespace dkv::cli {
 
@@ -26,6 +27,15 @@ std::string done_message(const rpc::Control& command) {
   return (is_rotation(command) ? "replaced the token of user " : "added user ") + command.user.name;
 }
 
+/// The end of the message after the command. Empty if the new token never expires.
+std::string expiry_note(const UserRegistry& registry, const rpc::Control& command) {
+  const auto before = registry.find(command.user.name);
+  const std::uint64_t stored = before ? before->expires_at_s : 0;
+  // A repeated `user add` changes nothing.
+  const std::uint64_t time = before && !is_rotation(command) ? stored : expiry_after(command, stored);
+  return time == 0 ? "" : "; the token expires at " + expiry_text(time);
+}
+
 Result<int> print_token(const GlobalOptions& options, rpc::Control command) {
   auto registry = UserRegistry::open(options);
   if (!registry) return registry.error();
@@ -40,7 +50,8 @@ Result<int> print_token(const GlobalOptions& options, rpc::Control command) {
                                                      : ". Keep the printed token: it may be in effect";
     return report({changed.error().code, changed.error().message + advice}, false);
   }
-  std::fprintf(stderr, "%s; the token is shown only once\n", done_message(command).c_str());
+  std::fprintf(stderr, "%s; the token is shown only once%s\n", done_message(command).c_str(),
+               expiry_note(*registry, command).c_str());
   if (const auto before = registry->find(command.user.name); before && is_rotation(command))
     warn_of_stale_copies({before->name, before->token_hash, token}, {credentials_path(options)});
   return kOk;
@@ -72,7 +83,8 @@ class TokenFile {
                    moved.error().message + ". The new credentials are in " + pending_.string()};
     if (credentials_.allow_open)
       warn(path_.string() + " also accepts open nodes: remove allow_open once the cluster is secure");
-    std::string message = done_message(command_) + "; its credentials are in " + path_.string();
+    std::string message =
+        done_message(command_) + "; its credentials are in " + path_.string() + expiry_note_;
     if (!is_rotation(command_)) return message;
     const ReplacedToken replaced{command_.user.name, old_hash_, credentials_.token};
     for (const Path& copy : update_copies(replaced, path_)) message += "\nalso updated " + copy.string();
@@ -157,6 +169,7 @@ class TokenFile {
         return staged;
       is_staged_ = true;
     }
+    expiry_note_ = expiry_note(*registry, command_);
     return registry->change(command_);
   }
 
@@ -175,6 +188,7 @@ class TokenFile {
   const Path path_;
   const Path pending_;
   ClientCredentials credentials_;
+  std::string expiry_note_;
   std::string replaced_hash_;    // of the token that the file holds now
   std::string old_hash_;         // of the user's token before the command
   bool has_other_keys_ = false;  // the file's node keys are not the cluster's

@@ -7,7 +7,9 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/printable.hpp"
+#include "gateway/expiry_text.hpp"
 #include "gateway/http/json.hpp"
+#include "topology/access/token_expiry.hpp"
 #include "topology/check.hpp"
 
 namespace dkv::cli {
@@ -44,6 +46,7 @@ struct UserInput {
   std::vector<std::string> revoked;
   bool revokes_all = false;
   std::string out;
+  std::optional<std::uint64_t> expires_at_s;  // 0: never
 };
 
 void declare_role(Usage& usage, UserInput& input, const char* help) {
@@ -51,7 +54,11 @@ void declare_role(Usage& usage, UserInput& input, const char* help) {
                {{"monitor", UserRole::monitor}, {"admin", UserRole::admin}}, help);
 }
 
-void declare_out(Usage& usage, UserInput& input) {
+void declare_token(Usage& usage, UserInput& input) {
+  usage.parsed(
+      "--expires", "WHEN", input.expires_at_s,
+      [](const std::string& text) { return read_expiry(text, unix_seconds()); },
+      "When the token stops working: a duration such as 90d, a date such as 2030-03-01 (UTC), or never");
   usage.option("--out", "FILE", input.out, "Write a credentials file instead of printing the token")
       .not_empty();
 }
@@ -67,7 +74,7 @@ void declare_grants(Usage& usage, UserInput& input) {
 
 void declare_new_user(Usage& usage, UserInput& input) {
   declare_grants(usage, input);
-  declare_out(usage, input);
+  declare_token(usage, input);
 }
 
 void declare_revocation(Usage& usage, UserInput& input) {
@@ -114,6 +121,7 @@ Result<int> change_user(const GlobalOptions& options, const UserInput& input, co
 
 Result<int> run_user_command(const GlobalOptions& options, UserInput& input) {
   if (const auto valid = complete_grants(input); !valid) return valid.error();
+  if (input.expires_at_s) set_expiry(input.command, *input.expires_at_s);
   const User& user = input.command.user;
   const bool names_rights = !user.grants.empty() || user.role != UserRole::user;
   switch (input.command.action) {
@@ -144,17 +152,21 @@ constexpr UserKind kUserKinds[] = {
     {"add", rpc::ControlAction::add_user, declare_new_user, "Add a user and print its token",
      "The cluster stores only a hash of the token, so it cannot be shown again.",
      "distrikv user add shop --write cart/ --read price/ --out shop.json\n"
-     "distrikv user add prometheus --role monitor\n"},
+     "distrikv user add prometheus --role monitor\n"
+     "distrikv user add asha --read-all --expires 90d\n"},
     {"grant", rpc::ControlAction::grant, declare_grants, "Give a user access to prefixes, or a role",
      "A grant replaces an earlier one on the same prefix.", "distrikv user grant shop --read stock/\n"},
     {"revoke", rpc::ControlAction::revoke, declare_revocation, "Take grants or a role from a user",
      "The command is rejected if a shorter prefix or the admin role would keep the access.",
      "distrikv user revoke shop --prefix stock/\n"
      "distrikv user revoke asha --role admin\n"},
-    {"rotate", rpc::ControlAction::rotate_token, declare_out, "Replace a user's token and print the new one",
-     "The old token stops working at once. To replace a lost admin token, pass a node's folder to "
+    {"rotate", rpc::ControlAction::rotate_token, declare_token,
+     "Replace a user's token and print the new one",
+     "The old token stops working at once. Without --expires, the new one expires when the old one would. To "
+     "replace a lost admin token, pass a node's folder to "
      "--credentials.",
      "distrikv user rotate shop --out shop.json\n"
+     "distrikv user rotate asha --expires 90d\n"
      "distrikv --credentials secrets/nodes/delhi user rotate admin --out secrets/admin.json\n"},
     {"remove", rpc::ControlAction::remove_user, nullptr, "Remove a user",
      "Its token stops working. The keys that it wrote stay. The last admin cannot be removed.",
@@ -182,12 +194,25 @@ class UserCommand final : public Command {
   UserInput input_;
 };
 
-/// One row per grant.
-void print_users(const std::vector<User>& users) {
-  Table table({"USER", "ROLE", "ACCESS", "PREFIX"});
+Cell expiry_cell(const User& user, std::uint64_t now) {
+  if (user.expires_at_s == 0) return {"never"};
+  return {expiry_text(user.expires_at_s), has_expired(user, now)           ? Tone::bad
+                                          : is_due_for_rotation(user, now) ? Tone::warning
+                                                                           : Tone::plain};
+}
+
+/// One row per grant. The column EXPIRES appears only if a token has an expiry.
+void print_users(const std::vector<User>& users, std::uint64_t now) {
+  const bool has_expiries =
+      std::ranges::any_of(users, [](const User& user) { return user.expires_at_s != 0; });
+  std::vector<std::string> headings{"USER", "ROLE", "ACCESS", "PREFIX"};
+  if (has_expiries) headings.emplace_back("EXPIRES");
+  Table table(std::move(headings));
   for (const User& user : users) {
     const auto add_row = [&](std::string_view access, const std::string& prefix) {
-      table.add({{user.name}, {std::string(name_of(user.role))}, {std::string(access)}, {prefix}});
+      std::vector<Cell> row{{user.name}, {std::string(name_of(user.role))}, {std::string(access)}, {prefix}};
+      if (has_expiries) row.push_back(expiry_cell(user, now));
+      table.add(std::move(row));
     };
     if (user.role == UserRole::admin) {
       add_row(name_of(Access::write), "(all keys)");
@@ -205,7 +230,7 @@ class UserListCommand final : public Command {
   Help help() const override {
     return {.group = &kUserGroup,
             .name = "list",
-            .summary = "Show all users with their roles and grants",
+            .summary = "Show all users with their roles, grants and expiries",
             .examples = "distrikv user list --json\n",
             .exit_codes = kUserExitCodes};
   }
@@ -213,10 +238,14 @@ class UserListCommand final : public Command {
   Result<int> run(const GlobalOptions& options) override {
     const auto registry = UserRegistry::open(options);
     if (!registry) return registry.error();
+    const std::uint64_t now = unix_seconds();
     if (options.json) {
       print(Json::parse(http::users_json(registry->users())));
     } else {
-      print_users(registry->users());
+      print_users(registry->users(), now);
+    }
+    for (const User& user : registry->users()) {
+      if (is_due_for_rotation(user, now)) warn(describe_expiry(user, now));
     }
     return kOk;
   }

@@ -10,6 +10,7 @@
 #include "gateway/coordinator/errors.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "topology/access/credentials.hpp"
+#include "topology/access/token_expiry.hpp"
 #include "topology/user_plan.hpp"
 
 namespace dkv::cli {
@@ -87,6 +88,7 @@ Result<void> UserRegistry::read_users() {
     if (!whole) continue;
     if (endpoints_.empty()) {
       if (rank.first) warn("no node reaches a majority of the keepers, so the users may be out of date");
+      topology_ = *whole;
       users_ = whole->users;
     }
     endpoints_.push_back(endpoint);
@@ -103,6 +105,9 @@ Result<User> UserRegistry::find(const std::string& name) const {
 }
 
 Result<void> UserRegistry::rehearse(rpc::Control command) {
+  if (const auto before = find(command.user.name)) {
+    if (auto works = check_new_token_works(command, *before, unix_seconds()); !works) return works;
+  }
   command.only_tells = true;
   auto sent = send(command);
   if (!sent && sent.error().code == Errc::unknown_outcome)
@@ -126,6 +131,8 @@ Result<void> UserRegistry::change(const rpc::Control& command) {
 
 /// User commands are idempotent, so each node is tried in turn.
 Result<void> UserRegistry::send(const rpc::Control& command) {
+  // An older node would only call the command malformed.
+  if (auto enabled = check_expiry_enabled(topology_, command); !enabled) return enabled;
   std::optional<Error> undecided;
   std::optional<Steady::time_point> until;  // from the first failure, which may itself take the whole timeout
   while (true) {

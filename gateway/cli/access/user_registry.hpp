@@ -44,6 +44,7 @@ class UserRegistry {
   std::vector<std::string> endpoints_;        // of the nodes that answered, best first
   std::map<std::string, std::string> names_;  // of all nodes, by endpoint
   std::vector<User> users_;
+  Topology topology_;  // which has them, except for the first admin
 };
 
 }  // namespace dkv::cli

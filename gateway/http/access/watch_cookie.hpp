@@ -6,7 +6,7 @@
 //
 // The HMAC is keyed with the node key, so every node accepts the ticket. It also covers the origin of the
 // page that asked, so no other page can use the cookie, even if all origins are allowed. The public key
-// changes with the token, so rotating or removing the user ends the ticket.
+// changes with the token, so the ticket ends when the token is rotated, is removed or expires.
 #pragma once
 
 #include <chrono>

@@ -3,9 +3,11 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "gateway/expiry_text.hpp"
 #include "gateway/http/admin/ask_node.hpp"
 #include "gateway/http/json.hpp"
 #include "gateway/http/kv/scan.hpp"
+#include "topology/access/token_expiry.hpp"
 #include "topology/user_plan.hpp"
 
 namespace dkv::http {
@@ -69,13 +71,28 @@ Result<void> read_right(std::string_view parameter, bool revokes, User& user) {
   return {};
 }
 
-/// Unlike in other queries, parameters may repeat.
+/// Takes a query whose only parameter may be `expires`.
+Result<void> read_token_expiry(std::string_view query, Parameters& parameters, rpc::Control& command) {
+  if (auto added = parameters.add(query, {"expires"}); !added) return added;
+  const std::string* text = parameters.find("expires");
+  if (text == nullptr) return {};
+  const auto time = read_expiry(*text, unix_seconds());
+  if (!time) return Error{Errc::bad_request, "the parameter 'expires': " + time.error().message};
+  set_expiry(command, *time);
+  return {};
+}
+
+/// Unlike in other queries, the parameters that give rights may repeat.
 Result<void> read_rights(std::string_view query, rpc::Control& command) {
   User& user = command.user;
+  Parameters single;
   while (!query.empty()) {
     const std::string_view parameter = query.substr(0, query.find('&'));
     query.remove_prefix(std::min(parameter.size() + 1, query.size()));
-    if (auto read = read_right(parameter, command.action == ControlAction::revoke, user); !read) return read;
+    auto read = command.action == ControlAction::add_user && has_parameter(parameter, "expires")
+                    ? read_token_expiry(parameter, single, command)
+                    : read_right(parameter, command.action == ControlAction::revoke, user);
+    if (!read) return read;
     if (user.grants.size() > kMaxGrants)
       return Error{Errc::bad_request, "a user can have at most " + std::to_string(kMaxGrants) + " grants"};
   }
@@ -107,8 +124,11 @@ Result<UserCommand> read_user_command(const Request& request, const Target& targ
   UserCommand command;
   command.control.action = *action;
   command.control.user.name = name;
-  const bool takes_rights = *action != ControlAction::rotate_token && *action != ControlAction::remove_user;
-  const auto read = takes_rights ? read_rights(target.query, command.control) : expect_no_parameters(target);
+  Parameters parameters;
+  const auto read = *action == ControlAction::remove_user ? expect_no_parameters(target)
+                    : *action == ControlAction::rotate_token
+                        ? read_token_expiry(target.query, parameters, command.control)
+                        : read_rights(target.query, command.control);
   if (!read) return read.error();
   if (*action != ControlAction::add_user && *action != ControlAction::rotate_token) {
     if (!request.body.empty()) return no_body_expected();
@@ -183,11 +203,15 @@ Answer handle_change_user(const Context& context, const Request& request, const 
   if (!command) return answer_to(command.error());
   const auto before = context.backend.users();
   if (!before) return answer_to(before.error());
+  const std::string& name = command->control.user.name;
+  if (const User* user = user_named(*before, name)) {
+    if (const auto works = check_new_token_works(command->control, *user, unix_seconds()); !works)
+      return answer_to(works.error());
+  }
   // This node's users may be outdated, so the command is sent even for a user that it does not know.
   const auto done = send_command(context, command->control);
   if (!done) return user_failure(*command, done.error());
   const ControlAction action = command->control.action;
-  const std::string& name = command->control.user.name;
   if (action == ControlAction::remove_user && user_named(*before, name) == nullptr) return missing_user(name);
   const auto warnings = user_warnings(context, command->control, *before);
   if (command->token.empty()) {
