@@ -16,7 +16,7 @@ namespace {
 namespace fs = std::filesystem;
 
 const std::vector<std::string> kReleasedNodes = {"node-1", "node-2", "node-3"};
-const std::vector<std::string> kReleases = {"b7c07b5", "670e94f", "1bbb26c", "2bd0112"};
+const std::vector<std::string> kReleases = {"b7c07b5", "670e94f", "1bbb26c", "2bd0112", "04e6016"};
 // Their data.tar.xz records no addresses.
 const std::vector<std::string> kRelocatableReleases = {"b7c07b5", "670e94f"};
 const fs::path kReleasedData = test::source_folder() + "/tests/e2e/released";
@@ -171,6 +171,10 @@ TEST(ReleasedData, OpensWholeAfterTransactions) {
   in_own_network([] { ReleasedCluster("2bd0112", "data.tar.xz", recorded_layout()).expect_opens_whole(); });
 }
 
+TEST(ReleasedData, OpensWholeAfterQuotas) {
+  in_own_network([] { ReleasedCluster("04e6016", "data.tar.xz", recorded_layout()).expect_opens_whole(); });
+}
+
 TEST_F(Released, TheLayoutChangesOnceEveryNodeKnowsHow) {
   ReleasedCluster cluster("b7c07b5");  // the release without layout changes
   cluster.set_node_program(cluster.released("distrikvd"));
@@ -241,6 +245,10 @@ class RollingUpgrade : public Released, public testing::WithParamInterface<std::
       cluster.expect_all_served();
       cluster.expect_types_through(node, cluster.has_types() || i + 1 == kReleasedNodes.size());
     }
+    const Finished enabled = cluster.distrikv(program("distrikv"), {"enable", "--timeout", "30"});
+    ASSERT_EQ(enabled.code, 0) << enabled.err;
+    ASSERT_TRUE(load.wait_for(300)) << "clients are not served after distrikv enable";
+    cluster.expect_all_served();
     load.stop();
     expect_possible(load.history());
   }
@@ -258,6 +266,13 @@ TEST_P(RollingUpgrade, LosesNothingAndEveryNodeComesToServe) {
 TEST_P(RollingUpgrade, LosesNothingOfTheLastReleaseWithoutTransactions) {
   in_own_network([] {
     ReleasedCluster cluster("1bbb26c", "data.tar.xz", recorded_layout());
+    upgrade(cluster);
+  });
+}
+
+TEST_P(RollingUpgrade, LosesNothingOfTheLastReleaseWithoutResilience) {
+  in_own_network([] {
+    ReleasedCluster cluster("2bd0112", "data.tar.xz", recorded_layout());
     upgrade(cluster);
   });
 }

@@ -72,7 +72,7 @@ class ClientsTest(SystemTest):
     def test_released_clients_that_check_coverage_scan_through_a_change(self):
         cluster = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"])
         self.filled(cluster)
-        clients = [self.client(cluster, self.released_package(commit)) for commit in ("1bbb26c", "2bd0112")]
+        clients = [self.client(cluster, self.released_package(commit)) for commit in RELEASES[2:]]
         self.assertEqual({len(list(client.scan())) for client in clients}, {KEYS})
         self.succeeds(cluster.cli("shard", "add", "s3", "b"))
         self.assertEqual({len(list(client.scan())) for client in clients}, {KEYS})

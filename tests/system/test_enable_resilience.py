@@ -1,4 +1,4 @@
-"""The upgrade from 0.2.0: its leases and unfinished transactions survive it, and its clients outlive topology format 7."""
+"""The upgrade from 0.2.0: its leases and unfinished transactions survive it, and its clients outlive `distrikv enable`."""
 
 import concurrent.futures
 import shutil
@@ -7,7 +7,6 @@ import subprocess
 from nodes import PATIENCE_S, PROGRAMS, eventually
 from test_transactions import APART, TransactionTest, put
 
-RELEASE = "2bd0112"
 THREE_COPIES = {"s1": "abc", "s2": "bca", "s3": "cab"}
 ADVICE = "run: distrikv enable"
 TYPESCRIPT_USER = """
@@ -28,9 +27,11 @@ assert.notEqual((await changed).version, entry.version);
 
 
 class Upgrade(TransactionTest):
+    commit = "2bd0112"
+
     def start_released(self, shards=THREE_COPIES, keepers="abc"):
         self.nodes = self.cluster(shards, keepers, start=False)
-        self.nodes.programs = self.release(RELEASE)
+        self.nodes.programs = self.release(self.commit)
         self.nodes.start(*"abc")
         self.nodes.wait_healthy()
         self.nodes.programs = PROGRAMS
@@ -44,26 +45,29 @@ class Upgrade(TransactionTest):
             self.nodes.wait_healthy()
 
     def enable(self):
-        self.succeeds(self.nodes.cli("enable", "resilience", "--timeout=60"))
+        self.succeeds(self.nodes.cli("enable", "--timeout=60"))
 
     def released_cli(self, *arguments):
         """That program is built on the released C++ client."""
-        command = [self.release(RELEASE) / "distrikv", *self.nodes.command("--timeout=60", *arguments)[1:]]
+        command = [self.release(self.commit) / "distrikv", *self.nodes.command("--timeout=60", *arguments)[1:]]
         return self.succeeds(subprocess.run(command, capture_output=True, text=True, timeout=2 * PATIENCE_S, check=False))
 
     def released_client(self):
-        return self.enterContext(self.released_package(RELEASE).Client(list(map(self.nodes.rpc, "abc")), timeout=PATIENCE_S))
+        return self.enterContext(self.released_package(self.commit).Client(list(map(self.nodes.rpc, "abc")), timeout=PATIENCE_S))
 
     def test_the_command_needs_every_node_and_status_then_advises_it(self):
         self.start_released()
         self.restart("a", "b")
-        for node in "ac":
-            refused = self.nodes.cli("enable", "resilience", "--timeout=2", through=node)
-            self.assertEqual(refused.returncode, 3, refused.stdout + refused.stderr)
-        self.assertIn(b"them. Upgrade c", self.nodes.http("a", "PUT", "/v1/enable/resilience").body)
+        for form in (["enable"], ["enable", "resilience"]) if self.commit == "2bd0112" else (["enable"],):
+            for node in "ac":
+                refused = self.nodes.cli(*form, "--timeout=2", through=node)
+                self.assertEqual(refused.returncode, 3, refused.stdout + refused.stderr)
+            self.assertIn(b"them. Upgrade c", self.nodes.http("a", "PUT", "/v1/" + "/".join(form)).body)
         self.assertNotIn(ADVICE, self.nodes.cli("status").stdout)
-        self.restart("a", programs=self.release(RELEASE))  # the refused commands have not raised the format
+        self.restart("a", programs=self.release(self.commit))  # the refused commands have not raised the format
         self.restart("a", "c")
+        for command in ("enable", "resilience"), ("enable", "--dry-run"):
+            self.succeeds(self.nodes.cli(*command, "--timeout=60"))
         eventually(lambda: ADVICE in self.nodes.cli("status").stdout, "status advises the command")
         for _ in range(2):
             self.enable()
@@ -82,7 +86,7 @@ class Upgrade(TransactionTest):
         with client.lock("lock", ttl=30) as lock:
             for step in "a", "b", "c", "enable":
                 self.enable() if step == "enable" else self.restart(step)
-                if step != "enable":  # 0.2.0 would misread a revoked lease
+                if step != "enable" and self.commit == "2bd0112":  # 0.2.0 would misread a revoked lease
                     self.assertEqual(self.nodes.cli("lease", "revoke", "--admin", lease).returncode, 2)
                 listed = self.nodes.cli("lease", "list")
                 self.assertIn("before 0.3.0" if listed.returncode else lease, listed.stdout + listed.stderr)
@@ -117,7 +121,7 @@ class Upgrade(TransactionTest):
         self.assertEqual(self.values(x, y, z), [None] * 3)
         self.expect(200, put(x, "2"), put(y, "2"), put(z, "2"))
 
-    def test_the_released_cli_and_python_client_work_with_resilience(self):
+    def test_the_released_cli_and_python_client_work_with_all_features(self):
         self.start_released()
         backup, keys = str(self.nodes.folder / "backup"), self.keys("key")
         self.released_cli("backup", backup)
@@ -136,8 +140,8 @@ class Upgrade(TransactionTest):
         self.assertIn("All is well", self.released_cli("status"))
         self.assertNotIn(ADVICE, self.nodes.cli("status").stdout)
 
-    def test_the_released_typescript_client_works_with_resilience(self):
-        tarball = self.release(RELEASE) / "distrikv-npm.tgz"
+    def test_the_released_typescript_client_works_with_all_features(self):
+        tarball = self.release(self.commit) / "distrikv-npm.tgz"
         if not shutil.which("node"):
             self.skipTest("node is not installed")
         self.start(THREE_COPIES, "abc")

@@ -77,6 +77,10 @@ class ReleasedBackupWithTransactions(ReleasedBackup):
     commit, older_point, newer_point = "2bd0112", "2026-12-28T09:48:09.439Z", "2026-12-28T09:48:11.232Z"
 
 
+class ReleasedBackupWithQuotas(ReleasedBackup):
+    commit, older_point, newer_point = "04e6016", "2026-12-29T22:55:11.549Z", "2026-12-29T22:55:12.401Z"
+
+
 class ReleasedBackupTool(SystemTest):
     def test_it_works_until_transactions_are_enabled_and_is_refused_afterwards(self) -> None:
         release = self.release("1bbb26c")
@@ -149,3 +153,7 @@ class ReleasedSecureCluster(SystemTest):
 
 class ReleasedSecureClusterWithTransactions(ReleasedSecureCluster):
     commit = "2bd0112"
+
+
+class ReleasedSecureClusterWithResilience(ReleasedSecureCluster):
+    commit = "04e6016"
