@@ -27,6 +27,8 @@ struct Help {
       "or outcome "
       "unknown";
   Globals globals = Globals::all;
+  /// A refusal then names that role, although the command's first request may need only a monitor.
+  bool needs_admin = false;
 };
 
 class Command {

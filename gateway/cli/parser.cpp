@@ -178,6 +178,14 @@ int report_usage(const CLI::App& app, const CLI::ParseError& error) {
   return refuse_usage("distrikv: " + problem);
 }
 
+Result<int> run_command(Command& command, const GlobalOptions& options) {
+  auto result = command.run(options);
+  const Help help = command.help();
+  if (result || result.error().code != Errc::forbidden || !help.needs_admin) return result;
+  const std::string group = help.group != nullptr ? std::string(help.group->name) + ' ' : "";
+  return Error{Errc::forbidden, group + help.name + " needs the role admin"};
+}
+
 }  // namespace
 
 int parse_and_run(const Commands& commands, int argc, char** argv) {
@@ -199,7 +207,7 @@ int parse_and_run(const Commands& commands, int argc, char** argv) {
     // --help and --version also throw, with code 0.
     return error.get_exit_code() == 0 ? app.exit(error) : report_usage(app, error);
   }
-  const int result = conclude(chosen->run(options), options.json);
+  const int result = conclude(run_command(*chosen, options), options.json);
   if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) {
     std::fprintf(stderr, "distrikv: cannot write to stdout\n");
     return kUnavailable;

@@ -215,8 +215,8 @@ class LayoutCommand final : public Command {
             "Waits until the change is complete; --timeout applies only while the cluster is unavailable. If "
             "the command is interrupted, run it again to continue.",
         .examples = kind_.examples,
-        .exit_codes =
-            "0 success, 2 usage error or change rejected, 3 cluster unavailable or outcome unknown"};
+        .exit_codes = "0 success, 2 usage error or change rejected, 3 cluster unavailable or outcome unknown",
+        .needs_admin = true};
   }
 
   void declare(Usage& usage) override {

@@ -284,7 +284,8 @@ class FailoverCommand final : public Command {
             .examples =
                 "distrikv failover delhi\n"
                 "distrikv failover delhi --to delhi-replica\n",
-            .exit_codes = "0 success, 2 usage error, 3 cluster unavailable or outcome unknown"};
+            .exit_codes = "0 success, 2 usage error, 3 cluster unavailable or outcome unknown",
+.needs_admin = true};
   }
 
   void declare(Usage& usage) override {
@@ -327,7 +328,8 @@ class PromoteCommand final : public Command {
                 "distrikv promote delhi --to delhi-replica --force\n",
             .exit_codes =
                 "0 success, 2 usage error, not forced or not confirmed, 3 cluster unavailable or outcome "
-                "unknown"};
+                "unknown",
+.needs_admin = true};
   }
 
   void declare(Usage& usage) override {
@@ -376,6 +378,7 @@ class PromoteCommand final : public Command {
  private:
   Result<ClusterView> await_open_replica(const Attempt& looking) const {
     auto view = looking.look();
+    if (!view && view.error().code == Errc::forbidden) return view;
     while ((!view || is_opening_copy(*view, shard_name_, to_)) && looking.has_time()) {
       looking.pause();
       // An answer that the deadline has cut short would show nodes as down.

@@ -51,7 +51,8 @@ class QuotaSetCommand final : public Command {
                 "distrikv quota set ccache/ 20GiB --evict\n",
             .exit_codes =
                 "0 the quota is in force, 2 usage error, access denied or quotas not enabled, 3 a shard or "
-                "the cluster is unavailable, and the quota may be stored"};
+                "the cluster is unavailable, and the quota may be stored",
+            .needs_admin = true};
   }
 
   void declare(Usage& usage) override {
@@ -130,7 +131,8 @@ class QuotaRemoveCommand final : public Command {
             .name = "remove",
             .summary = "Remove a quota, and keep its keys",
             .examples = "distrikv quota remove uploads/\n",
-            .exit_codes = "0 success, 2 usage error, access denied or no such quota, 3 cluster unavailable"};
+            .exit_codes = "0 success, 2 usage error, access denied or no such quota, 3 cluster unavailable",
+            .needs_admin = true};
   }
 
   void declare(Usage& usage) override { prefix_.declare(usage); }

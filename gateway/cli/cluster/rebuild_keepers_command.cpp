@@ -30,7 +30,8 @@ class RebuildKeepersCommand final : public Command {
         .examples = "distrikv rebuild-keepers\n",
         .exit_codes =
             "0 success, 2 usage error, not needed or not confirmed, 3 a node is unreachable or outcome "
-            "unknown"};
+            "unknown",
+        .needs_admin = true};
   }
 
   void declare(Usage& usage) override { usage.flag("--yes", yes_, "Do not ask for confirmation"); }
