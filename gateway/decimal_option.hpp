@@ -22,4 +22,14 @@ inline CLI::Validator decimal_option() {
   return {convert, ""};
 }
 
+/// Adds decimal_option() to the integer options of a program and its commands. Call it just before parsing.
+/// It misses an option whose type_name() was replaced.
+inline void read_integers_as_decimal(CLI::App& app) {
+  for (CLI::Option* option : app.get_options()) {
+    const std::string type = option->get_type_name();
+    if (type.starts_with("INT") || type.starts_with("UINT")) option->transform(decimal_option());
+  }
+  for (CLI::App* command : app.get_subcommands({})) read_integers_as_decimal(*command);
+}
+
 }  // namespace dkv

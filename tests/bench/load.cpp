@@ -9,6 +9,7 @@
 #include <thread>
 #include <unistd.h>
 
+#include "gateway/decimal_option.hpp"
 #include "gateway/client/client.hpp"
 #include "gateway/duration_text.hpp"
 #include "gateway/first_process.hpp"
@@ -284,6 +285,7 @@ int main_of(int argc, char** argv) {
       "  distrikv-load --topology topology/india.toml -n 100000 --zmq --pipeline 64\n\n"
       "Exit codes: 0 every acknowledged write was read back, 1 one is missing or wrong, 2 wrong usage,\n"
       "3 the cluster could not be reached, or not every acknowledged write could be read.\n");
+  read_integers_as_decimal(app);
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {

@@ -17,6 +17,7 @@
 #include "actors/router/router_actor.hpp"
 #include "actors/runtime/memory_disk.hpp"
 #include "actors/store/memory_store.hpp"
+#include "gateway/decimal_option.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv {
@@ -172,6 +173,7 @@ int main(int argc, char** argv) {
       ->required()
       ->check(CLI::IsMember({"get", "put", "replicate", "get-batch", "put-batch"}));
   app.add_option("count", count, "Number of operations")->required()->check(CLI::Range(0, 1'000'000));
+  dkv::read_integers_as_decimal(app);
   CLI11_PARSE(app, argc, argv);
   return dkv::run(operation, count);
 }

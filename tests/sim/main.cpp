@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdio>
 
+#include "gateway/decimal_option.hpp"
 #include "tests/sim/clients/traffic.hpp"
 #include "tests/sim/mutations.hpp"
 #include "tests/sim/runs/damage_run.hpp"
@@ -177,6 +178,7 @@ int main(int argc, char** argv) {
   app.add_option("--traffic", traffic, "instead: what clusters of so many nodes say to each other")
       ->delimiter(',')
       ->check(CLI::Range(2, 1024));
+  dkv::read_integers_as_decimal(app);
   CLI11_PARSE(app, argc, argv);
   if (!traffic.empty()) {
     print_traffic(traffic);

@@ -77,6 +77,11 @@ class ClientsTest(SystemTest):
         self.succeeds(cluster.cli("shard", "add", "s3", "b"))
         self.assertEqual({len(list(client.scan())) for client in clients}, {KEYS})
 
+    def test_the_load_program_reads_a_leading_zero_as_decimal(self):
+        cluster = self.cluster({"s1": ["a"]}, ["a"])
+        subprocess.run([cluster.programs / "distrikv-load", "--node", cluster.rpc("a"), "-n", "010"], capture_output=True, check=True)
+        self.assertEqual(self.succeeds(cluster.cli("count")).strip(), "10")
+
     def test_scans_and_watches_work_with_released_nodes(self):
         for commit in RELEASES:
             cluster = self.cluster({"s1": ["a"]}, ["a"], start=False)

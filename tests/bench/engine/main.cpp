@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "gateway/decimal_option.hpp"
 #include "tests/bench/engine/append_floor.hpp"
 #include "tests/bench/engine/coordination.hpp"
 #include "tests/bench/engine/etcd.hpp"
@@ -266,6 +267,7 @@ int run(int argc, char** argv) {
   add_transfers_command(app, given);
   add_coordination_command(app, given);
   add_append_command(app, given);
+  read_integers_as_decimal(app);
   try {
     app.parse(argc, argv);
   } catch (const CLI::ParseError& error) {
