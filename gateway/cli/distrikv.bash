@@ -39,6 +39,6 @@ _distrikv_placeholder() {
 }
 
 # The commands that a help text on stdin lists.
-_distrikv_commands() { sed -n '/^Subcommands:/I,/^$/s/^  \([a-z][a-z-]*\) .*/\1/p'; }
+_distrikv_commands() { sed -n '/^[A-Z][a-z ]*commands:$/,/^$/s/^  \([a-z][a-z-]*\) .*/\1/p'; }
 
 complete -o default -F _distrikv distrikv distrikvd

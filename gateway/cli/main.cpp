@@ -8,7 +8,7 @@ int main(int argc, char** argv) {
   using namespace dkv::cli;
   dkv::keep_standard_streams();
   dkv::end_on_signals_as_first_process();
-  Commands commands;  // in the order of --help
+  Commands commands;  // command_index.cpp orders them for --help
   add_key_commands(commands);
   add_range_commands(commands);
   add_usage_command(commands);

@@ -6,6 +6,7 @@
 #include <map>
 #include <sstream>
 
+#include "gateway/cli/command_index.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/help_formatter.hpp"
 #include "topology/access/keys.hpp"
@@ -17,8 +18,8 @@ namespace {
 constexpr Help kProgramHelp{.name = "distrikv",
                             .summary = "Read and write keys, and manage a distri-kv cluster",
                             .details =
-                                "These options may appear before or after the command. Run distrikv COMMAND "
-                                "--help for the options of a command.",
+                                "These options may appear before or after the command. Run distrikv help "
+                                "COMMAND for the options of a command.",
                             .examples = "distrikv set city Delhi\ndistrikv get city\ndistrikv status\n"};
 
 std::string footer_of(const Help& help) {
@@ -42,10 +43,22 @@ CLI::App* find_command(CLI::App& app, const std::string& name) {
   return found.empty() ? nullptr : found.front();
 }
 
+std::vector<Command*> in_help_order(const Commands& commands) {
+  std::multimap<std::size_t, Command*> ranked;
+  for (const auto& command : commands) {
+    const Help help = command->help();
+    ranked.emplace(index_entry_of(help.group != nullptr ? help.group->name : help.name).rank, command.get());
+  }
+  std::vector<Command*> ordered;
+  ordered.reserve(ranked.size());
+  for (const auto& [rank, command] : ranked) ordered.push_back(command);
+  return ordered;
+}
+
 /// Parsing then stores the selected command in `chosen`.
 void declare_commands(CLI::App& app, const Commands& commands, GlobalOptions& options, Command*& chosen) {
   std::map<const CommandGroup*, CLI::App*> parents{{nullptr, &app}};
-  for (const auto& command : commands) {
+  for (Command* command : in_help_order(commands)) {
     const Help help = command->help();
     CLI::App*& parent = parents[help.group];
     if (parent == nullptr) parent = find_command(app, help.group->name);
@@ -55,13 +68,15 @@ void declare_commands(CLI::App& app, const Commands& commands, GlobalOptions& op
       declare_globals(*parent, options, Globals::all);
     }
     CLI::App& added = *parent->add_subcommand(help.name, help.summary);
-    added.footer(footer_of(help))->callback([&chosen, &command] {
-      if (chosen == nullptr) chosen = command.get();  // the innermost command is called first
+    added.footer(footer_of(help))->callback([&chosen, command] {
+      if (chosen == nullptr) chosen = command;  // the innermost command is called first
     });
     Usage usage(added);
     command->declare(usage);
     declare_globals(added, options, help.globals);
   }
+  // Last, because a subcommand inherits its parent's heading.
+  for (CLI::App* command : app.get_subcommands({})) command->group(index_entry_of(command->get_name()).heading);
 }
 
 /// Parses the command line. A command's trailing words bypass CLI11, which would split "[a,b]".
@@ -125,19 +140,34 @@ int refuse_usage(const std::string& problem) {
   return kUsage;
 }
 
-/// CLI11 says only that a command is required: this names the word that is none, and those that are.
-int report_no_command(const CLI::App& app, const CLI::App& at) {
-  const std::vector<std::string> words = app.remaining(true);
-  std::string problem = "a command is required";
-  if (!words.empty())
-    problem =
-        (words.front().starts_with('-') ? "unknown option \"" : "unknown command \"") + words.front() + '"';
-  std::string commands;
-  for (const CLI::App* command : at.get_subcommands({})) {
-    commands += (commands.empty() ? "" : ", ") + command->get_name();
+/// CLI11 says only that a command is required. This names the first of `words`, and what `at` has instead.
+int report_no_command(const CLI::App& at, const std::vector<std::string>& words) {
+  std::vector<std::string> names;
+  for (const CLI::App* command : at.get_subcommands({})) names.push_back(command->get_name());
+  std::string problem = "distrikv: a command is required";
+  if (!words.empty()) {
+    const bool is_option = words.front().starts_with('-');
+    problem = std::string("distrikv: unknown ") + (is_option ? "option" : "command") + " \"" + words.front() + '"';
+    if (const std::string meant = is_option ? "" : suggest_command(words.front(), names); !meant.empty())
+      return refuse_usage(problem + "; did you mean \"" + meant + "\"?");
   }
-  const std::string whose = &at == &app ? "" : " of " + at.get_name();
-  return refuse_usage("distrikv: " + problem + "; the commands" + whose + " are " + commands);
+  const std::string whose = at.get_parent() == nullptr ? "" : " of " + at.get_name();
+  return refuse_usage(problem + "; the commands" + whose + " are " + CLI::detail::join(names, ", "));
+}
+
+/// `distrikv help [COMMAND...]`. Ignores options, and the arguments of the command.
+int print_help(CLI::App& app, const std::vector<std::string>& words) {
+  CLI::App* at = &app;
+  std::string parents;
+  for (const std::string& word : words) {
+    CLI::App* next = find_command(*at, word);
+    if (next == nullptr && at->get_require_subcommand_min() > 0 && !word.starts_with('-')) return report_no_command(*at, {word});
+    if (next == nullptr) break;
+    parents += (parents.empty() ? "" : " ") + at->get_name();
+    at = next;
+  }
+  std::fputs(at->help(parents).c_str(), stdout);
+  return kOk;
 }
 
 constexpr const char* kBehind = "; put -- before a value that starts with a dash";
@@ -154,7 +184,7 @@ int report_usage(const CLI::App& app, const CLI::ParseError& error) {
   const auto kind = static_cast<CLI::ExitCodes>(error.get_exit_code());
   if (kind != CLI::ExitCodes::RequiredError && kind != CLI::ExitCodes::ExtrasError)
     return refuse_usage(error.what());
-  if (const CLI::App* at = without_command(app)) return report_no_command(app, *at);
+  if (const CLI::App* at = without_command(app)) return report_no_command(*at, app.remaining(true));
   // An unknown option first: that a value is missing, as CLI11 says, may be because it was taken for one.
   std::string problem = unknown_option(app);
   if (!problem.empty()) problem += " is not a global option; put it after the command";
@@ -197,6 +227,7 @@ int parse_and_run(const Commands& commands, int argc, char** argv) {
   app.require_subcommand(1)->footer(footer_of(kProgramHelp));
   declare_globals(app, options, Globals::all);
   declare_commands(app, commands, options, chosen);
+  if (argc > 1 && std::string_view(argv[1]) == "help") return print_help(app, std::vector<std::string>(argv + 2, argv + argc));
   try {
     refuse_empty_options(argc, argv);
     parse_words(app, commands, argc, argv);

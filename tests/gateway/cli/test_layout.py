@@ -66,6 +66,9 @@ class LayoutTest(ScriptedTest):
     def test_wrong_usage_is_named_and_asks_nobody(self):
         for arguments, problem in (
                 (["shard"], "the commands of shard are add"), (["node", "ad"], 'unknown command "ad"'),
+                (["put", "k", "v"], 'did you mean "set"'), (["delete", "k"], 'did you mean "del"'), (["stauts"], 'did you mean "status"'),
+                (["user", "delete", "u"], 'did you mean "remove"'), (["help", "gte"], 'did you mean "get"'), (["xyzzy"], "the commands are get"),
+                (["enable", "resilence"], "is not one of"), (["enable", ""], "is not one of"),
                 (["shard", "add"], "SHARD is required"), (["shard", "weigh", "city"], "WEIGHT is required"),
                 (["shard", "weigh", "city", "0"], "range 1 to 1000"), (["node", "add", "pune"], "--host is required"),
                 (["node", "add", "pune", "--host", "0.0.0.0"], "use distrikvd --listen"),
@@ -75,6 +78,16 @@ class LayoutTest(ScriptedTest):
             with self.subTest(arguments):
                 self.expect(self.distrikv(*arguments), 2, problem)
         self.assertEqual(self.cluster.controls, [])
+
+    def test_help_is_a_command_too(self):
+        for command in [], ["get"], ["shard"], ["shard", "add"], ["backup", "list"]:
+            shown = self.distrikv("help", *command, ask=())
+            self.expect(shown, 0, " ".join(["Usage: distrikv", *command, "[OPTIONS]"]))
+            self.assertEqual(shown.stdout, self.distrikv(*command, "--help", ask=()).stdout)
+
+    def test_enable_takes_dry_run_on_either_side_of_a_feature(self):
+        for arguments, action in (["--dry-run"], 30), (["--dry-run", "resilience"], 26), (["transactions", "--dry-run"], 25):
+            self.assertEqual(self.asked("enable", *arguments), [action, "", "", [], 0, True])
 
     def test_a_wrong_option_is_named_once(self):
         self.assertEqual(self.distrikv("set", "a", "1", "--ttl", "").stderr.count(b"--ttl"), 1)

@@ -1,0 +1,73 @@
+#include "gateway/cli/command_index.hpp"
+
+#include <algorithm>
+#include <sstream>
+#include <utility>
+
+namespace dkv::cli {
+
+namespace {
+
+/// As in gateway/docs/cli.md. Shell completion and the man page look for headings that end in "commands".
+constexpr std::pair<const char*, const char*> kHelpSections[] = {
+    {"Key commands",
+     "get set del ttl touch incr batch scan count del-all usage watch import export lock lease"},
+    {"Cluster commands",
+     "status slow top topology node shard rebalance failover min-in-sync quota compact enable"},
+    {"Security commands", "credentials user"},
+    {"Backup and recovery commands", "backup restore verify check export-set-aside"},
+    {"Dangerous commands", "salvage promote rebuild-keepers"},
+};
+
+constexpr std::pair<std::string_view, std::string_view> kCommandSynonyms[] = {
+    {"put", "set"},   {"delete", "del"}, {"delete", "remove"},  {"remove", "del"},   {"rm", "del"},
+    {"rm", "remove"}, {"del", "remove"}, {"list", "scan"},      {"ls", "scan"},      {"ls", "list"},
+    {"keys", "scan"}, {"create", "add"}, {"increment", "incr"}, {"expire", "touch"}, {"health", "status"},
+};
+
+/// Counts insertions, deletions, replacements and swaps of neighbors.
+std::size_t edit_distance(std::string_view a, std::string_view b) {
+  std::vector table(a.size() + 1, std::vector<std::size_t>(b.size() + 1));
+  for (std::size_t i = 0; i <= a.size(); ++i) {
+    for (std::size_t k = 0; k <= b.size(); ++k) {
+      std::size_t& cell = table[i][k];
+      cell = i + k;
+      if (i == 0 || k == 0) continue;
+      const std::size_t replaced = table[i - 1][k - 1] + (a[i - 1] == b[k - 1] ? 0U : 1U);
+      cell = std::min({replaced, table[i - 1][k] + 1, table[i][k - 1] + 1});
+      if (i > 1 && k > 1 && a[i - 1] == b[k - 2] && a[i - 2] == b[k - 1])
+        cell = std::min(cell, table[i - 2][k - 2] + 1);
+    }
+  }
+  return table.back().back();
+}
+
+}  // namespace
+
+IndexEntry index_entry_of(std::string_view name) {
+  std::size_t rank = 0;
+  for (const auto& [heading, names] : kHelpSections) {
+    std::istringstream words(names);
+    for (std::string word; words >> word; ++rank) {
+      if (word == name) return {rank, heading};
+    }
+  }
+  return {rank, "Other commands"};
+}
+
+std::string suggest_command(std::string_view word, const std::vector<std::string>& names) {
+  for (const auto& [synonym, name] : kCommandSynonyms) {
+    if (synonym == word && std::ranges::find(names, name) != names.end()) return std::string(name);
+  }
+  std::string best;
+  std::size_t limit = word.size() <= 4 ? 2 : 3;  // two edits turn most short words into each other
+  for (const std::string& name : names) {
+    if (const std::size_t distance = edit_distance(word, name); distance < limit) {
+      best = name;
+      limit = distance;
+    }
+  }
+  return best;
+}
+
+}  // namespace dkv::cli
