@@ -92,6 +92,7 @@ Route key_route(std::string_view path, std::vector<std::string_view> methods, Ac
       {"/v1/copies/", {"PUT", "DELETE"}, kAdmins, handle_layout<read_copy>},
       {"/v1/keepers", {"PUT"}, kAdmins, handle_layout<read_keepers>},
       {"/v1/min-in-sync", {"PUT"}, kAdmins, handle_layout<read_min_in_sync>},
+      {"/v1/enable", {"PUT"}, kAdmins, handle_layout<read_enable_all>},
       {"/v1/enable/transactions", {"PUT"}, kAdmins, handle_layout<read_enable_transactions>},
       {"/v1/enable/resilience", {"PUT"}, kAdmins, handle_layout<read_enable_resilience>},
       {"/v1/shards/", {"PUT", "DELETE"}, kAdmins, handle_layout<read_shard>},

@@ -519,7 +519,10 @@ class RunningNode final : public Node {
     levels.slow_requests = slow_log_->slow_count();
     levels.large_requests = slow_log_->large_count();
     levels.security = setup_.security.status();
-    if (const auto& access = setup_.security.access()) levels.access_refusals = access->refusals();
+    if (const auto& access = setup_.security.access()) {
+      levels.access_refusals = access->refusals();
+      levels.users = access->users();
+    }
     levels.http_connections = http_->open().connections;
     levels.http_streams = http_->open().streams;
     levels.http_waits = http_->open().waits;

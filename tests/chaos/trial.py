@@ -46,6 +46,8 @@ def finish_upgrade(cluster: Machines, commands: Commands, load: Load) -> None:
     load.start_transactions()
     if can_enable(PROGRAMS, "resilience"):
         cluster.is_resilient = eventually(lambda: commands.enable("resilience"), "resilience is enabled", UPGRADE_S)
+    if can_enable(PROGRAMS, ""):
+        eventually(lambda: commands.enable(""), "all features are enabled", UPGRADE_S)
 
 
 def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal, secure: bool, seconds: float,
