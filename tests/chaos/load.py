@@ -34,7 +34,6 @@ class Load:
         self.hosts, self.tools, self.seed, self.journal, self.admin = hosts, tools, seed, journal, admin
         self.coordination: CoordinationLoad | None = None
         self.history = History()
-        self.abandoned: set[bytes] = set()  # keys whose writes a forced promotion has discarded
         self._stop = threading.Event()
         self.fixed_at = self._store_fixed()
         self.watchers = [watchers.Watcher(name, events, journal) for name, events in (
@@ -106,8 +105,7 @@ class Load:
         began = time.monotonic()
         for watcher in self.watchers:
             # On a busy machine a watch may be far behind. It has failed only once it is silent.
-            while (missing := watcher.missing(self.history, self.abandoned)) and (
-                    time.monotonic() < max(began, watcher.last_event_at) + CATCH_UP_S):
+            while (missing := watcher.missing(self.history)) and time.monotonic() < max(began, watcher.last_event_at) + CATCH_UP_S:
                 time.sleep(1)
             if missing:
                 self.journal.violation("watch", f"{watcher.name}: {len(missing)} changes were not reported: {missing[:3]}")

@@ -24,13 +24,13 @@ PUTS = [call("put", Answer("ok", version=event.version)) for event in (FIRST, SE
 
 
 class Watchers(unittest.TestCase):
-    def missing(self, events: list[Event], calls: list[Call], *abandoned: bytes) -> list[str]:
+    def missing(self, events: list[Event], calls: list[Call]) -> list[str]:
         journal = Journal(pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())))
         self.addCleanup(journal._file.close)
         watcher = Watcher("test", iter(events), journal)
         watcher.thread.join()
         self.assertEqual(journal.violations, {})
-        return watcher.missing(History(calls), abandoned)
+        return watcher.missing(History(calls))
 
     def test_a_skipped_put_needs_a_gap_in_its_place(self) -> None:
         skipped = ["put of live/key, version (1, 3)"]
@@ -49,8 +49,3 @@ class Watchers(unittest.TestCase):
         calls = [call("get", Answer("not_found"), math.inf)]
         self.assertEqual(self.missing([FIRST, DELETES[0]], calls), [])
         self.assertEqual(len(self.missing([FIRST], calls)), 1)
-
-    def test_an_abandoned_write_needs_a_gap_only_if_it_was_reported(self) -> None:
-        self.assertEqual(self.missing([], PUTS, KEY), [])
-        self.assertEqual(self.missing([FIRST, GAP], PUTS, KEY), [])
-        self.assertEqual(self.missing([GAP, FIRST], PUTS, KEY), ["the loss of live/key"])

@@ -8,7 +8,7 @@ import random
 import subprocess
 import threading
 import time
-from collections.abc import Collection, Iterator
+from collections.abc import Iterator
 from typing import NamedTuple
 
 import distrikv
@@ -150,17 +150,13 @@ class Watcher:
     def _has_gap(self, after: float, before: float = math.inf) -> bool:
         return any(after <= gap <= before for gap in self.gaps)
 
-    def missing(self, history: History, abandoned: Collection[bytes] = ()) -> list[str]:
-        """The acknowledged changes for which it has reported neither an event nor a gap.
-
-        A forced promotion has discarded all writes of the `abandoned` keys. A watch need not have seen them, but if it has,
-        a gap must follow."""
-        missing = [f"the loss of {key.decode()}" for key in abandoned
-                   if key in self.events and not self._has_gap(self.events[key][-1].arrived)]
+    def missing(self, history: History) -> list[str]:
+        """The acknowledged changes for which it has reported neither an event nor a gap."""
+        missing = []
         matched: set[Event] = set()
         for call in history:
             key = call.operation["key"]
-            if key.startswith(PREFIX.encode()) and key not in abandoned:
+            if key.startswith(PREFIX.encode()):
                 events = self.events.get(key, [])
                 if change := self._missing_write(call, events, matched) or self._missing_delete(call, events):
                     missing.append(f"{change} of {key.decode()}, version {call.answer.version}")
