@@ -71,7 +71,7 @@ struct WatchNews {
   std::uint64_t watch = 0;
   Kind kind = Kind::events;
   ShardId shard;
-  std::string shard_name;   // of a gap
+  std::string shard_name;   // of a gap; for that of progress, see watch_progress.hpp
   Position upto;            // of `shard`: nothing else has happened up to there
   std::uint64_t bytes = 0;  // what this counts for WatchTaken
   ShardPositions positions;
@@ -79,7 +79,7 @@ struct WatchNews {
   std::shared_ptr<const std::string> owner;  // of the events' bytes
 };
 
-/// watcher -> the `watch` port: events of keys that somebody there subscribes to, of `shard`, in its order.
+/// watcher -> the `watch` port: events of subscribed keys of `shard`, in its order. None: a gap.
 struct WatchBroadcast {
   ShardId shard;
   std::vector<WatchedEvent> events;
