@@ -79,9 +79,20 @@ def a_lock_stays_lost_after_its_time_of_trust(nodes: Cluster) -> None:  # L3
                 lock.update(b"late")
 
 
-def a_waiter_outlasts_an_outage_that_began_before_it(nodes: Cluster) -> None:
+def begin_outage(nodes: Cluster, clients: list[Any]) -> None:
+    """Once every client has had an answer. Before that, its timeout would end a wait."""
+    def is_answered(door: Any) -> bool:
+        with contextlib.suppress(distrikv.Unavailable):
+            return door.wait(b"missing", None, 0) is None
+        return False
+
+    eventually(lambda: all(map(is_answered, clients)), "every client has had an answer")
     nodes.kill("a")
+
+
+def a_waiter_outlasts_an_outage_that_began_before_it(nodes: Cluster) -> None:
     with libraries(nodes, 1) as clients, libraries(nodes, 1) as hasty, multiprocessing.pool.ThreadPool(len(clients)) as pool:
+        begin_outage(nodes, clients)
         waiters = [pool.apply_async(door.lock, (door.name.encode(), b"", LONG, PATIENCE_S)) for door in clients]
         for door in hasty:
             with raises(distrikv.Unavailable):
@@ -93,8 +104,8 @@ def a_waiter_outlasts_an_outage_that_began_before_it(nodes: Cluster) -> None:
 
 def a_wait_for_a_prefix_outlasts_an_outage_that_began_before_it(nodes: Cluster) -> None:
     assert nodes.http("a", "PUT", "/v1/kv/awaited/1", b"v").status == 201
-    nodes.kill("a")
     with libraries(nodes, 1) as clients, multiprocessing.pool.ThreadPool(len(clients)) as pool:
+        begin_outage(nodes, clients)
         waiters = [pool.apply_async(door.wait_prefix, (b"awaited/", None, PATIENCE_S)) for door in clients]
         time.sleep(2)  # longer than the clients' timeout
         nodes.start("a")

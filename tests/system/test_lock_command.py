@@ -76,7 +76,7 @@ class LockCommand(unittest.TestCase):
 
     def test_it_says_that_it_waits_for_an_unreachable_cluster(self):
         nobody = f"{self.nodes.hosts['a']}:1"
-        waiter = self.start([self.nodes.programs / "distrikv", "lock", self.key, "--node", nobody, "--timeout", "0.2", "--", "true"])
+        waiter = self.start([self.nodes.programs / "distrikv", "lock", self.key, "--node", nobody, "--", "true"])
         self.assertIn("waiting for the cluster", waiter.stderr.readline())
         self.assertIsNone(waiter.poll())
 

@@ -349,9 +349,10 @@ test("a wait returns the state after a change, or at its timeout", async () => {
 });
 
 test("a wait leaves a node that another call finds silent", async () => {
-  await client.put("silent", "v");
-  let waits = 0;
-  const frozen = connect({ nodes: urls[0], fetch: (url, init) => (url.includes("wait=") && waits++ > 0 ? fetch : silence)(url, init) });
+  let [waits, isFrozen] = [0, false];
+  const frozen = connect({ nodes: urls[0], fetch: (url, init) => (!isFrozen || (url.includes("wait=") && waits++ > 0) ? fetch : silence)(url, init) });
+  await frozen.put("silent", "v");
+  isFrozen = true;
   const waiting = frozen.wait("silent");
   await assert.rejects(frozen.get("k", { timeoutMs: 20 }), kv.Unavailable);
   await eventually(() => waits === 2);

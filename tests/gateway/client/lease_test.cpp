@@ -251,6 +251,7 @@ TEST_F(ClientLease, WaitsNeitherDelayOtherCallsNorLetThemReleaseTheirOutcome) { 
 TEST_F(ClientLease, AWaitOutlastsTheDeadlineAndItsConnection) {
   always(OpCode::get, std::nullopt);
   Client hasty({.seeds = {node_.endpoint()}, .deadline = 50ms});
+  ASSERT_TRUE(comes_true([&] { return hasty.topology().has_value(); }));
   CallOptions waiting;
   waiting.wait = 1h;
   const Operation get{OpCode::get, "k", {}};
