@@ -42,12 +42,13 @@ resources:
   requests: {cpu: "1", memory: 2Gi}
   limits: {memory: 2Gi}
 
-# DoNotSchedule leaves a pod pending if it would make the spread uneven. ScheduleAnyway only prefers an even spread.
+# ScheduleAnyway prefers an even spread. DoNotSchedule leaves a pod pending if it would make the spread uneven,
+# even if its volume can be used nowhere else.
 spread:
   zones: ScheduleAnyway
-  machines: DoNotSchedule
+  machines: ScheduleAnyway
 
-# How long a pod must be ready before a rolling update stops the next one.
+# How long a pod must be ready before a rolling update stops the next one. Kubernetes ignores it before 1.34.
 minReadySeconds: 10
 # How long a terminating pod keeps serving, so that Services stop sending it new connections first.
 shutdownDelaySeconds: 5

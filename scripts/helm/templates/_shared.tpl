@@ -28,6 +28,16 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 {{- end }}
 
+{{/* The value `affinity` as JSON, with a preference for machines that have the fewest nodes. */}}
+{{- define "distrikv.affinityApart" -}}
+{{- $key := "preferredDuringSchedulingIgnoredDuringExecution" }}
+{{- $given := .Values.affinity | default dict | deepCopy }}
+{{- $selector := dict "matchLabels" (include "distrikv.selector" . | fromYaml) }}
+{{- $apart := dict "weight" 100 "podAffinityTerm" (dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector) }}
+{{- $anti := $given.podAntiAffinity | default dict }}
+{{- set $given "podAntiAffinity" (set $anti $key (append (get $anti $key | default list) $apart)) | toJson }}
+{{- end }}
+
 {{- define "distrikv.secretName" -}}
 {{ .Values.security.secretName | default (printf "%s-credentials" .Release.Name) }}
 {{- end }}

@@ -40,11 +40,19 @@ spec:
       {{- with .Values.priorityClassName }}
       priorityClassName: {{ quote . }}
       {{- end }}
-      {{- with .Values.affinity }}
+      {{- $affinity := .Values.affinity }}
+      {{- $constraints := dict "topology.kubernetes.io/zone" .Values.spread.zones }}
+      {{- if eq .Values.spread.machines "DoNotSchedule" }}
+      {{- $_ := set $constraints "kubernetes.io/hostname" "DoNotSchedule" }}
+      {{- else }}
+      {{- /* Not a constraint: beside that on zones, the scheduler would ignore it on machines without a zone. */}}
+      {{- $affinity = include "distrikv.affinityApart" . | fromJson }}
+      {{- end }}
+      {{- with $affinity }}
       affinity: {{ toJson . }}
       {{- end }}
       topologySpreadConstraints:
-        {{- range $key, $rule := dict "topology.kubernetes.io/zone" .Values.spread.zones "kubernetes.io/hostname" .Values.spread.machines }}
+        {{- range $key, $rule := $constraints }}
         - topologyKey: {{ $key }}
           maxSkew: 1
           whenUnsatisfiable: {{ $rule }}

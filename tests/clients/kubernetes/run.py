@@ -27,6 +27,7 @@ EVERY_POD = "--set backup.claimName=backups,restore.folder=kv"
 EVERY_SETTING = """--set security.enabled=false,replicas=7,initialNodes=5,options.max-value=1048576,options.log-format=json \
     --set 'image.pullSecrets={registry},storage.className=fast,spread.zones=DoNotSchedule,podAnnotations.a=b,nodeSelector.a=b' \
     --set 'tolerations[0].operator=Exists,shutdownDelaySeconds=0,podSecurityContext=null,restore.args={--at,2h ago}'"""
+HOSTNAME = "kubernetes.io/hostname"
 KEYS = 500
 FAILED_QUERIES = 50  # one lookup takes up to 8, with the search list
 
@@ -81,6 +82,59 @@ class Chart(ShellTest):
         del pod["spec"]["securityContext"]
         with self.assertRaisesRegex(AssertionError, "violates PodSecurity.*restricted"):
             self.api.call("POST", pods, pod)
+
+    def add_machine(self, name):
+        """It has no zone and no kubelet, and only this test's pods can use it."""
+        self.api.call("POST", "/api/v1/nodes", {
+            "metadata": {"name": name, "labels": {HOSTNAME: name, "pool": self.namespace}},
+            "spec": {"taints": [{"key": self.namespace, "effect": "NoSchedule"}]},
+            # On the larger machine, more pods would leave more resources free.
+            "status": {"capacity": {"cpu": "256" if name == "large" else "4", "memory": "512Gi" if name == "large" else "8Gi", "pods": "110"},
+                       "conditions": [{"type": "Ready", "status": "True"}]}})
+        self.addCleanup(self.api.call, "DELETE", f"/api/v1/nodes/{name}")
+
+    def install(self, volumes):
+        """`volumes` has the machines from which each node's volume can be used."""
+        self.shell("kubectl create namespace shop", "kubectl config set-context --current --namespace shop")
+        for number, machines in enumerate(volumes):
+            self.api.call("POST", "/api/v1/persistentvolumes", {"metadata": {"name": f"{self.namespace}-{number}"}, "spec": {
+                "claimRef": {"namespace": self.namespace, "name": f"data-kv-{number}"}, "accessModes": ["ReadWriteOnce"],
+                "capacity": {"storage": "10Gi"}, "storageClassName": "local", "local": {"path": "/unused"},
+                "nodeAffinity": {"required": {"nodeSelectorTerms": [{"matchExpressions": [{"key": HOSTNAME, "operator": "In", "values": machines}]}]}}}})
+        self.addCleanup(self.shell, "kubectl delete statefulset kv", "kubectl delete pod --all --force", "kubectl delete persistentvolumeclaim --all --wait=false")
+        self.shell("helm install kv scripts/helm --values values.yaml "
+                   "--set 'storage.className=local,nodeSelector.pool=shop,tolerations[0].key=shop,tolerations[0].operator=Exists'")
+
+    def placement(self):
+        def machines():
+            found = [pod["spec"].get("nodeName") for pod in self.api.items(f"/api/v1/namespaces/{self.namespace}/pods")]
+            return len(found) == 3 and all(found) and sorted(found)
+
+        return nodes.eventually(machines, "all pods have a machine")
+
+    def test_pods_return_to_their_local_volumes_after_a_machine_was_added(self):
+        self.add_machine("large")
+        self.install(3 * [["large"]])
+        self.placement()
+        self.add_machine("second")
+        self.shell("kubectl delete pod --all --force")
+        self.assertEqual(self.placement(), 3 * ["large"])
+
+    def test_new_pods_get_a_machine_each(self):
+        machines = ["large", "second", "third"]
+        for machine in machines:
+            self.add_machine(machine)
+        self.install(3 * [machines])
+        self.assertEqual(self.placement(), machines)
+
+    def test_an_own_affinity_and_a_strict_spread_are_kept(self):
+        preferred = "preferredDuringSchedulingIgnoredDuringExecution"
+        own = f"--set 'affinity.podAntiAffinity.{preferred}[0].weight=7,affinity.nodeAffinity.a=b'"
+        for rule, weights, strict in ("ScheduleAnyway", [7, 100], []), ("DoNotSchedule", [7], [HOSTNAME]):
+            pod = self.render(f"{own} --set spread.machines={rule}")["StatefulSet"]["spec"]["template"]["spec"]
+            self.assertEqual([term["weight"] for term in pod["affinity"]["podAntiAffinity"][preferred]], weights)
+            self.assertEqual(pod["affinity"]["nodeAffinity"], {"a": "b"})
+            self.assertEqual([one["topologyKey"] for one in pod["topologySpreadConstraints"] if one["whenUnsatisfiable"] == "DoNotSchedule"], strict)
 
 
 class Install(ReleaseTest):
