@@ -85,6 +85,14 @@ class Package(SystemTest):
         self.output("npm", "install", "--offline", "--no-audit", "--no-fund", "--prefix", "from-folder", "./sources")
         self.assertEqual(self.output("node", "--print", "typeof require('./from-folder/node_modules/distrikv').Client"), "function\n")
 
+    def test_the_unpacked_tarball_installs_as_a_folder_and_from_git_without_scripts(self) -> None:
+        self.output("tar", "--extract", "--file", *self.folder.glob("distrikv-*.tgz"))
+        self.assertNotIn("scripts", json.loads((self.folder / "package/package.json").read_text()))
+        self.output("sh", "-ec", "cd package; git init; git add .; git -c user.name=test -c user.email=test@example.org commit -m package")
+        for project, source in ("from-unpacked", "./package"), ("from-git", f"git+file://{self.folder}/package"):
+            self.output("npm", "install", "--offline", "--no-audit", "--no-fund", "--prefix", project, source)
+            self.assertEqual(self.output("node", "--print", f"typeof require('./{project}/node_modules/distrikv').Client"), "function\n")
+
     def test_the_client(self) -> None:
         self.addCleanup(self.print_logs, self.shared)
         self.output("node", "client.test.js", cluster=self.shared)
