@@ -70,6 +70,15 @@ int exit_code(const Node::Failure& failure) {
   return failure.error.code == Errc::bad_request ? kUsage : kInternalFailure;
 }
 
+/// systemd drops a whole message of more than 4,096 bytes, and a status that is not UTF-8.
+std::string systemd_status(const std::string& text) {
+  constexpr std::size_t kMaxStatusBytes = 512;
+  if (text.size() <= kMaxStatusBytes) return single_line(text);
+  std::size_t size = kMaxStatusBytes;
+  while (size > 0 && (static_cast<unsigned char>(text[size]) & 0xC0) == 0x80) --size;  // inside a character
+  return single_line(text.substr(0, size)) + "...";
+}
+
 /// Sends assignments and a status line in the protocol of sd_notify(3). Does nothing outside systemd.
 void notify_systemd(const std::string& assignments, const std::string& status) {
   const char* const variable = std::getenv("NOTIFY_SOCKET");
@@ -78,7 +87,7 @@ void notify_systemd(const std::string& assignments, const std::string& status) {
   if (path.empty() || path.size() > sizeof address.sun_path) return;
   path.copy(address.sun_path, path.size());
   if (path.front() == '@') address.sun_path[0] = '\0';  // an abstract socket
-  const std::string message = assignments + "STATUS=" + single_line(status);
+  const std::string message = assignments + "STATUS=" + systemd_status(status);
   const Descriptor sender(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
   ::sendto(sender.get(), message.data(), message.size(), MSG_NOSIGNAL, reinterpret_cast<sockaddr*>(&address),
            static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + path.size()));

@@ -114,6 +114,17 @@ class NodeOptions(SystemTest):
         self.start("--data", "data", "--host", self.network + "1", NOTIFY_SOCKET=f"@{self.folder}")
         self.assertEqual(systemd.recv(4096), b"STATUS=starting")
 
+    def test_systemd_hears_short_messages_despite_many_shards_and_a_long_error(self) -> None:
+        systemd = self.listen_as_systemd()
+        cluster = self.cluster({f"s{number}".ljust(63, "x"): ["a"] for number in range(64)}, ["a"], start=False)
+        for topology, start in (str(cluster.topology_file), "READY=1\nSTATUS=http://"), ("é/" * 2000, "STATUS="):
+            self.start("--data", f"data-{len(topology)}", "--node", "a", "--topology", topology, NOTIFY_SOCKET=str(self.folder / "notify"))
+            self.assertEqual(systemd.recv(4096), b"STATUS=starting")
+            message = systemd.recv(1 << 16)
+            self.machine.kill("node")
+            self.assertLess(len(message), 1024)
+            self.assertTrue(message.decode().startswith(start), message)
+
     def test_systemd_hears_when_the_node_is_ready_and_when_it_stops(self) -> None:
         systemd = self.listen_as_systemd()
         node = self.start("--data", "data", "--host", self.network + "1", NOTIFY_SOCKET=str(self.folder / "notify"))
