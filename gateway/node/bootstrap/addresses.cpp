@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "actors/runtime/tcp.hpp"
+#include "gateway/node/bootstrap/own_addresses.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/resolver.hpp"
 
@@ -24,24 +25,24 @@ constexpr std::string_view kDebianOwnAddress = "127.0.1.1";
 
 std::string peer_host_of(const NodeInfo& node) { return parse_endpoint(node.peer)->host; }
 
-bool is_of_this_machine(const std::string& address) {
-  const auto listener = listen_on({address, 0}, "");
-  return listener || listener.error().code != Errc::bad_request;
-}
+/// It may be a floating address, which this machine does not hold now.
+bool can_listen_on(const std::string& address) { return listen_on({address, 0}, "").has_value(); }
 
 bool is_reachable_here(const std::string& address) {
-  return address != kDebianOwnAddress && is_of_this_machine(address);
+  return address != kDebianOwnAddress && is_own_address(address);
 }
 
 Result<std::string> own_address_of(const std::string& host, std::chrono::seconds timeout,
                                    const ListenOptions& options) {
   using std::chrono::steady_clock;
-  if (parse_address(host) || host == "0.0.0.0" || host == "::") return host;
+  if (parse_address(host) || is_any_address(host)) return host;
   const auto deadline = steady_clock::now() + timeout;
   for (bool is_reported = false;; std::this_thread::sleep_for(kOwnNamePause)) {
     const Resolution found = resolve_host(host, steady_clock::now() + kOwnNamePause);
-    const auto own = std::find_if(found.addresses.begin(), found.addresses.end(), is_of_this_machine);
-    if (own != found.addresses.end()) return *own;
+    for (const auto suits : {is_reachable_here, can_listen_on}) {
+      if (const auto own = std::ranges::find_if(found.addresses, suits); own != found.addresses.end())
+        return *own;
+    }
     if (found.is_pending()) continue;
     const std::string why = found.addresses.empty() ? found.problem
                                                     : host + " resolves to " + found.addresses.front() +
@@ -69,7 +70,7 @@ bool has_other_machines(const Topology& topology, const std::string& host) {
 
 Result<std::string> parse_listen_host(std::string_view text) {
   if (text.size() > 2 && text.front() == '[' && text.back() == ']') text = text.substr(1, text.size() - 2);
-  if (text == "0.0.0.0" || text == "::") return std::string(text);
+  if (is_any_address(std::string(text))) return std::string(text);
   if (auto host = parse_host(text)) return host;
   return Error{
       Errc::bad_request,
@@ -92,7 +93,7 @@ Result<std::string> listen_address(const Topology& topology, const NodeInfo& sel
                              topology.keepers.size() == 1 && topology.keepers.front().node == self.id;
   const auto timeout = options.is_patient ? kPatientOwnNameTimeout : kOwnNameTimeout;
   auto address = own_address_of(host, may_fall_back ? kOwnNameTimeoutWithFallback : timeout, options);
-  if (may_fall_back && !(address && check_addresses(self, *address))) {
+  if (may_fall_back && !(address && is_own_address(*address) && check_addresses(self, *address))) {
     options.warn(
         "cannot listen on the registered addresses; using --host instead. To register it, run: distrikv "
         "--node " +

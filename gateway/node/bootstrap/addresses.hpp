@@ -24,7 +24,7 @@ struct ListenOptions {
 };
 
 /// The numeric address for `self`, which need not be in `topology` yet. Waits up to 30 s for a host name to
-/// lead to this machine. Errors: bad_request.
+/// lead to this machine, unless the machine lets it listen on any address. Errors: bad_request.
 Result<std::string> listen_address(const Topology& topology, const NodeInfo& self,
                                    const ListenOptions& options);
 
@@ -38,8 +38,8 @@ bool leads_here(const std::string& host);
 /// Whether `host` is a name that has left `address` for another address of this machine. Waits 50 ms at most.
 bool has_name_moved_here(const std::string& host, const std::string& address);
 
-/// Whether `node` can listen on `address` with its ports. Asked before anything is written for it. Errors:
-/// in_use, another process listens there; bad_request, the address is not of this machine.
+/// Whether `node` can listen on `address` with its ports. That does not make it an address of this machine.
+/// Errors: in_use, another process listens there; bad_request, the machine refuses the address.
 Result<void> check_addresses(const NodeInfo& node, const std::string& address);
 
 }  // namespace dkv

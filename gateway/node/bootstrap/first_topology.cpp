@@ -199,7 +199,7 @@ Result<FirstTopology> first_topology(const TopologySources& sources) {
   if (first.is_removed) return first;
   warn_of_ignored_host(*self, sources);
   warn_of_ignored_options(topology, *self, sources);
-  const auto address = listen_address(topology, *self, sources.listen);
+  const auto address = await_listen_address(sources, topology);
   if (!address) return address.error();
   if (auto alone = check_no_twin(sources, topology, *address, first.identity); !alone) return alone.error();
   // A copy would join its original through any node that --new-hosts leaves out.

@@ -4,16 +4,13 @@
 #include <array>
 #include <chrono>
 #include <climits>
-#include <memory>
-#include <netdb.h>
-#include <sys/socket.h>
 #include <thread>
 #include <unistd.h>
 #include <utility>
 #include <vector>
 
-#include "actors/runtime/descriptor.hpp"
 #include "gateway/node/bootstrap/addresses.hpp"
+#include "gateway/node/bootstrap/own_addresses.hpp"
 #include "topology/endpoint.hpp"
 
 namespace dkv {
@@ -23,25 +20,6 @@ namespace {
 constexpr std::chrono::milliseconds kOwnHostPause{500};
 
 using ListedHosts = std::vector<GenerateHost>;
-
-/// This machine's address on the route to a numeric address, or nothing. Sends no packet.
-std::string address_towards(const std::string& address) {
-  addrinfo hints{};
-  hints.ai_flags = AI_NUMERICHOST;
-  hints.ai_socktype = SOCK_DGRAM;
-  addrinfo* found = nullptr;
-  if (::getaddrinfo(address.c_str(), "1", &hints, &found) != 0) return {};
-  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owned(found, ::freeaddrinfo);
-  const Descriptor route(::socket(found->ai_family, SOCK_DGRAM | SOCK_CLOEXEC, 0));
-  sockaddr_storage storage{};
-  auto* const own = reinterpret_cast<sockaddr*>(&storage);
-  socklen_t size = sizeof storage;
-  std::array<char, NI_MAXHOST> text{};
-  const bool is_known = ::connect(route.get(), found->ai_addr, found->ai_addrlen) == 0 &&
-                        ::getsockname(route.get(), own, &size) == 0 &&
-                        ::getnameinfo(own, size, text.data(), text.size(), nullptr, 0, NI_NUMERICHOST) == 0;
-  return is_known ? text.data() : "";
-}
 
 /// With its leading dot. Empty for a single label.
 std::string domain_of(const std::string& host) { return host.substr(std::min(host.find('.'), host.size())); }

@@ -9,6 +9,7 @@
 #include "gateway/client/client.hpp"
 #include "gateway/node/bootstrap/discovery.hpp"
 #include "gateway/node/bootstrap/initial_hosts.hpp"
+#include "gateway/node/bootstrap/own_addresses.hpp"
 #include "gateway/node/bootstrap/waiting_ports.hpp"
 #include "gateway/node/folder/small_file.hpp"
 #include "topology/endpoint.hpp"
@@ -27,8 +28,6 @@ constexpr std::chrono::milliseconds kTwinTimeout{500};
 
 std::string registered_host_of(const NodeInfo& node) { return parse_endpoint(node.peer)->host; }
 
-bool is_any_address(const std::string& listen) { return listen == "0.0.0.0" || listen == "::"; }
-
 std::string host_file_of(const DaemonOptions& options) { return options.data + "/host"; }
 
 bool has_run_at(const DaemonOptions& options, const std::string& host) {
@@ -36,10 +35,10 @@ bool has_run_at(const DaemonOptions& options, const std::string& host) {
   return text && *text == host + "\n";
 }
 
-/// Whether the folder has run on the machine at `registered`, and is now on another. Without --listen, the
-/// node could not open its ports there anyway. A name that does not resolve is no evidence.
+/// Whether the folder has run on the machine at `registered`, and is now on another. A name that does not
+/// resolve is no evidence.
 bool has_left_host(const DaemonOptions& options, const std::string& registered) {
-  return !options.listen.empty() && has_run_at(options, registered) &&
+  return has_run_at(options, registered) &&
          !resolve_host(registered, std::chrono::steady_clock::now() + kTwinTimeout).addresses.empty() &&
          !leads_here(registered);
 }
@@ -68,7 +67,7 @@ bool can_listen_as_registered(const NodeInfo& self, const std::string& listen) {
   return std::ranges::any_of(addresses_of(registered_host_of(self)), [&](const std::string& address) {
     const bool is_covered =
         listen.empty() || is_any_address(listen) || std::ranges::count(addresses_of(listen), address) > 0;
-    return is_covered && check_addresses(self, address);
+    return is_covered && is_own_address(address) && check_addresses(self, address);
   });
 }
 
@@ -82,7 +81,8 @@ std::string displaced_to(const DaemonOptions& options, const Topology& topology)
                           options.listen.empty() && !options.host.empty();
   const std::string registered = registered_host_of(*self);
   const std::string host = configured_host(options, registered);
-  if (host == registered) return has_left_host(options, registered) ? host : "";
+  // Without --listen, the node may first learn that it was moved. await_listen_address() stops it otherwise.
+  if (host == registered) return !options.listen.empty() && has_left_host(options, registered) ? host : "";
   return falls_back || can_listen_as_registered(*self, options.listen) ? "" : host;
 }
 
@@ -111,7 +111,10 @@ std::string displacement_refusal(const DaemonOptions& options, const Topology& t
          (is_known ? ", but was started at " + host : ", which no longer leads to it") +
          ". Its data folder may be a copy, so it does not serve. " +
          new_hosts_advice(options, topology, host) +
-         (is_known ? "" : ". If the node is now behind NAT, delete " + host_file_of(options)) +
+         (is_known ? ""
+                   : ". If that is a floating address, the node starts when it returns. If the node is "
+                     "behind NAT, delete " +
+                         host_file_of(options)) +
          ". If only this node has moved, start it with --join, and run against the other nodes: distrikv "
          "node "
          "move " +
@@ -172,14 +175,32 @@ Result<ReportedTopology> await_registered_host(const TopologySources& sources, R
   }
 }
 
+Result<std::string> await_listen_address(const TopologySources& sources, const Topology& topology) {
+  const NodeInfo& self = *topology.find_node(sources.options.node);
+  const std::string registered = registered_host_of(self);
+  for (bool is_reported = false;; std::this_thread::sleep_for(kDisplacedPause)) {
+    auto address = listen_address(topology, self, sources.listen);
+    if (!address || is_own_address(*address)) return address;
+    if (auto usable = check_addresses(self, *address); !usable) return usable.error();
+    if (!sources.own_host || !has_left_host(sources.options, registered)) {
+      sources.listen.warn("this machine does not hold " + *address +
+                          " now, so nobody can reach the node there yet");
+      return address;
+    }
+    if (!std::exchange(is_reported, true))
+      sources.listen.warn(displacement_refusal(sources.options, topology, registered));
+  }
+}
+
 Result<void> check_no_twin(const TopologySources& sources, const Topology& topology,
                            const std::string& address, const ClusterIdentity& own) {
   const NodeInfo& self = *topology.find_node(sources.options.node);
   const std::string registered = registered_host_of(self);
   const auto addresses = resolve_host(registered, std::chrono::steady_clock::now() + kTwinTimeout).addresses;
-  if (addresses.empty() ||
-      (is_any_address(address) ? leads_here(registered) : std::ranges::count(addresses, address) > 0))
-    return {};
+  const bool is_here = is_any_address(address)
+                           ? leads_here(registered)
+                           : std::ranges::count(addresses, address) > 0 && is_own_address(address);
+  if (addresses.empty() || is_here) return {};
   const std::vector<std::string> endpoint{inner_addresses(self).rpc};
   const auto statuses = Client(sources.security.client_options(endpoint, kTwinTimeout)).status(endpoint);
   if (!statuses.front() || statuses.front()->node != self.name) return {};

@@ -14,6 +14,10 @@ namespace dkv {
 Result<ReportedTopology> await_registered_host(const TopologySources& sources, ReportedTopology known,
                                                const ClusterIdentity& own);
 
+/// As listen_address(). A machine may let the node listen on an address that it does not hold. If the folder
+/// has left its registered host, this then waits until that host leads here again. Errors: also in_use.
+Result<std::string> await_listen_address(const TopologySources& sources, const Topology& topology);
+
 /// For a copy that has its original's options. Call it before the node opens its ports at `address`.
 /// Errors: in_use, if this node of this cluster already runs on another machine.
 Result<void> check_no_twin(const TopologySources& sources, const Topology& topology,
