@@ -51,6 +51,7 @@ Ticket Dispatcher::start(std::span<const Operation> operations, CallOptions how,
     turn(Clock::now() + std::chrono::hours(1));
   Batch& batch = batches_.open(operations, std::move(how), atomic, storage);
   const Ticket ticket = batch.ticket;
+  if (batch.wait) first_contact_.add(ticket);
   if (batch.order.empty()) {
     batches_.complete_if_done(batch);
   } else {
@@ -98,6 +99,7 @@ void Dispatcher::turn(Time until) {
   if (next_expiry() <= now) take_what_came(now);
   recovery_.expire_flights(now);
   if (recovery_.expire_batches(now)) sender_.prune_unrouted();
+  check_first_waits(now);
   if (sender_.unrouted() > 0 && cluster_.is_locked_out()) sender_.fail_unrouted(now);
   while (retries_.next_due() <= now) sender_.redispatch(retries_.take_next());
   ask_for_topology(now);
@@ -114,7 +116,22 @@ void Dispatcher::turn(Time until) {
 }
 
 Time Dispatcher::next_expiry() const {
-  return std::min(flights_.next_expiry(), has_pending() ? batches_.most_urgent()->deadline : Time::max());
+  return std::min({flights_.next_expiry(), first_contact_.next_due(),
+                   has_pending() ? batches_.most_urgent()->deadline : Time::max()});
+}
+
+void Dispatcher::check_first_waits(Time now) {
+  if (first_contact_.next_due() > now) return;
+  while (first_contact_.next_due() <= now) {
+    Batch* const batch = batches_.find(first_contact_.take_next());
+    if (batch == nullptr) continue;
+    if (first_contact_.gives_up()) {
+      recovery_.expire(*batch);
+    } else {
+      first_contact_.report(cluster_.topology_problem());
+    }
+  }
+  sender_.prune_unrouted();
 }
 
 /// An answer that has arrived counts, however late its asker looks.
@@ -145,6 +162,7 @@ void Dispatcher::on_message(Peer peer, Received message) {
   // answers, and garbage.
   const auto id = message.request_id();
   if (!id) return;
+  first_contact_.note_answer();
   if (*id == Transport::kIdentifyRequest) return on_identity(peer, message.take());
   std::optional<Result<rpc::Reply>> reply;
   const auto flight = flights_.take_if(*id, [&](std::uint64_t, const Flight& open) {
@@ -244,6 +262,7 @@ Membership Dispatcher::on_topology(const rpc::TopologyReply& reply, std::optiona
     return Membership::unconfirmed;
   }
   if (topology() != before) {
+    first_contact_.note_topology();
     newest_->exchange(topology());
     recovery_.reroute();
     sender_.dispatch_unrouted();

@@ -10,6 +10,7 @@
 #include <span>
 #include <vector>
 
+#include "gateway/client/first_contact.hpp"
 #include "gateway/client/newest_topology.hpp"
 #include "gateway/client/questions.hpp"
 #include "gateway/client/received.hpp"
@@ -26,6 +27,7 @@ class Dispatcher {
                       std::shared_ptr<NewestTopology> newest = std::make_shared<NewestTopology>());
   const std::shared_ptr<NewestTopology>& newest_topology() const { return newest_; }
   const ClientOptions& options() const { return options_; }
+  FirstContact& first_contact() { return first_contact_; }
 
   /// Starts a batch; keys and values are copied. It leaves with the next flush() or turn(), or earlier.
   /// Waits while too many flights are on their way.
@@ -69,6 +71,7 @@ class Dispatcher {
   Ticket start(std::span<const Operation> operations, CallOptions how, bool atomic,
                PendingBatches::Storage storage);
   Time next_expiry() const;
+  void check_first_waits(Time now);
   void ask_for_topology(Time now);
   void take_what_came(Time now);
   bool receive(Time until, std::optional<Peer> only = std::nullopt);
@@ -89,6 +92,7 @@ class Dispatcher {
   ReplyHandler replies_{cluster_, batches_, retries_};
   Recovery recovery_{cluster_, batches_, flights_, retries_};
   Questions questions_{cluster_};
+  FirstContact first_contact_{options_};
 };
 
 }  // namespace dkv::client

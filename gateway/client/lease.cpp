@@ -203,7 +203,12 @@ Result<Lock> Client::lock(std::string_view key, const LockOptions& options) {
       return Error{Errc::condition_failed, "timed out waiting for the lock"};
     if (is_late || (code != Errc::lease_ended && code != Errc::unavailable && code != Errc::unknown_outcome))
       return lock;
-    if (code != Errc::lease_ended && options.on_outage) options.on_outage(lock.error());
+    if (dispatcher_->first_contact().gives_up()) return lock;
+    if (!options.on_outage) {
+      dispatcher_->first_contact().report(lock.error());
+    } else if (code != Errc::lease_ended) {
+      options.on_outage(lock.error());
+    }
     dispatcher_->pause(kLongestRequeuePause);
   }
 }

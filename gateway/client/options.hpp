@@ -11,6 +11,7 @@
 
 #include "messages/once.hpp"
 #include "messages/operation.hpp"
+#include "messages/result.hpp"
 #include "messages/session.hpp"
 
 namespace dkv {
@@ -19,11 +20,15 @@ namespace client {
 class LocalNode;
 }
 
+/// Five seconds. The odd millisecond tells it from five seconds that a caller has set.
+inline constexpr std::chrono::milliseconds kDefaultDeadline{5001};
+
 struct ClientOptions {
   /// rpc endpoints, "host:port", of nodes to ask first. One that lives is enough.
   std::vector<std::string> seeds;
-  /// Of each call or submitted batch: it ends by then, with whatever is known.
-  std::chrono::milliseconds deadline{5000};
+  /// Of each call or submitted batch: it ends by then, with whatever is known. If you set it, a wait or a
+  /// lock also fails after this time while no node has ever answered this client.
+  std::chrono::milliseconds deadline = kDefaultDeadline;
   /// When a write's answer may leave.
   AckMode ack = AckMode::committed;
   /// Each write has a name of its own, by which it is done once however often it is sent: one that is not
@@ -42,6 +47,9 @@ struct ClientOptions {
   bool allow_open = false;
   /// Only for a node's own clients: connects each of them to that node.
   std::function<std::shared_ptr<client::LocalNode>()> local_node{};
+  /// Called once, if a wait or a lock has not reached the cluster by `deadline` and goes on. It must not call
+  /// the client. Not set: a line on standard error.
+  std::function<void(const Error&)> on_no_cluster{};
 };
 
 /// Names a batch that submit() started.

@@ -35,7 +35,9 @@ Result<PrefixResult> Client::wait_prefix(std::string_view prefix, Position etag,
                                          std::chrono::milliseconds timeout) {
   const client::Time until = client::Clock::now() + std::clamp(timeout, {}, client::kLongestTimeout);
   auto known = topology();
-  while (!known && known.error().code == Errc::unavailable && client::Clock::now() < until) {
+  while (!known && known.error().code == Errc::unavailable && client::Clock::now() < until &&
+         !dispatcher_->first_contact().gives_up()) {
+    dispatcher_->first_contact().report(known.error());
     std::this_thread::sleep_until(std::min(until, client::Clock::now() + kPrefixPollPause));
     known = topology();
   }

@@ -6,9 +6,11 @@ import re
 import subprocess
 import sys
 import tempfile
+import unittest.mock
 
+import distrikv
 from named_machines import NamedMachines, isolate, system
-from nodes import PROGRAMS, connect, eventually
+from nodes import PATIENCE_S, PROGRAMS, connect, eventually, request
 from system_test import SystemTest
 
 PYTHON_CLIENT = """
@@ -39,6 +41,17 @@ class Networks(SystemTest):
         self.succeeds(cluster.cli("shard", "add", "second", "node-1"))
         read = subprocess.run([sys.executable, "-c", PYTHON_CLIENT, cluster.rpc("node-1")], capture_output=True, text=True, check=False)
         self.assertEqual(self.succeeds(read), "Delhi Delhi\n")
+
+    def test_the_python_client_finds_the_default_nodes_of_the_cli(self) -> None:
+        isolate()
+        self.enterContext(unittest.mock.patch.dict(os.environ)).pop("DISTRIKV_NODES", None)
+        stores = self.cluster({}, [], start=False)
+        for host in "127.0.0.1", "127.0.0.4":  # a one-node store, and then also a node of the four cities
+            stores.launch(host, [PROGRAMS / "distrikvd", "--data", stores.folder / host, "--host", host])
+            eventually(lambda: request(f"{host}:8080", "PUT", "/v1/kv/host", host.encode()).status < 300, "the store serves")
+            with distrikv.Client(timeout=PATIENCE_S) as client:
+                self.assertEqual(client.get("host"), host.encode())
+            self.assertEqual(self.succeeds(subprocess.run([PROGRAMS / "distrikv", "get", "host"], capture_output=True, text=True, check=False)), host)
 
     def test_status_finds_nodes_whose_client_addresses_it_cannot_reach(self) -> None:
         cluster = self.machines("a", "b", named=False)

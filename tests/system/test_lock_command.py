@@ -74,11 +74,18 @@ class LockCommand(unittest.TestCase):
         self.assertEqual([pid for pid in pids if is_running(pid)], [])
         self.assertIn(why, holder.stderr.read())
 
-    def test_it_says_that_it_waits_for_an_unreachable_cluster(self):
-        nobody = f"{self.nodes.hosts['a']}:1"
-        waiter = self.start([self.nodes.programs / "distrikv", "lock", self.key, "--node", nobody, "--", "true"])
-        self.assertIn("waiting for the cluster", waiter.stderr.readline())
-        self.assertIsNone(waiter.poll())
+    def waits_at_a_wrong_address(self, *options):
+        program = [self.nodes.programs / "distrikv", "--node", f"{self.nodes.hosts['a']}:1", *options]
+        return [self.start([*program, *words]) for words in (["lock", self.key, "--", "true"], ["get", self.key, "--wait", "10m"])]
+
+    def test_it_says_that_it_waits_for_an_unreachable_cluster_unless_a_timeout_ends_that(self):
+        patient = self.waits_at_a_wrong_address()
+        for waiter in self.waits_at_a_wrong_address("--timeout", "0.2") + self.waits_at_a_wrong_address("--timeout", "5"):
+            self.assertEqual(waiter.wait(PATIENCE_S), 3)
+            self.assertRegex(waiter.stderr.read(), r"^(?!.*waiting).*cannot fetch the topology")
+        for waiter in patient:
+            self.assertIn("waiting for the cluster", waiter.stderr.readline())
+            self.assertIsNone(waiter.poll())
 
     def test_the_command_gets_the_token_and_its_streams_and_gives_its_exit_code(self):
         holder = self.start(self.words('echo "$DISTRIKV_LOCK_TOKEN"; read -r word; echo "$word" >&2; exit 7', "--value", "me"))

@@ -80,8 +80,9 @@ Result<int> CallSettings::with_client(
     if (!session) return session.error();
     call.session = std::make_shared<Session>(std::move(*session));
   }
-  auto made = client_options(options);
+  auto made = client_options(options, kDefaultDeadline);
   if (!made) return made.error();
+  made->on_no_cluster = [](const Error& error) { warn("waiting for the cluster: " + error.message); };
   made->ack = ack_;
   made->exactly_once = exactly_once_;
   Client client(std::move(*made));

@@ -158,7 +158,7 @@ class LockCommand final : public Command {
                                        linger_, signals.original_mask()});
     if (!guard) return guard.error();
 
-    const auto settings = client_options(options);  // may start threads
+    const auto settings = client_options(options, kDefaultDeadline);  // may start threads
     if (!settings) return settings.error();
     Client client(*settings);
     int interruption = 0;

@@ -82,6 +82,7 @@ export class Lock {
         options.signal?.throwIfAborted();
         if (!(error instanceof Unavailable || error instanceof LeaseEnded)) throw error;
         if (leftMs() === 0) throw error instanceof LeaseEnded ? new LockTimeout("timed out waiting for the lock", { cause: error }) : error;
+        if (!nodes.waitsOn(error)) throw error;
       }
       await sleep(POLL_MS, options.signal);
     }

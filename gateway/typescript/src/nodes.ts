@@ -11,7 +11,10 @@ export interface ClientOptions {
   nodes: string | readonly string[] | (() => readonly string[]);
   /** For a secure cluster. A function is called before each attempt, so the token can be rotated. */
   token?: string | (() => string | Promise<string>) | undefined;
-  /** For each call, including retries. A transfer that progresses may take longer. Default: 10,000. */
+  /**
+   * For each call, including retries. A transfer that progresses may take longer. Default: 10,000.
+   * If you set it, a wait or a lock also fails after this time while no node has ever answered this client.
+   */
   timeoutMs?: number | undefined;
   /** "local" waits only for the primary's disk; a failover may lose the write. */
   ack?: "committed" | "local" | undefined;
@@ -112,6 +115,8 @@ export class Nodes {
   readonly #silences = new Map<string, AbortController>();
   /** Of all requests that await their reply. They share the client's link. */
   #uploadBytes = 0;
+  #hasAnswer = false;
+  #hasWarned = false;
   #turn = Math.floor(Math.random() * 1024);
 
   constructor(options: ClientOptions) {
@@ -121,6 +126,23 @@ export class Nodes {
     this.exactlyOnce = options.exactlyOnce ?? true;
     this.turns = new Turns(options.maxConnections ?? DEFAULT_CONNECTIONS);
     if (typeof options.nodes !== "function") this.#next();
+  }
+
+  /** Whether a node has ever answered, also with a refusal. A proxy that reaches none does not count. */
+  get hasAnswer(): boolean {
+    return this.#hasAnswer;
+  }
+
+  /**
+   * Whether a wait or a lock goes on after a call has failed. If it does before the first answer, a warning says so once.
+   * A wrong address looks like an outage. So a timeout that the caller has set limits the time until the first answer ever.
+   */
+  waitsOn(error: DistriKVError): boolean {
+    if (this.#hasAnswer) return true;
+    if (this.#options.timeoutMs !== undefined) return false;
+    if (!this.#hasWarned) console.warn(`distrikv: waiting for the cluster: ${error.message}`);
+    this.#hasWarned = true;
+    return true;
   }
 
   /**
@@ -146,7 +168,9 @@ export class Nodes {
         const body = request.isStream && response.ok ? new Uint8Array() : await readBody(response, late);
         any.throwIfAborted(); // Bun ends the body of an aborted request without an error
         this.#failures.delete(node);
-        return new Reply(response, body, sent, abort, node);
+        const reply = new Reply(response, body, sent, abort, node);
+        this.#hasAnswer ||= response.status < 500 || reply.json().error?.code !== undefined;
+        return reply;
       });
     } catch (error) {
       signal?.throwIfAborted();

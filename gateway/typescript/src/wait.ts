@@ -3,6 +3,7 @@ import { executeOne } from "./batch.js";
 import { type Bytes, checkedBytes, keyPath } from "./bytes.js";
 import { type Abortable, Call } from "./call.js";
 import { Entry, type EntryJson, type Listing, listingOf } from "./entry.js";
+import { Unavailable } from "./errors.js";
 import type { Nodes, Reply } from "./nodes.js";
 import { op } from "./operations.js";
 import { checkedMs, Stopwatch } from "./time.js";
@@ -22,6 +23,27 @@ export function* slices(options: WaitOptions): Generator<number, void> {
   const started = new Stopwatch();
   do yield Math.max(0, Math.min(LONGEST_WAIT_MS, Math.ceil(timeoutMs - started.elapsedMs)));
   while (started.elapsedMs < timeoutMs);
+}
+
+/** Repeats `ask` until its reply ends the wait, also through outages. Undefined at the timeout. */
+async function waitFor(nodes: Nodes, options: WaitOptions, ask: (ms: number) => Promise<Reply>,
+  endsWait: (reply: Reply) => boolean): Promise<Reply | undefined> {
+  let outage: Unavailable | undefined;
+  for (const ms of slices(options)) {
+    if (outage && !nodes.waitsOn(outage)) break;
+    try {
+      // A node that holds a request is as silent as a wrong address, so the first one must be answered at once.
+      const reply = await ask(nodes.hasAnswer ? ms : 0);
+      if (endsWait(reply)) return reply;
+      outage = undefined;
+    } catch (error) {
+      options.signal?.throwIfAborted();
+      if (!(error instanceof Unavailable)) throw error;
+      outage = error;
+    }
+  }
+  if (outage) throw outage;
+  return undefined;
 }
 
 export function waitPath(key: Bytes): string {
@@ -47,11 +69,10 @@ function entryOf(key: Bytes, reply: Reply): Entry {
 export async function wait(nodes: Nodes, key: Bytes, version: Version | undefined, options: WaitOptions): Promise<Entry | undefined> {
   const { signal } = options;
   const request = { method: "GET", path: waitPath(key), headers: unless(version) } as const;
-  for (const ms of slices(options)) {
-    const reply = await new Call(nodes, "harmless", { signal }, { ms }).run(request, (one) => (isMissing(one) ? one : one.expect(200, 304)));
-    if (reply.response.status === 200) return entryOf(key, reply);
-    if (version !== undefined && isMissing(reply)) return undefined;
-  }
+  const ask = (ms: number): Promise<Reply> =>
+    new Call(nodes, "harmless", { signal }, { ms }).run(request, (one) => (isMissing(one) ? one : one.expect(200, 304)));
+  const reply = await waitFor(nodes, options, ask, (one) => one.response.status === 200 || (version !== undefined && isMissing(one)));
+  if (reply) return isMissing(reply) ? undefined : entryOf(key, reply);
   return version === undefined ? undefined : executeOne(nodes, op.get(key), { signal }); // a 304 has no value
 }
 
@@ -68,10 +89,8 @@ export async function waitPrefix(nodes: Nodes, prefix: Bytes, etag: Version | un
     return ask(ms, known);
   };
   const listingIn = (reply: Reply): Listing => listingOf((reply.json() as { items?: EntryJson[] }).items ?? [], reply.header("ETag"));
-  for (const ms of slices(options)) {
-    const reply = await ask(ms, etag ?? "0-0");
-    if (reply.response.status === 200) return listingIn(reply);
-  }
+  const changed = await waitFor(nodes, options, (ms) => ask(ms, etag ?? "0-0"), (one) => one.response.status === 200);
+  if (changed) return listingIn(changed);
   slice = false; // only a 200 has the records
   return listingIn(await ask(0, undefined));
 }

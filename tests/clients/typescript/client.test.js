@@ -355,8 +355,40 @@ test("a wait leaves a node that another call finds silent", async () => {
   isFrozen = true;
   const waiting = frozen.wait("silent");
   await assert.rejects(frozen.get("k", { timeoutMs: 20 }), kv.Unavailable);
-  await eventually(() => waits === 2);
+  await eventually(() => waits >= 2);
   assert.equal((await waiting).value, "v");
+});
+
+const waitsOf = (one, key) => [one.wait(key), one.waitPrefix(key), one.withLock(`lock/${key}`, () => true)];
+
+test("the caller's timeout ends waits and locks only until the first answer ever", async () => {
+  const noBackend = async () => new Response("<html>", { status: 503 });
+  for (const options of [{ nodes: deadUrl }, { fetch: silence }, { fetch: noBackend }]) {
+    const requests = [];
+    const record = (url, init) => (requests.push(url), (options.fetch ?? fetch)(url, init));
+    await Promise.all(waitsOf(connect({ ...options, fetch: record, timeoutMs: 50 }), "never").map((call) => assert.rejects(call, kv.Unavailable)));
+    assert.deepEqual(requests.filter((url) => /wait=[1-9]/.test(url)), []);
+  }
+});
+
+test("waits and locks outlast a later outage, and without a timeout also a first one, with a warning", async (t) => {
+  const warn = t.mock.method(console, "warn", () => undefined);
+  let [failures, isDown, skippedMs] = [0, false, 0];
+  const { now } = Date;
+  t.mock.method(Date, "now", () => now() + skippedMs);
+  const flaky = (url, init) => {
+    if (!isDown) return fetch(url, init);
+    [failures, skippedMs] = [failures + 1, skippedMs + 100_000]; // so each call ends after one attempt
+    return Promise.reject(new TypeError("fetch failed"));
+  };
+  const [answered, untimed] = [connect({ fetch: flaky }), connect({ fetch: flaky, timeoutMs: undefined })];
+  await answered.put("outage", "v");
+  isDown = true;
+  const calls = Promise.all([...waitsOf(answered, "outage"), ...waitsOf(untimed, "outage")]);
+  await eventually(() => failures > 30);
+  isDown = false;
+  assert.ok((await calls).every(Boolean));
+  assert.deepEqual(warn.mock.calls.map((call) => call.arguments[0].includes("waiting for the cluster")), [true]);
 });
 
 // ---- leases and locks

@@ -265,6 +265,24 @@ TEST_F(ClientLease, AWaitOutlastsTheDeadlineAndItsConnection) {
   EXPECT_EQ(woken->results.front().code, Errc::ok);
 }
 
+TEST_F(ClientLease, TheCallersDeadlineEndsWaitsUntilTheFirstAnswer) {
+  node_.stop();
+  Client hasty({.seeds = {node_.endpoint()}, .deadline = 50ms});
+  EXPECT_EQ(hasty.wait("k", {}, 1h).error().code, Errc::unavailable);
+  EXPECT_EQ(hasty.wait_prefix("p/", {}, 1h).error().code, Errc::unavailable);
+  EXPECT_EQ(hasty.lock("k").error().code, Errc::unavailable);
+}
+
+TEST_F(ClientLease, WithoutADeadlineWaitsSayThatTheyGoOn) {
+  node_.stop();
+  std::atomic<int> reports = 0;
+  const ClientOptions options{.seeds = {node_.endpoint()}, .on_no_cluster = [&](const Error&) { ++reports; }};
+  const std::jthread reader([&] { EXPECT_TRUE(Client(options).wait("k", {}, 1h)); });
+  const std::jthread locker([&] { EXPECT_TRUE(Client(options).lock("k")); });
+  EXPECT_TRUE(comes_true([&] { return reports == 2; }));
+  node_.start();
+}
+
 TEST_F(ClientLease, OnlyASingleOperationWaits) {
   CallOptions waiting;
   waiting.wait = 1h;

@@ -4,10 +4,12 @@ import asyncio
 import collections
 import gc
 import os
+import socket
 import threading
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import distrikv
 import msgpack
@@ -229,3 +231,29 @@ class AsyncLeaseTest(LeaseNodeTest, unittest.IsolatedAsyncioTestCase):
         self.assertFalse(any(wait.done() for wait in waits))
         await self.kv.close()
         self.assertEqual({type(error) for error in await asyncio.gather(*waits, return_exceptions=True)}, {distrikv.Unavailable})
+
+
+class FirstAnswerTest(FakeNodeTest, unittest.IsolatedAsyncioTestCase):
+    WAITS = ("wait", "wait_prefix", "lock")
+
+    def setUp(self):
+        silent = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        self.nobody = f"127.0.0.1:{silent.getsockname()[1]}"
+
+    async def test_the_callers_timeout_ends_waits_and_locks(self):
+        async with distrikv.AsyncClient(self.nobody, 0.05) as client:
+            for name in self.WAITS:
+                self.assertRaises(distrikv.Unavailable, getattr(self.client(self.nobody, timeout=0.05), name), "k")
+                with self.assertRaises(distrikv.Unavailable):
+                    await asyncio.wait_for(getattr(client, name)("k"), 60)
+
+    async def test_without_a_timeout_they_go_on_and_say_so_once(self):
+        self.enterContext(mock.patch.object(distrikv.cluster, "_DEFAULT_TIMEOUT", 0.05))
+        for name in self.WAITS:
+            async with distrikv.AsyncClient(self.nobody) as client:
+                attempts = self.enterContext(mock.patch.object(client._cluster, "waits_on", wraps=client._cluster.waits_on))
+                with self.assertLogs("distrikv", "WARNING") as logs:
+                    waiter = asyncio.create_task(getattr(client, name)("k"))
+                    await until(lambda: attempts.call_count > 2)
+                self.assertEqual(["waiting for the cluster" in line for line in logs.output], [True])
+                self.assertTrue(waiter.cancel())
