@@ -88,6 +88,12 @@ class Live(unittest.TestCase):
         with self.assertRaises(distrikv.BadRequest):
             next(self.client.watch(after="nonsense"))
 
+    def test_a_scan_without_records_has_a_place(self):
+        place = self.client.scan(self.prefix, limit=0).place
+        self.assertTrue(place)
+        version = self.client.put(self.key(b"later"), "1")
+        self.assertEqual(next(event for event in self.client.watch(self.prefix, after=place) if event.key).version, version)
+
     def test_a_watch_that_was_begun_before_a_fork_goes_on_in_both(self):
         key = self.key(b"watched")
         watch = self.client.watch(self.prefix)
