@@ -1,5 +1,5 @@
 // Runs operations. They go to POST /v1/batch, which takes any key, never redirects, and needs only one CORS preflight.
-import { keyPath, toBytes } from "./bytes.js";
+import { keyPath, toBinary, toBytes } from "./bytes.js";
 import { Call, type Effect, inDoubt, isOutcome, randomKey, type ReadOptions, withoutEffect, type WriteOptions } from "./call.js";
 import { DistriKVError, errorOf, InternalError, isTransient, UnknownOutcome } from "./errors.js";
 import type { HttpRequest, Nodes, Reply } from "./nodes.js";
@@ -30,8 +30,8 @@ function batchRequest(nodes: Nodes, operations: readonly Operation[], atomic: bo
 
 /** A put as a request of its own. It cannot have `if_value`. */
 export function putRequest(nodes: Nodes, path: string, fields: Fields, key?: string): HttpRequest {
-  const headers = { "Content-Type": fields.content_type, "If-Match": fields.if_match, "If-None-Match": fields.if_none_match,
-    "Idempotency-Key": key };
+  const headers = { "Content-Type": fields.content_type && toBinary(fields.content_type), "If-Match": fields.if_match,
+    "If-None-Match": fields.if_none_match, "Idempotency-Key": key };
   const query = { forward: true, ack: nodes.ack, ttl: fields.ttl, lease: fields.lease };
   return { method: "PUT", path, query, headers, body: toBytes(fields.value ?? "") };
 }

@@ -44,6 +44,11 @@ export function toBinary(data: Bytes): string {
   return binary;
 }
 
+/** The text of a header in UTF-8. fetch gives one character for each byte. */
+export function headerText(binary: string): string {
+  return new TextDecoder().decode(Uint8Array.from(binary, (one) => one.charCodeAt(0)));
+}
+
 /** The field `name` for text, or `name_b64` for bytes. */
 export function jsonField(name: string, data: Bytes): Record<string, string> {
   return typeof data === "string" ? { [name]: data } : { [`${name}_b64`]: btoa(toBinary(data)) };

@@ -1,6 +1,6 @@
 // Waiting for a key or a prefix to change.
 import { executeOne } from "./batch.js";
-import { type Bytes, checkedBytes, keyPath } from "./bytes.js";
+import { type Bytes, checkedBytes, headerText, keyPath } from "./bytes.js";
 import { type Abortable, Call } from "./call.js";
 import { Entry, type EntryJson, type Listing, listingOf } from "./entry.js";
 import { Unavailable } from "./errors.js";
@@ -62,7 +62,8 @@ function isMissing(reply: Reply): boolean {
 
 function entryOf(key: Bytes, reply: Reply): Entry {
   const [etag, ttl, type, lease] = ["ETag", "X-TTL-Ms", "Content-Type", "X-Lease"].map((name) => reply.header(name));
-  const json = { etag, ttl_ms: ttl === undefined ? ttl : Number(ttl), content_type: type === "application/octet-stream" ? undefined : type, lease };
+  const contentType = type === undefined || type === "application/octet-stream" ? undefined : headerText(type);
+  const json = { etag, ttl_ms: ttl === undefined ? ttl : Number(ttl), content_type: contentType, lease };
   return new Entry(json, key, reply.body);
 }
 

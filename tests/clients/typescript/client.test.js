@@ -348,6 +348,16 @@ test("a wait returns the state after a change, or at its timeout", async () => {
   assert.deepEqual([gone, empty.entries], [undefined, []]);
 });
 
+test("a content type in a header is UTF-8", async () => {
+  const contentType = 'text/plain; name="日é"';
+  let header;
+  const record = async (_, init) => ((header = init.headers.get("Content-Type")), new Response("", { status: 201, headers: { ETag: '"1-1"' } }));
+  await connect({ fetch: record }).put("typed", new Uint8Array(16 << 20), { contentType });
+  assert.equal(Buffer.from(header, "latin1").toString(), contentType);
+  const replay = async () => new Response("v", { headers: { ETag: '"1-1"', "Content-Type": header } });
+  assert.equal((await connect({ fetch: replay }).wait("typed")).contentType, contentType);
+});
+
 test("a wait leaves a node that another call finds silent", async () => {
   let [waits, isFrozen] = [0, false];
   const frozen = connect({ nodes: urls[0], fetch: (url, init) => (!isFrozen || (url.includes("wait=") && waits++ > 0) ? fetch : silence)(url, init) });
