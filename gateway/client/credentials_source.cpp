@@ -43,7 +43,8 @@ std::string CredentialsSource::why_open_port_fails(const std::string& endpoint) 
 std::string CredentialsSource::why_login_fails(const std::string& endpoint) const {
   if (!credentials_) return why_secure_port_fails(endpoint);
   const std::string secret = credentials_->token.empty() ? "node key" : "token";
-  return with_problem(endpoint + " refused the " + secret + " in " + path() + ": it is wrong or revoked");
+  return with_problem(endpoint + " refused the " + secret + " in " + path() +
+                      ": it is wrong, expired or revoked");
 }
 
 std::string CredentialsSource::with_problem(const std::string& text) const {

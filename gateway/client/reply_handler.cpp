@@ -72,8 +72,7 @@ void ReplyHandler::on_error(const Flight& flight, const Error& error) {
   // A node forwards only valid requests, and its caller knows nothing of rpc.
   if (cluster_.is_among_nodes() && !cluster_.is_local(flight.peer) && compat::lacks_request(error)) {
     cluster_.set_problem(
-        "the key's node cannot run this request yet: upgrade all nodes, then run 'distrikv enable "
-        "transactions'");
+        "the key's node cannot run this request yet: upgrade all nodes, then run 'distrikv enable'");
   }
   if (error.code == Errc::unknown_outcome) {  // the node has discarded the reply
     for (const Share& share : flight.shares) {

@@ -33,7 +33,7 @@ export class NotACounter extends DistriKVError { override readonly code = "not_a
 export class Conflict extends DistriKVError { override readonly code = "aborted"; }
 /** Another write has used this idempotency key. Nothing was written. */
 export class Reused extends DistriKVError { override readonly code = "reused"; }
-/** The token is missing, wrong or revoked. */
+/** The token is missing, wrong, expired or revoked. */
 export class Unauthenticated extends DistriKVError { override readonly code = "unauthenticated"; }
 /** The user lacks a grant, or the page's origin is not allowed. */
 export class Forbidden extends DistriKVError { override readonly code = "forbidden"; }
