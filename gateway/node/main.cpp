@@ -99,7 +99,8 @@ int end_as_removed() {
   for (const char* state : {"READY=1\n", "STOPPING=1\n"}) notify_systemd(state, "removed from the cluster");
   log_line(LogLevel::info,
            "the cluster has removed this node; exiting. To add it again, start it with an empty data folder, "
-           "--join and --host, or --initial-hosts");
+           "--join and --host, or --initial-hosts. Keep its old folder until you are sure that the cluster has "
+           "all its writes: distrikv export --data reads it");
   return kClean;
 }
 
