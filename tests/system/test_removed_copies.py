@@ -91,6 +91,7 @@ class ForcedPromotion(CopiesTest):
         self.command(cluster, "node remove a")
         cluster.start("a")
         self.assertEqual(cluster.processes["a"].wait(PATIENCE_S), 0)
+        self.assertIn("distrikv export --data", cluster.log("a"))
         exported = cluster.cli("export", "--data", str(cluster.data("a")))
         self.assertEqual(records_in(self.succeeds(exported)), {"early": "kept", **LOST})
 
