@@ -246,7 +246,9 @@ Errc Executor::run_all(Operations operations, const Run& run, Results& results, 
     }
     // The request's size is no bound, since a touch logs a value that the request does not contain.
     if (is_answer(result.code) && records_.batch().frame_bytes() > kMaxRequestBytes)
-      result = OperationResult::failed(Errc::too_large, "the batch would write more than 17 MiB; split it");
+      result = OperationResult::failed(
+          Errc::too_large,
+          "the batch would write more than 17 MiB, and a touch writes its key's whole value again; split it");
     if (!is_answer(result.code)) {
       records_.discard();
       const std::size_t index = results.size();
@@ -288,17 +290,24 @@ std::optional<Response> Executor::recall(const rpc::Request& request, TimePoint 
 }
 
 Plan Executor::plan(Operations part, std::span<const std::uint32_t> indexes, TimePoint now, Effects& out,
-                    DiskWait* wait) {
+                    DiskWait* wait, const OnceUse& once) {
   DKV_ASSERT(part.size() == indexes.size());
   if (wait != nullptr) {
     rpc::Request reads;
     reads.atomic = true;
+    reads.client_id = once.id.client_id;
+    reads.number = once.id.number;
     reads.operations.assign(part.begin(), part.end());
     if (!state_.copy.prefetcher().prepare(reads, *wait)) return {};
   }
   begin(now);
-  remove_expired(part, now, out);
   Plan plan;
+  if (const auto error = refuse_reuse(state_, once, part, records_, now)) {
+    plan.failure = error->code;
+    plan.results.assign(part.size(), failed_result(*error));
+    return plan;
+  }
+  remove_expired(part, now, out);
   plan.failure =
       run_all(part, {.report_created = true, .is_part = true, .now = now, .wait = wait}, plan.results, out);
   if (plan.failure != Errc::ok) return plan;
@@ -356,8 +365,10 @@ Response Executor::respond(const rpc::Request& request, Results results, TimePoi
 }
 
 /// A key that is in no memtable has no dependency, but its last change may be as new as the last checkpoint.
+/// A position before the epoch's start would be no event, so no watch could resume from it.
 std::shared_ptr<const Session> Executor::session_at(Seq depends_on) const {
-  const Position at{state_.epoch, std::max(depends_on, state_.copy.checkpoints().applied().seq)};
+  const Position at{state_.epoch,
+                    std::max({depends_on, state_.copy.checkpoints().applied().seq, state_.epoch_start})};
   return std::make_shared<const Session>(Session{state_.topology->version, {{state_.self.shard, at}}});
 }
 

@@ -75,7 +75,7 @@ class Executor {
   /// Executes this shard's part, and logs nothing but the deletes of expired records. `indexes` has the
   /// position of each operation in the whole batch. If it leaves `wait` pending, the plan is void.
   Plan plan(Operations part, std::span<const std::uint32_t> indexes, TimePoint now, Effects& out,
-            DiskWait* wait = nullptr);
+            DiskWait* wait = nullptr, const OnceUse& once = {});
   /// Whether stage() can run without the disk. If not, `wait` is pending.
   bool prepare(std::span<const PlannedWrite> writes, DiskWait& wait);
   /// Starts a frame. Fill it with the two functions below and with reserved records, then flush the returned

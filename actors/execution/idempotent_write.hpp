@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/execution/plan.hpp"
 #include "actors/execution/working_set.hpp"
 #include "messages/once.hpp"
 #include "messages/reserved/outcomes.hpp"
@@ -35,9 +36,16 @@ class IdempotentWrite {
   PrimaryState& state_;
   std::span<const Operation> operations_;
   TimePoint now_;
+  OnceUse use_;
   OutcomeKey key_;
   bool may_exist_;  // the outcome
 };
+
+/// Refuses a batch whose idempotency key has been used with another home, in a slot of this shard that the
+/// batch writes. So it does not run again with its operations in another order.
+/// Errors: reused; unknown_outcome if the shard lacks copies; those of the store.
+std::optional<Error> refuse_reuse(PrimaryState& state, const OnceUse& use,
+                                  std::span<const Operation> operations, WorkingSet& records, TimePoint now);
 
 /// When an outcome that is recorded now expires, on the shard's clock.
 std::uint64_t outcome_expiry(const PrimaryState& state, Duration retention, TimePoint now);

@@ -5,17 +5,26 @@
 #include <span>
 #include <vector>
 
+#include "messages/once.hpp"
 #include "messages/operation.hpp"
 #include "messages/planned_write.hpp"
 
 namespace dkv {
+
+/// The idempotency key of a batch, as one of its shards sees it.
+struct OnceUse {
+  OnceId id{};  // zero: none
+  SlotId home{};
+  /// A transaction with this key and another home has committed on this shard, and has no outcome yet.
+  bool is_decided_elsewhere = false;
+};
 
 struct Plan {
   /// One for each operation of the part. A prefix has this shard's records and its share of the ETag, which
   /// a check has not compared yet. The version of a planned write is planned_version().
   std::vector<OperationResult> results;
   std::vector<PlannedWrite> writes;  // one for each write that succeeds, in their order
-  Errc failure = Errc::ok;  // else one result has this code, the rest are aborted, and nothing is written
+  Errc failure = Errc::ok;           // else the results have this code or are aborted, and nothing is written
 };
 
 /// Stands for the version that this operation's write will get. No record has epoch 0.

@@ -209,7 +209,7 @@ void RouterActor::forward(ShardId shard, CallPtr&& call, Effects& out) {
 
 /// Whole to the primary of its home, or not at all.
 void RouterActor::route_atomic(CallPtr&& call, Effects& out) {
-  rpc::Request& request = call->request;
+  const rpc::Request& request = call->request;
   auto results = refuse_batch(request.operations, max_value_bytes_,
                               static_cast<bool>(OnceId{request.client_id, request.number}));
   if (!results.empty() || request.operations.empty()) return reply(std::move(call), std::move(results), out);
@@ -218,8 +218,7 @@ void RouterActor::route_atomic(CallPtr&& call, Effects& out) {
     results.assign(request.operations.size(), OperationResult::failed(error.code, error.message));
     return reply(std::move(call), std::move(results), out);
   }
-  request.home = home_slot(*topology_, request.operations);
-  const Place& place = *place_of_slot_[*request.home];
+  const Place& place = *place_of_slot_[home_slot(*topology_, request.operations)];
   if (place.local == Place::Local::primary) return forward(place.moved->shard, std::move(call), out);
   reply(std::move(call), moved_reply(request, place.moved).body, out);
 }

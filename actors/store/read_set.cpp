@@ -26,17 +26,14 @@ void ReadSet::clear() {
 
 [[gnu::flatten]] void ReadSet::add(const rpc::Request& request, bool has_types,
                                    const HighestNumbers& numbers) {
-  const auto add_outcome = [&](const Operation& operation, OnceId id) {
-    if (!id || !numbers.may_have(id)) return;
-    const SlotId slot = request.home ? *request.home : slot_of(operation.key);
-    records.emplace_back(outcome_keys_.emplace_back(slot.value, id).view());
-  };
-  if (request.atomic && !request.operations.empty())
-    add_outcome(request.operations.front(), {request.client_id, request.number});
   for (const Operation& operation : request.operations) {
     if (operation.is_prefix) continue;  // its scan waits for the disk itself
-    const OnceId id{request.client_id, request.atomic || !writes(operation) ? 0 : operation.number};
-    add_outcome(operation, id);
+    // The outcome of an atomic batch may be in the slot of any of its writes.
+    const OnceId id{request.client_id, !writes(operation) ? 0
+                                       : request.atomic   ? request.number
+                                                          : operation.number};
+    if (id && numbers.may_have(id))
+      records.emplace_back(outcome_keys_.emplace_back(slot_of(operation.key).value, id).view());
     if (is_on_lease(operation.code)) continue;  // leases are in memory
     if (is_blind_put(operation) && !request.atomic && !id) {
       blind_puts.emplace_back(operation.key);

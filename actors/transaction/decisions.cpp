@@ -21,6 +21,13 @@ void Decisions::adopt(const AttemptId& attempt, SlotId home, Decision decision,
   send_commits(attempt, decided, now);
 }
 
+OnceUse Decisions::use_of(OnceId id, SlotId home) const {
+  const auto is_other_use = [&](const auto& one) {
+    return one.second.decision.id == id && one.second.home != home;
+  };
+  return {id, home, context_.is_claimed(id) && std::ranges::any_of(decided_, is_other_use)};
+}
+
 void Decisions::forget_lost_slots(Effects& out) {
   for (auto at = decided_.begin(); at != decided_.end();) {
     const bool is_lost = !context_.owns(at->second.home);

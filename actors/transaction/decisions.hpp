@@ -40,6 +40,8 @@ class Decisions {
   void fail_clients(const std::string& reason, Effects& out);
 
   bool has(const AttemptId& attempt) const { return decided_.contains(attempt); }
+  /// For Executor::plan(), of a transaction with this idempotency key and home.
+  OnceUse use_of(OnceId id, SlotId home) const;
   bool has_clients() const { return clients_ != 0; }
   bool needs_cleanup() const { return !finished_.empty(); }
   std::size_t size() const { return decided_.size(); }

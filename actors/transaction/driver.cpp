@@ -12,6 +12,20 @@ namespace dkv {
 namespace {
 // After this, a decided transaction gets unknown_outcome. The gateway gives up after 5 s.
 constexpr Duration kDecidedLifetime = 4s;
+
+/// The code of the operation that has failed, or ok.
+Errc failure_in(std::span<const OperationResult> results) {
+  Errc failure = Errc::ok;
+  for (const OperationResult& result : results) {
+    if (!is_answer(result.code) && (failure == Errc::ok || failure == Errc::aborted)) failure = result.code;
+  }
+  return failure;
+}
+
+/// Whether the failure is about the idempotency key, and so about the whole batch. See refuse_reuse().
+bool concerns_earlier_use(Errc failure) {
+  return failure == Errc::reused || failure == Errc::unknown_outcome;
+}
 }  // namespace
 
 // ---- beginning
@@ -94,7 +108,8 @@ void TransactionDriver::start(At at, TimePoint now, Effects& out) {
   const WorkingSet& records = context_.executor.begin(now);
   Plan plan = attempt.disk.is_pending()
                   ? Plan{}
-                  : context_.executor.plan(own.operations, own.indexes, now, out, &attempt.disk);
+                  : context_.executor.plan(own.operations, own.indexes, now, out, &attempt.disk,
+                                           decisions_.use_of(transaction.id, transaction.home));
   if (attempt.disk.is_pending()) return context_.await_pages(owner);
   if (plan.failure == Errc::overloaded && records.backpressure()) {
     attempt = {};  // the next sweep tries again
@@ -102,8 +117,7 @@ void TransactionDriver::start(At at, TimePoint now, Effects& out) {
     return;
   }
   attempt.depends_on = records.depends_on();
-  take_results(transaction, own, std::move(plan.results));
-  if (plan.failure != Errc::ok) return fail(at, merge(transaction), now, out);
+  if (!take_results(at, own, std::move(plan.results), now, out)) return;
   attempt.written_bytes = bytes_of_writes(plan.writes);
   attempt.writes = std::move(plan.writes);
   attempt.lock->hold(context_.keys_to_hold(attempt.lock->keys()));
@@ -112,10 +126,32 @@ void TransactionDriver::start(At at, TimePoint now, Effects& out) {
   decide_if_ready(at, now, out);  // a migration may have left no other part
 }
 
-void TransactionDriver::take_results(Transaction& transaction, Part& part,
-                                     std::vector<OperationResult> results) {
+/// Returns false if the transaction has ended with a failure.
+bool TransactionDriver::take_results(At at, Part& part, std::vector<OperationResult> results, TimePoint now,
+                                     Effects& out) {
+  Transaction& transaction = at->second;
+  const Errc failure = failure_in(results);
+  if (concerns_earlier_use(failure)) {
+    fail(at, {std::vector(transaction.call->request.operations.size(), results.front()), failure}, now, out);
+    return false;
+  }
   for (const OperationResult& result : results) transaction.charge.add(result.value.size());
   part.results = std::move(results);
+  Attempt& attempt = transaction.attempt;
+  attempt.has_failed = attempt.has_failed || failure != Errc::ok;
+  const bool is_refused = failure != Errc::ok && !reveals_state(failure);
+  if (!attempt.has_failed || (!is_refused && may_have_run_elsewhere(transaction))) return true;
+  fail(at, merge(transaction), now, out);
+  return false;
+}
+
+/// T10: a condition may fail only because the batch has already run, in another order and so with another
+/// home. Only the vote of that shard can tell. Clients that number their writes never change the order.
+bool TransactionDriver::may_have_run_elsewhere(const Transaction& transaction) {
+  return transaction.id.number > HighestNumbers::kMaxNumber &&
+         std::ranges::any_of(transaction.attempt.parts, [](const Part& part) {
+           return part.results.empty() && std::ranges::any_of(part.operations, writes);
+         });
 }
 
 void TransactionDriver::on_notice(const AttemptId& attempt, TimePoint now, Effects& out) {
@@ -140,6 +176,7 @@ void TransactionDriver::send_steps(At at, TimePoint now, Effects& out) {
     TransactionStep message = context_.step(TransactionStep::Kind::prepare, at->first, transaction.home);
     if (part.results.empty()) {
       message.ticket = transaction.ticket;
+      message.version = {Epoch{transaction.id.client_id}, Seq{transaction.id.number}};
       message.payload = peer::encode(
           peer::Part{attempt.ownership, attempt.parts.size() == 2, part.indexes, part.operations});
       attempt.repeat_at += transfer_allowance(message.payload.size());
@@ -175,10 +212,7 @@ void TransactionDriver::on_vote(const TransactionStep& message, TimePoint now, E
   Attempt& attempt = at->second.attempt;
   if (at->second.call->request.session)
     attempt.session.take({message.topology_version, {{message.from, message.seen}}});
-  const bool has_failed = std::ranges::any_of(
-      vote->results, [](const OperationResult& result) { return !is_answer(result.code); });
-  take_results(at->second, *part, std::move(vote->results));
-  if (has_failed) return fail(at, merge(at->second), now, out);
+  if (!take_results(at, *part, std::move(vote->results), now, out)) return;
   attempt.intents.insert(attempt.intents.end(), vote->intents.begin(), vote->intents.end());
   attempt.written_bytes += vote->written_bytes;
   if (context_.rules.confirms) part->unconfirmed = message.version;
@@ -302,8 +336,8 @@ void TransactionDriver::fail(At at, MergedResults merged, TimePoint now, Effects
   Transaction& transaction = at->second;
   if (transaction.call.position && merged.failure == Errc::condition_failed)  // a waiting put was overtaken
     return refuse(at, repeat_reply(transaction.call->request), out);
-  const bool leaves_outcome =
-      transaction.id && reveals_state(merged.failure) && context_.rules.failure_outcomes;
+  const bool leaves_outcome = transaction.id && reveals_state(merged.failure) &&
+                              merged.failure != Errc::reused && context_.rules.failure_outcomes;
   if (leaves_outcome) {
     if (!context_.serves(transaction.home)) return void(restart(at, true, out));
     WorkingSet& records = context_.executor.begin(now);

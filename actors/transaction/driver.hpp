@@ -56,6 +56,7 @@ class TransactionDriver {
     Seq depends_on{};                    // of this shard's results
     std::vector<IntentVersion> intents{};
     std::size_t written_bytes = 0;
+    bool has_failed = false;  // in one part, and it waits for the votes of others
     Session session{};
     TimePoint repeat_at = kNever;  // set once Prepare has been sent
     TimePoint probe_at = kNever;   // likewise
@@ -79,7 +80,8 @@ class TransactionDriver {
   AttemptId new_attempt();
   bool recall(ShardCall& call, TimePoint now);
   void start(At at, TimePoint now, Effects& out);
-  void take_results(Transaction& transaction, Part& part, std::vector<OperationResult> results);
+  bool take_results(At at, Part& part, std::vector<OperationResult> results, TimePoint now, Effects& out);
+  static bool may_have_run_elsewhere(const Transaction& transaction);
   void send_steps(At at, TimePoint now, Effects& out);
   Part* part_of(At at, ShardId shard);
   void decide_if_ready(At at, TimePoint now, Effects& out);

@@ -57,9 +57,11 @@ void Participant::run(Parts::iterator at, TimePoint now, Effects& out) {
       return void(parts_.erase(at));
     }
     const WorkingSet& records = context_.executor.begin(now);
+    const OnceId id{work.prepare.version.epoch.value, work.prepare.version.seq.value};
     Plan plan = work.disk.is_pending()
                     ? Plan{}
-                    : context_.executor.plan(part.operations, part.indexes, now, out, &work.disk);
+                    : context_.executor.plan(part.operations, part.indexes, now, out, &work.disk,
+                                             decisions_.use_of(id, work.prepare.home));
     if (work.disk.is_pending()) return context_.await_pages({LockOwner::Role::participant, attempt});
     const bool may_succeed_later = (plan.failure == Errc::corrupt && context_.host.awaits_successor()) ||
                                    (plan.failure == Errc::overloaded && records.backpressure());

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 
+#include "actors/transaction/decisions.hpp"
 #include "actors/transaction/intents.hpp"
 #include "messages/peer/transaction.hpp"
 
@@ -15,7 +16,8 @@ namespace dkv {
 
 class Participant {
  public:
-  Participant(TransactionContext& context, Intents& intents) : context_(context), intents_(intents) {}
+  Participant(TransactionContext& context, Intents& intents, const Decisions& decisions)
+      : context_(context), intents_(intents), decisions_(decisions) {}
 
   void on_prepare(const Address& from, TransactionStep&& message, TimePoint now, Effects& out);
   /// Tells the driver to restart the attempt. With the attempt's `ticket`, the cause is a stuck intent.
@@ -55,6 +57,7 @@ class Participant {
 
   TransactionContext& context_;
   Intents& intents_;
+  const Decisions& decisions_;
   Parts parts_;
 };
 

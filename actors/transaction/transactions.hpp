@@ -74,8 +74,8 @@ class Transactions {
 
   TransactionContext context_;
   Intents intents_{context_};
-  Participant participant_{context_, intents_};
   Decisions decisions_{context_};
+  Participant participant_{context_, intents_, decisions_};
   TransactionDriver driver_{context_, decisions_};
   bool has_recovered_ = false;
   bool is_handing_over_ = false;

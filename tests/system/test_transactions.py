@@ -68,6 +68,12 @@ class Api(TransactionTest):
                 with self.subTest(name):
                     getattr(self, name)(*self.keys(f"{name}/"))
 
+    def rule_a_touch_counts_as_a_write_of_its_value(self, *keys):
+        for key in keys:
+            self.nodes.http("a", "PUT", f"/v1/kv/{key}", bytes(2 << 20))
+        results = self.expect(413, *({"op": "touch", "key": key, "ttl": "1h"} for key in keys))
+        self.assertIn("a touch writes its key's whole value", str(results))
+
     def rule_all_operations_happen_and_see_the_earlier_ones(self, x, y, z):
         for node, value in zip("abc", "123"):
             results = self.expect(200, put(y, value), add(y, 10), get(y), put(x, value), get(z), node=node)

@@ -16,6 +16,9 @@ namespace dkv {
 
 class HighestNumbers {
  public:
+  /// A higher number is the hash of a text key. Each of those would count as a new client.
+  static constexpr std::uint64_t kMaxNumber = std::uint64_t{1} << 48;
+
   /// Counts an outcome that is being applied.
   void add(OnceId id) {
     if (id.number > kMaxNumber) return;
@@ -47,8 +50,6 @@ class HighestNumbers {
   }
 
  private:
-  // A higher number is the hash of a text key. Each of those would count as a new client.
-  static constexpr std::uint64_t kMaxNumber = std::uint64_t{1} << 48;
   // Limits the table to less than 1 MiB.
   static constexpr std::size_t kMaxClients = 16'384;
 
