@@ -1,6 +1,7 @@
 #include "messages/content_type.hpp"
 
 #include <algorithm>
+#include <openssl/asn1.h>
 
 #include "messages/limits.hpp"
 #include "messages/reserved/keys.hpp"
@@ -13,6 +14,33 @@ bool may_have_type(const Operation& operation) {
   return operation.code == OpCode::get || operation.code == OpCode::put;
 }
 
+/// The length of the character at the start of `text`, or 0 if that is no printable UTF-8 beyond ASCII.
+std::size_t wide_character_bytes(std::string_view text) {
+  unsigned long point = 0;
+  const int bytes =
+      UTF8_getc(reinterpret_cast<const unsigned char*>(text.data()), static_cast<int>(text.size()), &point);
+  const bool is_surrogate = point >= 0xd800 && point <= 0xdfff;
+  return bytes > 0 && point >= 0xa0 && point <= 0x10ffff && !is_surrogate ? static_cast<std::size_t>(bytes)
+                                                                          : 0;
+}
+
+/// Printable ASCII and tabs, and UTF-8 in a quoted string.
+bool has_type_characters(std::string_view text) {
+  bool is_quoted = false;
+  bool is_escaped = false;
+  while (!text.empty()) {
+    const char c = text.front();
+    const std::size_t bytes = (c >= ' ' && c <= '~') || c == '\t' ? 1
+                              : is_quoted                         ? wide_character_bytes(text)
+                                                                  : 0;
+    if (bytes == 0) return false;
+    if (c == '"' && !is_escaped) is_quoted = !is_quoted;
+    is_escaped = c == '\\' && !is_escaped;
+    text.remove_prefix(bytes);
+  }
+  return true;
+}
+
 }  // namespace
 
 bool is_token(std::string_view text) {
@@ -23,16 +51,14 @@ bool is_token(std::string_view text) {
 }
 
 bool is_content_type(std::string_view text) {
-  const auto is_printable = [](char c) { return c >= ' ' && c <= '~'; };
-  if (text.size() > kMaxContentTypeBytes || !std::all_of(text.begin(), text.end(), is_printable))
-    return false;
+  if (text.size() > kMaxContentTypeBytes || !has_type_characters(text)) return false;
   const std::size_t slash = text.find('/');
   if (slash == text.npos || !is_token(text.substr(0, slash))) return false;
   text.remove_prefix(slash + 1);
-  const std::size_t subtype = std::min(text.find_first_of(" ;"), text.size());
+  const std::size_t subtype = std::min(text.find_first_of(" \t;"), text.size());
   if (!is_token(text.substr(0, subtype))) return false;
   text.remove_prefix(subtype);
-  text.remove_prefix(std::min(text.find_first_not_of(' '), text.size()));
+  text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
   return text.empty() || text.front() == ';';
 }
 

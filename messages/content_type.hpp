@@ -16,7 +16,7 @@ inline constexpr std::size_t kMaxContentTypeBytes = 255;
 
 /// RFC 9110, 5.6.2: what types, and HTTP's methods and header names, are made of.
 bool is_token(std::string_view text);
-/// A type/subtype, perhaps with parameters, in printable ASCII (RFC 9110, 8.3.1).
+/// A type/subtype, perhaps with parameters, in printable ASCII or quoted UTF-8 (RFC 9110, 8.3.1).
 bool is_content_type(std::string_view text);
 
 // In a message between processes a type is an operation of its own, directly behind the one that it belongs

@@ -12,6 +12,48 @@
 namespace dkv {
 
 namespace {
+constexpr std::uint64_t kNsPerMs = 1'000'000;
+
+/// Removes the leading characters of `text` that are digits or points, or those that are not.
+std::string_view take_duration_part(std::string_view& text, bool is_number) {
+  constexpr std::string_view kOfNumbers = "0123456789.";
+  const auto part = text.substr(0, is_number ? text.find_first_not_of(kOfNumbers) : text.find_first_of(kOfNumbers));
+  text.remove_prefix(part.size());
+  return part;
+}
+
+/// `number` has digits and points. Nothing if it is malformed, or if its whole part is too much for a TTL.
+std::optional<std::uint64_t> scaled_to_ns(std::string_view number, std::uint64_t unit_ns) {
+  std::uint64_t count = 0;
+  const auto [at, error] = std::from_chars(number.data(), number.data() + number.size(), count);
+  const std::string_view fraction(at, number.data() + number.size());
+  if (error != std::errc() || count > kMaxTtlMs * kNsPerMs / unit_ns || fraction == ".") return std::nullopt;
+  std::uint64_t ns = count * unit_ns;
+  for (std::size_t i = 1; i < fraction.size(); ++i) {
+    if (fraction[i] == '.') return std::nullopt;
+    unit_ns /= 10;
+    ns += static_cast<std::uint64_t>(fraction[i] - '0') * unit_ns;
+  }
+  return ns;
+}
+
+/// Numbers with descending units, as Go prints a duration: "1h30m0s" or "1.5s". Rounds up.
+std::optional<std::uint64_t> duration_in_ms(std::string_view text) {
+  constexpr std::uint64_t kSecond = 1000 * kNsPerMs;
+  constexpr std::pair<std::string_view, std::uint64_t> kUnits[] = {
+      {"d", 86'400 * kSecond}, {"h", 3600 * kSecond}, {"m", 60 * kSecond}, {"s", kSecond}, {"ms", kNsPerMs}};
+  std::uint64_t ns = 0;
+  for (const auto* unit = std::begin(kUnits); !text.empty(); ++unit) {
+    const std::string_view number = take_duration_part(text, true);
+    const std::string_view name = take_duration_part(text, false);
+    unit = std::find_if(unit, std::end(kUnits), [&](const auto& one) { return one.first == name; });
+    const auto part = unit == std::end(kUnits) ? std::nullopt : scaled_to_ns(number, unit->second);
+    if (!part) return std::nullopt;
+    ns += *part;  // five parts of 100 years fit
+  }
+  return (ns + kNsPerMs - 1) / kNsPerMs;
+}
+
 Error malformed_lease() { return {Errc::bad_request, "the lease id is malformed"}; }
 
 bool is_lease_ttl(const Ttl& ttl) { return ttl.ms >= kMinLeaseMs && ttl.ms <= kMaxLeaseMs; }
@@ -70,8 +112,8 @@ OperationResult too_large_for_one_reply() {
   if (!operation.content_type.empty() && !is_content_type(operation.content_type)) {
     return Error{
         Errc::bad_request,
-        "the Content-Type must be a type/subtype, optionally with parameters, of at most 255 printable "
-        "ASCII characters"};
+        "the Content-Type must be a type/subtype, optionally with parameters, of at most 255 bytes: "
+        "printable ASCII, or UTF-8 in quotes"};
   }
   if (operation.ttl.kind == Ttl::Kind::limited && (operation.ttl.ms == 0 || operation.ttl.ms > kMaxTtlMs))
     return Error{Errc::bad_request, "the TTL must be between 1 ms and 100 years"};
@@ -95,18 +137,9 @@ OperationResult too_large_for_one_reply() {
 Result<Ttl> parse_ttl(std::string_view text) {
   if (text == "forever") return Ttl{};
   if (text == "keep") return Ttl{Ttl::Kind::keep};
-  constexpr std::pair<std::string_view, std::uint64_t> kUnits[] = {
-      {"ms", 1}, {"s", 1000}, {"m", 60'000}, {"h", 3'600'000}, {"d", 86'400'000}};
-  std::uint64_t count = 0;
-  const char* const end = text.data() + text.size();
-  const auto [at, error] = std::from_chars(text.data(), end, count);
-  const std::string_view suffix(at, end);
-  const auto unit = std::find_if(std::begin(kUnits), std::end(kUnits),
-                                 [&](const auto& one) { return one.first == suffix; });
-  if (error == std::errc() && unit != std::end(kUnits) && count > 0 && count <= kMaxTtlMs / unit->second)
-    return Ttl{Ttl::Kind::limited, count * unit->second};
+  if (const auto ms = duration_in_ms(text); ms && *ms > 0 && *ms <= kMaxTtlMs) return Ttl{Ttl::Kind::limited, *ms};
   return Error{Errc::bad_request,
-               "the TTL must be 'forever', 'keep', or a whole number with ms, s, m, h or d, such as 30s, of "
+               "the TTL must be 'forever', 'keep', or a duration with ms, s, m, h or d, such as 30s or 1h30m, of "
                "at most 100 years"};
 }
 

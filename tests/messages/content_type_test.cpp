@@ -8,15 +8,17 @@
 namespace dkv {
 namespace {
 
-TEST(ContentType, IsATypeWithParametersInPrintableAscii) {
-  for (const std::string good : {"text/html", "text/html; charset=utf-8", "text/html;charset=\"utf-8\"",
-                                 "application/vnd.api+json", "image/svg+xml ; a=b"})
+TEST(ContentType, IsATypeWithParametersInPrintableAsciiOrQuotedUtf8) {
+  for (const std::string good :
+       {"text/html", "text/html; charset=utf-8", "text/html;charset=\"utf-8\"", "application/vnd.api+json",
+        "image/svg+xml ; a=b", "text/html\t;\ta=b", "a/b; name=\"\xc3\xa4\""})
     EXPECT_TRUE(is_content_type(good)) << good;
   EXPECT_TRUE(is_content_type("a/" + std::string(kMaxContentTypeBytes - 2, 'b')));
   EXPECT_FALSE(is_content_type("a/" + std::string(kMaxContentTypeBytes - 1, 'b')));
-  for (const std::string bad : {"", "text", "text/", "/html", "text html", "text/html charset=utf-8", " a/b",
-                                "te xt/html", "text/html, text/plain", "text/html;\ta=b", "text/html\r\nX: y",
-                                "text/html; name=\xc3\xa4", "text/html;\x7f", "text//html"})
+  for (const std::string bad :
+       {"", "text", "text/", "/html", "text html", "text/html charset=utf-8", " a/b", "te xt/html",
+        "text/html, text/plain", "a/b; n=\"\xe4\"", "a/b; n=\"\xed\xa0\x80\"", "a/b; n=\"\xc0\xaf\"",
+        "text/html\r\nX: y", "text/html; name=\xc3\xa4", "text/html;\x7f", "text//html"})
     EXPECT_FALSE(is_content_type(bad)) << bad;
   EXPECT_FALSE(is_content_type(std::string_view("a/b;\0", 5)));
 }
