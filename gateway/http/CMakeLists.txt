@@ -9,8 +9,8 @@ dkv_library(dkv_http
     access/authenticator.cpp access/watch_cookie.cpp
     files/byte_range.cpp files/file_api.cpp files/file_lock.cpp files/file_read.cpp files/terraform.cpp files/terraform_classifier.cpp
     admin/handlers.cpp admin/layout.cpp admin/leases.cpp admin/prefix_usage.cpp admin/quotas.cpp admin/users.cpp
-    kv/batch.cpp kv/batch_request.cpp kv/conditions.cpp kv/handlers.cpp kv/initial_scan.cpp kv/json_check.cpp kv/json_fields.cpp kv/key_api.cpp kv/key_request.cpp kv/prefix_listing.cpp kv/scan.cpp kv/shard_names.cpp kv/waiting.cpp kv/watch.cpp
-    server/answer.cpp server/call_queue.cpp server/chunked_body.cpp server/connection.cpp server/connection_table.cpp
+    kv/batch.cpp kv/batch_request.cpp kv/conditions.cpp kv/handlers.cpp kv/initial_scan.cpp kv/json_check.cpp kv/json_fields.cpp kv/key_api.cpp kv/key_request.cpp kv/order_guard.cpp kv/prefix_listing.cpp kv/scan.cpp kv/shard_names.cpp kv/waiting.cpp kv/watch.cpp
+    server/answer.cpp server/call_queue.cpp server/checksums.cpp server/chunked_body.cpp server/connection.cpp server/connection_table.cpp
     server/event_loop.cpp server/exchange.cpp server/head.cpp server/headers.cpp server/listener.cpp
     server/httplib_server.cpp server/mailbox.cpp server/pages.cpp server/prefix_waits.cpp server/responder.cpp server/room_queue.cpp server/server.cpp
     server/slow_requests.cpp server/spool.cpp server/streams.cpp server/target.cpp server/tls_context.cpp server/transport.cpp server/upload.cpp server/waits.cpp server/workers.cpp

@@ -2,6 +2,7 @@
 
 #include "actors/runtime/traffic_sampler.hpp"
 #include "gateway/http/files/file_api.hpp"
+#include "gateway/http/server/checksums.hpp"
 
 namespace dkv::http {
 
@@ -33,7 +34,34 @@ void lead_to_dashboard(const Request& request, Answer& refusal, const Error& why
                 : answer_to(Error{why.code, why.message + ", or open the dashboard at /ui/"});
 }
 
+/// /set and /delete also write with GET, and Terraform does with any method.
+bool may_write(const Request& request, const Target& target) {
+  const bool is_terraform_write = request.terraform != TerraformAction::none && request.terraform != TerraformAction::read_for_apply;
+  return !request.is_read() || is_terraform_write || target.path == "/set" || target.path == "/delete";
+}
+
+bool has_conditions_or_checksums(const Fields& fields) {
+  return fields.if_match || fields.if_none_match || fields.has_unmodified_since || fields.has_webdav_if ||
+         !fields.checksum_lines.empty() || !fields.trailer_lines.empty();
+}
+
+[[gnu::noinline]] std::optional<Answer> refuse_unmet_terms(const Request& request, const Target& target) {
+  if (!may_write(request, target)) return std::nullopt;
+  const std::string_view path = target.path;
+  const bool has_etag = path.starts_with(kKeyPrefix) || path.starts_with(kFilePrefix) || path == "/set" || path == "/delete";
+  auto met = expect_known_conditions(request.fields, has_etag);
+  if (met) met = verify_checksums(request);
+  return met ? std::nullopt : std::optional(answer_to(met.error()));
+}
+
 }  // namespace
+
+/// Every route passes here before it acts, so none can ignore a condition or a checksum.
+std::optional<Answer> Api::refusal_for(const Request& request, const Target& target) const {
+  auto refusal = pages_.refusal(request, target);
+  if (!refusal && has_conditions_or_checksums(request.fields)) refusal = refuse_unmet_terms(request, target);
+  return refusal;
+}
 
 std::optional<Answer> Api::admit(Request& request, Login& login, bool awaits_body) const {
   std::optional<Answer> refusal;
@@ -72,11 +100,11 @@ Result<void> Api::check_caller(Request& request, Login& login, bool awaits_body)
 
 [[gnu::flatten]] KeyApi::Begun Api::begin(const Request& request, const Target& target, bool may_wait,
                                           std::unique_ptr<KeyRequest> spare) {
-  auto refusal = pages_.refusal(request, target);
+  auto refusal = refusal_for(request, target);
   auto begun =
       refusal ? KeyApi::Begun::refused(std::move(*refusal))
       : target.path.starts_with(kFilePrefix) || request.terraform != TerraformAction::none
-          ? begin_file(keys_, {options_, backend_for(request), answers_}, backend_, request, target, may_wait)
+          ? begin_file(keys_, backend_for(request), request, target, may_wait)
           : keys_.begin(backend_for(request), request, target, may_wait, std::move(spare));
   const std::string_view reader = pages_.reader(request.fields);
   if (begun.answer) let_read(reader, *begun.answer);
@@ -100,12 +128,13 @@ Answer Api::finish(const KeyRequest& asked, rpc::Reply& reply) {
 std::variant<std::unique_ptr<BatchRequest>, Answer> Api::begin_batch(const Request& request,
                                                                      const Target& target) {
   const std::string_view reader = pages_.reader(request.fields);
-  auto refusal = pages_.refusal(request, target);
+  auto refusal = refusal_for(request, target);
   if (!refusal) {
     auto batch = BatchRequest::read({options_, backend_for(request), answers_}, request, target, reader);
     if (batch && is_sampling())
       (*batch)->sample(std::make_shared<SampledRequest>(*sampler_, request.caller, request.address,
                                                         (*batch)->operations()));
+    if (batch) (*batch)->guard_order(keys_.shard_names());
     if (batch) return std::move(*batch);
     refusal = answer_to(batch.error());
   }
@@ -113,21 +142,22 @@ std::variant<std::unique_ptr<BatchRequest>, Answer> Api::begin_batch(const Reque
   return std::move(*refusal);
 }
 
-Answer Api::answer(const RouteMatch& match, const Request& request) const {
-  Answer answer = dispatch(match, request);
+Answer Api::answer(const Route* route, const Request& request) const {
+  Answer answer = dispatch(route, request);
   add_cors_headers(request, answer);
   return answer;
 }
 
-Answer Api::dispatch(const RouteMatch& match, const Request& request) const {
+Answer Api::dispatch(const Route* route, const Request& request) const {
   // The server as a whole (RFC 9110, 9.3.7). Keys take every method that it has.
   if (request.method == "OPTIONS" && request.target == "*")
     return answer_without_route("OPTIONS", kKeyPrefix);
   const auto target = parse_target(request.target);
   if (!target) return answer_to(target.error());
-  if (match.route == nullptr) return answer_without_route(request.method, target->path);
-  if (auto refusal = pages_.refusal(request, *target)) return std::move(*refusal);
-  return match.route->handler({options_, backend_for(request), answers_, match.name}, request, *target);
+  if (route == nullptr) return answer_without_route(request.method, target->path);
+  if (auto refusal = refusal_for(request, *target)) return std::move(*refusal);
+  auto name = percent_decode(target->path.substr(route->path.size()), false);
+  return route->handler({options_, backend_for(request), answers_, std::move(name)}, request, *target);
 }
 
 bool Api::is_sampling() const { return sampler_ != nullptr && sampler_->is_on(); }

@@ -36,14 +36,15 @@ class Api {
                                                                   const Target& target);
 
   /// Runs the route's handler, which may block. Without a route, answers OPTIONS or gives 400, 404 or 405.
-  Answer answer(const RouteMatch& match, const Request& request) const;
+  Answer answer(const Route* route, const Request& request) const;
 
   KeyApi& keys() { return keys_; }
   ShardNames& shard_names() { return keys_.shard_names(); }
 
  private:
   Result<void> check_caller(Request& request, Login& login, bool awaits_body) const;
-  Answer dispatch(const RouteMatch& match, const Request& request) const;
+  std::optional<Answer> refusal_for(const Request& request, const Target& target) const;
+  Answer dispatch(const Route* route, const Request& request) const;
   bool is_sampling() const;
   AuthorizedBackend backend_for(const Request& request) const;
   void add_cors_headers(const Request& request, Answer& answer) const;

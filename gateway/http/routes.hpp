@@ -45,12 +45,6 @@ struct Route {
   bool is_prefix() const { return path.size() > 1 && path.ends_with('/'); }
 };
 
-/// What cpp-httplib has found in a request line.
-struct RouteMatch {
-  const Route* route = nullptr;              // null if none matches
-  Result<std::string> name = std::string();  // see Context::name
-};
-
 const std::vector<Route>& routes();
 
 /// Null if there is none. `path` is still percent-encoded.

@@ -1,7 +1,9 @@
 """The locks and TTLs of /v1/files on real nodes. tests/clients/tools.py runs the programs that use them."""
 
+import base64
 import concurrent.futures
 import contextlib
+import hashlib
 import itertools
 import json
 import socket
@@ -10,8 +12,17 @@ from nodes import PATIENCE_S, connect, eventually
 from system_test import SystemTest
 
 STATE = "/v1/files/tf/prod"
-TERRAFORM = {"Content-Type": "application/json", "Content-MD5": "unchecked", "User-Agent": "Go-http-client/1.1"}
+GO = {"User-Agent": "Go-http-client/1.1"}
 STATE_JSON = json.dumps({"version": 4, "serial": 1, "lineage": "e3a0cb08", "resources": []}, indent=2).encode()
+
+
+def with_md5(body: bytes | None) -> dict[str, str]:
+    return {"Content-Type": "application/json", "Content-MD5": base64.b64encode(hashlib.md5(body or b"").digest()).decode()}
+
+
+def terraform(body: bytes | None) -> tuple[bytes | None, dict[str, str]]:
+    """The body and the headers, as Terraform sends them."""
+    return body, {**with_md5(body), **GO}
 
 
 def terraform_info(lock_id, who="ada@host", operation=""):
@@ -64,17 +75,46 @@ class Files(SystemTest):
 
     def test_no_lock_method_of_terraform_changes_the_state(self):
         cluster = self.cluster()
-        cluster.http("a", "POST", STATE, STATE_JSON, TERRAFORM)
-        bare = {"User-Agent": TERRAFORM["User-Agent"]}
-        requests = (terraform_info("ada"), TERRAFORM), (terraform_info("ada", ""), TERRAFORM), (None, TERRAFORM), (None, bare)
+        cluster.http("a", "POST", STATE, *terraform(STATE_JSON))
+        requests = terraform(terraform_info("ada")), terraform(terraform_info("ada", "")), terraform(None), (None, GO)
         methods = "LOCK", "UNLOCK", "POST", "PUT", "DELETE", "PATCH", "GET"
         for node, method, (body, headers) in itertools.product(cluster.hosts, methods, requests):
             cluster.http(node, method, STATE, body, headers)
             self.assertEqual(cluster.http(node, "GET", STATE).body, STATE_JSON, (method, body, headers))
         for node in cluster.hosts:
-            statuses = [cluster.http(node, method, "/v1/files/other", None, bare).status for method in ("PUT", "DELETE", "GET")]
+            statuses = [cluster.http(node, method, "/v1/files/other", None, GO).status for method in ("PUT", "DELETE", "GET")]
             self.assertEqual(statuses, [201, 204, 404])
         self.assertEqual(cluster.http("a", "DELETE", STATE).status, 204)
+
+    def test_only_terraforms_own_requests_get_its_meaning(self) -> None:
+        cluster = self.cluster({"s": ["a"]}, ["a"])
+        lock = terraform_info("ada")
+        similar = lock.replace(b'"Version":"",', b""), lock.replace(b'"Path"', b'"More":1,"Path"')
+        requests = [(body, {**with_md5(body), **agent}) for body in (b"", lock, STATE_JSON) for agent in ({}, {"User-Agent": "curl/8"})]
+        requests += [(lock, {"Content-Type": "application/json", **GO}), *map(terraform, similar),
+                     (b"", {**terraform(b"")[1], "If-None-Match": "*"})]
+        for (body, headers), (method, base) in itertools.product(requests, (("PUT", "files"), ("POST", "files"), ("PUT", "kv"))):
+            with self.subTest(body=body, headers=headers, method=method, base=base):
+                target = f"/v1/{base}/file.lock"
+                self.assertEqual(cluster.http("a", method, f"{target}?ttl=1h", body, headers).status, 201)
+                stored = cluster.http("a", "GET", target)
+                self.assertEqual((stored.status, stored.body, "X-TTL-Ms" in stored.headers), (200, body, True))
+                self.assertEqual(cluster.http("a", "DELETE", target).status, 204)
+        self.assertEqual(cluster.http("a", "GET", "/v1/kv").json()["items"], [])
+
+    def test_a_download_that_extends_its_ttl_can_be_resumed(self) -> None:
+        cluster = self.cluster({"s": ["b"]}, ["a"])
+        for node, size, method in itertools.product("ab", (10, 100_000), ("GET", "HEAD")):
+            def download() -> bool:
+                cluster.http(node, "PUT", "/v1/files/ttl=1h/file", bytes(size))
+                begun = cluster.http(node, method, "/v1/files/ttl=10h/file", headers={"Range": "bytes=0-4"})
+                if int(begun.headers["X-TTL-Ms"]) <= 3_600_000:
+                    return False  # the touch was too slow to wait for
+                for name in "If-Match", "If-Range", "If-Match":
+                    rest = cluster.http(node, "GET", "/v1/files/ttl=99h/file", headers={"Range": "bytes=5-", name: begun.headers["ETag"]})
+                    self.assertEqual((rest.status, len(rest.body)), (206, size - 5))
+                return True
+            eventually(download, "a read returns the extended TTL")
 
     def test_terraform_locks_with_the_settings_of_other_backends(self):
         cluster = self.cluster()
@@ -88,7 +128,7 @@ class Files(SystemTest):
                     (200, unlock, suffix, terraform_info("ada")), (412, "POST", "?ID=ada", STATE_JSON),
                     (412, unlock, suffix, terraform_info("never locked")),
                     (200, lock, suffix, terraform_info("bob")), (200, unlock, suffix, None), (412, "POST", "?ID=bob", STATE_JSON)):
-                self.assertEqual(cluster.http(node, method, state + rest, body, TERRAFORM).status, status, (method, state + rest, body))
+                self.assertEqual(cluster.http(node, method, state + rest, *terraform(body)).status, status, (method, state + rest, body))
             saved = cluster.http(node, "GET", state)
             self.assertEqual((saved.body, saved.headers["X-TTL-Ms"]), (STATE_JSON, None))
             cluster.http(node, "DELETE", state)
@@ -106,20 +146,20 @@ class Files(SystemTest):
                     (200, lock_method, lock, terraform_info("ada")), (423, lock_method, lock, terraform_info("bob")),
                     (201, save_method, f"{state}?ID=ada", STATE_JSON), (200, "UNLOCK", lock, None),
                     (412, save_method, f"{state}?ID=ada", STATE_JSON)):
-                self.assertEqual(cluster.http(node, method, target, body, TERRAFORM).status, status, (method, target, body))
+                self.assertEqual(cluster.http(node, method, target, *terraform(body)).status, status, (method, target, body))
             self.assertEqual(cluster.http(node, "GET", state).body, STATE_JSON)
             cluster.http(node, "DELETE", state)
         self.assertEqual([item["key"] for item in cluster.http("a", "GET", "/v1/kv").json()["items"]], [".terraform-lock-ada"])
-        self.assertEqual(cluster.http("a", "POST", "/v1/kv/tf/prod", STATE_JSON, TERRAFORM).status, 201)
+        self.assertEqual(cluster.http("a", "POST", "/v1/kv/tf/prod", *terraform(STATE_JSON)).status, 201)
         for method, path in itertools.product(("LOCK", "GET", "PUT", "POST", "DELETE"), ("/v1/kv/tf/prod", "/healthz")):
-            self.assertEqual(cluster.http("a", method, path, terraform_info("ada"), TERRAFORM).status, 400, (method, path))
+            self.assertEqual(cluster.http("a", method, path, *terraform(terraform_info("ada"))).status, 400, (method, path))
         self.assertEqual(cluster.http("a", "GET", STATE).body, STATE_JSON)
 
     def test_a_lock_on_another_server_stops_no_save_unless_the_state_is_locked_here(self):
         cluster = self.cluster({"s": ["a"]}, ["a"])
-        self.assertEqual(cluster.http("a", "POST", f"{STATE}?ID=ada", STATE_JSON, TERRAFORM).status, 201)
-        self.assertEqual(cluster.http("a", "LOCK", STATE, terraform_info("bob"), TERRAFORM).status, 200)
-        self.assertEqual(cluster.http("a", "POST", f"{STATE}?ID=ada", STATE_JSON, TERRAFORM).status, 423)
+        self.assertEqual(cluster.http("a", "POST", f"{STATE}?ID=ada", *terraform(STATE_JSON)).status, 201)
+        self.assertEqual(cluster.http("a", "LOCK", STATE, *terraform(terraform_info("bob"))).status, 200)
+        self.assertEqual(cluster.http("a", "POST", f"{STATE}?ID=ada", *terraform(STATE_JSON)).status, 423)
 
     def test_an_apply_cannot_read_a_state_that_it_could_not_save(self):
         cluster = self.cluster({"s": ["a"]}, ["a"], secure=True)
@@ -130,7 +170,7 @@ class Files(SystemTest):
         def reads_after_lock(*states, operation="OperationTypeApply", headers=None, before=()):
             with contextlib.closing(connect(f"{cluster.hosts['a']}:8080", PATIENCE_S, user)) as connection:
                 def ask(method, target, body=None):
-                    connection.request(method, target, body, {**(TERRAFORM if body else {}), **(headers or {})})
+                    connection.request(method, target, body, {**(terraform(body)[1] if body else GO), **(headers or {})})
                     reply = connection.getresponse()
                     reply.read()
                     return reply.status
@@ -177,6 +217,6 @@ class Files(SystemTest):
                 return reply.headers["ETag"], int(reply.headers["X-TTL-Ms"]) / 3_600_000
 
             cluster.http(node, "PUT", "/v1/files/ttl=1h/cache", b"object", {"Content-Type": "text/plain"})
-            self.assertLessEqual(read("10h")[1], 1)
-            eventually(lambda: read("forever")[1] > 9, "the TTL is extended")
+            self.assertLessEqual(read("1h")[1], 1)
+            eventually(lambda: read("10h")[1] > 9, "the TTL is extended")
             self.assertEqual(len({read(ttl)[0] for ttl in ("10h", "1m", "10h", "10h")}), 1)

@@ -6,7 +6,7 @@ import json
 
 from nodes import Response, eventually
 from system_test import SystemTest
-from test_files import STATE_JSON, TERRAFORM, terraform_info
+from test_files import STATE_JSON, terraform, terraform_info
 
 THREE_COPIES = {"s1": ["a", "b", "c"], "s2": ["b", "c", "a"], "s3": ["c", "a", "b"]}
 LIMIT = 200_000
@@ -75,20 +75,20 @@ class Quotas(SystemTest):
         for number, lock_name in enumerate(("prod", "prod", "prod", "locks/prod")):
             self.set_quota(f"tf{number}/", 2000)
             state, lock = f"/v1/files/tf{number}/prod", f"/v1/files/tf{number}/{lock_name}"
-            self.assertEqual(self.ask("POST", state, large, TERRAFORM).status, 507)
-            self.assertEqual(self.ask("LOCK", lock, terraform_info(f"ada{number}"), TERRAFORM).status, 200)
-            self.assertEqual(self.ask("POST", f"{state}?ID=ada{number}", large, TERRAFORM).status, 201)
-            self.assertEqual(self.ask("UNLOCK", lock, terraform_info(f"ada{number}"), TERRAFORM).status, 200)
-            self.assertEqual(self.ask("LOCK", f"{state}/lock", terraform_info("bob"), TERRAFORM).status, 507)  # on the state's shard
+            self.assertEqual(self.ask("POST", state, *terraform(large)).status, 507)
+            self.assertEqual(self.ask("LOCK", lock, *terraform(terraform_info(f"ada{number}"))).status, 200)
+            self.assertEqual(self.ask("POST", f"{state}?ID=ada{number}", *terraform(large)).status, 201)
+            self.assertEqual(self.ask("UNLOCK", lock, *terraform(terraform_info(f"ada{number}"))).status, 200)
+            self.assertEqual(self.ask("LOCK", f"{state}/lock", *terraform(terraform_info("bob"))).status, 507)  # on the state's shard
             self.assertEqual(self.ask("GET", state).body, large)
         self.assertEqual(self.sizes(".terraform-lock-bob"), {})
 
     def test_a_full_quota_on_the_prefix_of_its_link_does_not_stop_terraform(self):
         self.set_quota(".terraform-lock-", 1)  # on a secure cluster, the user's first write grant
-        self.assertEqual(self.ask("LOCK", "/v1/files/tf/lock", terraform_info("ada"), TERRAFORM).status, 200)
+        self.assertEqual(self.ask("LOCK", "/v1/files/tf/lock", *terraform(terraform_info("ada"))).status, 200)
         self.assertEqual(list(self.sizes(".terraform-lock-")), [".terraform-lock-ada"])
-        self.assertEqual(self.ask("POST", "/v1/files/tf/prod?ID=ada", STATE_JSON, TERRAFORM).status, 201)
-        self.assertEqual(self.ask("UNLOCK", "/v1/files/tf/lock", terraform_info("ada"), TERRAFORM).status, 200)
+        self.assertEqual(self.ask("POST", "/v1/files/tf/prod?ID=ada", *terraform(STATE_JSON)).status, 201)
+        self.assertEqual(self.ask("UNLOCK", "/v1/files/tf/lock", *terraform(terraform_info("ada"))).status, 200)
 
     def test_a_cache_evicts_as_expiries_and_keeps_what_has_no_ttl(self):
         self.set_quota("cache/", LIMIT, "--evict")

@@ -1,12 +1,16 @@
 """Requests and command lines as people send them: preconditions, unusual framing and unset shell variables."""
 
+import base64
 import concurrent.futures
+import contextlib
+import hashlib
 import os
 import pathlib
 import re
 import socket
 from unittest import mock
 
+from nodes import PATIENCE_S, connect
 from system_test import SystemTest
 
 
@@ -59,6 +63,52 @@ class RequestsTest(SystemTest):
             self.assertEqual(set(pool.map(increment, [named] * 16)), {200})
         self.assertEqual(increment({**named, "If-None-Match": '"x"'}), 422)
         self.assertEqual(self.value(), b"3")
+
+    def test_a_write_is_refused_unless_its_checksums_match(self) -> None:
+        self.start()
+
+        def checksums(body: bytes) -> list[dict[str, str]]:
+            md5, sha, sha256, sha512 = (base64.b64encode(hashlib.new(name, body).digest()).decode()
+                                        for name in ("md5", "sha1", "sha256", "sha512"))
+            return [{"Content-MD5": md5}, {"content-md5": hashlib.md5(body).hexdigest().upper()},
+                    {"Content-Digest": f"new=:AA==:, sha-256=:{sha256}:;a=b"}, {"Repr-Digest": f"sha-512=:{sha512}:"},
+                    {"Digest": f"SHA={sha}"}, {"Content-Digest": f"sha-256={hashlib.sha256(body).hexdigest()}"}]
+
+        batch = b'{"operations": [{"op": "put", "key": "k", "value": "2"}]}'
+        for method, target, body in (("PUT", "/v1/kv/k", b"2"), ("POST", "/set?key=k", b"2"), ("POST", "/v1/batch", batch),
+                                     ("POST", "/v1/files/k", b"2" * 200_000)):
+            for right, wrong in zip(checksums(body), checksums(body + b" ")):
+                with self.subTest(target=target, headers=right):
+                    self.put()
+                    self.assertEqual((self.nodes.http("a", method, target, body, wrong).status, self.value()), (400, b"1"))
+                    self.assertEqual((self.nodes.http("a", method, target, body, right).status, self.value()[:1]), (200, b"2"))
+        self.assertEqual(self.nodes.http("a", "PUT", "/v1/kv/k", b"1", {"Content-Digest": "crc32c=:AAAAAA==:"}).status, 200)
+        for hashed, status, value in (b"4", 400, b"1"), (b"3", 200, b"3"):
+            chunks = f"1\r\n3\r\n0\r\nContent-MD5: {hashlib.md5(hashed).hexdigest()}\r\n\r\n"
+            self.assertEqual((self.raw("PUT /v1/kv/k", "Transfer-Encoding: chunked\r\n", chunks)[0], self.value()), (status, value))
+
+    def test_durations_and_types_are_read_as_other_programs_write_them(self) -> None:
+        self.start()
+        for text, ms in {"1m0s": 60_000, "1h30m0s": 5_400_000, "2.5s": 2500, "59.9998731s": 60_000, "1d0h": 86_400_000}.items():
+            self.assertEqual(self.nodes.http("a", "POST", f"/v1/leases?ttl={text}").headers["X-TTL-Ms"], str(ms))
+        for text in "0m0s", "1s1m", "1s1s", "1.s", ".5s", "1.2.3s", "1m0", "-1s", "1e3s", "36526d", "9" * 30 + "s":
+            self.assertEqual(self.nodes.http("a", "PUT", f"/v1/kv/k?ttl={text}", b"1").status, 400, text)
+        content_type = 'text/plain;\tname="Grüße"'
+        self.assertEqual(self.raw("PUT /v1/kv/k?ttl=1m0s", f"Content-Type: {content_type}\r\n")[0], 201)
+        self.assertEqual(self.nodes.http("a", "GET", "/v1/kv/k").headers["Content-Type"].encode("latin-1").decode(), content_type)
+        self.assertEqual(self.nodes.http("a", "GET", "/v1/kv").json()["items"][0]["content_type"], content_type)
+
+    def test_a_wait_with_the_last_etag_goes_on_after_a_delete(self) -> None:
+        self.start()
+        tag = self.put()
+        self.nodes.http("a", "DELETE", "/v1/kv/k")
+        gone = self.nodes.http("a", "GET", "/v1/kv/k?wait=1m", headers={"If-None-Match": tag})
+        self.assertEqual((gone.status, gone.headers["ETag"]), (404, '"0-0"'))
+        with contextlib.closing(connect(f"{self.nodes.hosts['a']}:8080", PATIENCE_S)) as waiter:
+            waiter.request("GET", "/v1/kv/k?wait=1m", headers={"If-None-Match": gone.headers["ETag"]})
+            self.assertEqual(self.nodes.http("a", "GET", "/v1/kv/k?wait=200ms").status, 404)
+            self.put()
+            self.assertEqual(waiter.getresponse().read(), b"1")
 
     def test_heads_and_chunks_are_read_as_the_rfcs_say(self) -> None:
         self.start()

@@ -80,11 +80,11 @@ void challenge_for_file(const Request& request, Answer& refusal) {
   refusal.headers = {{"WWW-Authenticate", R"(Basic realm="distri-kv")"}};
 }
 
-[[gnu::noinline]] KeyApi::Begun begin_file(KeyApi& keys, const Context& context, Backend& backend,
+[[gnu::noinline]] KeyApi::Begun begin_file(KeyApi& keys, const AuthorizedBackend& backend,
                                            const Request& request, const Target& target, bool may_wait) {
   const auto call = FileCall::read(request, target);
   if (!call) return KeyApi::Begun::refused(answer_to(call.error()));
-  auto begun = keys.begin(context.backend, call->request, call->target(), may_wait);
+  auto begun = keys.begin(backend, call->request, call->target(), may_wait);
   if (!begun.question) return begun;
   KeyRequest& asked = *begun.question;
   asked.origin = target.origin;
@@ -92,13 +92,11 @@ void challenge_for_file(const Request& request, Answer& refusal) {
   if (request.terraform == TerraformAction::read_for_apply) {
     // A refusal of the save would come after the resources were created.
     OnceId none{};
-    if (const auto allowed = context.backend.admit({OpCode::put, asked.owned->key, {}}, none); !allowed)
+    if (const auto allowed = backend.admit({OpCode::put, asked.owned->key, {}}, none); !allowed)
       return KeyApi::Begun::refused(answer_to(allowed.error()));
   }
-  if (call->request.is_read()) {
-    return {.question = std::make_unique<FileRead>(std::move(asked), request, call->ttl, backend,
-                                                   context.options.call_timeout)};
-  }
+  if (call->request.is_read())
+    return {.question = std::make_unique<FileRead>(std::move(asked), request, call->ttl)};
   if (asked.code == OpCode::put) asked.ttl = call->ttl;
   if (!call->lock_id && call->method != "LOCK" && call->method != "UNLOCK") {
     if (!StateGuard::is_needed_for(request)) return begun;

@@ -30,8 +30,8 @@ struct FileCall {
 /// On this route only, replaces the challenge of a 401 with that of Basic authentication.
 void challenge_for_file(const Request& request, Answer& refusal);
 
-/// Like KeyApi::begin(), for a request of /v1/files. `backend` must outlive the question.
-KeyApi::Begun begin_file(KeyApi& keys, const Context& context, Backend& backend, const Request& request,
+/// Like KeyApi::begin(), for a request of /v1/files.
+KeyApi::Begun begin_file(KeyApi& keys, const AuthorizedBackend& backend, const Request& request,
                          const Target& target, bool may_wait);
 
 }  // namespace dkv::http

@@ -13,9 +13,6 @@ namespace dkv::http {
 
 namespace {
 
-/// The event loop parses a lock's JSON. Terraform's has seven fields and about 200 bytes.
-constexpr std::size_t kMaxLockInfoBytes = std::size_t{8} << 10;
-constexpr JsonLimits kLockInfoLimits{.depth = 8, .elements = 256};
 constexpr std::string_view kLockInfix = ".lock{";
 constexpr std::size_t kMaxLockedKeyBytes = (kMaxKeyBytes - kLockInfix.size() - 1) / 2;
 /// Longer than Terraform repeats an unlock whose answer it has lost.

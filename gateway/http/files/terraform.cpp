@@ -1,6 +1,8 @@
 #include "gateway/http/files/terraform.hpp"
 
 #include <algorithm>
+#include <array>
+#include <nlohmann/json.hpp>
 
 namespace dkv::http {
 
@@ -29,7 +31,21 @@ bool has_terraform_agent(const Request& request) {
 }
 
 bool has_terraform_headers(const Request& request) {
-  return request.fields.has_content_md5 && request.content_type == "application/json";
+  const Fields& fields = request.fields;
+  return fields.content_md5.ends_with("==") && request.content_type == "application/json" &&
+         has_terraform_agent(request) && !fields.if_match && !fields.if_none_match && !fields.idempotency_key;
+}
+
+bool is_terraform_lock(std::string_view body) {
+  constexpr std::array<std::string_view, 7> kFields = {"ID",      "Operation", "Info", "Who",
+                                                       "Version", "Created",   "Path"};
+  if (!body.starts_with(R"({"ID":")") || body.size() > kMaxLockInfoBytes ||
+      check_json(body, kLockInfoLimits) != JsonVerdict::valid)
+    return false;
+  const auto json = nlohmann::json::parse(body, nullptr, false);
+  return json.size() == kFields.size() && std::ranges::all_of(kFields, [&](std::string_view field) {
+           return json.contains(std::string(field));
+         });
 }
 
 std::string_view without_lock_suffix(std::string_view address) {

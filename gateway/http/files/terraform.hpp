@@ -5,11 +5,17 @@
 #include <initializer_list>
 #include <string_view>
 
+#include "gateway/http/kv/json_check.hpp"
 #include "gateway/http/kv/key_api.hpp"
 
 namespace dkv::http {
 
-/// Terraform sends these with every body.
+/// The event loop parses a lock's JSON. Terraform's has seven fields and about 200 bytes.
+inline constexpr std::size_t kMaxLockInfoBytes = std::size_t{8} << 10;
+inline constexpr JsonLimits kLockInfoLimits{.depth = 8, .elements = 256};
+
+/// What Terraform sends with every body: its agent, application/json, Content-MD5 in base64, and no
+/// condition.
 bool has_terraform_headers(const Request& request);
 
 /// Also true for other Go programs.
@@ -19,6 +25,9 @@ bool has_terraform_agent(const Request& request);
 bool has_json_fields(std::string_view json, std::initializer_list<std::string_view> fields);
 
 bool is_terraform_state(std::string_view value);
+
+/// Whether it is a JSON object with exactly the fields of Terraform's lock description.
+bool is_terraform_lock(std::string_view body);
 
 /// Removes a final "/lock", ".lock", "/unlock" or ".unlock".
 std::string_view without_lock_suffix(std::string_view address);

@@ -17,10 +17,9 @@ TerraformAction action_of_content(const Request& request) {
     return is_forced && method != "LOCK" && !request.is_read() ? TerraformAction::force_unlock
                                                                : TerraformAction::none;
   }
-  if (has_terraform_headers(request) && is_terraform_state(body)) return TerraformAction::save;
-  if (request.content_type != "application/json" || !body.starts_with(R"({"ID":")") ||
-      !has_json_fields(body, {R"("Operation":)", R"("Info":)", R"("Who":)", R"("Created":)"}))
-    return TerraformAction::none;
+  if (!has_terraform_headers(request)) return TerraformAction::none;
+  if (is_terraform_state(body)) return TerraformAction::save;
+  if (!is_terraform_lock(body)) return TerraformAction::none;
   // OpenTofu's force-unlock fills in only the ID.
   if (method != "LOCK" && has_json_fields(body, {R"("Who":"")"})) return TerraformAction::force_unlock;
   return method == "UNLOCK" || method == "DELETE" ? TerraformAction::unlock : TerraformAction::lock;
@@ -36,7 +35,7 @@ TerraformAction action_of_request(const Request& request) {
   const bool counts = action == TerraformAction::save
                           ? target->path.starts_with(kKeyPrefix) &&
                                 (request.method != "PUT" || target->query.starts_with("ID="))
-                          : has_terraform_headers(request) && !request.body.empty();
+                          : !request.body.empty();
   return counts ? action : TerraformAction::none;
 }
 

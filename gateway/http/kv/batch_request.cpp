@@ -61,8 +61,13 @@ Result<void> BatchRequest::take_batch(const Request& request, const Target& targ
 Result<void> BatchRequest::take_prefix_wait(const Request& request, const Target& target) {
   if (!request.body.empty()) return no_body_expected();
   Parameters parameters;
-  if (auto added = parameters.add(target.query, {"prefix", "wait", "keys_only", "read", "slice"}); !added)
+  if (auto added = parameters.add(
+          target.query, {"prefix", "wait", "keys_only", "read", "slice", "reverse", "sizes", "count"});
+      !added)
     return added;
+  if (auto off = expect_false(parameters, {"reverse", "sizes", "count"}, "cannot be combined with 'wait'");
+      !off)
+    return off;
   auto waiting = read_waiting(parameters, request);
   if (!waiting) return waiting.error();
   const auto keys_only = read_flag(parameters, "keys_only");
@@ -118,6 +123,7 @@ bool BatchRequest::may_pause(const rpc::Reply& reply) const {
 
 ClusterRequest BatchRequest::cluster_request() const {
   ClusterRequest call{make_call(request_)};
+  if (guard_) guard_->adapt(call.call->request);
   if (has_writes_) return call;
   call.reserve_value = [room = room_, budget = budget_](std::size_t bytes) {
     room->value_bytes += bytes;

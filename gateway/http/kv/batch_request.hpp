@@ -7,6 +7,7 @@
 #include <string>
 
 #include "gateway/http/context.hpp"
+#include "gateway/http/kv/order_guard.hpp"
 #include "gateway/http/kv/waiting.hpp"
 
 namespace dkv {
@@ -45,6 +46,11 @@ class BatchRequest {
   /// finish() will count it for `top`.
   void sample(std::shared_ptr<const SampledRequest> sampled) { sampled_ = std::move(sampled); }
 
+  /// Call it before the batch starts. See OrderGuard.
+  void guard_order(ShardNames& shards) { guard_ = OrderGuard::of(request_, shards); }
+  /// Takes each reply. Returns true if cluster_request() has another call.
+  bool prepare_next_attempt(rpc::Reply& reply) { return guard_ && guard_->take(reply); }
+
   /// What the backend executes, without id and deadline. Requires a successful reserve().
   ClusterRequest cluster_request() const;
   /// Whether finish() would take too long for the event loop.
@@ -67,6 +73,7 @@ class BatchRequest {
   Answer listing_for(const OperationResult& result) const;
 
   rpc::Request request_;
+  std::unique_ptr<OrderGuard> guard_;
   bool has_writes_ = false;
   std::shared_ptr<Waiting> waiting_;
   bool keys_only_ = false;

@@ -104,6 +104,20 @@ Result<Preconditions> read_condition(const Fields& fields) {
   return condition;
 }
 
+Result<void> expect_known_conditions(const Fields& fields, bool has_etag) {
+  if (!has_etag && (fields.if_match || fields.if_none_match)) {
+    return Error{Errc::bad_request,
+                 "If-Match and If-None-Match apply only to a request for one key. In a batch, give an "
+                 "operation 'if_match' or 'if_none_match'"};
+  }
+  // If-Match replaces the date (RFC 9110, 13.1.4).
+  if (fields.has_webdav_if || (fields.has_unmodified_since && !fields.if_match)) {
+    return Error{Errc::bad_request,
+                 "the conditions If-Unmodified-Since and If are not supported; use If-Match with a key's ETag"};
+  }
+  return {};
+}
+
 Result<std::shared_ptr<Session>> session_of(const Fields& fields) {
   if (!fields.session) return std::shared_ptr<Session>();
   auto session = parse_session(*fields.session == kNew ? "" : *fields.session);

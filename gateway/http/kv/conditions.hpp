@@ -49,6 +49,10 @@ struct Preconditions {
 /// Errors: bad_request for what is no list of tags.
 Result<Preconditions> read_condition(const Fields& fields);
 
+/// Refuses a write with a condition that its route cannot evaluate. `has_etag`: its target is one record.
+/// Errors: bad_request.
+Result<void> expect_known_conditions(const Fields& fields, bool has_etag);
+
 /// By X-Session: nothing where the request is of none; empty where one begins. Errors: bad_request.
 Result<std::shared_ptr<Session>> session_of(const Fields& fields);
 

@@ -27,11 +27,8 @@ Answer handle_delete_range(const Context& context, const Request& request, const
   if (!request.body.empty()) return answer_to(no_body_expected());
   const auto asked = read_remove(target);
   if (!asked) return answer_to(asked.error());
-  const auto condition = write_condition(request.fields);
-  if (!condition) return answer_to(condition.error());
-  if (*condition != Condition{} || request.fields.idempotency_key)
-    return answer_to(Error{Errc::bad_request,
-                           "a range delete does not accept If-Match, If-None-Match or Idempotency-Key"});
+  if (request.fields.idempotency_key)
+    return answer_to(Error{Errc::bad_request, "a range delete does not accept Idempotency-Key"});
   const auto session = session_of(request.fields);
   if (!session) return answer_to(session.error());
   const auto removed =

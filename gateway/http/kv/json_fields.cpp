@@ -18,8 +18,8 @@ constexpr std::array<std::string_view, kBatchFieldCount> kBatchFieldNames = {
     "if_value", "if_value_b64", "if_match", "if_none_match", "content_type", "ttl",    "lease",
     "by",       "min",          "max",      "operations",    "atomic",       "read",   "ack"};
 
-/// The body, its operations, one of them, and its fields.
-constexpr std::size_t kMaxBatchDepth = 4;
+/// A batch has four levels. More are parsed so that an error can name the field that holds an object.
+constexpr std::size_t kMaxBatchDepth = 64;
 /// Punctuation and numbers. The parser needs up to 12 bytes for each such byte. An operation has at most 110.
 constexpr std::size_t kMaxBatchStructureBytes = 128 * kMaxOperations;
 /// An error quotes this much of an unknown field's name.
@@ -65,7 +65,8 @@ Error batch_syntax_error(simdjson::error_code code) {
     case simdjson::DEPTH_ERROR:
     case simdjson::CAPACITY:
       return {Errc::bad_request,
-              "the JSON is nested too deeply, or has too many elements for a batch of 4,096 operations"};
+              "the JSON is nested too deeply, or has too many elements for a batch of 4,096 operations; "
+              "a value must be a string"};
     case simdjson::INCORRECT_TYPE:
     case simdjson::EMPTY:
       return with_cause("");
@@ -129,8 +130,10 @@ Result<std::optional<std::string_view>> JsonFields::take_string(BatchField field
   const auto value = take(field);
   if (!value) return std::optional<std::string_view>();
   std::string_view text;
-  if (value->get(text) != simdjson::SUCCESS) return field_error(field, "must be a string");
-  return std::optional(text);
+  if (value->get(text) == simdjson::SUCCESS) return std::optional(text);
+  const bool is_value = field == BatchField::value || field == BatchField::if_value;
+  return field_error(
+      field, is_value ? "must be a string; to store JSON, send its text as a string" : "must be a string");
 }
 
 Result<std::int64_t> JsonFields::take_integer(BatchField field, std::int64_t absent) {

@@ -141,6 +141,8 @@ Answer KeyRequest::finish(KeyApi& keys, rpc::Reply& reply) const { return keys.f
   if (answer.status == 307) answer.status = 500;  // moved, but nobody says where to
   if (result.code == Errc::condition_failed && result.version != Position{})
     answer.headers.add("ETag", etag(result.version));
+  // A client that repeats its wait with the last ETag must wait for the key's return.
+  if (result.code == Errc::not_found && asked.waiting) answer.headers.add("ETag", etag(Position{}));
   add_shard(answer, asked);
   return answer;
 }

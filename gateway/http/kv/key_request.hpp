@@ -52,9 +52,10 @@ struct KeyRequest {
   bool forward = false;    // to the key's owner, in place of a redirect
   bool is_tls = false;     // a redirect keeps the scheme
   bool report_created = false;
-  bool has_client_left = false;  // as of the last reply: it has closed its connection, or half of it
-  bool outlives_client = false;  // its calls run even if nobody awaits the answer
-  bool has_room = false;         // for a large value; otherwise a get learns only its size
+  bool has_client_left = false;   // as of the last reply: it has closed its connection, or half of it
+  bool outlives_client = false;   // its calls run even if nobody awaits the answer
+  bool is_call_optional = false;  // it has an answer already, so it waits only briefly for its present call
+  bool has_room = false;          // for a large value; otherwise a get learns only its size
   Condition condition{};
   std::int64_t amount = 0;
   std::uint64_t lease_owner = 0;

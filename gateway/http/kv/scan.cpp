@@ -64,6 +64,15 @@ Result<bool> read_flag(const Parameters& parameters, const char* name) {
   return Error{Errc::bad_request, std::string("the parameter '") + name + "' must be true or false"};
 }
 
+Result<void> expect_false(const Parameters& parameters, std::initializer_list<const char*> names, const char* problem) {
+  for (const char* name : names) {
+    const auto flag = read_flag(parameters, name);
+    if (!flag) return flag.error();
+    if (*flag) return Error{Errc::bad_request, std::string("the parameter '") + name + "' " + problem};
+  }
+  return {};
+}
+
 Result<bool> read_confirmation(const Parameters& parameters, const char* name) {
   if (!parameters.is_set_empty(name)) return read_flag(parameters, name);
   return Error{Errc::bad_request,
@@ -85,10 +94,11 @@ Result<std::uint64_t> read_positive(const Parameters& parameters, const char* na
 Result<ScanOptions> read_scan(const Target& target) {
   Parameters parameters;
   if (const auto added = parameters.add(target.query, {"prefix", "start", "end", "limit", "cursor", "reverse",
-                                                       "keys_only", "read", "delimiter", "count", "sizes"});
+                                                       "keys_only", "read", "delimiter", "count", "sizes", "slice"});
       !added) {
     return added.error();
   }
+  if (const auto off = expect_false(parameters, {"slice"}, "needs 'wait'"); !off) return off.error();
   ScanOptions options;
   if (const auto range = read_range(parameters, options); !range) return range.error();
   if (const std::string* delimiter = parameters.find("delimiter")) {

@@ -15,6 +15,9 @@ class ValueWriter;
 
 /// A parameter that is true, false or left out. Errors: bad_request.
 Result<bool> read_flag(const Parameters& parameters, const char* name);
+/// For flags that do not apply to a request. Generated clients send them with their default.
+/// Errors: bad_request, with `problem`, if one is true.
+Result<void> expect_false(const Parameters& parameters, std::initializer_list<const char*> names, const char* problem);
 /// The same for a flag that deletes data or changes the cluster: "name=" is an error too.
 Result<bool> read_confirmation(const Parameters& parameters, const char* name);
 /// A whole number from 1 to `max`, or `if_absent`. Errors: bad_request.

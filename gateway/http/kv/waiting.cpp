@@ -16,9 +16,8 @@ Result<std::uint64_t> read_wait_time(const Parameters& parameters, const std::st
   }
   const auto time = parse_ttl(*text);
   if (time && time->kind == Ttl::Kind::limited && time->ms <= rpc::kMaxWaitMs) return time->ms;
-  return Error{
-      Errc::bad_request,
-      "the parameter '" + name + "' must be a whole number with ms, s, m or h, such as 30s, of at most 1h"};
+  return Error{Errc::bad_request, "the parameter '" + name +
+                                      "' must be a duration with ms, s, m or h, such as 30s, of at most 1h"};
 }
 
 }  // namespace

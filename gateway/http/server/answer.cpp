@@ -101,7 +101,7 @@ const std::string& DateText::now() {
     next = std::copy_n(piece.data(), piece.size(), next);
   };
   const auto put = [&put_one](const auto&... pieces) { (put_one(pieces), ...); };
-  put("HTTP/1.1 ", status_text(answer.status), "\r\nCache-Control: ", kCacheControl);
+  put("HTTP/1.1 ", status_text(answer.status), "\r\nCache-Control: ", cache_control(answer));
   if (!connection.empty()) put("\r\nConnection: ", connection);
   if (has_length(answer)) {
     put("\r\nContent-Length: ");

@@ -49,7 +49,11 @@ class DateText {
 };
 
 /// Whoever keeps an answer asks here before it is used again: reads stay linearizable behind a cache.
-inline constexpr std::string_view kCacheControl = "no-cache";
+/// A proxy that compressed an answer would weaken its ETag, which then satisfies no If-Match.
+inline std::string_view cache_control(const Answer& answer) {
+  const bool has_etag = answer.headers.text().find("ETag: ") != std::string_view::npos;
+  return has_etag ? "no-cache, no-transform" : "no-cache";
+}
 /// Whether it says how long its body is (RFC 9110, 8.6).
 inline bool has_length(const Answer& answer) {
   return answer.status != 204 && answer.status != 304 && answer.content_type != kStreamType;

@@ -15,6 +15,8 @@ constexpr std::uint64_t kCallIdStep = std::uint64_t{kMaxRequestThreads} << kDesc
 constexpr std::uint64_t kCallIdMask = UINT64_MAX >> 1;
 /// The backend ends a forwarded request after the same time, and can say more about its outcome.
 constexpr std::chrono::milliseconds kForwardSlack{500};
+/// See KeyRequest::is_call_optional. A shard that refuses writes must still serve reads.
+constexpr std::chrono::milliseconds kOptionalCallTime{1000};
 /// The pauses after refusals double from the first to the longest.
 constexpr std::chrono::milliseconds kFirstRefusalPause{1};
 constexpr std::uint8_t kMaxPauseDoublings = 6;
@@ -33,6 +35,14 @@ bool is_overloaded(const rpc::Reply& reply) {
     return !results->empty() && results->front().code == Errc::overloaded;
   const auto* error = std::get_if<Error>(&reply.body);
   return error != nullptr && error->code == Errc::overloaded;
+}
+
+/// Replaces the reply of an abandoned request that would need another call.
+[[gnu::noinline]] bool ends_abandoned(const Held& held) {
+  if (!held.exchange().is_abandoned()) return false;
+  held.exchange().reply().body =
+      Error{Errc::unavailable, "the request was not run, because its client had stopped waiting"};
+  return true;
 }
 
 }  // namespace
@@ -66,7 +76,8 @@ void CallQueue::ask_node(Held& held) {
 }
 
 void CallQueue::ask_cluster(Held& held, Clock::time_point start) {
-  hold(held, start + timeout_ + kForwardSlack);
+  const bool is_optional = !held.exchange().batch && held.exchange().key->is_call_optional;
+  hold(held, start + (is_optional ? std::min(timeout_, kOptionalCallTime) : timeout_) + kForwardSlack);
   held.may_forward = false;
   held.refusals = 0;
   held.exchange().asked_at = start;
@@ -80,29 +91,40 @@ void CallQueue::hold(Held& held, Clock::time_point deadline) {
 }
 
 bool CallQueue::continues(Held& held) {
-  if (held.exchange().batch) return held.exchange().batch->may_pause(held.exchange().reply()) && pauses(held);
+  if (held.exchange().batch) return batch_continues(held);
   KeyRequest& asked = *held.exchange().key;
   rpc::Reply& reply = held.exchange().reply();
   if (asked.session && reply.session) asked.session->take(*reply.session);
   // The node has said that it has executed nothing, so the request runs at most once.
   if (held.may_forward && KeyApi::must_forward(asked, reply)) {
+    if (ends_abandoned(held)) return false;
     ask_cluster(held, slice_.now());
     return true;
   }
-  if (is_overloaded(reply) && !asked.waiting && pauses(held)) return true;
+  const bool was_optional = asked.is_call_optional;
+  if (is_overloaded(reply) && !asked.waiting && !was_optional && pauses(held)) return true;
   asked.has_client_left = held.connection->has_ended();
-  if (asked.prepare_next_attempt(reply)) {
-    ask_again(held);
+  if (asked.prepare_next_attempt(reply) && !ends_abandoned(held)) {
+    was_optional || asked.is_call_optional ? ask_cluster(held, slice_.now()) : ask_again(held);
     return true;
   }
   if (kind_of(asked.code).writes && !asked.waiting) ++writes_.expected;
   return false;
 }
 
+[[gnu::noinline]] bool CallQueue::batch_continues(Held& held) {
+  BatchRequest& batch = *held.exchange().batch;
+  rpc::Reply& reply = held.exchange().reply();
+  if (batch.may_pause(reply)) return pauses(held);
+  if (!batch.prepare_next_attempt(reply) || ends_abandoned(held)) return false;
+  ask_cluster(held, slice_.now());
+  return true;
+}
+
 /// Returns false if there is no time for another attempt. The exchange keeps the refusal meanwhile.
 [[gnu::noinline]] bool CallQueue::pauses(Held& held) {
   const auto until = slice_.now() + kFirstRefusalPause * (1 << held.refusals);
-  if (until >= held.exchange().asked_at + retry_time_) return false;
+  if (held.exchange().is_abandoned() || until >= held.exchange().asked_at + retry_time_) return false;
   if (held.refusals < kMaxPauseDoublings) ++held.refusals;
   held.is_paused = true;
   held.gives_up_at = held.deadline;

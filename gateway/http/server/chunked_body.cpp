@@ -32,7 +32,7 @@ std::variant<std::size_t, Refusal> ChunkedBody::take(std::string_view bytes, std
 
 /// Nothing while the line is not whole.
 std::variant<std::size_t, Refusal> ChunkedBody::take_line(std::string_view bytes) {
-  const std::size_t most = part_ == Part::trailer    ? kMaxTrailerBytes - trailer_bytes_
+  const std::size_t most = part_ == Part::trailer    ? kMaxTrailerBytes - trailer_.size()
                            : part_ == Part::data_end ? 2
                                                      : kMaxSizeLineBytes;
   const auto end = bytes.substr(0, most).find('\n');
@@ -51,8 +51,11 @@ std::variant<std::size_t, Refusal> ChunkedBody::take_line(std::string_view bytes
 
 std::optional<Refusal> ChunkedBody::end_line(std::string_view line) {
   if (part_ == Part::trailer) {
-    trailer_bytes_ += line.size() + 2;
-    if (line.empty()) part_ = Part::end;
+    if (line.empty()) {
+      part_ = Part::end;
+    } else {
+      trailer_.append(line).append("\r\n");
+    }
     return std::nullopt;
   }
   if (part_ == Part::data_end) {

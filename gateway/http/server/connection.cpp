@@ -328,6 +328,7 @@ bool Connection::begin_body(Responder& responder, Head& head) {
     return false;
   }
   auto head = parse_head(upload_->head(), shared_.limits.head);
+  std::get<Head>(head).fields.trailer_lines = upload_->trailer();
   const bool is_answered = respond(responder, std::get<Head>(head), upload_->body());
   if (phase_ == Phase::reply && !exchange_.batch) upload_->free_body();  // a batch may have to start again
   return is_answered;

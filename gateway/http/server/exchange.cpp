@@ -24,6 +24,7 @@ void Exchange::sign(Call& call) {
   if (waiting() != nullptr || (!batch && (key->outlives_client || key->code == OpCode::lease_revoke)))
     return false;
   *std::exchange(abandoned_, std::make_shared<std::atomic<bool>>(false)) = true;
+  is_abandoned_ = true;
   return true;
 }
 
@@ -41,6 +42,7 @@ void Exchange::clear() {
   caller.reset();
   asked_at = {};
   is_forwarded = false;
+  is_abandoned_ = false;
   if (batch) {
     batch.reset();
     call_.reset();

@@ -28,6 +28,8 @@ class Exchange {
   void sign(Call& call);
   /// Lets the backend drop the calls so far, unless they have begun. Returns false if the request must go on.
   bool abandon();
+  /// Then it must make no further call: that could overtake a newer write of its client.
+  bool is_abandoned() const { return is_abandoned_; }
   /// Takes a call back with its reply.
   void take(CallPtr call) {
     call_ = std::move(call);
@@ -62,6 +64,7 @@ class Exchange {
   CallPtr call_;
   std::shared_ptr<std::atomic<bool>> abandoned_ = std::make_shared<std::atomic<bool>>(false);
   bool has_reply_ = false;
+  bool is_abandoned_ = false;
 };
 
 }  // namespace dkv::http

@@ -5,6 +5,7 @@
 #include <bit>
 #include <charconv>
 
+#include "gateway/http/server/checksums.hpp"
 #include "messages/codec/little_endian.hpp"
 
 namespace dkv::http {
@@ -235,8 +236,13 @@ std::optional<Refusal> HeadParser::known_header(std::string_view name, std::stri
     head_.fields.is_proxied = true;
   } else if (same_name(name, "X-Forwarded-For")) {
     head_.fields.has_forwarded_for = true;
-  } else if (same_name(name, "Content-MD5")) {
-    head_.fields.has_content_md5 = true;
+  } else if (is_checksum_field(name)) {
+    if (same_name(name, "Content-MD5")) head_.fields.content_md5 = value;
+    if (head_.fields.checksum_lines.empty()) head_.fields.checksum_lines = {name.data(), end_};
+  } else if (same_name(name, "If-Unmodified-Since")) {
+    head_.fields.has_unmodified_since = true;
+  } else if (same_name(name, "If")) {
+    head_.fields.has_webdav_if = true;
   } else if (same_name(name, "Range")) {
     head_.fields.range = head_.fields.range ? "" : value;
   } else if (same_name(name, "If-Range")) {

@@ -43,7 +43,12 @@ struct Fields {
   std::optional<std::string_view> range;
   std::optional<std::string_view> if_range;
   bool is_stream = false;  // the body came in chunks: the client may not be able to send it again
-  bool has_content_md5 = false;
+  std::string_view content_md5;
+  /// The head's lines from the first that has a checksum, and the lines that follow a chunked body.
+  std::string_view checksum_lines;
+  std::string_view trailer_lines;
+  bool has_unmodified_since = false;
+  bool has_webdav_if = false;
   bool has_forwarded_for = false;
   // What browsers say of a page's request:
   std::optional<std::string_view> origin;

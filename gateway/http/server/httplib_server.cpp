@@ -7,13 +7,8 @@ namespace dkv::http {
 
 namespace {
 
-/// The library refuses a longer request line. No valid name comes near it.
-constexpr std::size_t kMaxLibraryPathBytes = 8000;
 /// Longer than any route. std::regex recurses once per character, and newer versions stop at 256.
 constexpr std::size_t kMaxMatchedBytes = 200;
-/// Follows the prefix of a route. The group captures the first malformed escape, which the library would keep
-/// or misread, and the rest.
-constexpr std::string_view kNamePattern = R"((?:[^%]|%[0-9A-Fa-f]{2})*([\s\S]*))";
 
 // NOLINTBEGIN(modernize-use-override): which of these are virtual depends on the library's version.
 class MemoryStream final : public httplib::Stream {
@@ -50,10 +45,10 @@ class RouteServer final : public httplib::Server {
     for (const Route& route : routes()) {
       if (route.kind == Route::Kind::httplib || route.kind == Route::Kind::scan) add(route);
     }
-    Options("/.*", [](const httplib::Request&, httplib::Response& response) { fill({}, response); });
+    Options("/.*", [](const httplib::Request&, httplib::Response& response) { fill(nullptr, response); });
     set_error_handler(HandlerWithResponse([](const httplib::Request&, httplib::Response& response) {
       if (current_->answer) return HandlerResponse::Unhandled;  // a handler's own error
-      fill({}, response);
+      fill(nullptr, response);
       return HandlerResponse::Handled;
     }));
     set_post_routing_handler(
@@ -70,17 +65,15 @@ class RouteServer final : public httplib::Server {
  private:
   struct Served {
     const AnswerRoute& answer_route;
-    std::string decoded_path{};
     std::optional<Answer> answer{};
   };
 
   void add(const Route& route) {
     std::string pattern;
     for (const char c : route.path) pattern += c == '.' ? "\\." : std::string(1, c);
-    pattern += route.is_prefix() ? kNamePattern : "()";
-    const Handler handler = [&route](const httplib::Request& parsed, httplib::Response& response) {
-      if (parsed.matches.length(1) != 0) return fill({&route, bad_percent_encoding()}, response);
-      fill({&route, current_->decoded_path.substr(route.path.size())}, response);
+    if (route.is_prefix()) pattern += R"([\s\S]*)";
+    const Handler handler = [&route](const httplib::Request&, httplib::Response& response) {
+      fill(&route, response);
     };
     for (const std::string_view method : route.methods) {
       if (method == "GET") {
@@ -103,7 +96,7 @@ class RouteServer final : public httplib::Server {
     bool closed = false;
     const auto setup = [](httplib::Request& request) {
       // Routes match the path as it was sent, as the access rules and the proxies before a node do.
-      current_->decoded_path = std::exchange(request.path, request.target.substr(0, kMaxMatchedBytes));
+      request.path = request.target;
       // Without a length, the library would look for a body on the socket.
       request.set_header("Content-Length", "0");
     };
@@ -114,8 +107,8 @@ class RouteServer final : public httplib::Server {
     }
   }
 
-  static void fill(const RouteMatch& match, httplib::Response& response) {
-    Answer& answer = current_->answer.emplace(current_->answer_route(match));
+  static void fill(const Route* route, httplib::Response& response) {
+    Answer& answer = current_->answer.emplace(current_->answer_route(route));
     response.status = answer.status;
     response.body = std::move(answer.body);
   }
@@ -127,7 +120,7 @@ class RouteServer final : public httplib::Server {
       response.headers.erase(name);
     if (!has_length(answer)) response.headers.erase("Content-Length");
     if (!answer.content_type.empty()) response.set_header("Content-Type", std::string(answer.content_type));
-    response.set_header("Cache-Control", std::string(kCacheControl));
+    response.set_header("Cache-Control", std::string(cache_control(answer)));
     for (const auto& [name, value] : answer.headers.fields())
       response.set_header(std::string(name), std::string(value));
   }
@@ -144,7 +137,7 @@ void serve_with_httplib(const Request& request, const AnswerRoute& answer, std::
   const std::string_view path = target ? target->path : "*";  // which matches no route
   // The library would misread or refuse some valid queries and headers: see the README.
   std::string line(request.method);
-  line.append(" ").append(path.substr(0, kMaxLibraryPathBytes)).append(" HTTP/1.1\r\n\r\n");
+  line.append(" ").append(path.substr(0, kMaxMatchedBytes)).append(" HTTP/1.1\r\n\r\n");
   MemoryStream stream(line, output);
   server.serve(stream, answer);
 }

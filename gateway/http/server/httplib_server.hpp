@@ -9,8 +9,8 @@
 
 namespace dkv::http {
 
-/// Answers for the route that cpp-httplib has chosen. Must not throw.
-using AnswerRoute = std::function<Answer(const RouteMatch&)>;
+/// Answers for the route that cpp-httplib has chosen, which is null if none matches. Must not throw.
+using AnswerRoute = std::function<Answer(const Route*)>;
 
 /// Calls `answer` once, and appends the response to `output`. The answer supplies the Date and Connection
 /// headers. Thread-safe. REQUIRES: `request` has passed parse_head().

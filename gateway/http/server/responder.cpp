@@ -87,8 +87,11 @@ Responder::Outcome Responder::begin_batch(const Request& request, const Target& 
     return start_batch(std::move(exchange.parsed), request, exchange);
   exchange.parsed.reset();
   if (!may_wait() && request.body.size() > kMaxInlineBatchBytes) return {.needed_thread = ThreadKind::worker};
+  const bool needs_shards = request.fields.idempotency_key && api_.shard_names().are_old();  // for OrderGuard
+  if (needs_shards && !may_wait()) return {.needed_thread = ThreadKind::worker};
   Answer refusal;
   try {
+    if (needs_shards) api_.shard_names().refresh_if_old();
     auto begun = api_.begin_batch(request, target);
     if (auto* batch = std::get_if<std::unique_ptr<BatchRequest>>(&begun))
       return start_batch(std::move(*batch), request, exchange);
@@ -163,7 +166,7 @@ bool Responder::redirect(const Request& request, std::string& output) {
 Responder::Outcome Responder::open_stream(const Route& route, const Request& request,
                                           std::string_view connection, std::string& output) {
   Outcome outcome;
-  Answer answer = run_handler({&route}, request);
+  Answer answer = run_handler(&route, request);
   if (answer.watch && shared_.streams >= shared_.limits.max_streams)
     answer =
         answer_to(Error{Errc::overloaded, "too many watches on this node; retry later or use another node"});
@@ -179,9 +182,9 @@ Responder::Outcome Responder::open_stream(const Route& route, const Request& req
 Responder::Outcome Responder::run_httplib(const Request& request, ByteBudget::Share& room,
                                           std::string_view connection, std::string& output) {
   Outcome outcome;
-  const auto answer_route = [&](const RouteMatch& match) {
-    Answer answer = run_handler(match, request);
-    outcome.need = find_room(match.route, request, answer.body.size(), room);
+  const auto answer_route = [&](const Route* route) {
+    Answer answer = run_handler(route, request);
+    outcome.need = find_room(route, request, answer.body.size(), room);
     if (outcome.need) answer.body.clear();
     // The server may have begun to stop while the handler ran.
     if (shared_.stopping) connection = kClose;
@@ -195,9 +198,9 @@ Responder::Outcome Responder::run_httplib(const Request& request, ByteBudget::Sh
   return outcome;
 }
 
-Answer Responder::run_handler(const RouteMatch& match, const Request& request) {
+Answer Responder::run_handler(const Route* route, const Request& request) {
   try {
-    return api_.answer(match, request);
+    return api_.answer(route, request);
   } catch (const std::exception&) {
     return failed_inside();
   }

@@ -55,7 +55,7 @@ class Responder {
                       std::string& output);
   Outcome run_httplib(const Request& request, ByteBudget::Share& room, std::string_view connection,
                       std::string& output);
-  Answer run_handler(const RouteMatch& match, const Request& request);
+  Answer run_handler(const Route* route, const Request& request);
   Need find_room(const Route* route, const Request& request, std::size_t bytes, ByteBudget::Share& room);
 
   Api& api_;

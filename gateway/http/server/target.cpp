@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "gateway/http/server/head.hpp"
+
 namespace dkv::http {
 
 namespace {
@@ -22,7 +24,7 @@ bool stays_in_path(char c) {
 std::size_t authority_length(std::string_view raw) {
   if (raw.starts_with('/')) return 0;
   for (std::string_view scheme : {"http://", "https://"}) {
-    if (!raw.starts_with(scheme)) continue;
+    if (!same_name(raw.substr(0, scheme.size()), scheme)) continue;
     const auto end = raw.find_first_of("/?#", scheme.size());
     return end == raw.npos ? raw.size() : end;
   }

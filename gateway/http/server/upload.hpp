@@ -45,6 +45,7 @@ class Upload {
   std::string_view head() const { return head_; }
   /// Requires is_whole() and !need().
   std::string_view body() const { return bytes_; }
+  std::string_view trailer() const { return chunks_ ? chunks_->trailer() : std::string_view(); }
   /// Once the body has been copied. The room then stands for the copy.
   void free_body() { std::string().swap(bytes_); }
 

@@ -36,7 +36,7 @@ void expect_same_response(Answer answer, bool head_only, std::string_view connec
   if (!connection.empty()) answer.headers.add("Connection", connection);
   const std::string method = head_only ? "HEAD" : "GET";
   serve_with_httplib(
-      {method, "/", "", ""}, [&](const RouteMatch&) { return std::move(answer); }, httplibs);
+      {method, "/", "", ""}, [&](const Route*) { return std::move(answer); }, httplibs);
   EXPECT_EQ(response_lines(ours), response_lines(httplibs));
 }
 

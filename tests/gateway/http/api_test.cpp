@@ -293,7 +293,7 @@ TEST_F(Api, SaysWhenAndThatCachesMustAsk) {
   ask("PUT", path, "Ada");
   for (const auto& answer : {ask("GET", path), ask("GET", path, "", "If-None-Match: *\r\n"),
                              ask("GET", "/nothing"), ask_raw("nonsense\r\n\r\n")}) {
-    EXPECT_EQ(answer.header("cache-control"), "no-cache") << answer.status;
+    EXPECT_EQ(answer.header("cache-control"), answer.status < 400 ? "no-cache, no-transform" : "no-cache") << answer.status;
     std::tm parts{};
     const std::string date = answer.header("date");
     const char* end = ::strptime(date.c_str(), "%a, %d %b %Y %H:%M:%S GMT", &parts);

@@ -87,6 +87,11 @@ TEST_F(Files, ReadersAndBrowsersExtendNothing) {
   EXPECT_FALSE(extends(1, "User-Agent: Mozilla/5.0\r\n"));
 }
 
+TEST_F(Files, AResumedDownloadExtendsNothing) {
+  EXPECT_FALSE(extends(1, "If-Match: \"7-9\"\r\n"));
+  EXPECT_FALSE(extends(1, "If-Range: \"7-9\"\r\n"));
+}
+
 TEST_F(Files, ServeOneRange) {
   const std::string tag = ask("PUT", url, "0123456789", "Content-Type: text/html\r\n").header("etag");
   const auto get = [&](const std::string& headers) { return ask("GET", url, "", headers + "\r\n"); };

@@ -407,6 +407,24 @@ TEST_F(OpenApi, EveryDescribedParameterIsTaken) {
   });
 }
 
+/// Generated clients send them.
+TEST_F(OpenApi, AllDefaultsTogetherAreTaken) {
+  for_each_operation([&](const std::string& path, const std::string& method) {
+    std::string defaults;
+    for (const Json& one : parameters(path, method)) {
+      if (one.at("in") == "query" && one.at("schema").contains("default"))
+        defaults += "&" + one.at("name").get<std::string>() + "=" + text_of(one.at("schema").at("default"));
+    }
+    if (defaults.empty()) return;
+    auto asked = question(path, method, key);
+    asked.target += separator(asked.target) + defaults;
+    EXPECT_LT(ask(asked).status, 400) << asked.target;
+    if (path != "/v1/kv" || method == "delete") return;
+    add_wait(asked, "0s");
+    EXPECT_EQ(ask(asked).status, 200) << asked.target;
+  });
+}
+
 TEST_F(OpenApi, AnErrorAndWhatIsNotReadyAreAsDescribed) {
   const Json& schemas = doc.at("components").at("schemas");
   const auto lost = ServerTest::ask("GET", "/nowhere");

@@ -264,6 +264,23 @@ TEST_F(Room, ACallIsAbandonedWhenItsClientGivesUp) {
   EXPECT_EQ(leaver.receive().status, 201) << "it had begun";
 }
 
+TEST_F(Room, AnAbandonedWriteIsNeitherForwardedNorRepeated) {
+  options.retry_time = 200s;
+  backend.overloads = 1;
+  for (const std::string& name : {key, key_of_shard("mumbai")}) {
+    backend.hold();
+    auto leaver = connect();
+    leaver.send(request("PUT", "/v1/kv/" + name + "?forward=true", "old"));
+    backend.await_held(1);
+    std::this_thread::sleep_for(150ms);
+    leaver.end_sending();
+    for (int i = 0; i < 10'000 && backend.abandoned_calls() == 0; ++i) std::this_thread::sleep_for(1ms);
+    backend.release();
+    EXPECT_GE(leaver.receive().status, 429);
+    EXPECT_FALSE(backend.records().contains(name));
+  }
+}
+
 TEST_F(Room, AWriteThatItsShardRefusesIsRepeated) {
   options.retry_time = 200s;
   backend.overloads = 3;

@@ -1,6 +1,7 @@
 // Requests that cpp-httplib routes. Its defaults and limits must not show in any answer.
 #include <gtest/gtest.h>
 
+#include "gateway/http/routes.hpp"
 #include "tests/gateway/http/fixture.hpp"
 
 namespace dkv::testing {
@@ -44,7 +45,12 @@ TEST_F(Routing, HandlersGetTheWholeTarget) {
   EXPECT_EQ(ask("DELETE", "/v1/nodes/%0A" + name).status, 200);
   EXPECT_EQ(backend.last_control.node, "\n" + name);
   EXPECT_EQ(ask("DELETE", "/v1/nodes/" + name + name).status, 200) << "beyond the library's limit";
-  EXPECT_GT(backend.last_control.node.size(), name.size());
+  EXPECT_EQ(backend.last_control.node, name + name);
+  for (std::size_t size = 185; size < 195; ++size) {  // the library sees 200 bytes of the path
+    EXPECT_EQ(ask("DELETE", "/v1/nodes/" + name.substr(0, size) + "%2F").status, 200) << size;
+    EXPECT_EQ(backend.last_control.node, name.substr(0, size) + '/');
+  }
+  EXPECT_EQ(ask("DELETE", "/v1/nodes/" + name + "%zz").status, 400);
 }
 
 TEST_F(Routing, NamesInPathsAreDecodedStrictly) {
@@ -62,9 +68,31 @@ TEST_F(Routing, PathsMatchAsTheyWereSent) {
   for (const char* path : {"/%68ealthz", "/v1%2Fstatus", "/v1/openapiXjson", "/healthz/", "//healthz"})
     EXPECT_EQ(ask("GET", path).status, 404) << path;
   EXPECT_EQ(ask("GET", "http://host/healthz").status, 200);
+  EXPECT_EQ(ask("GET", "HTTP://host/healthz").status, 200);
   EXPECT_EQ(ask("GET", "/healthz#part").status, 400);
   for (const char* method : {"BREW", "TRACE", "CONNECT", "PRI", "get"})
     EXPECT_EQ(ask(method, "/healthz").status, 405) << method;
+}
+
+TEST_F(Routing, NoWriteIgnoresAConditionOrAChecksum) {
+  for (const http::Route& route : http::routes()) {
+    const std::string path = std::string(route.path) + (route.is_prefix() ? "a" : "");
+    const bool is_short_write = path == "/set" || path == "/delete";
+    const bool is_of_key = is_short_write || path == "/v1/kv/a" || path == "/v1/files/a";
+    std::vector<std::string> headers = {"Content-MD5: 00",
+                                        "Content-Digest: sha-256=:AAAA:", "If: (<urn:lock>)",
+                                        "If-Unmodified-Since: Sun, 27 Dec 2026 09:00:00 GMT"};
+    if (!is_of_key) headers.insert(headers.end(), {"If-Match: \"1-1\"", "If-None-Match: *"});
+    for (const std::string_view method : route.methods) {
+      if ((method == "GET" || method == "HEAD") && !is_short_write) continue;
+      for (const std::string& header : headers) {
+        const Response refused = ask(std::string(method), path, "", header + "\r\n");
+        EXPECT_EQ(refused.status, 400) << method << ' ' << path << ' ' << header;
+        EXPECT_NE(refused.body.find(header.substr(0, header.find(':'))), std::string::npos) << refused.body;
+      }
+    }
+  }
+  EXPECT_EQ(backend.operations(), 0U);
 }
 
 TEST_F(Routing, MonitoringAnswersWhileScansHoldEveryWorker) {

@@ -23,8 +23,8 @@ using HttpWait = ServerTest;
 TEST_F(HttpWait, RefusesWhatCannotWaitAndNamesTheCause) {
   const std::vector<std::array<std::string_view, 4>> cases{
       {"GET", "/v1/kv/k?wait=61m", "", "at most 1h"},
-      {"GET", "/v1/kv/k?wait=30", "", "whole number"},
-      {"GET", "/v1/kv/k?wait=forever", "", "whole number"},
+      {"GET", "/v1/kv/k?wait=30", "", "must be a duration"},
+      {"GET", "/v1/kv/k?wait=forever", "", "must be a duration"},
       {"GET", "/v1/kv/k?wait=1s&read=replica", "", "read=replica"},
       {"GET", "/v1/kv/k?wait=1s", "If-Match: \"1-1\"\r\n", "If-Match"},
       {"PUT", "/v1/kv/k?wait=1s", "", "If-None-Match: *"},
