@@ -1,5 +1,6 @@
 """What one client does during a run. Each step checks its answers, or leaves that to the history."""
 
+import contextlib
 import itertools
 import json
 import random
@@ -47,11 +48,12 @@ class Worker:
         self.versions: dict[bytes, tuple[int, int]] = {}  # the last that this client saw
         self.deletable: list[bytes] = []
         self.increments = 0
+        self.has_current_nodes = False  # releases before 0.4.0 run a reordered retry again
         self.bulk_counters: list[bytes] = []  # of the last increment_many()
         self.steps: dict[Callable[[], None], int] = {
             self.contend: 12, self.insert_and_delete: 4, self.expire: 3, self.transfer: 2, self.increment_once: 2,
             self.read_own_write: 2, self.read_fixed: 2, self.touch: 1, self.scan: 1, self.count: 1,
-            self.delete_prefix: 1, self.send_bad_input: 1}
+            self.delete_prefix: 1, self.send_bad_input: 1, self.retry_reordered: 1}
         if isinstance(client, clients.CommandLine):
             self.steps.update({self.export: 2, self.copy: 1})
         if isinstance(client, Python):
@@ -129,6 +131,18 @@ class Worker:
             answer, = self.send(increment(b"live/once/%d" % self.number, 1, once=f"{self.number}-{n}"))
             self.expect(answer.value == b"%d" % n, "idempotent write", f"increment {n} returned {answer}")
             self.increments = max(self.increments, n)
+
+    def retry_reordered(self) -> None:
+        """Whatever has become of a transaction, it does not run again with its operations in another order."""
+        if not self.has_current_nodes:
+            return
+        name = self.unique()
+        keys = [b"live/reordered/%s/%d" % (name, number) for number in range(2)]
+        for order in keys, keys[::-1]:
+            with contextlib.suppress(Failed):
+                call(self.client.batch, [increment(key, 1) for key in order], True, f"reordered-{name.decode()}")
+        values = [answer.value for answer in self.send(*map(get, keys))]
+        self.expect(b"2" not in values, "idempotent write", f"a reordered retry left {values} in {keys}")
 
     def read_own_write(self) -> None:
         key = b"live/session/%d" % self.choice.randrange(8)
