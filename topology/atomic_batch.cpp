@@ -19,7 +19,7 @@ std::optional<SlotId> only_slot(const Operation& operation) {
 Error transactions_disabled(const std::string& what) {
   return {
       Errc::bad_request,
-      what + " until transactions are enabled: upgrade all nodes, then run 'distrikv enable transactions'"};
+      what + " until transactions are enabled: upgrade all nodes, then run 'distrikv enable'"};
 }
 
 std::optional<Error> why_none(std::span<const Operation> operations, bool once) {
