@@ -221,8 +221,6 @@ struct Request {
   bool with_problems = false;
   /// Of `slow`: the report is kProbeBytes of filler, which tests the network. 0.2.0 refuses it.
   bool is_probe = false;
-  /// Not on the wire: the router notes an atomic batch's home, so that its outcome can be prefetched.
-  std::optional<SlotId> home{};
   std::vector<Operation> operations;
   // Of these types; not in place, since they would only lengthen all others.
   std::shared_ptr<const Control> control;
