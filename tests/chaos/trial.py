@@ -73,6 +73,8 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
     cluster.look(timeout_s=10)
     load = Load(lambda: [cluster.hosts[node] for node in cluster.nodes() if node != cluster.taken_over], tools, seed, journal,
                 cluster.credentials)
+    for worker in load.workers:
+        worker.has_current_nodes = is_current
     if not release:
         load.start_transactions()
     backups = Backups(cluster, load, choice) if has_command("restore") else None
