@@ -132,9 +132,12 @@ void KeeperActor::handle(const TopologyChosen& message, const Address&, Effects&
   unsaved_ = true;
 }
 
-void KeeperActor::handle(const peer::NodeQuery& message, const Address& from, Effects&) {
+void KeeperActor::handle(const peer::NodeQuery& message, const Address& from, Effects& out) {
   const std::uint64_t request = message.request & ~compat::kFormatQuestions;
-  answers_.emplace_back(from, peer::NodeState{message.process, request, state_.incarnation});
+  const peer::NodeState state{message.process, request, state_.incarnation};
+  // The incarnation is on disk already, so only a keeper that cannot save waits for the turn's end.
+  if (retry_at_ == kNever) return out.send(from, state);
+  answers_.emplace_back(from, state);
 }
 
 /// By what it has accepted last.

@@ -10,7 +10,7 @@ namespace {
 
 /// What was lost on the way is asked for again.
 constexpr Duration kAskAgainInterval = 100ms;
-/// Then a new ballot: some seven times what two phases with syncs of 20 ms take.
+/// Then a new ballot: some seven times what two phases with syncs of 20 ms take. Slow keepers get longer.
 constexpr Duration kRoundTimeout = 600ms;
 /// The pause behind a failed round is random, of up to this, doubled by each failure in a row.
 constexpr Duration kLeastBackoff = 20ms;
@@ -23,6 +23,11 @@ bool introduces_keeper(const Topology& topology) {
                      [&](const Keeper& keeper) { return keeper.since == topology.version; });
 }
 
+/// Identifies one phase of a registrar's round.
+std::uint64_t phase_of(const Ballot& ballot, bool is_accepting) {
+  return 2 * ballot.counter + (is_accepting ? 1 : 0);
+}
+
 }  // namespace
 
 RegisterActor::RegisterActor(Address self, TopologyPtr file, RegisterOptions options)
@@ -31,7 +36,8 @@ RegisterActor::RegisterActor(Address self, TopologyPtr file, RegisterOptions opt
       seats_(file_),
       options_(std::move(options)),
       random_(options_.process ^ std::uint64_t{self.node.value} << 32),
-      changes_(options_.rules) {}
+      changes_(options_.rules),
+      keeper_times_(options_.rules.wait_for_slow) {}
 
 void RegisterActor::on_start(TimePoint now, Effects&) {
   started_ = next_poll_at_ = now;
@@ -80,8 +86,17 @@ void RegisterActor::handle(StatusQuery& message, const Address& from, TimePoint 
 
 TimePoint RegisterActor::round_due_at() const {
   if (round_) return kNever;
-  const TimePoint due = is_needed() ? next_round_at_ : kNever;
-  return repair_at_ == kNever ? due : std::min(due, std::max(repair_at_, next_round_at_));
+  // The random pause is too short for slow keepers: two proposers would keep interrupting each other.
+  const TimePoint allowed =
+      rival_ > known_.ballot ? std::max(next_round_at_, refused_at_ + keeper_times_.patience()) : next_round_at_;
+  return is_needed() ? allowed : std::max(repair_at_, allowed);
+}
+
+/// G6: slow keepers get more time, as long as their answers can help.
+TimePoint RegisterActor::round_ends_at() const {
+  const TimePoint ordinary = round_began_at_ + kRoundTimeout;
+  const TimePoint extended = phase_began_at_ + keeper_times_.patience();
+  return extended <= ordinary || known_.ballot > round_->ballot() || round_->silent().empty() ? ordinary : extended;
 }
 
 void RegisterActor::begin_round(TimePoint now, Effects& out) {
@@ -89,8 +104,20 @@ void RegisterActor::begin_round(TimePoint now, Effects& out) {
   repair_at_ = kNever;
   const Ballot ballot{++highest_counter_, self_.node, options_.rules.fresh_ballots ? options_.process : 0};
   round_.emplace(ballot, known_, *seats_, given_up_, options_.rules);
-  round_ends_at_ = now + kRoundTimeout;
+  round_began_at_ = now;
+  rival_ = {};
+  begin_phase(now, out);
+}
+
+void RegisterActor::begin_phase(TimePoint now, Effects& out) {
+  phase_began_at_ = now;
+  keeper_times_.on_asked(phase_of(round_->ballot(), round_->accepting()), now);
   ask_again(now, out);
+}
+
+/// G6: the time that slow keepers need for their promises does not count.
+void RegisterActor::expire_changes(TimePoint now, Effects& out) {
+  settle(changes_.expire(now - keeper_times_.patience()), out);
 }
 
 void RegisterActor::ask_again(TimePoint now, Effects& out) {
@@ -118,6 +145,7 @@ void RegisterActor::ask_casting_voter(Effects& out) {
 
 void RegisterActor::handle(peer::RegisterPromise& message, const Address& from, TimePoint now, Effects& out) {
   heard(from.node, message.keeper, now);
+  keeper_times_.on_answer(from.node, phase_of(message.ballot, false), now);
   if (!round_) return;
   if (auto taken = round_->take(from.node, message); !taken) {
     return out.log(LogLevel::error, "register: the keeper of node " + std::to_string(from.node.value) +
@@ -129,6 +157,7 @@ void RegisterActor::handle(peer::RegisterPromise& message, const Address& from, 
 void RegisterActor::handle(peer::RegisterAccepted& message, const Address& from, TimePoint now,
                            Effects& out) {
   heard(from.node, message.keeper, now);
+  keeper_times_.on_answer(from.node, phase_of(message.ballot, true), now);
   if (!round_) return;
   round_->take(from.node, message);
   round_->is_chosen() ? finish_round(out) : ask_casting_voter(out);
@@ -136,7 +165,12 @@ void RegisterActor::handle(peer::RegisterAccepted& message, const Address& from,
 
 void RegisterActor::handle(peer::RegisterNack& message, const Address& from, TimePoint now, Effects& out) {
   highest_counter_ = std::max(highest_counter_, message.promised.counter);
+  keeper_times_.on_refusal(from.node, phase_of(message.ballot, false), now);
   if (!round_) return;
+  if (message.ballot == round_->ballot() && message.promised.node != self_.node) {
+    rival_ = std::max(rival_, message.promised);
+    refused_at_ = now;
+  }
   round_->take(from.node, message);
   if (round_->is_lost()) give_up_round(now, out);
 }
@@ -144,19 +178,19 @@ void RegisterActor::handle(peer::RegisterNack& message, const Address& from, Tim
 void RegisterActor::propose(TimePoint now, Effects& out) {
   if (round_->may_finish()) {
     round_->finish();
-    return ask_again(now, out);
+    return begin_phase(now, out);
   }
   if (!round_->may_propose()) {
     round_->propose(std::make_shared<const Topology>(begun_anew(out)), true);
-    return ask_again(now, out);
+    return begin_phase(now, out);
   }
   const TopologyPtr from = round_->newest();
   if (overrules(*from, now)) return give_up_round(now, out);
-  settle(changes_.expire(now), out);
+  expire_changes(now, out);
   // Round::may_finish() needs a change of keepers to follow a chosen topology, with nothing on top of it.
   if (!is_known(*from) && (introduces_keeper(*from) || changes_.changes_keepers())) {
     round_->propose(from);
-    return ask_again(now, out);
+    return begin_phase(now, out);
   }
   auto next = std::make_shared<Topology>(successor_of(*from, random_.next() | 1));
   PendingChanges::Settled refused;
@@ -165,7 +199,7 @@ void RegisterActor::propose(TimePoint now, Effects& out) {
   settle(std::move(refused), out);
   // Nothing to change: what is there is proposed again, which settles what an earlier ballot left open.
   round_->propose(admitted || changed ? TopologyPtr(std::move(next)) : from);
-  ask_again(now, out);
+  begin_phase(now, out);
 }
 
 /// Keepers that have promised from a folder that is not the one named are given its place: the others, a
@@ -189,6 +223,7 @@ bool RegisterActor::admit(Topology& next, const Topology& from, Effects& out) co
 void RegisterActor::finish_round(Effects& out) {
   const Round round = std::move(*round_);
   round_.reset();
+  keeper_times_.on_success();
   failures_ = 0;
   unclear_polls_ = 0;
   seeks_all_ = false;
@@ -232,7 +267,7 @@ void RegisterActor::give_up_round(TimePoint now, Effects& out) {
 }
 
 void RegisterActor::tend_round(TimePoint now, Effects& out) {
-  if (round_ && now >= round_ends_at_) give_up_round(now, out);
+  if (round_ && now >= round_ends_at()) give_up_round(now, out);
   if (round_ && now >= ask_again_at_) ask_again(now, out);
   if (now >= round_due_at()) begin_round(now, out);
 }
@@ -242,7 +277,7 @@ void RegisterActor::tend_round(TimePoint now, Effects& out) {
 void RegisterActor::on_turn_end(TimePoint now, Effects& out) {
   if (now >= gives_up_at_) give_up_silent(out);
   if (now >= may_rebuild_until_.value_or(kNever)) may_rebuild_until_.reset();
-  settle(changes_.expire(now), out);
+  expire_changes(now, out);
   tend_round(now, out);
   if (now >= next_poll_at_) {
     judge_poll(now, out);
@@ -252,7 +287,7 @@ void RegisterActor::on_turn_end(TimePoint now, Effects& out) {
 }
 
 TimePoint RegisterActor::wake_at() const {
-  const TimePoint round = round_ ? std::min(round_ends_at_, ask_again_at_) : round_due_at();
+  const TimePoint round = round_ ? std::min(round_ends_at(), ask_again_at_) : round_due_at();
   return std::min({round, next_poll_at_, gives_up_at_});
 }
 

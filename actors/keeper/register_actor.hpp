@@ -19,6 +19,7 @@
 #include <set>
 #include <vector>
 
+#include "actors/keeper/answer_times.hpp"
 #include "actors/keeper/pending_changes.hpp"
 #include "actors/keeper/poll.hpp"
 #include "actors/keeper/round.hpp"
@@ -76,7 +77,10 @@ class RegisterActor final : public Actor {
   // Rounds.
   bool is_needed() const { return !ready_ || !changes_.empty() || !reads_.empty(); }
   TimePoint round_due_at() const;
+  TimePoint round_ends_at() const;
   void begin_round(TimePoint now, Effects& out);
+  void begin_phase(TimePoint now, Effects& out);
+  void expire_changes(TimePoint now, Effects& out);
   void ask_again(TimePoint now, Effects& out);
   void ask_casting_voter(Effects& out);
   bool is_known(const Topology& topology) const {
@@ -101,6 +105,7 @@ class RegisterActor final : public Actor {
   void judge_poll(TimePoint now, Effects& out);
   void want_repair(TimePoint now);
   void heard(NodeId keeper, const peer::KeeperIdentity& identity, TimePoint now);
+  Duration longest_silence(NodeId keeper) const;
   bool reaches(NodeId keeper, TimePoint now) const;
   void watch_reach(TimePoint now, Effects& out);
 
@@ -164,7 +169,11 @@ class RegisterActor final : public Actor {
   std::uint64_t rounds_begun_ = 0;
   std::uint64_t highest_counter_ = 0;  // of any ballot seen
   unsigned failures_ = 0;              // of rounds, in a row
-  TimePoint round_ends_at_ = kNever;
+  AnswerTimes keeper_times_;           // of each phase
+  TimePoint round_began_at_{};
+  TimePoint phase_began_at_{};
+  Ballot rival_;  // for which a keeper has refused the latest round
+  TimePoint refused_at_{};
   TimePoint ask_again_at_ = kNever;
   TimePoint next_round_at_{};
   TimePoint repair_at_ = kNever;  // a round that nobody asked for: something is half done, or a keeper is new

@@ -104,7 +104,9 @@ Result<TopologyPtr> RegisterActor::read(const Ballot& ballot, const std::string&
 
 void RegisterActor::begin_poll(TimePoint now, Effects& out) {
   next_poll_at_ = now + (ready_ ? kPollInterval - random_.up_to(kPollInterval / 10) : kFirstPollInterval);
-  poll_ = Poll(poll_.request() + 1, known_);
+  // G6: a poll is repeated until a majority has answered it, so that late answers count.
+  const bool is_open = poll_.request() != 0 && poll_.answers() < majority() && options_.rules.wait_for_slow;
+  if (!is_open) poll_ = Poll(poll_.request() + 1, known_);
   for (const Keeper& keeper : seats_->keepers) {
     out.send(keeper_at(keeper.node),
              peer::RegisterPoll{options_.process, poll_.request(), poll_.known().ballot});
@@ -215,10 +217,15 @@ void RegisterActor::heard(NodeId keeper, const peer::KeeperIdentity& identity, T
   heard_[keeper] = {now, identity};
 }
 
+/// A slow keeper answers nothing while it syncs for this node's rounds.
+Duration RegisterActor::longest_silence(NodeId keeper) const {
+  return is_needed() ? std::max(kIsolatedAfter, keeper_times_.patience({keeper})) : kIsolatedAfter;
+}
+
 /// One that has another folder now does not count until it is admitted.
 bool RegisterActor::reaches(NodeId keeper, TimePoint now) const {
   const auto heard = heard_.find(keeper);
-  if (heard == heard_.end() || now - heard->second.at >= kIsolatedAfter) return false;
+  if (heard == heard_.end() || now - heard->second.at >= longest_silence(keeper)) return false;
   if (!known_.topology) return !contains(lost_majority(now), keeper);
   return counts(*known_.topology, keeper, heard->second.identity, options_.rules);
 }

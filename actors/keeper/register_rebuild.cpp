@@ -98,7 +98,7 @@ bool RegisterActor::needs_operator() const {
 std::vector<NodeId> RegisterActor::lost_majority(TimePoint now) const {
   std::map<NodeId, peer::KeeperIdentity> folders;
   for (const auto& [node, heard] : heard_) {
-    if (now - heard.at < kIsolatedAfter) folders[node] = heard.identity;
+    if (now - heard.at < longest_silence(node)) folders[node] = heard.identity;
   }
   return replaced_majority(remembered(), folders);
 }
@@ -157,7 +157,7 @@ void RegisterActor::handle(BeginRegisterAnew&, const Address&, TimePoint now, Ef
           "register: rebuilding without the unreachable nodes, as requested by an operator");
   answered_.clear();
   may_rebuild_until_ = now + kRebuildsWithin;
-  gives_up_at_ = now + kAnswersWithin;
+  gives_up_at_ = now + kAnswersWithin + keeper_times_.patience();
   for (const NodeInfo& node : seats_->nodes)
     out.send(keeper_at(node.id), peer::RegisterRecall{options_.process, known_.ballot});
 }

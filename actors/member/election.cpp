@@ -91,7 +91,8 @@ void Election::propose_to_lead(Proposal::Kind kind, Position head, TimePoint now
   }
   if (proposed_.is_forced) next.writes_alone = true;  // G1
   set_folder(next, self, view_.incarnation);
-  propose_epoch(kind, std::move(next), head, out);
+  propose_epoch(kind, std::move(next), head, proposed_.is_forced ? now + kVoluntaryChangeLifetime : kNever,
+                out);
   if (proposer_.is_taking_over()) last_takeover_ = proposer_.pending()->id;
 }
 
@@ -102,18 +103,19 @@ void Election::contest(const std::string& reason, Position head, Effects& out) {
   ShardInfo next = *view_.shard;
   next.in_sync.clear();
   next.folders.clear();
-  propose_epoch(Proposal::Kind::contest, std::move(next), head, out);
+  propose_epoch(Proposal::Kind::contest, std::move(next), head, kNever, out);
 }
 
 /// The new epoch must exceed those in all logs, even if the register has lost its state.
-void Election::propose_epoch(Proposal::Kind kind, ShardInfo next, Position head, Effects& out) {
+void Election::propose_epoch(Proposal::Kind kind, ShardInfo next, Position head, TimePoint expires,
+                             Effects& out) {
   const Epoch newest = std::max(head.epoch, surveyor_.newest_epoch());
   const bool is_forgotten = newest != Epoch{} && view_.shard->epoch == Epoch{};
   TopologyChange change;
   change.least_version = newest.value + (is_forgotten ? kForgottenEpochs : 1);
   if ((kind == Proposal::Kind::force || kind == Proposal::Kind::contest) && view_.rules.new_era)  // R29
     change.least_version = std::max(change.least_version, next_era(std::max(newest, next.epoch)).value);
-  proposer_.propose(kind, view_.self.node, std::move(next), out, std::move(change));
+  proposer_.propose(kind, view_.self.node, std::move(next), out, std::move(change), false, expires);
 }
 
 void Election::on_settled(const ChangeSettled& settled, TimePoint now) {
@@ -164,7 +166,8 @@ void Election::report_forced(ChangeOutcome outcome, const ReplicaActor& replica,
   if (outcome != ChangeOutcome::chosen) {
     return forced_by_.reply(
         Errc::unavailable,
-        "promotion rejected because the shard changed concurrently; check distrikv status before retrying",
+        "promotion rejected because the shard changed concurrently, or the keepers did not answer; check "
+        "distrikv status before retrying",
         out);
   }
   const Position head = replica.head();

@@ -70,7 +70,7 @@ class Election {
   std::optional<Mandate> campaign(const ReplicaActor& replica, TimePoint now, Effects& out);
   void propose_to_lead(Proposal::Kind kind, Position head, TimePoint now, Effects& out);
   void contest(const std::string& reason, Position head, Effects& out);
-  void propose_epoch(Proposal::Kind kind, ShardInfo next, Position head, Effects& out);
+  void propose_epoch(Proposal::Kind kind, ShardInfo next, Position head, TimePoint expires, Effects& out);
   TimePoint may_serve_at(TimePoint now) const;
   Mandate mandate(TimePoint now) const { return {won_.epoch, may_serve_at(now), won_.restarts_empty}; }
 

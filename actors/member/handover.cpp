@@ -17,6 +17,8 @@ void Handover::request(const Requester& requester, NodeId to, const InSyncSet& i
     return requester.reply(Errc::ok, "this node is already the shard's primary", out);
   const auto refuse = [&](const char* reason) { requester.reply(Errc::unavailable, reason, out); };
   if (attempt_) return refuse("a handover is already in progress");
+  if (lacks_keepers())
+    return refuse("the primary cannot reach a majority of the keepers, so it keeps the shard");
   if (to == NodeId{}) {
     const auto best = in_sync.best_successor(now);
     if (!best) return refuse("the shard has no reachable in-sync replica to take over, or only damaged ones");
@@ -29,6 +31,7 @@ void Handover::request(const Requester& requester, NodeId to, const InSyncSet& i
 }
 
 void Handover::tick(const InSyncSet& in_sync, TimePoint now, Effects& out) {
+  if (!attempt_ && view_.isolated) return;
   if (!attempt_) stop_.is_active() ? start_for_stop(in_sync, now) : start_for_removal(in_sync, now);
   if (!attempt_ && !stop_.is_active() && view_.health->is_damaged()) start_for_damage(in_sync, now);
   if (!attempt_ && !stop_.is_active()) start_for_sickness(in_sync, now, out);
@@ -38,6 +41,7 @@ void Handover::tick(const InSyncSet& in_sync, TimePoint now, Effects& out) {
   const auto abandon = [&](const char* reason) {
     finish(Errc::unavailable, view_.node_name(to) + reason, out);
   };
+  if (lacks_keepers()) return abandon(" cannot take over without the keepers; the primary is unchanged");
   if (!view_.is_in_sync(to)) return abandon(" is no longer in sync; the primary is unchanged");
   if (in_sync.is_stopping(to)) return abandon(" is stopping; the primary is unchanged");
   if (in_sync.is_damaged(to, now)) return abandon(" is damaged; the primary is unchanged");
@@ -48,7 +52,7 @@ void Handover::tick(const InSyncSet& in_sync, TimePoint now, Effects& out) {
 
 void Handover::start_for_stop(const InSyncSet& in_sync, TimePoint now) {
   const TimePoint deadline = stop_.handover_deadline();
-  if (view_.isolated || now >= deadline || !in_sync.is_serving(now)) return;
+  if (now >= deadline || !in_sync.is_serving(now)) return;
   if (const auto to = stop_.live_successor(in_sync, now))
     attempt_ = Attempt{std::nullopt, *to, deadline, *to != lender_};
 }
@@ -69,7 +73,7 @@ void Handover::start_for_removal(const InSyncSet& in_sync, TimePoint now) {
 }
 
 void Handover::start_for_damage(const InSyncSet& in_sync, TimePoint now) {
-  if (now < damage_retry_at_ || view_.isolated || proposer_.pending()) return;
+  if (now < damage_retry_at_ || proposer_.pending()) return;
   const auto to = in_sync.best_successor(now);
   if (!to || !in_sync.knows_replicas(now) || !in_sync.is_serving(now)) return;
   damage_retry_at_ = now + 2 * kDrainTimeout;
@@ -77,7 +81,7 @@ void Handover::start_for_damage(const InSyncSet& in_sync, TimePoint now) {
 }
 
 void Handover::start_for_sickness(const InSyncSet& in_sync, TimePoint now, Effects& out) {
-  if (now < sickness_retry_at_ || view_.isolated || proposer_.pending()) return;
+  if (now < sickness_retry_at_ || proposer_.pending()) return;
   const auto refuge = in_sync.policy().refuge(now);
   if (!refuge || !in_sync.is_serving(now)) return;
   const std::string reason = refuge->reason;
@@ -88,7 +92,7 @@ void Handover::start_for_sickness(const InSyncSet& in_sync, TimePoint now, Effec
 
 void Handover::start_for_return(const InSyncSet& in_sync, TimePoint now) {
   if (lender_ == NodeId{} || return_attempts_ >= kMaxReturnAttempts || now < return_retry_at_) return;
-  if (view_.isolated || proposer_.pending() || contains(view_.topology->leaving, lender_)) return;
+  if (proposer_.pending() || contains(view_.topology->leaving, lender_)) return;
   if (!in_sync.can_succeed(lender_, now) || !in_sync.is_serving(now)) return;
   if (!in_sync.policy().allows_return(lender_, now)) return;
   ++return_attempts_;
@@ -122,7 +126,9 @@ void Handover::propose(const InSyncSet& in_sync, TimePoint now, Effects& out) {
   if (attempt_->leaves && in_sync.policy().reason_to_leave(view_.self.node, now) != nullptr)
     next.in_sync.pop_back();
   stop_.on_handover_proposed();
-  proposer_.propose(Proposal::Kind::hand_over, attempt_->to, std::move(next), out, {}, attempt_->lends);
+  const TimePoint expires = view_.rules.handover_expires ? now + kVoluntaryChangeLifetime : kNever;
+  proposer_.propose(Proposal::Kind::hand_over, attempt_->to, std::move(next), out, {}, attempt_->lends,
+                    expires);
 }
 
 /// The topology decides, not the proposal's outcome: the successor may already have begun another epoch.

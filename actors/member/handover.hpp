@@ -44,6 +44,7 @@ class Handover {
   };
 
   bool is_draining() const { return attempt_ && !proposer_.is_pending(Proposal::Kind::hand_over); }
+  bool lacks_keepers() const { return view_.isolated && view_.rules.needs_keepers; }
   void start_for_stop(const InSyncSet& in_sync, TimePoint now);
   void start_for_removal(const InSyncSet& in_sync, TimePoint now);
   void start_for_damage(const InSyncSet& in_sync, TimePoint now);

@@ -151,6 +151,14 @@ TimePoint InSyncSet::lease_ends_at(TimePoint now) const {
 
 bool InSyncSet::is_serving(TimePoint now) const { return now < lease_ends_at(now) && primary_.moves(now); }
 
+bool InSyncSet::awaits_slow_disk(TimePoint now) const {
+  if (now >= lease_ends_at(now)) return false;
+  if (primary_.waits_for_own_log()) return policy_.is_worth_waiting_for(view_.self.node, now);
+  return std::ranges::any_of(counted_, [&](NodeId node) {
+    return primary_.waits_for(node) && policy_.is_worth_waiting_for(node, now);
+  });
+}
+
 bool InSyncSet::is_stopping(NodeId node) const {
   const auto found = replicas_.find(node);
   return found != replicas_.end() && found->second.is_stopping;

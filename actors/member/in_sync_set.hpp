@@ -42,6 +42,8 @@ class InSyncSet {
   TimePoint lease_ends_at(TimePoint now) const;
   /// The primary has a lease, and its writes are committing.
   bool is_serving(TimePoint now) const;
+  /// G6: the primary has a lease, and the next commit waits for a disk that is slow but works.
+  bool awaits_slow_disk(TimePoint now) const;
   TimePoint grant_ends_at(NodeId node) const { return lease_.until(node); }
   /// Commits have waited for `node` for so long that it must be dropped.
   bool blocks_commits(NodeId node, TimePoint now) const;

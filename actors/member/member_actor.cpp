@@ -69,6 +69,8 @@ void MemberActor::on_turn_end(TimePoint now, Effects& out) {
   if (view_.shard != nullptr) tick_repair(now, out);
   if (role() == nullptr) return;
   if (is_leading() && term_.is_deposed()) step_down(now, out);
+  if (replica_) condition_.time_sync(replica_->log().durable().seq, replica_->head().seq, now);
+  if (primary_) condition_.time_sync(primary_->durable(), primary_->published().seq, now);
   condition_.tick(copy(), replica_.get(), now);
   view_.has_sick_disk = condition_.is_sick();
   if (replica_ && !repair_.is_released()) {
@@ -108,7 +110,7 @@ void MemberActor::become_primary(const Election::Mandate& mandate, TimePoint now
 void MemberActor::tick_primary(TimePoint now, Effects& out) {
   in_sync_->policy().tick(now, out);
   if (primary_->has_failed()) return;  // R18: without heartbeats, a replica takes over
-  if (in_sync_->is_serving(now)) term_.note_progress(now);
+  if (in_sync_->is_serving(now) || in_sync_->awaits_slow_disk(now)) term_.note_progress(now);
   term_.set_quiet(in_sync_->policy().is_quiet(), now);
   term_.tick(now, out);
   // A stopping primary must not become the only copy that can lead.
@@ -184,6 +186,7 @@ bool MemberActor::handle(ChangeSettled& message, const Address&, TimePoint now, 
   if (message.outcome == ChangeOutcome::refused)
     view_.log(LogLevel::error, "topology change rejected: " + message.error.message, out);
   if (message.topology) learn(message.topology, now, out);
+  if (kind == Kind::hand_over || (kind == Kind::drop && message.outcome == ChangeOutcome::chosen)) term_.resume(now);
   if (kind == Kind::hand_over) {
     term_.note_progress(now);  // the pause was deliberate
     handover_.on_settled(now, out);
@@ -231,7 +234,7 @@ bool MemberActor::handle(peer::Heartbeat& message, const Address& from, TimePoin
   }
   if (!replica_ || ignores_primary() || !grantor_.accept(message, from, now)) return true;
   election_.restart_timer(now);
-  const bool is_stalled = !replica_->makes_progress(now) && view_.rules.quiet;  // R18
+  const bool is_stalled = condition_.is_stalled(*replica_, now) && view_.rules.quiet;  // R18
   repair_.on_heartbeat(from, now, out);
   condition_.report(from, out);
   if (repair_.is_leaving()) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/patience.hpp"
 #include "actors/replica/replica_actor.hpp"
 
 namespace dkv {
@@ -23,7 +24,8 @@ bool has_little_room(const ShardCopy& copy) {
 
 void OwnCondition::tick(ShardCopy& copy, const ReplicaActor* replica, TimePoint now) {
   if (!view_.avoids_sick_nodes()) return;
-  if (replica != nullptr && waits_for_disk(*replica, now)) busy_until_ = now + kBusyMemory;
+  if (replica != nullptr && (now - awaited_since_ >= kBusySync || !replica->log().has_room()))
+    busy_until_ = now + kBusyMemory;
   full_from_ = copy.room().is_tight() ? std::min(full_from_, now + kLastingShortage) : kNever;
   const std::uint64_t moves = backoff_.moves(now);
   condition_ = {.is_busy = replica != nullptr &&
@@ -35,13 +37,20 @@ void OwnCondition::tick(ShardCopy& copy, const ReplicaActor* replica, TimePoint 
                 .moves = moves};
 }
 
-bool OwnCondition::waits_for_disk(const ReplicaActor& replica, TimePoint now) {
-  const ReplicaLog& log = replica.log();
-  if (log.durable() >= std::min(awaited_, log.head())) {
-    awaited_ = log.head();
-    awaited_since_ = now;
-  }
-  return now - awaited_since_ >= kBusySync || !log.has_room();
+void OwnCondition::time_sync(Seq durable, Seq head, TimePoint now) {
+  if (durable < std::min(awaited_, head)) return;
+  if (is_syncing_ && durable >= awaited_) sync_time_ = now - awaited_since_;
+  is_syncing_ = durable < head;
+  awaited_ = head;
+  awaited_since_ = now;
+}
+
+Duration OwnCondition::patience() const {
+  return view_.avoids_sick_nodes() && view_.rules.wait_for_slow ? patience_for(sync_time_) : Duration{};
+}
+
+bool OwnCondition::is_stalled(const ReplicaActor& replica, TimePoint now) const {
+  return !replica.makes_progress(now - patience());
 }
 
 void OwnCondition::report(const Address& primary, Effects& out) const {

@@ -13,21 +13,29 @@ class OwnCondition {
  public:
   OwnCondition(const ShardView& view, const MoveBackoff& backoff) : view_(view), backoff_(backoff) {}
 
+  /// Call in each turn, before tick(), with the ends of the synced and of the whole log.
+  void time_sync(Seq durable, Seq head, TimePoint now);
   /// Call in each turn. `replica` is null on a primary.
   void tick(ShardCopy& copy, const ReplicaActor* replica, TimePoint now);
   const peer::CopyCondition& get() const { return condition_; }
   bool is_sick() const { return condition_.is_busy || condition_.is_slow || condition_.is_full; }
+  /// G6: the disk is slow, and the running sync is not late by that standard.
+  bool is_syncing_slowly(TimePoint now) const { return is_syncing_ && now < awaited_since_ + patience(); }
+  /// R18: the replica must grant no lease.
+  bool is_stalled(const ReplicaActor& replica, TimePoint now) const;
   /// Sends nothing if there is nothing to report.
   void report(const Address& primary, Effects& out) const;
 
  private:
-  bool waits_for_disk(const ReplicaActor& replica, TimePoint now);
+  Duration patience() const;
 
   const ShardView& view_;
   const MoveBackoff& backoff_;
   peer::CopyCondition condition_;
-  Position awaited_;
+  Seq awaited_;
   TimePoint awaited_since_{};
+  bool is_syncing_ = false;
+  Duration sync_time_{};  // of the last one
   TimePoint busy_until_{};
   TimePoint full_from_ = kNever;
 };

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/patience.hpp"
 #include "actors/primary/primary_actor.hpp"
 #include "actors/primary/store_time.hpp"
 
@@ -37,6 +38,7 @@ void Pace::tick(bool is_fair, TimePoint now) {
     if (!copy.sent_at && copy.awaited < primary_.published().seq) {
       copy.awaited = primary_.published().seq;
       copy.sent_at = awake_;
+      copy.began_at = now;
     }
     if (copy.sent_at) copy.synced >= copy.awaited ? finish_sample(copy, now) : await_sample(copy, now);
   }
@@ -79,6 +81,7 @@ void Pace::finish_sample(Copy& copy, TimePoint now) {
     is_slow ? verdicts.note_slow(copy.node, lag, now) : verdicts.note_fast(copy.node);
   }
   copy.is_stalled = false;
+  copy.patience = patience_for(now - copy.began_at);
   copy.sent_at = copy.passed_at = std::nullopt;
 }
 
@@ -116,6 +119,11 @@ bool Pace::is_delayed(NodeId node, TimePoint now) const {
   const Copy* copy = find(node);
   return copy != nullptr &&
          (now < copy->delayed_until || awake_ - copy->sent_at.value_or(awake_) >= kDelayedSample);
+}
+
+bool Pace::is_syncing_slowly(NodeId node, TimePoint now) const {
+  const Copy* copy = find(node);
+  return copy != nullptr && copy->sent_at && now < copy->began_at + copy->patience;
 }
 
 const Pace::Copy* Pace::find(NodeId node) const {

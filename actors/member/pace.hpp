@@ -29,9 +29,11 @@ class Pace {
   bool lags(NodeId node) const;
   /// Events take the copy a long time, whatever the others need.
   bool is_delayed(NodeId node, TimePoint now) const;
+  /// G6: the copy is slow, and the event that it is syncing is not late by that standard.
+  bool is_syncing_slowly(NodeId node, TimePoint now) const;
 
  private:
-  /// Has one sample under way at a time. Its times are readings of `awake_`.
+  /// Has one sample under way at a time. Its durations are readings of `awake_`.
   struct Copy {
     NodeId node;
     Seq synced{};
@@ -43,6 +45,8 @@ class Pace {
     bool was_slow = false;
     bool is_slow_again = false;  // in this turn
     TimePoint delayed_until{};
+    TimePoint began_at{};  // this sample
+    Duration patience{};   // for this sample, by the clock
   };
 
   void follow_members();

@@ -7,7 +7,7 @@
 namespace dkv {
 
 void Proposer::propose(Proposal::Kind kind, NodeId node, ShardInfo next, Effects& out, TopologyChange change,
-                       bool lends) {
+                       bool lends, TimePoint expires) {
   // The id must differ from those of other processes and other shards.
   const std::uint64_t number = ++proposals_ << 16 ^ std::uint64_t{view_.self.shard.value} << 48;
   change.id = SplitMix64(view_.process ^ number).next() | 1;
@@ -18,7 +18,7 @@ void Proposer::propose(Proposal::Kind kind, NodeId node, ShardInfo next, Effects
   const bool cuts_history = kind == Proposal::Kind::force || kind == Proposal::Kind::contest ||
                             (view_.health->is_salvaged() && view_.rules.keep_after_salvage);
   change.shards.push_back({view_.shard->change, std::move(next), begins_epoch, cuts_history});
-  out.send({view_.self.node, Role::registrar, {}}, ProposeChange{std::move(change)});
+  out.send({view_.self.node, Role::registrar, {}}, ProposeChange{std::move(change), expires});
 }
 
 std::optional<Proposal> Proposer::settle(std::uint64_t id) {

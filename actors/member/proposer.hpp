@@ -33,14 +33,18 @@ struct Proposal {
 /// ids. Older releases make odd ones, and compare ids only for equality.
 constexpr bool is_loan(std::uint64_t change) { return change != 0 && change % 2 == 0; }
 
+/// C5: how long a handover or a forced promotion waits for the keepers' promises. Both stop a shard that may
+/// be healthy.
+inline constexpr Duration kVoluntaryChangeLifetime = 2s;
+
 class Proposer {
  public:
   explicit Proposer(const ShardView& view) : view_(view) {}
 
   /// Proposes `next` as the successor of the shard state in the view, atomically with the edits already in
-  /// `change`. `lends`: see is_loan(). Requires that nothing is pending.
+  /// `change`. `lends`: see is_loan(). `expires`: see ProposeChange. Requires that nothing is pending.
   void propose(Proposal::Kind kind, NodeId node, ShardInfo next, Effects& out, TopologyChange change = {},
-               bool lends = false);
+               bool lends = false, TimePoint expires = kNever);
   /// Clears and returns the pending proposal if it has this id.
   std::optional<Proposal> settle(std::uint64_t id);
 

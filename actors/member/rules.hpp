@@ -28,8 +28,12 @@ struct MemberRules {
   SafetyRule probation{};         // G3: it returns after it has kept pace
   SafetyRule excuse_pauses{};     // G3: a pause of the primary does not count against it
   SafetyRule probation_ends{};    // G3: rare hiccups do not keep it out for ever
+  SafetyRule admit_with_room{};   // G3: a replica with little free space stays out while two others have more
   SafetyRule leave_sick_disk{};   // G4: a primary with a sick disk gives way
   SafetyRule back_off{};          // G5: a constant fault moves a shard at most twice in ten minutes
+  SafetyRule wait_for_slow{};     // G6: a copy that writes need gets as long as its syncs are measured to take
+  SafetyRule needs_keepers{};     // C5: an isolated primary starts no handover
+  SafetyRule handover_expires{};  // C5: a handover that no keeper was asked to accept expires
   SafetyRule live_heir{};        // a stopping primary hands over only to a replica that has answered since
   SafetyRule sound_heir{};       // D1: no handover to a replica that reports damage
   SafetyRule scrub_first{};      // D2: a copy is rebuilt only from a primary that has just passed a scrub

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "actors/member/in_sync_set.hpp"
+#include "topology/min_in_sync.hpp"
 
 namespace dkv {
 
@@ -87,9 +88,8 @@ bool SickPolicy::is_sound(NodeId node, bool needs_room, TimePoint now) const {
 }
 
 /// Enough other copies are in sync and sound, and `node` is not the only one outside their zone.
-bool SickPolicy::may_spare(NodeId node, TimePoint now) const {
+bool SickPolicy::may_spare(NodeId node, bool needs_room, TimePoint now) const {
   if (!view_.rules.keep_two) return true;
-  const bool needs_room = condition_of(node, now).is_full;
   unsigned others = 0;
   const std::string* zone = nullptr;  // of the first other copy
   bool is_one_zone = true;
@@ -107,16 +107,34 @@ bool SickPolicy::may_spare(NodeId node, TimePoint now) const {
 
 const char* SickPolicy::reason_to_leave(NodeId node, TimePoint now) const {
   const char* sickness = sickness_of(node, now);
-  return sickness != nullptr && now >= term_.began_at() + view_.timing.lease && may_spare(node, now)
+  return sickness != nullptr && now >= term_.began_at() + view_.timing.lease &&
+                 may_spare(node, condition_of(node, now).is_full, now)
              ? sickness
              : nullptr;
 }
 
 bool SickPolicy::holds_back(NodeId node, TimePoint now) const {
   if (!view_.avoids_sick_nodes() || !view_.rules.probation) return false;
+  const peer::CopyCondition condition = condition_of(node, now);
+  // A restart or a checkpoint frees a little space on a full disk, and the next writes would fill it again.
+  if (condition.is_low && view_.rules.admit_with_room && may_spare(node, true, now)) return true;
   const auto found = replicas_.find(node);
   const bool is_on_probation = found != replicas_.end() && found->second.probation.holds_back(now);
-  return (is_on_probation || sickness_of(node, now) != nullptr) && may_spare(node, now);
+  return (is_on_probation || sickness_of(node, now) != nullptr) && may_spare(node, condition.is_full, now);
+}
+
+/// The replica waits for its disk, and the faster copies are too few to acknowledge a write.
+bool SickPolicy::is_slow_but_needed(NodeId node, TimePoint now) const {
+  if (!view_.avoids_sick_nodes() || !condition_of(node, now).is_busy) return false;
+  const auto faster = std::ranges::count_if(view_.shard->in_sync, [&](NodeId other) {
+    return !condition_of(other, now).is_busy && now < in_sync_.grant_ends_at(other);
+  });
+  return 1 + static_cast<std::size_t>(faster) < copies_for_write(*view_.topology, *view_.shard);
+}
+
+bool SickPolicy::is_worth_waiting_for(NodeId node, TimePoint now) const {
+  if (node == view_.self.node) return own_.is_syncing_slowly(now);
+  return view_.rules.wait_for_slow && pace_.is_syncing_slowly(node, now) && is_slow_but_needed(node, now);
 }
 
 void SickPolicy::explain(TimePoint now, std::string& problem) const {
@@ -125,10 +143,18 @@ void SickPolicy::explain(TimePoint now, std::string& problem) const {
         now - replica.heard_at >= view_.timing.lease || !holds_back(node, now))
       continue;
     problem += (problem.empty() ? "node " : "; node ") + view_.node_name(node);
-    problem += condition_of(node, now).is_full
-                   ? " has a full disk, so writes do not wait for it. Free some space there"
+    const peer::CopyCondition condition = condition_of(node, now);
+    problem += condition.is_full ? " has a full disk, so writes do not wait for it. Free some space there"
+               : condition.is_low
+                   ? " has a nearly full disk, so writes do not wait for it. Free some space there"
                    : " has been slow or silent, so writes do not wait for it until it keeps pace. If this "
                      "lasts, check its disk and its network";
+  }
+  if (view_.shard->in_sync.size() == view_.shard->replicas.size()) return;
+  for (const NodeId node : view_.shard->in_sync) {
+    if (!is_slow_but_needed(node, now)) continue;
+    problem += (problem.empty() ? "node " : "; node ") + view_.node_name(node);
+    problem += " has a slow disk, and writes wait for it until a faster copy is in sync";
   }
 }
 

@@ -1,4 +1,4 @@
-// G2 to G4: which copy a primary should do without, and when it should give way itself. It only advises the
+// G2 to G6: which copy a primary should do without, and when it should give way itself. It only advises the
 // InSyncSet, the Handover and the Term, which keep the safety rules. See "Sick machines" in README.md.
 #pragma once
 
@@ -47,11 +47,13 @@ class SickPolicy {
   const char* reason_to_leave(NodeId node, TimePoint now) const;
   /// G3: the replica must not be admitted yet.
   bool holds_back(NodeId node, TimePoint now) const;
+  /// G6: commits should keep waiting for the disk of this copy, which may be the primary's.
+  bool is_worth_waiting_for(NodeId node, TimePoint now) const;
   /// G4: the replica to which a sick primary should hand over.
   std::optional<Refuge> refuge(TimePoint now) const;
   /// G4: a lent shard may return to `node`.
   bool allows_return(NodeId node, TimePoint now) const;
-  /// Adds the running replicas that are held back to the primary's `problem`.
+  /// Adds the running replicas that are held back, or slow but needed, to the primary's `problem`.
   void explain(TimePoint now, std::string& problem) const;
 
  private:
@@ -69,7 +71,8 @@ class SickPolicy {
   bool misses_heartbeats(NodeId node, TimePoint now) const;
   bool is_responsive(NodeId node, TimePoint now) const;
   bool is_sound(NodeId node, bool needs_room, TimePoint now) const;
-  bool may_spare(NodeId node, TimePoint now) const;
+  bool may_spare(NodeId node, bool needs_room, TimePoint now) const;
+  bool is_slow_but_needed(NodeId node, TimePoint now) const;
   bool do_all_replicas_fail(TimePoint now) const;
   void review_suspicion(TimePoint now, Effects& out);
   void review_own_disk(TimePoint now, Effects& out);

@@ -18,8 +18,12 @@ void Term::advance(Epoch new_epoch, TimePoint now) {
   heartbeat_at_ = now;
 }
 
+void Term::resume(TimePoint now) {
+  if (is_stuck(now)) heartbeat_at_ = awake_since_ = progress_at_ = now;
+}
+
 void Term::set_quiet(bool is_quiet, TimePoint now) {
-  if (is_quiet_ && !is_quiet) heartbeat_at_ = awake_since_ = progress_at_ = now;
+  if (is_quiet_ && !is_quiet) resume(now);
   is_quiet_ = is_quiet;
 }
 

@@ -21,6 +21,8 @@ class Term {
   void tick(TimePoint now, Effects& out);
   /// The primary is able to commit.
   void note_progress(TimePoint now) { progress_at_ = now; }
+  /// The primary has waited for the register. If it was stuck, its replicas get time to grant leases again.
+  void resume(TimePoint now);
   /// G2, G4: a quiet primary counts as stuck. Afterwards its replicas get time to grant leases again.
   void set_quiet(bool is_quiet, TimePoint now);
   void schedule_heartbeat(TimePoint at) { heartbeat_at_ = at; }

@@ -67,27 +67,47 @@ void StewardActor::handle(ChangeLayout& message, const Address& from, TimePoint 
     return out.send(from, ControlReport{message.token, Errc::bad_request,
                                         "this node is open and has no users: start it with --credentials"});
   Command command{from, message.token, std::move(message.control), now};
-  command.survey = {++requests_ | (needs_user_support(command.wanted) ? compat::kAsksForUsers : 0), now};
+  begin_survey(command, needs_user_support(command.wanted) ? compat::kAsksForUsers : 0, now);
   if (!command.wanted.only_tells) command.read = reads_begun_ + 1;
   const auto earlier = std::find_if(unfinished_.begin(), unfinished_.end(), [&](const Unfinished& one) {
-    return one.wanted == command.wanted && now < one.until;
+    return one.command.wanted == command.wanted && now < one.until;
   });
   if (earlier != unfinished_.end()) {
-    command.progress = earlier->progress;
+    command.progress = earlier->command.progress;
+    if (earlier->command.is_paused) {
+      command.read = earlier->command.read;
+      command.survey = earlier->command.survey;
+      command.copies = earlier->command.copies;
+      command.change = earlier->command.change;
+    }
     unfinished_.erase(earlier);
   }
   commands_.push_back(std::move(command));
 }
 
+std::vector<StewardActor::Command*> StewardActor::all_commands() {
+  std::vector<Command*> all;
+  all.reserve(commands_.size() + unfinished_.size());
+  for (Command& command : commands_) all.push_back(&command);
+  for (Unfinished& one : unfinished_) all.push_back(&one.command);
+  return all;
+}
+
+void StewardActor::handle(RegisterReach& message, const Address&, TimePoint, Effects&) {
+  isolated_ = message.isolated;
+}
+
 /// The topology that was read has arrived before, as TopologyChanged.
-void StewardActor::handle(RegisterRead& message, const Address&, TimePoint, Effects&) {
+void StewardActor::handle(RegisterRead& message, const Address&, TimePoint now, Effects&) {
   reads_done_ = message.token;
+  read_times_.on_answer(self_.node, message.token, now);
 }
 
 void StewardActor::handle(peer::CopyState& message, const Address& from, TimePoint now, Effects&) {
-  for (Command& command : commands_) {
-    if (command.copies && command.copies->take(from.node, message))
-      command.scrubs_until = now + kSurveyTimeout;
+  if (message.process == process_) copy_times_.on_answer(from.node, message.request, now);
+  for (Command* command : all_commands()) {
+    if (command->copies && command->copies->take(from.node, message))
+      command->scrubs_until = now + kSurveyTimeout;
   }
 }
 
@@ -99,8 +119,8 @@ void StewardActor::handle(TopologyChanged& message, const Address&, TimePoint no
 
 /// What it has come to is in the topology.
 void StewardActor::handle(ChangeSettled& message, const Address& from, TimePoint now, Effects& out) {
-  for (Command& command : commands_) {
-    if (command.change == message.change) command.change = 0;
+  for (Command* command : all_commands()) {
+    if (command->change == message.change) command->change = 0;
   }
   if (message.topology) {
     TopologyChanged changed{message.topology};
@@ -108,16 +128,18 @@ void StewardActor::handle(ChangeSettled& message, const Address& from, TimePoint
   }
 }
 
-void StewardActor::handle(peer::NodeState& message, const Address& from, TimePoint, Effects&) {
+void StewardActor::handle(peer::NodeState& message, const Address& from, TimePoint now, Effects&) {
   if (message.process != process_) return;
   const bool is_too_old = (message.request & compat::kFormatQuestions) != 0;
   if (!is_too_old) upgraded_.insert(from.node);
-  for (Command& command : commands_) {
-    if (command.survey.request != (message.request & ~compat::kFormatQuestions)) continue;
+  const std::uint64_t request = message.request & ~compat::kFormatQuestions;
+  survey_times_.on_answer(from.node, request, now);
+  for (Command* command : all_commands()) {
+    if (command->survey.request != request) continue;
     if (is_too_old) {
-      command.survey.too_old.insert(from.node);
+      command->survey.too_old.insert(from.node);
     } else {
-      command.survey.answers[from.node] = message.keeper;
+      command->survey.answers[from.node] = message.keeper;
     }
   }
 }
@@ -137,28 +159,45 @@ void StewardActor::answer(const Command& command, const Result<std::string>& out
   out.send(command.asker, ControlReport{command.token, outcome.error().code, outcome.error().message});
   if (outcome.error().code == Errc::bad_request) return;
   if (unfinished_.size() >= kMaxCommands) unfinished_.erase(unfinished_.begin());
-  unfinished_.push_back({command.wanted, command.progress, now + kResentWithin});
+  unfinished_.push_back({command, now + kResentWithin});
+}
+
+/// G6: waits until the answer is due. The repeated command then goes on waiting, and does not ask anew.
+StewardActor::Outcome StewardActor::pause(Command& command, const char* step, TimePoint now) {
+  if (now < command.began + kPatience) return std::nullopt;
+  command.is_paused = true;
+  return compat::in_progress(step);
+}
+
+/// Fails when the answer is due, unless the keepers are known to need longer.
+StewardActor::Outcome StewardActor::await_register(Command& command, Error failure, TimePoint now) const {
+  const bool is_slow = !isolated_ && now < register_asked_at_ + read_times_.patience();
+  if (is_slow || now < command.began + kPatience) return pause(command, "waiting for slow keepers", now);
+  return failure;
 }
 
 StewardActor::Outcome StewardActor::tend(Command& command, TimePoint now, Effects& out) {
   command.wake_at = command.began + kPatience;
-  const auto wait = [&](Error why) {
-    return now < command.began + kPatience ? Outcome() : Outcome(std::move(why));
-  };
   if (command.change != 0) {
-    return wait({Errc::unknown_outcome,
-                 "the keepers have not confirmed the change, and it may still take effect. Send the command "
-                 "again to find out"});
+    return await_register(
+        command,
+        {Errc::unknown_outcome,
+         "the keepers have not confirmed the change, and it may still take effect. Send the command "
+         "again to find out"},
+        now);
   }
   const bool is_surveyed = survey_nodes(command, now, out);
   // This node's topology may be old, and would then justify a wrong "done" or a wrong refusal.
   if (reads_done_ < command.read) {
-    if (reads_done_ == reads_begun_)
+    if (reads_done_ == reads_begun_) {
       out.send({self_.node, Role::registrar, {}}, ReadRegister{++reads_begun_});
-    return wait(no_majority(command.wanted));
+      read_times_.on_asked(reads_begun_, now);
+      register_asked_at_ = now;
+    }
+    return await_register(command, no_majority(command.wanted), now);
   }
   if (auto intact = command.progress.observe(*topology_, command.wanted); !intact) return intact.error();
-  if (!is_surveyed) return wait(compat::in_progress("checking which nodes answer"));
+  if (!is_surveyed) return pause(command, "checking which nodes answer", now);
   if (auto upgraded = check_releases(command); !upgraded) return upgraded.error();
   auto step = rpc::concerns_users(command.wanted.action)
                   ? next_user_step(*topology_, command.wanted, *users_.first_admin)
@@ -168,14 +207,16 @@ StewardActor::Outcome StewardActor::tend(Command& command, TimePoint now, Effect
   if (step->change) return carry_out(command, std::move(*step->change), now, out);
   if (step->awaits.empty()) return "done, in topology version " + std::to_string(topology_->version);
   if (command.wanted.only_tells) return "nothing was changed; first step: " + step->awaits;
-  return wait(compat::in_progress(step->awaits));
+  return now < command.began + kPatience ? Outcome() : Outcome(compat::in_progress(step->awaits));
 }
 
 /// Proposes the change once the live state of the cluster allows it.
 StewardActor::Outcome StewardActor::carry_out(Command& command, TopologyChange change, TimePoint now,
                                               Effects& out) {
-  if (change.layout && !change.layout->seats.empty() && now >= command.survey.began + kSurveyLifetime) {
-    command.survey = {++requests_, now};
+  const Survey& survey = command.survey;
+  const bool is_outdated = now >= survey.began + kSurveyLifetime && now - kSurveyTimeout >= survey.ended;
+  if (change.layout && !change.layout->seats.empty() && is_outdated) {
+    begin_survey(command, 0, now);
     command.ask_at = command.wake_at = now;
     return std::nullopt;
   }
@@ -188,8 +229,12 @@ StewardActor::Outcome StewardActor::carry_out(Command& command, TopologyChange c
   }
   if (auto confirmed = confirm_copies(command, change, now, out); !confirmed)
     return now < command.began + kPatience ? Outcome() : Outcome(confirmed.error());
-  if (now + kChangeLifetime >= command.began + kPatience)
+  if (now + kChangeLifetime >= command.began + kPatience) {
+    // Slow answers would take as long again.
+    command.is_paused =
+        read_times_.patience() + survey_times_.patience() + copy_times_.patience() > Duration{};
     return compat::in_progress("preparing the next step");
+  }
   if (change.placement && !change.placement->removed.empty() && now < learnt_at_ + kFollowersHearWithin) {
     command.wake_at = learnt_at_ + kFollowersHearWithin;
     return std::nullopt;
@@ -197,6 +242,7 @@ StewardActor::Outcome StewardActor::carry_out(Command& command, TopologyChange c
   const std::uint64_t seed = process_ ^ std::uint64_t{self_.node.value} << 40 ^ ++changes_;
   command.change = change.id = SplitMix64(seed).next() | 1;
   command.copies.reset();
+  register_asked_at_ = now;
   out.send({self_.node, Role::registrar, {}}, ProposeChange{std::move(change), now + kChangeLifetime});
   return std::nullopt;
 }
@@ -209,20 +255,31 @@ bool StewardActor::may_ask(Command& command, TimePoint now) {
   return is_due;
 }
 
+void StewardActor::begin_survey(Command& command, std::uint64_t flags, TimePoint now) {
+  command.survey = {++requests_ | flags, now};
+  survey_times_.on_asked(command.survey.request, now);
+}
+
 /// True once all nodes that matter have answered, or have had time to.
 bool StewardActor::survey_nodes(Command& command, TimePoint now, Effects& out) {
   if (keeps_format(command.wanted)) return true;
   // A revocation must not wait for a dead node.
   if (rpc::concerns_users(command.wanted.action) && !needs_user_support(command.wanted)) return true;
-  const Survey& survey = command.survey;
+  Survey& survey = command.survey;
   const auto& nodes = topology_->nodes;
   const std::uint64_t format = needed_format(command.wanted);
-  const bool is_complete =
-      !survey.answers.empty() && std::all_of(nodes.begin(), nodes.end(), [&](const NodeInfo& node) {
-        const bool is_subject = node.name == compat::subject_node(command.wanted);
-        return survey.answers.contains(node.id) || (is_subject && topology_->is_changed() && format == 0);
-      });
-  if (is_complete || now >= survey.began + kSurveyTimeout) return true;
+  std::vector<NodeId> awaited;
+  for (const NodeInfo& node : nodes) {
+    const bool is_subject = node.name == compat::subject_node(command.wanted);
+    if (!survey.answers.contains(node.id) && !(is_subject && topology_->is_changed() && format == 0))
+      awaited.push_back(node.id);
+  }
+  const bool is_complete = !survey.answers.empty() && awaited.empty();
+  if (is_complete || now >= survey.began + std::max(kSurveyTimeout, survey_times_.patience(awaited))) {
+    survey.ended = std::min(survey.ended, now);
+    for (const NodeId node : awaited) survey_times_.forget(node);  // it may have died
+    return true;
+  }
   if (!may_ask(command, now)) return false;
   const std::uint64_t request = survey.request | format | format_question();
   for (const NodeInfo& node : nodes) {
@@ -236,11 +293,15 @@ Result<void> StewardActor::confirm_copies(Command& command, const TopologyChange
                                           Effects& out) {
   const ShardEdit* removal = copy_removal(*topology_, change);
   if (removal == nullptr || !rules_.confirm_copies) return {};
-  if (!command.copies || !command.copies->is_valid_for(removal->next, now)) {
+  // G6: a replica answers only between two syncs.
+  const Duration patience =
+      std::max(copy_times_.patience(removal->next.in_sync), copy_times_.patience({removal->next.primary}));
+  if (!command.copies || !command.copies->is_valid_for(removal->next, now - patience)) {
     const bool needs_scrub =
         removal->next.in_sync.empty() && removal->next.store != StoreKind::memory && rules_.scrub_last;
-    command.copies.emplace(removal->next, process_,
-                           (peer::kStewardRequests + ++requests_) | (needs_scrub ? kAsksForScrub : 0), now);
+    const std::uint64_t request = (peer::kStewardRequests + ++requests_) | (needs_scrub ? kAsksForScrub : 0);
+    command.copies.emplace(removal->next, process_, request, now);
+    copy_times_.on_asked(request, now);
     command.ask_at = now;
   }
   if (command.copies->unconfirmed().empty()) return {};

@@ -8,6 +8,7 @@
 #include <set>
 #include <vector>
 
+#include "actors/keeper/answer_times.hpp"
 #include "actors/keeper/rules.hpp"
 #include "actors/runtime/actor.hpp"
 #include "actors/steward/copy_check.hpp"
@@ -34,6 +35,7 @@ class StewardActor final : public Actor {
   struct Survey {
     std::uint64_t request = 0;
     TimePoint began{};
+    TimePoint ended = kNever;
     KeeperFolders answers{};
     std::set<NodeId> too_old{};  // they have answered, but cannot read the format that was asked for
   };
@@ -50,11 +52,11 @@ class StewardActor final : public Actor {
     TimePoint ask_at{};        // earliest time to repeat a question
     TimePoint wake_at = kNever;
     std::uint64_t change = 0;  // that the register is making; 0: none
+    bool is_paused = false;    // it was answered while it waited for something slow
   };
   /// A command that was answered as unfinished. The same command soon afterwards continues it.
   struct Unfinished {
-    rpc::Control wanted;
-    CommandProgress progress;
+    Command command;
     TimePoint until;
   };
   /// Empty while the command goes on.
@@ -66,12 +68,18 @@ class StewardActor final : public Actor {
   void handle(TopologyChanged& message, const Address& from, TimePoint now, Effects& out);
   void handle(ChangeSettled& message, const Address& from, TimePoint now, Effects& out);
   void handle(peer::NodeState& message, const Address& from, TimePoint now, Effects& out);
+  void handle(RegisterReach& message, const Address& from, TimePoint now, Effects& out);
   template <class Other>
   void handle(Other&, const Address&, TimePoint, Effects&) {}
 
+  /// Those that are running or unfinished.
+  std::vector<Command*> all_commands();
   Outcome tend(Command& command, TimePoint now, Effects& out);
   Outcome carry_out(Command& command, TopologyChange change, TimePoint now, Effects& out);
   void answer(const Command& command, const Result<std::string>& outcome, TimePoint now, Effects& out);
+  static Outcome pause(Command& command, const char* step, TimePoint now);
+  Outcome await_register(Command& command, Error failure, TimePoint now) const;
+  void begin_survey(Command& command, std::uint64_t flags, TimePoint now);
   bool survey_nodes(Command& command, TimePoint now, Effects& out);
   Result<void> confirm_copies(Command& command, const TopologyChange& change, TimePoint now, Effects& out);
   static bool may_ask(Command& command, TimePoint now);
@@ -96,6 +104,11 @@ class StewardActor final : public Actor {
   std::uint64_t reads_done_ = 0;
   std::uint64_t requests_ = 0;
   std::uint64_t changes_ = 0;
+  bool isolated_ = true;
+  TimePoint register_asked_at_{};                 // for the latest read or change
+  AnswerTimes read_times_{rules_.wait_for_slow};  // of the local registrar
+  AnswerTimes survey_times_{rules_.wait_for_slow};
+  AnswerTimes copy_times_{rules_.wait_for_slow};
 };
 
 }  // namespace dkv

@@ -141,6 +141,19 @@ class BadDisk(ThreeMachines):
         self.start(primary=SICK)
         self.expect_left_out_during(self.disk.slow(0.2))
 
+    def test_a_slow_disk_is_better_than_none_when_the_primary_dies(self):
+        self.start(primary=HEALTHY[1])
+        with self.disk.slow(0.35):
+            with self.writing():
+                self.expect_left_out()
+            self.nodes.kill(HEALTHY[1])
+            self.expect_writes()
+            self.expect_nothing_lost()
+            with self.writing():
+                self.expect_problem(f"{SICK} has a slow disk")
+            done = self.nodes.cli("node", "zone", SICK, "slow", f"--timeout={PATIENCE_S:.0f}", through=HEALTHY[:1])
+            self.assertEqual(done.returncode, 0, done.stderr)
+
     def test_a_follower_whose_disk_hangs_is_dropped_and_returns(self):
         self.start(primary=HEALTHY[1])
         self.expect_left_out_during(self.disk.hung())
@@ -159,6 +172,35 @@ class BadDisk(ThreeMachines):
             self.expect_left_out()
         self.nodes.wait_healthy()
         self.expect_nothing_lost()
+
+    def test_a_restarted_follower_stays_out_until_its_disk_has_room(self):
+        self.start(primary=HEALTHY[1])
+        with sickness.full_disk(self.disk.folder, leave_bytes=4 << 20):
+            self.expect_left_out()
+            self.assertEqual(self.nodes.stop(SICK), 0)
+        admissions = self.nodes.log(HEALTHY[1]).count(f"replica {SICK} is in sync")
+        with sickness.full_disk(self.disk.folder, leave_bytes=70 << 20):  # just above the reserve
+            self.nodes.start(SICK)
+            self.expect_problem(f"{SICK} has a nearly full disk")
+            self.expect_left_out()
+            self.assertEqual(self.nodes.log(HEALTHY[1]).count(f"replica {SICK} is in sync"), admissions)
+        self.nodes.wait_healthy()
+        self.expect_nothing_lost()
+
+
+class TooFewKeepers(SystemTest):
+    def test_a_failover_is_refused_and_the_shard_serves_on(self):
+        nodes = self.cluster({"s1": ["a", "b"]}, ["a", "k1", "k2"])
+        nodes.wait_healthy()
+        nodes.kill("k1", "k2")
+        refused = eventually(lambda: "keepers" in (done := nodes.cli("failover", "s1", "--timeout=5")).stderr and done,
+                             "the command names the keepers")
+        self.assertEqual(refused.returncode, 3)
+        eventually(lambda: nodes.http("a", "PUT", "/v1/kv/key", b"v").status < 300, "the primary takes writes")
+        self.assertIn("keepers k1", nodes.cli("status", "--timeout=2").stdout)
+        nodes.start("k1", "k2")
+        nodes.wait_healthy()
+        self.assertEqual(nodes.http("a", "GET", "/v1/topology").json()["shards"][0]["primary"], "a")
 
 
 class TooFewCopies(ThreeMachines):

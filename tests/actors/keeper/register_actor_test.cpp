@@ -360,6 +360,34 @@ TEST_F(Registrar, LearnsFromThePollWhatAMajorityHasAccepted) {
   EXPECT_EQ(talk_.said<TopologyChanged>().topology->version, 7U);
 }
 
+TEST_F(Registrar, CountsLateAnswersToAPoll) {
+  get_ready();
+  talk_.pass(1100ms);
+  const auto poll = talk_.said<peer::RegisterPoll>();
+  for (int i = 0; i < 3; ++i) talk_.pass(1s);
+  for (const std::uint32_t node : {1U, 3U}) {
+    talk_.tell(peer::RegisterState{poll.process, poll.request, folder(node), ballot(90, 3), encode(*version(7))},
+               keeper(node));
+  }
+  EXPECT_EQ(registrar_.known().topology->version, 7U);
+}
+
+TEST_F(Registrar, GivesMoreTimeToSlowKeepersButNotToSilentOnes) {
+  Ballot ballot = begun();
+  for (int round = 0; round < 5; ++round) {
+    talk_.pass(600ms);
+    const Ballot before = std::exchange(ballot, begun());
+    EXPECT_GT(ballot, before);
+  }
+  talk_.pass(600ms);
+  promise(1, ballot);
+  ballot = begun();
+  talk_.pass(1s);
+  promise(1, ballot, test::ballot(1, 1), version(4));
+  promise(3, ballot, test::ballot(1, 1), version(4));
+  EXPECT_EQ(proposed(), *version(4));
+}
+
 TEST_F(Registrar, TellsTheAddressesOfItsFileWhateverTheRegisterBeganWith) {
   get_ready();
   auto moved = std::make_shared<Topology>(*version(5));

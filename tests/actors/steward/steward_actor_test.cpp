@@ -277,6 +277,25 @@ TEST_F(Steward, FailsACommandThatWasReversedBetweenTwoRequests) {
   EXPECT_NE(talk_.said<ControlReport>().text.find("another command"), std::string::npos);
 }
 
+TEST_F(Steward, WaitsLongerForANodeThatHasAnsweredLateUntilItStaysSilent) {
+  now_.layout = 6;
+  learn();
+  want(ControlAction::add_copy, "alpha");
+  answer(1);
+  talk_.pass(1s);
+  EXPECT_EQ(outcome(), Errc::ok);
+  nodes_answer(1);
+  for (const Duration wait : {4s, 1s}) {
+    talk_.forget();
+    want(ControlAction::add_copy, "alpha");
+    answer(1);
+    talk_.pass(wait - 500ms);
+    EXPECT_FALSE(talk_.has_said<ControlReport>());
+    talk_.pass(500ms);
+    EXPECT_EQ(outcome(), Errc::ok);
+  }
+}
+
 TEST_F(Steward, WaitsForItsFirstTopology) {
   want_pune();
   EXPECT_EQ(outcome(), Errc::unavailable);

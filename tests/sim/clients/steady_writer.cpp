@@ -6,7 +6,6 @@
 namespace dkv::sim {
 
 namespace {
-constexpr Duration kWriterTimeout = 3s;
 constexpr Duration kWriterPause = 40ms;
 constexpr Duration kStalledRound = 200ms;
 }  // namespace
@@ -25,7 +24,7 @@ Errc SteadyWriter::ask(OpCode code, const std::string& key, AckMode ack) {
   const auto outcome = std::make_shared<std::optional<Errc>>();
   world.ask(primary, std::move(request),
             [outcome, bytes](const rpc::Reply& reply) { *outcome = single_result(reply).code; });
-  const TimePoint deadline = world.now() + kWriterTimeout;
+  const TimePoint deadline = world.now() + timeout_;
   while (!*outcome && world.now() < deadline && cluster_.newest_of(shard).primary == primary)
     cluster_.run_for(2ms);
   return outcome->value_or(Errc::unknown_outcome);

@@ -23,6 +23,8 @@ class SteadyWriter {
 
   explicit SteadyWriter(FailoverCluster& cluster) : cluster_(cluster) {}
 
+  /// Of each attempt.
+  void set_timeout(Duration timeout) { timeout_ = timeout; }
   /// Runs the world meanwhile. It retries a write until it is acknowledged.
   Progress write_for(Duration time);
   /// One attempt, at the registered primary.
@@ -34,6 +36,7 @@ class SteadyWriter {
   Errc ask(OpCode code, const std::string& key, AckMode ack);
 
   FailoverCluster& cluster_;
+  Duration timeout_ = 3s;
   std::vector<std::string> acknowledged_;
   std::uint64_t keys_ = 0;
 };

@@ -1,9 +1,11 @@
-// Scripted runs of the rules G1 to G5. A leads three shards, and B and C follow. All times are virtual.
+// Scripted runs of the rules G1 to G6 and C5. A leads three shards, and B and C follow. All times are
+// virtual.
 #include <algorithm>
 #include <array>
 #include <map>
 #include <vector>
 
+#include "messages/compat.hpp"
 #include "tests/sim/clients/steady_writer.hpp"
 #include "tests/sim/scenarios/failover_scenarios.hpp"
 #include "tests/sim/scenarios/scenario_steps.hpp"
@@ -53,6 +55,34 @@ struct Trio {
            "all shards run on the two healthy nodes");
   }
   void expect_no_failover() { expect(cluster.result().take_overs == 0, "no shard changes its primary"); }
+  /// Every shard takes three writes in a row, when one step of the disk or link takes `delay`.
+  void expect_slow_service(Duration delay) {
+    writer.set_timeout(3s + 3 * delay);
+    const TimePoint began = world.now();
+    const TimePoint end = began + 15s + 100 * delay;
+    for (std::uint32_t written = 0; written < 9 && world.now() < end; cluster.run_for(40ms))
+      written = writer.write(ShardId{1 + written % 3}) == Errc::ok ? written + 1 : 0;
+    expect(world.now() < end, "the shards serve slowly");
+    writer.expect_no_loss();
+  }
+  /// Repeats the command. It may fail until the steward has measured the keepers.
+  void expect_done(NodeId node, const rpc::Control& command) {
+    for (int failures = 0, sent = 0; failures < 10 && sent < 60; ++sent) {
+      rpc::Request request;
+      request.type = rpc::Type::control;
+      request.control = std::make_shared<const rpc::Control>(command);
+      const auto answer = std::make_shared<std::optional<Error>>();
+      world.ask(node, std::move(request), [answer](const rpc::Reply& reply) {
+        const auto* error = std::get_if<Error>(&reply.body);
+        *answer = error == nullptr ? Error{Errc::ok, {}} : *error;
+      });
+      cluster.run_until("the command is answered", 5s, [&] { return answer->has_value(); });
+      if (!*answer || (*answer)->code == Errc::ok) return;
+      if (!compat::step_in_progress(**answer)) ++failures;
+      cluster.run_for(200ms);
+    }
+    expect(false, "the command is done");
+  }
   /// The machine is gone, with its disk.
   void destroy(NodeId node) {
     cluster.crash(node);
@@ -261,6 +291,91 @@ void slow_replica_is_needed(Trio& trio) {
   trio.expect(in_sync(trio.cluster, kC), "the slow replica is back in sync");
 }
 
+rpc::Control zone_command() { return {rpc::ControlAction::set_zone, "", "node-3", {"far"}}; }
+
+/// The slow node is then needed as a keeper and as a copy.
+template <std::uint32_t kVictim, int kSyncMs>
+void node_dies_beside_a_slow_disk(Trio& trio) {
+  trio.world.set_sickness(kC, {.sync_time = kSyncMs * 1ms});
+  trio.writer.write_for(5s + kSyncMs * 2ms);
+  trio.expect_out(kC);
+  trio.cluster.crash(NodeId{kVictim});
+  trio.expect_slow_service(kSyncMs * 1ms);
+  trio.expect_done(NodeId{kVictim} == kA ? kB : kA, zone_command());
+}
+
+void all_disks_sync_in_three_seconds(Trio& trio) {
+  for (const NodeId node : {kA, kB, kC}) trio.world.set_sickness(node, {.sync_time = 3s});
+  trio.expect_slow_service(3s);
+  const std::string replica = "node-" + std::to_string(trio.cluster.newest_of(kShard).replicas.back().value);
+  trio.expect_done(kA, {rpc::ControlAction::remove_copy, "shard-1", replica});
+}
+
+void set_round_trips(Trio& trio, const std::vector<NodeId>& nodes, Duration time) {
+  for (const NodeId node : nodes) {
+    for (const NodeInfo& other : trio.world.topology().nodes) {
+      trio.world.delay(node, other.id, time / 2);
+      trio.world.delay(other.id, node, time / 2);
+    }
+  }
+}
+
+template <int kRoundTripMs>
+void primary_dies_far_from_the_keepers(Trio& trio) {
+  set_round_trips(trio, {NodeId{4}, NodeId{5}, NodeId{6}}, kRoundTripMs * 1ms);
+  trio.cluster.run_for(5s);
+  trio.cluster.crash(kA);
+  trio.expect_slow_service(kRoundTripMs * 1ms / 2);
+  trio.expect_done(kB, zone_command());
+}
+
+void node_dies_beside_a_slow_link(Trio& trio) {
+  set_round_trips(trio, {kC}, 350ms);
+  trio.writer.write_for(6s);
+  trio.cluster.crash(kA);
+  trio.expect_slow_service(350ms);
+}
+
+/// The restart frees some space, but not for long.
+void nearly_full_replica_restarts(Trio& trio) {
+  trio.volumes[kB]->leave_free(std::uint64_t{64} << 10);
+  trio.writer.write_for(8s);
+  trio.cluster.crash(kB);
+  trio.volumes[kB]->foreign_bytes = 0;
+  trio.volumes[kB]->leave_free(std::uint64_t{120} << 20);
+  trio.world.start(kB);
+  const std::uint64_t version = trio.cluster.newest()->version;
+  trio.writer.write_for(6s);
+  trio.expect_out(kB);
+  trio.expect(trio.cluster.newest()->version == version, "the replica never joins");
+  trio.cluster.crash(kC);
+  trio.expect_slow_service({});
+}
+
+void handover_without_keepers(Trio& trio) {
+  trio.cluster.crash(NodeId{4});
+  trio.cluster.crash(NodeId{5});
+  trio.cluster.hand_over(kShard, kA, kB);  // the primary has not noticed yet
+  trio.expect_at_most(trio.writer.write_for(5s).longest_stall, 2500ms);
+  trio.cluster.hand_over(kShard, kA, kB);
+  trio.expect_at_most(trio.writer.write_for(3s).stalled, {});
+  trio.expect(trio.cluster.report() && trio.cluster.report()->code == Errc::unavailable,
+              "the handover fails");
+  trio.world.start_all();
+  trio.writer.write_for(3s);
+  trio.expect(trio.cluster.leader(kShard) == kA, "the primary stays when the keepers return");
+}
+
+void promotion_without_keepers(Trio& trio) {
+  trio.cluster.crash(NodeId{4});
+  trio.cluster.crash(NodeId{5});
+  trio.cluster.force_promotion(kShard, kB);
+  trio.cluster.run_for(3s);
+  trio.expect(trio.cluster.report() && trio.cluster.report()->code == Errc::unavailable,
+              "the promotion fails");
+  trio.expect_full_speed();
+}
+
 /// Whichever node leads gets a slow disk.
 void fault_follows_the_primary(Trio& trio) {
   unsigned moves = 0;
@@ -344,6 +459,20 @@ const std::vector<Scenario>& sick_scenarios() {
       on_trio<primary_hangs>("primary-hangs"),
       on_trio<primary_hangs_briefly>("primary-hangs-briefly"),
       on_trio<slow_replica_is_needed>("slow-replica-is-needed", 0),
+      on_trio<node_dies_beside_a_slow_disk<1, 350>>("primary-dies-beside-350-ms-syncs"),
+      on_trio<node_dies_beside_a_slow_disk<2, 350>>("replica-dies-beside-350-ms-syncs"),
+      on_trio<node_dies_beside_a_slow_disk<1, 1000>>("primary-dies-beside-1-s-syncs"),
+      on_trio<node_dies_beside_a_slow_disk<2, 1000>>("replica-dies-beside-1-s-syncs"),
+      on_trio<node_dies_beside_a_slow_disk<1, 3000>>("primary-dies-beside-3-s-syncs"),
+      on_trio<node_dies_beside_a_slow_disk<2, 3000>>("replica-dies-beside-3-s-syncs"),
+      on_trio<all_disks_sync_in_three_seconds>("all-disks-sync-in-3-s"),
+      on_trio<primary_dies_far_from_the_keepers<350>>("keepers-are-350-ms-away", 0),
+      on_trio<primary_dies_far_from_the_keepers<1000>>("keepers-are-1-s-away", 0),
+      on_trio<primary_dies_far_from_the_keepers<3000>>("keepers-are-3-s-away", 0),
+      on_trio<node_dies_beside_a_slow_link>("primary-dies-beside-a-slow-link"),
+      on_trio<nearly_full_replica_restarts>("nearly-full-replica-restarts"),
+      on_trio<handover_without_keepers>("handover-without-keepers", 0),
+      on_trio<promotion_without_keepers>("promotion-without-keepers", 0),
       on_trio<fault_follows_the_primary>("fault-follows-the-primary"),
       on_trio<any_sick_node_is_destroyed>("any-sick-node-is-destroyed"),
   };
