@@ -25,12 +25,14 @@ class SickFaults:
         self._alone = [*self.overlapping, *([self.fail_reads, self.fill_disk] if cluster.disks else [])]
 
     def one_sick_node(self, node: str) -> Iterator[None]:
-        """The fault lasts until the other nodes serve. A node with a bad link then dies, with whatever only it has."""
+        """The fault lasts until the other nodes serve. Then a node with a bad link dies, or another one beside a slow disk."""
         with self.commands.paused():
             if not (self._alone and (shards := self.progress.shards_that_tolerate(node))):
                 yield
                 return
             fault = self.choice.choice(self._alone)
+            other = self.choice.choice([name for name in self.cluster.nodes() if name != node] or [node])
+            tolerant = {shard["name"] for shard in self.progress.shards_that_tolerate(other)} if fault == self.slow_disk else set()
             self.journal.note(f"fault: {fault.__name__} {node}")
             with contextlib.contextmanager(fault)(node):
                 yield
@@ -39,6 +41,10 @@ class SickFaults:
                     self.journal.note(f"kill {node}")
                     self.cluster.kill(node)
                     self.progress.check(shards, node, f"{fault.__name__} and kill")
+                elif survivors := [shard for shard in shards if shard["name"] in tolerant]:
+                    self.journal.note(f"kill {other}")
+                    self.cluster.kill(other)
+                    self.progress.check(survivors, other, f"slow_disk {node} and kill", may_be_slow=True)
 
     def slow_disk(self, node: str) -> Iterator[None]:
         with self.cluster.disks[node].slow(self.choice.choice([0.2, 0.7, 0.7])):
