@@ -134,7 +134,9 @@ std::variant<std::unique_ptr<BatchRequest>, Answer> Api::begin_batch(const Reque
     if (batch && is_sampling())
       (*batch)->sample(std::make_shared<SampledRequest>(*sampler_, request.caller, request.address,
                                                         (*batch)->operations()));
-    if (batch) (*batch)->guard_order(keys_.shard_names());
+    if (const auto once = request.fields.idempotency_key;
+        batch && once && !once->starts_with(kFixedOrderPrefix))
+      (*batch)->guard_order([this](std::string_view key) { return keys_.shard_names().of(key); });
     if (batch) return std::move(*batch);
     refusal = answer_to(batch.error());
   }

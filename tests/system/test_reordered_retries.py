@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import itertools
+import json
 
 import distrikv
 from nodes import PATIENCE_S, eventually
@@ -42,6 +43,19 @@ class ReorderedRetries(TransactionTest):
             client.execute_atomically([distrikv.increment(x, 1), distrikv.increment(y, 1)], once="rpc")
             with self.assertRaises(distrikv.Reused):
                 client.execute_atomically([distrikv.increment(y, 1), distrikv.increment(x, 1)], once="rpc")
+            self.assertEqual(self.values(x, y), ["1", "1"])
+
+        with self.subTest("the command line"):
+            x, y, _ = self.keys("cli/")
+            for order, code in ((x, y), 0), ((y, x), 2), ((x, y), 0):
+                done = self.nodes.cli("batch", "--once", "cli", text=json.dumps({"operations": [add(key, 1) for key in order]}))
+                self.assertEqual((done.returncode, "reused" in done.stdout), (code, code != 0), done.stdout + done.stderr)
+            self.assertEqual(self.values(x, y), ["1", "1"])
+
+        with self.subTest("a sender that keeps the order needs no guard"):
+            x, y, _ = self.keys("fixed/")
+            for _ in range(2):
+                self.assertEqual(self.statuses(add(x, 1), add(y, 1), once="fixed-order:1"), [200, 200])
             self.assertEqual(self.values(x, y), ["1", "1"])
 
         with self.subTest("all orders at once"), concurrent.futures.ThreadPoolExecutor(6) as pool:

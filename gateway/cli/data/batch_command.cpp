@@ -7,6 +7,7 @@
 #include "gateway/cli/data/call_settings.hpp"
 #include "gateway/escaping.hpp"
 #include "gateway/http/kv/batch.hpp"
+#include "gateway/http/kv/order_guard.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv::cli {
@@ -30,6 +31,26 @@ Result<void> check_rights(Client& client, const rpc::Request& batch) {
     if (result.code == Errc::forbidden) return Error{result.code, result.message + "; nothing was written"};
   }
   return {};
+}
+
+/// As over HTTP, a retry with its operations in another order is refused.
+Result<std::vector<OperationResult>> execute_guarded(Client& client, const rpc::Request& batch,
+                                                     const std::shared_ptr<Session>& session) {
+  if (batch.client_id == 0 || batch.atomic) return client.execute_request(batch, session);
+  const auto topology = client.topology();
+  if (!topology) return topology.error();
+  const auto guard = http::OrderGuard::of(batch, [&](std::string_view key) -> std::string_view {
+    return (*topology)->find_shard((*topology)->owner_of(key))->name;
+  });
+  rpc::Reply reply;
+  do {
+    rpc::Request next = batch;
+    if (guard) guard->adapt(next);
+    reply.body = client.execute_request(next, session);
+  } while (guard && guard->take(reply));
+  if (const auto* error = std::get_if<Error>(&reply.body))
+    return std::vector(batch.operations.size(), OperationResult::failed(error->code, error->message));
+  return std::get<std::vector<OperationResult>>(std::move(reply.body));
 }
 
 class BatchCommand final : public Command {
@@ -65,10 +86,11 @@ class BatchCommand final : public Command {
         if (const auto allowed = check_rights(client, *request); !allowed) return allowed.error();
       }
       http::set_once(*request, call.once);
-      const auto results = client.execute_request(*request, call.session);
-      std::fputs(escape_json_controls(http::batch_json(request->operations, results)).c_str(), stdout);
+      const auto results = execute_guarded(client, *request, call.session);
+      if (!results) return results.error();
+      std::fputs(escape_json_controls(http::batch_json(request->operations, *results)).c_str(), stdout);
       int code = kOk;
-      for (const OperationResult& result : results) {
+      for (const OperationResult& result : *results) {
         // What was aborted says nothing of why.
         const bool is_reason = !is_answer(result.code) && result.code != Errc::aborted;
         if (is_reason) code = std::max(code, exit_code_of(result.code));

@@ -31,14 +31,14 @@ Operation guard_for(std::span<const Operation> operations) {
 
 }  // namespace
 
-std::unique_ptr<OrderGuard> OrderGuard::of(const rpc::Request& batch, ShardNames& shards) {
+std::unique_ptr<OrderGuard> OrderGuard::of(const rpc::Request& batch, const ShardOf& shard_of) {
   const std::vector<Operation>& operations = batch.operations;
   if (batch.atomic || batch.client_id == 0 || operations.size() < 2) return nullptr;
   // A shard's guard is on its lowest key. So the first guard stays the same when slots move.
   std::map<std::string_view, std::string> shard_of_key;
   for (const Operation& operation : operations) {
     if (writes(operation) && check({OpCode::remove, operation.key, {}}, 0))
-      shard_of_key.try_emplace(operation.key, shards.of(operation.key));
+      shard_of_key.try_emplace(operation.key, shard_of(operation.key));
   }
   if (shard_of_key.empty()) return nullptr;
   auto made = std::make_unique<OrderGuard>();
@@ -53,7 +53,7 @@ std::unique_ptr<OrderGuard> OrderGuard::of(const rpc::Request& batch, ShardNames
   for (const Operation& operation : operations) {
     const auto written = shard_of_key.find(operation.key);
     const auto found = guard_of_shard.find(written != shard_of_key.end() ? std::string_view(written->second)
-                                                                         : shards.of(operation.key));
+                                                                         : shard_of(operation.key));
     const bool is_replica_read = !writes(operation) && batch.read == ReadMode::replica;
     made->guard_of_.push_back(found == guard_of_shard.end() || is_replica_read ? kUnguarded : found->second);
   }

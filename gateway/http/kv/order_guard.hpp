@@ -6,20 +6,27 @@
 // So a reordered batch gets `reused`. Primaries of all releases understand this.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
+#include <string_view>
 #include <vector>
 
-#include "gateway/http/kv/shard_names.hpp"
 #include "messages/rpc.hpp"
 
 namespace dkv::http {
 
+/// The sender of an idempotency key with this prefix never changes the order, and needs no guard.
+inline constexpr std::string_view kFixedOrderPrefix = "fixed-order:";
+
 class OrderGuard {
  public:
+  /// The name of a key's shard, valid until the next call.
+  using ShardOf = std::function<std::string_view(std::string_view key)>;
+
   /// Null if the batch needs no guard. The guard points into the batch's keys.
-  static std::unique_ptr<OrderGuard> of(const rpc::Request& batch, ShardNames& shards);
+  static std::unique_ptr<OrderGuard> of(const rpc::Request& batch, const ShardOf& shard_of);
 
   /// Turns a copy of the batch into the next request: the guards, and then the operations that may run.
   void adapt(rpc::Request& batch) const;

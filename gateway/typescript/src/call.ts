@@ -29,11 +29,14 @@ export interface WriteOptions extends CallOptions {
 /** "harmless" requests can be repeated, and their failure needs no care. "unsafe" ones must not arrive twice. */
 export type Effect = "harmless" | "idempotent" | "unsafe";
 
-/** 128 bits. crypto.randomUUID() is missing in pages without HTTPS, and `crypto` in Node 18. */
+/**
+ * 128 bits. crypto.randomUUID() is missing in pages without HTTPS, and `crypto` in Node 18.
+ * The prefix tells the node that a retry keeps the order of its operations, which saves a commit.
+ */
 export function randomKey(): string {
   const words = new Uint32Array(4);
   const random = typeof crypto === "undefined" ? words.map(() => Math.random() * 2 ** 32) : crypto.getRandomValues(words);
-  return random.join("-");
+  return `fixed-order:${random.join('-')}`;
 }
 
 /** An idempotent write that fails in one of these ways has not happened in an earlier attempt either. */
