@@ -17,7 +17,8 @@ void Proposer::propose(Proposal::Kind kind, NodeId node, ShardInfo next, Effects
       kind != Proposal::Kind::drop && kind != Proposal::Kind::admit && kind != Proposal::Kind::resume_slots;
   const bool cuts_history = kind == Proposal::Kind::force || kind == Proposal::Kind::contest ||
                             (view_.health->is_salvaged() && view_.rules.keep_after_salvage);
-  change.shards.push_back({view_.shard->change, std::move(next), begins_epoch, cuts_history});
+  change.shards.push_back(
+      {view_.shard->change, std::move(next), begins_epoch, cuts_history && view_.rules.record_cut});
   out.send({view_.self.node, Role::registrar, {}}, ProposeChange{std::move(change), expires});
 }
 

@@ -34,6 +34,7 @@ struct MemberRules {
   SafetyRule wait_for_slow{};     // G6: a copy that writes need gets as long as its syncs are measured to take
   SafetyRule needs_keepers{};     // C5: an isolated primary starts no handover
   SafetyRule handover_expires{};  // C5: a handover that no keeper was asked to accept expires
+  SafetyRule record_cut{};        // C6: the topology records an epoch that may lack acknowledged writes
   SafetyRule live_heir{};        // a stopping primary hands over only to a replica that has answered since
   SafetyRule sound_heir{};       // D1: no handover to a replica that reports damage
   SafetyRule scrub_first{};      // D2: a copy is rebuilt only from a primary that has just passed a scrub

@@ -2,6 +2,7 @@
 #include "tests/sim/scenarios/failover_scenarios.hpp"
 #include "tests/sim/scenarios/scenario_steps.hpp"
 #include "tests/sim/world/volumes.hpp"
+#include "topology/cut.hpp"
 #include "topology/lineage.hpp"
 #include "topology/raise.hpp"
 
@@ -175,6 +176,36 @@ void failover_sets_nothing_aside(FailoverCluster& cluster) {
   if (!keys_set_aside(cluster, kA, kShard).empty()) cluster.violated("an ordinary cut was set aside");
 }
 
+/// C6. A's node would ask this if it learned that its copy has been removed.
+template <bool Rebuilds>
+void copy_from_before_a_cut_is_kept(FailoverCluster& cluster) {
+  settle(cluster);
+  const Epoch first = cluster.newest_of(kShard).epoch;
+  cluster.crash(kA);
+  cluster.run_for(4s);
+  bring_back_a(cluster);
+  if (may_hold_lost_writes(*cluster.newest(), kShard, first)) cluster.violated("a failover counts as a cut");
+  cluster.crash(kC);
+  cluster.run_until("C is dropped", 10s,
+                    [&] { return !in_sync(cluster, kC) && cluster.newest_of(kShard).primary != kC; });
+  cluster.run_for(3s);
+  const Epoch last = cluster.newest_of(kShard).epoch;
+  cluster.put(cluster.leader(kShard), kLateKey, "late");
+  cluster.run_for(100ms);
+  Volumes volumes(cluster);
+  if constexpr (Rebuilds) {
+    for (const NodeId node : {kA, kB}) volumes.unmount(node);
+    expect_no_leader(cluster, "a stale copy leads");
+    cluster.expect_losses(kShard);
+    rebuild_keepers(cluster.world(), kC);
+  } else {
+    force_c(cluster);
+  }
+  bring_back_a(cluster);
+  if (!may_hold_lost_writes(*cluster.newest(), kShard, last))
+    cluster.violated("a copy with a lost write would be deleted");
+}
+
 /// With the resilience rules, only the epochs tell a forced promotion from a failover.
 template <void (*Script)(FailoverCluster&)>
 void in_a_new_cluster(FailoverCluster& cluster) {
@@ -199,6 +230,9 @@ const std::vector<Scenario>& volume_scenarios() {
       {"forced-promotion-sets-the-tail-aside", in_a_new_cluster<forced_promotion_sets_the_tail_aside>, 3},
       {"trimmed-history-is-set-aside", trimmed_history_is_set_aside, 3},
       {"overtaken-history-is-set-aside", in_a_new_cluster<overtaken_history_is_set_aside>, 3},
+      {"copy-from-before-a-promotion-is-kept", in_a_new_cluster<copy_from_before_a_cut_is_kept<false>>, 3},
+      {"copy-from-before-a-rebuild-is-kept", in_a_new_cluster<copy_from_before_a_cut_is_kept<true>>, 3,
+       StoreKind::lmdb, 3, 1},
       {"failover-sets-nothing-aside", failover_sets_nothing_aside, 3},
   };
   return kAll;
