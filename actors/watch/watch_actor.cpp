@@ -38,6 +38,18 @@ bool has_settled_slots(const ShardPositions& from, const std::set<std::string>& 
          });
 }
 
+/// A boundary says that the shard had no slot of the token's prefixes. If those had tags, it may have had
+/// other slots. Once slots have moved, the topology cannot tell that, so a wider watch must not rely on it.
+bool is_doubtful_boundary(Position position, const std::set<std::string>& prefixes, const ShardInfo& shard,
+                          const Topology& topology) {
+  const auto has_tag = [](const std::string& prefix) { return slot_of_prefix(prefix).has_value(); };
+  if (!is_boundary(position) || std::ranges::all_of(prefixes, has_tag)) return false;
+  if (may_have_keys(topology, shard.id, prefixes)) return shard.gained >= position.epoch;
+  return std::ranges::any_of(topology.shards, [&](const ShardInfo& other) {
+    return other.gained_from == shard.id && other.gained >= position.epoch;
+  });
+}
+
 /// Where a watch begins in a shard; none: at its newest event. A token may omit a shard that was added later,
 /// or that its session has not used. Any event there may then be new to the client.
 std::optional<Position> beginning(const ShardPositions& from, const std::set<std::string>& prefixes,
@@ -167,7 +179,15 @@ void WatchActor::place(std::uint64_t number, Watch& watch) {
     return;
   }
   for (auto& [shard, stream] : streams_) {
-    const auto from = beginning(watch.from, watch.prefixes, shard, *topology_);
+    auto from = beginning(watch.from, watch.prefixes, shard, *topology_);
+    const ShardInfo& info = *topology_->find_shard(shard);
+    if (from && is_doubtful_boundary(*from, watch.prefixes, info, *topology_)) {
+      from = Position{};  // exact for an added shard that was still empty
+      if (info.since == 0) {
+        stream.follow_after_gap(number, watch.prefixes, *from);
+        continue;
+      }
+    }
     stream.follow(number, watch.prefixes, from);
     if (!from) ++watch.unbegun;
   }

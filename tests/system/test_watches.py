@@ -54,11 +54,14 @@ class WatchTest(SystemTest):
 
 
 class Tokens(WatchTest):
-    def expect_later_writes(self, cluster: Cluster, token: str) -> None:
-        events = (json.loads(event["data"]).get("key") for event in self.watch(cluster, token))
+    def expect_later_writes(self, cluster: Cluster, token: str, allows_gap: bool = False) -> None:
+        events = self.watch(cluster, token)
         missing = set(KEYS)
         while missing:
-            missing.discard(next(events))
+            event = next(events)
+            if allows_gap and event["event"] == "gap":
+                return
+            missing.discard(json.loads(event["data"]).get("key"))
 
     def test_a_token_that_covers_only_one_shard_yields_the_changes_of_all(self) -> None:
         cluster = self.cluster(THREE_SHARDS, ["a"])
@@ -74,6 +77,11 @@ class Tokens(WatchTest):
         with followers(cluster, after=tokens["a write"]) as watches:
             self.expect_keys(watches, KEYS)
         self.assertEqual(cluster.http("a", "HEAD", "/v1/watch?after=7;").status, 400)
+        for shard in THREE_SHARDS:
+            self.succeeds(cluster.cli("shard", "weigh", shard, "2"))
+        for name, token in tokens.items():
+            with self.subTest(f"{name}, after every shard has gained slots", token=token):
+                self.expect_later_writes(cluster, token, allows_gap=True)
 
     def test_a_shard_that_a_session_omits_gives_a_gap_if_its_log_is_trimmed(self) -> None:
         cluster = self.short_log(THREE_SHARDS)
