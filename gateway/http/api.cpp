@@ -136,7 +136,7 @@ std::variant<std::unique_ptr<BatchRequest>, Answer> Api::begin_batch(const Reque
                                                         (*batch)->operations()));
     if (const auto once = request.fields.idempotency_key;
         batch && once && !once->starts_with(kFixedOrderPrefix))
-      (*batch)->guard_order([this](std::string_view key) { return keys_.shard_names().of(key); });
+      (*batch)->guard_order();
     if (batch) return std::move(*batch);
     refusal = answer_to(batch.error());
   }

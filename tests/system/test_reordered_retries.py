@@ -79,6 +79,17 @@ class ReorderedRetries(TransactionTest):
             self.assertEqual(self.statuses(*batch, once="down"), [200] * 3)
             self.assertEqual(self.values(x, y, z), ["1"] * 3)
 
+        with self.subTest("another order completes a batch, and does not block the first"):
+            x, y, z = self.keys("mixed/")
+            batch = [add(y, 1), add(x, 1), add(z, 1)]
+            self.nodes.stop("b")
+            self.assertEqual(self.statuses(*batch, once="mixed"), [503, 200, 200])
+            self.nodes.start("b")
+            self.nodes.wait_healthy()
+            self.assertEqual(self.statuses(*reversed(batch), once="mixed"), [422, 422, 200])
+            self.assertEqual(self.statuses(*batch, once="mixed"), [422, 200, 200])
+            self.assertEqual(self.values(x, y, z), ["1"] * 3)
+
     def test_a_retry_across_the_upgrade_runs_once(self) -> None:
         self.nodes = self.cluster(APART, ["a"], start=False)
         programs, self.nodes.programs = self.nodes.programs, self.release("04e6016")

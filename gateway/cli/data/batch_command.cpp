@@ -34,22 +34,15 @@ Result<void> check_rights(Client& client, const rpc::Request& batch) {
 }
 
 /// As over HTTP, a retry with its operations in another order is refused.
-Result<std::vector<OperationResult>> execute_guarded(Client& client, const rpc::Request& batch,
-                                                     const std::shared_ptr<Session>& session) {
-  if (batch.client_id == 0 || batch.atomic) return client.execute_request(batch, session);
-  const auto topology = client.topology();
-  if (!topology) return topology.error();
-  const auto guard = http::OrderGuard::of(batch, [&](std::string_view key) -> std::string_view {
-    return (*topology)->find_shard((*topology)->owner_of(key))->name;
-  });
+std::vector<OperationResult> execute_guarded(Client& client, const rpc::Request& batch,
+                                             const std::shared_ptr<Session>& session) {
+  const auto guard = http::OrderGuard::of(batch);
   rpc::Reply reply;
   do {
     rpc::Request next = batch;
     if (guard) guard->adapt(next);
     reply.body = client.execute_request(next, session);
   } while (guard && guard->take(reply));
-  if (const auto* error = std::get_if<Error>(&reply.body))
-    return std::vector(batch.operations.size(), OperationResult::failed(error->code, error->message));
   return std::get<std::vector<OperationResult>>(std::move(reply.body));
 }
 
@@ -87,10 +80,9 @@ class BatchCommand final : public Command {
       }
       http::set_once(*request, call.once);
       const auto results = execute_guarded(client, *request, call.session);
-      if (!results) return results.error();
-      std::fputs(escape_json_controls(http::batch_json(request->operations, *results)).c_str(), stdout);
+      std::fputs(escape_json_controls(http::batch_json(request->operations, results)).c_str(), stdout);
       int code = kOk;
-      for (const OperationResult& result : *results) {
+      for (const OperationResult& result : results) {
         // What was aborted says nothing of why.
         const bool is_reason = !is_answer(result.code) && result.code != Errc::aborted;
         if (is_reason) code = std::max(code, exit_code_of(result.code));

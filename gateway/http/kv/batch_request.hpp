@@ -47,7 +47,7 @@ class BatchRequest {
   void sample(std::shared_ptr<const SampledRequest> sampled) { sampled_ = std::move(sampled); }
 
   /// Call it before the batch starts. See OrderGuard.
-  void guard_order(const OrderGuard::ShardOf& shard_of) { guard_ = OrderGuard::of(request_, shard_of); }
+  void guard_order() { guard_ = OrderGuard::of(request_); }
   /// Takes each reply. Returns true if cluster_request() has another call.
   bool prepare_next_attempt(rpc::Reply& reply) { return guard_ && guard_->take(reply); }
 

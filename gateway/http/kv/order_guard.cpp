@@ -1,6 +1,5 @@
 #include "gateway/http/kv/order_guard.hpp"
 
-#include <algorithm>
 #include <map>
 #include <string>
 
@@ -31,31 +30,25 @@ Operation guard_for(std::span<const Operation> operations) {
 
 }  // namespace
 
-std::unique_ptr<OrderGuard> OrderGuard::of(const rpc::Request& batch, const ShardOf& shard_of) {
+std::unique_ptr<OrderGuard> OrderGuard::of(const rpc::Request& batch) {
   const std::vector<Operation>& operations = batch.operations;
   if (batch.atomic || batch.client_id == 0 || operations.size() < 2) return nullptr;
-  // A shard's guard is on its lowest key. So the first guard stays the same when slots move.
-  std::map<std::string_view, std::string> shard_of_key;
+  std::map<std::string_view, std::size_t> guard_of_key;
   for (const Operation& operation : operations) {
-    if (writes(operation) && check({OpCode::remove, operation.key, {}}, 0))
-      shard_of_key.try_emplace(operation.key, shard_of(operation.key));
+    if (writes(operation) && check({OpCode::remove, operation.key, {}}, 0)) guard_of_key[operation.key] = 0;
   }
-  if (shard_of_key.empty()) return nullptr;
+  if (guard_of_key.empty()) return nullptr;
   auto made = std::make_unique<OrderGuard>();
-  std::map<std::string_view, std::size_t> guard_of_shard;
   Operation guard = guard_for(operations);
-  for (const auto& [key, shard] : shard_of_key) {
-    if (!guard_of_shard.try_emplace(shard, made->guards_.size()).second) continue;
+  for (auto& [key, index] : guard_of_key) {
+    index = made->guards_.size();
     guard.key = key;
     made->guards_.push_back(guard);
     ++guard.number;
   }
   for (const Operation& operation : operations) {
-    const auto written = shard_of_key.find(operation.key);
-    const auto found = guard_of_shard.find(written != shard_of_key.end() ? std::string_view(written->second)
-                                                                         : shard_of(operation.key));
-    const bool is_replica_read = !writes(operation) && batch.read == ReadMode::replica;
-    made->guard_of_.push_back(found == guard_of_shard.end() || is_replica_read ? kUnguarded : found->second);
+    const auto found = guard_of_key.find(operation.key);
+    made->guard_of_.push_back(found != guard_of_key.end() && writes(operation) ? found->second : kUnguarded);
   }
   return made;
 }
@@ -74,7 +67,10 @@ void OrderGuard::adapt(rpc::Request& batch) const {
 bool OrderGuard::take(rpc::Reply& reply) {
   auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
   if (results == nullptr) return false;
-  if (is_pending_) return take_guards(*results, reply);
+  if (is_pending_) {
+    take_guards(*results);
+    return true;
+  }
   for (std::size_t i = 0; i < results->size(); ++i) {
     if (guard_of_[i] == kUnguarded) continue;
     if (const auto& error = errors_[guard_of_[i]])
@@ -83,12 +79,7 @@ bool OrderGuard::take(rpc::Reply& reply) {
   return false;
 }
 
-bool OrderGuard::take_guards(std::span<const OperationResult> results, rpc::Reply& reply) {
-  if (const auto reused = std::ranges::find(results, Errc::reused, &OperationResult::code);
-      reused != results.end()) {
-    reply.body = Error{Errc::reused, reused->message};
-    return false;
-  }
+void OrderGuard::take_guards(std::span<const OperationResult> results) {
   for (const OperationResult& result : results) {
     std::optional<Error>& error = errors_.emplace_back();
     if (result.code == Errc::unknown_outcome) {
@@ -98,7 +89,6 @@ bool OrderGuard::take_guards(std::span<const OperationResult> results, rpc::Repl
     }
   }
   is_pending_ = false;
-  return true;
 }
 
 }  // namespace dkv::http

@@ -1,12 +1,12 @@
 // Keeps an idempotent batch that is not atomic from running again with its operations in another order. Each
 // of its writes is identified by its position, so in another position it would count as a new one.
 //
-// Before the batch, each shard that it writes on gets a guard: an idempotent delete whose condition never
-// holds. The guard's number depends on the writes but not on their order, and its condition on their order.
-// So a reordered batch gets `reused`. Primaries of all releases understand this.
+// Before the batch, each key that it writes gets a guard: an idempotent delete whose condition never holds.
+// The guard's number depends on the writes but not on their order, and its condition on their order. So each
+// key is written by the order that reached it first, and any other gets `reused` for that key. Primaries of
+// all releases understand this.
 #pragma once
 
-#include <functional>
 #include <memory>
 #include <optional>
 #include <span>
@@ -22,11 +22,8 @@ inline constexpr std::string_view kFixedOrderPrefix = "fixed-order:";
 
 class OrderGuard {
  public:
-  /// The name of a key's shard, valid until the next call.
-  using ShardOf = std::function<std::string_view(std::string_view key)>;
-
   /// Null if the batch needs no guard. The guard points into the batch's keys.
-  static std::unique_ptr<OrderGuard> of(const rpc::Request& batch, const ShardOf& shard_of);
+  static std::unique_ptr<OrderGuard> of(const rpc::Request& batch);
 
   /// Turns a copy of the batch into the next request: the guards, and then the operations that may run.
   void adapt(rpc::Request& batch) const;
@@ -34,7 +31,7 @@ class OrderGuard {
   bool take(rpc::Reply& reply);
 
  private:
-  bool take_guards(std::span<const OperationResult> results, rpc::Reply& reply);
+  void take_guards(std::span<const OperationResult> results);
 
   static constexpr std::size_t kUnguarded = SIZE_MAX;
 
