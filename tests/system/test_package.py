@@ -189,6 +189,7 @@ class AlertRules(SystemTest):
     def test_a_node_reports_every_metric_of_the_rules(self) -> None:
         cluster = self.cluster({"s": ["a"]}, ["a"], secure=True)
         eventually(lambda: cluster.http("a", "PUT", "/v1/quotas/cache/?size=1GiB").status == 200, "the quota is in force")
+        self.succeeds(cluster.cli("user", "add", "guest", "--expires", "1d", "--out", str(cluster.folder / "guest.json")))
         metrics = cluster.http("a", "GET", "/metrics").body.decode()
         used = set(re.findall(r"\bdistrikv_\w+", (ROOT / "scripts/prometheus/alerts.yml").read_text()))
         # These need a backup, a lock, or a replica.
