@@ -274,7 +274,10 @@ class RunningNode final : public Node {
   void exit_if_files_are_lost() const {
     const auto lost = in_use_.find_lost();
     if (!lost) return;
-    setup_.log(LogLevel::error, *lost + " was deleted or moved while the node was running; exiting");
+    setup_.log(LogLevel::error,
+               *lost +
+                   " was deleted, moved or replaced while the node was running; exiting. If the files that "
+                   "it had open still exist, put them back: a copy may lack the latest writes");
     std::_Exit(EXIT_FAILURE);
   }
 
@@ -494,7 +497,7 @@ class RunningNode final : public Node {
       actors.push_back({self_.id, role, id});
     world_.retire(actors);
     set_aside_.collect();
-    in_use_.remove(store_file(name));
+    for (const std::string& path : store_paths(name)) in_use_.remove(path);
     repairs_.forget(id);
     recovery_.on_ended(id, runtime::boot_now());
     memory_.remove_copy(id);
@@ -533,8 +536,9 @@ class RunningNode final : public Node {
     return data_.shard_paths(shard.name).log + "/clock";
   }
 
-  std::string store_file(const std::string& shard) const {
-    return data_.shard_paths(shard).store + "/data.mdb";
+  std::vector<std::string> store_paths(const std::string& shard) const {
+    const std::string store = data_.shard_paths(shard).store;
+    return {store, store + "/data.mdb"};
   }
 
   Result<MemberStorage> open_storage(const ShardInfo& shard) {
@@ -542,7 +546,7 @@ class RunningNode final : public Node {
     auto storage =
         open_shard_storage(data_, shard, setup_.log, {.transaction_bytes = memory_.transaction_bytes()});
     if (!storage) return recovery_.on_open_failed(shard, storage.error());
-    in_use_.add(store_file(shard.name));
+    for (const std::string& path : store_paths(shard.name)) in_use_.add(path);
     storage->history = histories_.open(data_.shard_paths(shard.name).log);
     const auto syncs = std::make_shared<CopyLatency>(setup_.options.slow.slow);
     options_.measures->of(shard.name)->show_latency({}, syncs);

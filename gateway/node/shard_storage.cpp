@@ -1,5 +1,6 @@
 #include "gateway/node/shard_storage.hpp"
 
+#include <algorithm>
 #include <filesystem>
 
 #include "actors/log/log.hpp"
@@ -7,6 +8,7 @@
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
 #include "gateway/node/folder/delete_copy.hpp"
+#include "gateway/node/folder/log_folder.hpp"
 #include "gateway/node/folder/small_file.hpp"
 
 namespace dkv {
@@ -33,6 +35,7 @@ Result<std::string> missing_part(const DataFolder::ShardFolder& folder, ShardId 
     return std::string(!opened && opened.error().code == Errc::corrupt ? "its store is" : "");
   }
   if (has_log) return std::string();
+  if (std::ranges::count(*files, LogFolder::kMarkerFile) != 0) return std::string("its log is");
   const auto store = LmdbStore::open(folder.store, shard);
   if (!store) return store.error();
   return std::string((*store)->reached() == Position{} ? "" : "its log is");
@@ -73,7 +76,7 @@ Result<MemberStorage> open(const DataFolder& data, const ShardInfo& shard,
   if (!folder) return folder.error();
   auto store = LmdbStore::open(folder->store, shard.id, options);
   if (!store) return store.error();
-  return MemberStorage{std::make_unique<PosixDisk>(folder->log), std::move(*store), folder->incarnation};
+  return MemberStorage{std::make_unique<LogFolder>(folder->log), std::move(*store), folder->incarnation};
 }
 
 }  // namespace

@@ -88,7 +88,9 @@ class ForcedPromotion(CopiesTest):
         cluster = self.five_nodes()
         self.lose_writes(cluster)
         self.replace_dead_copies(cluster)
-        self.command(cluster, "node remove a")
+        removed = cluster.cli("node", "remove", "a")
+        self.succeeds(removed)
+        self.assertIn("distrikv export --data", removed.stderr)
         cluster.start("a")
         self.assertEqual(cluster.processes["a"].wait(PATIENCE_S), 0)
         self.assertIn("distrikv export --data", cluster.log("a"))
@@ -164,7 +166,25 @@ class DeletedFiles(CopiesTest):
         cluster.thaw("a")
         self.assertNotEqual(cluster.cli("set", "late", "lost", "--timeout", "1").returncode, 0)
         self.assertEqual(cluster.processes["a"].wait(PATIENCE_S), 1)
-        self.assertIn("was deleted or moved while the node was running", cluster.log("a"))
+        self.assertIn("was deleted, moved or replaced while the node was running", cluster.log("a"))
+
+    def test_a_node_stops_when_its_folder_is_replaced_by_a_copy(self) -> None:
+        cluster = self.cluster({"s1": ["a"]}, ["a"])
+        cluster.freeze("a")
+        cluster.data("a").rename(cluster.folder / "moved")
+        shutil.copytree(cluster.folder / "moved", cluster.data("a"))
+        cluster.thaw("a")
+        self.assertEqual(cluster.processes["a"].wait(PATIENCE_S), 1)
+
+    def test_a_log_that_is_deleted_before_the_first_checkpoint_leaves_no_empty_shard(self) -> None:
+        cluster = self.cluster({"s1": ["a"]}, ["a"])
+        self.succeeds(cluster.cli("set", "early", "lost"))
+        cluster.kill("a")
+        for segment in cluster.data("a").glob("shard-s1/log-*"):
+            segment.unlink()
+        cluster.start("a")
+        eventually(lambda: "distrikv promote s1" in cluster.cli("status").stdout, "the shard waits for an operator")
+        self.assertEqual(cluster.cli("get", "early", "--timeout", "1").returncode, 3)
 
     def test_a_deleted_store_or_log_is_rebuilt_from_the_replica(self) -> None:
         cluster = self.cluster({"s1": ["a", "b"]}, ["c"])

@@ -50,6 +50,13 @@ std::string warning_for(const Topology& topology, const rpc::Control& command, b
                              "ADDRESS and move it again"
                            : "");
   }
+  const auto has_cut = [](const ShardInfo& shard) { return shard.cut != Epoch{}; };
+  if (command.action == rpc::ControlAction::remove_node && !is_node_running &&
+      topology.find_node(command.node) != nullptr && std::ranges::any_of(topology.shards, has_cut)) {
+    return "if " + command.node +
+           " has been down since before a forced promotion, only its data folder may have some acknowledged "
+           "writes. Before you delete it, read it with: distrikv export --data DIR";
+  }
   if (command.action != rpc::ControlAction::add_shard || topology.find_shard(command.shard) != nullptr)
     return {};
   const bool is_volatile = compat::store_name(command) == name_of(StoreKind::memory);

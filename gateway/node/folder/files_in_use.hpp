@@ -1,37 +1,44 @@
-// Notices that somebody has deleted or moved files that the node has open. They keep working until it stops,
-// and would then take all writes since with them.
+// Notices that somebody has deleted, moved or replaced files that the node has open. They keep working until
+// it stops, and would then take all writes since with them.
 #pragma once
 
-#include <filesystem>
+#include <cerrno>
+#include <fcntl.h>
+#include <map>
 #include <optional>
-#include <set>
 #include <string>
+#include <sys/stat.h>
+
+#include "actors/runtime/descriptor.hpp"
 
 namespace dkv {
 
 class FilesInUse {
  public:
+  /// A folder must stay the same one. A file need only exist, because a compaction replaces it.
   /// Ignores a path that does not exist.
   void add(const std::string& path) {
-    if (!is_gone(path)) paths_.insert(path);
+    if (struct stat about{}; ::stat(path.c_str(), &about) == 0)
+      folders_.insert_or_assign(path, Descriptor(::open(path.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC)));
   }
-  void remove(const std::string& path) { paths_.erase(path); }
+  void remove(const std::string& path) { folders_.erase(path); }
 
-  /// A path that no longer exists. One that cannot be examined does not count.
+  /// A path that cannot be examined does not count.
   std::optional<std::string> find_lost() const {
-    for (const std::string& path : paths_) {
-      if (is_gone(path)) return path;
+    for (const auto& [path, folder] : folders_) {
+      struct stat named {};
+      struct stat held {};
+      if (::stat(path.c_str(), &named) != 0) {
+        if (errno == ENOENT || errno == ENOTDIR) return path;
+      } else if (folder.get() >= 0 && ::fstat(folder.get(), &held) == 0) {
+        if (named.st_dev != held.st_dev || named.st_ino != held.st_ino) return path;
+      }
     }
     return std::nullopt;
   }
 
  private:
-  static bool is_gone(const std::string& path) {
-    std::error_code code;
-    return !std::filesystem::exists(path, code) && !code;
-  }
-
-  std::set<std::string> paths_;
+  std::map<std::string, Descriptor> folders_;  // not open for a file
 };
 
 }  // namespace dkv
