@@ -16,9 +16,10 @@ constexpr Duration kLastingShortage = 1s;
 constexpr std::uint64_t kLowRoomInReserves = 4;
 
 /// Disks of one size fill up together. A copy is worth giving up only for disks with clearly more room.
-bool has_little_room(const ShardCopy& copy) {
-  const std::uint64_t room = copy.room().disk().room();
-  return room < kScarceRoomBytes && room < kLowRoomInReserves * copy.room().disk().reserve();
+/// So a copy that is not in sync, and would be kept out, counts as low only at half of the others' limit.
+bool has_little_room(const ShardCopy& copy, bool is_in_sync) {
+  const std::uint64_t limit = std::min(kScarceRoomBytes, kLowRoomInReserves * copy.room().disk().reserve());
+  return copy.room().disk().room() < (is_in_sync ? limit : limit / 2);
 }
 }  // namespace
 
@@ -31,7 +32,7 @@ void OwnCondition::tick(ShardCopy& copy, const ReplicaActor* replica, TimePoint 
   condition_ = {.is_busy = replica != nullptr &&
                            (now < busy_until_ || replica->is_opening() || !replica->makes_progress(now)),
                 .is_slow = view_.verdicts->is_sick(view_.self.node, now),
-                .is_low = full_from_ != kNever || has_little_room(copy),
+                .is_low = full_from_ != kNever || has_little_room(copy, view_.is_eligible()),
                 .is_full = now >= full_from_,
                 .given_up = moves == 0 ? Epoch{} : backoff_.given_up(),
                 .moves = moves};
