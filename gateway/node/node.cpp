@@ -214,6 +214,7 @@ class RunningNode final : public Node {
     exit_if_files_are_lost();
     world_.announce_stop();
     if (!failed_) data_.forget_crashes();
+    former_copies_.reset();  // its thread may be using the router
     // The world after HTTP, so that what came in through HTTP is still answered.
     if (http_) http_->stop();
     coordinator_.begin_stop();
@@ -249,7 +250,7 @@ class RunningNode final : public Node {
     set_aside_.collect();
     repairs_.tend(std::chrono::system_clock::now());
     if (!layout_.follow(runtime::boot_now())) return State::removed;
-    former_copies_.tend(runtime::boot_now());
+    former_copies_->tend(runtime::boot_now());
     const auto status = this->status();
     if (!status) return State::serves;
     if (has_lost_its_cluster(status->isolated)) return State::outdated;
@@ -631,7 +632,8 @@ class RunningNode final : public Node {
   ZmqWorld world_;
   Coordinator coordinator_;
   ClusterMonitor monitor_;
-  FormerCopies former_copies_{data_, coordinator_.node_client_options(), setup_.log};
+  std::optional<FormerCopies> former_copies_{std::in_place, data_, coordinator_.node_client_options(),
+                                             setup_.log};
   std::optional<ForeignNodes> foreign_;
   std::optional<HttpServer> http_;
   const double began_ =
