@@ -11,7 +11,6 @@ from nodes import NO_ANSWER, eventually, request
 PROGRESS_S = 45
 SLOW_PROGRESS_S = 150
 WRITE_S = 0.6  # less than a sync of the slowest disk
-SLOW_WRITE_S = 10  # if writes need that disk
 STREAK = 5  # writes in a row to each shard
 VALUE_BYTES = 2000  # more than a packet
 
@@ -31,24 +30,35 @@ class Progress:
             return []
         return [shard for shard in topology["shards"] if shard["slots"] and (len(shard["in_sync"]) >= 2 or node not in members(shard))]
 
-    def check(self, shards: list[Any], sick: str, fault: str, may_be_slow: bool = False) -> None:
+    def check(self, shards: list[Any], sick: str, fault: str) -> None:
         host = next(self.cluster.hosts[node] for node in self.cluster.nodes() if node != sick)
-        progress_s, write_s = (SLOW_PROGRESS_S, SLOW_WRITE_S) if may_be_slow else (PROGRESS_S, WRITE_S)
         began = time.monotonic()
         for shard in shards:
-            while not all(self._write(host, shard, write_s) for _ in range(STREAK)):
-                if time.monotonic() > began + progress_s:
-                    self.journal.violation("progress", f"{shard['name']} stalls for {progress_s} s after {fault} {sick}:\n"
+            while not all(self._write(host, shard) for _ in range(STREAK)):
+                if time.monotonic() > began + PROGRESS_S:
+                    self.journal.violation("progress", f"{shard['name']} stalls for {PROGRESS_S} s after {fault} {sick}:\n"
                                                        + self.cluster.cli("status", "--timeout", "2").stdout)
                     return
                 time.sleep(0.1)
         self.journal.note(f"progress after {time.monotonic() - began:.1f} s")
         self.journal.count("progress checks")
 
-    def _write(self, host: str, shard: Any, timeout_s: float) -> bool:
+    def check_commits(self, shards: list[Any]) -> None:
+        """For shards that need a slow disk. The clients overload it, so any one write may time out."""
+        def commits() -> dict[str, int]:
+            nodes = self.cluster.status().get("nodes", [])
+            return {copy["shard"]: copy["commit"] for node in nodes for copy in node.get("status", {}).get("members", [])
+                    if copy["role"] == "primary" and copy["state"] == "serving"}
+
+        for name in (shard["name"] for shard in shards):
+            first = eventually(lambda: commits().get(name), f"{name} serves beside a slow disk", SLOW_PROGRESS_S, 0.5)
+            eventually(lambda: commits().get(name, 0) > first + STREAK, f"{name} commits beside a slow disk", SLOW_PROGRESS_S, 0.5)
+        self.journal.count("progress checks")
+
+    def _write(self, host: str, shard: Any) -> bool:
         [key] = key_of_each([shard], f"progress/{next(self._serial)}/")
         try:
-            reply = request(f"{host}:8080", "PUT", f"/v1/kv/{key}?forward=true", key.encode().ljust(VALUE_BYTES), timeout_s=timeout_s,
+            reply = request(f"{host}:8080", "PUT", f"/v1/kv/{key}?forward=true", key.encode().ljust(VALUE_BYTES), timeout_s=WRITE_S,
                             credentials=self.cluster.credentials)
         except NO_ANSWER:
             return False

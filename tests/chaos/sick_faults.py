@@ -44,7 +44,7 @@ class SickFaults:
                 elif survivors := [shard for shard in shards if shard["name"] in tolerant]:
                     self.journal.note(f"kill {other}")
                     self.cluster.kill(other)
-                    self.progress.check(survivors, other, f"slow_disk {node} and kill", may_be_slow=True)
+                    self.progress.check_commits(survivors)
 
     def slow_disk(self, node: str) -> Iterator[None]:
         with self.cluster.disks[node].slow(self.choice.choice([0.2, 0.7, 0.7])):
