@@ -26,6 +26,7 @@ endforeach()
 set(http ${PROJECT_SOURCE_DIR}/gateway/http)
 set(actors ${PROJECT_SOURCE_DIR}/actors)
 decoders(head ${http}/server/head.cpp ${http}/server/target.cpp)
+decoders(checksums ${http}/server/checksums.cpp)
 decoders(http ${http}/kv/batch.cpp ${http}/kv/conditions.cpp ${http}/kv/json_fields.cpp ${http}/kv/scan.cpp ${http}/json.cpp
   ${http}/json_writer.cpp)
 decoders(shard ${actors}/log/log_segment.cpp ${actors}/store/lmdb/store_format.cpp ${actors}/runtime/memory_disk.cpp)
