@@ -31,7 +31,7 @@ constexpr std::size_t kMaxLocalPayloadBytes = std::size_t{1} << 20;
 constexpr std::size_t kOperationsPerCost = 16;
 constexpr std::size_t kBytesPerCost = std::size_t{16} << 10;
 /// The client's longest pause between retries.
-constexpr std::chrono::milliseconds kSweepInterval{100};
+constexpr std::chrono::milliseconds kCallSweepInterval{100};
 
 std::size_t total_payload_of(const rpc::Request& request) {
   std::size_t payload = 0;
@@ -285,7 +285,7 @@ void RequestLoop::turn(client::Dispatcher& client) {
   for (auto pending = pending_.begin(); pending != expired; ++pending) client.cancel(pending->second.ticket);
   for (const Ticket ticket : std::exchange(to_cancel_, {})) client.cancel(ticket);
   if (now < next_sweep_) return;
-  next_sweep_ = now + kSweepInterval;
+  next_sweep_ = now + kCallSweepInterval;
   cancel_abandoned(client);
 }
 
