@@ -1,5 +1,5 @@
 // The only way to delete the folder of a shard's copy. actors/last-copy.md lists each caller, and what
-// replaces the records. tests/system/test_last_copy.py fails if that list is incomplete.
+// replaces the records. tests/system/test_removed_copies.py fails if that list is incomplete.
 #pragma once
 
 #include <filesystem>
