@@ -87,11 +87,8 @@ Responder::Outcome Responder::begin_batch(const Request& request, const Target& 
     return start_batch(std::move(exchange.parsed), request, exchange);
   exchange.parsed.reset();
   if (!may_wait() && request.body.size() > kMaxInlineBatchBytes) return {.needed_thread = ThreadKind::worker};
-  const bool needs_shards = request.fields.idempotency_key && api_.shard_names().are_old();  // for OrderGuard
-  if (needs_shards && !may_wait()) return {.needed_thread = ThreadKind::worker};
   Answer refusal;
   try {
-    if (needs_shards) api_.shard_names().refresh_if_old();
     auto begun = api_.begin_batch(request, target);
     if (auto* batch = std::get_if<std::unique_ptr<BatchRequest>>(&begun))
       return start_batch(std::move(*batch), request, exchange);
