@@ -107,6 +107,7 @@ bool run_one_scenario(const Scenario& scenario) {
 
 bool print_mutations(const std::string& rule) {
   bool all = true;
+  std::puts("The rules are stated in actors/safety-rules.md.");
   std::printf("%-20s %-64s %-32s %s\n", "RULE", "MUTATION", "NOTICED BY", "AS");
   for (const Mutation& mutation : mutations()) {
     if (!std::string_view(mutation.rule).starts_with(rule)) continue;
@@ -169,7 +170,7 @@ int main(int argc, char** argv) {
   app.add_flag("--only-failures", options.only_failures, "say nothing of seeds that hold");
   bool mutations_wanted = false;
   app.add_flag("--mutations", mutations_wanted,
-               "break each safety rule in turn, and print by which seed or scenario that is noticed");
+               "break each rule of actors/safety-rules.md, and print which seed or scenario notices it");
   std::string rule;
   app.add_option("--rule", rule, "of --mutations only those whose rule begins so: R7, or M");
   std::string scenario;

@@ -1,9 +1,10 @@
-"""The shipped programs contain no way to turn a safety rule off (actors/safety_rule.hpp)."""
+"""One page states all safety rules, and the shipped programs cannot turn one off (actors/safety_rule.hpp)."""
 
+import re
 import subprocess
 import unittest
 
-from nodes import PROGRAMS
+from nodes import PROGRAMS, ROOT
 
 SWITCH = "dkv::SafetyRule::disabled()"
 
@@ -20,3 +21,12 @@ class SafetyRules(unittest.TestCase):
                 listed = symbols(program)
                 self.assertTrue("dkv::" in listed, "the program has no symbol table")
                 self.assertEqual(SWITCH in listed, can_disable)
+
+    def test_the_page_states_every_rule_that_the_simulator_breaks(self) -> None:
+        page = (ROOT / "actors/safety-rules.md").read_text(encoding="utf-8")
+        rows = re.findall(r"(?m)^\| ([A-Z]\d+ )?([^|]+) \|", page)
+        stated = {code + name for code, names in rows for name in names.split(", ")}
+        mutations = (ROOT / "tests/sim/mutations.cpp").read_text(encoding="utf-8")
+        broken = set(re.findall(r'"([A-Z]\d+ [^"]+)"', mutations) + re.findall(r'(?m)^ *\{"([^"]+)"', mutations))
+        self.assertIn("R1 all-ack", broken)
+        self.assertEqual(broken - stated, set())
