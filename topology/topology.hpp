@@ -2,7 +2,6 @@
 // versioned, immutable value: it reaches actors only as a message, and a change is a new value.
 #pragma once
 
-#include <array>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -13,10 +12,9 @@
 #include "messages/ids.hpp"
 #include "messages/quota.hpp"
 #include "messages/user.hpp"
+#include "topology/slot_map.hpp"
 
 namespace dkv {
-
-inline constexpr std::size_t kSlotCount = 16384;
 
 struct NodeInfo {
   NodeId id;
@@ -90,9 +88,6 @@ struct Keeper {
 
 /// No limit to how fast slots move.
 inline constexpr std::uint64_t kAnyMoveRate = UINT32_MAX;
-
-/// The owner of each slot.
-using SlotMap = std::array<ShardId, kSlotCount>;
 
 struct Topology {
   std::uint64_t version = 1;
