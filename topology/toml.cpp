@@ -78,7 +78,7 @@ struct File {
 };
 
 /// Text from the file as it may stand in a message: quoted, short, without control characters.
-std::string quoted(std::string_view text) {
+std::string in_quotes(std::string_view text) {
   constexpr std::size_t kMaxShown = 80;
   std::string out = "\"";
   for (const char c : text.substr(0, kMaxShown))
@@ -159,7 +159,7 @@ class TableReader {
     for (const auto& [key, value] : table_) {
       if (std::find(keys.begin(), keys.end(), key.str()) != keys.end()) continue;
       mistakes_.add(key.source().begin,
-                    "unknown key " + quoted(key.str()) + " in " + title_ + "; allowed are " + list(keys));
+                    "unknown key " + in_quotes(key.str()) + " in " + title_ + "; allowed are " + list(keys));
     }
   }
 
@@ -174,7 +174,7 @@ class TableReader {
     if (text.place.line == 0) return text;
     Result<std::string> address = parse_host(text.value);
     if (address) return {*std::move(address), text.place};
-    mistakes_.add(text.place, std::string(key) + " = " + quoted(text.value) + " " +
+    mistakes_.add(text.place, std::string(key) + " = " + in_quotes(text.value) + " " +
                                   problem_of(text.value, address.error()));
     return text;
   }
@@ -186,7 +186,7 @@ class TableReader {
     if (text.value.empty()) return otherwise;
     Result<std::string> host = parse_host(text.value);
     if (host) return *std::move(host);
-    mistakes_.add(text.place, std::string(key) + " = " + quoted(text.value) + " " + kNoHost);
+    mistakes_.add(text.place, std::string(key) + " = " + in_quotes(text.value) + " " + kNoHost);
     return otherwise;
   }
 
@@ -238,9 +238,9 @@ class TableReader {
         std::find(choices.begin(), choices.end(), text == nullptr ? std::string_view{} : text->get());
     if (found != choices.end()) return static_cast<std::size_t>(found - choices.begin());
     std::string allowed;
-    for (const std::string_view one : choices) allowed += (allowed.empty() ? "" : " or ") + quoted(one);
+    for (const std::string_view one : choices) allowed += (allowed.empty() ? "" : " or ") + in_quotes(one);
     mistakes_.add(place_of(*node), std::string(key) + " must be " + allowed + ", not " +
-                                       (text == nullptr ? std::string(kind_of(*node)) : quoted(text->get())));
+                                       (text == nullptr ? std::string(kind_of(*node)) : in_quotes(text->get())));
     return 0;
   }
 
@@ -267,7 +267,7 @@ class TableReader {
 
   void check_name(std::string_view key, const At<std::string>& text) {
     if (is_name(text.value)) return;
-    mistakes_.add(text.place, std::string(key) + ": " + quoted(text.value) +
+    mistakes_.add(text.place, std::string(key) + ": " + in_quotes(text.value) +
                                   " is not a valid name; a name has 1 to 63 characters from a-z, 0-9 and "
                                   "'-', and begins with a letter or a digit");
   }
@@ -378,7 +378,7 @@ using Seen = std::map<std::string, Place>;
 void once(Seen& seen, const std::string& item, Place place, const std::string& what, Mistakes& mistakes) {
   const auto [found, is_new] = seen.emplace(item, place);
   if (is_new) return;
-  mistakes.add(place, what + " " + quoted(item) + " appears twice; first on line " +
+  mistakes.add(place, what + " " + in_quotes(item) + " appears twice; first on line " +
                           std::to_string(found->second.line));
 }
 
@@ -405,7 +405,7 @@ void check_nodes(const File& file, Seen& names, Mistakes& mistakes) {
 void check_member(const Seen& nodes, const At<std::string>& name, Seen& members, const std::string& where,
                   Mistakes& mistakes) {
   if (nodes.count(name.value) == 0) {
-    mistakes.add(name.place, where + ": there is no node " + quoted(name.value) + " in this file");
+    mistakes.add(name.place, where + ": there is no node " + in_quotes(name.value) + " in this file");
   }
   once(members, name.value, name.place, where + ": node", mistakes);
 }
@@ -414,7 +414,7 @@ void check_shards(const File& file, const Seen& nodes, Mistakes& mistakes) {
   Seen names;
   for (const FileShard& shard : file.shards) {
     once(names, shard.name.value, shard.name.place, "shard name", mistakes);
-    const std::string where = "shard " + quoted(shard.name.value);
+    const std::string where = "shard " + in_quotes(shard.name.value);
     Seen members;
     check_member(nodes, shard.primary, members, where, mistakes);
     for (const At<std::string>& replica : shard.replicas)
@@ -555,9 +555,9 @@ Result<Topology> load_topology(const std::string& path) {
 Result<std::vector<std::string>> node_addresses(std::string_view host, std::string_view clients,
                                                 const ServicePorts& ports) {
   const auto address = parse_host(host);
-  if (!address) return Error{Errc::bad_request, quoted(host) + " " + problem_of(host, address.error())};
+  if (!address) return Error{Errc::bad_request, in_quotes(host) + " " + problem_of(host, address.error())};
   const auto outer = clients.empty() ? address : parse_host(clients);
-  if (!outer) return Error{Errc::bad_request, quoted(clients) + " " + kNoHost};
+  if (!outer) return Error{Errc::bad_request, in_quotes(clients) + " " + kNoHost};
   std::vector<std::string> addresses;
   for (std::size_t i = 0; i < kServices.size(); ++i) {
     addresses.push_back(to_string(Endpoint{kServices[i].is_for_clients ? *outer : *address,
