@@ -1,6 +1,7 @@
 add_subdirectory(client)
 if(DKV_PROGRAMS)
-  dkv_library(dkv_utf8 SOURCES escaping.cpp utf8.cpp USES PkgConfig::unistring)
+  add_subdirectory(text)
+  add_subdirectory(json)
   add_subdirectory(backup)
   add_subdirectory(coordinator)
   add_subdirectory(ui)

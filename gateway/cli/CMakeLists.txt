@@ -1,6 +1,6 @@
 find_package(ZLIB REQUIRED)
-set(libraries dkv_client dkv_coordinator dkv_diagnosis dkv_http dkv_node dkv_salvage dkv_actors dkv_backup dkv_backup_folder
-  dkv_utf8 nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::lmdb PkgConfig::openssl)
+set(libraries dkv_client dkv_coordinator dkv_diagnosis dkv_json dkv_node dkv_salvage dkv_actors dkv_backup dkv_backup_folder
+  dkv_text nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::lmdb PkgConfig::openssl)
 
 # The parser, and the commands that handle few records. They mostly wait for nodes, so they are optimized less.
 add_library(dkv_cli_control OBJECT command_index.cpp console.cpp global_options.cpp main.cpp parser.cpp seed_check.cpp usage.cpp

@@ -6,7 +6,7 @@
 #include <cstring>
 #include <iostream>
 
-#include "gateway/escaping.hpp"
+#include "gateway/text/escaping.hpp"
 #include "topology/access/keys.hpp"
 
 namespace dkv::cli {

@@ -1,8 +1,8 @@
 // `distrikv`: the command-line client of a cluster.
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/parser.hpp"
-#include "gateway/first_process.hpp"
-#include "gateway/standard_streams.hpp"
+#include "gateway/program/first_process.hpp"
+#include "gateway/program/standard_streams.hpp"
 
 int main(int argc, char** argv) {
   using namespace dkv::cli;

@@ -3,8 +3,8 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 
-#include "gateway/decimal_option.hpp"
-#include "gateway/help_formatter.hpp"
+#include "gateway/program/decimal_option.hpp"
+#include "gateway/program/help_formatter.hpp"
 
 namespace dkv::cli {
 

@@ -9,7 +9,7 @@
 #include <utility>
 #include <vector>
 
-#include "gateway/duration_text.hpp"
+#include "gateway/text/duration_text.hpp"
 #include "messages/result.hpp"
 
 namespace CLI {

@@ -3,9 +3,9 @@
 #include <algorithm>
 
 #include "gateway/client/dispatcher.hpp"
+#include "gateway/client/remove_all.hpp"
 #include "gateway/client/request_options.hpp"
 #include "gateway/client/scan_round.hpp"
-#include "gateway/remove_all.hpp"
 #include "messages/compat_requests.hpp"
 #include "messages/limits.hpp"
 #include "topology/codec.hpp"

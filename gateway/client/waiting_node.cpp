@@ -4,7 +4,7 @@
 #include <random>
 
 #include "gateway/client/watch_nodes.hpp"
-#include "gateway/json_bytes.hpp"
+#include "gateway/text/json_bytes.hpp"
 
 namespace dkv::client {
 

@@ -8,7 +8,7 @@
 #include "gateway/client/login_grace.hpp"
 #include "gateway/client/watch_moves.hpp"
 #include "gateway/client/watch_nodes.hpp"
-#include "gateway/json_bytes.hpp"
+#include "gateway/text/json_bytes.hpp"
 #include "messages/operation.hpp"
 
 namespace dkv {

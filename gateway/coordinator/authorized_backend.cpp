@@ -3,7 +3,7 @@
 #include <future>
 
 #include "actors/runtime/traffic_sampler.hpp"
-#include "gateway/remove_all.hpp"
+#include "gateway/client/remove_all.hpp"
 #include "messages/authorizer.hpp"
 #include "messages/no_reply.hpp"
 #include "messages/own_bytes.hpp"

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "gateway/quota_text.hpp"
+#include "gateway/text/quota_text.hpp"
 
 namespace dkv {
 

@@ -8,7 +8,7 @@
 #include "gateway/diagnosis/primary_spread.hpp"
 #include "gateway/diagnosis/quota_findings.hpp"
 #include "gateway/diagnosis/transaction_findings.hpp"
-#include "gateway/http/json.hpp"
+#include "gateway/json/json.hpp"
 #include "messages/compat.hpp"
 
 namespace dkv {

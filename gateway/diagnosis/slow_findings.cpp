@@ -5,7 +5,7 @@
 #include <nlohmann/json.hpp>
 
 #include "gateway/diagnosis/node_reports.hpp"
-#include "gateway/json_bytes.hpp"
+#include "gateway/text/json_bytes.hpp"
 
 namespace dkv {
 

@@ -5,7 +5,7 @@
 #include <optional>
 
 #include "gateway/diagnosis/node_reports.hpp"
-#include "gateway/json_bytes.hpp"
+#include "gateway/text/json_bytes.hpp"
 
 namespace dkv {
 

@@ -2,17 +2,17 @@ dkv_library(dkv_node
   SOURCES bootstrap/addresses.cpp folder/clock_files.cpp folder/data_folder.cpp bootstrap/discovery.cpp bootstrap/first_topology.cpp bootstrap/foreign_nodes.cpp layout.cpp memory/machine_memory.cpp metrics.cpp node.cpp folder/saved_state.cpp security.cpp shard_storage.cpp folder/small_file.cpp repair/unreadable_page.cpp bootstrap/one_node_store.cpp bootstrap/new_hosts.cpp bootstrap/zone_announcer.cpp memory/memory_shares.cpp memory/memory_budget.cpp
           folder/folder_files.cpp folder/history_files.cpp bootstrap/initial_hosts.cpp bootstrap/own_host.cpp bootstrap/waiting_ports.cpp folder/known_identity.cpp folder/protected_file.cpp repair/repair_history.cpp repair/repairs.cpp
           folder/ballast.cpp copy_placement.cpp
-          repair/disk_recovery.cpp repair/unreadable_files.cpp
+          repair/disk_recovery.cpp folder/unreadable_files.cpp folder/copy_markers.cpp
           bootstrap/own_addresses.cpp bootstrap/registered_host.cpp folder/set_aside_folder.cpp folder/delete_copy.cpp former_copies.cpp
           memory/cgroups.cpp threads/machine_cores.cpp threads/thread_advisor.cpp threads/thread_count.cpp
   LINKS dkv_topology dkv_runtime dkv_clock
-  USES dkv_actors dkv_client dkv_coordinator dkv_diagnosis dkv_http dkv_utf8 nlohmann_json::nlohmann_json PkgConfig::xxhash)
+  USES dkv_actors dkv_client dkv_coordinator dkv_diagnosis dkv_http dkv_text nlohmann_json::nlohmann_json PkgConfig::xxhash)
 
 add_library(dkv_node_main STATIC main.cpp logging.cpp options.cpp settings.cpp)
 target_link_libraries(dkv_node_main PRIVATE dkv_options
-  dkv_node dkv_utf8 CLI11::CLI11 nlohmann_json::nlohmann_json PkgConfig::spdlog PkgConfig::tomlplusplus)
+  dkv_node dkv_text CLI11::CLI11 nlohmann_json::nlohmann_json PkgConfig::spdlog PkgConfig::tomlplusplus)
 dkv_cold(dkv_node_main -Og)
 # main() is in a library, because a program's own sources are linked before the HOT libraries.
 dkv_program(distrikvd SOURCES memory/large_blocks.cpp USES dkv_node_main
-  HOT dkv_messages dkv_topology dkv_runtime dkv_store dkv_shard_parts dkv_shard_roles dkv_node_actors dkv_client dkv_coordinator dkv_http)
+  HOT dkv_messages dkv_topology dkv_runtime dkv_store dkv_shard_parts dkv_shard_roles dkv_node_actors dkv_client dkv_coordinator dkv_http dkv_json)
 install(TARGETS distrikvd)

@@ -11,7 +11,7 @@
 #include <unistd.h>
 #include <utility>
 
-#include "gateway/escaping.hpp"
+#include "gateway/text/escaping.hpp"
 #include "topology/access/keys.hpp"
 
 namespace dkv {

@@ -23,14 +23,14 @@
 #include "gateway/node/bootstrap/zone_announcer.hpp"
 #include "gateway/node/folder/data_folder.hpp"
 #include "gateway/node/folder/saved_state.hpp"
+#include "gateway/node/folder/unreadable_files.hpp"
 #include "gateway/node/logging.hpp"
 #include "gateway/node/memory/memory_budget.hpp"
 #include "gateway/node/node.hpp"
 #include "gateway/node/options.hpp"
-#include "gateway/node/repair/unreadable_files.hpp"
 #include "gateway/node/repair/unreadable_page.hpp"
-#include "gateway/open_file_limit.hpp"
-#include "gateway/standard_streams.hpp"
+#include "gateway/program/open_file_limit.hpp"
+#include "gateway/program/standard_streams.hpp"
 
 namespace dkv {
 namespace {

@@ -15,9 +15,9 @@
 #include "actors/runtime/copy_latency.hpp"
 #include "actors/runtime/node_usage.hpp"
 #include "actors/runtime/request_thread.hpp"
-#include "gateway/escaping.hpp"
 #include "gateway/http/server/target.hpp"
 #include "gateway/node/threads/thread_advisor.hpp"
+#include "gateway/text/escaping.hpp"
 #include "messages/compat.hpp"
 
 namespace dkv {

@@ -7,13 +7,13 @@
 #include <memory>
 #include <set>
 
-#include "gateway/decimal_option.hpp"
-#include "gateway/duration_text.hpp"
-#include "gateway/help_formatter.hpp"
 #include "gateway/node/bootstrap/addresses.hpp"
 #include "gateway/node/memory/machine_memory.hpp"
 #include "gateway/node/settings.hpp"
 #include "gateway/node/threads/thread_count.hpp"
+#include "gateway/program/decimal_option.hpp"
+#include "gateway/program/help_formatter.hpp"
+#include "gateway/text/duration_text.hpp"
 #include "messages/limits.hpp"
 #include "messages/operation.hpp"
 #include "topology/access/keys.hpp"

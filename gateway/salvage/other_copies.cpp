@@ -4,7 +4,7 @@
 #include <filesystem>
 #include <utility>
 
-#include "gateway/node/repair/repairs.hpp"
+#include "gateway/node/folder/copy_markers.hpp"
 #include "topology/members.hpp"
 
 namespace dkv {
@@ -69,7 +69,7 @@ Result<OtherCopies> find_other_copies(const std::vector<std::string>& paths, con
       std::error_code code;
       const bool is_in_sync = known != nullptr && known->node != saved.node &&
                               (known->node == shard.primary || contains(shard.in_sync, known->node)) &&
-                              !std::filesystem::exists(folder / Repairs::kSalvagedFile, code);
+                              !std::filesystem::exists(folder / kSalvagedFile, code);
       found.copies.push_back({folder, is_in_sync});
     }
   }

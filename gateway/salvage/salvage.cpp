@@ -13,8 +13,8 @@
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
 #include "gateway/node/folder/clock_files.hpp"
+#include "gateway/node/folder/copy_markers.hpp"
 #include "gateway/node/folder/small_file.hpp"
-#include "gateway/node/repair/repairs.hpp"
 #include "gateway/salvage/store_builder.hpp"
 #include "messages/reserved/values.hpp"
 #include "topology/members.hpp"
@@ -108,7 +108,7 @@ Result<void> build_replica(const SalvageJob& job, ShardId shard, const std::stri
   if (auto built = build_log(shard, folder, result.position); !built) return built;
   if (auto copied = copy_small_files(job, folder); !copied) return copied;
   if (job.shard == nullptr || !job.shard->replicas.empty()) {
-    if (auto marked = write_small_file(folder + "/" + Repairs::kSalvagedFile, ""); !marked) return marked;
+    if (auto marked = write_small_file(folder + "/" + kSalvagedFile, ""); !marked) return marked;
   }
   return write_small_file(folder + "/" + kSalvageReport, job.describe(result));
 }

@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "actors/runtime/posix_disk.hpp"
+#include "gateway/node/folder/copy_markers.hpp"
 #include "gateway/node/folder/small_file.hpp"
-#include "gateway/node/repair/repairs.hpp"
 
 namespace dkv {
 
@@ -59,13 +59,12 @@ ShardReport check_shard(const DataFolder& data, const std::string& name, const C
   if (incarnation && incarnation->state == ProtectedFile::State::lost)
     report.problems.add(
         {DataFolder::kIncarnationFile, std::nullopt, "it is damaged, and has no intact copy"});
-  if (const auto marker = read_small_file(folder.log + "/" + Repairs::kMarkerFile); marker && *marker) {
+  if (const auto marker = read_small_file(folder.log + "/" + kDamagedFile); marker && *marker) {
     report.is_marked = true;
     std::string why = (*marker)->substr(0, (*marker)->find('\n'));
     std::ranges::replace_if(
         why, [](char c) { return c < ' ' || c > '~'; }, '?');  // it may be damaged too
-    report.problems.add(
-        {Repairs::kMarkerFile, std::nullopt, "the node has marked this replica as damaged: " + why});
+    report.problems.add({kDamagedFile, std::nullopt, "the node has marked this replica as damaged: " + why});
   }
   if (report.store.shard && report.log.shard && report.store.shard != report.log.shard) {
     report.problems.add({"", std::nullopt,

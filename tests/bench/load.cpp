@@ -9,10 +9,10 @@
 #include <thread>
 #include <unistd.h>
 
-#include "gateway/decimal_option.hpp"
 #include "gateway/client/client.hpp"
-#include "gateway/duration_text.hpp"
-#include "gateway/first_process.hpp"
+#include "gateway/program/decimal_option.hpp"
+#include "gateway/program/first_process.hpp"
+#include "gateway/text/duration_text.hpp"
 #include "tests/bench/load_run.hpp"
 #include "topology/toml.hpp"
 

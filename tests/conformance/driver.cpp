@@ -9,9 +9,9 @@
 #include <iostream>
 
 #include "gateway/client/client.hpp"
-#include "gateway/http/kv/batch.hpp"
-#include "gateway/http/kv/scan.hpp"
-#include "gateway/json_bytes.hpp"
+#include "gateway/json/batch.hpp"
+#include "gateway/json/scan_page.hpp"
+#include "gateway/text/json_bytes.hpp"
 #include "tests/conformance/coordination_driver.hpp"
 
 namespace dkv {

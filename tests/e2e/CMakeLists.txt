@@ -18,7 +18,7 @@ dkv_test(e2e_test LABEL e2e TIMEOUT 400
   USES dkv_e2e dkv_recording_client dkv_client PkgConfig::zmq)
 
 # The C++ client behind lines of JSON, for tests/conformance.
-dkv_program(conformance_driver SOURCES ../conformance/driver.cpp USES dkv_client dkv_http nlohmann_json::nlohmann_json)
+dkv_program(conformance_driver SOURCES ../conformance/driver.cpp USES dkv_client dkv_json nlohmann_json::nlohmann_json)
 target_compile_options(conformance_driver PRIVATE ${plain_options})
 add_dependencies(e2e_test distrikvd distrikv distrikv-load conformance_driver)
 

@@ -1,7 +1,7 @@
 // What comes over ZeroMQ.
 #include <algorithm>
 
-#include "gateway/duration_text.hpp"
+#include "gateway/text/duration_text.hpp"
 #include "messages/backup.hpp"
 #include "messages/codec/base64.hpp"
 #include "messages/codec/little_endian.hpp"

@@ -3,7 +3,7 @@
 #include <chrono>
 #include <cstdio>
 
-#include "gateway/decimal_option.hpp"
+#include "gateway/program/decimal_option.hpp"
 #include "tests/sim/clients/traffic.hpp"
 #include "tests/sim/mutations.hpp"
 #include "tests/sim/runs/damage_run.hpp"

@@ -7,8 +7,8 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/printable.hpp"
-#include "gateway/expiry_text.hpp"
-#include "gateway/http/json.hpp"
+#include "gateway/json/json.hpp"
+#include "gateway/text/expiry_text.hpp"
 #include "topology/access/token_expiry.hpp"
 #include "topology/check.hpp"
 

@@ -13,7 +13,7 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
-#include "gateway/open_file_limit.hpp"
+#include "gateway/program/open_file_limit.hpp"
 
 namespace dkv::cli {
 

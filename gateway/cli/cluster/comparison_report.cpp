@@ -8,7 +8,7 @@
 
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/long_task.hpp"
-#include "gateway/json_bytes.hpp"
+#include "gateway/text/json_bytes.hpp"
 #include "messages/repair.hpp"
 #include "messages/reserved/kinds.hpp"
 

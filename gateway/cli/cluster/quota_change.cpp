@@ -7,8 +7,8 @@
 
 #include "gateway/cli/cluster/layout_change.hpp"
 #include "gateway/cli/console.hpp"
-#include "gateway/http/admin/quotas.hpp"
-#include "gateway/quota_text.hpp"
+#include "gateway/text/quota_text.hpp"
+#include "gateway/text/quota_warnings.hpp"
 #include "topology/quota_plan.hpp"
 
 namespace dkv::cli {
@@ -85,7 +85,7 @@ Result<ClusterView> set_quotas(const GlobalOptions& options, const std::vector<Q
   if (!made) return made.error();
   Observer observer(*made);
   const auto enforces_all = [&](const NodeStatus& node) {
-    return std::ranges::all_of(quotas, [&](const Quota& one) { return http::counted_quota(node, one); });
+    return std::ranges::all_of(quotas, [&](const Quota& one) { return counted_quota(node, one); });
   };
   auto counting_at = std::chrono::steady_clock::now();  // when nothing was last known to be in the way
   auto report_at = counting_at + kQuotaProgressInterval;

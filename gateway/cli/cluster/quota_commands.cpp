@@ -7,9 +7,9 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/diagnosis/quota_findings.hpp"
-#include "gateway/http/admin/quotas.hpp"
-#include "gateway/http/json.hpp"
-#include "gateway/quota_text.hpp"
+#include "gateway/json/json.hpp"
+#include "gateway/text/quota_text.hpp"
+#include "gateway/text/quota_warnings.hpp"
 
 namespace dkv::cli {
 
@@ -72,8 +72,8 @@ class QuotaSetCommand final : public Command {
     const std::vector<QuotaStatus> all = quotas_of(*view);
     const auto set = std::ranges::find(all, prefix_.text, &QuotaStatus::prefix);
     if (set == all.end()) return Error{Errc::bad_request, "another command has removed the quota"};
-    for (const std::string& warning : http::quota_warnings(*set, all, quotas_of(*before))) warn(warning);
-    return print_message(http::quota_in_force_text(*set), options.json);
+    for (const std::string& warning : quota_warnings(*set, all, quotas_of(*before))) warn(warning);
+    return print_message(quota_in_force_text(*set), options.json);
   }
 
  private:

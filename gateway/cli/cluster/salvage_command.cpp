@@ -13,12 +13,12 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/long_task.hpp"
-#include "gateway/json_bytes.hpp"
+#include "gateway/node/folder/copy_markers.hpp"
 #include "gateway/node/folder/saved_state.hpp"
-#include "gateway/node/repair/repairs.hpp"
 #include "gateway/salvage/other_copies.hpp"
 #include "gateway/salvage/salvage.hpp"
 #include "gateway/salvage/unconfirmed.hpp"
+#include "gateway/text/json_bytes.hpp"
 #include "messages/reserved/keys.hpp"
 
 namespace dkv::cli {
@@ -301,7 +301,7 @@ class SalvageCommand final : public Command {
     PosixDisk disk(folder);
     std::string text = "shard " + report.name + ": sound, nothing to salvage\n";
     if (report.is_marked) {
-      if (auto removed = disk.remove(Repairs::kMarkerFile); !removed) return removed;
+      if (auto removed = disk.remove(kDamagedFile); !removed) return removed;
       text += "  It is no longer marked as damaged.\n";
     }
     if (disk.open(kSalvageReport, false))

@@ -6,7 +6,7 @@
 #include <numeric>
 #include <unistd.h>
 
-#include "gateway/escaping.hpp"
+#include "gateway/text/escaping.hpp"
 
 namespace dkv::cli {
 

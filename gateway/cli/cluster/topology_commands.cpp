@@ -7,7 +7,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/client/client.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
-#include "gateway/http/json.hpp"
+#include "gateway/json/json.hpp"
 #include "topology/generate.hpp"
 #include "topology/lineage.hpp"
 #include "topology/toml.hpp"

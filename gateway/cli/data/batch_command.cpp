@@ -5,10 +5,10 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/call_settings.hpp"
-#include "gateway/escaping.hpp"
-#include "gateway/http/kv/batch.hpp"
-#include "gateway/http/kv/order_guard.hpp"
+#include "gateway/json/batch.hpp"
+#include "gateway/text/escaping.hpp"
 #include "messages/limits.hpp"
+#include "messages/order_guard.hpp"
 
 namespace dkv::cli {
 
@@ -36,7 +36,7 @@ Result<void> check_rights(Client& client, const rpc::Request& batch) {
 /// As over HTTP, a retry with its operations in another order is refused.
 std::vector<OperationResult> execute_guarded(Client& client, const rpc::Request& batch,
                                              const std::shared_ptr<Session>& session) {
-  const auto guard = http::OrderGuard::of(batch);
+  const auto guard = OrderGuard::of(batch);
   rpc::Reply reply;
   do {
     rpc::Request next = batch;

@@ -4,7 +4,7 @@
 #include <chrono>
 #include <string>
 
-#include "gateway/duration_text.hpp"
+#include "gateway/text/duration_text.hpp"
 #include "messages/operation.hpp"
 
 namespace dkv::cli {

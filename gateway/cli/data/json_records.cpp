@@ -5,7 +5,7 @@
 #include <stdexcept>
 
 #include "gateway/cli/data/record_sink.hpp"
-#include "gateway/json_bytes.hpp"
+#include "gateway/text/json_bytes.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv::cli {

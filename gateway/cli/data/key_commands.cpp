@@ -6,8 +6,8 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/call_settings.hpp"
 #include "gateway/cli/data/durations.hpp"
-#include "gateway/json_bytes.hpp"
-#include "gateway/lease_text.hpp"
+#include "gateway/text/json_bytes.hpp"
+#include "gateway/text/lease_text.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv::cli {

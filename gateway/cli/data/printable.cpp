@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "gateway/escaping.hpp"
+#include "gateway/text/escaping.hpp"
 
 namespace dkv::cli {
 

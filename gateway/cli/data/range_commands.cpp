@@ -14,8 +14,8 @@
 #include "gateway/cli/data/record_format.hpp"
 #include "gateway/cli/data/record_reader.hpp"
 #include "gateway/cli/long_task.hpp"
-#include "gateway/empty_bound.hpp"
-#include "gateway/escaping.hpp"
+#include "gateway/text/empty_bound.hpp"
+#include "gateway/text/escaping.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv::cli {

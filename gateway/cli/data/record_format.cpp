@@ -8,7 +8,7 @@
 #include <string_view>
 
 #include "gateway/cli/data/record_reader.hpp"
-#include "gateway/utf8.hpp"
+#include "gateway/text/utf8.hpp"
 #include "messages/codec/base64.hpp"
 #include "messages/codec/pack.hpp"
 

@@ -12,7 +12,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/key_group.hpp"
 #include "gateway/cli/data/record_format.hpp"
-#include "gateway/escaping.hpp"
+#include "gateway/text/escaping.hpp"
 #include "messages/reserved/leases.hpp"
 #include "messages/reserved/values.hpp"
 #include "topology/topology.hpp"

@@ -7,8 +7,8 @@
 #include "gateway/cli/data/call_settings.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/long_task.hpp"
-#include "gateway/http/admin/prefix_usage.hpp"
-#include "gateway/quota_text.hpp"
+#include "gateway/json/prefix_usage.hpp"
+#include "gateway/text/quota_text.hpp"
 
 namespace dkv::cli {
 

@@ -6,8 +6,8 @@
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/client/client.hpp"
 #include "gateway/client/watch.hpp"
-#include "gateway/escaping.hpp"
-#include "gateway/json_bytes.hpp"
+#include "gateway/text/escaping.hpp"
+#include "gateway/text/json_bytes.hpp"
 
 namespace dkv::cli {
 

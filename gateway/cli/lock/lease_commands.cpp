@@ -7,8 +7,8 @@
 #include "gateway/cli/data/durations.hpp"
 #include "gateway/cli/lock/lease_report.hpp"
 #include "gateway/client/client.hpp"
-#include "gateway/http/admin/leases.hpp"
-#include "gateway/lease_text.hpp"
+#include "gateway/json/leases.hpp"
+#include "gateway/text/lease_text.hpp"
 
 namespace dkv::cli {
 

@@ -3,7 +3,7 @@
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/long_task.hpp"
-#include "gateway/escaping.hpp"
+#include "gateway/text/escaping.hpp"
 
 namespace dkv::cli {
 

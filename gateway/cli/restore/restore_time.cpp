@@ -9,7 +9,7 @@
 #include <set>
 #include <string_view>
 
-#include "gateway/duration_text.hpp"
+#include "gateway/text/duration_text.hpp"
 
 namespace dkv::cli {
 

@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "gateway/http/admin/ask_node.hpp"
-#include "gateway/http/json.hpp"
 #include "gateway/http/kv/scan.hpp"
+#include "gateway/json/json.hpp"
 #include "gateway/ui/files.hpp"
 #include "messages/top.hpp"
 

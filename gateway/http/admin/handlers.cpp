@@ -2,7 +2,7 @@
 
 #include "gateway/http/admin/ask_node.hpp"
 #include "gateway/http/admin/openapi.hpp"
-#include "gateway/http/json.hpp"
+#include "gateway/json/json.hpp"
 #include "messages/authorizer.hpp"
 #include "messages/compat.hpp"
 #include "topology/codec.hpp"

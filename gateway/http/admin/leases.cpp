@@ -1,7 +1,9 @@
 #include "gateway/http/admin/leases.hpp"
 
-#include "gateway/json_bytes.hpp"
-#include "gateway/lease_text.hpp"
+#include <nlohmann/json.hpp>
+
+#include "gateway/json/leases.hpp"
+#include "gateway/text/lease_text.hpp"
 
 namespace dkv::http {
 
@@ -36,35 +38,7 @@ Answer answer_with_leases(const Context& context, const Request& request, const 
   return page ? json_answer(lease_page_json(*page).dump() + '\n') : answer_to(page.error());
 }
 
-nlohmann::ordered_json listed_lease_json(const ListedLease& lease) {
-  nlohmann::ordered_json json{{"lease", to_string(lease.id)},
-                              {"shard", lease.shard},
-                              {"ttl_ms", lease.id.ttl_ms},
-                              {"left_ms", lease.left_ms},
-                              {"revoked", lease.is_revoked},
-                              {"key_count", lease.key_count},
-                              {"key_count_is_exact", !lease.has_more_keys},
-                              {"keys", nlohmann::ordered_json::array()},
-                              {"waiters", lease.waiters}};
-  if (!lease.owner_name.empty()) json["owner"] = lease.owner_name;
-  if (!lease.waits_for.empty()) set_bytes(json, "waits_for", lease.waits_for);
-  for (const std::string& key : lease.keys) set_bytes(json["keys"].emplace_back(), "key", key);
-  return json;
-}
-
 }  // namespace
-
-nlohmann::ordered_json lease_page_json(const LeasePage& page) {
-  nlohmann::ordered_json json{{"leases", nlohmann::ordered_json::array()},
-                              {"unavailable_shards", page.unavailable_shards}};
-  for (const ListedLease& lease : page.leases) json["leases"].push_back(listed_lease_json(lease));
-  if (page.next) json["cursor"] = to_string(page.next);
-  return json;
-}
-
-nlohmann::ordered_json revoked_lease_json(const lease_admin::Entry& lease) {
-  return {{"lease", to_string(lease.id)}, {"left_ms", lease.left_ms}};
-}
 
 Answer handle_list_leases(const Context& context, const Request& request, const Target& target) {
   const auto listing = read_lease_listing(target);

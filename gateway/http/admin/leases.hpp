@@ -1,7 +1,6 @@
 // The routes by which an admin lists and revokes leases. Their holders' routes are in kv/key_request.hpp.
 #pragma once
 
-#include <nlohmann/json_fwd.hpp>
 #include <string_view>
 
 #include "gateway/coordinator/lease_operator.hpp"
@@ -14,9 +13,5 @@ inline constexpr std::string_view kRevokeLeasePrefix = "/v1/revoke-lease/";
 Answer handle_list_leases(const Context& context, const Request& request, const Target& target);
 Answer handle_show_lease(const Context& context, const Request& request, const Target& target);
 Answer handle_revoke_lease(const Context& context, const Request& request, const Target& target);
-
-/// The command line prints the same.
-nlohmann::ordered_json lease_page_json(const LeasePage& page);
-nlohmann::ordered_json revoked_lease_json(const lease_admin::Entry& lease);
 
 }  // namespace dkv::http

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
-#include "gateway/expiry_text.hpp"
 #include "gateway/http/admin/ask_node.hpp"
-#include "gateway/http/json.hpp"
 #include "gateway/http/kv/scan.hpp"
+#include "gateway/json/json.hpp"
+#include "gateway/text/expiry_text.hpp"
 #include "topology/access/token_expiry.hpp"
 #include "topology/user_plan.hpp"
 

@@ -5,7 +5,7 @@
 
 #include "gateway/http/access/authenticator.hpp"
 #include "gateway/http/files/byte_range.hpp"
-#include "gateway/http/json.hpp"
+#include "gateway/json/json.hpp"
 #include "messages/authorizer.hpp"
 
 namespace dkv::http {

@@ -3,12 +3,13 @@
 #include <algorithm>
 
 #include "actors/runtime/traffic_sampler.hpp"
-#include "gateway/http/json.hpp"
-#include "gateway/http/kv/batch.hpp"
 #include "gateway/http/kv/conditions.hpp"
 #include "gateway/http/kv/prefix_listing.hpp"
 #include "gateway/http/kv/scan.hpp"
 #include "gateway/http/server/pages.hpp"
+#include "gateway/json/batch.hpp"
+#include "gateway/json/json.hpp"
+#include "gateway/json/scan_page.hpp"
 #include "messages/no_reply.hpp"
 #include "topology/atomic_batch.hpp"
 

@@ -7,8 +7,8 @@
 #include <string>
 
 #include "gateway/http/context.hpp"
-#include "gateway/http/kv/order_guard.hpp"
 #include "gateway/http/kv/waiting.hpp"
+#include "messages/order_guard.hpp"
 
 namespace dkv {
 class SampledRequest;

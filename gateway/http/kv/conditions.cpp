@@ -10,13 +10,6 @@ namespace {
 constexpr std::string_view kAny = "*";
 constexpr std::string_view kNew = "new";  // X-Session
 
-Result<Position> version_in(std::string_view name, std::string_view tag) {
-  const bool is_quoted = tag.size() >= 2 && tag.front() == '"' && tag.back() == '"';
-  const auto version = is_quoted ? parse_position(tag.substr(1, tag.size() - 2)) : std::nullopt;
-  if (version) return *version;
-  return Error{Errc::bad_request, std::string(name) + " must be one quoted ETag, such as \"7-1042\", or *"};
-}
-
 /// Takes away commas and white space: a list may have empty places (RFC 9110, 5.6.1).
 void skip_separators(std::string_view& list) {
   list.remove_prefix(std::min(list.find_first_not_of(", \t"), list.size()));
@@ -72,21 +65,6 @@ EtagText::EtagText(const Position& version) {
   next = std::to_chars(next, next + kMaxDigits, version.seq.value).ptr;
   *next++ = '"';
   size_ = static_cast<std::size_t>(next - text_.data());
-}
-
-Result<Condition> write_condition(const Fields& fields) {
-  if (fields.if_match && fields.if_none_match) {
-    return Error{Errc::bad_request, "If-Match and If-None-Match cannot be combined in this request"};
-  }
-  if (fields.if_none_match) {
-    if (*fields.if_none_match == kAny) return Condition{Condition::Kind::missing};
-    return Error{Errc::bad_request, "If-None-Match must be * in this request"};
-  }
-  if (!fields.if_match) return Condition{};
-  if (*fields.if_match == kAny) return Condition{Condition::Kind::exists};
-  const auto version = version_in("If-Match", *fields.if_match);
-  if (!version) return version.error();
-  return Condition{Condition::Kind::version, *version};
 }
 
 Result<Preconditions> read_condition(const Fields& fields) {

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "gateway/http/server/head.hpp"
+#include "gateway/text/operation_text.hpp"
 #include "messages/once.hpp"
 #include "messages/operation.hpp"
 #include "messages/session.hpp"
@@ -27,8 +28,11 @@ class EtagText {
 };
 inline std::string etag(const Position& version) { return std::string(EtagText(version).view()); }
 
-/// A condition that a primary can check by itself: one version or *. Errors: bad_request for anything else.
-Result<Condition> write_condition(const Fields& fields);
+/// A condition that a primary can check by itself. Errors: those of parse_condition().
+inline Result<Condition> write_condition(const Fields& fields) {
+  if (!fields.if_match && !fields.if_none_match) return Condition{};
+  return parse_condition(fields.if_match, fields.if_none_match);
+}
 
 /// The versions that a field names, or * for any. What is a tag but no version of ours is never there.
 struct Tags {

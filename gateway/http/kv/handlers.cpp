@@ -1,9 +1,10 @@
 #include "gateway/http/kv/handlers.hpp"
 
-#include "gateway/http/json.hpp"
 #include "gateway/http/kv/conditions.hpp"
 #include "gateway/http/kv/scan.hpp"
 #include "gateway/http/kv/watch.hpp"
+#include "gateway/json/json.hpp"
+#include "gateway/json/scan_page.hpp"
 
 namespace dkv::http {
 

@@ -3,7 +3,7 @@
 #include <exception>
 #include <utility>
 
-#include "gateway/http/json.hpp"
+#include "gateway/json/json.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv::http {

@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "gateway/utf8.hpp"
+#include "gateway/text/utf8.hpp"
 
 namespace dkv::http {
 

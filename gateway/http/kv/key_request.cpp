@@ -6,7 +6,8 @@
 
 #include "gateway/http/kv/scan.hpp"
 #include "gateway/http/server/answer.hpp"
-#include "gateway/lease_text.hpp"
+#include "gateway/text/lease_text.hpp"
+#include "gateway/text/operation_text.hpp"
 
 namespace dkv::http {
 

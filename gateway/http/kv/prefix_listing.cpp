@@ -1,6 +1,7 @@
 #include "gateway/http/kv/prefix_listing.hpp"
 
 #include "gateway/http/kv/scan.hpp"
+#include "gateway/json/scan_page.hpp"
 #include "messages/rpc.hpp"
 
 namespace dkv::http {

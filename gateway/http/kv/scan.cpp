@@ -2,18 +2,13 @@
 
 #include <charconv>
 
-#include "gateway/empty_bound.hpp"
-#include "gateway/http/json_writer.hpp"
-#include "gateway/http/kv/value_writer.hpp"
+#include "gateway/text/empty_bound.hpp"
+#include "gateway/text/operation_text.hpp"
 #include "messages/limits.hpp"
-#include "topology/access/keys.hpp"
 
 namespace dkv::http {
 
 namespace {
-
-/// An item without its key and value, or a page without its items.
-constexpr std::size_t kUsualItemBytes = 64;
 
 // A cursor is a key in hex digits, which mean nothing to a URL or to JSON.
 Result<std::string> read_cursor(const std::string* text) {
@@ -46,13 +41,6 @@ Result<void> read_range(const Parameters& parameters, Options& options) {
   if (!cursor) return cursor.error();
   options.cursor = std::move(*cursor);
   return {};
-}
-
-std::string number_json(const char* name, std::uint64_t number, const std::string& cursor) {
-  JsonWriter json(kUsualItemBytes);
-  json.number(name, number);
-  if (!cursor.empty()) json.plain_text("cursor", to_hex(cursor));
-  return std::move(json).finish();
 }
 
 }  // namespace
@@ -149,44 +137,6 @@ Result<RemoveAsked> read_remove(const Target& target) {
   if (!ack) return ack.error();
   asked.ack = *ack;
   return asked;
-}
-
-void write_items(JsonWriter& json, const std::vector<rpc::ScanItem>& records, bool keys_only,
-                 ValueWriter& values, bool with_sizes) {
-  json.open_array("items");
-  for (const rpc::ScanItem& item : records) {
-    json.open_object();
-    json.bytes(item.is_group() ? "prefix" : "key", item.key);
-    if (!item.is_group()) {
-      if (!keys_only) values.write(json, item.value);
-      if (const auto size = with_sizes ? parse_counter(item.value) : std::nullopt)
-        json.number("size", static_cast<std::uint64_t>(*size));
-      json.etag(item.version);
-      if (item.ttl_ms != 0) json.number("ttl_ms", item.ttl_ms);
-      if (!item.content_type.empty()) json.text("content_type", item.content_type);
-    }
-    json.close_object();
-  }
-  json.close_array();
-}
-
-std::string page_json(const ScanResult& page, bool keys_only, bool with_sizes) {
-  std::size_t expected_bytes = kUsualItemBytes + 2 * page.cursor.size();
-  for (const rpc::ScanItem& item : page.items)
-    expected_bytes += kUsualItemBytes + item.key.size() + (keys_only ? 0 : item.value.size());
-  JsonWriter json(expected_bytes);
-  ValueWriter values;
-  write_items(json, page.items, keys_only, values, with_sizes);
-  if (!page.cursor.empty()) json.plain_text("cursor", to_hex(page.cursor));
-  return std::move(json).finish();
-}
-
-std::string count_json(const ScanResult& counted) {
-  return number_json("count", counted.count, counted.cursor);
-}
-
-std::string removed_json(const RemovedKeys& removed) {
-  return number_json("deleted", removed.removed, removed.cursor);
 }
 
 }  // namespace dkv::http

@@ -1,5 +1,4 @@
-// GET and DELETE /v1/kv: which records are meant, and the JSON of the answers. gateway/docs/http.md has
-// the format.
+// GET and DELETE /v1/kv: which records are meant. gateway/docs/http.md has the parameters.
 #pragma once
 
 #include <string>
@@ -8,10 +7,6 @@
 #include "messages/scan.hpp"
 
 namespace dkv::http {
-
-class JsonWriter;
-class Parameters;
-class ValueWriter;
 
 /// A parameter that is true, false or left out. Errors: bad_request.
 Result<bool> read_flag(const Parameters& parameters, const char* name);
@@ -31,15 +26,5 @@ struct RemoveAsked {
   AckMode ack = AckMode::committed;
 };
 Result<RemoveAsked> read_remove(const Target& target);
-
-/// "items":[{"key":…,"value":…,"etag":…},{"prefix":…},…]
-void write_items(JsonWriter& json, const std::vector<rpc::ScanItem>& records, bool keys_only,
-                 ValueWriter& values, bool with_sizes = false);
-/// {"items":[…],"cursor":…}
-std::string page_json(const ScanResult& page, bool keys_only, bool with_sizes = false);
-/// {"count":…,"cursor":…}
-std::string count_json(const ScanResult& counted);
-/// {"deleted":…,"cursor":…}
-std::string removed_json(const RemovedKeys& removed);
 
 }  // namespace dkv::http

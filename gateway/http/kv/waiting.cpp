@@ -4,6 +4,8 @@
 #include <atomic>
 #include <random>
 
+#include "gateway/text/operation_text.hpp"
+
 namespace dkv::http {
 
 namespace {

@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
-#include "gateway/http/json.hpp"
 #include "gateway/http/kv/conditions.hpp"
 #include "gateway/http/kv/scan.hpp"
-#include "gateway/http/kv/value_writer.hpp"
-#include "gateway/json_bytes.hpp"
+#include "gateway/json/json.hpp"
+#include "gateway/json/value_writer.hpp"
+#include "gateway/text/json_bytes.hpp"
 #include "messages/limits.hpp"
 #include "messages/watch_progress.hpp"
 

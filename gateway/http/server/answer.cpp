@@ -4,8 +4,8 @@
 #include <array>
 #include <charconv>
 
-#include "gateway/http/json.hpp"
 #include "gateway/http/kv/conditions.hpp"
+#include "gateway/json/json.hpp"
 
 namespace dkv::http {
 

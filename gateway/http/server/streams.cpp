@@ -8,7 +8,7 @@
 #include <system_error>
 #include <unistd.h>
 
-#include "gateway/http/json.hpp"
+#include "gateway/json/json.hpp"
 #include "messages/authorizer.hpp"
 #include "messages/watch_progress.hpp"
 

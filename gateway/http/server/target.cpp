@@ -163,16 +163,4 @@ bool Parameters::is_set_empty(std::string_view name) const {
   });
 }
 
-Result<ReadMode> parse_read_mode(const std::string* value) {
-  if (!value || *value == "linearizable") return ReadMode::linearizable;
-  if (*value == "replica") return ReadMode::replica;
-  return Error{Errc::bad_request, "the parameter 'read' must be 'linearizable' or 'replica'"};
-}
-
-Result<AckMode> parse_ack_mode(const std::string* value) {
-  if (!value || *value == "committed") return AckMode::committed;
-  if (*value == "local") return AckMode::local;
-  return Error{Errc::bad_request, "the parameter 'ack' must be 'committed' or 'local'"};
-}
-
 }  // namespace dkv::http

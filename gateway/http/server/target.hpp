@@ -73,8 +73,4 @@ bool has_parameter(std::string_view query, std::string_view name);
 /// Errors: bad_request if the query has any.
 inline Result<void> expect_no_parameters(const Target& target) { return Parameters().add(target.query, {}); }
 
-/// The parameters `read` and `ack`; nullptr where they were not given. Errors: bad_request.
-Result<ReadMode> parse_read_mode(const std::string* value);
-Result<AckMode> parse_ack_mode(const std::string* value);
-
 }  // namespace dkv::http

@@ -4,7 +4,7 @@
 #include "actors/runtime/posix_disk.hpp"
 #include "gateway/node/folder/data_folder.hpp"
 #include "gateway/node/folder/known_identity.hpp"
-#include "gateway/node/repair/unreadable_files.hpp"
+#include "gateway/node/folder/unreadable_files.hpp"
 #include "topology/codec.hpp"
 
 namespace dkv {

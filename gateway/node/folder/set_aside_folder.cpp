@@ -6,6 +6,7 @@
 
 #include "actors/log/set_aside_file.hpp"
 #include "actors/runtime/posix_disk.hpp"
+#include "gateway/node/folder/copy_markers.hpp"
 #include "gateway/node/repair/repairs.hpp"
 #include "messages/repair.hpp"
 

@@ -6,7 +6,7 @@
 
 #include "actors/runtime/failed_reads.hpp"
 #include "gateway/node/folder/protected_file.hpp"
-#include "gateway/node/repair/unreadable_files.hpp"
+#include "gateway/node/folder/unreadable_files.hpp"
 
 namespace dkv {
 

@@ -5,6 +5,7 @@
 
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/disk_level.hpp"
+#include "gateway/node/folder/copy_markers.hpp"
 #include "gateway/node/folder/delete_copy.hpp"
 #include "gateway/node/folder/small_file.hpp"
 #include "messages/repair.hpp"
@@ -18,13 +19,6 @@ namespace fs = std::filesystem;
 // Beside the new store, for its log and its first checkpoints.
 constexpr std::uintmax_t kRebuildReserveBytes = std::uintmax_t{8} << 20;
 
-std::vector<fs::path> entries_of(const fs::path& folder, std::error_code& code) {
-  std::vector<fs::path> entries;
-  for (fs::directory_iterator entry(folder, code), end; !code && entry != end; entry.increment(code))
-    entries.push_back(entry->path());
-  return entries;
-}
-
 std::uintmax_t store_bytes_in(const fs::path& folder) {
   std::error_code code;
   const std::uintmax_t bytes = fs::file_size(folder / "store/data.mdb", code);
@@ -32,32 +26,6 @@ std::uintmax_t store_bytes_in(const fs::path& folder) {
 }
 
 }  // namespace
-
-std::vector<fs::path> set_aside_folders(const std::string& data, const std::string& shard,
-                                        std::initializer_list<const char*> kinds) {
-  std::error_code code;
-  std::vector<fs::path> folders = entries_of(data, code);
-  std::erase_if(folders, [&](const fs::path& folder) {
-    const std::string name = folder.filename().string();
-    return std::ranges::none_of(kinds, [&](const char* kind) {
-      const std::string prefix = kind + shard + "-";
-      return name.starts_with(prefix) && name.size() > prefix.size() &&
-             name.find_first_not_of("0123456789", prefix.size()) == std::string::npos;
-    });
-  });
-  std::ranges::sort(folders, {},
-                    [](const fs::path& one) { return std::pair(one.native().size(), one.native()); });
-  return folders;
-}
-
-std::vector<fs::path> marked_folders_of(const std::string& data, const std::string& shard) {
-  std::vector<fs::path> folders = set_aside_folders(data, shard, {"damaged-", "replaced-"});
-  std::erase_if(folders, [](const fs::path& folder) {
-    std::error_code code;
-    return fs::is_symlink(folder, code) || !fs::exists(folder / Repairs::kMarkerFile, code);
-  });
-  return folders;
-}
 
 Repairs::Repairs(const DataFolder& data, Actions actions)
     : data_(data), actions_(std::move(actions)), history_(data.path()) {
@@ -69,7 +37,7 @@ std::shared_ptr<CopyHealth> Repairs::track(const ShardInfo& shard) {
   Copy copy{shard.name, shard.store == StoreKind::memory, std::make_shared<CopyHealth>(actions_.wake)};
   if (!copy.is_volatile) {
     copy.old_folders = marked_folders_of(data_.path(), shard.name);
-    const std::string marker = data_.shard_paths(shard.name).log + "/" + kMarkerFile;
+    const std::string marker = data_.shard_paths(shard.name).log + "/" + kDamagedFile;
     std::error_code code;
     copy.has_marker = fs::exists(marker, code);
     copy.is_salvaged = fs::exists(data_.shard_paths(shard.name).log + "/" + kSalvagedFile, code);
@@ -112,7 +80,7 @@ void Repairs::mark(Copy& copy, const CopyHealth::State& state) const {
   if (copy.is_salvaged && !state.is_salvaged)
     copy.is_salvaged = !PosixDisk(data_.shard_paths(copy.name).log).remove(kSalvagedFile);
   if (!state.needs_marker || copy.has_marker || copy.is_volatile) return;
-  const std::string marker = data_.shard_paths(copy.name).log + "/" + kMarkerFile;
+  const std::string marker = data_.shard_paths(copy.name).log + "/" + kDamagedFile;
   copy.has_marker = write_small_file(marker, state.damage + "\n").has_value();
 }
 
@@ -174,7 +142,7 @@ void Repairs::rebuild(ShardId id, const CopyHealth::State& state, RepairHistory:
   if (!aside) return log(LogLevel::error, copy.name, "cannot rebuild this copy: " + aside.error().message);
   if (!copy.has_marker) {
     const std::string text = damage.empty() ? "this copy was replaced; no damage is known" : damage;
-    const char* marker = state.keeps_files ? kKeptMarkerFile : kMarkerFile;
+    const char* marker = state.keeps_files ? kKeptMarkerFile : kDamagedFile;
     if (auto marked = write_small_file(*aside + "/" + marker, text + "\n"); !marked)
       log(LogLevel::warning, copy.name, marked.error().message + "; delete that folder after the repair");
   }
@@ -188,7 +156,7 @@ void Repairs::rebuild(ShardId id, const CopyHealth::State& state, RepairHistory:
 void Repairs::keep_old_folders(Copy& copy) const {
   for (const fs::path& folder : std::exchange(copy.old_folders, {})) {
     std::error_code code;
-    fs::rename(folder / kMarkerFile, folder / kKeptMarkerFile, code);
+    fs::rename(folder / kDamagedFile, folder / kKeptMarkerFile, code);
     (void)sync_folder(folder.string());
     log(LogLevel::warning, copy.name,
         folder.string() +

@@ -8,7 +8,6 @@
 #include <atomic>
 #include <filesystem>
 #include <functional>
-#include <initializer_list>
 #include <map>
 #include <memory>
 #include <string>
@@ -23,22 +22,8 @@
 
 namespace dkv {
 
-/// The folders KIND + SHARD + "-N" in the data folder `data`, such as damaged-delhi-1. Those of one kind
-/// ascend by N.
-std::vector<std::filesystem::path> set_aside_folders(const std::string& data, const std::string& shard,
-                                                     std::initializer_list<const char*> kinds);
-/// The shard's set-aside folders that Repairs deletes once the new copy is in sync.
-std::vector<std::filesystem::path> marked_folders_of(const std::string& data, const std::string& shard);
-
 class Repairs {
  public:
-  /// In a shard's folder: the copy is damaged. In a folder that was set aside: it may be deleted.
-  static constexpr const char* kMarkerFile = "damaged";
-  /// The marker's name in a folder that only an operator may delete.
-  static constexpr const char* kKeptMarkerFile = "damaged.kept";
-  /// In a shard's folder: it was salvaged, the shard has other copies, and it has not led since.
-  static constexpr const char* kSalvagedFile = "salvaged";
-
   struct Actions {
     /// Ends the copy's actors, and calls forget(). The caller of tend() starts the copy again.
     std::function<void(ShardId)> suspend;

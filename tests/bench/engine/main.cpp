@@ -4,7 +4,7 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
-#include "gateway/decimal_option.hpp"
+#include "gateway/program/decimal_option.hpp"
 #include "tests/bench/engine/append_floor.hpp"
 #include "tests/bench/engine/coordination.hpp"
 #include "tests/bench/engine/etcd.hpp"

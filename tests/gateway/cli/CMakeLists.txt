@@ -1,5 +1,5 @@
 dkv_test(record_format_test LABEL unit SOURCES record_format_test.cpp ${PROJECT_SOURCE_DIR}/gateway/cli/data/record_format.cpp
-  USES dkv_messages dkv_utf8 nlohmann_json::nlohmann_json rapidcheck)
+  USES dkv_messages dkv_text nlohmann_json::nlohmann_json rapidcheck)
 
 # The programs and wrong input. They are run from the build folder. A sanitizer would build them for this alone.
 if(DKV_SANITIZE)

@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
-#include "gateway/http/json_writer.hpp"
-#include "gateway/http/kv/batch.hpp"
-#include "gateway/json_bytes.hpp"
+#include "gateway/json/batch.hpp"
+#include "gateway/json/json_writer.hpp"
+#include "gateway/text/json_bytes.hpp"
 
 namespace dkv::http {
 namespace {

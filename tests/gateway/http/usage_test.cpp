@@ -2,8 +2,8 @@
 #include <map>
 #include <random>
 
-#include "gateway/http/admin/prefix_usage.hpp"
-#include "gateway/quota_text.hpp"
+#include "gateway/json/prefix_usage.hpp"
+#include "gateway/text/quota_text.hpp"
 
 namespace dkv::http {
 namespace {

@@ -15,7 +15,7 @@
 
 #include "messages/rpc.hpp"
 
-namespace dkv::http {
+namespace dkv {
 
 /// The sender of an idempotency key with this prefix never changes the order, and needs no guard.
 inline constexpr std::string_view kFixedOrderPrefix = "fixed-order:";
@@ -41,4 +41,4 @@ class OrderGuard {
   bool is_pending_ = true;
 };
 
-}  // namespace dkv::http
+}  // namespace dkv

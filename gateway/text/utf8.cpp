@@ -1,4 +1,4 @@
-#include "gateway/utf8.hpp"
+#include "gateway/text/utf8.hpp"
 
 #include <algorithm>
 #include <cstddef>

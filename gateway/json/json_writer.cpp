@@ -1,11 +1,11 @@
-#include "gateway/http/json_writer.hpp"
+#include "gateway/json/json_writer.hpp"
 
 #include <algorithm>
 #include <array>
 #include <charconv>
 #include <nlohmann/json.hpp>
 
-#include "gateway/utf8.hpp"
+#include "gateway/text/utf8.hpp"
 #include "messages/codec/base64.hpp"
 
 namespace dkv::http {

@@ -1,11 +1,11 @@
-#include "gateway/http/json.hpp"
+#include "gateway/json/json.hpp"
 
 #include <cinttypes>
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
-#include "gateway/escaping.hpp"
-#include "gateway/json_bytes.hpp"
+#include "gateway/text/escaping.hpp"
+#include "gateway/text/json_bytes.hpp"
 #include "topology/placement.hpp"
 
 namespace dkv::http {

@@ -1,4 +1,4 @@
-#include "gateway/escaping.hpp"
+#include "gateway/text/escaping.hpp"
 
 #include <array>
 #include <cstddef>
@@ -6,7 +6,7 @@
 #include <cstdio>
 #include <unistr.h>
 
-#include "gateway/utf8.hpp"
+#include "gateway/text/utf8.hpp"
 
 namespace dkv {
 

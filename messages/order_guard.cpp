@@ -1,11 +1,11 @@
-#include "gateway/http/kv/order_guard.hpp"
+#include "messages/order_guard.hpp"
 
 #include <map>
 #include <string>
 
 #include "messages/once.hpp"
 
-namespace dkv::http {
+namespace dkv {
 
 namespace {
 
@@ -91,4 +91,4 @@ void OrderGuard::take_guards(std::span<const OperationResult> results) {
   is_pending_ = false;
 }
 
-}  // namespace dkv::http
+}  // namespace dkv

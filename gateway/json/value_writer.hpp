@@ -6,8 +6,8 @@
 #include <cstddef>
 #include <string_view>
 
-#include "gateway/http/json_writer.hpp"
-#include "gateway/json_bytes.hpp"
+#include "gateway/json/json_writer.hpp"
+#include "gateway/text/json_bytes.hpp"
 
 namespace dkv::http {
 

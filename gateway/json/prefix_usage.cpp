@@ -1,10 +1,10 @@
-#include "gateway/http/admin/prefix_usage.hpp"
+#include "gateway/json/prefix_usage.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "gateway/http/json.hpp"
-#include "gateway/json_bytes.hpp"
+#include "gateway/json/json.hpp"
+#include "gateway/text/json_bytes.hpp"
 #include "messages/codec/pack.hpp"
 #include "messages/codec/unpack.hpp"
 #include "topology/access/keys.hpp"

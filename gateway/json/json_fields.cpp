@@ -1,10 +1,10 @@
-#include "gateway/http/kv/json_fields.hpp"
+#include "gateway/json/json_fields.hpp"
 
 #include <algorithm>
 #include <new>
 #include <string>
 
-#include "gateway/escaping.hpp"
+#include "gateway/text/escaping.hpp"
 #include "messages/codec/base64.hpp"
 #include "messages/limits.hpp"
 

@@ -5,7 +5,7 @@
 #include <string>
 #include <string_view>
 
-#include "gateway/escaping.hpp"
+#include "gateway/text/escaping.hpp"
 #include "messages/result.hpp"
 #include "messages/size_text.hpp"
 

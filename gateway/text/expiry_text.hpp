@@ -7,7 +7,7 @@
 #include <optional>
 #include <string>
 
-#include "gateway/duration_text.hpp"
+#include "gateway/text/duration_text.hpp"
 #include "messages/user.hpp"
 
 namespace dkv {

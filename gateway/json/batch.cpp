@@ -1,15 +1,14 @@
-#include "gateway/http/kv/batch.hpp"
+#include "gateway/json/batch.hpp"
 
 #include <algorithm>
 
-#include "gateway/http/json.hpp"
-#include "gateway/http/json_writer.hpp"
-#include "gateway/http/kv/conditions.hpp"
-#include "gateway/http/kv/json_fields.hpp"
-#include "gateway/http/kv/scan.hpp"
-#include "gateway/http/kv/value_writer.hpp"
-#include "gateway/http/server/target.hpp"
-#include "gateway/lease_text.hpp"
+#include "gateway/json/json.hpp"
+#include "gateway/json/json_fields.hpp"
+#include "gateway/json/json_writer.hpp"
+#include "gateway/json/scan_page.hpp"
+#include "gateway/json/value_writer.hpp"
+#include "gateway/text/lease_text.hpp"
+#include "gateway/text/operation_text.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv::http {
@@ -136,12 +135,9 @@ class Reader {
     const int given = (*if_match ? 1 : 0) + (*if_none_match ? 1 : 0) + (*if_value ? 1 : 0);
     if (given == 0 && operation.code != OpCode::check) return {};
     if (given > 1) return bad("give only one of 'if_match', 'if_none_match' and 'if_value'");
-    Fields fields;
     // A JSON string needs no further quotes, and the command line prints versions without them.
     const auto version = *if_match ? parse_position(**if_match) : std::nullopt;
-    if (*if_match && !version) fields.if_match = **if_match;
-    if (*if_none_match) fields.if_none_match = **if_none_match;
-    const auto condition = write_condition(fields);
+    const auto condition = parse_condition(version ? std::nullopt : *if_match, *if_none_match);
     if (!condition) return condition.error();
     operation.condition = version ? Condition{Condition::Kind::version, *version} : *condition;
     if (*if_value) operation.condition = {Condition::Kind::value, {}, **if_value};

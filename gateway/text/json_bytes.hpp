@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "gateway/utf8.hpp"
+#include "gateway/text/utf8.hpp"
 #include "messages/codec/base64.hpp"
 #include "messages/result.hpp"
 
