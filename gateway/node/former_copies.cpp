@@ -4,10 +4,9 @@
 #include <utility>
 #include <vector>
 
-#include "actors/log/log.hpp"
-#include "actors/runtime/posix_disk.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "gateway/node/folder/delete_copy.hpp"
+#include "gateway/node/folder/survey_log.hpp"
 #include "topology/cut.hpp"
 
 namespace dkv {
@@ -26,6 +25,12 @@ bool has_confirmed_copies(const ClusterView& view, const ShardInfo& shard) {
            (copy->ready || is_read_only(*copy));
   };
   return !shard.folders.empty() && is_sound(shard.primary) && std::ranges::all_of(shard.in_sync, is_sound);
+}
+
+/// `shard` is null if it was removed. Its records may then be in any other.
+bool are_records_confirmed(const ClusterView& view, const ShardInfo* shard) {
+  const auto confirms = [&](const ShardInfo& one) { return has_confirmed_copies(view, one); };
+  return shard != nullptr ? confirms(*shard) : std::ranges::all_of(view.topology->shards, confirms);
 }
 
 }  // namespace
@@ -54,8 +59,7 @@ void FormerCopies::tend(TimePoint now) {
 void FormerCopies::review() {
   for (auto& [folder, copy] : copies_) {
     if (copy.shard) continue;
-    Log log(std::make_unique<PosixDisk>(folder, PosixDisk::Access::read_only), LogOptions{});
-    const auto survey = log.verify(std::nullopt, [](std::uint64_t) {});
+    const auto survey = survey_log(folder);
     if (!survey) continue;
     const Position end = std::max(survey->end, survey->sealed_end);
     std::error_code code;
@@ -80,15 +84,12 @@ void FormerCopies::dispose_of(const std::filesystem::path& folder, Copy& copy,
       copy.shard ? topology.find_shard(*copy.shard) : topology.find_shard(copy.shard_name);
   const bool must_keep =
       !copy.is_empty && may_hold_lost_writes(topology, shard != nullptr ? shard->id : ShardId{}, copy.head);
+  if (!must_keep && !copy.is_empty && !are_records_confirmed(view, shard)) {
+    if (!std::exchange(copy.is_wait_logged, true))
+      log(LogLevel::info, "the removed copy stays in " + folder.string() + " until the other copies serve");
+    return;
+  }
   if (!must_keep) {
-    // The records of a removed shard may be in any other.
-    const auto confirms = [&](const ShardInfo& one) { return has_confirmed_copies(view, one); };
-    if (!copy.is_empty &&
-        !(shard != nullptr ? confirms(*shard) : std::ranges::all_of(topology.shards, confirms))) {
-      if (!std::exchange(copy.is_wait_logged, true))
-        log(LogLevel::info, "the removed copy stays in " + folder.string() + " until the other copies serve");
-      return;
-    }
     const auto deleted = delete_copy(folder);
     if (deleted) return log(LogLevel::info, "deleted the removed copy");
     if (deleted.error().code != Errc::in_use) return log(LogLevel::warning, deleted.error().message);

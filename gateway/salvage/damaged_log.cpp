@@ -1,21 +1,11 @@
 #include "gateway/salvage/damaged_log.hpp"
 
 #include <algorithm>
-#include <memory>
 #include <utility>
 
-#include "actors/runtime/posix_disk.hpp"
+#include "gateway/node/folder/survey_log.hpp"
 
 namespace dkv {
-
-namespace {
-Result<LogSurvey> survey_log(const std::string& folder, const std::optional<Log::StoreReach>& store,
-                             const Log::Take& take) {
-  Log log(std::make_unique<PosixDisk>(folder, PosixDisk::Access::read_only), LogOptions{});
-  return log.verify(
-      store, [](std::uint64_t) {}, take);
-}
-}  // namespace
 
 Result<DamagedLog> DamagedLog::read(std::string folder) {
   DamagedLog log;
