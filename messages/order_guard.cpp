@@ -10,7 +10,7 @@ namespace dkv {
 namespace {
 
 /// The guard of a batch, without its key.
-Operation guard_for(std::span<const Operation> operations) {
+Operation guard_for(std::span<const Operation> operations, std::uint64_t number) {
   std::uint64_t unordered = 0;
   std::uint64_t ordered = 0;
   for (std::size_t i = 0; i < operations.size(); ++i) {
@@ -23,7 +23,7 @@ Operation guard_for(std::span<const Operation> operations) {
   }
   Operation guard{OpCode::remove, {}, {}};
   // The first number has 63 bits, and the batch's own follow it.
-  guard.number = operations.front().number + kMaxOperations + (unordered >> 2);
+  guard.number = number + kMaxOperations + (unordered >> 2);
   guard.condition = {Condition::Kind::version, {Epoch{UINT64_MAX}, Seq{ordered}}};
   return guard;
 }
@@ -31,15 +31,20 @@ Operation guard_for(std::span<const Operation> operations) {
 }  // namespace
 
 std::unique_ptr<OrderGuard> OrderGuard::of(const rpc::Request& batch) {
-  const std::vector<Operation>& operations = batch.operations;
-  if (batch.atomic || batch.client_id == 0 || operations.size() < 2) return nullptr;
+  if (batch.atomic || batch.client_id == 0 || batch.operations.empty()) return nullptr;
+  return of(batch.operations, batch.operations.front().number);
+}
+
+std::unique_ptr<OrderGuard> OrderGuard::of(std::span<const Operation> operations, std::uint64_t number) {
+  // OnceId::of() gives no larger number. It would leave none for the guards.
+  if (operations.size() < 2 || number > std::uint64_t{1} << 63) return nullptr;
   std::map<std::string_view, std::size_t> guard_of_key;
   for (const Operation& operation : operations) {
     if (writes(operation) && check({OpCode::remove, operation.key, {}}, 0)) guard_of_key[operation.key] = 0;
   }
   if (guard_of_key.empty()) return nullptr;
   auto made = std::make_unique<OrderGuard>();
-  Operation guard = guard_for(operations);
+  Operation guard = guard_for(operations, number);
   for (auto& [key, index] : guard_of_key) {
     index = made->guards_.size();
     guard.key = key;
@@ -60,7 +65,7 @@ void OrderGuard::adapt(rpc::Request& batch) const {
   }
   // An operation without a key is refused at once, and the others keep their positions.
   for (std::size_t i = 0; i < guard_of_.size(); ++i) {
-    if (guard_of_[i] != kUnguarded && errors_[guard_of_[i]]) batch.operations[i].key = {};
+    if (refusal(i) != nullptr) batch.operations[i].key = {};
   }
 }
 
@@ -72,11 +77,14 @@ bool OrderGuard::take(rpc::Reply& reply) {
     return true;
   }
   for (std::size_t i = 0; i < results->size(); ++i) {
-    if (guard_of_[i] == kUnguarded) continue;
-    if (const auto& error = errors_[guard_of_[i]])
-      (*results)[i] = OperationResult::failed(error->code, error->message);
+    if (const Error* error = refusal(i)) (*results)[i] = OperationResult::failed(error->code, error->message);
   }
   return false;
+}
+
+const Error* OrderGuard::refusal(std::size_t position) const {
+  const std::size_t guard = guard_of_[position];
+  return guard != kUnguarded && errors_[guard] ? &*errors_[guard] : nullptr;
 }
 
 void OrderGuard::take_guards(std::span<const OperationResult> results) {

@@ -24,15 +24,21 @@ class OrderGuard {
  public:
   /// Null if the batch needs no guard. The guard points into the batch's keys.
   static std::unique_ptr<OrderGuard> of(const rpc::Request& batch);
+  /// For a batch that is not atomic, and whose first operation has `number`.
+  static std::unique_ptr<OrderGuard> of(std::span<const Operation> operations, std::uint64_t number);
 
   /// Turns a copy of the batch into the next request: the guards, and then the operations that may run.
   void adapt(rpc::Request& batch) const;
   /// Takes the reply to that request. Returns true if another follows. Otherwise `reply` is the batch's.
   bool take(rpc::Reply& reply);
 
- private:
+  /// The same steps for a client. The guards have consecutive numbers.
+  std::span<const Operation> guards() const { return guards_; }
   void take_guards(std::span<const OperationResult> results);
+  /// Why the operation at this position must not run, or null. Call take_guards() first.
+  const Error* refusal(std::size_t position) const;
 
+ private:
   static constexpr std::size_t kUnguarded = SIZE_MAX;
 
   std::vector<Operation> guards_;

@@ -47,10 +47,18 @@ std::vector<OperationResult> Dispatcher::execute(std::span<const Operation> oper
 
 Ticket Dispatcher::start(std::span<const Operation> operations, CallOptions how, bool atomic,
                          PendingBatches::Storage storage) {
+  const auto guard = how.once && !how.fixed_order && !atomic ? run_guard(operations, how) : nullptr;
   while (flights_.size() + sender_.unrouted() >= options_.max_in_flight || batches_.is_full())
     turn(Clock::now() + std::chrono::hours(1));
   Batch& batch = batches_.open(operations, std::move(how), atomic, storage);
   const Ticket ticket = batch.ticket;
+  if (guard) {
+    for (const std::uint32_t place : batch.order) {
+      if (const Error* why = guard->refusal(place))
+        batch.finish(place, OperationResult::failed(why->code, why->message));
+    }
+    std::erase_if(batch.order, [&](std::uint32_t place) -> bool { return batch.finished[place]; });
+  }
   if (batch.wait) first_contact_.add(ticket);
   if (batch.order.empty()) {
     batches_.complete_if_done(batch);
@@ -58,6 +66,19 @@ Ticket Dispatcher::start(std::span<const Operation> operations, CallOptions how,
     sender_.dispatch(batch, {ticket, 0, static_cast<std::uint32_t>(batch.order.size()), {}});
   }
   return ticket;
+}
+
+/// Waits for the guards, so that a later batch does not overtake this one.
+std::unique_ptr<OrderGuard> Dispatcher::run_guard(std::span<const Operation> operations,
+                                                  const CallOptions& how) {
+  auto guard = OrderGuard::of(operations, how.once.number);
+  if (!guard) return nullptr;
+  CallOptions options;
+  options.ack = how.ack;
+  options.once = {how.once.client_id, guard->guards().front().number};
+  options.fixed_order = true;
+  guard->take_guards(execute(guard->guards(), std::move(options), false));
+  return guard;
 }
 
 void Dispatcher::flush() { sender_.flush(); }

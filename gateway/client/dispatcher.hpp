@@ -17,6 +17,7 @@
 #include "gateway/client/recovery.hpp"
 #include "gateway/client/reply_handler.hpp"
 #include "gateway/client/sender.hpp"
+#include "messages/order_guard.hpp"
 
 namespace dkv::client {
 
@@ -70,6 +71,7 @@ class Dispatcher {
  private:
   Ticket start(std::span<const Operation> operations, CallOptions how, bool atomic,
                PendingBatches::Storage storage);
+  std::unique_ptr<OrderGuard> run_guard(std::span<const Operation> operations, const CallOptions& how);
   Time next_expiry() const;
   void check_first_waits(Time now);
   void ask_for_topology(Time now);

@@ -45,7 +45,18 @@ class ReorderedRetries(TransactionTest):
                 client.execute_atomically([distrikv.increment(y, 1), distrikv.increment(x, 1)], once="rpc")
             self.assertEqual(self.values(x, y), ["1", "1"])
 
-        with self.subTest("the command line"):
+        with self.subTest("a plain batch in Python"), distrikv.Client(self.nodes.rpc("a"), PATIENCE_S) as client:
+            x, y, z = self.keys("python/")
+            writes = [distrikv.increment(x, 1), distrikv.increment(y, 1), distrikv.put(z, "v")]
+            first = client.execute(writes, once="python")
+            refused = client.submit(writes[::-1], once="python").result()
+            self.assertEqual([result.code for result in refused], [distrikv.Reused.code] * 3)
+            self.assertEqual(self.statuses(put(z, "v"), add(x, 1), add(y, 1), once="python"), [422] * 3)
+            self.assertEqual(self.statuses(add(x, 1), add(y, 1), put(z, "v"), once="python"), [200, 200, 201])
+            self.assertEqual(client.execute(writes, once="python"), first)
+            self.assertEqual(self.values(x, y, z), ["1", "1", "v"])
+
+        with self.subTest("the command line, which uses the C++ client"):
             x, y, _ = self.keys("cli/")
             for order, code in ((x, y), 0), ((y, x), 2), ((x, y), 0):
                 done = self.nodes.cli("batch", "--once", "cli", text=json.dumps({"operations": [add(key, 1) for key in order]}))

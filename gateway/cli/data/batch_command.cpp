@@ -8,7 +8,6 @@
 #include "gateway/json/batch.hpp"
 #include "gateway/text/escaping.hpp"
 #include "messages/limits.hpp"
-#include "messages/order_guard.hpp"
 
 namespace dkv::cli {
 
@@ -33,17 +32,11 @@ Result<void> check_rights(Client& client, const rpc::Request& batch) {
   return {};
 }
 
-/// As over HTTP, a retry with its operations in another order is refused.
-std::vector<OperationResult> execute_guarded(Client& client, const rpc::Request& batch,
-                                             const std::shared_ptr<Session>& session) {
-  const auto guard = OrderGuard::of(batch);
-  rpc::Reply reply;
-  do {
-    rpc::Request next = batch;
-    if (guard) guard->adapt(next);
-    reply.body = client.execute_request(next, session);
-  } while (guard && guard->take(reply));
-  return std::get<std::vector<OperationResult>>(std::move(reply.body));
+std::vector<OperationResult> execute_batch(Client& client, const rpc::Request& batch, CallOptions call) {
+  if (batch.atomic) return client.execute_request(batch, call.session);
+  call.read = batch.read;
+  call.ack = batch.ack;
+  return client.execute(batch.operations, std::move(call));
 }
 
 class BatchCommand final : public Command {
@@ -79,7 +72,7 @@ class BatchCommand final : public Command {
         if (const auto allowed = check_rights(client, *request); !allowed) return allowed.error();
       }
       http::set_once(*request, call.once);
-      const auto results = execute_guarded(client, *request, call.session);
+      const auto results = execute_batch(client, *request, call);
       std::fputs(escape_json_controls(http::batch_json(request->operations, results)).c_str(), stdout);
       int code = kOk;
       for (const OperationResult& result : results) {

@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include "gateway/cli/console.hpp"
+#include "messages/order_guard.hpp"
 
 namespace dkv::cli {
 
@@ -75,6 +76,7 @@ Result<int> CallSettings::with_client(
     const std::function<Result<int>(Client&, const CallOptions&)>& action) const {
   CallOptions call(read_);
   if (!once_.empty()) call.once = OnceId::of(once_);
+  call.fixed_order = once_.starts_with(kFixedOrderPrefix);
   if (!session_file_.empty()) {
     auto session = load_session(session_file_);
     if (!session) return session.error();

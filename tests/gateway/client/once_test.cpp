@@ -101,6 +101,7 @@ TEST_F(ClientOnce, NeverReleasesACallersOwnKey) {  // R27
   Client one = client();
   CallOptions options;
   options.once = {7, 1};
+  options.fixed_order = true;
   EXPECT_EQ(write_and_release(one, options), std::vector<Release>{});
 }
 
@@ -179,6 +180,7 @@ TEST_F(ClientOnce, TheCallersNameGoesForEachOperationByItsPlace) {
   const OnceId id = OnceId::of("order-17");
   CallOptions options;
   options.once = id;
+  options.fixed_order = true;
   const std::vector<Operation> puts = {{OpCode::put, "a", "1"}, {OpCode::put, "b", "2"}};
   for (int again = 0; again < 2; ++again) {
     one.execute(puts, options);
