@@ -25,6 +25,8 @@ struct OpenWatch {
   /// Positions at which the client has read records. The watch is `opened` only once it has passed them, and
   /// gets a `diverged` gap if one is not in its shard's history.
   ShardPositions scanned{};
+  /// A probe gets no events. It is `opened` once every shard that can have its keys has answered.
+  bool is_probe = false;
 };
 
 /// door -> watcher.

@@ -156,11 +156,13 @@ void WatchActor::handle(OpenWatch message, TimePoint now, Effects& out) {
   DKV_ASSERT(is_new);
   Watch& watch = place_of->second;
   watch.prefixes = std::move(message.prefixes);
+  if (message.is_probe) watch.probed = std::exchange(watch.prefixes, {});
+  watch.parked = message.is_probe;
   watch.from = std::move(message.from);
   watch.scanned = std::move(message.scanned);
   std::erase_if(watch.scanned, [](const auto& one) { return is_boundary(one.second); });
   if (!watch.scanned.empty()) catching_up_.insert(message.watch);
-  if (progress_at_ == kNever) progress_at_ = now + kWatchProgressInterval;
+  schedule_progress(now);
   if (!topology_) return;
   place(message.watch, watch);
   open_if_begun(message.watch, watch, out);
@@ -178,25 +180,24 @@ void WatchActor::place(std::uint64_t number, Watch& watch) {
     }
     return;
   }
-  for (auto& [shard, stream] : streams_) {
-    auto from = beginning(watch.from, watch.prefixes, shard, *topology_);
-    const ShardInfo& info = *topology_->find_shard(shard);
-    if (from && is_doubtful_boundary(*from, watch.prefixes, info, *topology_)) {
-      from = Position{};  // exact for an added shard that was still empty
-      if (info.since == 0) {
-        stream.follow_after_gap(number, watch.prefixes, *from);
-        continue;
-      }
-    }
-    stream.follow(number, watch.prefixes, from);
-    if (!from) ++watch.unbegun;
-  }
+  for (const ShardInfo& shard : topology_->shards) place_in_shard(number, watch, shard);
   for (const auto& [shard, position] : watch.from) {
     if (!streams_.contains(shard)) watch.removed[shard] = position;
   }
   watch.unbegun -= begin_in_empty_shards(number);
   watch.unbegun -= narrow_to_slots(number, watch);
   for (const auto& [shard, stream] : streams_) hold_if_ahead(number, shard);
+}
+
+void WatchActor::place_in_shard(std::uint64_t number, Watch& watch, const ShardInfo& shard) {
+  ShardStream& stream = streams_.at(shard.id);
+  auto from = beginning(watch.from, watch.prefixes, shard.id, *topology_);
+  if (from && is_doubtful_boundary(*from, watch.prefixes, shard, *topology_)) {
+    from = Position{};  // exact for an added shard that was still empty
+    if (shard.since == 0) return stream.follow_after_gap(number, watch.prefixes, *from);
+  }
+  stream.follow(number, watch.prefixes, from);
+  if (!from) ++watch.unbegun;
 }
 
 /// A shard without slots may be down, and must not delay a watch. Returns in how many the watch has begun
@@ -215,9 +216,9 @@ std::size_t WatchActor::begin_in_empty_shards(std::uint64_t number) {
 /// If each of its prefixes has a hash tag, the other shards are not asked. Returns in how many the watch has
 /// begun now.
 std::size_t WatchActor::narrow_to_slots(std::uint64_t number, const Watch& watch) {
-  if (!topology_->resilience) return 0;
+  if (!topology_->resilience && !watch.probed) return 0;
   std::set<ShardId> owners;
-  for (const std::string& prefix : watch.prefixes) {
+  for (const std::string& prefix : watch.probed ? *watch.probed : watch.prefixes) {
     const auto slot = slot_of_prefix(prefix);
     if (!slot) return 0;
     owners.insert(topology_->slots[slot->value]);
@@ -291,13 +292,11 @@ ShardPositions WatchActor::positions(std::uint64_t number) const {
   return positions;
 }
 
-void WatchActor::handle(CloseWatch message, TimePoint, Effects&) {
+void WatchActor::handle(CloseWatch message, TimePoint now, Effects&) {
   if (watches_.erase(message.watch) == 0) return;
   catching_up_.erase(message.watch);
   for (auto& [shard, stream] : streams_) stream.leave(message.watch);
-  if (!watches_.empty()) return;
-  progress_at_ = kNever;
-  stalled_.clear();
+  schedule_progress(now);
 }
 
 void WatchActor::handle(WatchTaken message, TimePoint, Effects&) {
@@ -438,6 +437,15 @@ void WatchActor::on_turn_end(TimePoint now, Effects& out) {
     // Without an epoch the register is still looking for what was lost, and nobody knows what is foreign.
     if (!isolated_ && shard.epoch != Epoch{}) stream.give_up_foreign(shard.epoch, now);
     stream.ask(shard.primary, topology_->resilience, now, out);
+  }
+}
+
+void WatchActor::schedule_progress(TimePoint now) {
+  if (watches_.empty()) {
+    progress_at_ = kNever;
+    stalled_.clear();
+  } else if (progress_at_ == kNever) {
+    progress_at_ = now + kWatchProgressInterval;
   }
 }
 

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -38,6 +39,7 @@ class WatchActor : public Actor {
     std::map<ShardId, Position> removed{};  // where it is in shards that are no more
     bool placed = false;                    // in streams_: once the topology is known
     bool opened = false;
+    std::optional<std::set<std::string>> probed{};  // a probe's prefixes; `prefixes` is then empty
     std::uint64_t untaken = 0;  // bytes
     bool parked = false;
   };
@@ -54,6 +56,7 @@ class WatchActor : public Actor {
 
   void learn_shards(const TopologyPtr& before, Effects& out);
   void place(std::uint64_t number, Watch& watch);
+  void place_in_shard(std::uint64_t number, Watch& watch, const ShardInfo& shard);
   std::size_t begin_in_empty_shards(std::uint64_t number);
   std::size_t narrow_to_slots(std::uint64_t number, const Watch& watch);
   void hold_if_ahead(std::uint64_t number, ShardId shard);
@@ -63,6 +66,7 @@ class WatchActor : public Actor {
   bool has_passed(std::uint64_t number, ShardId shard, Position scanned) const;
   void open_if_begun(std::uint64_t number, Watch& watch, Effects& out);
   void tell(const ShardStream::News& news, ShardId shard, ShardStream::Told& told, Effects& out);
+  void schedule_progress(TimePoint now);
   void find_stalled_shards(TimePoint now);
   void name_unreachable(WatchNews& progress) const;
   void tell_progress(Effects& out);
