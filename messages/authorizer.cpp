@@ -68,6 +68,7 @@ Result<void> authorize(const Caller& caller, const rpc::Request& request) {
     case rpc::Type::topology:
       return authorize(caller, request.whole ? UserRole::monitor : UserRole::user);
     case rpc::Type::status:
+      return authorize(caller, request.only_quotas ? UserRole::user : UserRole::monitor);
     case rpc::Type::slow:
     case rpc::Type::top:
       return authorize(caller, UserRole::monitor);
@@ -78,6 +79,10 @@ Result<void> authorize(const Caller& caller, const rpc::Request& request) {
       break;
   }
   return Error{Errc::forbidden, "no user may send this kind of request"};
+}
+
+bool sees_quota(const Caller& caller, std::string_view prefix) {
+  return has_role(caller, UserRole::monitor) || authorize_watch(caller, prefix).has_value();
 }
 
 bool sees_users(const Caller& caller) { return has_role(caller, UserRole::admin); }

@@ -29,6 +29,10 @@ Result<void> authorize_watch(const Caller& caller, std::string_view prefix);
 /// Any rpc request. One with operations passes only if all of them do.
 Result<void> authorize(const Caller& caller, const rpc::Request& request);
 
+/// Monitors see every quota. A user needs a grant that covers the whole prefix, because a wider quota reveals
+/// what others store.
+bool sees_quota(const Caller& caller, std::string_view prefix);
+
 /// Whether the caller may see the users in a topology.
 bool sees_users(const Caller& caller);
 

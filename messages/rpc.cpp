@@ -333,8 +333,9 @@ void list_detail(auto& io, Is<Request> auto& m) {
   auto& fifth = is_status ? m.with_problems : m.reads_resilience_format;
   const auto fields = [&] {
     const bool has_fifth = fifth && required_by_fourth && (is_status || fourth);
-    return detail_fields(m.whole, second, third, fourth && required_by_fourth, has_fifth,
-                         !is_status && has_fifth && m.reads_format_8);
+    const std::size_t shared = detail_fields(m.whole, second, third, fourth && required_by_fourth, has_fifth,
+                                             has_fifth && m.reads_format_8);
+    return shared == 6 && is_status && m.only_quotas ? shared + 1 : shared;
   };
   const std::size_t count = io.varying_array(fields());
   if (count >= 1) io.elements(m.whole);
@@ -343,6 +344,7 @@ void list_detail(auto& io, Is<Request> auto& m) {
   if (count >= 4) io.elements(fourth);
   if (count >= 5) io.elements(fifth);
   if (count >= 6) io.elements(m.reads_format_8);
+  if (count >= 7) io.elements(m.only_quotas);
   io.require(count == fields());
 }
 

@@ -216,7 +216,10 @@ struct Request {
   /// Of the topology: the caller reads format 7. Requires `reads_transactions_format`. 0.2.0 refuses it.
   bool reads_resilience_format = false;
   /// Of the topology: the caller reads format 8. Requires `reads_resilience_format`. 0.3.0 refuses it.
+  /// Of the status: with the fields that 0.4.0 has added. Requires `with_problems`.
   bool reads_format_8 = false;
+  /// Of the status: nothing but the quotas that the caller may see. Any user may ask. Requires `reads_format_8`.
+  bool only_quotas = false;
   /// Of the status: with its `problems`. Requires `with_disk`. 0.2.0 refuses it.
   bool with_problems = false;
   /// Of `slow`: the report is kProbeBytes of filler, which tests the network. 0.2.0 refuses it.

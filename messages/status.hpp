@@ -149,6 +149,8 @@ struct QuotaStatus {
   std::uint64_t refused_writes = 0;   // by this node, since it started or the quota was added
   std::uint64_t evicted_keys = 0;     // likewise
   bool is_refusing = false;           // this node has refused a write in the last minute
+  /// Most of this node's recent evictions were of new keys. Only with Request::reads_format_8.
+  bool evicts_new_keys = false;
   bool operator==(const QuotaStatus&) const = default;
 };
 

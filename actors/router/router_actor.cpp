@@ -351,6 +351,17 @@ void RouterActor::handle(ClientReply&& message, Effects& out) {
 
 void RouterActor::query_status(CallPtr&& call, Effects& out) {
   const rpc::Request& request = call->request;
+  std::vector<QuotaStatus> quotas;
+  if (request.with_problems && quotas_) quotas = quotas_();
+  for (QuotaStatus& quota : quotas) quota.evicts_new_keys = quota.evicts_new_keys && request.reads_format_8;
+  if (request.only_quotas) {
+    std::erase_if(quotas, [&](const QuotaStatus& one) { return !sees_quota(request.caller, one.prefix); });
+    NodeStatus status;
+    status.security.emplace();  // the encoding requires these two
+    status.disk.emplace();
+    status.quotas = std::move(quotas);
+    return reply(std::move(call), std::move(status), out);
+  }
   const std::size_t parts = local_shards_.size() + 1;  // and the registrar's
   StatusGathering gathering{std::move(call), {}, parts};
   gathering.status.node = name_;
@@ -364,7 +375,7 @@ void RouterActor::query_status(CallPtr&& call, Effects& out) {
   if (request.with_usage && request.with_problems) gathering.status.threads.emplace();  // likewise
   if (request.with_disk) gathering.status.disk = disk_health_ ? disk_health_() : DiskHealth{};
   if (request.with_problems && problems_) gathering.status.problems = problems_();
-  if (request.with_problems && quotas_) gathering.status.quotas = quotas_();
+  gathering.status.quotas = std::move(quotas);
   const std::uint64_t token = next_token_++;
   status_gatherings_.emplace(token, std::move(gathering));
   for (const ShardId shard : local_shards_)

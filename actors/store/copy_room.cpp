@@ -47,6 +47,14 @@ void CopyRoom::tick(TimePoint now) {
   room_ = disk_.own_room();
 }
 
+std::uint64_t CopyRoom::least_free_space() const {
+  std::uint64_t least = disk_.headroom().now;
+  for (const LowReplica& replica : low_replicas_) {
+    if (const auto report = disk_.ledger().report_of(replica.node)) least = std::min(least, report->now);
+  }
+  return least;
+}
+
 bool CopyRoom::is_low() const {
   const std::uint64_t max_bytes = options_.max_bytes * memtables_.limits().growth();
   return room_ < std::max(max_bytes, options_.is_volatile ? 0 : kScarceRoomBytes);

@@ -39,6 +39,8 @@ class CopyRoom {
   /// How many bytes of records from another shard may be added now. It reaches 0 before clients' writes are
   /// refused.
   std::uint64_t for_moves() const;
+  /// The free space of the fullest disk among this node and the in-sync replicas. For a durable primary.
+  std::uint64_t least_free_space() const;
   /// The disk has less room than the memtables may take, so the log should free what it can.
   bool is_low() const;
   /// This copy's own disk has no room for growth, and checkpoints will not make any. As of the last turn.

@@ -47,7 +47,7 @@ rpc::Request status_request(bool whole, bool with_usage, bool with_disk, bool wi
   request.type = rpc::Type::status;
   request.whole = whole;
   request.with_usage = with_usage;
-  request.with_disk = request.with_problems = with_disk;
+  request.with_disk = request.with_problems = request.reads_format_8 = with_disk;
   request.with_trust = with_trust;
   return request;
 }
@@ -286,6 +286,12 @@ std::vector<Result<NodeStatus>> Client::status_with_disk(std::span<const std::st
 std::vector<Result<NodeStatus>> Client::status_with_usage(std::span<const std::string> endpoints) {
   return ask_all<NodeStatus>(*dispatcher_, endpoints,
                              status_request(true, true, true, dispatcher_->has_credentials()), deadline_);
+}
+
+std::vector<Result<NodeStatus>> Client::quotas(std::span<const std::string> endpoints) {
+  rpc::Request request = status_request(true, false, true);
+  request.only_quotas = true;
+  return ask_all<NodeStatus>(*dispatcher_, endpoints, request, deadline_);
 }
 
 namespace {

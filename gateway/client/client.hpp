@@ -225,6 +225,8 @@ class Client {
   std::vector<Result<NodeStatus>> status_with_disk(std::span<const std::string> endpoints);
   /// Like status_with_disk(), with `usage` too, and with `trust` if the client has credentials.
   std::vector<Result<NodeStatus>> status_with_usage(std::span<const std::string> endpoints);
+  /// Like status(), with only the `quotas` that this user may see. A node before 0.4.0 answers only monitors.
+  std::vector<Result<NodeStatus>> quotas(std::span<const std::string> endpoints);
   /// Each node's report of slow disks and replicas, in the encoding of messages/README.md. Errors: as
   /// maintain().
   std::vector<Result<std::string>> slow_reports(std::span<const std::string> endpoints, bool with_requests);

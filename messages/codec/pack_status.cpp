@@ -54,8 +54,11 @@ void list_fields(auto& io, Is<TransactionStatus> auto& m) {
 void list_fields(auto& io, Is<KeyLeaseStatus> auto& m) { io(m.leases, m.attached_keys, m.expired); }
 
 void list_fields(auto& io, Is<QuotaStatus> auto& m) {
-  io(at_most(m.prefix, kMaxKeyBytes), m.max_bytes, m.evicts, m.bytes, m.keys, m.evictable_bytes, m.is_counted,
-     m.is_fresh, m.refused_writes, m.evicted_keys, m.is_refusing);
+  const std::size_t count = io.varying_array(m.evicts_new_keys ? 12 : 11);
+  io.elements(at_most(m.prefix, kMaxKeyBytes), m.max_bytes, m.evicts, m.bytes, m.keys, m.evictable_bytes,
+              m.is_counted, m.is_fresh, m.refused_writes, m.evicted_keys, m.is_refusing);
+  if (count == 12) io.elements(m.evicts_new_keys);
+  io.require(count == (m.evicts_new_keys ? 12U : 11U));
 }
 
 void list_fields(auto& io, Is<ThreadStatus> auto& m) {

@@ -34,7 +34,8 @@ void Doors::complete_report(rpc::Reply& reply, TimePoint now) const {
                        : encode(shared_.options.slow_log->report(measures, slow->detail, now));
   }
   if (auto* top = std::get_if<rpc::TopReply>(&reply.body)) top->report = top_report(top->detail);
-  if (auto* status = std::get_if<NodeStatus>(&reply.body)) {
+  // A status without a node has only quotas, and may go to any user.
+  if (auto* status = std::get_if<NodeStatus>(&reply.body); status != nullptr && !status->node.empty()) {
     if (status->security && shared_.options.access) {
       const bool with_trust = status->security->trust.has_value();
       status->security = shared_.options.access->status();

@@ -11,12 +11,20 @@ constexpr std::size_t kHeldOutcomeBytes = 128;
 constexpr std::size_t kHeldClientBytes = 768;
 }  // namespace
 
+bool HeldOutcomes::fits(const Queue& queue, std::uint64_t number) const {
+  return bytes_ < max_bytes_ && (queue.empty() || number > queue.back().number);
+}
+
+bool HeldOutcomes::accepts(OnceId id) const {
+  const auto client = clients_.find(id.client_id);
+  return client != clients_.end() && fits(client->second, id.number);
+}
+
 bool HeldOutcomes::add(std::string_view key, const Record& record) {
   const OnceId id = once_id_in(key);
   const auto client = clients_.find(id.client_id);
-  if (client == clients_.end() || bytes_ >= max_bytes_) return false;
+  if (client == clients_.end() || !fits(client->second, id.number)) return false;
   Queue& queue = client->second;
-  if (!queue.empty() && id.number <= queue.back().number) return false;
   queue.push_back({OutcomeKey(key), id.number, record.version, record.expires_ms, std::string(record.value)});
   bytes_ += kHeldOutcomeBytes + record.value.size();
   return true;

@@ -31,7 +31,9 @@ class HeldOutcomes {
   explicit HeldOutcomes(std::size_t max_bytes) : max_bytes_(max_bytes) {}
 
   /// False if the outcome belongs in the memtable: its client sends no releases, its number is not the
-  /// client's highest, or there is no room. These three require is_outcome_key(key).
+  /// client's highest, or there is no room.
+  bool accepts(OnceId id) const;
+  /// Adds the outcome if it accepts it, and returns whether it did. These three require is_outcome_key(key).
   bool add(std::string_view key, const Record& record);
   /// The result is newer than any memtable's record, and valid until the next change.
   const Held* find(std::string_view key) const;
@@ -50,6 +52,7 @@ class HeldOutcomes {
  private:
   using Queue = std::deque<Held>;  // ascending by number
 
+  bool fits(const Queue& queue, std::uint64_t number) const;
   static Queue::const_iterator locate(const Queue& queue, std::string_view key);
   void pop(Queue& queue, Memtable* spill_to);
 

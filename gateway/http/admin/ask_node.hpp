@@ -21,7 +21,7 @@ Result<Body> ask_node(const Context& context, rpc::Request request, Scope scope 
 inline Result<NodeStatus> ask_status(const Context& context) {
   rpc::Request request;
   request.type = rpc::Type::status;
-  request.with_disk = request.with_problems = true;
+  request.with_disk = request.with_problems = request.reads_format_8 = true;
   return ask_node<NodeStatus>(context, std::move(request));
 }
 
