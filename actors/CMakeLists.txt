@@ -1,4 +1,5 @@
 add_subdirectory(runtime)
+add_subdirectory(flow)
 add_subdirectory(store)
 
 dkv_join(dkv_shard_parts)

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <vector>
 
+#include "actors/flow/price.hpp"
+
 namespace dkv {
 
 namespace {
@@ -59,14 +61,6 @@ constexpr Duration kLeastTracedWait = 1ms;
 
 const WaitPolicy& policy_of(WaitReason reason) { return kWaitPolicies.at(static_cast<std::size_t>(reason)); }
 
-std::size_t bytes_while_waiting(const rpc::Request& request) {
-  constexpr std::size_t kFixedBytes = 1024;
-  std::size_t bytes = kFixedBytes + request.operations.size() * sizeof(Operation);
-  for (const Operation& operation : request.operations)
-    bytes += operation.key.size() + operation.value.size();
-  return bytes;
-}
-
 /// A scan takes a whole turn.
 std::size_t cost_to_resume(const ShardCall& call) {
   if (call->request.operations.empty()) return kResumedPerTurn;
@@ -94,7 +88,7 @@ void AdmissionQueue::add(ShardCall& call, std::uint64_t arrival, WaitFor wait, T
     return send_reply(node_, std::move(call), handler_.refusal(call->request, wait.reason, error), out);
   }
   const Ticket ticket = ++last_number_;
-  const std::size_t bytes = bytes_while_waiting(call->request);
+  const std::size_t bytes = price_of(call->request.operations).waiting;
   set_bytes(bytes_ + bytes);
   ++counts_[static_cast<std::size_t>(wait.reason)];
   if (wait.reason != WaitReason::disk) call.disk = {};
@@ -120,7 +114,7 @@ bool AdmissionQueue::is_full(WaitReason reason) const {
   const auto waits = [&](WaitReason one) { return reason == one || count(one) != 0; };
   const bool borrows = (reason != WaitReason::change && waits(WaitReason::transaction_room)) ||
                        (waits(WaitReason::change) && bytes_ < max_bytes_ / policy.budget_divisor);
-  return !borrows || backlog_.quota().used() >= backlog_.quota().limit() / policy.budget_divisor;
+  return !borrows || backlog_.budget()->used() >= backlog_.budget()->limit() / policy.budget_divisor;
 }
 
 void AdmissionQueue::set_bytes(std::size_t bytes) {

@@ -165,7 +165,7 @@ class AdmissionQueue {
   RequestHandler& handler_;
   std::size_t max_bytes_;
   const Ceiling& ceiling_;
-  MemoryCharge backlog_;  // what waits beyond that
+  Reservation backlog_;  // what waits beyond that
   SafetyRule keeps_order_;
 
   std::map<Ticket, Waiter> waiters_;

@@ -9,11 +9,11 @@
 #include "actors/execution/idempotent_write.hpp"
 #include "actors/execution/operations.hpp"
 #include "actors/execution/prefix_read.hpp"
+#include "actors/flow/read_charge.hpp"
 #include "actors/reply.hpp"
 #include "actors/store/scan_page.hpp"
 #include "messages/limits.hpp"
 #include "messages/no_reply.hpp"
-#include "messages/read_charge.hpp"
 #include "topology/atomic_batch.hpp"
 #include "topology/members.hpp"
 
@@ -100,7 +100,7 @@ ReplyTerms Executor::scan(const rpc::Request& request, rpc::Reply& reply, TimePo
 ReplyTerms Executor::run_operations(const rpc::Request& request, rpc::Reply& reply, TimePoint now,
                                     Effects& out, DiskWait* wait) {
   if (request.read_charge && request.read_charge->is_exhausted()) {
-    reply.body = ReadCharge::refusal();
+    reply.body = request.read_charge->refuse();
     return {};
   }
   const Seq head_before = state_.head.seq;

@@ -5,8 +5,8 @@
 #include <utility>
 #include <vector>
 
+#include "actors/flow/read_charge.hpp"
 #include "actors/store/scan_page.hpp"
-#include "messages/read_charge.hpp"
 
 namespace dkv {
 
@@ -106,7 +106,7 @@ rpc::Reply ReplicaReader::answer(const rpc::Request& request, DiskWait& disk, Ti
     return reply;
   }
   if (request.read_charge && request.read_charge->is_exhausted())
-    return {request.request_id, ReadCharge::refusal()};
+    return {request.request_id, request.read_charge->refuse()};
   std::vector<OperationResult> results;
   results.reserve(request.operations.size());
   std::size_t room = kMaxReplyValueBytes;

@@ -1,15 +1,24 @@
 #include "actors/runtime/memory_disk.hpp"
 
+#include <algorithm>
+
 namespace dkv {
 
 namespace {
 
 Error missing(const std::string& name) { return {Errc::io_error, "no such file in memory: " + name}; }
 
-class MemoryFile final : public File {
+}  // namespace
+
+void MemoryDisk::Usage::set(std::uint64_t total_bytes) {
+  bytes = total_bytes;
+  counted.set(bytes - std::min(bytes, exempt_bytes));
+}
+
+class MemoryDisk::MemoryFile final : public File {
  public:
-  MemoryFile(std::shared_ptr<std::string> content, std::shared_ptr<MemoryCharge> charge)
-      : content_(std::move(content)), charge_(std::move(charge)) {}
+  MemoryFile(std::shared_ptr<std::string> content, std::shared_ptr<Usage> usage)
+      : content_(std::move(content)), usage_(std::move(usage)) {}
 
   std::uint64_t size() const override { return content_->size(); }
 
@@ -20,7 +29,7 @@ class MemoryFile final : public File {
       content_->replace(offset, part.size(), part);
       offset += part.size();
     }
-    charge_->add(content_->size() - before);
+    usage_->set(usage_->bytes + content_->size() - before);
     return {};
   }
 
@@ -33,10 +42,8 @@ class MemoryFile final : public File {
 
  private:
   std::shared_ptr<std::string> content_;
-  std::shared_ptr<MemoryCharge> charge_;
+  std::shared_ptr<Usage> usage_;
 };
-
-}  // namespace
 
 Result<std::vector<std::string>> MemoryDisk::list() const {
   std::vector<std::string> names;
@@ -48,7 +55,7 @@ Result<std::unique_ptr<File>> MemoryDisk::open(const std::string& name, bool cre
   if (!create && !files_.contains(name)) return missing(name);
   auto& content = files_[name];
   if (!content) content = std::make_shared<std::string>();
-  return std::unique_ptr<File>(std::make_unique<MemoryFile>(content, charge_));
+  return std::unique_ptr<File>(std::make_unique<MemoryFile>(content, usage_));
 }
 
 Result<void> MemoryDisk::rename(const std::string& from, const std::string& to) {
@@ -61,7 +68,7 @@ Result<void> MemoryDisk::rename(const std::string& from, const std::string& to) 
 }
 
 Result<void> MemoryDisk::remove(const std::string& name) {
-  if (const auto file = files_.extract(name)) charge_->remove(file.mapped()->size());
+  if (const auto file = files_.extract(name)) usage_->set(usage_->bytes - file.mapped()->size());
   return {};
 }
 

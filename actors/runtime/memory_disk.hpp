@@ -6,17 +6,16 @@
 #include <memory>
 #include <string>
 
+#include "actors/flow/budget.hpp"
 #include "actors/runtime/disk.hpp"
-#include "actors/runtime/memory_quota.hpp"
 
 namespace dkv {
 
 class MemoryDisk final : public Disk {
  public:
   /// Files beyond `exempt_bytes` count against `quota`. No write fails for that.
-  explicit MemoryDisk(std::shared_ptr<MemoryQuota> quota = std::make_shared<MemoryQuota>(),
-                      std::uint64_t exempt_bytes = 0)
-      : charge_(std::make_shared<MemoryCharge>(std::move(quota), exempt_bytes)) {}
+  explicit MemoryDisk(BudgetPtr quota = make_budget(), std::uint64_t exempt_bytes = 0)
+      : usage_(std::make_shared<Usage>(Usage{Reservation(std::move(quota)), exempt_bytes})) {}
 
   Result<std::vector<std::string>> list() const override;
   Result<std::unique_ptr<File>> open(const std::string& name, bool create) override;
@@ -24,7 +23,16 @@ class MemoryDisk final : public Disk {
   Result<void> remove(const std::string& name) override;
 
  private:
-  std::shared_ptr<MemoryCharge> charge_;
+  class MemoryFile;
+  struct Usage {
+    void set(std::uint64_t total_bytes);
+
+    Reservation counted;
+    std::uint64_t exempt_bytes = 0;
+    std::uint64_t bytes = 0;
+  };
+
+  std::shared_ptr<Usage> usage_;
   std::map<std::string, std::shared_ptr<std::string>> files_;  // shared with those who have them open
 };
 

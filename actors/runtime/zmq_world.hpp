@@ -21,6 +21,7 @@
 #include <string_view>
 #include <vector>
 
+#include "actors/flow/memory_plan.hpp"
 #include "actors/runtime/actor.hpp"
 #include "actors/runtime/request_thread.hpp"
 #include "actors/runtime/slow_log.hpp"
@@ -33,21 +34,6 @@ namespace dkv {
 
 class AccessControl;
 class HostedLoop;
-
-/// What the sockets' queues may hold. The bytes are for all connections together.
-struct QueueLimits {
-  /// Unread rpc replies. Above this, each connection still gets a small share.
-  std::size_t reply_bytes = std::size_t{256} << 20;
-  /// Frames that replicas have not read; a shared frame counts once. The default is more than a full queue of
-  /// ordinary frames, so one stalled replica does not affect the others.
-  std::size_t frame_bytes = std::size_t{80} << 20;
-  /// Large events that subscribers of the watch port have not read.
-  std::size_t watch_bytes = std::size_t{64} << 20;
-  /// Subscriptions to the watch port: see SubscriptionBudget.
-  std::size_t subscription_bytes = std::size_t{4} << 30;
-  /// Received requests or frames, per connection. libzmq cannot limit their bytes.
-  std::size_t received_messages = 64;
-};
 
 struct ZmqWorldOptions {
   NodeId self;
@@ -74,7 +60,9 @@ struct ZmqWorldOptions {
   std::shared_ptr<AccessControl> access{};
   /// The numeric address to bind, which may be 0.0.0.0 or ::. Empty: the host of this node's `peer`.
   std::string listen{};
-  QueueLimits queues{};
+  NodeBudgets budgets{};
+  /// Received requests or frames, per connection. libzmq cannot limit their bytes.
+  std::size_t received_messages = 64;
   /// Of this node's cluster at the start. If it is blank, the keepers of `topology` are used.
   ClusterIdentity identity{};
   /// Takes the identity whenever it may have changed, on the main thread: it must not wait.

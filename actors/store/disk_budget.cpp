@@ -66,7 +66,7 @@ void DiskBudget::claim_at_least(std::uint64_t store_bytes) {
       std::max(unmeasured_log_bytes_ + std::exchange(unclaimed_bytes_, 0), in_flight_bytes_);
   claimed_bytes_ = std::max(claimed_bytes_, store_bytes + unmeasured_log_bytes_);
   claim_.set(claimed_bytes_);
-  if (promise_.bytes() != 0) promise(0);
+  if (promise_.amount() != 0) promise(0);
 }
 
 void DiskBudget::promise(std::uint64_t bytes) const {
@@ -151,7 +151,7 @@ peer::Headroom DiskBudget::headroom() const {
     claims = ledger_->claims->used();
     level = store_->disk_level();
   }
-  claims -= std::min(claims, promise_.bytes());
+  claims -= std::min(claims, promise_.amount());
   const bool has_room = bytes_beyond(claims, level.reserve / kOverdraftShare) < level.room;
   return {has_room ? bytes_beyond(level.usable, claims) : 0,
           is_reclaiming_ || level.room == 0 ? UINT64_MAX : level.usable};
@@ -159,7 +159,7 @@ peer::Headroom DiskBudget::headroom() const {
 
 std::optional<Error> DiskBudget::refusal(std::uint64_t bytes) const {
   const std::uint64_t needed = 2 * bytes;  // in the log and in the store
-  if (bytes >= kClaimStepBytes) promise(std::max(uncommitted_promise_.bytes(), bytes));
+  if (bytes >= kClaimStepBytes) promise(std::max(uncommitted_promise_.amount(), bytes));
   const peer::Headroom left = headroom();
   if (needed < left.now) return std::nullopt;
   promise(0);

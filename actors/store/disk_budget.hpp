@@ -9,7 +9,7 @@
 #include <mutex>
 #include <optional>
 
-#include "actors/runtime/memory_quota.hpp"
+#include "actors/flow/budget.hpp"
 #include "actors/runtime/time.hpp"
 #include "actors/safety_rule.hpp"
 #include "actors/store/store.hpp"
@@ -27,9 +27,9 @@ struct DiskRules {
 
 /// Shared by the durable copies of a node. Thread-safe.
 struct DiskLedger {
-  std::shared_ptr<MemoryQuota> copies = std::make_shared<MemoryQuota>();
-  std::shared_ptr<MemoryQuota> claims = std::make_shared<MemoryQuota>();
-  std::shared_ptr<MemoryQuota> uncommitted = std::make_shared<MemoryQuota>();  // of its primaries
+  BudgetPtr copies = make_budget();
+  BudgetPtr claims = make_budget();
+  BudgetPtr uncommitted = make_budget();  // of its primaries
   /// The total by which claims have been lowered. It rises before they fall, so read it after them.
   std::atomic<std::uint64_t> settled_bytes = 0;
   std::atomic<TimePoint> reclaims_until{};  // checkpoints and log trimming may still free space
@@ -85,7 +85,7 @@ class DiskBudget {
   std::optional<Error> refusal(std::uint64_t bytes) const;
   /// What the node's primaries have in flight, without the write that refusal() has just let pass.
   std::uint64_t uncommitted_on_node() const {
-    return ledger_->uncommitted->used() - uncommitted_promise_.bytes();
+    return ledger_->uncommitted->used() - uncommitted_promise_.amount();
   }
   /// Whether a catching-up replica can take `bytes` by using the reserve.
   bool fits_reserve(std::uint64_t bytes) const;
@@ -109,11 +109,11 @@ class DiskBudget {
   const Store* store_;
   std::shared_ptr<DiskLedger> ledger_;
   DiskRules rules_;
-  MemoryCharge membership_{ledger_->copies};
-  MemoryCharge claim_{ledger_->claims};
-  MemoryCharge uncommitted_{ledger_->uncommitted};
-  mutable MemoryCharge promise_{ledger_->claims};  // see refusal()
-  mutable MemoryCharge uncommitted_promise_{ledger_->uncommitted};
+  Reservation membership_{ledger_->copies};
+  Reservation claim_{ledger_->claims};
+  Reservation uncommitted_{ledger_->uncommitted};
+  mutable Reservation promise_{ledger_->claims};  // see refusal()
+  mutable Reservation uncommitted_promise_{ledger_->uncommitted};
   std::uint64_t claimed_bytes_ = 0;
   std::uint64_t store_bytes_ = 0;  // of claimed_bytes_
   std::uint64_t unclaimed_bytes_ = 0;

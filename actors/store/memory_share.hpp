@@ -8,7 +8,7 @@
 #include <cstdint>
 #include <memory>
 
-#include "actors/runtime/memory_quota.hpp"
+#include "actors/flow/budget.hpp"
 
 namespace dkv {
 
@@ -29,11 +29,11 @@ struct MemoryShare {
   Ceiling uncommitted;  // a primary's writes in flight, or a replica's unapplied frames
   Ceiling waiting;      // each of: requests that wait for the disk; owed replies, or frames beyond a gap
   /// For all copies together: what their memtables hold beyond `unwritten`, because a write was that large.
-  std::shared_ptr<MemoryQuota> overdraft = std::make_shared<MemoryQuota>();
+  BudgetPtr overdraft = make_budget();
   /// For all primaries together: waiting requests beyond `waiting`. See AdmissionQueue::is_full().
-  std::shared_ptr<MemoryQuota> backlog = std::make_shared<MemoryQuota>();
+  BudgetPtr backlog = make_budget();
   /// For all volatile copies together: their stores and logs.
-  std::shared_ptr<MemoryQuota> volatile_data = std::make_shared<MemoryQuota>();
+  BudgetPtr volatile_data = make_budget();
   /// Counts how often a copy has released memory, so that the node can return it to the system.
   std::atomic<std::uint64_t> releases{0};
 };

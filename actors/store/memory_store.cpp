@@ -81,7 +81,7 @@ Position MemoryStore::applied() const {
 /// Memory needs no reserve for deletes. So a replica may catch up until it is a little over the quota, and
 /// can copy a full primary that has the same one.
 std::uint64_t MemoryStore::reusable_bytes() const {
-  const MemoryQuota& quota = charge_.quota();
+  const Budget& quota = *charge_.budget();
   return quota.used() - quota.used() / 16 < quota.limit() ? UINT64_MAX : 0;
 }
 

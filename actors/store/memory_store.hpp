@@ -6,7 +6,7 @@
 #include <set>
 #include <string>
 
-#include "actors/runtime/memory_quota.hpp"
+#include "actors/flow/budget.hpp"
 #include "actors/store/store.hpp"
 
 namespace dkv {
@@ -14,8 +14,7 @@ namespace dkv {
 class MemoryStore : public Store {
  public:
   /// The records count against `quota`, which room() reports. No write fails for that.
-  explicit MemoryStore(std::shared_ptr<MemoryQuota> quota = std::make_shared<MemoryQuota>())
-      : charge_(std::move(quota)) {}
+  explicit MemoryStore(BudgetPtr quota = make_budget()) : charge_(std::move(quota)) {}
 
   Result<std::optional<StoredRecord>> get(std::string_view key, std::size_t most_bytes = SIZE_MAX) override;
   Result<std::optional<RecordHead>> head_of(std::string_view key, Check check) override;
@@ -26,7 +25,7 @@ class MemoryStore : public Store {
   Position applied() const override;
   Position reached() const override { return applied(); }
   Result<void> write(const Memtable& memtable, Position applied) override;
-  std::uint64_t room() const override { return charge_.quota().room(); }
+  std::uint64_t room() const override { return charge_.budget()->available(); }
   std::uint64_t reusable_bytes() const override;
   std::uint64_t records() override;
   std::uint64_t bytes() override;
@@ -50,7 +49,7 @@ class MemoryStore : public Store {
   mutable std::mutex mutex_;  // the reader and the writer are two threads
   Records records_;
   std::uint64_t bytes_ = 0;  // of their keys and values
-  MemoryCharge charge_;
+  Reservation charge_;
   std::uint64_t outcome_bytes_ = 0;  // their part of charge_
   std::set<Expiry> expiries_;
   Position applied_;

@@ -34,7 +34,7 @@ class WriteThrottle {
   const Checkpoints& checkpoints_;
   const CopyRoom& room_;
   const CopyOptions& options_;
-  MemoryCharge overdraft_{options_.share->overdraft};
+  Reservation overdraft_{options_.share->overdraft};
 };
 
 }  // namespace dkv

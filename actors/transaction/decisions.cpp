@@ -12,7 +12,7 @@ void Decisions::adopt(const AttemptId& attempt, SlotId home, Decision decision,
   if (has(attempt)) return;
   if (client) ++clients_;
   context_.claim(decision.id);
-  MemoryCharge charge = context_.charge(TransactionContext::Side::home, 2 * decision.outcome.size());
+  Reservation charge = context_.charge(TransactionContext::Side::home, 2 * decision.outcome.size());
   Decided& decided =
       decided_.emplace(attempt, Decided{home, std::move(decision), std::move(client), std::move(charge)})
           .first->second;

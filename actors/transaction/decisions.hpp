@@ -18,7 +18,7 @@ struct DecidedCall {
   std::vector<OperationResult> results;  // with planned versions
   Session session;
   TimePoint deadline;
-  MemoryCharge charge;
+  Reservation charge;
 };
 
 class Decisions {
@@ -51,7 +51,7 @@ class Decisions {
     SlotId home;
     Decision decision;
     std::optional<DecidedCall> client;
-    MemoryCharge charge;
+    Reservation charge;
     std::map<SlotId, Position> unapplied{};
     std::vector<WrittenVersion> versions{};
     TimePoint repeat_at{};

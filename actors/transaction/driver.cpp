@@ -3,9 +3,10 @@
 #include <algorithm>
 
 #include "actors/execution/operations.hpp"
+#include "actors/flow/price.hpp"
+#include "actors/flow/read_charge.hpp"
 #include "messages/no_reply.hpp"
 #include "messages/peer/transaction.hpp"
-#include "messages/read_charge.hpp"
 
 namespace dkv {
 
@@ -34,11 +35,10 @@ void TransactionDriver::begin(ShardCall&& call, TimePoint now, Effects& out) {
   const rpc::Request& request = call->request;
   if (recall(call, now)) return;
   if (request.read_charge && request.read_charge->is_exhausted())
-    return send_answer(context_.state.self.node, std::move(call), ReadCharge::refusal(), out);
+    return send_answer(context_.state.self.node, std::move(call), request.read_charge->refuse(), out);
   const SlotId home = home_slot(*context_.state.topology, request.operations);
   const OnceId id = rpc::has_writes(request) ? OnceId{request.client_id, request.number} : OnceId{};
-  MemoryCharge charge =
-      context_.charge(TransactionContext::Side::home, bytes_in_transaction(request.operations));
+  Reservation charge = context_.charge(TransactionContext::Side::home, price_of(request.operations).running);
   context_.claim(id);
   call.lock.reset();  // it may have waited as a batch within this shard
   Transaction transaction{std::move(call), home, id, context_.new_ticket(), now, std::move(charge)};
@@ -386,7 +386,7 @@ TransactionDriver::At TransactionDriver::restart(At at, bool pauses, Effects& ou
   auto node = running_.extract(at);
   node.key() = new_attempt();
   node.mapped().attempt = {};
-  node.mapped().charge.set(bytes_in_transaction(node.mapped().call->request.operations));
+  node.mapped().charge.set(price_of(node.mapped().call->request.operations).running);
   if (!pauses) context_.locks.notify({LockOwner::Role::driver, node.key()});
   return running_.insert(std::move(node)).position;
 }

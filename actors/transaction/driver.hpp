@@ -67,7 +67,7 @@ class TransactionDriver {
     OnceId id;  // zero unless it leaves an outcome
     LockTicket ticket;
     TimePoint began_at;
-    MemoryCharge charge;
+    Reservation charge;
     Attempt attempt{};
     // T15: while it pauses.
     ShardId obstacle{};  // silent, or with a stuck intent

@@ -43,7 +43,7 @@ class Intents {
   };
   struct Record {
     Position version;
-    MemoryCharge charge;
+    Reservation charge;
     std::unique_ptr<KeyLock> lock{};     // none for a receipt
     std::unique_ptr<ColdCommit> cold{};  // a Commit that waits for the disk
     bool is_receipt = false;

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "actors/flow/price.hpp"
+
 namespace dkv {
 
 void Participant::on_prepare(const Address& from, TransactionStep&& message, TimePoint now, Effects& out) {
@@ -19,7 +21,7 @@ void Participant::on_prepare(const Address& from, TransactionStep&& message, Tim
   auto part = peer::decode_part(work.prepare.payload);
   if (!part) return forget(attempt);
   work.part = std::move(*part);
-  work.charge.add(bytes_in_transaction(work.part.operations));
+  work.charge.add(price_of(work.part.operations).running);
   work.lock = std::make_unique<KeyLock>(context_.locks, LockOwner{LockOwner::Role::participant, attempt},
                                         work.prepare.ticket, Footprint::of(work.part.operations));
   run(at, now, out);

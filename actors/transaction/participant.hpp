@@ -39,7 +39,7 @@ class Participant {
     TransactionStep prepare;
     TimePoint lapses_at;
     TimePoint ask_at;
-    MemoryCharge charge;
+    Reservation charge;
     peer::Part part{};  // views into `prepare`
     std::unique_ptr<KeyLock> lock{};
     DiskWait disk{};

@@ -14,13 +14,6 @@ bool spans_all_slots(const Operation& operation) {
 }
 }  // namespace
 
-std::size_t bytes_in_transaction(std::span<const Operation> operations) {
-  std::size_t bytes = 0;
-  for (const Operation& operation : operations)
-    bytes += kTransactionEntryBytes + 2 * payload_bytes(operation);
-  return bytes;
-}
-
 std::size_t bytes_of_writes(std::span<const PlannedWrite> writes) {
   std::size_t bytes = 0;
   for (const PlannedWrite& write : writes) bytes += write.key.size() + write.value.size();
@@ -81,10 +74,8 @@ void TransactionContext::release(OnceId id) {
 
 // ---- memory
 
-MemoryCharge TransactionContext::charge(Side side, std::size_t bytes) const {
-  MemoryCharge taken(used_by(side));
-  taken.set(kTransactionEntryBytes + bytes);
-  return taken;
+Reservation TransactionContext::charge(Side side, std::size_t bytes) const {
+  return Reservation(used_by(side), 0, kTransactionEntryBytes + bytes);
 }
 
 // ---- steps
@@ -107,7 +98,7 @@ void TransactionContext::send(const Address& to, TransactionStep&& message, Effe
 void TransactionContext::post(const Address& to, TransactionStep&& message, Seq depends_on,
                               bool vouches_for_writes) {
   if (posted_->used() >= budget() / 2) return;
-  const auto posted = std::make_shared<std::pair<TransactionStep, MemoryCharge>>(std::move(message), posted_);
+  const auto posted = std::make_shared<std::pair<TransactionStep, Reservation>>(std::move(message), posted_);
   const std::size_t bytes = kTransactionEntryBytes + posted->first.payload.size();
   posted->second.set(bytes);
   outbox_.post({.topic = Topic::transaction,

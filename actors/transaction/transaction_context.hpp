@@ -12,8 +12,8 @@
 
 #include "actors/admission/admission_queue.hpp"
 #include "actors/execution/executor.hpp"
+#include "actors/flow/budget.hpp"
 #include "actors/outbox.hpp"
-#include "actors/runtime/memory_quota.hpp"
 #include "actors/transaction/lock_table.hpp"
 
 namespace dkv {
@@ -91,7 +91,7 @@ class TransactionContext {
   enum class Side : std::uint8_t { home, participant };
   /// Whether a new transaction or part may begin. The last one may exceed the budget.
   bool has_room(Side side) const { return used_by(side)->used() < budget() / 2; }
-  MemoryCharge charge(Side side, std::size_t bytes) const;
+  Reservation charge(Side side, std::size_t bytes) const;
   std::size_t used_bytes() const { return home_->used() + participant_->used(); }
 
   // Steps.
@@ -118,22 +118,18 @@ class TransactionContext {
 
  private:
   std::size_t budget() const { return state.copy.share().waiting.cap(max_bytes_) / 2; }
-  const std::shared_ptr<MemoryQuota>& used_by(Side side) const {
-    return side == Side::home ? home_ : participant_;
-  }
+  const BudgetPtr& used_by(Side side) const { return side == Side::home ? home_ : participant_; }
 
   Outbox& outbox_;
   std::size_t max_bytes_;
   std::uint64_t clock_ = 0;
   std::vector<LockOwner> cold_;
   std::multiset<std::pair<std::uint64_t, std::uint64_t>> claimed_;
-  std::shared_ptr<MemoryQuota> home_ = std::make_shared<MemoryQuota>();
-  std::shared_ptr<MemoryQuota> participant_ = std::make_shared<MemoryQuota>();
-  std::shared_ptr<MemoryQuota> posted_ = std::make_shared<MemoryQuota>();
+  BudgetPtr home_ = make_budget();
+  BudgetPtr participant_ = make_budget();
+  BudgetPtr posted_ = make_budget();
 };
 
-/// The approximate memory of operations, with their locks and results.
-std::size_t bytes_in_transaction(std::span<const Operation> operations);
 /// The size of the keys and values.
 std::size_t bytes_of_writes(std::span<const PlannedWrite> writes);
 

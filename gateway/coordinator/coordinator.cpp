@@ -4,6 +4,7 @@
 
 #include "actors/runtime/zmq_world.hpp"
 #include "gateway/coordinator/errors.hpp"
+#include "messages/no_reply.hpp"
 
 namespace dkv {
 
@@ -24,11 +25,10 @@ constexpr std::chrono::seconds kHungTurn{5};
 RequestLoop::Options loop_options(ZmqWorld& world, const Coordinator::Options& node) {
   const auto queued =
       std::clamp<std::uint64_t>(node.memory_budget / kBudgetPerQueuedReply, 1, kMaxQueuedReplies);
-  const RouterLink::Options router{
-      .endpoint = node.own_rpc_endpoint,
-      .submit = [&world](CallPtr call) { world.submit(std::move(call)); },
-      .max_read_bytes = std::max<std::uint64_t>(node.memory_budget / 16, kMaxReplyValueBytes),
-      .max_queued_replies = static_cast<int>(queued)};
+  const RouterLink::Options router{.endpoint = node.own_rpc_endpoint,
+                                   .submit = [&world](CallPtr call) { world.submit(std::move(call)); },
+                                   .read_values = node.budgets[MemoryUse::read_values],
+                                   .max_queued_replies = static_cast<int>(queued)};
   ClientOptions client;
   client.is_among_nodes = true;
   // The only seed is this node: another cluster may be running at the address of any other.
@@ -36,7 +36,7 @@ RequestLoop::Options loop_options(ZmqWorld& world, const Coordinator::Options& n
   client.credentials = node.credentials;  // set even if empty, so that the environment is ignored
   client.allow_open = node.allow_open;
   client.local_node = [router] { return std::make_shared<RouterLink>(router); };
-  return {.client = client, .router = router, .max_pending_bytes = node.memory_budget / 8};
+  return {.client = client, .router = router};
 }
 
 template <class Value>
@@ -58,9 +58,9 @@ Coordinator::Coordinator(ZmqWorld& world, const Options& options, const RequestL
       client_options_(loop.client),
       clients_(loop.client, loop.router,
                std::clamp(options.memory_budget / kBudgetPerClient, kMinClients, kMaxClients)),
-      reads_(loop),
-      writes_(loop),
-      waits_(loop) {}
+      reads_({loop.client, loop.router, options.budgets[MemoryUse::cluster_reads]}),
+      writes_({loop.client, loop.router, options.budgets[MemoryUse::cluster_writes]}),
+      waits_({loop.client, loop.router, options.budgets[MemoryUse::cluster_waits]}) {}
 
 void Coordinator::learn(const Topology& topology, NodeId self) {
   reads_.learn(topology, self);

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/flow/memory_plan.hpp"
 #include "gateway/coordinator/backend.hpp"
 #include "gateway/coordinator/client_pool.hpp"
 #include "gateway/coordinator/request_loop.hpp"
@@ -28,6 +29,7 @@ class Coordinator final : public Backend {
     std::string credentials{};
     bool allow_open = false;                   // with credentials, also connect to nodes whose ports are open
     std::uint64_t memory_budget = UINT64_MAX;  // of the node
+    NodeBudgets budgets{};
   };
 
   /// `world` must outlive the coordinator.

@@ -14,10 +14,6 @@ namespace dkv {
 
 namespace {
 
-/// The caller, the client and the shard each hold a copy of a request's operations, results and bytes.
-constexpr std::size_t kPendingRequestBytes = 1024;
-constexpr std::size_t kPendingOperationBytes = 640;
-constexpr std::size_t kPendingCopies = 3;
 /// The HTTP server's budget for bodies limits the requests that are larger.
 constexpr std::size_t kMaxCountedPayloadBytes = std::size_t{64} << 10;
 constexpr std::chrono::milliseconds kRestartPause{10};
@@ -27,22 +23,10 @@ constexpr std::chrono::milliseconds kTimeForTransaction{2250};
 constexpr std::size_t kMaxLocalOperations = 1024;
 constexpr std::size_t kMaxLocalPayloadBytes = std::size_t{1} << 20;
 
-/// About so many operations, or bytes, take a shard as long as a small request does.
-constexpr std::size_t kOperationsPerCost = 16;
-constexpr std::size_t kBytesPerCost = std::size_t{16} << 10;
+/// Forwarding a request takes about as long as so many operations of a batch.
+constexpr std::size_t kWorkPerRequest = 16;
 /// The client's longest pause between retries.
 constexpr std::chrono::milliseconds kCallSweepInterval{100};
-
-std::size_t total_payload_of(const rpc::Request& request) {
-  std::size_t payload = 0;
-  for (const Operation& operation : request.operations) payload += payload_bytes(operation);
-  return payload;
-}
-
-std::size_t pending_bytes_of(const rpc::Request& request, std::size_t payload) {
-  return kPendingRequestBytes + request.operations.size() * kPendingOperationBytes +
-         kPendingCopies * std::min(payload, kMaxCountedPayloadBytes);
-}
 
 Error not_started() { return {Errc::overloaded, "the request waited too long for its turn; retry later"}; }
 
@@ -51,7 +35,7 @@ Error not_started() { return {Errc::overloaded, "the request waited too long for
 RequestLoop::RequestLoop(Options options)
     : options_(std::move(options)), router_(std::make_shared<RouterLink>(options_.router)) {
   options_.client.local_node = [link = router_] { return link; };
-  // The requests' deadlines and max_pending_bytes apply instead. The client would block at its limit.
+  // The requests' deadlines and the budget apply instead. The client would block at its limit.
   options_.client.deadline = std::chrono::hours(24);
   options_.client.max_in_flight = std::size_t{1} << 24;
 }
@@ -59,15 +43,19 @@ RequestLoop::RequestLoop(Options options)
 void RequestLoop::submit(std::vector<ClusterRequest> requests) {
   std::vector<Pending> others;
   for (ClusterRequest& request : requests) {
-    const std::size_t payload = total_payload_of(request.call->request);
-    const std::size_t bytes = pending_bytes_of(request.call->request, payload);
-    if (is_stopped_ || !charge(bytes)) {
+    const std::vector<Operation>& operations = request.call->request.operations;
+    const Price price = price_of(operations);
+    const Price counted = price_of(operations.size(), std::min(price.payload, kMaxCountedPayloadBytes));
+    Reservation memory(options_.budget, request.call->origin.sender);
+    // It waits here, and runs on a shard.
+    if (is_stopped_ || !memory.try_grow_to(counted.waiting + counted.running)) {
+      options_.budget->note_refusal();
       return_call(std::move(request.call), {0, too_many_requests()});
       continue;
     }
-    Pending pending{std::move(request), {&pending_bytes_, Discharge{bytes}}, payload};
-    is_plain_and_local(pending.call->request, payload) ? send_to_router(std::move(pending))
-                                                       : others.push_back(std::move(pending));
+    Pending pending{std::move(request), std::move(memory), price};
+    is_plain_and_local(pending.call->request, price.payload) ? send_to_router(std::move(pending))
+                                                             : others.push_back(std::move(pending));
   }
   if (others.empty()) return;
   if (const std::lock_guard lock(mutex_); !is_stopped_) {
@@ -75,15 +63,6 @@ void RequestLoop::submit(std::vector<ClusterRequest> requests) {
     return;
   }
   for (Pending& pending : others) return_call(std::move(pending.call), {0, too_many_requests()});
-}
-
-/// Adds to pending_bytes_, unless that would exceed the limit.
-bool RequestLoop::charge(std::size_t bytes) {
-  std::size_t before = pending_bytes_;
-  while (before == 0 || before + bytes <= options_.max_pending_bytes) {
-    if (pending_bytes_.compare_exchange_weak(before, before + bytes)) return true;
-  }
-  return false;
 }
 
 /// Requires mutex_, and that the loop is not stopped.
@@ -123,13 +102,12 @@ bool RequestLoop::is_plain_and_local(const rpc::Request& request, std::size_t pa
 }
 
 std::size_t RequestLoop::window_cost_of(const Pending& pending) {
-  return 1 + pending.call->request.operations.size() / kOperationsPerCost +
-         pending.payload_bytes / kBytesPerCost;
+  return 1 + pending.price.work / kWorkPerRequest;
 }
 
 void RequestLoop::send_to_router(Pending pending) {
   CallPtr call = std::move(pending.call);
-  options_.router.charge(call->request);
+  options_.router.charge(*call);
   call->origin.connection = RouterLink::new_connection();
   call->on_reply = [this, sender = std::move(call->on_reply),
                     rest = std::make_shared<Pending>(std::move(pending))](CallPtr answered) {
@@ -163,7 +141,7 @@ void RequestLoop::on_router_reply(Pending pending) {
     if (!is_stopped_) return add_incoming(std::move(pending));
     call.reply.body = rpc::no_reply(rpc::has_writes(call.request));
   }
-  pending.charge.reset();
+  pending.memory.release();
   return_call(std::move(pending.call));
 }
 

@@ -13,8 +13,9 @@
 #include <unordered_map>
 #include <vector>
 
-#include "actors/runtime/fair_queue.hpp"
-#include "actors/runtime/sender_windows.hpp"
+#include "actors/flow/fair_queue.hpp"
+#include "actors/flow/price.hpp"
+#include "actors/flow/sender_windows.hpp"
 #include "gateway/client/options.hpp"
 #include "gateway/coordinator/backend.hpp"
 #include "gateway/coordinator/router_link.hpp"
@@ -33,7 +34,7 @@ class RequestLoop {
     ClientOptions client;
     RouterLink::Options router;
     /// Estimated memory of unfinished requests. Beyond it, new ones are refused. A single one always fits.
-    std::size_t max_pending_bytes = SIZE_MAX;
+    BudgetPtr budget = make_budget();
   };
 
   /// The thread starts with the first request that needs it. Throws what RouterLink throws.
@@ -56,14 +57,9 @@ class RequestLoop {
   /// In units of a small request. Other nodes see all that this node forwards as one sender's.
   static constexpr std::size_t kWindowCost = 256;
 
-  /// Takes a request's bytes out of pending_bytes_.
-  struct Discharge {
-    std::size_t bytes;
-    void operator()(std::atomic<std::size_t>* total) const { *total -= bytes; }
-  };
   struct Pending : ClusterRequest {
-    std::unique_ptr<std::atomic<std::size_t>, Discharge> charge{};
-    std::size_t payload_bytes = 0;
+    Reservation memory{};
+    Price price{};
     bool was_tried = false;  // call->reply has the router's results
     std::shared_ptr<Session> session{};
     Ticket ticket{};
@@ -71,7 +67,6 @@ class RequestLoop {
   };
   using PendingMap = std::multimap<std::chrono::steady_clock::time_point, Pending>;  // by deadline
 
-  bool charge(std::size_t bytes);
   bool is_plain_and_local(const rpc::Request& request, std::size_t payload) const;
   static std::size_t window_cost_of(const Pending& pending);
   void send_to_router(Pending pending);
@@ -90,7 +85,6 @@ class RequestLoop {
 
   Options options_;
   const std::shared_ptr<RouterLink> router_;
-  std::atomic<std::size_t> pending_bytes_ = 0;
 
   std::mutex mutex_;
   std::vector<Pending> incoming_;

@@ -10,9 +10,9 @@
 
 namespace dkv {
 
-void RouterLink::Options::charge(rpc::Request& request) const {
-  if (!std::ranges::all_of(request.operations, writes))
-    request.read_charge = std::make_shared<ReadCharge>(read_bytes, max_read_bytes);
+void RouterLink::Options::charge(Call& call) const {
+  if (!std::ranges::all_of(call.request.operations, writes))
+    call.request.read_charge = std::make_shared<ReadCharge>(read_values, call.origin.sender);
 }
 
 RouterLink::RouterLink(Options options)
@@ -40,8 +40,8 @@ void RouterLink::send(const rpc::Request& request) {
   const auto bytes = std::make_shared<std::string>();
   own_bytes(call->request.operations, *bytes);
   call->request.owner = bytes;
-  options_.charge(call->request);
   call->origin.sender = sender_;
+  options_.charge(*call);
   call->origin.abandoned = abandoned_;
   unsent_.push_back(std::move(call));
 }

@@ -8,10 +8,10 @@
 #include <mutex>
 #include <vector>
 
+#include "actors/flow/read_charge.hpp"
 #include "actors/runtime/call.hpp"
 #include "actors/runtime/descriptor.hpp"
 #include "gateway/client/local_node.hpp"
-#include "messages/read_charge.hpp"
 
 namespace dkv {
 
@@ -23,12 +23,11 @@ class RouterLink final : public client::LocalNode {
     /// See ZmqWorld::submit().
     std::function<void(CallPtr)> submit;
     /// Values that shards have read and the client has not received. Copies of the options share the total.
-    std::size_t max_read_bytes = kMaxReplyValueBytes;
-    std::shared_ptr<ReadCharge::Total> read_bytes = std::make_shared<ReadCharge::Total>(0);
+    BudgetPtr read_values = make_budget(kMaxReplyValueBytes);
     int max_queued_replies = 2;
 
-    /// Counts the values that the request will read in `read_bytes`, until its charge is destroyed.
-    void charge(rpc::Request& request) const;
+    /// Counts the values that the request will read in `read_values`, until its charge is destroyed.
+    void charge(Call& call) const;
   };
 
   /// Throws std::system_error if the system has no descriptors left.

@@ -80,7 +80,7 @@ void fit_to_open_file_limit(HttpServerOptions& options, const NodeSetup& setup) 
   options.max_streams = std::min(options.max_streams, left / 2);
 }
 
-HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup,
+HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup, const NodeBudgets& budgets,
                                const std::optional<ForeignNodes>& foreign) {
   const auto endpoint = parse_endpoint(self.http);
   DKV_ASSERT(endpoint);  // the topology was checked
@@ -89,14 +89,12 @@ HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup,
   options.port = endpoint->port;
   options.node_name = self.name;
   options.max_value_bytes = setup.options.limits.primary.max_value_bytes;
-  // However small the budget, the largest value must pass, also in base64.
-  const PortShares shares = port_shares(setup.options.memory.budget);
-  const std::size_t largest = options.max_value_bytes + kScanPageBytes;
-  options.max_body_memory_bytes = std::max(shares.http_bodies, largest);
+  options.budgets = budgets;
+  options.max_body_memory_bytes = budgets[MemoryUse::http_bodies]->limit();
   // About what a shard has for its transactions.
   options.max_running_body_bytes = std::min(options.max_running_body_bytes, setup.options.memory.budget / 128);
-  options.max_answer_memory_bytes = std::max(shares.http_answers, largest / 2 * 3);
-  options.max_stream_memory_bytes = std::max(shares.http_streams, largest / 2 * 3);
+  options.max_answer_memory_bytes = budgets[MemoryUse::http_answers]->limit();
+  options.max_stream_memory_bytes = budgets[MemoryUse::http_streams]->limit();
   options.forwards = setup.options.forwards;
   options.is_foreign = [&foreign](const std::string& other) { return foreign && foreign->contains(other); };
   options.access = setup.security.access();
@@ -136,7 +134,8 @@ class RunningNode final : public Node {
                 .accepted = setup.first.accepted,
                 .access = setup.security.access(),
                 .listen = setup.first.address,
-                .queues = port_shares(setup.options.memory.budget).zmq,
+                .budgets = memory_.budgets(),
+                .received_messages = received_messages(setup.options.memory.budget),
                 .identity = setup.first.identity,
                 .on_identity = [this](const ClusterIdentity& identity) { take_identity(identity); },
                 .slow_log = slow_log_,
@@ -155,7 +154,8 @@ class RunningNode final : public Node {
              .amend_status = [this](NodeStatus& status) { amend(status); },
              .credentials = setup.security.folder(),
              .allow_open = setup.security.allows_open(),
-             .memory_budget = setup.options.memory.budget}),
+             .memory_budget = setup.options.memory.budget,
+             .budgets = memory_.budgets()}),
         monitor_(coordinator_.node_client_options(), self_.name, setup.security.access()) {}
 
   Result<void> serve() {
@@ -178,7 +178,7 @@ class RunningNode final : public Node {
     if (!setup_.security.access())
       foreign_.emplace(
           self_.id, [this] { return known(); }, identity_);
-    HttpServerOptions http = http_options(self_, setup_, foreign_);
+    HttpServerOptions http = http_options(self_, setup_, memory_.budgets(), foreign_);
     http.loops = options_.threads;
     http.cores = static_cast<std::size_t>(cores_.usable());
     http.run_loop = [this](std::size_t thread, HostedLoop* loop) { world_.host(thread, loop); };

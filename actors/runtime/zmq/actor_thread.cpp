@@ -54,7 +54,8 @@ ActorThread::ActorThread(std::string name, Shared& shared, std::size_t number)
     : name_(std::move(name)),
       shared_(shared),
       number_(number),
-      inbox_(std::max(Inbox::kMinBytes, shared.options.queues.frame_bytes / shared.options.threads)),
+      inbox_(std::max(Inbox::kMinBytes,
+                      shared.options.budgets[MemoryUse::replication]->limit() / shared.options.threads)),
       outboxes_(number == kNoNumber ? 0 : shared.options.threads) {}
 
 void ActorThread::set_doors(std::unique_ptr<Doors> doors) {

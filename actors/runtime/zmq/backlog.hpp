@@ -7,12 +7,12 @@
 #include <cstddef>
 #include <cstdint>
 
+#include "actors/flow/price.hpp"
 #include "messages/rpc.hpp"
 
 namespace dkv::runtime {
 
-/// Before it is known how long they take, these count as one operation, and a scan as so many.
-inline constexpr std::size_t kBytesPerOperation = 2'048;
+/// Before it is known how long it takes, a scan counts as so many operations.
 inline constexpr std::size_t kOperationsPerScan = 64;
 
 class alignas(64) Backlog {
@@ -24,7 +24,7 @@ class alignas(64) Backlog {
     std::size_t bytes = 0;
     for (const Operation& operation : request.operations) bytes += operation.value.size();
     const std::size_t count = request.operations.empty() ? kOperationsPerScan : request.operations.size();
-    return static_cast<std::int64_t>(count + bytes / kBytesPerOperation);
+    return static_cast<std::int64_t>(price_of(count, bytes).work);
   }
 
   bool has_room(std::uint64_t sender) const {

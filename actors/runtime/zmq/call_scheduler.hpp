@@ -6,7 +6,7 @@
 
 #include <cstdint>
 
-#include "actors/runtime/fair_queue.hpp"
+#include "actors/flow/fair_queue.hpp"
 #include "actors/runtime/measures.hpp"
 #include "actors/runtime/message.hpp"
 #include "actors/runtime/zmq/shared.hpp"

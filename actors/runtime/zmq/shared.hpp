@@ -8,7 +8,7 @@
 #include <time.h>
 #include <vector>
 
-#include "actors/runtime/active_senders.hpp"
+#include "actors/flow/active_senders.hpp"
 #include "actors/runtime/zmq/backlog.hpp"
 #include "actors/runtime/zmq/current_turn.hpp"
 #include "actors/runtime/zmq/peer/known_founders.hpp"

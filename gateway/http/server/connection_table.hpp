@@ -9,7 +9,7 @@
 #include <optional>
 #include <vector>
 
-#include "actors/runtime/fair_queue.hpp"
+#include "actors/flow/fair_queue.hpp"
 #include "gateway/http/server/connection.hpp"
 
 namespace dkv::http {

@@ -17,7 +17,7 @@
 #include <optional>
 #include <variant>
 
-#include "actors/runtime/fair_queue.hpp"
+#include "actors/flow/fair_queue.hpp"
 #include "gateway/http/server/byte_budget.hpp"
 
 namespace dkv::http {

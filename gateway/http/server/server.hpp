@@ -14,6 +14,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/flow/memory_plan.hpp"
 #include "gateway/coordinator/backend.hpp"
 #include "messages/limits.hpp"
 #include "topology/topology.hpp"
@@ -73,6 +74,7 @@ struct HttpServerOptions {
   /// Runs an event loop on the backend's thread of this number, as ZmqWorld::host() does. Required.
   std::function<void(std::size_t thread, HostedLoop*)> run_loop{};
   std::shared_ptr<SlowLog> slow_log{};  // optional
+  NodeBudgets budgets{};
 };
 
 class HttpServer {

@@ -25,8 +25,13 @@ void configure_allocator(std::uint64_t budget) {
 }
 
 MemoryBudget::MemoryBudget(const MemoryOptions& memory, NodeOptions& limits)
-    : memory_(memory), configured_(limits), limits_(limits) {
+    : memory_(memory),
+      budgets_(memory.budget, limits.primary.max_value_bytes),
+      configured_(limits),
+      limits_(limits) {
   limits_.copy.share = std::make_shared<MemoryShare>();
+  limits_.copy.share->overdraft = budgets_[MemoryUse::large_writes];
+  limits_.copy.share->backlog = budgets_[MemoryUse::shard_backlog];
   limits_.measures->memory_budget.set(memory.budget);
   divide();
 }
@@ -51,8 +56,6 @@ void MemoryBudget::divide() {
   share.unwritten.set(shares_.unwritten);
   share.uncommitted.set(shares_.uncommitted);
   share.waiting.set(shares_.waiting);
-  share.overdraft->set_limit(overdraft_limit(memory_.budget));
-  share.backlog->set_limit(backlog_limit(memory_.budget));
   share.volatile_data->set_limit(volatile_data_limit(memory_, shares_, copies_.size()));
   limits_.primary.max_recent_bytes = shares_.change_feed;
   // A huge page is resident as a whole, however little of it a small memtable uses.

@@ -9,6 +9,7 @@
 #include <string>
 
 #include "actors/assembly.hpp"
+#include "actors/flow/memory_plan.hpp"
 #include "actors/store/memory_share.hpp"
 #include "gateway/node/memory/memory_shares.hpp"
 
@@ -21,6 +22,9 @@ class MemoryBudget {
  public:
   /// Connects `limits` to the budget, and keeps it up to date. It must outlive this.
   MemoryBudget(const MemoryOptions& memory, NodeOptions& limits);
+
+  /// For the rows of the memory plan. Any thread.
+  const NodeBudgets& budgets() const { return budgets_; }
 
   /// Before a copy opens. The shares of the others shrink.
   void add_copy(const ShardInfo& shard);
@@ -39,6 +43,7 @@ class MemoryBudget {
   void divide();
 
   MemoryOptions memory_;
+  const NodeBudgets budgets_;
   NodeOptions configured_;
   NodeOptions& limits_;
   std::set<ShardId> copies_;

@@ -4,8 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "actors/flow/memory_plan.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
-#include "gateway/http/server/server.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv {
@@ -13,8 +13,6 @@ namespace dkv {
 namespace {
 
 constexpr std::uint64_t kShareMiB = std::uint64_t{1} << 20;
-/// Stacks, libraries and the topology.
-constexpr std::uint64_t kProgramBytes = 16 * kShareMiB;
 /// Of each further request thread: its stack, spare value buffers and decoders.
 constexpr std::uint64_t kRequestThreadBytes = 2 * kShareMiB;
 constexpr std::uint64_t kLeastCopyBytes = 6 * kShareMiB;
@@ -24,12 +22,7 @@ constexpr std::uint64_t kOtherMemtables = 3;
 
 std::uint64_t left_of(std::uint64_t bytes, std::uint64_t taken) { return bytes - std::min(bytes, taken); }
 
-std::uint64_t room_for_copies(std::uint64_t budget) {
-  const PortShares ports = port_shares(budget);
-  return left_of(budget, kProgramBytes + budget / 8 + ports.http_bodies + ports.http_answers +
-                             ports.http_streams + ports.zmq.reply_bytes + ports.zmq.frame_bytes +
-                             ports.zmq.watch_bytes);
-}
+std::uint64_t room_for_copies(std::uint64_t budget) { return left_of(budget, memory_set_aside(budget)); }
 
 std::uint64_t total_of(const CopyShares& shares) {
   return kOtherMemtables * shares.memtable + shares.unwritten + shares.uncommitted + 2 * shares.waiting +
@@ -72,22 +65,12 @@ std::uint64_t memtable_growth(std::uint64_t budget, std::uint64_t freeze_bytes) 
   return std::max<std::uint64_t>(1, budget / 5 / 3 / freeze_bytes);
 }
 
-PortShares port_shares(std::uint64_t budget) {
-  const HttpServerOptions http;
-  const QueueLimits zmq;
-  const auto messages = std::clamp<std::uint64_t>(budget / (16 * kShareMiB), 4, zmq.received_messages);
-  return {.http_bodies = std::min(http.max_body_memory_bytes, budget / 32),
-          .http_answers = std::min(http.max_answer_memory_bytes, budget / 32),
-          .http_streams = std::min(http.max_stream_memory_bytes, budget / 64),
-          .zmq = {.reply_bytes = std::min(zmq.reply_bytes, budget / 16),
-                  .frame_bytes = std::min(zmq.frame_bytes, budget / 32),
-                  .watch_bytes = std::min(zmq.watch_bytes, budget / 64),
-                  .subscription_bytes = std::min(zmq.subscription_bytes, budget / 4),
-                  .received_messages = messages}};
+std::size_t received_messages(std::uint64_t budget) {
+  return std::clamp<std::uint64_t>(budget / (16 * kShareMiB), 4, 64);
 }
 
 CopyShares copy_shares(const MemoryOptions& memory, const NodeOptions& limits, std::size_t copies,
-                       bool has_volatile) {
+                       bool has_volatile, std::uint64_t borrowed) {
   const std::uint64_t for_threads = (limits.threads - 1) * kRequestThreadBytes;
   const std::uint64_t for_all = left_of(room_for_copies(memory.budget), for_threads) / (has_volatile ? 4 : 1);
   const std::uint64_t room = std::max(kLeastCopyBytes, for_all / std::max<std::size_t>(1, copies));
@@ -99,15 +82,11 @@ CopyShares copy_shares(const MemoryOptions& memory, const NodeOptions& limits, s
   // These two cannot shrink when copies are added, so they stay small relative to the whole budget.
   shares.change_feed = std::min({primary.max_recent_bytes, room / 32, memory.budget / 256});
   shares.transaction = std::min({LmdbOptions{}.transaction_bytes, room / 8, memory.budget / 64});
-  share_memtables(memory, limits.copy, left_of(room, total_of(shares)), shares);
+  const std::uint64_t kept =
+      std::max(kLeastCopyBytes, left_of(room, borrowed / std::max<std::size_t>(1, copies)));
+  share_memtables(memory, limits.copy, left_of(kept, total_of(shares)), shares);
   return shares;
 }
-
-std::uint64_t overdraft_limit(std::uint64_t budget) {
-  return std::max<std::uint64_t>(budget / 8, kMaxRequestBytes);
-}
-
-std::uint64_t backlog_limit(std::uint64_t budget) { return overdraft_limit(budget / 2); }
 
 std::uint64_t volatile_data_limit(const MemoryOptions& memory, const CopyShares& shares, std::size_t copies) {
   // The kernel, and large values in transit, need some of the machine too.

@@ -1,16 +1,12 @@
-// Divides --memory among its consumers. Only arithmetic: MemoryBudget applies the result.
-//
-// First come the program itself, an eighth for what cannot be counted (malloc's fragments, libzmq's receive
-// queues, chunks of snapshots, migrations and recovery), and the queues of the node's ports. The copies share
-// the rest equally. No share exceeds its consumer's default, so a large budget changes nothing.
-// On a node with a volatile shard they share only a quarter of the rest, and its records get what they leave.
+// Divides what the memory plan (actors/flow/memory_plan.hpp) leaves of --memory equally among a node's
+// copies. Only arithmetic: MemoryBudget applies the result. No share exceeds its consumer's default. On a
+// node with a volatile shard they share only a quarter of the rest, and its records get what they leave.
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
 
 #include "actors/assembly.hpp"
-#include "actors/runtime/zmq_world.hpp"
 #include "messages/result.hpp"
 
 namespace dkv {
@@ -34,13 +30,8 @@ std::uint64_t default_memory_budget(std::uint64_t memory);
 /// The default of --memtable-growth: three memtables fit into a fifth of the budget.
 std::uint64_t memtable_growth(std::uint64_t budget, std::uint64_t freeze_bytes);
 
-struct PortShares {
-  std::size_t http_bodies = 0;
-  std::size_t http_answers = 0;
-  std::size_t http_streams = 0;
-  QueueLimits zmq{};
-};
-PortShares port_shares(std::uint64_t budget);
+/// For ZmqWorldOptions::received_messages.
+std::size_t received_messages(std::uint64_t budget);
 
 /// The first four are those of MemoryShare.
 struct CopyShares {
@@ -52,14 +43,9 @@ struct CopyShares {
   std::size_t transaction = 0;  // LMDB's dirty pages
 };
 /// For each of `copies`. A copy gets the least that it can work with, even if that exceeds the budget.
+/// The memtables give up `borrowed` bytes: see NodeBudgets::borrowed().
 CopyShares copy_shares(const MemoryOptions& memory, const NodeOptions& limits, std::size_t copies,
-                       bool has_volatile = false);
-
-/// For MemoryShare::overdraft.
-std::uint64_t overdraft_limit(std::uint64_t budget);
-
-/// For MemoryShare::backlog.
-std::uint64_t backlog_limit(std::uint64_t budget);
+                       bool has_volatile = false, std::uint64_t borrowed = 0);
 
 /// For MemoryShare::volatile_data, if each of `copies` has `shares`. Only a budget that the operator has set
 /// limits it: the default leaves half of the machine to the page cache, which volatile shards do not use.

@@ -157,20 +157,21 @@ TEST_F(RequestThreads, HoldBackAnRpcSenderWhileItsShardIsStuck) {
 }
 
 TEST_F(RequestThreads, RefuseCallsForAThreadWhoseInboxIsFull) {
-  constexpr std::size_t kRoom = QueueLimits().frame_bytes / kThreads / runtime::Inbox::kMessageBytes;
+  const std::size_t capacity =
+      NodeBudgets()[MemoryUse::replication]->limit() / kThreads / runtime::Inbox::kMessageBytes;
   start();
   hold_thread_1();
   std::size_t submitted = 1;
   while (outcomes_.now().empty()) {
-    ASSERT_LT(submitted, 2 * kRoom);
-    for (std::size_t i = 0; i < kRoom / 8; ++i, ++submitted) submit("1");
+    ASSERT_LT(submitted, 2 * capacity);
+    for (std::size_t i = 0; i < capacity / 8; ++i, ++submitted) submit("1");
     ASSERT_TRUE(eventually([&] { return routed_ == submitted; }));
   }
   EXPECT_EQ(outcomes_.now().front(), Errc::overloaded);
   is_stuck_ = false;
   const auto all = outcomes_.wait_for(submitted);
   EXPECT_EQ(static_cast<std::size_t>(std::ranges::count(all, Errc::ok)), ran_.now().size());
-  EXPECT_GE(ran_.now().size(), kRoom);
+  EXPECT_GE(ran_.now().size(), capacity);
 }
 
 TEST_F(RequestThreads, CountAsHungOnlyDuringALongTurn) {

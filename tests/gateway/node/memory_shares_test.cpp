@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 #include <string>
 
+#include "actors/flow/memory_plan.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
 
 namespace dkv {
@@ -21,7 +22,7 @@ TEST(MemoryShares, LeaveTheDefaultsAloneOnALargeMachine) {
   EXPECT_EQ(shares.uncommitted, limits.primary.max_in_flight_bytes);
   EXPECT_EQ(shares.waiting, limits.primary.max_owed_bytes);
   EXPECT_EQ(shares.transaction, LmdbOptions{}.transaction_bytes);
-  EXPECT_EQ(port_shares(memory.budget).zmq.reply_bytes, QueueLimits{}.reply_bytes);
+  EXPECT_EQ(NodeBudgets(memory.budget)[MemoryUse::rpc_replies]->limit(), budget_mib(256));
 }
 
 TEST(MemoryShares, ShrinkWithMoreCopiesAndStayWithinTheBudget) {

@@ -125,7 +125,7 @@ TEST_F(RequestLoopTest, EndsAReadAtOnceIfItsValuesGetNoMemory) {
 
 TEST_F(RequestLoopTest, RefusesRequestsBeyondItsMemoryAndAfterItsEnd) {
   silence_other_node();
-  options_.max_pending_bytes = 1;
+  options_.budget->set_limit(1);
   submit(1, {remote_get_});
   submit(2, {local_get_});
   EXPECT_EQ(results(2).at(0).code, Errc::overloaded);
@@ -239,7 +239,7 @@ TEST_F(DirectBatch, FollowsARedirectBeforeItsClientHasATopology) {
 }
 
 TEST_F(DirectBatch, GivesBackItsMemoryIfTheRouterLosesIt) {
-  options_.max_pending_bytes = 1;
+  options_.budget->set_limit(1);
   start();
   submit(1, {local_put_});
   direct_.clear();
@@ -251,7 +251,7 @@ TEST_F(DirectBatch, GivesBackItsMemoryIfTheRouterLosesIt) {
 }
 
 TEST_F(DirectBatch, KeepsTheMemoryLimits) {
-  options_.max_pending_bytes = 1;
+  options_.budget->set_limit(1);
   start();
   std::size_t asked = 0;
   submit(1, {local_get_, local_get_}, 10min, [&](std::size_t bytes) {

@@ -63,7 +63,7 @@ void EventPort::publish(const FrameBytes& frame) {
   // PUB never reports a full queue: it drops the frame for that subscriber.
   if (frame->size() < kMinCountedBytes) {
     send_part(publisher_, copied_message(*frame));
-  } else if (unread_->bytes() + frame->size() <= shared_.options.queues.frame_bytes) {
+  } else if (frame->size() <= unread_->available()) {
     send_part(publisher_, counted_message(frame, unread_));
   } else {
     ++shared_.counters.frames_unsent;
@@ -104,7 +104,7 @@ void EventPort::connect(Subscription& subscription) {
   subscription.dialed_at = now;
   subscription.process = kOlderRelease;
   SocketOptions options = kSubscriberSocket;
-  options.receive_queue = static_cast<int>(shared_.options.queues.received_messages);
+  options.receive_queue = static_cast<int>(shared_.options.received_messages);
   connection = endpoint.empty() ? nullptr : subscription.dialer.dial(options, endpoint, now);
   if (!connection) return;
   for (const ShardId shard : {kWelcomeShard, subscription.member.shard})

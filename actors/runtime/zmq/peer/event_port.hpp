@@ -70,7 +70,7 @@ class EventPort {
   std::mutex publishing_;  // guards publisher_ and unsent_
   zmq::socket_t publisher_;
   PortGuard* guard_;  // null if the port is open
-  std::shared_ptr<QueuedBytes> unread_ = std::make_shared<QueuedBytes>();
+  const BudgetPtr unread_ = shared_.options.budgets[MemoryUse::replication];
   std::vector<Subscription> subscriptions_;
   Complaint refused_;
   Complaint unsent_;

@@ -137,7 +137,7 @@ bool Link::send(std::string bytes, TimePoint now) {
     return false;
   }
   const std::size_t room = kMaxUnsentBytes + (bytes.size() < kSmallBytes ? kRoomForSmallBytes : 0);
-  if (unsent_->bytes() + bytes.size() > room) return false;
+  if (unsent_->used() + bytes.size() > room) return false;
   batch_.push_back(to_message(std::move(bytes)));
   return true;
 }

@@ -83,7 +83,7 @@ class Link {
   Opening opening_;
   std::unique_ptr<OutgoingSocket> connection_;
   std::vector<zmq::message_t> batch_;  // for connection_, until flush()
-  std::shared_ptr<QueuedBytes> unsent_ = std::make_shared<QueuedBytes>();
+  BudgetPtr unsent_ = make_budget();
   bool is_open_ = false;
   TimePoint waits_until_{};           // for the first connection
   std::vector<std::string> waiting_;  // what was said until then: a call that fails loses it

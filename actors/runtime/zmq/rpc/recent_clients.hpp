@@ -10,6 +10,7 @@
 #include <string_view>
 #include <vector>
 
+#include "actors/flow/sender.hpp"
 #include "actors/runtime/zmq/rpc/return_address.hpp"
 #include "actors/runtime/zmq/socket/authenticator.hpp"
 #include "messages/user.hpp"
@@ -27,6 +28,9 @@ class RecentClients {
     std::shared_ptr<std::atomic<bool>> has_left{};
   };
 
+  /// `names` must outlive it.
+  explicit RecentClients(SenderNames& names) : names_(names) {}
+
   /// An id that a client has chosen may pass to another client, so that one is looked up every time.
   const Client& note(std::string_view routing_id, const zmq::message_t& message, bool is_secure) {
     Client& client = clients_[index_of(routing_id)];
@@ -36,13 +40,16 @@ class RecentClients {
     client.user.clear();
     // It is not the same sender over HTTP, whose calls would pass those that the door holds back.
     client.sender = ~std::hash<std::string_view>()(is_secure ? public_key_of(message) : client.address);
+    if (!is_secure) names_.remember(client.sender, client.address);
     client.has_left = is_generated(routing_id) ? std::make_shared<std::atomic<bool>>(false) : nullptr;
     return client;
   }
 
   void note_user(std::string_view routing_id, const User& user) {
     Client& client = clients_[index_of(routing_id)];
-    if (client.user.empty() && client.routing_id == routing_id) client.user = user.name;
+    if (!client.user.empty() || client.routing_id != routing_id) return;
+    client.user = user.name;
+    names_.remember(client.sender, user.name);
   }
 
   /// libzmq tells of a closed connection only when a reply cannot be sent.
@@ -67,6 +74,7 @@ class RecentClients {
     return hash % kClients;
   }
 
+  SenderNames& names_;
   std::vector<Client> clients_ = std::vector<Client>(kClients);
 };
 

@@ -27,24 +27,30 @@ std::size_t envelope_bytes(std::string_view address) {
 
 }  // namespace
 
-std::optional<zmq::message_t> ReplyBudget::admit(std::string_view address, std::string reply) {
+std::optional<zmq::message_t> ReplyBudget::admit(std::string_view address, std::string reply,
+                                                 SenderId sender) {
   const std::size_t overhead = envelope_bytes(address);
   const std::size_t size = reply.size() + overhead;
   if (size < kMinCountedBytes) return copied_message(reply);
   const auto& unread = unread_by(routing_id_of(address));
-  const std::size_t share = total_->has_room(size, max_total_bytes_) ? kMaxConnectionBytes : kFairShareBytes;
+  const std::size_t share = fits_queue(*total_, size) ? kMaxConnectionBytes : kFairShareBytes;
   const std::size_t reserve = reply.size() < kSmallReplyBytes ? kSmallReplyReserveBytes : 0;
-  if (unread->bytes() + size > share + reserve) return std::nullopt;
-  return counted_message(std::move(reply), unread, overhead);
+  if (unread->used() + size > share + reserve) {
+    total_->note_refusal();
+    return std::nullopt;
+  }
+  // Naming the holder takes a lock, which a client that keeps up need not pay for.
+  const SenderId holder = unread->used() + size > kFairShareBytes / 2 ? sender : 0;
+  return counted_message(std::move(reply), Reservation(total_, holder, size), Reservation(unread, 0, size));
 }
 
-const std::shared_ptr<QueuedBytes>& ReplyBudget::unread_by(std::string_view routing_id) {
+const BudgetPtr& ReplyBudget::unread_by(std::string_view routing_id) {
   if (const auto known = connections_.find(routing_id); known != connections_.end()) return known->second;
   if (connections_.size() >= prune_at_) {
-    std::erase_if(connections_, [](const auto& one) { return one.second->bytes() == 0; });
+    std::erase_if(connections_, [](const auto& one) { return one.second->used() == 0; });
     prune_at_ = std::max(kMinPruneSize, 2 * connections_.size());
   }
-  return connections_.emplace(routing_id, std::make_shared<QueuedBytes>(total_)).first->second;
+  return connections_.emplace(routing_id, make_budget()).first->second;
 }
 
 }  // namespace dkv::runtime

@@ -14,19 +14,17 @@ namespace dkv::runtime {
 class ReplyBudget {
  public:
   /// Several budgets may share `total`.
-  ReplyBudget(std::shared_ptr<QueuedBytes> total, std::size_t max_total_bytes)
-      : max_total_bytes_(max_total_bytes), total_(std::move(total)) {}
+  explicit ReplyBudget(BudgetPtr total) : total_(std::move(total)) {}
 
   /// The message for `reply`, charged to the connection of the return address until libzmq releases it.
   /// Returns nothing if the connection has too many bytes unread.
-  std::optional<zmq::message_t> admit(std::string_view address, std::string reply);
+  std::optional<zmq::message_t> admit(std::string_view address, std::string reply, SenderId sender);
 
  private:
-  const std::shared_ptr<QueuedBytes>& unread_by(std::string_view routing_id);
+  const BudgetPtr& unread_by(std::string_view routing_id);
 
-  std::size_t max_total_bytes_;
-  std::shared_ptr<QueuedBytes> total_;
-  std::map<std::string, std::shared_ptr<QueuedBytes>, std::less<>> connections_;
+  BudgetPtr total_;
+  std::map<std::string, BudgetPtr, std::less<>> connections_;
   std::size_t prune_at_ = 0;  // the size at which connections without unread replies are removed
 };
 

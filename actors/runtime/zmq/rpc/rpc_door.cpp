@@ -40,7 +40,7 @@ RpcDoor::RpcDoor(Shared& shared, std::size_t thread, RpcPort& port)
       port_(port),
       backlog_(shared.backlogs.at(thread)),
       writes_(shared.senders, std::max(kWriteWindow / shared.options.threads, 2 * kOperationsPerTurn)),
-      budget_(port.unread(), shared.options.queues.reply_bytes) {
+      budget_(shared.options.budgets[MemoryUse::rpc_replies]) {
   learn(*shared_.options.topology, std::nullopt);
 }
 
@@ -77,7 +77,7 @@ void RpcDoor::take_read_ahead(std::vector<Envelope>& arrived) {
     if (!sender) return;
     Received received = read_ahead_.pop(*sender);
     if (received.has_left && *received.has_left) {
-      port_.release(received.request);
+      held_.remove(received.request.memory_bytes());
       shared_.options.measures->threads[thread_].dropped_calls.add();
       continue;
     }
@@ -88,7 +88,7 @@ void RpcDoor::take_read_ahead(std::vector<Envelope>& arrived) {
 }
 
 void RpcDoor::take_request(Received& received, std::vector<Envelope>& arrived) {
-  port_.release(received.request);
+  held_.remove(received.request.memory_bytes());
   std::string& address = received.request.address;
   zmq::message_t& body = received.request.body;
   if (!received.request.has_valid_envelope) {
@@ -97,7 +97,7 @@ void RpcDoor::take_request(Received& received, std::vector<Envelope>& arrived) {
                    "a request must be one message part, after at most 8 envelope parts of up to 255 bytes"});
   }
   const std::size_t cost_before = turn_cost_;
-  turn_cost_ += 1 + body.size() / kBytesPerOperation;
+  turn_cost_ += price_of(1, body.size()).work;
   auto [bytes, owner] = retain(body);
   std::uint64_t request_id = 0;
   auto request = rpc::decode_request(bytes, request_id);
@@ -189,18 +189,18 @@ void RpcDoor::reply(Call& call) {
   if (results != nullptr) part_types(*results, call.origin.typed);
   if (auto refusal = scans_.check(routing_id_of(call.origin.connection), call.reply, call.origin.came))
     call.reply.body = std::move(*refusal);
-  queue_reply(std::move(call.origin.connection), call.reply);
+  queue_reply(std::move(call.origin.connection), call.reply, call.origin.sender);
   results = std::get_if<std::vector<OperationResult>>(&call.reply.body);
   if (results != nullptr) recycle_values(*results);
 }
 
-void RpcDoor::queue_reply(std::string address, const rpc::Reply& reply) {
-  auto body = budget_.admit(address, rpc::encode(reply));
+void RpcDoor::queue_reply(std::string address, const rpc::Reply& reply, SenderId sender) {
+  auto body = budget_.admit(address, rpc::encode(reply), sender);
   if (!body) {
     const bool is_page = std::holds_alternative<rpc::ScanReply>(reply.body);  // clients ask for it again
     const Error unread{is_page ? Errc::overloaded : Errc::unknown_outcome,
                        "reply discarded: too many unread replies; read them, then retry"};
-    body = budget_.admit(address, rpc::encode(rpc::Reply{reply.request_id, unread}));
+    body = budget_.admit(address, rpc::encode(rpc::Reply{reply.request_id, unread}), sender);
   }
   if (body) return replies_.push_back({std::move(address), std::move(*body)});
   ++shared_.counters.replies_dropped;

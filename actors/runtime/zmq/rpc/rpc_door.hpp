@@ -12,9 +12,9 @@
 #include <unordered_map>
 #include <vector>
 
-#include "actors/runtime/fair_queue.hpp"
+#include "actors/flow/fair_queue.hpp"
+#include "actors/flow/sender_windows.hpp"
 #include "actors/runtime/move_behind.hpp"
-#include "actors/runtime/sender_windows.hpp"
 #include "actors/runtime/zmq/rpc/range_deletes.hpp"
 #include "actors/runtime/zmq/rpc/recent_clients.hpp"
 #include "actors/runtime/zmq/rpc/reply_budget.hpp"
@@ -41,7 +41,11 @@ class RpcDoor {
   // For the port:
   /// `newest_serial`: see ScanGuard::learn().
   void learn(const Topology& topology, std::optional<std::uint32_t> newest_serial);
-  void add(std::vector<RpcRequest>& requests) { move_behind(new_requests_, requests); }
+  void add(std::vector<RpcRequest>& requests, Reservation& held) {
+    move_behind(new_requests_, requests);
+    held_.add(held.amount());
+    held.release();
+  }
   void note_left(std::string_view routing_id) { clients_.note_left(routing_id); }
 
   /// Appends the requests of one turn to `arrived`.
@@ -81,7 +85,7 @@ class RpcDoor {
   /// Null for a request that `top` does not count here.
   std::shared_ptr<const SampledRequest> sample(const rpc::Request& request, const zmq::message_t& body) const;
   void refuse(std::string address, std::uint64_t request_id, Error error);
-  void queue_reply(std::string address, const rpc::Reply& reply);
+  void queue_reply(std::string address, const rpc::Reply& reply, SenderId sender = 0);
 
   Shared& shared_;
   const std::size_t thread_;
@@ -91,9 +95,10 @@ class RpcDoor {
   std::unordered_map<const Call*, SenderWindows<TimePoint>::Work> counted_writes_;  // of this window
   std::map<ShardId, std::string> shard_names_;  // for the audit log
   RangeDeletes range_deletes_;                  // likewise
-  RecentClients clients_;
+  RecentClients clients_{shared_.options.budgets.senders()};
   std::vector<RpcRequest> new_requests_;
   FairQueue<Received> read_ahead_;
+  Reservation held_{shared_.options.budgets[MemoryUse::rpc_requests]};  // for both
   std::size_t turn_cost_ = 0;  // of the requests that this turn has taken, in operations
   ReplyBudget budget_;
   std::vector<RpcReply> replies_;

@@ -24,10 +24,6 @@ constexpr SocketOptions kRpcSocket{
     .linger = 200ms,
 };
 
-std::size_t memory_of(const RpcRequest& request) {
-  return std::max(request.body.size(), kReceiveBufferBytes);
-}
-
 bool fits_address(const zmq::message_t& part) { return part.size() <= kMaxAddressPartBytes; }
 
 /// An order must be copyable.
@@ -40,18 +36,20 @@ std::shared_ptr<std::vector<Item>> take_all(std::vector<Item>& items) {
 
 }  // namespace
 
+std::size_t RpcRequest::memory_bytes() const { return std::max(body.size(), kReceiveBufferBytes); }
+
 RpcPort::RpcPort(zmq::context_t& context, Shared& shared)
     : shared_(shared),
       socket_(make_socket(context, kRpcSocket)),
       guard_(guard_port(shared, socket_, "rpc", PortGuard::Admits::users_and_nodes)),
       reader_(socket_, kMaxEnvelopeParts + 2) {
-  socket_.set(zmq::sockopt::rcvhwm, static_cast<int>(shared.options.queues.received_messages));
+  socket_.set(zmq::sockopt::rcvhwm, static_cast<int>(shared.options.received_messages));
   socket_.set(zmq::sockopt::router_mandatory, true);
   // The guard must hear of a connection before its handshake, which only the accepting I/O thread ensures.
   use_client_threads(socket_, shared.options.threads, is_secure());
 }
 
-void RpcPort::attach(RpcDoor& door, Inbox& inbox) { lanes_.push_back({&door, &inbox}); }
+void RpcPort::attach(RpcDoor& door, Inbox& inbox) { lanes_.push_back({&door, &inbox, Reservation(queued_)}); }
 
 Result<void> RpcPort::bind() { return bind_socket(socket_, shared_.self().rpc, "rpc"); }
 
@@ -70,10 +68,12 @@ void RpcPort::learn(const TopologyPtr& topology) {
 void RpcPort::drain() {
   const TimePoint now = boot_now();
   reader_.read_burst([&](MessageParts parts) { receive(parts, now); }, [&] { return has_room(); });
-  lanes_.front().door->add(lanes_.front().requests);
+  lanes_.front().door->add(lanes_.front().requests, lanes_.front().held);
   for (std::size_t thread = 1; thread < lanes_.size(); ++thread) {
     if (lanes_[thread].requests.empty()) continue;
-    tell(thread, [requests = take_all(lanes_[thread].requests)](RpcDoor& door) { door.add(*requests); });
+    const auto held = std::make_shared<Reservation>(std::exchange(lanes_[thread].held, Reservation(queued_)));
+    tell(thread,
+         [held, requests = take_all(lanes_[thread].requests)](RpcDoor& door) { door.add(*requests, *held); });
   }
 }
 
@@ -85,7 +85,8 @@ void RpcPort::receive(MessageParts parts, TimePoint now) {
   const std::string_view routing_id = parts.front().to_string_view();
   if (const auto serial = serial_of(routing_id); serial && is_later(*serial, newest_serial_))
     newest_serial_ = serial;
-  RpcRequest& request = lanes_[thread_of(routing_id)].requests.emplace_back();
+  Lane& lane = lanes_[thread_of(routing_id)];
+  RpcRequest& request = lane.requests.emplace_back();
   append_address_part(request.address, routing_id);
   if (is_secure() && !is_generated(routing_id)) {
     const ConnectionId connection = connection_of(parts.back());
@@ -99,7 +100,7 @@ void RpcPort::receive(MessageParts parts, TimePoint now) {
   }
   request.body = std::move(parts.back());
   request.came = now;
-  held_bytes_ += memory_of(request);
+  lane.held.add(request.memory_bytes());
 }
 
 /// Generated routing ids count up, so new connections go round the threads.
@@ -107,8 +108,6 @@ std::size_t RpcPort::thread_of(std::string_view routing_id) const {
   const auto serial = serial_of(routing_id);
   return (serial ? *serial : std::hash<std::string_view>()(routing_id)) % lanes_.size();
 }
-
-void RpcPort::release(const RpcRequest& request) { held_bytes_ -= memory_of(request); }
 
 void RpcPort::send(std::size_t thread, std::vector<RpcReply>& replies) {
   if (thread == 0) return send_now(replies);

@@ -2,7 +2,6 @@
 // and only moves bytes. Each connection has one request thread, whose RpcDoor decodes and encodes (R26).
 #pragma once
 
-#include <atomic>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -24,6 +23,8 @@ struct RpcRequest {
   zmq::message_t body;
   TimePoint came;
   bool has_valid_envelope = true;
+
+  std::size_t memory_bytes() const;
 };
 
 struct RpcReply {
@@ -44,16 +45,12 @@ class RpcPort {
   /// Every door learns it before any message that is posted later.
   void learn(const TopologyPtr& topology);
   /// False while the doors hold too many requests. The rest stays in libzmq.
-  bool has_room() const { return held_bytes_ < shared_.options.queues.reply_bytes / 2; }
+  bool has_room() const { return queued_->used() < queued_->limit(); }
   /// Passes one burst of requests to the doors.
   void drain();
 
   // On any request thread:
   bool is_secure() const { return guard_ != nullptr; }
-  /// The replies of all doors that clients have not read.
-  const std::shared_ptr<QueuedBytes>& unread() const { return unread_; }
-  /// Call it once for each request that a door has got.
-  void release(const RpcRequest& request);
   /// Takes the replies of the calling thread. libzmq gets them together, so that its I/O thread wakes once.
   void send(std::size_t thread, std::vector<RpcReply>& replies);
 
@@ -61,6 +58,7 @@ class RpcPort {
   struct Lane {
     RpcDoor* door;
     Inbox* inbox;
+    Reservation held;                    // for `requests`
     std::vector<RpcRequest> requests{};  // of this burst
   };
 
@@ -79,8 +77,7 @@ class RpcPort {
   MessageReader reader_;
   std::vector<Lane> lanes_;
   std::optional<std::uint32_t> newest_serial_;  // of the connections that have sent a request
-  std::atomic<std::size_t> held_bytes_ = 0;
-  const std::shared_ptr<QueuedBytes> unread_ = std::make_shared<QueuedBytes>();
+  const BudgetPtr queued_ = shared_.options.budgets[MemoryUse::rpc_requests];
   Complaint dropped_;
 };
 

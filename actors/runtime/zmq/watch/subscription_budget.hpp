@@ -16,17 +16,18 @@ class SubscriptionBudget {
 
   /// False if the subscription does not fit. The caller must then disconnect its sender, at `address`.
   bool add(std::string_view topic, std::string_view address) {
-    if (bytes_ + cost_of(topic) <= shared_.options.queues.subscription_bytes) {
-      bytes_ += cost_of(topic);
+    if (cost_of(topic) <= held_.budget()->available()) {
+      held_.add(cost_of(topic));
       return true;
     }
+    held_.budget()->note_refusal();
     refused_.say(shared_, "disconnected a subscriber at " + std::string(address) +
                               ": the watch port has too many subscriptions. Use fewer or shorter prefixes, "
                               "or raise --memory");
     return false;
   }
   /// Requires that add() has accepted it.
-  void remove(std::string_view topic) { bytes_ -= cost_of(topic); }
+  void remove(std::string_view topic) { held_.remove(cost_of(topic)); }
 
  private:
   /// libzmq's tries, two on a secured port, have a node of 32 bytes for each byte of a topic.
@@ -40,7 +41,7 @@ class SubscriptionBudget {
 
   const Shared& shared_;
   const std::size_t shards_;  // at the node's start
-  std::size_t bytes_ = 0;
+  Reservation held_{shared_.options.budgets[MemoryUse::watch_subscriptions]};
   Complaint refused_;
 };
 

@@ -152,7 +152,7 @@ void WatchPort::tidy(TimePoint now) {
 
 void WatchPort::send(std::string_view topic, std::string body) {
   const bool is_large = body.size() >= kLargeEventBytes;
-  if (is_large && !unread_->has_room(body.size(), shared_.options.queues.watch_bytes)) {
+  if (is_large && !fits_queue(*unread_, body.size())) {
     ++shared_.counters.frames_unsent;
     return;
   }

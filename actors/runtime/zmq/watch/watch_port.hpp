@@ -59,7 +59,7 @@ class WatchPort {
   std::map<std::string, Subscription, std::less<>> subscriptions_;  // by prefix
   std::map<std::size_t, std::size_t> lengths_;                      // of their prefixes: how many have it
   std::vector<std::pair<std::size_t, std::uint64_t>> counts_;       // of one event; kept for its memory
-  std::shared_ptr<QueuedBytes> unread_ = std::make_shared<QueuedBytes>();
+  const BudgetPtr unread_ = shared_.options.budgets[MemoryUse::watch_events];
   TimePoint tidy_at_ = kNever;
   TimePoint recheck_at_ = kNever;
 };

@@ -9,7 +9,7 @@
 #include <cstdint>
 #include <unordered_map>
 
-#include "actors/runtime/active_senders.hpp"
+#include "actors/flow/active_senders.hpp"
 
 namespace dkv {
 

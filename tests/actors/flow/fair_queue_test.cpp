@@ -1,11 +1,11 @@
-#include "actors/runtime/fair_queue.hpp"
+#include "actors/flow/fair_queue.hpp"
 
 #include <gtest/gtest.h>
 #include <map>
 #include <random>
 #include <string>
 
-#include "actors/runtime/sender_windows.hpp"
+#include "actors/flow/sender_windows.hpp"
 
 namespace dkv::test {
 namespace {
