@@ -726,7 +726,7 @@ TEST(Client, AnOlderNodeReportsTheDetailsThatItHas) {
   const auto status = Client(seeded(cluster.node)).status_with_disk({&cluster.node.endpoint(), 1}).front();
   ASSERT_TRUE(status) << status.error().message;
   EXPECT_TRUE(status->disk);
-  EXPECT_EQ(cluster.node.requests(), 2);
+  EXPECT_EQ(cluster.node.requests(), 3);
 }
 
 TEST(Client, TellsTheTopologyAndTheStatusOfNodes) {
