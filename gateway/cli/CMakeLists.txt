@@ -31,3 +31,4 @@ dkv_program(distrikv
   HOT dkv_messages dkv_topology dkv_client dkv_backup_parts dkv_store)
 install(TARGETS distrikv)
 install(FILES distrikv.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME distrikv)
+install(FILES distrikv.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/site-functions RENAME _distrikv)

@@ -1,36 +1,35 @@
-# Bash completion for distrikv and distrikvd. Commands, options and their values come from the program's --help.
+#compdef distrikv distrikvd
+# Completion of distrikv and distrikvd, for bash and zsh. Commands, options and their values come from the program's --help.
+# Source it in either shell, or install it as _distrikv in zsh's fpath. The shared functions index no array, since zsh counts from 1.
 
-_distrikv() {
-  local word=${COMP_WORDS[COMP_CWORD]} previous=${COMP_WORDS[COMP_CWORD - 1]}
-  local help choices placeholder='' arguments=0 i
-  local -a command=("${COMP_WORDS[0]}")
-  COMPREPLY=()
-  help=$("${command[@]}" --help 2>/dev/null) || return
-  for ((i = 1; i < COMP_CWORD; i++)); do
-    if ! grep -qxF -e "${COMP_WORDS[i]}" <<<"$(_distrikv_commands <<<"$help")"; then
-      if [[ ${COMP_WORDS[i]} != -* && -z $(_distrikv_placeholder "${COMP_WORDS[i - 1]}" <<<"$help") ]]; then
-        arguments=$((arguments + 1))
-      fi
-      continue
+# Prints the choices for the last of its arguments, which are the command line up to the cursor. Without any, the shell offers files.
+_distrikv_choices() {
+  local help placeholder='' arguments=0
+  local -a program=("${1/#\~\//$HOME/}")
+  help=$("${program[@]}" --help 2>/dev/null) || return
+  while shift && (($# > 1)); do
+    if [[ -n $placeholder || $1 == -* ]]; then
+      placeholder=$(_distrikv_placeholder "$1" <<<"$help")
+    elif [[ -n $1 ]] && grep -qxF -e "$1" <<<"$(_distrikv_commands <<<"$help")"; then
+      program+=("$1")
+      help=$("${program[@]}" --help 2>/dev/null) || return
+    else
+      arguments=$((arguments + 1))
     fi
-    command+=("${COMP_WORDS[i]}")
-    help=$("${command[@]}" --help 2>/dev/null) || return
   done
-  placeholder=$(_distrikv_placeholder "$previous" <<<"$help")
-  if [[ -z $placeholder && $word != -* ]]; then
+  if [[ -z $placeholder && $1 != -* ]]; then
     placeholder=$(sed -n '/^Positionals:/I,/^$/p' <<<"$help" | grep '^  [A-Z]' |
       sed -nE "$((arguments + 1))s/^  [A-Z]+ (\{[^ ]+\}).*/\1/p")
   fi
   if [[ $placeholder == '{'* ]]; then
-    choices=${placeholder//[\{\},]/ }
+    tr '{},' ' ' <<<"$placeholder"
   elif [[ -n $placeholder ]]; then
-    return  # bash offers file names
-  elif [[ $word == -* ]]; then
-    choices=$(sed -nE 's/^ {2,12}(-h, *)?(--[a-z-]+).*/\2/p' <<<"$help")
+    return
+  elif [[ $1 == -* ]]; then
+    sed -nE 's/^ {2,12}(-h, *)?(--[a-z-]+).*/\2/p' <<<"$help"
   else
-    choices=$(_distrikv_commands <<<"$help")
+    _distrikv_commands <<<"$help"
   fi
-  mapfile -t COMPREPLY < <(compgen -W "$choices" -- "$word")
 }
 
 # What stands for the value of option $1 in a help text on stdin.
@@ -41,4 +40,14 @@ _distrikv_placeholder() {
 # The commands that a help text on stdin lists.
 _distrikv_commands() { sed -n '/^[A-Z][a-z ]*commands:$/,/^$/s/^  \([a-z][a-z-]*\) .*/\1/p'; }
 
-complete -o default -F _distrikv distrikv distrikvd
+# shellcheck disable=SC2046,SC2154  # the choices are split into words; zsh sets words, CURRENT and funcstack
+if [[ -n ${ZSH_VERSION-} ]]; then
+  _distrikv() { compadd -- $(_distrikv_choices "${words[@]:0:$CURRENT}") || _files; }
+  # From fpath, this file is the body of the first call.
+  if [[ ${funcstack[1]} == _distrikv && -n ${CURRENT-} ]]; then _distrikv; else compdef _distrikv distrikv distrikvd; fi
+else
+  _distrikv() {
+    mapfile -t COMPREPLY < <(compgen -W "$(_distrikv_choices "${COMP_WORDS[@]:0:COMP_CWORD+1}")" -- "${COMP_WORDS[COMP_CWORD]}")
+  }
+  complete -o default -F _distrikv distrikv distrikvd
+fi

@@ -45,6 +45,11 @@ class Package(SystemTest):
         self.assertIn("DistrikvNoReplicaInSync", self.read("usr/share/distrikv/alerts.yml"))
         self.assertIn("distrikvd", self.read("usr/share/bash-completion/completions/distrikvd"))
 
+    def test_the_package_and_the_portable_tarball_have_completion_for_bash_and_zsh(self) -> None:
+        for path in (self.tree / "usr/share/bash-completion/completions/distrikv", self.portable / "distrikv.bash",
+                     self.tree / "usr/share/zsh/vendor-completions/_distrikv", self.portable / "zsh/_distrikv"):
+            self.assertEqual(path.read_bytes(), (ROOT / "gateway/cli/distrikv.bash").read_bytes(), path)
+
     def test_an_upgrade_restarts_the_service_and_a_removal_stops_it_but_keeps_the_data(self) -> None:
         self.assertIn("try-restart 'distrikv.service'", self.read("DEBIAN/postinst"))
         self.assertIn("stop distrikv.service", self.read("DEBIAN/prerm"))
