@@ -3,7 +3,7 @@
 
     dashboard_picture.py FOLDER          FOLDER: with distrikvd and distrikv
 
-The cluster runs in a network of its own, so it does not disturb one that you have started."""
+The cluster runs in a network of its own, so it does not disturb one that you have started. Install Debian's fonts-inter first."""
 
 import math
 import os
