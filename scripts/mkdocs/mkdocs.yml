@@ -25,7 +25,27 @@ theme:
     - {media: "(prefers-color-scheme: dark)", scheme: slate, toggle: {icon: material/weather-sunny, name: Light colors}}
 
 extra:
+  # Pages outside the manual that the search covers. They rank below the manual's own.
+  searched_sources:
+    - sources/gateway/cli/json-output.html
+    - sources/gateway/http/files-protocol.html
+    - sources/gateway/http/special-cases.html
+    - sources/gateway/node/special-cases.html
   # A search for one of these terms finds its section first. List terms that the section's title lacks.
   search_terms:
     http.html#time-to-live: [ttl, expire, expiration]
     http.html#conditions: [compare and swap, compare and set, cas, optimistic locking]
+    http.html#counters: [increment, incr]
+    http.html#scans: [list keys, pagination, range query]
+    http.html#deleting-many-keys: [delete prefix, range delete]
+    http.html#watches: [subscribe, notifications]
+    coordination.html#locks: [lock, mutex, distributed lock]
+    cli.html#run-a-command-under-a-lock: [cron]
+    configuration.html#limits: [max value size, max key size]
+    security.html#start-a-secure-cluster: [tls, ssl, https, encryption]
+    security.html#users: [authentication, permissions, acl]
+    operations.html#add-a-node-or-a-replica: [add a node, add node, add a replica]
+    operations.html#upgrade: [upgrade]
+    sharing.html#keep-a-cache-at-its-size: [eviction, lru]
+    monitoring.html#monitoring: [prometheus]
+    backup.html#restore: [restore]

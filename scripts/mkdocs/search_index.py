@@ -20,7 +20,7 @@ def on_pre_build(**_: Any) -> None:
 
 
 def on_page_content(content: str, page: Any, config: Any, **_: Any) -> None:
-    if page.url.startswith("sources/"):
+    if page.url.startswith("sources/") and page.url not in config["extra"]["searched_sources"]:
         return
     parts = HEADING.split(content)[1:]
     for index in range(0, len(parts), 3):

@@ -45,7 +45,9 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
               "machine": machine(), "rows": rows}
     if options.write:
         subject = f"distri-kv {version_of(str(options.programs / 'distrikvd'))}; {options.keys:,} keys"
-        PART.write(options.write, markdown(ratio_lines(report)), conditions(report, subject, (row[size] for row in rows for size in SIZES)))
+        # Only ratios: the page has the rates of one shard from scripts/race.
+        lines = [("Durable writes", "16 shards, relative to 1 shard"), *((row["title"], ratio_text(row["ratio"])) for row in rows)]
+        PART.write(options.write, markdown(lines), conditions(report, subject, (row[size] for row in rows for size in SIZES)))
     return report
 
 

@@ -50,6 +50,11 @@ class ManualSite(unittest.TestCase):
         self.search("--idle-after")
         self.page.see("--idle-after", "#search-results li:first-child mark")
 
+    def test_a_search_also_finds_special_cases_outside_the_manual(self) -> None:
+        self.visit("index.html")
+        self.search("uri_too_long" + ENTER)
+        self.expect_location("sources/gateway/http/special-cases.html#errors")
+
     def test_code_is_colored_and_a_copy_has_only_the_commands(self) -> None:
         self.visit("python.html")
         self.assertGreater(self.page.run(COLORS, ".highlight span"), 3)

@@ -90,7 +90,7 @@ class Deployments(SystemTest):
         cluster = self.machines("node-1", "node-2", "node-3", named=False)
         cluster.plug({"node-1": 11, "node-2": 12, "node-3": 13})
         page = Page(ROOT / "gateway/docs/install.md")
-        first, second = (block.replace("10.0.0.", NETWORK + "1") for block in page.blocks("ini")[:2])
+        first, second = (block.replace("10.0.0.", NETWORK + "1") for block in page.blocks("ini") if block.split()[0] in ("host", "node"))
         [commands] = (block.replace("10.0.0.", NETWORK + "1") for block in page.blocks("sh") if "add-copy" in block)
 
         def start_with(node: str, options: str) -> None:

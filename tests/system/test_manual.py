@@ -143,7 +143,7 @@ class Examples(SystemTest):
 class Releases(SystemTest):
     def setUp(self) -> None:
         """Reads the cells of the table of releases, newest first."""
-        rows = re.findall(r"(?m)^\| (\d+\.\d+\.\d+ \|.*)\|$", Page(DOCS / "releases.md").text)
+        rows = re.findall(r"(?m)^\| (\d+\.\d+\.\d+ \|.*)\|$", Page(DOCS / "releases.md").text.partition("\n## All releases\n")[2])
         self.rows = [[cell.strip(" `") for cell in row.split("|")] for row in rows]
 
     def test_the_newest_version_is_the_same_everywhere(self) -> None:

@@ -37,7 +37,8 @@ function excerpt(section, word) {
 function show() {
   const words = query.value.toLowerCase().split(/\s+/).filter(Boolean);
   const found = words.length === 0 ? [] : sections.map((section) => ({ section, score: score(section, words) })).filter((one) => one.score > 0);
-  found.sort((a, b) => b.score - a.score);
+  const isSource = (one) => one.section.location.startsWith("sources/");
+  found.sort((a, b) => isSource(a) - isSource(b) || b.score - a.score);
   document.getElementById("search-count").textContent = words.length === 0 ? "Type to search the manual" : `Sections found: ${found.length}`;
   results.replaceChildren(...found.slice(0, MAX_RESULTS).map(({ section }) => {
     const link = element("a", element("b", section.title), element("p", ...excerpt(section, words[0])));
