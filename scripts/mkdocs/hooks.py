@@ -50,3 +50,9 @@ def on_page_markdown(markdown: str, **_: Any) -> str:
 def on_files(files: Any, **_: Any) -> None:
     for file in [file for file in files if UNUSED_FILE.match(file.src_uri)]:
         files.remove(file)
+
+
+def on_post_build(config: Any) -> None:
+    """Material 8 adds a copy button only once its whole block is in view, so a block taller than the window would never get one."""
+    for script in pathlib.Path(config["site_dir"]).glob("assets/javascripts/bundle.*.js"):
+        script.write_bytes(script.read_bytes().replace(b"{threshold:1}", b"{threshold:0}"))

@@ -31,7 +31,7 @@ extra:
     - sources/gateway/http/files-protocol.html
     - sources/gateway/http/special-cases.html
     - sources/gateway/node/special-cases.html
-  # A search for one of these terms finds its section first. List terms that the section's title lacks.
+  # A search for one of these terms finds its section first. List terms that the section's title lacks, without search.js's filler words.
   search_terms:
     http.html#time-to-live: [ttl, expire, expiration]
     http.html#conditions: [compare and swap, compare and set, cas, optimistic locking]
@@ -40,12 +40,18 @@ extra:
     http.html#deleting-many-keys: [delete prefix, range delete]
     http.html#watches: [subscribe, notifications]
     coordination.html#locks: [lock, mutex, distributed lock]
-    cli.html#run-a-command-under-a-lock: [cron]
+    configuration.html#node-options: [logs, logging]
+    configuration.html#addresses-and-ports: [firewall]
     configuration.html#limits: [max value size, max key size]
     security.html#start-a-secure-cluster: [tls, ssl, https, encryption]
-    security.html#users: [authentication, permissions, acl]
-    operations.html#add-a-node-or-a-replica: [add a node, add node, add a replica]
+    security.html#users: [authentication, permissions, acl, create user]
+    operations.html#add-a-node-or-a-replica: [add node, add replica]
+    operations.html#replace-a-node: [replace failed node, replace disk, replace machine, replace server]
     operations.html#upgrade: [upgrade]
     sharing.html#keep-a-cache-at-its-size: [eviction, lru]
     monitoring.html#monitoring: [prometheus]
-    backup.html#restore: [restore]
+    backup.html#restore: [restore, restore backup, point in time, point in time recovery, pitr]
+    backup.html#bring-some-keys-back: [restore prefix, restore one prefix, restore key, undelete, undo]
+    backup.html#back-up: [snapshot]
+    concepts.html#failover: [quorum, split brain]
+    install.html#debian-package: [uninstall]

@@ -50,6 +50,11 @@ class ManualSite(unittest.TestCase):
         self.search("--idle-after")
         self.page.see("--idle-after", "#search-results li:first-child mark")
 
+    def test_a_search_may_be_a_question(self) -> None:
+        self.visit("index.html")
+        self.search("How do I restore a prefix?" + ENTER)
+        self.expect_location("backup.html#bring-some-keys-back")
+
     def test_a_search_also_finds_special_cases_outside_the_manual(self) -> None:
         self.visit("index.html")
         self.search("uri_too_long" + ENTER)
@@ -64,6 +69,12 @@ class ManualSite(unittest.TestCase):
         section = (ROOT / "gateway/docs/http.md").read_text(encoding="utf-8").split("\n## Conditions\n")[1]
         commands = [line[2:] for line in section.split("```")[1].splitlines() if line.startswith("$ ")]
         self.assertEqual(self.page.run("arguments[0](window.copied);").strip().splitlines(), commands)
+
+    def test_a_block_taller_than_the_window_can_be_copied(self) -> None:
+        self.visit("tutorial.html#3-write-the-application")
+        self.page.run(RECORD_COPIES)
+        self.click("[id='3-write-the-application'] ~ .highlight button")
+        self.assertIn("def report():", self.page.run("arguments[0](window.copied);"))
 
     def test_a_phone_has_a_menu_and_a_search(self) -> None:
         self.page.resize(375, 700)

@@ -4,6 +4,7 @@
 const MAX_RESULTS = 30;
 const EXCERPT_LENGTH = 220;
 const TERM_SCORE = 1000;
+const FILLER_WORDS = new Set(["a", "an", "the", "how", "do", "can", "i", "my", "to"]);
 const query = document.getElementById("search-query");
 const results = document.getElementById("search-results");
 const isOpen = document.getElementById("__search");
@@ -34,8 +35,13 @@ function excerpt(section, word) {
     section.text.slice(end, start + EXCERPT_LENGTH), "…"];
 }
 
+// Reduces a question such as "How do I add a node?" to "add node".
+function keywords(text) {
+  return text.toLowerCase().replace(/\?\s*$/, "").split(/\s+/).filter((word) => word && !FILLER_WORDS.has(word));
+}
+
 function show() {
-  const words = query.value.toLowerCase().split(/\s+/).filter(Boolean);
+  const words = keywords(query.value);
   const found = words.length === 0 ? [] : sections.map((section) => ({ section, score: score(section, words) })).filter((one) => one.score > 0);
   const isSource = (one) => one.section.location.startsWith("sources/");
   found.sort((a, b) => isSource(a) - isSource(b) || b.score - a.score);
