@@ -40,7 +40,7 @@ class KeyCommand : public Command {
     const auto require = [this](Condition::Kind kind) { return [this, kind] { condition_.kind = kind; }; };
     std::vector<Option> all = {
         usage.parsed("--if-version", "VERSION", condition_, parse_version_condition,
-                     "Only if the key has this version"),
+                     "Only if the key has this version, which get --json shows"),
         usage.flag("--if-exists", require(Condition::Kind::exists), "Only if the key exists")};
     if (!kind_of(operation).needs_record)
       all.push_back(
@@ -145,7 +145,7 @@ class SetCommand final : public KeyCommand {
     usage.argument("VALUE", value_, "Up to 16 MiB; - reads the value from stdin");
     Option::exclusive(
         {usage.parsed("--ttl", "DURATION", ttl_, read_ttl_option,
-                      "Time to live, such as 30s or 7d; keep retains the current one"),
+                      "Time to live, such as 30s or 7d; keep retains the current one (default: no expiry)"),
          usage.parsed("--lease", "LEASE", lease_, read_lease_id, "Delete the key when this lease ends")});
     usage.option("--content-type", "TYPE", content_type_, "Media type of the value, such as text/css");
     declare_write(usage, OpCode::put);

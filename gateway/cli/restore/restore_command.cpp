@@ -25,7 +25,8 @@ class RestoreCommand final : public Command {
             "interrupted restore.\n\nWith --prefix the cluster may be serving. The command compares the "
             "keys, shows a "
             "preview and asks for confirmation. It skips keys that have a lease, in the backup or in the "
-            "cluster.\n\n--timeout limits how long a shard may be unavailable "
+            "cluster. To undo a mistake, give --at a time before it: the newest point may include it."
+            "\n\n--timeout limits how long a shard may be unavailable "
             "(default: 60s).",
         .examples =
             "distrikv restore /backups/kv\n"
