@@ -1,5 +1,6 @@
 """A forced promotion whose old copies return later. No acknowledged write may vanish from every disk."""
 
+import concurrent.futures
 import json
 import pathlib
 import random
@@ -35,8 +36,13 @@ class LostWrites:
         cluster.journal.note(f"{len(lost)} writes are lost; what goes before the old nodes return: {ending}")
         for node in self._choice.sample(others, 2):
             self._run(f"shard add-copy {SHARD} {node}")
-        for node in (PRIMARY, REPLICA) if ending != "stay" else ():
-            self._run(f"node remove {node} --fewer-copies" if ending == "nodes" else f"shard remove-copy {SHARD} {node} --copies 2")
+        if ending == "nodes":
+            # The removal of one dead node waits until the other is removed too, as the command says.
+            with concurrent.futures.ThreadPoolExecutor() as pool:
+                list(pool.map(self._run, [f"node remove {node} --fewer-copies" for node in (PRIMARY, REPLICA)]))
+        elif ending != "stay":
+            for node in PRIMARY, REPLICA:
+                self._run(f"shard remove-copy {SHARD} {node} --copies 2")
         if ending == "shard":
             self._run(f"shard remove {SHARD}")
         for node in PRIMARY, REPLICA:

@@ -32,7 +32,14 @@ class Event(NamedTuple):
 
 
 def python_events(hosts: Hosts, client_type: type, prefix: str | list[str] = PREFIX, **options: bool) -> Iterator[Event]:
-    for event in client_type([f"{hosts()[-1]}:7001"]).watch(prefix, **options):
+    """Its client knows only one node. During an upgrade it starts under faults, so that node may be down."""
+    def begin() -> Iterator[distrikv.WatchEvent] | None:
+        for host in reversed(hosts()):
+            with contextlib.suppress(distrikv.Unavailable):
+                return client_type([f"{host}:7001"]).watch(prefix, **options)
+        return None
+
+    for event in eventually(begin, "a node answers the watch's client"):
         yield Event(event.kind, event.key, event.value, event.version, event.message)
 
 
