@@ -25,7 +25,10 @@ std::span<const PlanRow> memory_plan() {
       {replication,         "replication",         reserved,  32, 0,           80 * mib,   "writes that replicas have not read"},
       {watch_events,        "watch_events",        reserved,  64, 0,           64 * mib,   "unread events of the watch port"},
       {rpc_requests,        "rpc_requests",        borrowed,  32, 0,           128 * mib,  "queued rpc requests"},
+      {http_small_bodies,   "http_small_bodies",   borrowed,  64, 0,           256 * mib,  "HTTP request bodies of 16 to 64 KiB"},
       {http_waiting_bodies, "http_waiting_bodies", borrowed,  32, one_request, 256 * mib,  "large HTTP puts that wait for a key"},
+      // Small writes commit behind these, and shards refuse many more transactions.
+      {http_running,        "http_running",        borrowed, 128, 0,           8 * mib,    "copies of large HTTP requests that are running"},
       {cluster_reads,       "cluster_reads",       borrowed,  32, 8 * mib,     none,       "HTTP batches and forwarded requests that read"},
       {cluster_writes,      "cluster_writes",      borrowed,  32, 8 * mib,     none,       "HTTP batches and forwarded requests that write"},
       {cluster_waits,       "cluster_waits",       borrowed,   8, 0,           none,       "HTTP requests that wait for a key"},

@@ -28,8 +28,8 @@ struct ClusterRequest {
   CallPtr call;
   /// Until then, the request is retried through failovers and migrations.
   std::chrono::steady_clock::time_point deadline{};
-  /// Optional, and only without writes. It is told the size of each value as it arrives. If it returns false,
-  /// the request ends at once. Runs on any thread, and must not wait.
+  /// Optional. It is told the size of each value as it arrives. If it returns false, which it may only without
+  /// writes, the request ends at once. Runs on any thread, and must not wait.
   std::function<bool(std::size_t)> reserve_value{};
   /// A read that waiting requests share. Backend::cancel_waits() can end it too.
   bool is_for_waits = false;

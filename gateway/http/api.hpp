@@ -14,7 +14,7 @@ namespace dkv::http {
 class Api {
  public:
   /// `backend` and `answers` must outlive it.
-  Api(ApiOptions options, Backend& backend, ByteBudget& answers)
+  Api(ApiOptions options, Backend& backend, Gate& answers)
       : options_(std::move(options)),
         backend_(backend),
         sampler_(backend.sampler()),
@@ -52,7 +52,7 @@ class Api {
   const ApiOptions options_;
   Backend& backend_;
   TrafficSampler* const sampler_;
-  ByteBudget& answers_;
+  Gate& answers_;
   const Pages pages_;
   KeyApi keys_;
 };

@@ -8,7 +8,7 @@
 
 #include "gateway/coordinator/authorized_backend.hpp"
 #include "gateway/http/server/answer.hpp"
-#include "gateway/http/server/byte_budget.hpp"
+#include "gateway/http/server/gate.hpp"
 #include "gateway/http/server/head.hpp"
 #include "gateway/http/server/target.hpp"
 
@@ -19,7 +19,6 @@ struct ApiOptions {
   std::string node_name;
   std::size_t max_value_bytes = 0;
   std::chrono::milliseconds call_timeout{};
-  std::size_t max_batch_answer_bytes = 0;  // the most that a batch reserves before it writes
   bool forwards = false;
   std::vector<std::string> allowed_origins{};
   std::string own_host{};
@@ -31,7 +30,7 @@ struct ApiOptions {
 struct Context {
   const ApiOptions& options;
   AuthorizedBackend backend;
-  ByteBudget& answers;  // for large answers, until they are sent
+  Gate& answers;  // for large answers, until they are sent
   /// The decoded path after a route's prefix. Errors: bad_request for bad percent-encoding.
   Result<std::string> name = std::string();
 };

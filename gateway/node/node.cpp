@@ -90,10 +90,6 @@ HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup, con
   options.node_name = self.name;
   options.max_value_bytes = setup.options.limits.primary.max_value_bytes;
   options.budgets = budgets;
-  options.max_body_memory_bytes = budgets[MemoryUse::http_bodies]->limit();
-  // About what a shard has for its transactions.
-  options.max_running_body_bytes = std::min(options.max_running_body_bytes, setup.options.memory.budget / 128);
-  options.max_answer_memory_bytes = budgets[MemoryUse::http_answers]->limit();
   options.max_stream_memory_bytes = budgets[MemoryUse::http_streams]->limit();
   options.forwards = setup.options.forwards;
   options.is_foreign = [&foreign](const std::string& other) { return foreign && foreign->contains(other); };

@@ -4,9 +4,10 @@ import concurrent.futures
 import http.client
 import json
 import os
+import select
 import time
 
-from nodes import PATIENCE_S
+from nodes import PATIENCE_S, eventually
 from system_test import SystemTest
 
 MIB = 1 << 20
@@ -62,6 +63,21 @@ class WaitingForRoom(SystemTest):
         self.assertEqual({(head.status, head.headers["Content-Length"]) for head in heads}, {(200, str(len(value)))})
         parts = at_once(16, lambda n: cluster.http("a", "GET", "/v1/files/large", None, {"Range": f"bytes={n}-{n + 99}"}))
         self.assertEqual([part.body for part in parts], [value[n:n + 100] for n in range(16)])
+
+    def test_workers_that_miss_a_large_job_wait_on_without_its_memory(self):
+        cluster = self.small_cluster({"s": ["a"]}, "1GiB")
+        job = os.urandom(8 * MIB)
+        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/other", job).status, 201)
+        workers = [self.connect(cluster) for _ in range(30)]
+        for worker in workers:
+            worker.request("GET", "/v1/kv/job?wait=10m")
+        eventually(lambda: cluster.metric("a", "distrikv_http_waiting_requests") == len(workers), "all wait")
+        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/job", job).status, 201)
+        self.assertTrue(select.select([worker.sock for worker in workers], [], [], PATIENCE_S)[0])
+        self.assertEqual(cluster.http("a", "DELETE", "/v1/kv/job").status, 204)
+        self.assertTrue(cluster.http("a", "GET", "/v1/kv/other").body == job)
+        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/job", b"next").status, 201)
+        self.assertLessEqual({len(worker.getresponse().read()) for worker in workers}, {len(job), len(b"next")})
 
     def test_batches_and_scans_wait_while_a_node_is_frozen(self):
         cluster = self.small_cluster({"s1": ["a"], "s2": ["b"]}, "64MiB")

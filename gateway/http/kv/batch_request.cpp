@@ -41,10 +41,10 @@ Result<std::unique_ptr<BatchRequest>> BatchRequest::read(const Context& context,
   batch->request_.session = batch->session_ = *session;
   batch->has_writes_ = rpc::has_writes(batch->request_);
   batch->page_origin_ = page_origin;
-  batch->budget_ = &context.answers;
+  batch->room_->gate = &context.answers;
   const std::size_t bytes = most_result_bytes(batch->request_.operations, context.options.max_value_bytes);
   if (batch->has_writes_ && bytes > kSmallBytes)
-    batch->answer_bytes_ = std::min(bytes, context.options.max_batch_answer_bytes);
+    batch->answer_bytes_ = std::min(bytes, context.options.max_value_bytes);
   return batch;
 }
 
@@ -87,49 +87,57 @@ Result<void> BatchRequest::take_prefix_wait(const Request& request, const Target
   return {};
 }
 
-std::size_t BatchRequest::reserve(ByteBudget::Share& room) {
-  if (answer_bytes_ != 0 && !room.cover(*budget_, answer_bytes_)) return answer_bytes_;
-  has_room_ = static_cast<bool>(room);
-  room_->share = std::move(room);
-  return 0;
+[[gnu::noinline]] bool BatchRequest::Room::cover(std::size_t bytes) {
+  const std::lock_guard lock(mutex);
+  if (bytes > granted_bytes) return gate->reserve(share, sender, bytes);
+  if (bytes > share.amount()) gate->count(share, sender, bytes);
+  return true;
+}
+
+void BatchRequest::start(Reservation& room, SenderId sender) {
+  room_->sender = sender;
+  room_->granted_bytes = room.amount();
+  if (room) room_->share = std::move(room);
+}
+
+void BatchRequest::lend_room() {
+  const std::lock_guard lock(room_->mutex);
+  room_->share.set(std::min<std::size_t>(room_->share.amount(), memory_bytes() + room_->value_bytes));
 }
 
 std::size_t BatchRequest::transaction_bytes() const {
-  constexpr std::size_t kBytesPerOperation = 1024;
   if (!request_.atomic || waiting_ || !spans_slots(request_.operations)) return 0;
-  std::size_t bytes = 0;
-  for (const Operation& operation : request_.operations)
-    bytes += kBytesPerOperation + 4 * payload_bytes(operation);  // on its home, and on the key's shard
-  return bytes;
+  return 2 * price_of(request_.operations).running;  // on its home, and on the keys' shards
 }
 
 bool BatchRequest::may_pause(const rpc::Reply& reply) const {
-  return is_refused_whole(reply) && !waiting_ && (has_room_ || is_small());
+  return is_refused_whole(reply) && !waiting_ && (room_->granted_bytes != 0 || is_small());
 }
 
-[[gnu::noinline]] std::size_t BatchRequest::missing_room(const rpc::Reply& reply, ByteBudget::Share& room) {
+[[gnu::noinline]] std::size_t BatchRequest::missing_room(const rpc::Reply& reply, Reservation& room) {
   if (waiting_) return 0;  // the listing has its own
   if (is_refused_whole(reply)) return may_pause(reply) ? 0 : memory_bytes();
-  // After a timeout of the event loop, the backend may still use the room of a batch that only reads.
-  if (!has_writes_ && std::holds_alternative<Error>(reply.body)) return 0;
+  if (!has_writes_ && !std::holds_alternative<Error>(reply.body)) {
+    const std::size_t result_bytes = most_result_bytes(request_.operations, 0);
+    const std::size_t value_bytes = std::min<std::size_t>(room_->value_bytes, kMaxReplyValueBytes);
+    // Further values may have been on their way.
+    if (room_->is_refused) return result_bytes + std::min(2 * value_bytes, kMaxReplyValueBytes);
+    const std::size_t bytes = result_bytes + value_bytes;
+    if (bytes > kSmallBytes && !room_->cover(bytes)) return bytes;
+  }
+  const std::lock_guard lock(room_->mutex);  // after a timeout, the backend may still be running
   room = std::move(room_->share);
-  if (has_writes_) return 0;
-  const std::size_t result_bytes = most_result_bytes(request_.operations, 0);
-  const std::size_t value_bytes = std::min(room_->value_bytes, kMaxReplyValueBytes);
-  // Further values may have been on their way.
-  if (room_->is_refused) return result_bytes + std::min(2 * value_bytes, kMaxReplyValueBytes);
-  const std::size_t bytes = result_bytes + value_bytes;
-  return bytes <= kSmallBytes || room.cover(*budget_, bytes) ? 0 : bytes;
+  return 0;
 }
 
 ClusterRequest BatchRequest::cluster_request() const {
   ClusterRequest call{make_call(request_)};
   if (guard_) guard_->adapt(call.call->request);
-  if (has_writes_) return call;
-  call.reserve_value = [room = room_, budget = budget_](std::size_t bytes) {
-    room->value_bytes += bytes;
-    if (room->value_bytes > kSmallBytes &&
-        !room->share.cover(*budget, std::min(room->value_bytes, kMaxReplyValueBytes)))
+  if (has_writes_ && answer_bytes_ == 0) return call;
+  call.reserve_value = [room = room_, may_refuse = !has_writes_](std::size_t more) {
+    const std::size_t bytes = room->value_bytes.load(std::memory_order_relaxed) + more;
+    room->value_bytes.store(bytes, std::memory_order_relaxed);
+    if (bytes > kSmallBytes && !room->cover(std::min(bytes, kMaxReplyValueBytes)) && may_refuse)
       room->is_refused = true;
     return !room->is_refused;
   };

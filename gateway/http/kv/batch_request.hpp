@@ -4,8 +4,10 @@
 
 #include <atomic>
 #include <memory>
+#include <mutex>
 #include <string>
 
+#include "actors/flow/price.hpp"
 #include "gateway/http/context.hpp"
 #include "gateway/http/kv/waiting.hpp"
 #include "messages/order_guard.hpp"
@@ -25,17 +27,20 @@ class BatchRequest {
   static Result<std::unique_ptr<BatchRequest>> read(const Context& context, const Request& request,
                                                     const Target& target, std::string_view page_origin);
 
-  /// Call it before the batch starts, with the room that the request has waited for, if any. Returns the
-  /// bytes that it must wait for instead, or 0.
-  std::size_t reserve(ByteBudget::Share& room);
+  /// What it must reserve for its answer before it starts.
+  std::size_t answer_bytes() const { return answer_bytes_; }
+  /// Takes that reservation, or the one that the request has waited for. It may be empty.
+  void start(Reservation& room, SenderId sender);
+  /// See Exchange::lend_room().
+  void lend_room();
   /// About the memory that its shards need while it runs. 0 unless it is atomic and may span shards.
   std::size_t transaction_bytes() const;
   /// Whether nothing has run because too many requests are unfinished, and the batch may stay in memory.
   bool may_pause(const rpc::Reply& reply) const;
   /// Whether it may stay in memory without a share of a budget.
-  bool is_small() const { return memory_bytes() <= kSmallBytes; }
+  bool is_small() const { return memory_bytes() <= kUncountedBytes; }
   /// See Exchange::missing_room().
-  std::size_t missing_room(const rpc::Reply& reply, ByteBudget::Share& room);
+  std::size_t missing_room(const rpc::Reply& reply, Reservation& room);
   const std::vector<Operation>& operations() const { return request_.operations; }
   bool has_writes() const { return has_writes_; }
 
@@ -51,7 +56,7 @@ class BatchRequest {
   /// Takes each reply. Returns true if cluster_request() has another call.
   bool prepare_next_attempt(rpc::Reply& reply) { return guard_ && guard_->take(reply); }
 
-  /// What the backend executes, without id and deadline. Requires a successful reserve().
+  /// What the backend executes, without id and deadline. Requires start().
   ClusterRequest cluster_request() const;
   /// Whether finish() would take too long for the event loop.
   bool is_slow_to_finish(const rpc::Reply& reply) const;
@@ -60,15 +65,22 @@ class BatchRequest {
  private:
   /// Shared with the backend's thread, which uses it until it replies.
   struct Room {
-    ByteBudget::Share share;
-    std::size_t value_bytes = 0;
+    /// Makes `share` cover `bytes`. What was granted at the start is never refused.
+    bool cover(std::size_t bytes);
+
+    const Gate* gate = nullptr;
+    SenderId sender = 0;
+    std::size_t granted_bytes = 0;
+    std::mutex mutex;  // guards share
+    Reservation share;
+    std::atomic<std::size_t> value_bytes = 0;  // only the backend writes it
     std::atomic<bool> is_refused = false;
   };
 
   Result<void> take_batch(const Request& request, const Target& target);
   Result<void> take_prefix_wait(const Request& request, const Target& target);
-  /// About what the parsed operations take.
-  std::size_t memory_bytes() const { return request_.operations.size() * 2 * sizeof(Operation); }
+  /// About what the parsed operations take. The body has its own reservation.
+  std::size_t memory_bytes() const { return price_of(request_.operations.size(), 0).running; }
   Answer answer_for(rpc::Reply reply);
   Answer listing_for(const OperationResult& result) const;
 
@@ -80,10 +92,8 @@ class BatchRequest {
   bool is_head_ = false;
   std::shared_ptr<Session> session_;
   std::shared_ptr<const SampledRequest> sampled_;
-  std::string page_origin_;  // of a page that may read the answer
-  ByteBudget* budget_ = nullptr;
+  std::string page_origin_;       // of a page that may read the answer
   std::size_t answer_bytes_ = 0;  // to reserve before it starts
-  bool has_room_ = false;         // at its start
   std::shared_ptr<Room> room_ = std::make_shared<Room>();
 };
 

@@ -12,7 +12,7 @@ constexpr std::size_t kMaxInlineListingBytes = std::size_t{2} << 10;
 
 struct ListingJson {
   std::string text;
-  ByteBudget::Share room{};
+  Reservation room{};
 };
 }  // namespace
 
@@ -38,7 +38,7 @@ Answer PrefixListing::render(bool keys_only) const {
   ScanResult page;
   page.items = std::move(*items);
   const auto json = std::make_shared<ListingJson>(ListingJson{page_json(page, keys_only)});
-  if (json->text.size() > kSmallBytes) json->room.resize(budget_, json->text.size());
+  if (json->text.size() > kSmallBytes) budget_.count(json->room, room_->sender(), json->text.size());
   Answer answer = json_answer({});
   answer.shared_body = {json, &json->text};
   return answer;

@@ -16,7 +16,7 @@ namespace dkv::http {
 class PrefixListing {
  public:
   /// `items` is the value of a prefix get, and `room` its share of `budget`, which also pays for the JSON.
-  PrefixListing(std::string items, std::shared_ptr<const ByteBudget::Share> room, ByteBudget& budget)
+  PrefixListing(std::string items, std::shared_ptr<const Reservation> room, Gate& budget)
       : items_(std::move(items)), room_(std::move(room)), budget_(budget) {}
 
   /// Whether answer() would take too long for the event loop.
@@ -34,8 +34,8 @@ class PrefixListing {
   Answer render(bool keys_only) const;
 
   const std::string items_;
-  const std::shared_ptr<const ByteBudget::Share> room_;
-  ByteBudget& budget_;
+  const std::shared_ptr<const Reservation> room_;
+  Gate& budget_;
   std::array<Form, 2> forms_;  // with values, and without
 };
 

@@ -9,7 +9,7 @@
 #include <string_view>
 
 #include "gateway/http/kv/watch.hpp"
-#include "gateway/http/server/byte_budget.hpp"
+#include "gateway/http/server/gate.hpp"
 #include "gateway/http/server/headers.hpp"
 #include "messages/result.hpp"
 #include "messages/session.hpp"

@@ -6,6 +6,7 @@
 #include <sched.h>
 #include <system_error>
 
+#include "gateway/http/server/pressure.hpp"
 #include "messages/no_reply.hpp"
 
 namespace dkv::http {
@@ -20,8 +21,7 @@ constexpr std::size_t kAcceptsPerTurn = 64;
 constexpr std::size_t kStrangersShare = 10;
 /// The listener pauses while other loops have yet to close more than one connection in so many.
 constexpr std::size_t kExcessShare = 100;
-/// A request that runs for this part of its timeout waits for a lock or a dead shard. It loses its share of
-/// Shared::running if others want it.
+/// A request that runs for this part of its timeout waits for a lock, a quota or a dead shard.
 constexpr int kLongRunDivisor = 5;
 /// A client that only ends its sending does so at once, and still reads its answer. One that has waited for
 /// so long first has given up.
@@ -148,7 +148,8 @@ void EventLoop::read_mail() {
   if (!mail.newcomers.empty()) loops_.mailbox(0).post([](Mailbox::Mail& first) { first.may_accept = true; });
   if (mail.may_accept) listener_.shorten_pause();
   for (RoomQueue::Turn& turn : mail.turns) on_turn(turn);
-  if (mail.is_room_stalled) wake_slow_transfers();
+  if (mail.is_room_stalled)
+    relieve_pressure(connections_, shared_, slice_.now() - options_.call_timeout / kLongRunDivisor);
 }
 
 void EventLoop::read_events() {
@@ -171,7 +172,8 @@ void EventLoop::serve_due() {
     if (held == nullptr) continue;
     if (held->call_id == 0) {
       serve(*held, false);
-    } else if (held->waiting != nullptr && held->connection->has_ended()) {
+    } else if (held->waiting != nullptr &&
+               (held->connection->has_ended() || held->connection->must_give_way())) {
       review_wait(*held);
     }
     if (slice_.is_over()) return;
@@ -344,21 +346,10 @@ void EventLoop::on_turn(RoomQueue::Turn& turn) {
   if (held == nullptr) return;
   if (!turn.share) return connections_.await(*held, slice_.now());
   held->ticket.reset();
-  held->exchange().room = std::move(*turn.share);
-  if (turn.may_have_left) held->connection->suspect_leaving();
+  held->connection->take_turn(turn);
   held->call_id = 0;
   held->awaits = Wait::For::turn;
   connections_.await_turn(*held);
-}
-
-/// A transfer that moves notices the demand by itself.
-void EventLoop::wake_slow_transfers() {
-  const auto long_ago = slice_.now() - options_.call_timeout / kLongRunDivisor;
-  for (Held* held : connections_.busy()) {
-    if (held->connection->should_spool()) connections_.make_due(*held);
-    Exchange& exchange = held->exchange();
-    if (held->awaits == Wait::For::reply && exchange.asked_at <= long_ago) exchange.running.release();
-  }
 }
 
 // ---- calls ----

@@ -84,7 +84,6 @@ class EventLoop final : private HostedLoop {
 
   void await_room(Held& held);
   void on_turn(RoomQueue::Turn& turn);
-  void wake_slow_transfers();
 
   void ask(Held& held);
   void begin_wait(Held& held);

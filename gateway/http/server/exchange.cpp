@@ -28,15 +28,47 @@ void Exchange::sign(Call& call) {
   return true;
 }
 
-std::size_t Exchange::missing_room(ByteBudget& answers) {
+std::size_t Exchange::missing_room(const Gate& answers) {
   if (batch) return batch->missing_room(reply(), room);
   const auto* results = std::get_if<std::vector<OperationResult>>(&reply().body);
   if (key->code != OpCode::get || results == nullptr || results->empty()) return 0;
   const OperationResult& found = results->front();
-  const std::size_t bytes = found.value.size() + found.omitted_bytes;
-  if (bytes <= kSmallBytes || key->is_head || key->tags.known.has(found.version)) return 0;
-  return found.omitted_bytes == 0 && room.cover(answers, bytes) ? 0 : bytes;
+  return found.value.size() + found.omitted_bytes <= kSmallBytes ? 0 : missing_value_room(answers, found);
 }
+
+[[gnu::noinline]] std::size_t Exchange::missing_value_room(const Gate& answers,
+                                                           const OperationResult& found) {
+  if (key->is_head || key->tags.known.has(found.version)) return 0;
+  const std::size_t bytes = found.value.size() + found.omitted_bytes;
+  const bool is_granted = key->has_room && bytes <= granted_bytes_;
+  if (found.omitted_bytes == 0 && (is_granted || answers.reserve(room, sender, bytes))) return 0;
+  if (key->waiting) wait_ends_ = key->waiting->until;
+  return bytes;
+}
+
+[[gnu::noinline]] void Exchange::read_with_room() {
+  key->has_room = true;
+  granted_bytes_ = room.amount();
+  suspended_wait_ = std::move(key->waiting);
+}
+
+[[gnu::noinline]] bool Exchange::resume_wait() {
+  key->waiting = std::move(suspended_wait_);
+  key->waiting->until = wait_ends_;
+  if (is_abandoned_ || std::chrono::steady_clock::now() >= wait_ends_) return false;
+  const auto* results = std::get_if<std::vector<OperationResult>>(&reply().body);
+  const Errc code = results != nullptr ? results->front().code : std::get<Error>(reply().body).code;
+  const bool goes_on =
+      is_answer(code) ? key->waiting->is_unchanged(code == Errc::ok ? results->front().version : Position{})
+                      : code == Errc::unavailable;
+  if (!goes_on) return false;
+  key->has_room = false;
+  room.release();
+  clear_call();
+  return true;
+}
+
+void Exchange::lend_room() { batch ? batch->lend_room() : room.release(); }
 
 void Exchange::clear() {
   caller.reset();

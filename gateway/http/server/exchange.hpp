@@ -40,7 +40,15 @@ class Exchange {
   rpc::Reply& reply() const { return call_->reply; }
   /// Requires has_reply(). Returns 0 if `room` holds enough for the answer, or could grow to that. Otherwise
   /// the request has written nothing, and must start again with so many bytes of `answers`.
-  std::size_t missing_room(ByteBudget& answers);
+  std::size_t missing_room(const Gate& answers);
+  /// `key` is a get that has started again, with `room`. It must not wait for a change while it holds that,
+  /// so it becomes a plain read.
+  void read_with_room();
+  /// Requires has_reply(). Returns true if that read has found no change after all. The request has then
+  /// released its room, and must be asked again.
+  bool resumes_wait() { return suspended_wait_ && resume_wait(); }
+  /// Releases the room that the answer does not use yet. The answer may then overdraw the budget by as much.
+  void lend_room();
   /// After the answer. Keeps about 2 KiB, and at most 1 KiB of a value.
   void clear();
 
@@ -48,9 +56,9 @@ class Exchange {
   std::unique_ptr<BatchRequest> batch;
   /// A batch that waits for room, so that it is not parsed again. It was authorized for `caller`.
   std::unique_ptr<BatchRequest> parsed;
-  ByteBudget::Share room;     // that the request has waited for, or has taken for its answer
-  ByteBudget::Share running;  // of Shared::running
-  std::uint64_t sender = 0;   // see Origin::sender
+  Reservation room;          // that the request has waited for, or has taken for its answer
+  Reservation running;       // of Shared::running
+  std::uint64_t sender = 0;  // see Origin::sender
   // For the slow-request log:
   std::size_t body_bytes = 0;
   Caller caller;
@@ -58,11 +66,18 @@ class Exchange {
   bool is_forwarded = false;                       // the reply comes through a client, without a trace
 
  private:
+  bool resume_wait();
+  std::size_t missing_value_room(const Gate& answers, const OperationResult& found);
   void clear_key();
   void clear_call();
 
   CallPtr call_;
   std::shared_ptr<std::atomic<bool>> abandoned_ = std::make_shared<std::atomic<bool>>(false);
+  // Of a get that starts again:
+  std::size_t granted_bytes_ = 0;
+  std::chrono::steady_clock::time_point wait_ends_;
+  std::shared_ptr<Waiting> suspended_wait_;
+
   bool has_reply_ = false;
   bool is_abandoned_ = false;
 };

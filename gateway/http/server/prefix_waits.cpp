@@ -130,7 +130,7 @@ void PrefixWaits::on_turn(RoomQueue::Turn& turn) {
   schedule(group, {});
   if (!turn.share) return give_up_room(group);
   leave_queue(group);
-  group.room = std::make_shared<Room>(Room{std::move(*turn.share)});
+  group.room = std::make_shared<Room>(Room{std::move(turn.share)});
 }
 
 void PrefixWaits::leave_queue(Group& group) {
@@ -146,8 +146,7 @@ void PrefixWaits::give_up_room(Group& group) {
 
 void PrefixWaits::take_listing(Group& group, OperationResult& result, const Seen& seen) {
   const auto listing = std::make_shared<PrefixListing>(
-      std::move(result.value), std::shared_ptr<const ByteBudget::Share>(group.room, &group.room->share),
-      answers_);
+      std::move(result.value), std::shared_ptr<const Reservation>(group.room, &group.room->share), answers_);
   std::erase_if(group.waiters, [&](const auto& one) {
     const auto& [request, waiter] = one;
     const bool is_unchanged = waiter.waiting->is_unchanged(seen.etag);
@@ -240,8 +239,9 @@ ClusterRequest PrefixWaits::begin_read(Group& group, Time now) {
   request.owner = prefix;
   request.session = std::make_shared<const Session>();  // for the requests that have one
   call.deadline = now + options_.read_timeout;
-  call.reserve_value = [room = group.room, budget = &answers_](std::size_t bytes) {
-    if (bytes > kSmallBytes && !room->share.cover(*budget, bytes)) room->missing_bytes = bytes;
+  call.reserve_value = [room = group.room, gate = &answers_,
+                        sender = group.waiters.begin()->second.sender](std::size_t bytes) {
+    if (bytes > kSmallBytes && !gate->reserve(room->share, sender, bytes)) room->missing_bytes = bytes;
     return room->missing_bytes == 0;
   };
   call.is_for_waits = true;

@@ -45,7 +45,7 @@ class PrefixWaits {
   };
 
   /// The references must outlive it.
-  PrefixWaits(const Options& options, Backend& backend, ByteBudget& answers, RoomQueue& queue)
+  PrefixWaits(const Options& options, Backend& backend, Gate& answers, RoomQueue& queue)
       : options_(options),
         backend_(backend),
         answers_(answers),
@@ -96,7 +96,7 @@ class PrefixWaits {
   };
   /// The backend's thread uses it until the read's reply.
   struct Room {
-    ByteBudget::Share share;
+    Reservation share;
     std::size_t missing_bytes = 0;
   };
   struct Group {
@@ -132,7 +132,7 @@ class PrefixWaits {
 
   const Options options_;
   Backend& backend_;
-  ByteBudget& answers_;
+  Gate& answers_;
   RoomQueue& queue_;
   std::map<std::string, Group, std::less<>> groups_;  // by prefix
   std::unordered_map<std::uint64_t, Group*> by_id_;   // of their reads, watches and tickets

@@ -1,5 +1,6 @@
 #include "gateway/http/server/responder.hpp"
 
+#include "actors/flow/price.hpp"
 #include "gateway/http/server/httplib_server.hpp"
 
 namespace dkv::http {
@@ -14,19 +15,27 @@ Answer failed_inside() {
 }
 }  // namespace
 
-bool Responder::admit(Request& request, Login& login, bool awaits_body, std::string_view connection,
+bool Responder::admit(Request& request, Peer& peer, bool awaits_body, std::string_view connection,
                       std::string& output) {
-  const auto refusal = api_.admit(request, login, awaits_body);
+  const auto refusal = peer.admit(api_, request, awaits_body);
   if (refusal) append_answer(*refusal, request.method == "HEAD", connection, date_.now(), output);
   return !refusal;
 }
 
 namespace {
-/// In bytes of a value. A batch may hold thousands of operations, which cost more than their text.
-std::size_t cost_to_run(const Route& route, std::size_t body_bytes) {
-  constexpr std::size_t kCostOfMostOperations = std::size_t{1} << 20;
-  return body_bytes +
-         (route.kind == Route::Kind::batch ? std::min(8 * body_bytes, kCostOfMostOperations) : 0);
+/// The bytes of Shared::running for a request with a large body, or with `room` for its answer.
+[[gnu::noinline]] std::size_t cost_to_run(const Route& route, std::size_t body_bytes,
+                                          const Reservation& room) {
+  // Smaller values delay others too little to make them wait behind writes.
+  constexpr std::size_t kLeastCountedReadBytes = std::size_t{1} << 20;
+  constexpr std::size_t kShortestOperationBytes = 24;
+  const bool is_batch = route.kind == Route::Kind::batch;
+  if (body_bytes <= kSmallBytes)
+    return !is_batch && room.amount() > kLeastCountedReadBytes ? room.amount() : 0;
+  // A batch takes its turn before it is parsed.
+  const std::size_t operations =
+      is_batch ? std::min(body_bytes / kShortestOperationBytes, kMaxOperations) : 1;
+  return price_of(operations, body_bytes).waiting;
 }
 }  // namespace
 
@@ -35,13 +44,13 @@ Responder::Outcome Responder::respond(Request& request, Exchange& exchange, std:
   const auto target = parse_target(request.target);
   const Route* route = target ? route_of(request, target->path) : nullptr;
   if (route == nullptr)
-    return may_wait() ? run_httplib(request, exchange.room, connection, output)
+    return may_wait() ? run_httplib(request, exchange, connection, output)
                       : Outcome{.needed_thread = ThreadKind::worker};
   if (is_prefix_wait(request, *target)) return begin_batch(request, *target, exchange, connection, output);
-  if (route->kind == Route::Kind::scan && !exchange.room.cover(shared_.scans, 1))
+  if (route->kind == Route::Kind::scan && !shared_.scans.reserve(exchange.room, exchange.sender, 1))
     return {.need = {&shared_.scans, 1}};
-  if (request.body.size() > kSmallBytes) {
-    if (const Need need = take_turn(exchange, cost_to_run(*route, request.body.size())))
+  if (request.body.size() > kSmallBytes || exchange.room) {
+    if (const Need need = take_turn(exchange, cost_to_run(*route, request.body.size(), exchange.room)))
       return {.need = need};
   }
   if (route->thread > thread_) return {.needed_thread = route->thread};
@@ -50,15 +59,14 @@ Responder::Outcome Responder::respond(Request& request, Exchange& exchange, std:
   if (route->kind == Route::Kind::batch) return begin_batch(request, *target, exchange, connection, output);
   request.sender = exchange.sender;
   if (route->kind == Route::Kind::stream) return open_stream(*route, request, connection, output);
-  return run_httplib(request, exchange.room, connection, output);
+  return run_httplib(request, exchange, connection, output);
 }
 
 /// Gives the request its share of Shared::running, or says what it must wait for.
 Need Responder::take_turn(Exchange& exchange, std::size_t cost) {
-  if (exchange.running || cost == 0) return {};
-  if (!exchange.room.cover(shared_.running, cost)) return {&shared_.running, cost};
-  exchange.running = std::move(exchange.room);
-  return {};
+  if (exchange.running || cost == 0 || shared_.running.reserve(exchange.running, exchange.sender, cost))
+    return {};
+  return {&shared_.running, cost};
 }
 
 Responder::Outcome Responder::begin_key(const Request& request, const Target& target, Exchange& exchange,
@@ -72,7 +80,7 @@ Responder::Outcome Responder::begin_key(const Request& request, const Target& ta
     refusal = std::make_unique<Answer>(failed_inside());
   }
   if (exchange.key) {
-    if (exchange.room) exchange.key->has_room = true;
+    if (exchange.room) exchange.read_with_room();
     return {.needs_reply = true};
   }
   if (!refusal) return {.needed_thread = ThreadKind::worker};
@@ -102,10 +110,12 @@ Responder::Outcome Responder::begin_batch(const Request& request, const Target& 
 
 Responder::Outcome Responder::start_batch(std::unique_ptr<BatchRequest> batch, const Request& request,
                                           Exchange& exchange) {
-  Need need = take_turn(exchange, batch->transaction_bytes());
-  if (const std::size_t bytes = need ? 0 : batch->reserve(exchange.room); bytes != 0)
-    need = {&shared_.answers, bytes};
+  const std::size_t bytes = batch->answer_bytes();
+  const Need need = bytes == 0 || shared_.answers.reserve(exchange.room, exchange.sender, bytes)
+                        ? take_turn(exchange, batch->transaction_bytes())
+                        : Need{&shared_.answers, bytes};
   if (!need) {
+    batch->start(exchange.room, exchange.sender);
     exchange.batch = std::move(batch);
     return {.needs_reply = true};
   }
@@ -131,7 +141,7 @@ Answer Responder::answer_to_reply(Exchange& exchange) {
   const bool is_head = exchange.batch ? exchange.batch->is_head() : exchange.key->is_head;
   Answer answer = answer_to_reply(exchange);
   if (answer.body.size() > kSmallBytes) {
-    exchange.room.resize(shared_.answers, answer.body.size());
+    shared_.answers.count(exchange.room, exchange.sender, answer.body.size());
     answer.shared_body = std::make_shared<const std::string>(std::move(answer.body));
   }
   append_answer(answer, answer.shared_body || is_head, connection, date_.now(), output);
@@ -176,12 +186,12 @@ Responder::Outcome Responder::open_stream(const Route& route, const Request& req
   return outcome;
 }
 
-Responder::Outcome Responder::run_httplib(const Request& request, ByteBudget::Share& room,
+Responder::Outcome Responder::run_httplib(const Request& request, Exchange& exchange,
                                           std::string_view connection, std::string& output) {
   Outcome outcome;
   const auto answer_route = [&](const Route* route) {
     Answer answer = run_handler(route, request);
-    outcome.need = find_room(route, request, answer.body.size(), room);
+    outcome.need = find_room(route, request, answer.body.size(), exchange.room);
     if (outcome.need) answer.body.clear();
     // The server may have begun to stop while the handler ran.
     if (shared_.stopping) connection = kClose;
@@ -204,16 +214,16 @@ Answer Responder::run_handler(const Route* route, const Request& request) {
 }
 
 /// For an answer that has been built. Only a read can start again.
-Need Responder::find_room(const Route* route, const Request& request, std::size_t bytes,
-                          ByteBudget::Share& room) {
+Need Responder::find_room(const Route* route, const Request& request, std::size_t bytes, Reservation& room) {
   if (bytes <= kSmallBytes || request.method == "HEAD") return {};
   if (route != nullptr && route->kind == Route::Kind::scan) {
     // Else it keeps its turn among the scans, which bounds their pages too.
-    if (ByteBudget::Share share; share.cover(shared_.answers, bytes)) room = std::move(share);
+    if (Reservation share; shared_.answers.reserve(share, request.sender, bytes)) room = std::move(share);
     return {};
   }
-  if (request.is_read() && !room.cover(shared_.answers, bytes)) return {&shared_.answers, bytes};
-  room.resize(shared_.answers, bytes);
+  if (request.is_read() && !shared_.answers.reserve(room, request.sender, bytes))
+    return {&shared_.answers, bytes};
+  shared_.answers.count(room, request.sender, bytes);
   return {};
 }
 

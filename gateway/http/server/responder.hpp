@@ -26,8 +26,8 @@ class Responder {
   Responder(const Responder&) = delete;
   Responder& operator=(const Responder&) = delete;
 
-  /// See Api::admit(). False: the refusal has been appended.
-  bool admit(Request& request, Login& login, bool awaits_body, std::string_view connection,
+  /// See Peer::admit(). False: the refusal has been appended.
+  bool admit(Request& request, Peer& peer, bool awaits_body, std::string_view connection,
              std::string& output);
   /// `connection`: "" or what the header of this name must say. The exchange's room pays for a large answer.
   Outcome respond(Request& request, Exchange& exchange, std::string_view connection, std::string& output);
@@ -53,10 +53,10 @@ class Responder {
   Answer answer_to_reply(Exchange& exchange);
   Outcome open_stream(const Route& route, const Request& request, std::string_view connection,
                       std::string& output);
-  Outcome run_httplib(const Request& request, ByteBudget::Share& room, std::string_view connection,
+  Outcome run_httplib(const Request& request, Exchange& exchange, std::string_view connection,
                       std::string& output);
   Answer run_handler(const Route* route, const Request& request);
-  Need find_room(const Route* route, const Request& request, std::size_t bytes, ByteBudget::Share& room);
+  Need find_room(const Route* route, const Request& request, std::size_t bytes, Reservation& room);
 
   Api& api_;
   Shared& shared_;

@@ -1,7 +1,7 @@
 // The requests of all event loops that wait for a share of a budget. Senders take turns, and are charged what
 // they get. While it waits, a request holds only its own bytes: it starts again once it has its share.
 //
-// If a queue stalls, the slow transfers that hold its budget move to spools.
+// Senders that hold nothing go first, and the largest holder last. For a queue that stalls, see pressure.hpp.
 // While a sender's clients are giving up, its newest request goes first: the oldest would be answered too
 // late.
 #pragma once
@@ -14,11 +14,10 @@
 #include <map>
 #include <memory>
 #include <mutex>
-#include <optional>
 #include <variant>
 
 #include "actors/flow/fair_queue.hpp"
-#include "gateway/http/server/byte_budget.hpp"
+#include "gateway/http/server/gate.hpp"
 
 namespace dkv::http {
 
@@ -36,15 +35,16 @@ class RoomQueue {
   };
   /// A request waits as long as its ticket exists.
   struct Ticket : Request {
-    explicit Ticket(const Request& request) : Request(request) {}
+    explicit Ticket(const Request& request) : Request(request) { need.gate->budget()->add_waiting(1); }
+    ~Ticket() { need.gate->budget()->add_waiting(-1); }
 
     std::atomic<bool> has_ended = false;  // its client has closed the connection, or half of it
   };
   /// The end of a ticket's wait.
   struct Turn {
     std::uint64_t id = 0;
-    std::optional<ByteBudget::Share> share{};  // nothing: the request is refused
-    bool may_have_left = false;                // its client
+    Reservation share{};         // empty: the request is refused
+    bool may_have_left = false;  // its client
   };
 
   /// resume() calls both with a lock held. `on_stall` is repeated while any queue stands still.
@@ -72,14 +72,16 @@ class RoomQueue {
   };
 
   void resume_all(Time now);
-  void advance(Line& line, Time now);
+  void advance(const Budget& budget, Line& line, Time now);
+  static std::uint64_t next_sender(const Budget& budget, const Line& line);
+  static void publish_demand(Gate& gate, const Line& line, Time now);
   bool grant(const Ticket& ticket, bool is_giving_up, Time now);
 
   const std::function<void(std::size_t, Turn)> on_turn_;
   const std::function<void()> on_stall_;
   std::atomic<Time> wake_at_ = Time::max();
   std::mutex mutex_;  // guards the rest, and changes of wake_at_
-  std::map<ByteBudget*, Line> lines_;
+  std::map<Gate*, Line> lines_;
   Time next_stall_report_;
 };
 

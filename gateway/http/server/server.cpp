@@ -21,6 +21,8 @@ namespace {
 constexpr std::size_t kBodySlackBytes = 4096;
 /// Bodies and answers up to this size need not wait behind larger ones.
 constexpr std::size_t kPassingBytes = std::size_t{2} << 20;
+/// Senders that hold nothing of a budget may together exceed it by this part.
+constexpr std::size_t kSpareDivisor = 8;
 /// Spools take descriptors beyond those of the connections, which leave at least a fifth as many.
 constexpr std::size_t kConnectionsPerSpool = 10;
 /// For readiness, status and metrics: enough for a few load balancers and scrapers at once.
@@ -43,6 +45,19 @@ http::ConnectionLimits limits_of(const HttpServerOptions& options) {
   return limits;
 }
 
+http::Gate gate_of(const HttpServerOptions& options, MemoryUse use, std::size_t passing, std::string_view crowd) {
+  const BudgetPtr& budget = options.budgets[use];
+  return {budget, {.spare = budget->limit() / kSpareDivisor, .passing = passing, .crowd = crowd}};
+}
+
+/// Each scan keeps a processor busy, so more of them would only delay other requests. The remaining turns are
+/// for senders that have none.
+http::Gate scan_gate_of(const HttpServerOptions& options) {
+  const std::size_t useful = std::min(options.cores + 1, options.max_scans * 3 / 4);
+  const std::size_t limit = std::min(options.max_scans, std::max<std::size_t>(useful, 2));
+  return {make_budget(limit), {.spare = options.max_scans - limit, .crowd = "scans are running"}};
+}
+
 std::uint16_t port_of(int listener) {
   sockaddr_storage name{};
   socklen_t size = sizeof name;
@@ -58,19 +73,23 @@ class HttpServer::Impl {
   Impl(HttpServerOptions options, Backend& backend)
       : options_(std::move(options)),
         backend_(backend),
-        shared_{limits_of(options_), http::ByteBudget(options_.max_body_memory_bytes, kPassingBytes),
-                http::ByteBudget(options_.max_body_memory_bytes, kPassingBytes),
-                http::ByteBudget(options_.max_answer_memory_bytes, kPassingBytes),
-                http::ByteBudget(options_.max_scans), http::ByteBudget(options_.max_running_body_bytes),
+        shared_{limits_of(options_),
+                gate_of(options_, MemoryUse::http_bodies, kPassingBytes, "large bodies are being received"),
+                gate_of(options_, MemoryUse::http_small_bodies, 0, "bodies are being received"),
+                gate_of(options_, MemoryUse::http_waiting_bodies, kPassingBytes, "large puts are waiting"),
+                scan_gate_of(options_),
+                gate_of(options_, MemoryUse::http_answers, kPassingBytes, "large responses are being sent"),
+                gate_of(options_, MemoryUse::http_running, 0, "large requests or transactions are running"),
+                http::SpoolFolder(options_.spool_folder, options_.max_connections / kConnectionsPerSpool,
+                                  [this] { report_stall(); }),
+                options_.budgets.senders(),
                 http::RoomQueue([this](std::size_t loop, http::RoomQueue::Turn turn) { give_turn(loop, std::move(turn)); },
                                 [this] { report_stall(); })},
         api_({options_.node_name, options_.max_value_bytes, options_.call_timeout,
-              std::min(options_.max_value_bytes, options_.max_answer_memory_bytes), options_.forwards,
+              options_.forwards,
               options_.allowed_origins, options_.own_host, options_.is_foreign, options_.access.get()},
              backend, shared_.answers) {
     DKV_ASSERT(options_.loops >= 1 && options_.loops <= kMaxRequestThreads);
-    shared_.spools.path = options_.spool_folder;
-    shared_.spools.max_files = options_.max_connections / kConnectionsPerSpool;
     shared_.access = options_.access.get();
     shared_.slow_log = options_.slow_log.get();
   }

@@ -44,13 +44,6 @@ struct HttpServerOptions {
   std::size_t max_streams = 5'000;  // of them
   /// What the clients of event streams have not taken yet: past it, those who are behind are cut.
   std::size_t max_stream_memory_bytes = std::size_t{256} << 20;
-  // Over all connections: large bodies until they are acted upon, large answers until they are sent.
-  // Bodies of requests with `wait` have a second budget of the same size.
-  std::size_t max_body_memory_bytes = std::size_t{256} << 20;
-  std::size_t max_answer_memory_bytes = std::size_t{256} << 20;
-  /// Large bodies and transactions that are being executed. Small writes queue behind the former, and shards
-  /// refuse too many of the latter, whoever has sent them.
-  std::size_t max_running_body_bytes = std::size_t{8} << 20;
   /// For the temporary files of slow transfers. Empty: they keep their memory.
   std::string spool_folder{};
 

@@ -10,6 +10,8 @@ namespace dkv::http {
 class Slice {
  public:
   using Clock = std::chrono::steady_clock;
+  /// Of a system call that reads or writes, in addition to its bytes.
+  static constexpr std::size_t kEffortPerTransfer = 256;
 
   void begin() {
     read_clock();

@@ -104,6 +104,8 @@ std::optional<Error> Waits::why_end(const Held& held) const {
   const Connection& connection = *held.connection;
   if (stops_) return Error{Errc::unavailable, "the node is shutting down; retry on another node"};
   if (connection.has_ended()) return Error{Errc::unavailable, "the client has closed its connection"};
+  if (connection.must_give_way())
+    return Error{Errc::overloaded, "too many large puts are waiting; retry later"};
   const AuthorizedBackend backend(backend_, shared_.access, held.waiting->caller, connection.address());
   const auto allowed = backend.admit_again(held.exchange().awaited());
   return allowed ? std::nullopt : std::optional(allowed.error());

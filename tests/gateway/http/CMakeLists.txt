@@ -6,5 +6,5 @@ dkv_test(gateway_http_test
 
 # Again with three event loops, except for the tests that expect requests on different connections to keep their order.
 add_test(NAME gateway_http_test-three-loops COMMAND gateway_http_test
-  "--gtest_filter=Server.*:EventLoop.*:*Room.*:*HttpWait.*:WatchedPrefix.*:Tls.*-*LongestIdle*:*SendersTakeTurns:*WaitsIsDropped*:*RefusedOnlyWhen*")
+  "--gtest_filter=Server.*:EventLoop.*:*Room.*:*HttpWait.*:WatchedPrefix.*:Tls.*-*LongestIdle*:*SendersTakeTurns:*WaitsIsDropped*:*RefusedOnlyWhen*:*NewestWaitingPut*")
 set_tests_properties(gateway_http_test-three-loops PROPERTIES LABELS unit TIMEOUT 900 ENVIRONMENT DKV_HTTP_LOOPS=3)

@@ -76,8 +76,8 @@ class AnswerBytes : public ::testing::Test {
   }
 
   FakeBackend backend;
-  ByteBudget budget{std::size_t{1} << 20};
-  Api api{{"delhi", 1000, {}, 1000}, backend, budget};
+  Gate budget{make_budget(std::size_t{1} << 20), {}};
+  Api api{{"delhi", 1000, {}}, backend, budget};
   const std::string path = "/v1/kv/" + key_of_shard("delhi");
   const std::string elsewhere = "/v1/kv/" + key_of_shard("mumbai");
 };

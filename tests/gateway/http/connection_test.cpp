@@ -32,32 +32,41 @@ TEST(InputBuffer, ShrinksAfterALargeRequestAlsoWhenTheNextHasBegun) {
   EXPECT_EQ(buffer.view(), "next" + std::string(99'996, 'x'));
 }
 
-TEST(ByteBudget, GivesNoMoreThanItHas) {
-  ByteBudget budget(100);
-  ByteBudget::Share first;
-  ByteBudget::Share rest;
-  ASSERT_TRUE(first.cover(budget, 60));
-  EXPECT_FALSE(rest.cover(budget, 41));
-  ASSERT_TRUE(rest.cover(budget, 40));
-  EXPECT_FALSE(first.cover(budget, 61));
-  rest = std::move(first);  // gives its own back
-  EXPECT_TRUE(rest.cover(budget, 1000)) << "more than all is all";
-  rest.resize(budget, 30);
-  EXPECT_TRUE(ByteBudget::Share().cover(budget, 70));
-  EXPECT_FALSE(ByteBudget::Share().cover(budget, 71));
+TEST(Gate, GivesNoMoreThanItHas) {
+  const Gate gate(make_budget(100), {});
+  Reservation first;
+  Reservation rest;
+  ASSERT_TRUE(gate.reserve(first, 1, 60));
+  EXPECT_FALSE(gate.reserve(rest, 1, 41));
+  ASSERT_TRUE(gate.reserve(rest, 1, 40));
+  EXPECT_FALSE(gate.reserve(first, 1, 61));
+  first.release();
+  EXPECT_TRUE(gate.reserve(rest, 1, 1000)) << "more than all is all";
+  gate.count(rest, 1, 30);
+  EXPECT_FALSE(gate.reserve(first, 1, 71));
+  EXPECT_TRUE(gate.reserve(first, 1, 70));
 }
 
-TEST(ByteBudget, LetsOnlySmallSharesPassAQueueAndOnlyWhileItMoves) {
-  ByteBudget budget(100, 10);
-  ByteBudget::Share share;
-  budget.set_demand(ByteBudget::Demand::waiting);
-  EXPECT_FALSE(share.cover(budget, 11));
-  EXPECT_TRUE(share.cover(budget, 5));
-  EXPECT_FALSE(share.is_wanted());
-  budget.set_demand(ByteBudget::Demand::stalled);
-  EXPECT_TRUE(share.is_wanted());
-  EXPECT_FALSE(share.cover(budget, 6));
-  EXPECT_TRUE(share.cover_in_turn(budget, 100));
+TEST(Gate, LetsOnlySmallAmountsPassAQueueAndOnlyWhileItMoves) {
+  Gate gate(make_budget(100), {.passing = 10});
+  Reservation held;
+  gate.set_demand(Gate::Demand::waiting);
+  EXPECT_FALSE(gate.reserve(held, 1, 11));
+  EXPECT_TRUE(gate.reserve(held, 1, 5));
+  gate.set_demand(Gate::Demand::stalled);
+  EXPECT_FALSE(gate.reserve(held, 1, 6));
+  EXPECT_TRUE(gate.reserve_in_turn(1, 95));
+}
+
+TEST(Gate, KeepsItsSpareForSendersThatHoldNothing) {
+  const Gate gate(make_budget(100), {.spare = 10});
+  const Reservation all = gate.reserve_in_turn(1, 100);
+  EXPECT_FALSE(gate.reserve_in_turn(1, 1));
+  const Reservation second = gate.reserve_in_turn(2, 6);
+  EXPECT_TRUE(second);
+  EXPECT_FALSE(gate.reserve_in_turn(2, 1));
+  EXPECT_FALSE(gate.reserve_in_turn(3, 5));
+  EXPECT_TRUE(gate.reserve_in_turn(3, 4));
 }
 
 TEST(Pace, EndsATransferThatStandsStillAfterOneWindow) {

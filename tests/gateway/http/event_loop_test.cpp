@@ -44,7 +44,7 @@ TEST_F(EventLoop, HoldsNoThreadWhileTheBackendIsAtWork) {
 
 TEST_F(EventLoop, BatchesThatWaitHoldNoThread) {
   options.call_timeout = 60s;
-  options.max_running_body_bytes = options.max_body_memory_bytes;
+  limit(MemoryUse::http_running, std::size_t{256} << 20);
   backend.hold();
   std::vector<RawClient> clients;
   for (std::size_t i = 0; i < 100; ++i) {
@@ -61,7 +61,7 @@ TEST_F(EventLoop, BatchesThatWaitHoldNoThread) {
 TEST_F(EventLoop, ABatchWaitsForTheMemoryOfAnotherOnlyUntilTheQueueTimesOut) {
   options.queue_timeout = 100ms;
   options.call_timeout = 60s;
-  options.max_answer_memory_bytes = kMaxValueBytes;  // for one batch that both writes and reads
+  limit(MemoryUse::http_answers, kMaxValueBytes);  // for one batch that both writes and reads
   const std::string body = R"({"operations":[{"op":"put","key":"k","value":"v"},{"op":"get","key":"k"}]})";
   backend.hold();
   auto first = connect();

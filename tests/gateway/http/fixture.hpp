@@ -26,6 +26,7 @@ class ServerTest : public ::testing::Test {
   }
   ~ServerTest() override { backend.release(); }
 
+  void limit(MemoryUse use, std::size_t bytes) { options.budgets[use]->set_limit(bytes); }
   /// Starts it with `options` on first use.
   HttpServer& server() {
     if (!server_) {

@@ -160,7 +160,7 @@ TEST_F(Hostile, AClientThatDoesNotReadHoldsNoThread) {
 class Deaf : public Hostile {
  protected:
   Deaf() {
-    options.max_answer_memory_bytes = kMaxValueBytes * 5 / 2;
+    limit(MemoryUse::http_answers, kMaxValueBytes * 5 / 2);
     options.queue_timeout = 100ms;
   }
   ~Deaf() override { allowed_operations = backend.operations(); }
@@ -298,7 +298,7 @@ TEST_F(Hostile, ABodyWithoutALengthHasADeadlineToo) {
 }
 
 TEST_F(Hostile, LargeBodiesShareABudget) {
-  options.max_body_memory_bytes = 1'000'000;
+  limit(MemoryUse::http_bodies, 1'000'000);
   options.queue_timeout = 100ms;
   allowed_operations = 1;
   const std::string half =

@@ -87,7 +87,7 @@ TEST_F(Loops, ANewConnectionIsRefusedWhileNoLoopCanSpareOne) {
 }
 
 TEST_F(Loops, ALightSenderGetsRoomWhileAnotherLoopIsFlooded) {
-  options.max_answer_memory_bytes = kMaxValueBytes;  // for one batch that both writes and reads
+  limit(MemoryUse::http_answers, kMaxValueBytes);  // for one batch that both writes and reads
   const auto send_batch = [](RawClient& client, const std::string& key) {
     client.send(
         request("POST", "/v1/batch",

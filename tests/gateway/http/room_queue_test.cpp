@@ -15,11 +15,11 @@ class RoomOrder : public ::testing::Test {
   using Ids = std::vector<std::uint64_t>;
   static constexpr RoomQueue::Time kStart{1h};
 
-  RoomOrder() { share.resize(budget, 1); }
+  RoomOrder() { gate.count(share, 1, 1); }
 
   void add(std::uint64_t id, std::chrono::milliseconds at, std::uint64_t sender = 1) {
     tickets[id] =
-        std::make_shared<RoomQueue::Ticket>(RoomQueue::Request{{&budget, 1}, sender, kStart + at, 0, id});
+        std::make_shared<RoomQueue::Ticket>(RoomQueue::Request{{&gate, 1}, sender, kStart + at, 0, id});
     queue.add(tickets[id]);
   }
   void finish_one(std::chrono::milliseconds at) {
@@ -28,11 +28,11 @@ class RoomOrder : public ::testing::Test {
   }
   void take(RoomQueue::Turn turn) {
     (turn.share ? granted : refused).push_back(turn.id);
-    if (turn.share) share = std::move(*turn.share);
+    if (turn.share) share = std::move(turn.share);
   }
 
-  ByteBudget budget{1};
-  ByteBudget::Share share;
+  Gate gate{make_budget(1), {}};
+  Reservation share;
   std::map<std::uint64_t, std::shared_ptr<RoomQueue::Ticket>> tickets;
   Ids granted;
   Ids refused;
@@ -71,6 +71,20 @@ TEST_F(RoomOrder, AnyCloseCountsWhileTheSenderIsGivingUp) {
   finish_one(2ms);
   EXPECT_EQ(granted, (Ids{1, 2}));
   EXPECT_EQ(refused, Ids{3});
+}
+
+TEST_F(RoomOrder, OnlyAnotherSenderContestsAndOnlyAfterASecond) {
+  add(1, 0ms);
+  queue.resume(kStart + 10s);
+  EXPECT_TRUE(gate.is_stalled());
+  EXPECT_FALSE(gate.is_contested());
+  add(2, 10s);
+  finish_one(10s);
+  add(3, 10s, 2);
+  queue.resume(kStart + 11s);
+  EXPECT_FALSE(gate.is_contested());
+  queue.resume(kStart + 12s);
+  EXPECT_TRUE(gate.is_contested());
 }
 
 TEST_F(RoomOrder, ARequestLeavesWithItsTicketAndAnEmptyQueueWakesNobody) {

@@ -25,14 +25,15 @@ class Room : public ServerTest {
  protected:
   Room() {
     options.call_timeout = options.transfer_timeout = options.queue_timeout = 300s;
-    options.max_body_memory_bytes = 1'000'000;
-    options.max_answer_memory_bytes = kMaxValueBytes;
+    limit(MemoryUse::http_bodies, 1'000'000);
+    limit(MemoryUse::http_waiting_bodies, 1'000'000);
+    limit(MemoryUse::http_answers, kMaxValueBytes);
     options.spool_folder = std::filesystem::temp_directory_path();
   }
 
   /// A PUT that has its room, and has sent nothing of its body.
-  RawClient begin_upload(const std::string& headers = "Content-Length: 600000\r\n") {
-    auto client = connect();
+  RawClient begin_upload(const std::string& headers = "Content-Length: 600000\r\n", int host = 1) {
+    RawClient client(server().port(), 0, host);
     client.send(request("PUT", path, "", headers + "Expect: 100-continue\r\n"));
     EXPECT_TRUE(client.receives_continue());
     return client;
@@ -48,6 +49,16 @@ class Room : public ServerTest {
     RawClient client(server().port(), 0, host);
     client.send(request("GET", "/healthz"));
     EXPECT_EQ(client.receive().status, 200);
+  }
+  RawClient send_from(int host, const std::string& bytes) {
+    RawClient client(server().port(), 0, host);
+    client.send(bytes);
+    return client;
+  }
+  void await_queued(MemoryUse use, std::uint64_t count) {
+    for (int i = 0; i < 10'000 && options.budgets[use]->waiting() != count; ++i)
+      std::this_thread::sleep_for(1ms);
+    ASSERT_EQ(options.budgets[use]->waiting(), count);
   }
 
   const std::string key = key_of_shard("delhi");
@@ -88,18 +99,18 @@ TEST_F(Room, ChunkedBodiesShareItByTheirTrueSizes) {
 }
 
 TEST_F(Room, AWholeBodyLeavesTheDiskThatItDoesNotNeedToOtherSpools) {
-  http::ByteBudget budget(1'000'000);
-  http::SpoolFolder folder{options.spool_folder, 1};
+  http::Gate gate(make_budget(1'000'000), {});
+  http::SpoolFolder folder{options.spool_folder, 1, [] {}};
   {
-    http::Upload upload("head", std::nullopt, {}, budget);
+    http::Upload upload("head", std::nullopt, {}, gate, 1);
     upload.take("186a0\r\n" + value.substr(0, 100'000));
     ASSERT_TRUE(upload.measure_in_spool(folder));
-    EXPECT_GT(folder.reserved_bytes, 1'000'000U);
+    EXPECT_GT(folder.bytes()->used(), 1'000'000U);
     upload.take("\r\n0\r\n\r\n");
-    EXPECT_EQ(folder.reserved_bytes, 100'000U);
+    EXPECT_EQ(folder.bytes()->used(), 100'000U);
     EXPECT_EQ(upload.need().bytes, 100'000U);
   }
-  EXPECT_EQ(folder.reserved_bytes, 0U);
+  EXPECT_EQ(folder.bytes()->used(), 0U);
 }
 
 TEST_F(Room, WithoutASpoolABodyWaitsForTheOneBeforeIt) {
@@ -116,33 +127,35 @@ TEST_F(Room, WithoutASpoolABodyWaitsForTheOneBeforeIt) {
 }
 
 TEST_F(Room, ABodyReturnsToMemoryWhenItsSpoolIsFull) {
-  http::ByteBudget budget(1'000'000);
-  http::SpoolFolder folder{options.spool_folder, 1};
-  http::Upload upload("head", value.size(), {}, budget);
+  http::Gate gate(make_budget(1'000'000), {});
+  http::SpoolFolder folder{options.spool_folder, 1, [] {}};
+  http::Upload upload("head", value.size(), {}, gate, 1);
   const auto find_room = [&] {
-    http::ByteBudget::Share room;
-    return upload.need() && room.cover(budget, upload.need().bytes) && upload.move_to_memory(std::move(room));
+    Reservation room;
+    return upload.need() && gate.reserve(room, 1, upload.need().bytes) &&
+           upload.move_to_memory(std::move(room));
   };
   ASSERT_TRUE(find_room());
   upload.take(value.substr(0, 100'000));
   upload.move_to_spool(folder);
   EXPECT_FALSE(upload.need());
-  EXPECT_FALSE(http::Spool::create(folder, 1)) << "one file is the limit";
+  EXPECT_FALSE(folder.create(1, 1, http::SpoolFolder::IfFull::revoke)) << "one file is the limit";
 
-  rlimit limit{};
-  ::getrlimit(RLIMIT_FSIZE, &limit);
-  const rlimit small{150'000, limit.rlim_max};
+  rlimit before{};
+  ::getrlimit(RLIMIT_FSIZE, &before);
+  const rlimit small{150'000, before.rlim_max};
   const auto handler = std::signal(SIGXFSZ, SIG_IGN);
   ::setrlimit(RLIMIT_FSIZE, &small);
   upload.take(value.substr(100'000, 100'000));
-  ::setrlimit(RLIMIT_FSIZE, &limit);
+  ::setrlimit(RLIMIT_FSIZE, &before);
   static_cast<void>(std::signal(SIGXFSZ, handler));
 
   ASSERT_TRUE(find_room());
   upload.take(value.substr(200'000));
   EXPECT_TRUE(upload.is_whole() && upload.body() == value);
-  EXPECT_TRUE(http::Spool::create(folder, 1));
-  EXPECT_FALSE(http::Spool::create(folder, std::size_t{1} << 62)) << "the disk is too small";
+  EXPECT_TRUE(folder.create(1, 1, http::SpoolFolder::IfFull::revoke));
+  EXPECT_FALSE(folder.create(1, std::size_t{1} << 62, http::SpoolFolder::IfFull::revoke))
+      << "the disk is too small";
 }
 
 TEST_F(Room, ASlowReaderLeavesItToOthers) {
@@ -289,8 +302,8 @@ TEST_F(Room, AWriteThatItsShardRefusesIsRepeated) {
 }
 
 TEST_F(Room, ALargeWriteWaitsForTheRunningOnesAndASmallOneDoesNot) {
-  options.max_body_memory_bytes = 2 * value.size();
-  options.max_running_body_bytes = value.size();
+  limit(MemoryUse::http_bodies, 2 * value.size());
+  limit(MemoryUse::http_running, value.size());
   options.queue_timeout = 50ms;
   backend.hold();
   auto first = connect();
@@ -311,7 +324,7 @@ TEST_F(Room, ATransactionWaitsForTheRunningOnesAndABatchOfOneSlotDoesNot) {
     return R"({"atomic":true,"operations":[{"op":"put","key":")" + tag +
            R"(a","value":""},{"op":"put","key":")" + tag + R"(b","value":""}]})";
   };
-  options.max_running_body_bytes = 1;
+  limit(MemoryUse::http_running, 1);
   options.queue_timeout = 50ms;
   backend.hold();
   auto first = connect();
@@ -327,8 +340,8 @@ TEST_F(Room, ATransactionWaitsForTheRunningOnesAndABatchOfOneSlotDoesNot) {
 }
 
 TEST_F(Room, ALargeWriteThatIsStuckLetsTheNextOneRun) {
-  options.max_body_memory_bytes = 2 * value.size();
-  options.max_running_body_bytes = value.size();
+  limit(MemoryUse::http_bodies, 2 * value.size());
+  limit(MemoryUse::http_running, value.size());
   options.call_timeout = 10s;
   backend.hold();
   auto first = connect();
@@ -385,11 +398,122 @@ TEST_F(Room, ScansWaitWithoutAThread) {
   for (auto& client : clients) EXPECT_EQ(client.receive().status, 200);
 }
 
+TEST_F(Room, OneSendersScansLeaveATurnToAnother) {
+  options.max_scans = 3;
+  backend.hold();
+  std::vector<RawClient> clients;
+  clients.reserve(6);
+  for (int i = 0; i < 5; ++i) clients.push_back(send_from(1, request("GET", "/v1/kv")));
+  backend.await_held(2);
+  clients.push_back(send_from(2, request("GET", "/v1/kv")));
+  backend.await_held(3);
+  backend.release();
+  for (auto& client : clients) EXPECT_EQ(client.receive().status, 200);
+}
+
+TEST_F(Room, SmallBodiesWaitForTheirOwnBudget) {
+  limit(MemoryUse::http_small_bodies, 100'000);
+  const std::string small = value.substr(0, 60'000);
+  backend.hold();
+  auto first = send_from(1, request("PUT", other_path, small));
+  backend.await_held(1);
+  auto second = send_from(1, request("PUT", path, small) + request("GET", path));
+  await_queued(MemoryUse::http_small_bodies, 1);
+  backend.release();
+  EXPECT_EQ(first.receive().status, 201);
+  EXPECT_EQ(second.receive().status, 201);
+  EXPECT_TRUE(second.receive().body == small);
+  EXPECT_EQ(options.budgets[MemoryUse::http_small_bodies]->used(), 0U);
+}
+
+TEST_F(Room, ALargeReadWaitsForTheRunningWrites) {
+  backend.omits_large_values = true;
+  limit(MemoryUse::http_running, value.size());
+  const std::string large(2'000'000, 'v');
+  ASSERT_EQ(ask("PUT", path, large).status, 201);
+  Reservation writes(options.budgets[MemoryUse::http_running]);
+  writes.set(value.size());
+  auto reader = send_from(1, request("GET", path));
+  await_queued(MemoryUse::http_running, 1);
+  writes.release();
+  EXPECT_TRUE(reader.receive().body == large);
+}
+
+TEST_F(Room, StuckRequestsLeaveItToAnotherSender) {
+  options.call_timeout = 10s;
+  backend.hold();
+  std::vector<RawClient> clients;
+  for (const int host : {1, 2}) {
+    clients.push_back(send_from(host, mixed_batch("batch")));
+    clients.push_back(send_from(host, request("PUT", path, value)));
+    backend.await_held(2 * host);
+  }
+  backend.release();
+  for (auto& client : clients) EXPECT_EQ(client.receive().status / 100, 2);
+}
+
+TEST_F(Room, TheLargestHoldersNewestWaitingPutGivesWay) {
+  const std::string put = request("PUT", path + "?wait=1h", value.substr(0, 450'000), "If-None-Match: *\r\n");
+  backend.hold();
+  auto oldest = send_from(1, put);
+  backend.await_held(1);
+  auto newest = send_from(1, put);
+  backend.await_held(2);
+  const auto other = send_from(2, put);
+  EXPECT_EQ(newest.receive().status, 429);
+  backend.release();
+  EXPECT_EQ(oldest.receive().status, 201);
+}
+
+/// One sender has all three spools, and the memory.
+class FullSpoolRoom : public Room {
+ protected:
+  FullSpoolRoom() {
+    options.max_connections = 30;
+    for (int i = 0; i < 4; ++i) slow.push_back(begin_upload());
+  }
+
+  /// Completes the first `count` of them.
+  void expect_unharmed(std::size_t count) {
+    for (std::size_t i = count; i-- > 0;) {
+      slow[i].send(value);
+      EXPECT_EQ(slow[i].receive().status / 100, 2) << i;
+    }
+  }
+
+  std::vector<RawClient> slow;
+};
+
+TEST_F(FullSpoolRoom, ALoneSenderWaitsForItselfAndASmallBodyOfAnotherPasses) {
+  auto fifth = send_from(1, request("PUT", path, "", "Content-Length: 600000\r\n"));
+  await_queued(MemoryUse::http_bodies, 1);
+  std::this_thread::sleep_for(1200ms);  // longer than another sender would wait
+  EXPECT_EQ(send_from(2, request("PUT", other_path, value.substr(0, 500'000))).receive().status, 201);
+  slow.back().send(value);
+  fifth.send(value);
+  EXPECT_EQ(slow.back().receive().status, 201);
+  EXPECT_EQ(fifth.receive().status, 200);
+  expect_unharmed(3);
+}
+
+TEST_F(FullSpoolRoom, TheNewestUploadsGiveTheirMemoryAndTheirSpoolToAnotherSender) {
+  auto other = begin_upload("Content-Length: 600000\r\n", 2);
+  const Response refusal = slow[3].receive();
+  EXPECT_EQ(refusal.status, 429);
+  EXPECT_EQ(refusal.header("retry-after"), "1");
+  EXPECT_EQ(send_from(3, request("PUT", other_path, value)).receive().status, 201);
+  EXPECT_EQ(slow[2].receive().status, 429);
+  other.send(value);
+  EXPECT_EQ(other.receive().status, 201);
+  expect_unharmed(2);
+  EXPECT_EQ(options.budgets[MemoryUse::http_bodies]->used(), 0U);
+}
+
 using SecureRoom = SecureServerTest;
 
 TEST_F(SecureRoom, ABatchThatHasWaitedRunsWithThePresentRightsOfItsUser) {
   options.call_timeout = options.queue_timeout = 300s;
-  options.max_answer_memory_bytes = kMaxValueBytes;
+  limit(MemoryUse::http_answers, kMaxValueBytes);
   const auto batch_of = [](const std::string& user, const std::string& key) {
     return request(
         "POST", "/v1/batch",
