@@ -247,6 +247,8 @@ std::optional<Refusal> HeadParser::known_header(std::string_view name, std::stri
     head_.fields.range = head_.fields.range ? "" : value;
   } else if (same_name(name, "If-Range")) {
     head_.fields.if_range = head_.fields.if_range ? "" : value;
+  } else if (same_name(name, "Accept-Encoding")) {
+    head_.fields.accept_encoding = value;
   } else {
     access_header(name, value);
   }

@@ -43,6 +43,7 @@ struct Fields {
   std::optional<std::string_view> range;
   std::optional<std::string_view> if_range;
   bool is_stream = false;  // the body came in chunks: the client may not be able to send it again
+  std::string_view accept_encoding;
   std::string_view content_md5;
   /// The head's lines from the first that has a checksum, and the lines that follow a chunked body.
   std::string_view checksum_lines;

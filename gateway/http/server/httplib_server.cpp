@@ -3,6 +3,8 @@
 #include <httplib.h>
 #include <optional>
 
+#include "gateway/http/server/compression.hpp"
+
 namespace dkv::http {
 
 namespace {
@@ -55,8 +57,8 @@ class RouteServer final : public httplib::Server {
         [](const httplib::Request&, httplib::Response& response) { set_headers(response); });
   }
 
-  void serve(httplib::Stream& stream, const AnswerRoute& answer_route) {
-    Served served{answer_route};
+  void serve(httplib::Stream& stream, const Request& request, const AnswerRoute& answer_route) {
+    Served served{request, answer_route};
     current_ = &served;
     process(*this, stream);
     current_ = nullptr;
@@ -64,6 +66,7 @@ class RouteServer final : public httplib::Server {
 
  private:
   struct Served {
+    const Request& request;
     const AnswerRoute& answer_route;
     std::optional<Answer> answer{};
   };
@@ -99,6 +102,8 @@ class RouteServer final : public httplib::Server {
       request.path = request.target;
       // Without a length, the library would look for a body on the socket.
       request.set_header("Content-Length", "0");
+      if (accepts_gzip(current_->request.fields.accept_encoding))
+        request.set_header("Accept-Encoding", "gzip");
     };
     if constexpr (requires { self.process_request(stream, false, closed, setup); }) {
       self.process_request(stream, false, closed, setup);
@@ -109,6 +114,9 @@ class RouteServer final : public httplib::Server {
 
   static void fill(const Route* route, httplib::Response& response) {
     Answer& answer = current_->answer.emplace(current_->answer_route(route));
+    // The library compresses by the type that it finds here. set_headers() then gives the true one.
+    const bool compresses = route != nullptr && prepare_for_gzip(*route, current_->request, answer);
+    response.set_header("Content-Type", compresses ? "text/plain" : "application/octet-stream");
     response.status = answer.status;
     response.body = std::move(answer.body);
   }
@@ -116,7 +124,8 @@ class RouteServer final : public httplib::Server {
   /// Replaces the library's defaults, which describe its own connection handling.
   static void set_headers(httplib::Response& response) {
     const Answer& answer = current_->answer.value();
-    for (const char* name : {"Accept-Ranges", "Connection", "Content-Type", "EXCEPTION_WHAT", "Keep-Alive"})
+    for (const char* name :
+         {"Accept-Ranges", "Connection", "Content-Type", "EXCEPTION_WHAT", "Keep-Alive", "Vary"})
       response.headers.erase(name);
     if (!has_length(answer)) response.headers.erase("Content-Length");
     if (!answer.content_type.empty()) response.set_header("Content-Type", std::string(answer.content_type));
@@ -139,7 +148,7 @@ void serve_with_httplib(const Request& request, const AnswerRoute& answer, std::
   std::string line(request.method);
   line.append(" ").append(path.substr(0, kMaxMatchedBytes)).append(" HTTP/1.1\r\n\r\n");
   MemoryStream stream(line, output);
-  server.serve(stream, answer);
+  server.serve(stream, request, answer);
 }
 
 }  // namespace dkv::http
