@@ -37,6 +37,7 @@ struct ShardCall : CallPtr {
   DiskWait disk;
   std::shared_ptr<KeyLock> lock;     // its position in the queue for locked keys, once it has met one
   bool has_waited_for_room = false;  // see WaitReason::transaction_room
+  std::uint64_t noted_versions = 0;  // see overtaken_writes.hpp; 0: none
   // Of a request with rpc::Wait:
   TimePoint waits_since = kNever;           // on this primary
   std::shared_ptr<QueuePosition> position;  // among the puts that wait for its key

@@ -5,6 +5,7 @@
 
 #include "actors/execution/lease_operations.hpp"
 #include "actors/key_lease/lease_queries.hpp"
+#include "actors/primary/overtaken_writes.hpp"
 #include "actors/primary/store_time.hpp"
 #include "actors/verify/range_hash.hpp"
 #include "messages/compat.hpp"
@@ -325,7 +326,12 @@ std::optional<WaitFor> PrimaryActor::run(ShardCall& call, TimePoint now, Effects
     // It needs the lease, or a deposed primary could keep its clients waiting for ever.
     if (decision.repeats) return reply_later(call, Response(repeat_reply(request)));
   }
-  if (state_.quotas != nullptr && quotas_.must_wait(request, now)) return WaitFor{WaitReason::quota};
+  if (state_.quotas != nullptr && quotas_.must_wait(request, now)) {
+    note_versions(call, state_.copy.records());
+    return WaitFor{WaitReason::quota};
+  }
+  if (call.noted_versions != 0 && is_overtaken(call, state_.copy.records()))
+    return refuse(Errc::overloaded, "the key was written while the request waited; retry");
   if (!request.atomic && request.operations.size() == 1 && request.operations.front().attaches()) {
     request.atomic = true;  // its lease may be on another shard. The outcome's key stays the same
     request.number = request.operations.front().number;
