@@ -4,6 +4,7 @@
 
 #include "messages/watch_progress.hpp"
 #include "topology/raise.hpp"
+#include "topology/token_scope.hpp"
 
 namespace dkv {
 
@@ -40,6 +41,7 @@ bool has_settled_slots(const ShardPositions& from, const std::set<std::string>& 
 
 /// A boundary says that the shard had no slot of the token's prefixes. If those had tags, it may have had
 /// other slots. Once slots have moved, the topology cannot tell that, so a wider watch must not rely on it.
+/// This is for tokens without a scope, which may come from an older release.
 bool is_doubtful_boundary(Position position, const std::set<std::string>& prefixes, const ShardInfo& shard,
                           const Topology& topology) {
   const auto has_tag = [](const std::string& prefix) { return slot_of_prefix(prefix).has_value(); };
@@ -48,6 +50,22 @@ bool is_doubtful_boundary(Position position, const std::set<std::string>& prefix
   return std::ranges::any_of(topology.shards, [&](const ShardInfo& other) {
     return other.gained_from == shard.id && other.gained >= position.epoch;
   });
+}
+
+/// Whether `position`, of the token `from`, is a boundary that holds only for other hash tags.
+bool is_boundary_of_other_tags(Position position, const ShardPositions& from, Position scope) {
+  return is_boundary(position) && position_in(from, kTokenScopeShard).value_or(scope) != scope;
+}
+
+/// Where to begin in place of such a boundary. None if the watch's slots may have moved since: the topology does
+/// not say where they were.
+std::optional<Position> replace_boundary(Position boundary, const std::set<std::string>& prefixes, ShardId shard,
+                                         const Topology& topology) {
+  for (const ShardInfo& owner : topology.shards) {
+    if (owner.gained >= boundary.epoch && may_have_keys(topology, owner.id, prefixes)) return std::nullopt;
+  }
+  // This node's topology may be older than the token.
+  return may_have_keys(topology, shard, prefixes) ? Position{} : std::min(boundary, boundary_after(topology));
 }
 
 /// Where a watch begins in a shard; none: at its newest event. A token may omit a shard that was added later,
@@ -157,6 +175,7 @@ void WatchActor::handle(OpenWatch message, TimePoint now, Effects& out) {
   Watch& watch = place_of->second;
   watch.prefixes = std::move(message.prefixes);
   if (message.is_probe) watch.probed = std::exchange(watch.prefixes, {});
+  watch.scope = token_scope(watch.prefixes);
   watch.parked = message.is_probe;
   watch.from = std::move(message.from);
   watch.scanned = std::move(message.scanned);
@@ -176,13 +195,14 @@ void WatchActor::place(std::uint64_t number, Watch& watch) {
     }
     // The resume token keeps every shard that it names. A stale position would cause this gap again.
     for (const auto& [shard, position] : watch.from) {
-      if (!streams_.contains(shard)) watch.removed[shard] = {};
+      if (!streams_.contains(shard) && shard != kTokenScopeShard) watch.removed[shard] = {};
     }
     return;
   }
   for (const ShardInfo& shard : topology_->shards) place_in_shard(number, watch, shard);
   for (const auto& [shard, position] : watch.from) {
-    if (!streams_.contains(shard)) watch.removed[shard] = position;
+    if (streams_.contains(shard) || shard == kTokenScopeShard) continue;
+    watch.removed[shard] = is_boundary_of_other_tags(position, watch.from, watch.scope) ? Position{} : position;
   }
   watch.unbegun -= begin_in_empty_shards(number);
   watch.unbegun -= narrow_to_slots(number, watch);
@@ -192,7 +212,10 @@ void WatchActor::place(std::uint64_t number, Watch& watch) {
 void WatchActor::place_in_shard(std::uint64_t number, Watch& watch, const ShardInfo& shard) {
   ShardStream& stream = streams_.at(shard.id);
   auto from = beginning(watch.from, watch.prefixes, shard.id, *topology_);
-  if (from && is_doubtful_boundary(*from, watch.prefixes, shard, *topology_)) {
+  if (from && is_boundary_of_other_tags(*from, watch.from, watch.scope)) {
+    from = replace_boundary(*from, watch.prefixes, shard.id, *topology_);
+    if (!from) return stream.follow_after_gap(number, watch.prefixes, {});
+  } else if (from && is_doubtful_boundary(*from, watch.prefixes, shard, *topology_)) {
     from = Position{};  // exact for an added shard that was still empty
     if (shard.since == 0) return stream.follow_after_gap(number, watch.prefixes, *from);
   }
@@ -286,8 +309,10 @@ void WatchActor::open_if_begun(std::uint64_t number, Watch& watch, Effects& out)
 ShardPositions WatchActor::positions(std::uint64_t number) const {
   ShardPositions positions;
   for (const auto& [shard, stream] : streams_) positions.emplace_back(shard, stream.position(number));
-  const auto& removed = watches_.at(number).removed;
-  positions.insert(positions.end(), removed.begin(), removed.end());
+  const Watch& watch = watches_.at(number);
+  positions.insert(positions.end(), watch.removed.begin(), watch.removed.end());
+  if (watch.scope != Position{} && std::ranges::any_of(positions, is_boundary, &ShardPositions::value_type::second))
+    positions.emplace_back(kTokenScopeShard, watch.scope);
   std::sort(positions.begin(), positions.end());
   return positions;
 }

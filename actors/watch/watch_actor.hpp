@@ -35,6 +35,7 @@ class WatchActor : public Actor {
     std::set<std::string> prefixes;
     ShardPositions from;                    // as asked for
     ShardPositions scanned;                 // likewise, until it is opened
+    Position scope{};                       // see token_scope()
     std::size_t unbegun = 0;                // shards in which it has not begun
     std::map<ShardId, Position> removed{};  // where it is in shards that are no more
     bool placed = false;                    // in streams_: once the topology is known

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "topology/codec.hpp"
+#include "topology/token_scope.hpp"
 
 namespace dkv::client {
 
@@ -69,6 +70,8 @@ Result<std::vector<rpc::ScanReply>> ScanRound::run(Session& session) {
 
 ShardPositions ScanRound::place(Session session) const {
   add_unread_shards(session);
+  if (slot_ && covered_->shards.size() > 1)
+    session.take({0, {{kTokenScopeShard, token_scope({options_.prefix})}}});
   return std::move(session.seen);
 }
 

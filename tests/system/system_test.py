@@ -6,6 +6,7 @@ import pathlib
 import sys
 import tempfile
 import unittest
+import urllib.parse
 from collections.abc import Iterator
 
 from nodes import PATIENCE_S, ROOT, Cluster, eventually
@@ -52,10 +53,11 @@ class SystemTest(unittest.TestCase):
         printed = self.succeeds(cluster.cli("lock", "fence", "--timeout", "1m", "--", "printenv", "DISTRIKV_LOCK_TOKEN"))
         return tuple(map(int, printed.split("-")))
 
-    def watch(self, cluster: Cluster, after: str = "") -> Iterator[dict[str, str]]:
+    def watch(self, cluster: Cluster, after: str = "", prefix: str = "") -> Iterator[dict[str, str]]:
         """Yields the fields of each event. Ends after a minute of nothing but heartbeats."""
         connection = http.client.HTTPConnection(cluster.hosts["a"], 8080, timeout=PATIENCE_S)
-        connection.request("GET", "/v1/watch", headers={"Last-Event-ID": after} if after else {})
+        connection.request("GET", f"/v1/watch?prefix={urllib.parse.quote(prefix)}",
+                           headers={"Last-Event-ID": after} if after else {})
         fields: dict[str, str] = {}
         heartbeats = 0
         for line in self.enterContext(connection.getresponse()):

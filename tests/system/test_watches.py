@@ -83,6 +83,21 @@ class Tokens(WatchTest):
             with self.subTest(f"{name}, after every shard has gained slots", token=token):
                 self.expect_later_writes(cluster, token, allows_gap=True)
 
+    def test_the_token_of_one_tag_skips_nothing_of_another_after_a_migration(self) -> None:
+        cluster = self.cluster(THREE_SHARDS, ["a"])
+        client, keys = self.client(cluster), [f"{{{number}}}" for number in range(6)]
+        tokens = client.scan(keys[0]).place, next(client.watch(keys[0])).place
+        client.put_many(dict.fromkeys(keys, "before"))
+        for shard in THREE_SHARDS:
+            self.succeeds(cluster.cli("shard", "weigh", shard, "2"))
+        client.put_many(dict.fromkeys(keys, "after"))
+        for token in tokens:
+            for key in keys:
+                with self.subTest(key, token=token):
+                    events = self.watch(cluster, token, key)
+                    first = next(event for event in events if event["event"] == "gap" or "before" in event["data"])
+                    self.assertIn(first["event"], ["put"] if key == keys[0] else ["put", "gap"])
+
     def test_a_shard_that_a_session_omits_gives_a_gap_if_its_log_is_trimmed(self) -> None:
         cluster = self.short_log(THREE_SHARDS)
         client = self.client(cluster)

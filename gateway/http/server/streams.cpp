@@ -250,7 +250,7 @@ void Streams::tell(const WatchNews& news) {
   if (news.kind == WatchNews::Kind::progress && stream.waits && !flush(found->first, stream))
     return end(found);
   const std::size_t before = stream.output.size();
-  for (const auto& [shard, position] : news.positions) place(stream.at, shard) = position;
+  if (!news.positions.empty()) stream.at = news.positions;
   switch (news.kind) {
     case WatchNews::Kind::opened:
       stream.phase = Phase::opened;

@@ -2,6 +2,7 @@
 
 #include "messages/limits.hpp"
 #include "tests/actors/conversation.hpp"
+#include "topology/token_scope.hpp"
 
 namespace dkv::test {
 namespace {
@@ -501,6 +502,19 @@ class WatcherOfTwoShards : public Watcher {
     packer.add({EventType::put, "a", "new"});
     return *packer.finish(kTaker, Epoch{9}, prev, {});
   }
+  /// Of a watch of "{t}", which is in the first shard.
+  static ShardPositions tagged_token() {
+    return {{kTokenScopeShard, token_scope({"{t}"})}, {kShard, at(3, 10)}, {kTaker, at(10, 0)}};
+  }
+  /// After that token, a migration has left `tag` in `owner`.
+  void migrate(const std::string& tag, ShardId owner) {
+    auto topology = two_shards();
+    topology->resilience = true;
+    topology->version = 10;
+    topology->shards[owner.value - 1].epoch = topology->shards[owner.value - 1].gained = Epoch{10};
+    topology->slots[slot_of(tag).value] = owner;
+    learn(topology);
+  }
 
   std::map<ShardId, peer::ChangesRequest> questions_;
 };
@@ -511,7 +525,7 @@ TEST_F(WatcherOfTwoShards, ATaggedWatchAsksAnotherShardOnlyOnceThatGainsSlots) {
   learn(topology);
   open(1, "{t}");
   answer_for(kShard, at(3, 10));
-  EXPECT_EQ(world_.said<WatchNews>().positions, (ShardPositions{{kShard, at(3, 10)}, {kTaker, at(10, 0)}}));
+  EXPECT_EQ(world_.said<WatchNews>().positions, tagged_token());
   asked_of(kShard);
   EXPECT_FALSE(questions_.contains(kTaker));
 
@@ -546,7 +560,7 @@ TEST_F(WatcherOfTwoShards, ATaggedWatchNeedsAnOmittedShardOnlyIfItsSlotMayHaveBe
   learn(topology);
   world_.tell(RegisterReach{false});
   world_.tell(OpenWatch{1, {"{t}"}, {{kShard, at(3, 10)}}});
-  EXPECT_EQ(world_.said<WatchNews>().positions, (ShardPositions{{kShard, at(3, 10)}, {kTaker, at(10, 0)}}));
+  EXPECT_EQ(world_.said<WatchNews>().positions, tagged_token());
   world_.tell(OpenWatch{2, {"{t}"}, {{kShard, at(2, 5)}}});
   EXPECT_EQ(world_.said<WatchNews>().positions, (ShardPositions{{kShard, at(2, 5)}, {kTaker, {}}}));
   world_.pass(3s);
@@ -558,6 +572,35 @@ TEST_F(WatcherOfTwoShards, ABoundaryIsNoPositionInAShardThatHadTheKeys) {
   world_.tell(OpenWatch{1, {""}, {{kShard, at(10, 0)}, {kTaker, at(9, 6)}}});
   answer_for(kShard, at(3, 10));
   EXPECT_EQ(asked_of(kShard).from, peer::kBeginning);
+}
+
+TEST_F(WatcherOfTwoShards, TheTokenOfAnotherTagIsAGapIfTheSlotMayHaveMoved) {
+  for (const ShardId owner : {kShard, kTaker}) {
+    migrate("{u}", owner);
+    world_.tell(OpenWatch{owner.value, {"{u}"}, tagged_token()});
+    EXPECT_EQ(world_.said<WatchNews>().positions, (ShardPositions{{kShard, at(3, 10)}, {kTaker, {}}}));
+    answer_for(kTaker, at(10, 900));
+    EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::diverged);
+    world_.tell(CloseWatch{owner.value});
+  }
+}
+
+TEST_F(WatcherOfTwoShards, TheTokenOfTheSameTagStaysExactAfterAMigration) {
+  migrate("{t}", kTaker);
+  world_.tell(OpenWatch{1, {"other/{t}"}, tagged_token()});
+  EXPECT_EQ(world_.said<WatchNews>().positions, tagged_token());
+  answer_for(kTaker, at(10, 900));
+  EXPECT_EQ(asked_of(kTaker).from, at(10, 0));
+}
+
+TEST_F(WatcherOfTwoShards, AProbeWaitsOnlyForTheShardsOfItsKeysAndReadsNoEvents) {
+  world_.tell(OpenWatch{1, {""}, {}, {}, true});
+  answer_for(kShard, at(3, 10));
+  world_.tell(OpenWatch{2, {"{t}"}, {}, {}, true});
+  answer_for(kShard, at(3, 10));
+  EXPECT_EQ(world_.said<WatchNews>().watch, 2U);
+  EXPECT_FALSE(world_.has_said<WatchNews>());
+  EXPECT_FALSE(world_.has_said<peer::ChangesRequest>());
 }
 
 TEST_F(WatcherOfTwoShards, TheWatchPortHasAGapIfAShardIsRemovedBeforeItsLastEventsAreRead) {
