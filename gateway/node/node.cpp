@@ -90,7 +90,6 @@ HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup, con
   options.node_name = self.name;
   options.max_value_bytes = setup.options.limits.primary.max_value_bytes;
   options.budgets = budgets;
-  options.max_stream_memory_bytes = budgets[MemoryUse::http_streams]->limit();
   options.forwards = setup.options.forwards;
   options.is_foreign = [&foreign](const std::string& other) { return foreign && foreign->contains(other); };
   options.access = setup.security.access();

@@ -49,7 +49,7 @@ Answer handle_watch(const Context& context, const Request& request, const Target
   asked->sender = request.sender;
   Answer answer{200, kStreamType, "", {}};
   if (request.method == "HEAD") return answer;
-  answer.watch = std::make_shared<const WatchAsked>(std::move(*asked));
+  answer.watch = std::make_shared<WatchAsked>(std::move(*asked));
   return answer;
 }
 

@@ -29,8 +29,7 @@ std::string InitialScan::read_page(const Scan& scan) {
   options.sender = asked_->sender;
   options.limit = kMaxScanItems;
   options.session = std::make_shared<Session>();
-  // The watch starts in all shards, unless its only prefix has a hash tag.
-  options.session_is_place = from_.empty() && asked_->prefixes.size() > 1;
+  options.session_is_place = needs_all_shards();
   auto page = scan_without_throwing(scan, options);
   if (!page) {
     const std::string problem = error_json(name_of(page.error().code), page.error().message);

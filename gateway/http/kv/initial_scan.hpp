@@ -27,10 +27,14 @@ class InitialScan {
   std::string read_page(const Scan& scan);
   bool has_failed() const { return !problem_.empty(); }
   bool is_done() const { return prefix_ == asked_->prefixes.end(); }
+  /// A probe of the shards that the next page needs, without its number. Requires !is_done().
+  OpenWatch probe() const { return {0, {needs_all_shards() ? "" : *prefix_}, {}, {}, true}; }
   /// The watch that follows the records, without its number. Requires is_done().
   OpenWatch watch() const { return {0, asked_->prefixes, from_, scanned_}; }
 
  private:
+  /// The watch starts in all shards, unless its only prefix has a hash tag.
+  bool needs_all_shards() const { return from_.empty() && asked_->prefixes.size() > 1; }
   void note_positions(const ShardPositions& seen);
 
   std::shared_ptr<const WatchAsked> asked_;

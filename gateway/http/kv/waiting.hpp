@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "actors/flow/revocable_budget.hpp"
 #include "gateway/http/kv/conditions.hpp"
 #include "gateway/http/server/target.hpp"
 #include "messages/rpc.hpp"
@@ -25,6 +26,7 @@ struct Waiting {
   bool is_slice = false;        // of a prefix: at the timeout, the client needs no answer and asks again
 
   // The event loop's own.
+  RevocableBudget::ClaimPtr slot{};          // see WaitSlots
   bool is_asking = false;                    // a reply is owed; for a prefix, only after the timeout
   std::optional<Error> ended{};              // why it must end before its time
   std::shared_ptr<PrefixListing> listing{};  // of a prefix that has changed

@@ -2,6 +2,7 @@
 // format.
 #pragma once
 
+#include <memory>
 #include <set>
 #include <string>
 #include <string_view>
@@ -17,6 +18,8 @@ namespace dkv::http {
 /// The resume token of a client whose copy is incomplete: a watch with `initial` starts over.
 inline constexpr std::string_view kResetToken = "reset";
 
+struct WatchSlot;
+
 struct WatchAsked {
   std::set<std::string> prefixes;  // at least one; none starts with another
   ShardPositions from;
@@ -25,6 +28,7 @@ struct WatchAsked {
   std::string opening = "open";  // the first event's name
   Caller caller{};
   std::uint64_t sender = 0;  // see Origin::sender
+  std::shared_ptr<WatchSlot> slot{};  // from its admission until Streams takes it
 };
 
 /// Errors: bad_request.

@@ -21,7 +21,7 @@ struct Answer {
   std::string_view content_type;  // one of the program's; empty: no Content-Type
   std::string body;
   Headers headers;
-  std::shared_ptr<const WatchAsked> watch{};  // it is an event stream
+  std::shared_ptr<WatchAsked> watch{};  // it is an event stream
   /// In place of `body`, only for a key or a batch. Many answers have it, and it has its own room.
   std::shared_ptr<const std::string> shared_body{};
   std::size_t omitted_bytes = 0;  // of the body of a HEAD, which was not read; only for a key

@@ -137,6 +137,9 @@ void EventLoop::read_mail() {
 
 [[gnu::noinline]] void EventLoop::take_mail(Mailbox::Mail& mail) {
   for (const WatchNews& news : mail.news) waits_.prefixes().on_news(news);
+  for (const int fd : mail.revoked_waits) {
+    if (Held* held = connections_.find(fd); held != nullptr && held->waiting != nullptr) review_wait(*held);
+  }
   if (mail.stops && is_listening()) begin_stop();
   for (auto& [connection, wait] : mail.connections) {
     // Either call reports what has happened while the connection was away.
@@ -207,7 +210,7 @@ void EventLoop::expire() {
 void EventLoop::submit() {
   if (has_other_loops_) loops_.publish(number_, connections_);
   shared_.room.resume(slice_.now());
-  waits_.tend(mailbox_);
+  waits_.tend();
   calls_.submit();
 }
 

@@ -22,6 +22,7 @@ class Mailbox {
     std::vector<ConnectionPtr> newcomers;                     // see EventLoop::make_room()
     std::vector<WatchNews> news;                              // of waits, without the events
     std::vector<RoomQueue::Turn> turns;
+    std::vector<int> revoked_waits;  // by descriptor
     bool is_room_stalled = false;
     bool may_accept = false;  // another loop has made room
     bool stops = false;

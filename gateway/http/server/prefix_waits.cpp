@@ -238,6 +238,7 @@ ClusterRequest PrefixWaits::begin_read(Group& group, Time now) {
   request.operations.push_back({.key = *prefix, .value = {}, .is_prefix = true});
   request.owner = prefix;
   request.session = std::make_shared<const Session>();  // for the requests that have one
+  call.call->origin.sender = group.waiters.begin()->second.sender;
   call.deadline = now + options_.read_timeout;
   call.reserve_value = [room = group.room, gate = &answers_,
                         sender = group.waiters.begin()->second.sender](std::size_t bytes) {

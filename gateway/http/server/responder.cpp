@@ -174,7 +174,8 @@ Responder::Outcome Responder::open_stream(const Route& route, const Request& req
                                           std::string_view connection, std::string& output) {
   Outcome outcome;
   Answer answer = run_handler(&route, request);
-  if (answer.watch && shared_.streams >= shared_.limits.max_streams)
+  if (answer.watch) answer.watch->slot = shared_.wait_slots.claim_watch(request.sender);
+  if (answer.watch && !answer.watch->slot)
     answer =
         answer_to(Error{Errc::overloaded, "too many watches on this node; retry later or use another node"});
   if (answer.watch) {

@@ -41,6 +41,7 @@ http::ConnectionLimits limits_of(const HttpServerOptions& options) {
   limits.drain_timeout = options.transfer_timeout;
   limits.min_bytes_per_second = options.min_bytes_per_second;
   limits.drain_bytes = options.max_value_bytes * 4 + kBodySlackBytes;
+  limits.max_connections = options.max_connections;
   limits.max_streams = options.max_streams;
   return limits;
 }
@@ -111,7 +112,7 @@ class HttpServer::Impl {
     port_ = port_of(listener->get());
     try {
       streams_ = std::make_unique<http::Streams>(
-          shared_, options_.max_stream_memory_bytes,
+          shared_, options_.budgets[MemoryUse::http_streams],
           [this](WatchCommand command) { backend_.tell_watcher(std::move(command)); },
           [this](const ScanOptions& page) { return backend_.scan(page); });
       group_ = std::make_unique<http::LoopGroup>(options_.loops);
@@ -235,7 +236,7 @@ void HttpServer::announce(const Topology& topology) {
 std::uint16_t HttpServer::port() const { return impl_->port_; }
 
 HttpServer::Open HttpServer::open() const {
-  return {impl_->shared_.open, impl_->shared_.streams, impl_->shared_.waits};
+  return {impl_->shared_.open, impl_->shared_.wait_slots.watches(), impl_->shared_.wait_slots.waits()};
 }
 
 }  // namespace dkv

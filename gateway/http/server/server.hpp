@@ -42,8 +42,6 @@ struct HttpServerOptions {
   std::size_t max_scans = 16;  // at once
   std::size_t max_connections = 10'000;
   std::size_t max_streams = 5'000;  // of them
-  /// What the clients of event streams have not taken yet: past it, those who are behind are cut.
-  std::size_t max_stream_memory_bytes = std::size_t{256} << 20;
   /// For the temporary files of slow transfers. Empty: they keep their memory.
   std::string spool_folder{};
 

@@ -13,6 +13,7 @@
 #include "gateway/http/server/room_queue.hpp"
 #include "gateway/http/server/spool_folder.hpp"
 #include "gateway/http/server/tls_context.hpp"
+#include "gateway/http/server/wait_slots.hpp"
 #include "topology/access/access_control.hpp"
 
 namespace dkv::http {
@@ -30,7 +31,8 @@ struct ConnectionLimits {
   std::chrono::milliseconds transfer_timeout{10'000};
   std::size_t min_bytes_per_second = std::size_t{64} << 10;
   std::chrono::milliseconds drain_timeout{10'000};  // after a refusal: for the client to read it
-  std::size_t max_streams = 5'000;                  // over all connections
+  std::size_t max_connections = 10'000;
+  std::size_t max_streams = 5'000;  // of them
   std::size_t drain_bytes = std::size_t{64} << 20;
 };
 
@@ -54,10 +56,9 @@ struct Shared {
 
   alignas(kCacheLineBytes) std::optional<TlsContext> tls{};  // only on a secure node
   std::atomic<std::size_t> open{0};                          // connections
-  std::atomic<std::size_t> streams{0};                       // of them, event streams
-  std::atomic<std::size_t> waits{0};                         // of them, requests with `wait`
   std::atomic<std::size_t> strangers{0};                     // of them: see Connection::is_stranger()
   std::array<std::atomic<std::size_t>, kMaxRequestThreads> open_by_loop{};  // without event streams
+  WaitSlots wait_slots{limits.max_connections, limits.max_streams};
 };
 
 }  // namespace dkv::http

@@ -6,7 +6,9 @@
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
 #include <system_error>
+#include <tuple>
 #include <unistd.h>
+#include <vector>
 
 #include "gateway/json/json.hpp"
 #include "messages/authorizer.hpp"
@@ -15,9 +17,11 @@
 namespace dkv::http {
 
 namespace {
-constexpr std::uint64_t kStopId = 0;  // no stream has this number
+constexpr std::uint64_t kInterruptId = 0;  // no stream has this number
 /// A client that has taken nothing for so long is gone, or stuck.
 constexpr std::chrono::seconds kPatience{30};
+/// One that has taken nothing for so long is the first to lose its memory.
+constexpr std::chrono::seconds kStalledStreamTime{2};
 /// How often a secure node looks for changed users while its streams are quiet.
 constexpr int kRecheckMs = 250;
 /// What has been taken is told in such steps: well below what the watcher lets be untaken.
@@ -47,22 +51,22 @@ void watch_fd(int epoll, int operation, int fd, std::uint32_t events, std::uint6
 }
 }  // namespace
 
-Streams::Streams(Shared& shared, std::size_t max_pending_bytes, TellWatcher tell_watcher,
-                 InitialScan::Scan scan)
+Streams::Streams(Shared& shared, BudgetPtr unread, TellWatcher tell_watcher, InitialScan::Scan scan)
     : shared_(shared),
-      max_pending_bytes_(max_pending_bytes),
+      unread_(std::move(unread)),
       tell_watcher_(std::move(tell_watcher)),
       scan_(std::move(scan)) {
   epoll_ = ::epoll_create1(EPOLL_CLOEXEC);
   interrupter_ = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   try {
-    watch_fd(epoll_, EPOLL_CTL_ADD, interrupter_, EPOLLIN, kStopId);
+    watch_fd(epoll_, EPOLL_CTL_ADD, interrupter_, EPOLLIN, kInterruptId);
   } catch (...) {
     for (const int fd : {epoll_, interrupter_}) {
       if (fd >= 0) ::close(fd);
     }
     throw;
   }
+  shared_.wait_slots.on_watch_revoked([this] { interrupt(); });
 }
 
 Streams::~Streams() {
@@ -84,12 +88,13 @@ void Streams::stop() {
     stopped_ = true;
   }
   scan_is_due_.notify_one();
-  const std::uint64_t once = 1;
-  static_cast<void>(!::write(interrupter_, &once, sizeof once));
+  interrupt();
   if (thread_.joinable()) thread_.join();
   const std::lock_guard lock(mutex_);
   while (!streams_.empty()) end(streams_.begin());
 }
+
+void Streams::interrupt() const { static_cast<void>(::eventfd_write(interrupter_, 1)); }
 
 void Streams::add(ConnectionPtr connection) {
   const auto asked = connection->watch();
@@ -102,20 +107,22 @@ void Streams::add(ConnectionPtr connection) {
   stream.keys_only = asked->keys_only;
   stream.at = asked->from;
   std::sort(stream.at.begin(), stream.at.end());
-  ++shared_.streams;
+  stream.slot = std::move(*asked->slot);
+  if (stream.slot.is_revoked()) interrupt();
+  stream.arrival = number;
+  stream.unread = Reservation(unread_, asked->sender);
   const bool scans = asked->initial && asked->from.empty();
   if (asked->initial) append_event(stream.output, empty_event(asked->opening), scans ? kResetToken : "");
   OpenWatch watch = scans ? begin_scan(stream) : OpenWatch{0, asked->prefixes, asked->from};
   watch.watch = number;
   tell_watcher_(std::move(watch));
-  pending_ += stream.output.size();
   epoll_event event{};
   event.events = EPOLLRDHUP;
   event.data.u64 = number;
   // The poller, which has it disarmed, has an epoll of its own.
   if (::epoll_ctl(epoll_, EPOLL_CTL_ADD, fd, &event) != 0) return end(streams_.find(number));
   end_if_forbidden(streams_.find(number));  // the users may have changed since the request was admitted
-  if (const auto added = streams_.find(number); added != streams_.end()) send(added, stream.output.size());
+  if (const auto added = streams_.find(number); added != streams_.end()) send(added);
 }
 
 /// Checks all streams again if the users have changed.
@@ -140,18 +147,26 @@ void Streams::end_if_forbidden(Map::iterator stream) {
   if (!shared_.access->is_current()) error.code = Errc::unavailable;
   shared_.access->log_refusal("http", connection.address(),
                               "ended a watch of user " + asked.caller->name + ": " + error.message);
-  const std::string event = error_data(error) + "\n";
-  stream->second.output += event;
-  pending_ += event.size();
+  end_with(stream, error);
+}
+
+void Streams::end_revoked() {
+  eventfd_t interrupts = 0;
+  static_cast<void>(::eventfd_read(interrupter_, &interrupts));
+  for (auto at = streams_.begin(); at != streams_.end();) {
+    if (const auto stream = at++; stream->second.slot.is_revoked())
+      end_with(stream, {Errc::overloaded, "too many watches on this node; resume later or at another node"});
+  }
+}
+
+void Streams::end_with(Map::iterator stream, const Error& error) {
+  stream->second.output += error_data(error) + "\n";
   flush(stream->first, stream->second);  // a client that is behind learns the reason when it reconnects
   end(stream);
 }
 
 void Streams::end(Map::iterator stream) {
-  --shared_.streams;
-  if (stream->second.phase == Phase::scanning)
-    std::erase_if(due_scans_, [&](const auto& due) { return due.first == stream->first; });
-  pending_ -= stream->second.output.size();
+  stream->second.slot = {};
   tell_watcher_(CloseWatch{stream->first});
   streams_.erase(stream);  // closes
 }
@@ -166,6 +181,7 @@ void Streams::run() {
     end_forbidden();
     for (int i = 0; i < count; ++i) {
       const epoll_event& event = events[static_cast<std::size_t>(i)];
+      if (event.data.u64 == kInterruptId) end_revoked();
       const auto stream = streams_.find(event.data.u64);
       if (stream == streams_.end()) continue;  // ended meanwhile
       const bool has_gone = (event.events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
@@ -176,13 +192,13 @@ void Streams::run() {
 
 // ---- the present records
 
-/// Returns the watch for the time of the scan. It has no prefix, and only brings the news of progress, on
-/// which a stream shows that it lives and is cut if it is stuck.
+/// Returns the probe. It stays open during the scan for its news of progress, on which a stream shows that it
+/// lives and is cut if it is stuck.
 OpenWatch Streams::begin_scan(Stream& stream) {
-  stream.phase = Phase::scanning;
+  stream.phase = Phase::probing;
   stream.scan = std::make_unique<InitialScan>(stream.connection->watch());
   append(stream, empty_event("reset"));
-  return {};
+  return stream.scan->probe();
 }
 
 void Streams::run_scans() {
@@ -190,13 +206,34 @@ void Streams::run_scans() {
   while (true) {
     scan_is_due_.wait(lock, [&] { return stopped_ || !due_scans_.empty(); });
     if (stopped_) return;
-    auto [number, scan] = std::move(due_scans_.front());
-    due_scans_.pop_front();
+    const std::uint64_t number = due_scans_.pop();
+    const auto due = streams_.find(number);
+    if (due == streams_.end()) continue;
+    due->second.is_scan_due = false;
+    auto scan = std::move(due->second.scan);
     lock.unlock();
+    const bool had_failed = scan->has_failed();
     const std::string events = scan->read_page(scan_);
-    if (scan->has_failed()) std::this_thread::sleep_for(kRescanPause);
+    const bool has_failed = scan->has_failed();
+    if (has_failed) std::this_thread::sleep_for(kRescanPause);
     lock.lock();
     take_page(number, std::move(scan), events);
+    if (has_failed) probe_again(number, !had_failed);
+  }
+}
+
+/// A shard may have gone down. Without this, each scan that needs it would hold the thread until its timeout.
+/// Only a first failure includes the others, so that a scan that keeps failing does not starve them.
+void Streams::probe_again(std::uint64_t failed, bool includes_others) {
+  std::vector<std::uint64_t> scanning;
+  for (const auto& [number, stream] : streams_) {
+    if (stream.phase == Phase::scanning && (includes_others || number == failed)) scanning.push_back(number);
+  }
+  for (const std::uint64_t number : scanning) {
+    const auto stream = streams_.find(number);
+    stream->second.phase = Phase::probing;
+    stream->second.is_scan_due = false;
+    replace_watch(stream, stream->second.scan->probe());
   }
 }
 
@@ -205,7 +242,6 @@ void Streams::take_page(std::uint64_t number, std::unique_ptr<InitialScan> scan,
   auto found = streams_.find(number);
   if (found == streams_.end()) return;
   Stream& stream = found->second;
-  const std::size_t before = stream.output.size();
   stream.output += events;
   stream.scan_fails = scan->has_failed();
   if (scan->is_done()) {
@@ -215,14 +251,11 @@ void Streams::take_page(std::uint64_t number, std::unique_ptr<InitialScan> scan,
   } else {
     stream.scan = std::move(scan);
   }
-  send(found, before);
+  send(found);
 }
 
 /// After a gap, the client's copy is replaced.
-void Streams::restart(Map::iterator stream) {
-  const std::size_t before = stream->second.output.size();
-  send(replace_watch(stream, begin_scan(stream->second)), before);
-}
+void Streams::restart(Map::iterator stream) { send(replace_watch(stream, begin_scan(stream->second))); }
 
 /// The stream gets a new number, so that no news of its old watch reaches it. It stays at its address.
 Streams::Map::iterator Streams::replace_watch(Map::iterator stream, OpenWatch watch) {
@@ -243,13 +276,17 @@ void Streams::tell(const WatchNews& news) {
   const auto found = streams_.find(news.watch);
   if (found == streams_.end()) return;
   Stream& stream = found->second;
-  if (stream.phase == Phase::scanning && news.kind != WatchNews::Kind::progress) return;
+  if (stream.phase == Phase::probing && news.kind == WatchNews::Kind::opened) {
+    stream.phase = Phase::scanning;
+    return send(found);
+  }
+  const bool is_probe = stream.phase == Phase::probing || stream.phase == Phase::scanning;
+  if (is_probe && news.kind != WatchNews::Kind::progress) return;
   const WatchAsked& asked = *stream.connection->watch();
   stream.untaken += news.bytes;
   // It may have taken some: the system says so only when a third of its buffer is free.
   if (news.kind == WatchNews::Kind::progress && stream.waits && !flush(found->first, stream))
     return end(found);
-  const std::size_t before = stream.output.size();
   if (!news.positions.empty()) stream.at = news.positions;
   switch (news.kind) {
     case WatchNews::Kind::opened:
@@ -271,7 +308,7 @@ void Streams::tell(const WatchNews& news) {
       if (!stream.waits) return send_heartbeat(found, news.shard_name);
       break;
   }
-  send(found, before);
+  send(found);
 }
 
 /// A stream that began at an isolated node stays, or its client could reconnect for ever. So does one that has
@@ -284,19 +321,37 @@ void Streams::send_heartbeat(Map::iterator found, std::string_view unreachable) 
   const bool ends = is_cut_off && stream.had_keepers && stream.phase != Phase::opening;
   stream.had_keepers = stream.had_keepers || !is_isolated;
   if (unreachable.empty() && stream.scan_fails) unreachable = kUnreachableRecords;
-  const std::size_t before = stream.output.size();
   append(stream, unreachable.empty() ? ":\n" : ":\nunreachable: " + std::string(unreachable) + "\n");
-  send(found, before);
+  send(found);
   if (const auto left = streams_.find(number); ends && left != streams_.end()) end(left);
 }
 
-/// Sends what was appended to the `counted_bytes` of output that `pending_` has already.
-void Streams::send(Map::iterator found, std::size_t counted_bytes) {
+/// May end any stream.
+void Streams::send(Map::iterator found) {
   Stream& stream = found->second;
-  pending_ += stream.output.size() - counted_bytes;
   if (!stream.waits && !flush(found->first, stream)) return end(found);
-  // It goes on where it was, when it comes back.
-  if (pending_ > max_pending_bytes_ && stream.waits) end(found);
+  stream.unread.set(stream.output.size());
+  while (unread_->used() > unread_->limit()) shed_unread();
+}
+
+/// Ends the newest stream of the sender with the most unread output. Streams that still move come last,
+/// because one large value can make a healthy client the largest holder. The client resumes from its last
+/// event.
+void Streams::shed_unread() {
+  const auto long_ago = Clock::now() - kStalledStreamTime;
+  auto victim = streams_.end();
+  std::tuple<bool, std::uint64_t, std::uint64_t> highest;
+  for (auto at = streams_.begin(); at != streams_.end(); ++at) {
+    const Stream& stream = at->second;
+    if (!stream.unread) continue;
+    const std::tuple rank(stream.moved < long_ago, unread_->held_by(stream.unread.sender()), stream.arrival);
+    if (rank < highest) continue;
+    highest = rank;
+    victim = at;
+  }
+  DKV_ASSERT(victim != streams_.end());
+  unread_->note_refusal();
+  end(victim);
 }
 
 void Streams::announce(const Topology& topology) {
@@ -306,7 +361,6 @@ void Streams::announce(const Topology& topology) {
   for (auto at = streams_.begin(); at != streams_.end();) {
     const auto stream = at++;
     stream->second.output += lines;
-    pending_ += lines.size();
     if (!stream->second.waits && !flush(stream->first, stream->second)) end(stream);
   }
 }
@@ -354,13 +408,13 @@ bool Streams::flush(std::uint64_t number, Stream& stream) {
     stream.moved = Clock::now();
   }
   want_output(number, stream, false);
-  pending_ -= stream.output.size();
+  stream.unread.release();
   stream.output.clear();
   stream.written = 0;
   if (stream.output.capacity() > kKeptBytes) stream.output.shrink_to_fit();
   if (stream.untaken >= kToldBytes) tell_watcher_(WatchTaken{number, std::exchange(stream.untaken, 0)});
-  if (stream.scan) {
-    due_scans_.emplace_back(number, std::move(stream.scan));
+  if (stream.phase == Phase::scanning && stream.scan && !std::exchange(stream.is_scan_due, true)) {
+    due_scans_.push(stream.unread.sender(), number);
     scan_is_due_.notify_one();
   }
   return true;

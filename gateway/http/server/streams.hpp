@@ -4,22 +4,25 @@
 // that), and who has taken nothing for half a minute is cut; it can go on from its last event's id.
 // A stream also ends when its node is cut off, so that any client that reconnects can reach another node.
 // On a secure node, a stream ends with an error event as soon as its user loses the right to watch.
-// A second thread reads the present records for streams that begin with them, one page for each in turn. A
-// stream gets its next page when its client has taken the last.
+// A second thread reads the present records for streams that begin with them, and senders take turns. A
+// stream gets its next page when its client has taken the last. It begins once a probe has shown that its
+// shards answer, so that it does not hold that thread while one is down.
 #pragma once
 
 #include <condition_variable>
 #include <cstdint>
-#include <deque>
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <thread>
 #include <unordered_map>
 
+#include "actors/flow/budget.hpp"
+#include "actors/flow/fair_queue.hpp"
 #include "gateway/http/kv/initial_scan.hpp"
 #include "gateway/http/kv/watch.hpp"
 #include "gateway/http/server/connection.hpp"
+#include "gateway/http/server/wait_slots.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv::http {
@@ -29,9 +32,9 @@ class Streams {
   /// Takes what the node's watcher is to be told, from any thread.
   using TellWatcher = std::function<void(WatchCommand)>;
 
-  /// What clients have not taken yet may be so much for all of them: past it, those who wait are cut as they
-  /// are told more. Throws std::system_error when the system has no descriptors left.
-  Streams(Shared& shared, std::size_t max_pending_bytes, TellWatcher tell_watcher, InitialScan::Scan scan);
+  /// `unread` limits the output that clients have not taken yet.
+  /// Throws std::system_error when the system has no descriptors left.
+  Streams(Shared& shared, BudgetPtr unread, TellWatcher tell_watcher, InitialScan::Scan scan);
   /// Waits for a scan that is under way.
   ~Streams();
 
@@ -50,34 +53,43 @@ class Streams {
  private:
   enum class Phase : std::uint8_t {
     opening,      // the watch has not begun in every shard
+    probing,      // the present records wait for their shards
     scanning,     // the present records are read
     catching_up,  // with what has changed meanwhile
     opened,
   };
   struct Stream {
     ConnectionPtr connection;
+    WatchSlot slot;
+    std::uint64_t arrival = 0;  // its first number
     bool keys_only = false;
     Phase phase = Phase::opening;
-    std::unique_ptr<InitialScan> scan;  // while it is scanning, and its client has a page to take
+    std::unique_ptr<InitialScan> scan;  // null while a page is being read
     ShardPositions at;  // what has been told, up to here
     std::string output;
+    Reservation unread;         // for output, while it waits
     std::size_t written = 0;    // of output
     std::uint64_t untaken = 0;  // as the watcher counts
     Clock::time_point moved;    // when output began to wait, or some was taken, last
     bool waits = false;         // for the client to take output
+    bool is_scan_due = false;   // it is in due_scans_
     bool scan_fails = false;    // its last page could not be read
     bool had_keepers = false;   // a heartbeat has shown that the node was not isolated
   };
   using Map = std::unordered_map<std::uint64_t, Stream>;
 
   void run();
+  void interrupt() const;
+  void end_revoked();
   void run_scans();
   OpenWatch begin_scan(Stream& stream);
+  void probe_again(std::uint64_t failed, bool includes_others);
   void take_page(std::uint64_t number, std::unique_ptr<InitialScan> scan, const std::string& events);
   Map::iterator replace_watch(Map::iterator stream, OpenWatch watch);
   void restart(Map::iterator stream);
   void send_heartbeat(Map::iterator stream, std::string_view unreachable);
-  void send(Map::iterator stream, std::size_t counted_bytes);
+  void send(Map::iterator stream);
+  void shed_unread();
   void end_forbidden();
   void end_if_forbidden(Map::iterator stream);
   void append(Stream& stream, std::string_view lines) const;
@@ -87,10 +99,11 @@ class Streams {
   void arm(std::uint64_t number, const Stream& stream) const;
   void want_output(std::uint64_t number, Stream& stream, bool wanted);
   bool is_stuck(const Stream& stream) const;
+  void end_with(Map::iterator stream, const Error& error);
   void end(Map::iterator stream);
 
   Shared& shared_;
-  const std::size_t max_pending_bytes_;
+  const BudgetPtr unread_;
   const TellWatcher tell_watcher_;
   const InitialScan::Scan scan_;
   int epoll_ = -1;
@@ -102,11 +115,10 @@ class Streams {
   std::uint64_t announced_layout_ = 0;
   std::uint64_t checked_generation_ = 0;  // of the AccessControl
   Map streams_;
-  std::size_t pending_ = 0;  // of all outputs
   // Lines of events that many may be told of: those of one answer of a primary.
   std::weak_ptr<const std::string> formatted_for_;
   std::unordered_map<std::uint64_t, std::string> formatted_;  // by seq, and whether keys only
-  std::deque<std::pair<std::uint64_t, std::unique_ptr<InitialScan>>> due_scans_;  // with the stream's number
+  FairQueue<std::uint64_t> due_scans_;                        // streams' numbers; some may be gone
   std::condition_variable scan_is_due_;
   std::thread thread_;
   std::thread scanner_;

@@ -9,8 +9,6 @@ namespace dkv::http {
 
 namespace {
 
-/// Waits and streams leave one connection in so many to other requests.
-constexpr std::size_t kSpareConnectionsShare = 10;
 /// The error of a read that times out says more than the loop's own.
 constexpr std::chrono::milliseconds kLastReadSlack{500};
 /// How often a secure node looks for changed users while requests wait.
@@ -30,21 +28,23 @@ void probe_client(int fd) {
 }  // namespace
 
 Waits::Waits(ConnectionTable& connections, CallQueue& calls, Shared& shared, Backend& backend,
-             std::size_t max_connections, const PrefixWaits::Options& prefixes)
+             Mailbox& mailbox, const PrefixWaits::Options& prefixes)
     : connections_(connections),
       calls_(calls),
       shared_(shared),
       backend_(backend),
-      max_waits_(max_connections - max_connections / kSpareConnectionsShare),
+      mailbox_(mailbox),
       call_timeout_(prefixes.read_timeout),
       prefixes_(prefixes, backend, shared.answers, shared.room) {}
 
 [[gnu::noinline]] void Waits::begin(Held& held) {
   held.waiting = held.exchange().waiting();
-  held.waiting->ended =
-      ++shared_.waits + shared_.streams > max_waits_
-          ? Error{Errc::overloaded, "too many requests are waiting on this node; retry later"}
-          : why_end(held);
+  ++count_;
+  held.waiting->slot =
+      shared_.wait_slots.claim_wait(held.exchange().sender, [&mailbox = mailbox_, fd = held.fd] {
+        mailbox.post([fd](Mailbox::Mail& mail) { mail.revoked_waits.push_back(fd); });
+      });
+  held.waiting->ended = why_end(held);
   if (held.waiting->ended) return calls_.hold(held, Clock::now());
   if (!std::exchange(held.is_probed, true)) probe_client(held.fd);
   if (!held.exchange().batch) return ask(held);
@@ -96,8 +96,8 @@ void Waits::abandon(Held& held) {
 
 void Waits::end(Held& held) {
   if (held.exchange().batch) prefixes_.remove(held.call_id, held.exchange().awaited().key);
-  held.waiting = nullptr;
-  --shared_.waits;
+  std::exchange(held.waiting, nullptr)->slot.reset();
+  --count_;
 }
 
 std::optional<Error> Waits::why_end(const Held& held) const {
@@ -106,6 +106,8 @@ std::optional<Error> Waits::why_end(const Held& held) const {
   if (connection.has_ended()) return Error{Errc::unavailable, "the client has closed its connection"};
   if (connection.must_give_way())
     return Error{Errc::overloaded, "too many large puts are waiting; retry later"};
+  if (!held.waiting->slot || held.waiting->slot->is_revoked())
+    return Error{Errc::overloaded, "too many requests are waiting on this node; retry later"};
   const AuthorizedBackend backend(backend_, shared_.access, held.waiting->caller, connection.address());
   const auto allowed = backend.admit_again(held.exchange().awaited());
   return allowed ? std::nullopt : std::optional(allowed.error());
@@ -125,17 +127,17 @@ bool Waits::have_users_changed() {
   return std::exchange(reviewed_generation_, generation) != generation;
 }
 
-void Waits::tend(Mailbox& mailbox) {
+void Waits::tend() {
   if (prefixes_.wake_at() == Clock::time_point::max()) return;
   PrefixWaits::Work work;
   prefixes_.tend(Clock::now(), work);
   for (ClusterRequest& read : work.reads) calls_.add(std::move(read));
   for (const std::uint64_t id : work.cancelled_reads) calls_.cancel(id);
-  for (rpc::Reply& reply : work.replies) mailbox.add(answered_call(std::move(reply)));
+  for (rpc::Reply& reply : work.replies) mailbox_.add(answered_call(std::move(reply)));
 }
 
 Clock::time_point Waits::wake_at() const {
-  const bool needs_reviews = shared_.access != nullptr && shared_.waits != 0;
+  const bool needs_reviews = shared_.access != nullptr && count_ != 0;
   return needs_reviews ? std::min(prefixes_.wake_at(), Clock::now() + kWaitReview) : prefixes_.wake_at();
 }
 

@@ -13,8 +13,8 @@ namespace dkv::http {
 class Waits {
  public:
   /// The references must outlive it.
-  Waits(ConnectionTable& connections, CallQueue& calls, Shared& shared, Backend& backend,
-        std::size_t max_connections, const PrefixWaits::Options& prefixes);
+  Waits(ConnectionTable& connections, CallQueue& calls, Shared& shared, Backend& backend, Mailbox& mailbox,
+        const PrefixWaits::Options& prefixes);
 
   /// If the request may not wait, its deadline passes at once.
   void begin(Held& held);
@@ -22,8 +22,9 @@ class Waits {
   // These require held.waiting.
   /// Takes the reply in the connection's exchange. Returns false if that is the answer.
   bool continues(Held& held);
-  /// Returns the error to answer with now, if the client has left, its user has lost the right, or the server
-  /// stops. A put is withdrawn instead, because it may have succeeded meanwhile.
+  /// Returns the error to answer with now, if the client has left, its user has lost the right, another
+  /// sender needs its slot, or the server stops. A put is withdrawn instead, because it may have succeeded
+  /// meanwhile.
   std::optional<Error> review(Held& held);
   /// A prefix's time is over. It may still need a read.
   void time_out(Held& held);
@@ -37,8 +38,8 @@ class Waits {
   void begin_stop() { stops_ = true; }
 
   PrefixWaits& prefixes() { return prefixes_; }
-  /// Queues the reads of prefixes, and adds the replies that end their requests to `mailbox`.
-  void tend(Mailbox& mailbox);
+  /// Queues the reads of prefixes, and adds the replies that end their requests to the mailbox.
+  void tend();
   Clock::time_point wake_at() const;
 
  private:
@@ -50,10 +51,11 @@ class Waits {
   CallQueue& calls_;
   Shared& shared_;
   Backend& backend_;
-  const std::size_t max_waits_;  // together with streams
+  Mailbox& mailbox_;
   const std::chrono::milliseconds call_timeout_;
   PrefixWaits prefixes_;
   std::uint64_t reviewed_generation_ = 0;  // of the AccessControl
+  std::size_t count_ = 0;
   bool stops_ = false;
 };
 

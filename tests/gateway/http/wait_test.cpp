@@ -90,6 +90,21 @@ TEST_F(HttpWait, APutIsWithdrawnWhenItsClientHasGone) {
   EXPECT_EQ(server().open().waits, 0U);
 }
 
+TEST_F(HttpWait, TheNewestWaitOfTheLargestHolderGivesWayToAnotherSender) {
+  options.max_connections = 10;
+  backend.hold();
+  std::deque<RawClient> clients;
+  while (clients.size() < 9) {
+    clients.emplace_back(connect()).send(request("PUT", "/v1/kv/job?wait=1h", "me", kIfMissing));
+    backend.await_held(clients.size());
+  }
+  RawClient other(server().port(), 0, 2);
+  other.send(request("PUT", "/v1/kv/lock?wait=1h", "me", kIfMissing));
+  EXPECT_EQ(clients.back().receive().status, 429);
+  backend.release();
+  EXPECT_EQ(other.receive().status, 201);
+}
+
 TEST_F(HttpWait, WaitsLeaveConnectionsForOthersAndEndWithTheServer) {
   options.max_connections = 10;
   backend.hold();

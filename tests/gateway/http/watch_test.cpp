@@ -19,8 +19,9 @@ Position at(std::uint64_t epoch, std::uint64_t seq) { return {Epoch{epoch}, Seq{
 class WatchTest : public ServerTest {
  protected:
   /// Asks, and takes the head of the answer.
-  RawClient watch(const std::string& query, const std::string& headers = "", int receive_buffer = 0) {
-    RawClient client(server().port(), receive_buffer);
+  RawClient watch(const std::string& query, const std::string& headers = "", int receive_buffer = 0,
+                  int host = 1) {
+    RawClient client(server().port(), receive_buffer, host);
     client.send(request("GET", "/v1/watch" + query, "", headers));
     EXPECT_EQ(client.line(), "HTTP/1.1 200 OK");
     EXPECT_EQ(client.line(), "Content-Type: text/event-stream");
@@ -153,7 +154,8 @@ TEST_F(WatchTest, TheInitialRecordsHaveNoPlaceUntilTheWatchHasPassedTheirScan) {
   backend.shows = {9, {{kDelhi, at(7, 10)}}};
   auto client = watch("?prefix=a&initial=true&after=1:1-1", "Last-Event-ID: reset\r\n");
   const OpenWatch idle = opened();
-  EXPECT_TRUE(idle.prefixes.empty());
+  EXPECT_TRUE(idle.is_probe);
+  say_opened(idle.watch, {});
   const OpenWatch asked = reopened();
   EXPECT_EQ(asked.from, backend.shows.seen);
   EXPECT_EQ(asked.scanned, backend.shows.seen);
@@ -176,7 +178,7 @@ TEST_F(WatchTest, ACopyResumesWithoutRecordsAndIsResetInPlaceOfAGap) {
   gap.watch = asked.watch;
   gap.kind = WatchNews::Kind::too_old;
   server().tell(gap);
-  reopened();
+  say_opened(reopened().watch, {});
   const OpenWatch again = reopened();
   say_opened(again.watch, again.from);
   EXPECT_EQ(lines(client, 11),
@@ -187,10 +189,11 @@ TEST_F(WatchTest, ACopyResumesWithoutRecordsAndIsResetInPlaceOfAGap) {
 TEST_F(WatchTest, InitialRecordsThatCannotBeReadAreWaitedForWithAComment) {
   backend.refuses_all = Error{Errc::unavailable, "shard delhi is down"};
   auto client = watch("?initial=true");
+  say_opened(opened().watch, {});
   const std::string comment = lines(client, 7).back();
   EXPECT_TRUE(comment.starts_with(": ") && comment.find("delhi is down") != std::string::npos) << comment;
   WatchNews progress;
-  progress.watch = opened().watch;
+  progress.watch = reopened().watch;
   progress.kind = WatchNews::Kind::progress;
   server().tell(progress);
   EXPECT_EQ(lines(client, 3), (Lines{":", "unreachable: (records)", "id: reset"}));
@@ -309,7 +312,7 @@ TEST_F(WatchTest, WhatAClientDoesNotTakeIsNotCalledTaken) {
 
 /// It comes back, and goes on where it was.
 TEST_F(WatchTest, WhoIsBehindIsCutWhenThereIsNoRoom) {
-  options.max_stream_memory_bytes = std::size_t{4} << 20;
+  options.budgets[MemoryUse::http_streams]->set_limit(std::size_t{4} << 20);
   auto client = watch("", "", 4096);
   const OpenWatch asked = opened();
   say_opened(asked.watch, {{kDelhi, at(7, 1)}});
@@ -321,6 +324,48 @@ TEST_F(WatchTest, WhoIsBehindIsCutWhenThereIsNoRoom) {
     if (std::holds_alternative<CloseWatch>(command)) break;
     ASSERT_TRUE(std::holds_alternative<WatchTaken>(command));
   }
+}
+
+TEST_F(WatchTest, TheSenderWithTheMostUnreadOutputIsCut) {
+  const BudgetPtr unread = options.budgets[MemoryUse::http_streams];
+  const std::string value(std::size_t{256} << 10, 'v');
+  std::vector<RawClient> clients;
+  std::vector<std::uint64_t> numbers;
+  for (const int host : {2, 2, 1}) {
+    clients.push_back(watch("", "", 4096, host));
+    numbers.push_back(opened().watch);
+  }
+  const auto fall_behind = [&](std::uint64_t number) {
+    const std::uint64_t before = unread->used();
+    while (unread->used() == before && unread->refusals() == 0)
+      tell(number, kDelhi, {{at(7, 1), EventType::put, "k", value}});
+  };
+  fall_behind(numbers[0]);
+  fall_behind(numbers[1]);
+  unread->set_limit(unread->used());
+  fall_behind(numbers[2]);
+  EXPECT_NE(std::get<CloseWatch>(backend.next_command()).watch, numbers[2]);
+  EXPECT_EQ(server().open().streams, 2U);
+}
+
+TEST_F(WatchTest, TheNewestWatchOfTheLargestHolderGivesWayToAnotherSender) {
+  options.max_streams = 2;
+  auto oldest = watch("");
+  auto newest = watch("");
+  auto other = watch("", "", 0, 2);
+  const Lines last = lines(newest, 3);
+  ASSERT_EQ(last.size(), 2U);
+  EXPECT_EQ(last[0], "event: error");
+  EXPECT_NE(last[1].find("overloaded"), std::string::npos);
+  EXPECT_EQ(ask("GET", "/v1/watch").status, 429);
+}
+
+TEST_F(WatchTest, InitialRecordsAreReadOnlyOnceTheirShardsAnswer) {
+  auto waiting = watch("?prefix={dead}&initial=true");
+  EXPECT_EQ(opened().prefixes, std::set<std::string>{"{dead}"});
+  auto healthy = watch("?prefix={healthy}&initial=true");
+  say_opened(opened().watch, {});
+  EXPECT_EQ(reopened().prefixes, std::set<std::string>{"{healthy}"});
 }
 
 TEST_F(WatchTest, StoppingClosesIt) {
