@@ -1,6 +1,7 @@
 #include "actors/admission/admission_queue.hpp"
 
 #include <algorithm>
+#include <iterator>
 #include <vector>
 
 #include "actors/flow/price.hpp"
@@ -61,6 +62,14 @@ constexpr Duration kLeastTracedWait = 1ms;
 
 const WaitPolicy& policy_of(WaitReason reason) { return kWaitPolicies.at(static_cast<std::size_t>(reason)); }
 
+/// The waits that the node makes for its HTTP clients count as one sender's.
+SenderId holder_of_wait(const ShardCall& call) { return std::max<SenderId>(call->origin.sender, 1); }
+
+Error too_many_waiting(WaitReason reason) {
+  return {Errc::overloaded,
+          std::string("too many requests are waiting for ") + policy_of(reason).awaited + "; retry shortly"};
+}
+
 /// A scan takes a whole turn.
 std::size_t cost_to_resume(const ShardCall& call) {
   if (call->request.operations.empty()) return kResumedPerTurn;
@@ -82,19 +91,23 @@ std::optional<WaitFor> AdmissionQueue::attempt(ShardCall& call, std::uint64_t ar
 void AdmissionQueue::add(ShardCall& call, std::uint64_t arrival, WaitFor wait, TimePoint since, TimePoint now,
                          Effects& out) {
   const WaitPolicy& policy = policy_of(wait.reason);
-  if (is_full(wait.reason)) {
-    const Error error{Errc::overloaded,
-                      std::string("too many requests are waiting for ") + policy.awaited + "; retry shortly"};
+  const std::size_t bytes = price_of(call->request.operations).waiting;
+  const bool awaits_change = wait.reason == WaitReason::change;
+  if (is_full(wait.reason) && !(awaits_change && displace_waits(call, bytes, out))) {
+    const Error error = too_many_waiting(wait.reason);
     return send_reply(node_, std::move(call), handler_.refusal(call->request, wait.reason, error), out);
   }
   const Ticket ticket = ++last_number_;
-  const std::size_t bytes = price_of(call->request.operations).waiting;
   set_bytes(bytes_ + bytes);
   ++counts_[static_cast<std::size_t>(wait.reason)];
   if (wait.reason != WaitReason::disk) call.disk = {};
   Waiter waiter{std::move(call), policy.order == ConnectionOrder::leaves ? 0 : arrival, wait,
                 since,           policy.patience ? now + *policy.patience : wait.until, bytes};
   waiter.traced_until = now;
+  if (awaits_change) {
+    waiter.holding = Reservation(change_bytes_, holder_of_wait(waiter.call), bytes);
+    change_tickets_.emplace(waiter.holding.sender(), ticket);
+  }
   if (policy.order == ConnectionOrder::blocks) {
     const std::string_view connection = arrival == 0 ? std::string_view() : waiter.call.connection();
     waiter.line.emplace(connection, connection.empty() || !keeps_order_ ? ticket : 0);
@@ -117,6 +130,21 @@ bool AdmissionQueue::is_full(WaitReason reason) const {
   return !borrows || backlog_.budget()->used() >= backlog_.budget()->limit() / policy.budget_divisor;
 }
 
+/// Frees `bytes` by refusing the newest waits for a change of the senders that hold most. Their clients
+/// retry.
+bool AdmissionQueue::displace_waits(const ShardCall& call, std::size_t bytes, Effects& out) {
+  for (std::size_t freed = 0; freed < bytes;) {
+    const SenderId largest = change_bytes_->who_gives_way(holder_of_wait(call), bytes);
+    if (largest == 0) return false;
+    const Ticket newest = std::prev(change_tickets_.upper_bound({largest, UINT64_MAX}))->second;
+    rouse(newest);
+    Waiter waiter = remove(newest);
+    freed += waiter.bytes;
+    send_answer(node_, std::move(waiter.call), too_many_waiting(WaitReason::change), out);
+  }
+  return true;
+}
+
 void AdmissionQueue::set_bytes(std::size_t bytes) {
   bytes_ = bytes;
   backlog_.set(bytes - std::min(bytes, ceiling_.cap(max_bytes_)));
@@ -128,6 +156,8 @@ AdmissionQueue::Waiter AdmissionQueue::remove(Ticket ticket) {
   set_bytes(bytes_ - waiter.bytes);
   --counts_[static_cast<std::size_t>(waiter.wait.reason)];
   woken_.erase(ticket);
+  change_tickets_.erase({waiter.holding.sender(), ticket});
+  waiter.holding.release();
   if (waiter.line) {
     const auto line = lines_.find(*waiter.line);
     line->second.erase(waiter.arrival);

@@ -145,12 +145,14 @@ class AdmissionQueue {
     bool is_asleep = false;
     bool is_overdue = false;
     TimePoint traced_until{};
+    Reservation holding{};  // of change_bytes_
   };
 
   std::optional<WaitFor> attempt(ShardCall& call, std::uint64_t arrival, TimePoint now, Effects& out);
   void add(ShardCall& call, std::uint64_t arrival, WaitFor wait, TimePoint since, TimePoint now,
            Effects& out);
   bool is_full(WaitReason reason) const;
+  bool displace_waits(const ShardCall& call, std::size_t bytes, Effects& out);
   void set_bytes(std::size_t bytes);
   Waiter remove(Ticket ticket);
   void sleep(Ticket ticket);
@@ -176,6 +178,10 @@ class AdmissionQueue {
   std::set<std::tuple<WaitReason, std::uint64_t, Ticket>> asleep_;  // by reason and subject
   std::set<std::pair<TimePoint, Ticket>> deadlines_;                // of those asleep
   std::set<Ticket> woken_;                                          // those that are in no line
+
+  // Who holds the waits for a change.
+  BudgetPtr change_bytes_ = make_budget();
+  std::set<std::pair<SenderId, Ticket>> change_tickets_;
 
   std::map<LineName, std::map<std::uint64_t, Ticket>, LineOrder> lines_;  // each by arrival
   std::set<LineName> ready_lines_;                                        // their first request may be awake

@@ -96,8 +96,10 @@ void PendingBatches::begin_wait(Batch& batch, const CallOptions& how) {
   const Time now = Clock::now();
   const auto whole = std::clamp(*how.wait, {}, kLongestTimeout);
   const Time began = now - std::clamp(how.waited, {}, whole);
-  const BatchWait wait{began, began + whole, how.known, now,
-                       now + std::min(options_.deadline, kAdmissionTime)};
+  // A node has admitted its HTTP clients' waits already, and a shard cannot tell their senders apart.
+  const Time admit_by =
+      options_.is_among_nodes ? Time::max() : now + std::min(options_.deadline, kAdmissionTime);
+  const BatchWait wait{began, began + whole, how.known, now, admit_by};
   table_.set_wait(batch, wait, wait.ends + options_.deadline);
   if (is_automatic(batch.once)) releaser_.on_wait(batch);
 }

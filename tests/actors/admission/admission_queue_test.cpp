@@ -36,7 +36,9 @@ class Admission : public ::testing::Test, public RequestHandler {
 
   void submit(std::uint64_t id, const std::string& connection, std::optional<WaitFor> wait = {}) {
     if (wait) waits_[id] = *wait;
-    queue_.submit(ShardCall(ClientRequest{{0, connection}, get("key", id)}.call), now_, out_);
+    ShardCall call(ClientRequest{{0, connection}, get("key", id)}.call);
+    call->origin.sender = sender_;
+    queue_.submit(std::move(call), now_, out_);
   }
   /// The pages that the request asked for arrive. They were the last that it needs, unless it has a `next`.
   void load(std::uint64_t id, std::optional<WaitFor> next = {}) {
@@ -64,6 +66,7 @@ class Admission : public ::testing::Test, public RequestHandler {
     return all;
   }
 
+  SenderId sender_ = 0;
   MemoryShare share_;
   AdmissionQueue queue_{kPrimaryNode, *this, SIZE_MAX, share_};
   DiskReads disk_{kPrimaryNode, true};
@@ -256,6 +259,19 @@ TEST_F(Admission, WaitsForAChangeBorrowHalfOfTheNodesBacklog) {
   EXPECT_LT(share_.backlog->used(), 600'000U);
   submit(9'000, "b", kDisk);
   EXPECT_EQ(queue_.count(WaitReason::disk), 1U);
+}
+
+TEST_F(Admission, TheNewestWaitOfTheLargestHolderGivesWayToAnotherSender) {
+  share_.waiting.set(2);
+  share_.backlog->set_limit(20'000);
+  for (std::uint64_t id = 1; id <= 20; ++id) submit(id, "a", WaitFor{WaitReason::change});
+  const std::uint64_t newest = 20 - refusals().size();
+  sender_ = 7;
+  submit(100, "b", WaitFor{WaitReason::change});
+  EXPECT_EQ(refusals(), (Refusals{{newest, Errc::overloaded}}));
+  sender_ = 0;
+  submit(newest, "a");
+  EXPECT_EQ(refusals(), (Refusals{{newest, Errc::overloaded}}));
 }
 
 TEST_F(Admission, ATurnResumesABoundedShareAndConnectionsTakeTurns) {
