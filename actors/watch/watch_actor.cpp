@@ -9,8 +9,6 @@
 namespace dkv {
 
 namespace {
-// The `watch` port, among the watches: no door uses this number.
-constexpr std::uint64_t kPort = 0;
 // What an event counts beside its key and value.
 constexpr std::uint64_t kEventBytes = 64;
 
@@ -112,7 +110,7 @@ void WatchActor::handle(TopologyChanged message, TimePoint, Effects& out) {
   if (topology_ && message.topology->version < topology_->version) return;
   learn_shards(std::exchange(topology_, std::move(message.topology)), out);
   empty_shards_ = shards_without_slots(*topology_);
-  if (!subscriptions_.empty()) begin_in_empty_shards(kPort);
+  if (!subscriptions_.empty()) begin_in_empty_shards(kPortWatch);
   for (auto& [number, watch] : watches_) {
     if (!watch.placed) place(number, watch);
     watch.unbegun -= begin_in_empty_shards(number);
@@ -134,7 +132,7 @@ void WatchActor::learn_shards(const TopologyPtr& before, Effects& out) {
     // Of a shard that is added while they watch, all concerns them.
     has_more = before != nullptr;
     const auto from = before ? std::optional(Position{}) : std::nullopt;
-    if (!subscriptions_.empty()) stream.follow(kPort, subscriptions_, from);
+    if (!subscriptions_.empty()) stream.follow(kPortWatch, subscriptions_, from);
     for (auto& [number, watch] : watches_) {
       if (!watch.placed) continue;
       // It may have come from a node that had heard of the shard before.
@@ -159,8 +157,9 @@ void WatchActor::learn_shards(const TopologyPtr& before, Effects& out) {
       }
     }
     if (!subscriptions_.empty()) {
-      const bool is_fresh = stream->second.is_fresh(kPort);
-      port_removed_[stream->first] = is_fresh ? boundary_after(*topology_) : stream->second.position(kPort);
+      const bool is_fresh = stream->second.is_fresh(kPortWatch);
+      port_removed_[stream->first] =
+          is_fresh ? boundary_after(*topology_) : stream->second.position(kPortWatch);
     }
     stream = streams_.erase(stream);
   }
@@ -169,7 +168,7 @@ void WatchActor::learn_shards(const TopologyPtr& before, Effects& out) {
 }
 
 void WatchActor::handle(OpenWatch message, TimePoint now, Effects& out) {
-  DKV_ASSERT(message.watch != kPort);
+  DKV_ASSERT(message.watch != kPortWatch);
   const auto [place_of, is_new] = watches_.try_emplace(message.watch);
   DKV_ASSERT(is_new);
   Watch& watch = place_of->second;
@@ -334,7 +333,7 @@ void WatchActor::handle(WatchTaken message, TimePoint, Effects&) {
   for (auto& [shard, stream] : streams_) stream.resume(message.watch);
 }
 
-void WatchActor::handle(WatchSubscription message, TimePoint, Effects&) {
+void WatchActor::handle(WatchSubscription message, TimePoint now, Effects&) {
   const bool had_any = !subscriptions_.empty();
   if (message.wanted ? !subscriptions_.insert(message.prefix).second
                      : subscriptions_.erase(message.prefix) == 0) {
@@ -342,18 +341,19 @@ void WatchActor::handle(WatchSubscription message, TimePoint, Effects&) {
   }
   for (auto& [shard, stream] : streams_) {
     if (!had_any) {
-      stream.follow(kPort, subscriptions_, {});
+      stream.follow(kPortWatch, subscriptions_, {});
     } else if (subscriptions_.empty()) {
-      stream.leave(kPort);
+      stream.leave(kPortWatch);
     } else if (message.wanted) {
-      stream.add_prefix(kPort, message.prefix);
+      stream.add_prefix(kPortWatch, message.prefix);
     } else {
-      stream.remove_prefix(kPort, message.prefix);
+      stream.remove_prefix(kPortWatch, message.prefix);
     }
   }
+  schedule_progress(now);
   if (had_any) return;
   port_removed_.clear();
-  begin_in_empty_shards(kPort);
+  begin_in_empty_shards(kPortWatch);
 }
 
 void WatchActor::handle(RegisterReach message, TimePoint, Effects&) { isolated_ = message.isolated; }
@@ -380,7 +380,7 @@ void WatchActor::handle(peer::ChangesReply message, TimePoint now, Effects& out)
   check_scanned(news, shard, out);
   // The resume token must show that nothing is missing of the source, which may be removed soon.
   for (const std::uint64_t number : news.passed_move) {
-    if (number != kPort) tell_progress(number, out);
+    if (number != kPortWatch) tell_progress(number, out);
   }
 }
 
@@ -389,7 +389,7 @@ bool WatchActor::may_go_on(std::uint64_t number, const SlotsCame& came) const {
   if (came.epoch.value > topology_->version) return false;  // this node does not know of it yet
   const auto stream = streams_.find(came.from);
   if (stream != streams_.end()) return stream->second.position(number) >= came.last;
-  const auto& removed = number == kPort ? port_removed_ : watches_.at(number).removed;
+  const auto& removed = number == kPortWatch ? port_removed_ : watches_.at(number).removed;
   const auto there = removed.find(came.from);
   // M16: the shard was added and removed while this watch, or this node, was away.
   if (there == removed.end()) return !rules_.unseen_is_gap;
@@ -404,7 +404,7 @@ void WatchActor::tend_held(Effects& out) {
       const bool is_lost = came.epoch.value <= topology_->version && !streams_.contains(came.from);
       if (!may_go_on(number, came)) {
         if (!is_lost) continue;
-        (number == kPort ? port_removed_ : watches_.at(number).removed)[came.from] = came.last;
+        (number == kPortWatch ? port_removed_ : watches_.at(number).removed)[came.from] = came.last;
         ShardStream::Told told{number, {}};
         tell({{}, {}, WatchNews::Kind::too_old, {}, {}}, id, told, out);
         // Where those slots were before that, nobody can say any more: what is older than this gap may still be
@@ -422,7 +422,7 @@ void WatchActor::tend_held(Effects& out) {
 }
 
 void WatchActor::tell(const ShardStream::News& news, ShardId shard, ShardStream::Told& told, Effects& out) {
-  if (told.watch == kPort) {
+  if (told.watch == kPortWatch) {
     // Without events, it stands for a gap.
     if (!told.events.empty() || news.kind != WatchNews::Kind::events)
       out.send({self_.node, Role::client, {}}, WatchBroadcast{shard, std::move(told.events), news.owner});
@@ -466,7 +466,7 @@ void WatchActor::on_turn_end(TimePoint now, Effects& out) {
 }
 
 void WatchActor::schedule_progress(TimePoint now) {
-  if (watches_.empty()) {
+  if (watches_.empty() && subscriptions_.empty()) {
     progress_at_ = kNever;
     stalled_.clear();
   } else if (progress_at_ == kNever) {
@@ -498,6 +498,7 @@ void WatchActor::name_unreachable(WatchNews& progress) const {
 
 void WatchActor::tell_progress(Effects& out) {
   for (const auto& [number, watch] : watches_) tell_progress(number, out);
+  if (!subscriptions_.empty()) tell_progress(kPortWatch, out);
 }
 
 void WatchActor::tell_progress(std::uint64_t number, Effects& out) {
@@ -506,7 +507,7 @@ void WatchActor::tell_progress(std::uint64_t number, Effects& out) {
   news.kind = WatchNews::Kind::progress;
   name_unreachable(news);
   // Where it has not begun it has no position to go on from.
-  if (watches_.at(number).opened) news.positions = positions(number);
+  if (number != kPortWatch && watches_.at(number).opened) news.positions = positions(number);
   send(std::move(news), out);
 }
 

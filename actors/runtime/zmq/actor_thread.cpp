@@ -7,6 +7,7 @@
 
 #include "actors/reply.hpp"
 #include "actors/runtime/zmq/time_slice.hpp"
+#include "messages/watch_progress.hpp"
 
 namespace dkv::runtime {
 
@@ -391,7 +392,8 @@ void ActorThread::refuse(const Address& member, Message&& request, Error error) 
 /// What the watcher says leaves its thread right here, and never takes the main thread's time.
 bool ActorThread::tell_watchers(const Message& message) {
   if (const auto* news = std::get_if<WatchNews>(&message)) {
-    if (shared_.options.on_news) shared_.options.on_news(*news);
+    if (news->watch != kPortWatch && shared_.options.on_news) shared_.options.on_news(*news);
+    if (news->watch == kPortWatch && watch_port_ != nullptr) watch_port_->publish_heartbeat(news->shard_name);
     return true;
   }
   const auto* broadcast = std::get_if<WatchBroadcast>(&message);

@@ -1,10 +1,13 @@
 // Limits the memory that subscriptions to the `watch` port take. libzmq stores a subscription before the node
-// sees it, so the only way to refuse one is to close its connection.
+// sees it, so the only way to refuse or revoke one is to close its connection.
 #pragma once
 
 #include <cstddef>
+#include <functional>
+#include <string>
 #include <string_view>
 
+#include "actors/flow/revocable_budget.hpp"
 #include "actors/runtime/zmq/shared.hpp"
 
 namespace dkv::runtime {
@@ -14,20 +17,27 @@ class SubscriptionBudget {
   explicit SubscriptionBudget(const Shared& shared)
       : shared_(shared), shards_(shared.options.topology->shards.size()) {}
 
-  /// False if the subscription does not fit. The caller must then disconnect its sender, at `address`.
-  bool add(std::string_view topic, std::string_view address) {
-    if (cost_of(topic) <= held_.budget()->available()) {
-      held_.add(cost_of(topic));
-      return true;
-    }
-    held_.budget()->note_refusal();
-    refused_.say(shared_, "disconnected a subscriber at " + std::string(address) +
-                              ": the watch port has too many subscriptions. Use fewer or shorter prefixes, "
-                              "or raise --memory");
-    return false;
+  /// `name` is a user's, or an address on an open port.
+  SenderId sender_named(std::string_view name) const {
+    const SenderId sender = std::hash<std::string_view>()(name);
+    shared_.options.budgets.senders().remember(sender, name);
+    return sender;
   }
-  /// Requires that add() has accepted it.
-  void remove(std::string_view topic) { held_.remove(cost_of(topic)); }
+
+  /// If the subscription does not fit, this calls `disconnect` and returns null. It also calls it later, if
+  /// the subscription must give way to another sender's.
+  RevocableBudget::ClaimPtr add(std::string_view topic, SenderId sender, std::string_view address,
+                                std::function<void()> disconnect) {
+    const auto refuse = [this, at = std::string(address), close = std::move(disconnect)] {
+      refused_.say(shared_, "disconnected a subscriber at " + at +
+                                ": the watch port has too many subscriptions. Use fewer or shorter prefixes, "
+                                "or raise --memory");
+      close();
+    };
+    auto claim = claims_.claim(sender, cost_of(topic), refuse);
+    if (!claim) refuse();
+    return claim;
+  }
 
  private:
   /// libzmq's tries, two on a secured port, have a node of 32 bytes for each byte of a topic.
@@ -41,7 +51,7 @@ class SubscriptionBudget {
 
   const Shared& shared_;
   const std::size_t shards_;  // at the node's start
-  Reservation held_{shared_.options.budgets[MemoryUse::watch_subscriptions]};
+  RevocableBudget claims_{shared_.options.budgets[MemoryUse::watch_subscriptions]};
   Complaint refused_;
 };
 

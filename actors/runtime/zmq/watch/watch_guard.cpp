@@ -5,6 +5,7 @@
 
 #include "messages/authorizer.hpp"
 #include "messages/watch.hpp"
+#include "messages/watch_progress.hpp"
 #include "topology/access/access_control.hpp"
 
 namespace dkv::runtime {
@@ -48,20 +49,24 @@ void WatchGuard::subscribe(ConnectionId connection, const zmq::message_t& messag
     access_.log_refusal(port_.name(), address, caller.error().message);
     return disconnect(connection);
   }
+  const SenderId sender = budget_.sender_named(*caller ? (*caller)->name : address);
   Subscriber& subscriber =
-      subscribers_.try_emplace(connection, Subscriber{std::string(public_key), std::string(address)})
+      subscribers_.try_emplace(connection, Subscriber{std::string(public_key), std::string(address), sender})
           .first->second;
   if (subscriber.topics.contains(topic)) return;
   // libzmq also keeps a subscription that has no effect.
-  if (!budget_.add(topic, address)) return disconnect(connection);
-  bool& is_in_effect = subscriber.topics[std::string(topic)];
-  const auto prefix = watched_prefix(topic);
-  if (!prefix) return;
-  if (const auto allowed = authorize_watch(*caller, *prefix); !allowed)
-    return access_.log_refusal(port_.name(), address, allowed.error().message);
-  is_in_effect = true;
+  auto claim = budget_.add(topic, sender, address, [this, connection] { disconnect(connection); });
+  if (!claim) return;
+  Topic& added = subscriber.topics.emplace(topic, Topic{std::move(claim)}).first->second;
+  if (topic != kWatchHeartbeatTopic) {
+    const auto prefix = watched_prefix(topic);
+    if (!prefix) return;
+    if (const auto allowed = authorize_watch(*caller, *prefix); !allowed)
+      return access_.log_refusal(port_.name(), address, allowed.error().message);
+  }
+  added.is_in_effect = true;
   socket_.set(zmq::sockopt::subscribe, topic);
-  on_change(*prefix, true);
+  on_change(topic, true, sender);
 }
 
 void WatchGuard::cancel(ConnectionId connection, std::string_view topic, const OnChange& on_change) {
@@ -70,11 +75,10 @@ void WatchGuard::cancel(ConnectionId connection, std::string_view topic, const O
   auto& topics = subscriber->second.topics;
   const auto found = topics.find(topic);
   if (found == topics.end()) return;
-  if (found->second) {
+  if (found->second.is_in_effect) {
     socket_.set(zmq::sockopt::unsubscribe, topic);
-    on_change(*watched_prefix(topic), false);
+    on_change(topic, false, subscriber->second.sender);
   }
-  budget_.remove(topic);
   topics.erase(found);
   if (topics.empty()) subscribers_.erase(subscriber);
 }
@@ -85,9 +89,8 @@ void WatchGuard::end_burst(bool is_drained, const OnChange& on_change) {
   port_.catch_up();
   std::erase_if(subscribers_, [&](const auto& one) {
     if (port_.is_open(one.first)) return false;
-    for (const auto& [topic, is_in_effect] : one.second.topics) {
-      budget_.remove(topic);
-      if (is_in_effect) on_change(*watched_prefix(topic), false);
+    for (const auto& [topic, state] : one.second.topics) {
+      if (state.is_in_effect) on_change(topic, false, one.second.sender);
     }
     return true;
   });
@@ -110,7 +113,7 @@ bool WatchGuard::has_same_rights(const Subscriber& subscriber) const {
   }
   return std::all_of(subscriber.topics.begin(), subscriber.topics.end(), [&](const auto& topic) {
     const auto prefix = watched_prefix(topic.first);
-    return !prefix || authorize_watch(*caller, *prefix).has_value() == topic.second;
+    return !prefix || authorize_watch(*caller, *prefix).has_value() == topic.second.is_in_effect;
   });
 }
 

@@ -32,7 +32,7 @@ std::optional<std::string_view> watched_prefix(std::string_view topic);
 class WatchGuard {
  public:
   /// Called once when a connection's subscription takes effect, and once when it ends.
-  using OnChange = std::function<void(std::string_view prefix, bool wanted)>;
+  using OnChange = std::function<void(std::string_view topic, bool wanted, SenderId sender)>;
 
   /// Puts the XPUB `socket` into manual mode. The arguments must outlive this object.
   WatchGuard(zmq::socket_t& socket, PortGuard& port, AccessControl& access, SubscriptionBudget& budget);
@@ -47,10 +47,15 @@ class WatchGuard {
   bool has_subscribers() const { return !subscribers_.empty(); }
 
  private:
+  struct Topic {
+    RevocableBudget::ClaimPtr claim;
+    bool is_in_effect = false;
+  };
   struct Subscriber {
     std::string public_key;
     std::string address;
-    std::map<std::string, bool, std::less<>> topics{};  // true: in effect
+    SenderId sender;
+    std::map<std::string, Topic, std::less<>> topics{};
   };
 
   void subscribe(ConnectionId connection, const zmq::message_t& message, std::string_view topic,

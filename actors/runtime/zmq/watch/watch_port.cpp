@@ -7,6 +7,7 @@
 #include "actors/runtime/zmq/socket/authenticator.hpp"
 #include "actors/runtime/zmq/socket/sockets.hpp"
 #include "messages/limits.hpp"
+#include "messages/watch_progress.hpp"
 #include "topology/endpoint.hpp"
 
 namespace dkv::runtime {
@@ -34,10 +35,19 @@ constexpr SocketOptions kWatchSocket{
     .io_thread = IoThread::watchers,
 };
 
-/// The sender's descriptor may have been reused since. If that was for another subscriber, it reconnects.
-void disconnect_sender(const zmq::message_t& message, std::uint16_t own_port) {
+/// The peer's address and port, as bytes. Empty if it has gone.
+std::string socket_peer_of(int descriptor) {
+  sockaddr_in6 peer{};
+  socklen_t size = sizeof peer;
+  if (::getpeername(descriptor, reinterpret_cast<sockaddr*>(&peer), &size) != 0) return {};
+  return {reinterpret_cast<const char*>(&peer), std::min<std::size_t>(size, sizeof peer)};
+}
+
+/// The descriptor may have been reused before `peer` was read. If that was for another subscriber, it
+/// reconnects.
+void disconnect_sender(int descriptor, const std::string& peer, std::uint16_t own_port) {
   static_assert(offsetof(sockaddr_in, sin_port) == offsetof(sockaddr_in6, sin6_port));
-  const auto descriptor = static_cast<int>(connection_of(message).descriptor);
+  if (socket_peer_of(descriptor) != peer) return;
   sockaddr_in6 local{};
   socklen_t size = sizeof local;
   if (::getsockname(descriptor, reinterpret_cast<sockaddr*>(&local), &size) == 0 &&
@@ -61,9 +71,12 @@ Result<void> WatchPort::bind() { return bind_socket(socket_, shared_.self().watc
 void WatchPort::drain(std::vector<Envelope>& arrived) {
   const Address watcher{shared_.options.self, Role::watcher, {}};
   const Address door{shared_.options.self, Role::client, {}};
-  const WatchGuard::OnChange on_change = [&](std::string_view changed, bool wanted) {
-    const std::string prefix(changed);
-    if (wanted ? subscribe(prefix) : unsubscribe(prefix))
+  const WatchGuard::OnChange on_change = [&](std::string_view topic, bool wanted, SenderId sender) {
+    if (topic == kWatchHeartbeatTopic) heartbeat_subscriptions_ += wanted ? 1 : -1;
+    const auto changed = watched_prefix(topic);
+    if (!changed) return;
+    const std::string prefix(*changed);
+    if (wanted ? subscribe(prefix, sender) : unsubscribe(prefix))
       arrived.push_back({door, watcher, WatchSubscription{prefix, wanted}});
   };
   zmq::message_t part;
@@ -79,22 +92,25 @@ void WatchPort::take_unguarded(const zmq::message_t& message, const WatchGuard::
   const std::string_view text = message.to_string_view();
   if (!is_subscription_change(text)) return;
   const std::string topic(text.substr(1));
-  const bool wanted = text[0] == 1;
-  if (wanted == unguarded_topics_.contains(topic)) return;
-  if (!wanted) {
-    budget_.remove(topic);
-    unguarded_topics_.erase(topic);
-  } else if (budget_.add(topic, peer_address_of(message))) {
-    unguarded_topics_.insert(topic);
-  } else {
-    return disconnect_sender(message, parse_endpoint(shared_.self().watch)->port);
+  if (text[0] == 0) {
+    if (unguarded_topics_.erase(topic) != 0) on_change(topic, false, 0);
+    return;
   }
-  if (const auto prefix = watched_prefix(topic)) on_change(*prefix, wanted);
+  const auto known = unguarded_topics_.find(topic);
+  if (known != unguarded_topics_.end() && !known->second->is_revoked()) return;
+  const std::string_view address = peer_address_of(message);
+  const SenderId sender = budget_.sender_named(address);
+  const auto descriptor = static_cast<int>(connection_of(message).descriptor);
+  auto claim = budget_.add(topic, sender, address, [this, descriptor, peer = socket_peer_of(descriptor)] {
+    disconnect_sender(descriptor, peer, parse_endpoint(shared_.self().watch)->port);
+  });
+  if (claim && unguarded_topics_.insert_or_assign(topic, std::move(claim)).second)
+    on_change(topic, true, sender);
 }
 
 /// Whether it is a new one.
-bool WatchPort::subscribe(const std::string& prefix) {
-  if (++subscriptions_[prefix].topics > 1) return false;
+bool WatchPort::subscribe(const std::string& prefix, SenderId sender) {
+  if (++subscriptions_.try_emplace(prefix, Subscription{sender}).first->second.topics > 1) return false;
   ++lengths_[prefix.size()];
   return true;
 }
@@ -118,23 +134,31 @@ void WatchPort::publish(const WatchBroadcast& broadcast) {
     }
   }
   for (const WatchedEvent& event : broadcast.events) {
-    count(event.key);
+    const SenderId sender = count(event.key);
     if (counts_.empty()) continue;  // its last subscriber has just gone
-    send(watch_topic(event.key), encode_watch_event(broadcast.shard, event, counts_));
+    send(watch_topic(event.key), encode_watch_event(broadcast.shard, event, counts_), sender);
   }
   if (tidy_at_ == kNever) tidy_at_ = boot_now() + kCountsInterval;
 }
 
-/// One event more, of all that it matches.
-void WatchPort::count(std::string_view key) {
+void WatchPort::publish_heartbeat(std::string_view unreachable) {
+  if (heartbeat_subscriptions_ == 0) return;
+  send(std::string(kWatchHeartbeatTopic).append(unreachable), encode_watch_counts({}));
+}
+
+/// One event more, of all that it matches. Returns the sender of the longest of them.
+SenderId WatchPort::count(std::string_view key) {
+  SenderId sender = 0;
   counts_.clear();
   for (const auto& [length, number] : lengths_) {
-    if (length > key.size()) return;
+    if (length > key.size()) break;
     const auto found = subscriptions_.find(key.substr(0, length));
     if (found == subscriptions_.end()) continue;
     found->second.is_new = true;
     counts_.emplace_back(length, ++found->second.events);
+    sender = found->second.sender;
   }
+  return sender;
 }
 
 void WatchPort::tidy(TimePoint now) {
@@ -150,15 +174,27 @@ void WatchPort::tidy(TimePoint now) {
   }
 }
 
-void WatchPort::send(std::string_view topic, std::string body) {
+/// libzmq cannot take back what it has queued. So the bytes of the largest holder count only against itself,
+/// and the port may hold twice its limit.
+bool WatchPort::has_room(std::size_t bytes, SenderId sender) const {
+  if (fits_queue(*unread_, bytes)) return true;
+  const Budget::Holder largest = unread_->largest_holder();
+  const std::uint64_t limit = unread_->limit();
+  return sender != largest.sender && unread_->used() + std::min(bytes, limit / 2) <= limit + largest.amount;
+}
+
+void WatchPort::send(std::string_view topic, std::string body, SenderId sender) {
   const bool is_large = body.size() >= kLargeEventBytes;
-  if (is_large && !fits_queue(*unread_, body.size())) {
+  if (is_large && !has_room(body.size(), sender)) {
+    unread_->note_refusal();
     ++shared_.counters.frames_unsent;
     return;
   }
+  Reservation held = is_large ? Reservation(unread_, sender, body.size()) : Reservation();
   // XPUB never reports a full queue: it drops for that subscriber.
   if (send_part(socket_, copied_message(topic), true) == SendResult::queued)
-    send_part(socket_, is_large ? counted_message(std::move(body), unread_) : copied_message(body));
+    send_part(socket_,
+              is_large ? counted_message(std::move(body), std::move(held), {}) : copied_message(body));
   awaited_.touched();
 }
 
