@@ -1,9 +1,13 @@
-"""A user who sends bursts of requests, and often leaves before the answers. In an open cluster it has its own address."""
+"""A user who sends bursts of requests, and often leaves before the answers. It also keeps waits, and watches that it
+does not read. In an open cluster it has its own address."""
 
+import collections
 import contextlib
+import http.client
 import json
 import pathlib
 import random
+import socket
 import threading
 import time
 
@@ -17,6 +21,9 @@ from workload import FIXED
 
 ADDRESS = f"{NETWORK}229"
 CONNECTIONS, PIPELINED, MESSAGES = 8, 40, 100
+IDLE_CONNECTIONS = 12
+IDLE_TARGETS = ("/v1/watch?prefix=flood/", "/v1/watch?prefix=fixed/&initial=true", "/v1/kv/flood/never?wait=10m",
+                "/v1/kv?prefix=flood/never&wait=10m")
 PAUSE_S = 0.7
 BYSTANDER_WRITES = 20
 
@@ -28,7 +35,22 @@ class Flooder:
         system(f"ip address add {ADDRESS}/24 dev switch")
         self._hosts, self._choice, self._journal, self._credentials = hosts, choice, journal, credentials
         self._context, self._stop = zmq.Context(), threading.Event()
-        self._thread = journal.repeat(lambda: choice.choice([self._flood_http, self._flood_zeromq])(), PAUSE_S, self._stop)
+        self._idle: collections.deque[http.client.HTTPConnection] = collections.deque()
+        self._thread = journal.repeat(self._step, PAUSE_S, self._stop)
+
+    def _step(self) -> None:
+        self._choice.choice([self._flood_http, self._flood_zeromq])()
+        self._add_idle_connection()
+
+    def _add_idle_connection(self) -> None:
+        if len(self._idle) == IDLE_CONNECTIONS:
+            self._idle.popleft().close()
+        connection = connect(f"{self._choice.choice(self._hosts())}:8080", TIMEOUT_S, self._credentials)
+        connection.source_address = (ADDRESS, 0)
+        self._idle.append(connection)
+        with contextlib.suppress(*NO_ANSWER):
+            connection.request("GET", self._choice.choice(IDLE_TARGETS), headers={"If-None-Match": '"0-0"'})
+            connection.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 4096)
 
     def _requests(self) -> bytes:
         token = self._credentials and json.loads(self._credentials.read_text(encoding="utf-8"))["token"]
@@ -69,3 +91,5 @@ class Flooder:
                 self._journal.violation("bystander", f"a write beside the flood was refused: {reply.body.decode()}")
         self._stop.set()
         self._thread.join()
+        for connection in self._idle:
+            connection.close()
