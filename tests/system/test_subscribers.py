@@ -7,6 +7,7 @@ import struct
 from collections.abc import Iterator
 
 import distrikv
+import msgpack
 import zmq
 from distrikv import protocol
 from nodes import PATIENCE_S, Cluster, eventually, log_in
@@ -84,6 +85,15 @@ class Subscribers(SystemTest):
             client.put("city", "Delhi")
             self.assertEqual(client.get("city"), b"Delhi")
         self.assertEqual(cluster.running(), ["a"])
+
+    def test_heartbeats_name_a_shard_that_the_node_cannot_reach(self) -> None:
+        for secure in False, True:
+            cluster = self.cluster({"far": ["b"]}, keepers=["a"], secure=secure)
+            with self.subTest(secure=secure), self.subscriber(cluster, b"kcity", b"h") as subscriber:
+                subscriber.rcvtimeo = int(PATIENCE_S * 1000)
+                eventually(lambda: subscriber.recv_multipart() == [b"h", msgpack.packb([1, 0, []])], "all is reachable")
+                cluster.kill("b")
+                eventually(lambda: subscriber.recv_multipart()[0] == b"hfar", "a heartbeat names the shard")
 
     def test_only_the_subscriber_that_exceeds_the_limit_is_disconnected(self) -> None:
         for secure, prefix in ((False, b"k"), (True, b"no watch")):
