@@ -90,8 +90,10 @@ std::optional<Error> CopyRoom::replica_refusal(std::size_t bytes) const {
 }
 
 std::optional<Error> CopyRoom::memory_refusal(std::size_t bytes) const {
-  if (bytes > options_.share->unwritten.bytes() && options_.share->overdraft->available() == 0)
+  if (bytes > options_.share->unwritten.bytes() && options_.share->overdraft->available() == 0) {
+    options_.share->overdraft->note_refusal();
     return Error{Errc::overloaded, "too many large values are waiting for a checkpoint; retry shortly"};
+  }
   if (!options_.is_volatile) return std::nullopt;
   const std::uint64_t room = store_.room();
   const bool fits_here =

@@ -114,15 +114,17 @@ void add_requests(const ThreadMeasures& measures, Page& page) {
                [&](const std::string& labels, const RequestMeasures& one) { page.sample(labels, one.took); });
 }
 
-/// The name may be that of any folder in the data folder. One malformed label would fail the whole scrape.
-std::string shard_label(const std::string& shard) {
-  std::string label = "shard=\"";
-  for (const char c : escape_controls(shard)) {
+/// `value` may be any text, such as a folder's name. One malformed label would fail the whole scrape.
+std::string escaped_label(const std::string& name, const std::string& value) {
+  std::string label = name + "=\"";
+  for (const char c : escape_controls(value)) {
     if (c == '\\' || c == '"') label += '\\';
     label += c;
   }
   return label + '"';
 }
+
+std::string shard_label(const std::string& shard) { return escaped_label("shard", shard); }
 
 void add_measures(const Measures& measures, Page& page) {
   const auto shards = measures.shards();
@@ -372,6 +374,26 @@ void add_memory(const Measures& measures, const NodeLevels& levels, Page& page) 
   page.sample("", levels.memory_used_bytes);
 }
 
+void add_budgets(const std::vector<BudgetLevel>& budgets, Page& page) {
+  const auto label = [](const BudgetLevel& one) { return escaped_label("budget", std::string(one.name)); };
+  const auto family = [&](const char* name, const char* type, const char* help, auto member) {
+    page.family(name, type, help);
+    for (const BudgetLevel& one : budgets) page.sample(label(one), one.*member);
+  };
+  family("distrikv_budget_limit", "gauge", "A share of --memory in bytes, or a limit on a count.",
+         &BudgetLevel::limit);
+  family("distrikv_budget_used", "gauge", "The part of a budget that is in use.", &BudgetLevel::used);
+  family("distrikv_budget_waiting_requests", "gauge", "Requests that wait for a budget.",
+         &BudgetLevel::waiting);
+  family("distrikv_budget_refusals_total", "counter",
+         "Attempts that were refused or ended for a full budget.", &BudgetLevel::refusals);
+  page.family("distrikv_budget_largest_holding", "gauge",
+              "What the largest holder has of a budget that is short.");
+  for (const BudgetLevel& one : budgets) {
+    if (!one.holder.empty()) page.sample(label(one) + ',' + escaped_label("holder", one.holder), one.held);
+  }
+}
+
 void add_turns(const ThreadMeasures& measures, Page& page) {
   page.family("distrikv_longest_turn_cpu_seconds", "gauge",
               "The most CPU time that a request thread has used between two polls of its sockets.");
@@ -444,6 +466,7 @@ std::string metrics_page(const NodeStatus& status, const Measures& measures, con
   Page page;
   add_node(status, levels, page);
   add_memory(measures, levels, page);
+  add_budgets(levels.budgets, page);
   const auto total = measures.total();
   add_turns(*total, page);
   add_threads(thread_statuses(measures, status), page);

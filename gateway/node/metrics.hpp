@@ -7,6 +7,7 @@
 
 #include "actors/runtime/measures.hpp"
 #include "gateway/node/folder/data_folder.hpp"
+#include "gateway/node/memory/budget_monitor.hpp"
 #include "messages/status.hpp"
 #include "messages/top.hpp"
 #include "messages/user.hpp"
@@ -35,6 +36,7 @@ struct NodeLevels {
   std::uint64_t access_refusals = 0;
   std::uint64_t slow_requests = 0;
   std::uint64_t large_requests = 0;
+  std::vector<BudgetLevel> budgets{};
 };
 
 /// Reads no file, and so does not wait for a local disk.

@@ -32,6 +32,7 @@
 #include "gateway/node/folder/unreadable_files.hpp"
 #include "gateway/node/former_copies.hpp"
 #include "gateway/node/layout.hpp"
+#include "gateway/node/memory/budget_monitor.hpp"
 #include "gateway/node/memory/memory_budget.hpp"
 #include "gateway/node/metrics.hpp"
 #include "gateway/node/repair/disk_recovery.hpp"
@@ -239,6 +240,7 @@ class RunningNode final : public Node {
     data_.tend_ballast();
     clocks_.keep();
     memory_.tend();
+    budget_monitor_.sample(runtime::boot_now());
     if (const TimePoint now = runtime::boot_now(); advisor_.is_due(now))
       advisor_.add(sample_threads(*options_.measures, cores_, now));
     for (const ShardId id : recovery_.tend(runtime::boot_now())) layout_.suspend(id);
@@ -514,6 +516,7 @@ class RunningNode final : public Node {
     auto status = this->status(true);
     if (status) amend(*status);
     NodeLevels levels = levels_of(data_);
+    levels.budgets = budget_monitor_.levels();
     levels.start_time = began_;
     levels.slow_requests = slow_log_->slow_count();
     levels.large_requests = slow_log_->large_count();
@@ -566,7 +569,11 @@ class RunningNode final : public Node {
     options.open_clock = [this](const ShardInfo& shard) { return clocks_.open(clock_file(shard)); };
     options.place_copy = [this](const ShardInfo& shard) { return placement_.place(shard); };
     options.disk_health = [this] { return disk_health(); };
-    options.problems = [this] { return set_aside_.problems(); };
+    options.problems = [this] {
+      std::vector<std::string> problems = set_aside_.problems();
+      for (std::string& problem : budget_monitor_.problems()) problems.push_back(std::move(problem));
+      return problems;
+    };
     options.crash_loop = data_.crashes() >= kCrashLoop;
     if (options.crash_loop) {
       setup_.log(LogLevel::warning, std::to_string(data_.crashes()) +
@@ -603,6 +610,7 @@ class RunningNode final : public Node {
   NodeSetup setup_;
   NodeOptions options_ = setup_.options.limits;  // with what the node sets itself
   MemoryBudget memory_{setup_.options.memory, options_};
+  BudgetMonitor budget_monitor_{memory_.budgets()};
   NodeInfo self_;
   CopyPlacement placement_{options_.threads, *setup_.first.topology, self_.id};
   DataFolder data_;

@@ -52,8 +52,7 @@ void MemoryBudget::remove_copy(ShardId shard) {
 void MemoryBudget::divide() {
   shares_ = copy_shares(memory_, configured_, copies_.size(), !volatile_copies_.empty());
   MemoryShare& share = *limits_.copy.share;
-  share.memtable.set(shares_.memtable);
-  share.unwritten.set(shares_.unwritten);
+  size_memtables();
   share.uncommitted.set(shares_.uncommitted);
   share.waiting.set(shares_.waiting);
   share.volatile_data->set_limit(volatile_data_limit(memory_, shares_, copies_.size()));
@@ -61,6 +60,13 @@ void MemoryBudget::divide() {
   // A huge page is resident as a whole, however little of it a small memtable uses.
   constexpr std::size_t kLeastForHugePages = 8 * SpareMemory::kBlockBytes;
   if (shares_.memtable < kLeastForHugePages) ::prctl(PR_SET_THP_DISABLE, 1UL, 0UL, 0UL, 0UL);
+}
+
+void MemoryBudget::size_memtables() {
+  const CopyShares left =
+      copy_shares(memory_, configured_, copies_.size(), !volatile_copies_.empty(), budgets_.borrowed());
+  limits_.copy.share->memtable.set(left.memtable);
+  limits_.copy.share->unwritten.set(left.unwritten);
 }
 
 std::string MemoryBudget::description() const {
@@ -76,6 +82,7 @@ std::string MemoryBudget::description() const {
 }
 
 void MemoryBudget::tend() {
+  size_memtables();
   const std::uint64_t releases = limits_.copy.share->releases;
   const bool has_released = std::exchange(releases_, releases) != releases;
   // Another thread frees what a copy releases, and may not have finished yet.

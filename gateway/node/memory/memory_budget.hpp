@@ -36,11 +36,13 @@ class MemoryBudget {
   /// For the log.
   std::string description() const;
 
-  /// Call about once a second. Trims the heap after a copy has released memory, and when little is left.
+  /// Call about once a second. Shrinks the memtables by what others have borrowed. Trims the heap after a
+  /// copy has released memory, and when little is left.
   void tend();
 
  private:
   void divide();
+  void size_memtables();
 
   MemoryOptions memory_;
   const NodeBudgets budgets_;

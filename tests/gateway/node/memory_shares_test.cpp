@@ -5,6 +5,7 @@
 
 #include "actors/flow/memory_plan.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
+#include "gateway/node/memory/memory_budget.hpp"
 
 namespace dkv {
 namespace {
@@ -67,6 +68,20 @@ TEST(MemoryShares, LimitVolatileDataByAnExplicitBudgetOrElseByTheMachine) {
   EXPECT_GT(by_default, machine / 2);
   EXPECT_LT(by_default, machine / 4 * 3);
   EXPECT_LT(limit_of({.budget = 4 * machine, .is_explicit = true, .machine = machine}), machine / 4 * 3);
+}
+
+TEST(MemoryShares, OfMemtablesShrinkWhileOthersBorrow) {
+  NodeOptions limits;
+  MemoryBudget memory({.budget = budget_mib(256)}, limits);
+  const auto memtables = [&] {
+    memory.tend();
+    return 3 * limits.copy.share->memtable.bytes() + limits.copy.share->unwritten.bytes();
+  };
+  const std::size_t before = memtables();
+  Reservation waits(memory.budgets()[MemoryUse::cluster_waits], 0, budget_mib(30));
+  EXPECT_EQ(memtables(), before - waits.amount());
+  waits.release();
+  EXPECT_EQ(memtables(), before);
 }
 
 TEST(MemoryShares, RefuseMoreCopiesThanFit) {

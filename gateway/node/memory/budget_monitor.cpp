@@ -1,0 +1,84 @@
+#include "gateway/node/memory/budget_monitor.hpp"
+
+#include <algorithm>
+#include <utility>
+
+#include "messages/size_text.hpp"
+
+namespace dkv {
+
+BudgetMonitor::BudgetMonitor(NodeBudgets budgets) : budgets_(std::move(budgets)) {
+  for (const PlanRow& row : memory_plan()) {
+    if (row.kind != PlanRow::Kind::estimated) watched_.push_back({row.name, row.contents, budgets_[row.use]});
+  }
+}
+
+void BudgetMonitor::add(std::string_view name, std::string_view unit, BudgetPtr budget) {
+  const std::lock_guard lock(mutex_);
+  watched_.push_back({name, unit, std::move(budget), false});
+}
+
+void BudgetMonitor::sample(TimePoint now) {
+  const std::lock_guard lock(mutex_);
+  for (Watched& watched : watched_) {
+    const Budget& budget = *watched.budget;
+    const std::uint64_t refusals = budget.refusals();
+    const bool has_refused = std::exchange(watched.refusals, refusals) != refusals;
+    if (has_refused) watched.refuses_until = now + kRefusalMemory;
+    const bool would_refuse = now < watched.refuses_until && budget.available() <= budget.limit() / 4;
+    const bool is_short = budget.waiting() != 0 || has_refused || would_refuse;
+    watched.short_since = is_short ? std::min(watched.short_since, now) : kNever;
+    watched.is_lasting = is_short && now - watched.short_since >= kLastingShortage;
+  }
+}
+
+BudgetLevel BudgetMonitor::level_of(const Watched& watched) const {
+  const Budget& budget = *watched.budget;
+  BudgetLevel level{watched.name, budget.limit(), budget.used(), budget.waiting(), budget.refusals()};
+  if (!watched.is_lasting) return level;
+  const Budget::Holder largest = budget.largest_holder();
+  if (largest.sender != 0) level.holder = budgets_.senders().name_of(largest.sender);
+  level.held = largest.amount;
+  return level;
+}
+
+std::vector<BudgetLevel> BudgetMonitor::levels() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<BudgetLevel> all;
+  all.reserve(watched_.size());
+  for (const Watched& watched : watched_) all.push_back(level_of(watched));
+  return all;
+}
+
+std::string BudgetMonitor::problem_of(const Watched& watched) const {
+  const BudgetLevel level = level_of(watched);
+  const auto amount = [&](std::uint64_t value) {
+    return watched.is_memory ? format_size(value) : std::to_string(value);
+  };
+  const std::string contents(watched.contents);
+  const std::string use = amount(level.used) + " of " + amount(level.limit);
+  std::string text = level.waiting == 0   ? "requests are being refused"
+                     : level.waiting == 1 ? "1 request is waiting"
+                                          : std::to_string(level.waiting) + " requests are waiting";
+  if (watched.is_memory) {
+    text += level.waiting == 0 ? " for lack of memory: " : " for memory: ";
+    text += contents + " take " + use;
+  } else {
+    text.append(": it has ").append(use).append(" ").append(contents);
+  }
+  if (!level.holder.empty())
+    text += ". The largest holder is " + level.holder + ", with " + amount(level.held);
+  return text + (watched.is_memory ? ". Reduce that load, or raise --memory."
+                                   : ". Reduce that load, or use more nodes.");
+}
+
+std::vector<std::string> BudgetMonitor::problems() const {
+  const std::lock_guard lock(mutex_);
+  std::vector<std::string> all;
+  for (const Watched& watched : watched_) {
+    if (watched.is_lasting) all.push_back(problem_of(watched));
+  }
+  return all;
+}
+
+}  // namespace dkv
