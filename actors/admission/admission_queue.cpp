@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "actors/flow/price.hpp"
+#include "messages/forwarding.hpp"
 
 namespace dkv {
 
@@ -101,6 +102,8 @@ void AdmissionQueue::add(ShardCall& call, std::uint64_t arrival, WaitFor wait, T
   set_bytes(bytes_ + bytes);
   ++counts_[static_cast<std::size_t>(wait.reason)];
   if (wait.reason != WaitReason::disk) call.disk = {};
+  // A quota concerns one team, and the connection of a node carries the requests of all.
+  if (wait.reason == WaitReason::quota && rpc::needs_no_order(call->request.request_id)) arrival = 0;
   Waiter waiter{std::move(call), policy.order == ConnectionOrder::leaves ? 0 : arrival, wait,
                 since,           policy.patience ? now + *policy.patience : wait.until, bytes};
   waiter.traced_until = now;

@@ -62,6 +62,7 @@ struct Batch {
   std::uint32_t moves = 0;
   /// Its replies are large, and a node discards those that exceed its buffer: one request at a time per node.
   bool is_paced = false;
+  bool was_cut = false;  // its operations for one shard did not fit into one request
   LoginGrace login_grace;
   std::vector<std::uint64_t> flights;  // that it was sent in; the answered ones too
   std::size_t replies = 0;             // to those flights

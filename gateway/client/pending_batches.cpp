@@ -125,7 +125,7 @@ Batch& PendingBatches::new_batch(std::size_t operations) {
   batch.order.clear();
   batch.order.reserve(operations);
   batch.setbacks = batch.moves = 0;
-  batch.is_paced = false;
+  batch.is_paced = batch.was_cut = false;
   batch.login_grace = {};
   batch.flights.clear();
   batch.replies = 0;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "messages/forwarding.hpp"
 #include "messages/limits.hpp"
 #include "messages/release.hpp"
 
@@ -146,6 +147,7 @@ void Sender::gather(Batch& batch, const Share& share) {
     const bool too_long = open.bytes + size + kRequestOverhead > kMaxRequestBytes;
     if (open.operations > 0 && (open.operations + count > kMaxOperations || too_long)) {
       if (part.count > 0) open.shares.push_back(part);
+      batch.was_cut = true;
       part.first += std::exchange(part.count, 0);
       send(open);
     }
@@ -179,10 +181,20 @@ void Sender::flush() {
   for (Gathering& open : gathering_) send(open);
 }
 
+/// Of a node's own client: see rpc::needs_no_order().
+std::uint64_t Sender::request_id_for(const Gathering& open) {
+  const bool is_whole = std::ranges::none_of(open.shares, [this](const Share& share) {
+    const Batch* batch = batches_.find(share.ticket);
+    return batch != nullptr && batch->was_cut;
+  });
+  const std::uint64_t id = cluster_.next_request_id();
+  return rpc::needs_no_order(id) == is_whole ? id : cluster_.next_request_id();
+}
+
 /// Sends an open frame and leaves it empty.
 void Sender::send(Gathering& open) {
   rpc::Request request;
-  request.request_id = cluster_.next_request_id();
+  request.request_id = options_.is_among_nodes ? request_id_for(open) : cluster_.next_request_id();
   request.read = open.read;
   request.ack = open.ack;
   request.atomic = open.atomic;

@@ -73,6 +73,7 @@ class Sender {
   void gather(Batch& batch, const Share& share);
   Gathering& gathering_for(const Target& target, bool writes, const Batch& batch);
   void send(Gathering& gathering);
+  std::uint64_t request_id_for(const Gathering& open);
   void send_release(const Target& target, const Release& release);
   std::shared_ptr<const Session> session_of(const Gathering& gathering);
 

@@ -12,7 +12,7 @@ namespace {
 
 /// Scans that run at once. Each client has a connection to every node.
 constexpr std::uint64_t kMaxClients = 16;
-constexpr std::uint64_t kMinClients = 2;
+constexpr std::uint64_t kMinClients = 3;
 /// A client may receive a largest value from each of several shards, before it knows that they are too many.
 constexpr std::uint64_t kBudgetPerClient = std::uint64_t{128} << 20;
 /// libzmq counts the replies that it queues, and each may hold a largest value.
@@ -65,6 +65,7 @@ Coordinator::Coordinator(ZmqWorld& world, const Options& options, const RequestL
 void Coordinator::learn(const Topology& topology, NodeId self) {
   reads_.learn(topology, self);
   writes_.learn(topology, self);
+  waits_.learn(topology, self);
 }
 
 rpc::Reply Coordinator::call(rpc::Request request, std::chrono::milliseconds timeout, Scope scope) {

@@ -16,6 +16,8 @@ namespace {
 
 /// The HTTP server's budget for bodies limits the requests that are larger.
 constexpr std::size_t kMaxCountedPayloadBytes = std::size_t{64} << 10;
+/// Smaller holders may overdraw the budget by this part.
+constexpr std::size_t kOverdraftDivisor = 8;
 constexpr std::chrono::milliseconds kRestartPause{10};
 /// A home gives up a transaction after 2 s. One that the deadline cuts off would have an unknown outcome.
 constexpr std::chrono::milliseconds kTimeForTransaction{2250};
@@ -27,6 +29,10 @@ constexpr std::size_t kMaxLocalPayloadBytes = std::size_t{1} << 20;
 constexpr std::size_t kWorkPerRequest = 16;
 /// The client's longest pause between retries.
 constexpr std::chrono::milliseconds kCallSweepInterval{100};
+
+bool may_meet_quota(const Operation& operation) {
+  return operation.code == OpCode::put || operation.code == OpCode::increment;
+}
 
 Error not_started() { return {Errc::overloaded, "the request waited too long for its turn; retry later"}; }
 
@@ -43,19 +49,17 @@ RequestLoop::RequestLoop(Options options)
 void RequestLoop::submit(std::vector<ClusterRequest> requests) {
   std::vector<Pending> others;
   for (ClusterRequest& request : requests) {
-    const std::vector<Operation>& operations = request.call->request.operations;
-    const Price price = price_of(operations);
-    const Price counted = price_of(operations.size(), std::min(price.payload, kMaxCountedPayloadBytes));
-    Reservation memory(options_.budget, request.call->origin.sender);
-    // It waits here, and runs on a shard.
-    if (is_stopped_ || !memory.try_grow_to(counted.waiting + counted.running)) {
-      options_.budget->note_refusal();
+    const Price price = price_of(request.call->request.operations);
+    Reservation memory = reserve(*request.call, price);
+    if (is_stopped_ || !memory) {
       return_call(std::move(request.call), {0, too_many_requests()});
       continue;
     }
     Pending pending{std::move(request), std::move(memory), price};
-    is_plain_and_local(pending.call->request, price.payload) ? send_to_router(std::move(pending))
-                                                             : others.push_back(std::move(pending));
+    // cancel() finds only what the client has.
+    !pending.is_for_waits&& is_plain_and_local(pending.call->request, price.payload)
+        ? send_to_router(std::move(pending))
+        : others.push_back(std::move(pending));
   }
   if (others.empty()) return;
   if (const std::lock_guard lock(mutex_); !is_stopped_) {
@@ -63,6 +67,22 @@ void RequestLoop::submit(std::vector<ClusterRequest> requests) {
     return;
   }
   for (Pending& pending : others) return_call(std::move(pending.call), {0, too_many_requests()});
+}
+
+/// Empty if the request is refused. A smaller holder may overdraw the budget, until the largest has given
+/// way.
+Reservation RequestLoop::reserve(const Call& call, const Price& price) const {
+  const Price counted =
+      price_of(call.request.operations.size(), std::min(price.payload, kMaxCountedPayloadBytes));
+  const std::size_t bytes = counted.waiting + counted.running;  // here, and on a shard
+  Reservation memory(options_.budget, call.origin.sender);
+  if (memory.try_grow_to(bytes)) return memory;
+  Budget& budget = *options_.budget;
+  budget.note_refusal();
+  if (budget.used() < budget.limit() + budget.limit() / kOverdraftDivisor &&
+      budget.who_gives_way(call.origin.sender, bytes) != 0)
+    memory.set(bytes);
+  return memory;
 }
 
 /// Requires mutex_, and that the loop is not stopped.
@@ -79,6 +99,7 @@ void RequestLoop::learn(const Topology& topology, NodeId self) {
   }
   std::ranges::sort(shards);
   forwards_limits_ = topology.resilience;
+  has_quotas_ = !topology.quotas.empty();
   bool is_all_local = true;
   for (std::size_t slot = 0; slot < kSlotCount; ++slot) {
     const bool is_local = std::ranges::binary_search(shards, topology.slots[slot]);
@@ -239,9 +260,50 @@ void RequestLoop::cancel_abandoned(client::Dispatcher& client) {
   }
 }
 
+/// Ends the largest holder's newest waits, which could last for an hour. Other requests end within seconds,
+/// and a write that is cut off would have an unknown outcome.
+void RequestLoop::repay_overdraft(client::Dispatcher& client) {
+  const Budget& budget = *options_.budget;
+  if (waits_.empty() || budget.used() <= budget.limit()) return;
+  const Budget::Holder largest = budget.largest_holder();
+  if (largest.amount == budget.used()) return;
+  std::vector<Pending*> held;
+  for (auto& [deadline, pending] : pending_) {
+    const bool waits = pending.call->request.wait || pending.is_for_waits;
+    if (waits && pending.memory && pending.memory.sender() == largest.sender) held.push_back(&pending);
+  }
+  std::ranges::sort(held, {}, [](const Pending* one) { return one->ticket.value; });
+  for (; !held.empty() && budget.used() > budget.limit(); held.pop_back()) {
+    held.back()->memory.release();
+    client.cancel(held.back()->ticket);
+  }
+}
+
+/// Single operations share messages, and a shard delays a whole message for a quota. So the writes that may
+/// meet a quota travel only with those of their own sender.
+void RequestLoop::start_all(client::Dispatcher& client) {
+  std::map<SenderId, std::vector<PendingMap::iterator>> apart;
+  for (const auto pending : std::exchange(unstarted_, {})) {
+    const Call& call = *pending->second.call;
+    if (has_quotas_ && std::ranges::any_of(call.request.operations, may_meet_quota)) {
+      apart[call.origin.sender].push_back(pending);
+    } else {
+      start(client, pending);
+    }
+  }
+  for (const auto& [sender, requests] : apart) {
+    client.flush();
+    for (const auto pending : requests) start(client, pending);
+  }
+  if (apart.empty()) return;
+  client.flush();
+  router_->flush();
+}
+
 void RequestLoop::turn(client::Dispatcher& client) {
   using Clock = std::chrono::steady_clock;
-  for (const auto pending : std::exchange(unstarted_, {})) start(client, pending);
+  start_all(client);
+  repay_overdraft(client);
   for (const std::uint64_t id : cancelled_waits_) {
     if (const auto wait = waits_.find(id); wait != waits_.end()) client.cancel(wait->second);
   }

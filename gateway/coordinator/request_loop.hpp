@@ -33,7 +33,8 @@ class RequestLoop {
   struct Options {
     ClientOptions client;
     RouterLink::Options router;
-    /// Estimated memory of unfinished requests. Beyond it, new ones are refused. A single one always fits.
+    /// Estimated memory of unfinished requests. Beyond it, the largest holder gives way, or new ones are
+    /// refused. A single one always fits.
     BudgetPtr budget = make_budget();
   };
 
@@ -67,6 +68,7 @@ class RequestLoop {
   };
   using PendingMap = std::multimap<std::chrono::steady_clock::time_point, Pending>;  // by deadline
 
+  Reservation reserve(const Call& call, const Price& price) const;
   bool is_plain_and_local(const rpc::Request& request, std::size_t payload) const;
   static std::size_t window_cost_of(const Pending& pending);
   void send_to_router(Pending pending);
@@ -79,6 +81,8 @@ class RequestLoop {
   void admit(Pending pending);
   void admit_queued();
   void cancel_abandoned(client::Dispatcher& client);
+  void repay_overdraft(client::Dispatcher& client);
+  void start_all(client::Dispatcher& client);
   void turn(client::Dispatcher& client);
   void start(client::Dispatcher& client, PendingMap::iterator pending);
   void finish(PendingMap::iterator pending, rpc::Reply reply);
@@ -93,6 +97,7 @@ class RequestLoop {
   std::atomic<bool> is_stopped_ = false;                       // changes under the mutex
   std::array<std::atomic<bool>, kSlotCount> is_local_slot_{};  // its primary is this node
   std::atomic<bool> is_all_local_ = false;
+  std::atomic<bool> has_quotas_ = false;
   std::atomic<bool> forwards_limits_{false};  // all nodes know Operation::max_value_bytes
 
   // Only the thread uses these.

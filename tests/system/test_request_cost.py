@@ -1,5 +1,6 @@
 """A request needs no value that it does not return, and no shard that has none of its keys."""
 
+import concurrent.futures
 import http.client
 import json
 import urllib.parse
@@ -41,7 +42,7 @@ class RequestCost(SystemTest):
         cluster.damage_value("a", b"the end of the value")
         cluster.start("a")
         eventually(lambda: cluster.http("b", "HEAD", "/v1/kv/large?forward=true").status == 200, "a serves")
-        for node, path in ("a", "kv/large"), ("a", "files/large"), ("b", "kv/large?forward=true"):
+        for node, path in ("a", "kv/large"), ("a", "files/large"), ("b", "kv/large?forward=true"), ("b", "kv/large?forward=true&wait=1m"):
             self.assertEqual(cluster.http(node, "HEAD", f"/v1/{path}").headers["Content-Length"], str(MIB + 20), path)
         self.assertEqual(cluster.http("b", "GET", "/v1/kv?sizes=true").json()["items"][0]["size"], MIB + 20)
         self.assertEqual(client.count(), 1)
@@ -85,3 +86,19 @@ class RequestCost(SystemTest):
             self.assertEqual(stale.count(prefix), 3)
             for events in watch, self.watch_prefix(cluster, "b", prefix, after=place):
                 self.assertEqual([next(events), next(events)], [("put", prefix + "1"), ("put", prefix + "2")])
+
+    def test_forwarded_writes_do_not_wait_for_the_quota_of_others(self) -> None:
+        """A new quota cannot be counted while a shard is down, so its second write waits for seconds."""
+        cluster = self.cluster({"s1": ["a"], "s2": ["b"], "s3": ["c"]}, ["a"])
+        tag = next(f"%7B{i}%7D" for i in range(99) if cluster.http("b", "GET", f"/v1/kv/%7B{i}%7D").status == 404)
+        cluster.kill("c")
+        self.succeeds(cluster.cli("--timeout=60", "quota", "set", "team/", "100KiB"))
+        eventually(lambda: all(cluster.metric(node, "distrikv_quota_limit_bytes") for node in "ab"), "the quota is known")
+
+        def put(key: str) -> int:
+            return cluster.http("a", "PUT", f"/v1/kv/{key}{tag}?forward=true", b"v" * 20_000).status
+        put("team/1")
+        with concurrent.futures.ThreadPoolExecutor(2) as pool:
+            waiting = [pool.submit(put, f"team/{number}") for number in (2, 3)]
+            self.assertEqual([put(f"other/{number}") for number in range(5)], [201] * 5)
+            self.assertFalse(all(write.done() for write in waiting))

@@ -152,6 +152,21 @@ TEST_F(Admission, LockedRequestsDelayTheirConnectionOnlyOnce) {
   EXPECT_EQ(refusals(), (Refusals{{4, Errc::unavailable}}));
 }
 
+TEST_F(Admission, AForwardedRequestWaitsForAQuotaAloneUnlessItsBatchWasCut) {
+  constexpr std::uint64_t kEven = rpc::kFirstNodeRequestId;
+  submit(kEven, "node", WaitFor{WaitReason::quota});
+  submit(kEven + 2, "node");
+  EXPECT_EQ(end_turn(), RequestIds{kEven + 2});
+  submit(kEven + 3, "node", WaitFor{WaitReason::quota});
+  submit(kEven + 5, "node");
+  submit(2, "client", WaitFor{WaitReason::quota});
+  submit(4, "client");
+  EXPECT_EQ(end_turn(), RequestIds{});
+  waits_.clear();
+  queue_.release(WaitReason::quota, now_, out_);
+  EXPECT_EQ(end_turn(), (RequestIds{kEven, kEven + 3, 2, 4, kEven + 5}));
+}
+
 TEST_F(Admission, PagesThatArriveEarlyLetNoRequestOvertake) {  // R26
   submit(1, "a", kDisk);
   submit(2, "a", kDisk);

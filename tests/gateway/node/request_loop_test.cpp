@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 #include <map>
 
+#include "messages/forwarding.hpp"
 #include "tests/gateway/client/fake_node.hpp"
 #include "topology/codec.hpp"
 #include "topology/members.hpp"
@@ -132,6 +133,52 @@ TEST_F(RequestLoopTest, RefusesRequestsBeyondItsMemoryAndAfterItsEnd) {
   loop_->stop();
   submit(3, {local_get_});
   EXPECT_EQ(results(3).at(0).code, Errc::overloaded);
+}
+
+TEST_F(RequestLoopTest, ServesOthersWhileOneSendersWritesToADeadShardFillItsMemory) {
+  silence_other_node();
+  sender_ = 1;
+  for (std::uint64_t id = 1; id <= 3; ++id) submit(id, {remote_put_});
+  options_.budget->set_limit(options_.budget->used());
+  submit(4, {local_get_});
+  EXPECT_EQ(results(4).at(0).code, Errc::overloaded);
+  sender_ = 2;
+  submit(5, {local_get_});
+  EXPECT_EQ(results(5).at(0).code, Errc::ok);
+  EXPECT_FALSE(has_ended(3));
+  loop_->stop();
+  EXPECT_EQ(options_.budget->used(), 0U);
+}
+
+TEST_F(RequestLoopTest, EndsTheLargestHoldersNewestWaitForAnotherSender) {
+  silence_other_node();
+  loop_.emplace(options_);
+  rpc::Request request;
+  request.operations = {remote_get_};
+  request.wait = std::make_shared<rpc::Wait>(rpc::Wait{.wait_ms = 600'000});
+  sender_ = 1;
+  for (request.request_id = 1; request.request_id <= 3; ++request.request_id) submit(request);
+  options_.budget->set_limit(options_.budget->used());
+  sender_ = 2;
+  submit(request);
+  EXPECT_EQ(results(3).at(0).code, Errc::unavailable);
+  EXPECT_FALSE(has_ended(1) || has_ended(2) || has_ended(4));
+}
+
+TEST_F(RequestLoopTest, AsksForOrderOnlyAmongThePartsOfOneBatch) {
+  std::vector<bool> needs_order;
+  other_.set_script([&](const rpc::Request& request) {
+    const std::lock_guard lock(mutex_);
+    needs_order.push_back(!rpc::needs_no_order(request.request_id));
+    return std::vector{
+        rpc::encode(rpc::Reply{request.request_id, std::vector<OperationResult>(request.operations.size())})};
+  });
+  options_.client.is_among_nodes = true;
+  for (const std::size_t count : {std::size_t{1}, kMaxOperations + 1, std::size_t{2}}) {
+    submit(count, std::vector(count, remote_put_));
+    EXPECT_EQ(results(count).back().code, Errc::ok);
+  }
+  EXPECT_EQ(needs_order, (std::vector{false, true, true, false}));
 }
 
 TEST_F(RequestLoopTest, StopsRetryingAnAbandonedRequest) {
