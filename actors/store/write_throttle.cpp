@@ -55,7 +55,8 @@ TimePoint WriteThrottle::answer_at() const {
 
 /// A copy whose checkpoints fail must not stop large writes to the others.
 void WriteThrottle::charge_overdraft() {
-  overdraft_.set(awaits_memory() ? memtables_.unwritten_bytes() - options_.share->unwritten.bytes() : 0);
+  const std::size_t bytes = awaits_memory() ? memtables_.unwritten_bytes() : 0;
+  overdraft_.set(bytes - options_.share->unwritten.cap(bytes));  // the share may change at any time
 }
 
 }  // namespace dkv

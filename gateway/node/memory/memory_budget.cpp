@@ -1,5 +1,6 @@
 #include "gateway/node/memory/memory_budget.hpp"
 
+#include <algorithm>
 #include <malloc.h>
 #include <sys/prctl.h>
 #include <utility>
@@ -62,9 +63,22 @@ void MemoryBudget::divide() {
   if (shares_.memtable < kLeastForHugePages) ::prctl(PR_SET_THP_DISABLE, 1UL, 0UL, 0UL, 0UL);
 }
 
+/// A copy drops its read cache when its share shrinks. So the loan grows in large steps, and is returned
+/// late.
+void MemoryBudget::lend() {
+  constexpr std::uint64_t kSteps = 16;
+  constexpr int kCallsUntilReturn = 60;
+  std::uint64_t needed = budgets_.borrowed();
+  // Those are in the memtables, and would grow with the loan.
+  needed -= std::min(needed, budgets_[MemoryUse::large_writes]->used());
+  needed -= needed % std::max<std::uint64_t>(1, memory_.budget / kSteps);
+  if (needed < lent_ && ++calls_since_needed_ < kCallsUntilReturn) return;
+  calls_since_needed_ = 0;
+  if (std::exchange(lent_, needed) != needed) size_memtables();
+}
+
 void MemoryBudget::size_memtables() {
-  const CopyShares left =
-      copy_shares(memory_, configured_, copies_.size(), !volatile_copies_.empty(), budgets_.borrowed());
+  const CopyShares left = copy_shares(memory_, configured_, copies_.size(), !volatile_copies_.empty(), lent_);
   limits_.copy.share->memtable.set(left.memtable);
   limits_.copy.share->unwritten.set(left.unwritten);
 }
@@ -82,7 +96,7 @@ std::string MemoryBudget::description() const {
 }
 
 void MemoryBudget::tend() {
-  size_memtables();
+  lend();
   const std::uint64_t releases = limits_.copy.share->releases;
   const bool has_released = std::exchange(releases_, releases) != releases;
   // Another thread frees what a copy releases, and may not have finished yet.

@@ -42,6 +42,7 @@ class MemoryBudget {
 
  private:
   void divide();
+  void lend();
   void size_memtables();
 
   MemoryOptions memory_;
@@ -51,6 +52,8 @@ class MemoryBudget {
   std::set<ShardId> copies_;
   std::set<ShardId> volatile_copies_;  // some of copies_
   CopyShares shares_;
+  std::uint64_t lent_ = 0;  // by the memtables
+  int calls_since_needed_ = 0;
   std::uint64_t releases_ = 0;
   bool trims_again_ = false;
 };

@@ -5,6 +5,8 @@
 #include <sstream>
 #include <string>
 
+#include "tests/paths.hpp"
+
 namespace dkv {
 namespace {
 
@@ -55,7 +57,7 @@ TEST(MemoryPlan, IsTheTableOfTheManual) {
   std::string table = "|---|---|---|---|---|---|\n";
   for (const PlanRow& row : memory_plan()) table += manual_row(row);
   std::ostringstream page;
-  page << std::ifstream(DKV_SOURCE "/gateway/docs/capacity.md").rdbuf();
+  page << std::ifstream(test::source_folder() + "/gateway/docs/capacity.md").rdbuf();
   EXPECT_NE(page.str().find(table + '\n'), std::string::npos) << "capacity.md must have:\n" << table;
 }
 

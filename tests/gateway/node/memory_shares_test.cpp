@@ -79,8 +79,10 @@ TEST(MemoryShares, OfMemtablesShrinkWhileOthersBorrow) {
   };
   const std::size_t before = memtables();
   Reservation waits(memory.budgets()[MemoryUse::cluster_waits], 0, budget_mib(30));
-  EXPECT_EQ(memtables(), before - waits.amount());
+  EXPECT_EQ(memtables(), before - budget_mib(16));
   waits.release();
+  EXPECT_LT(memtables(), before);
+  for (int second = 0; second < 60; ++second) memory.tend();
   EXPECT_EQ(memtables(), before);
 }
 
