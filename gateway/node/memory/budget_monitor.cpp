@@ -26,7 +26,9 @@ void BudgetMonitor::sample(TimePoint now) {
     const bool has_refused = std::exchange(watched.refusals, refusals) != refusals;
     if (has_refused) watched.refuses_until = now + kRefusalMemory;
     const bool would_refuse = now < watched.refuses_until && budget.available() <= budget.limit() / 4;
-    const bool is_short = budget.waiting() != 0 || has_refused || would_refuse;
+    // Waiting for a turn to run is normal on a busy node.
+    const bool is_turn = !watched.is_memory || watched.budget == budgets_[MemoryUse::http_running];
+    const bool is_short = (budget.waiting() != 0 && !is_turn) || has_refused || would_refuse;
     watched.short_since = is_short ? std::min(watched.short_since, now) : kNever;
     watched.is_lasting = is_short && now - watched.short_since >= kLastingShortage;
   }

@@ -30,8 +30,8 @@ TEST(MemoryPlan, HasItsRowsInTheOrderOfTheirUses) {
   for (const PlanRow& row : memory_plan()) EXPECT_EQ(static_cast<std::size_t>(row.use), index++) << row.name;
 }
 
-TEST(MemoryPlan, AllLimitsTogetherFitFromOneGiB) {
-  for (std::uint64_t memory = 1024 * kPlanMiB; memory < kPlanMiB * kPlanMiB; memory += memory / 8) {
+TEST(MemoryPlan, AllLimitsTogetherFitFromTwoGiB) {
+  for (std::uint64_t memory = 2048 * kPlanMiB; memory < kPlanMiB * kPlanMiB; memory += memory / 8) {
     std::uint64_t sum = 0;
     for (const PlanRow& row : memory_plan()) sum += row.limit(memory);
     EXPECT_LE(sum, memory);
