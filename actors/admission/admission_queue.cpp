@@ -95,6 +95,7 @@ void AdmissionQueue::add(ShardCall& call, std::uint64_t arrival, WaitFor wait, T
   const std::size_t bytes = price_of(call->request.operations).waiting;
   const bool awaits_change = wait.reason == WaitReason::change;
   if (is_full(wait.reason) && !(awaits_change && displace_waits(call, bytes, out))) {
+    if (backlog_) backlog_.budget()->note_refusal();
     const Error error = too_many_waiting(wait.reason);
     return send_reply(node_, std::move(call), handler_.refusal(call->request, wait.reason, error), out);
   }

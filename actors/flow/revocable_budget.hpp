@@ -44,6 +44,7 @@ class RevocableBudget {
   /// Null if the amount does not fit, and nobody holds more than `sender` then would.
   ClaimPtr claim(SenderId sender, std::uint64_t amount, OnRevoked on_revoked);
   std::uint64_t used() const { return budget_->used(); }
+  const BudgetPtr& budget() const { return budget_; }
 
  private:
   struct Entry {

@@ -182,6 +182,7 @@ class RunningNode final : public Node {
     http.max_scans = coordinator_.max_scans();
     http.spool_folder = data_.path();
     http_.emplace(std::move(http), coordinator_);
+    for (const auto& count : http_->counts()) budget_monitor_.add(count.name, count.unit, count.budget);
     auto started = http_->start();
     serves_http_ = started.has_value();
     return started;

@@ -7,7 +7,7 @@ import os
 import select
 import time
 
-from nodes import PATIENCE_S, eventually
+from nodes import PATIENCE_S, eventually, eventually
 from system_test import SystemTest
 
 MIB = 1 << 20
@@ -54,6 +54,20 @@ class WaitingForRoom(SystemTest):
             self.assertEqual(unread.status, 200)
         self.assertEqual(cluster.http("a", "PUT", "/v1/files/state", value).status, 201)
         self.assertTrue(unread.read() == value)
+
+    def test_status_names_the_holder_while_requests_wait(self) -> None:
+        cluster = self.small_cluster({"s": ["a"]}, "64MiB")
+        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/taken", b"").status, 201)
+        holder, waiter = self.connect(cluster), self.connect(cluster)
+        holder.request("PUT", "/v1/kv/taken?wait=10m", b"v" * 10 * MIB, {"If-None-Match": "*"})
+        eventually(lambda: cluster.metric("a", "distrikv_http_waiting_requests") == 1, "the first put waits for its key")
+        waiter.request("PUT", "/v1/kv/taken?wait=10m", b"", {"If-None-Match": "*", "Content-Length": str(10 * MIB)})
+        eventually(lambda: cluster.metric("a", "distrikv_budget_largest_holding") >= 10 * MIB, "the shortage lasts")
+        self.assertRegex(cluster.cli("status").stdout, r"(?s)1 request is waiting for memory.*holder\s+is\s+127\.")
+        holder.close()
+        waiter.close()
+        eventually(lambda: cluster.metric("a", "distrikv_budget_used") == 0, "all budgets are free")
+        cluster.wait_healthy()
 
     def test_heads_and_ranges_of_a_large_file_all_succeed(self):
         cluster = self.small_cluster({"s": ["a"]}, "64MiB")

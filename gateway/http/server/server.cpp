@@ -235,6 +235,14 @@ void HttpServer::announce(const Topology& topology) {
 
 std::uint16_t HttpServer::port() const { return impl_->port_; }
 
+std::vector<HttpServer::Count> HttpServer::counts() const {
+  const http::Shared& shared = impl_->shared_;
+  return {{"http_scans", "running scans", shared.scans.budget()},
+          {"http_watches", "HTTP watches", shared.wait_slots.budget_of_watches()},
+          {"http_waits", "HTTP watches and waits", shared.wait_slots.budget_of_all()},
+          {"http_spools", "bytes in temporary files", shared.spools.bytes()}};
+}
+
 HttpServer::Open HttpServer::open() const {
   return {impl_->shared_.open, impl_->shared_.wait_slots.watches(), impl_->shared_.wait_slots.waits()};
 }

@@ -12,6 +12,7 @@
 #include <functional>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "actors/flow/memory_plan.hpp"
@@ -95,6 +96,13 @@ class HttpServer {
     std::size_t waits = 0;    // likewise: requests with `wait`
   };
   Open open() const;
+  /// A budget that is not memory.
+  struct Count {
+    std::string_view name;  // in metrics
+    std::string_view unit;
+    BudgetPtr budget;
+  };
+  std::vector<Count> counts() const;
 
  private:
   class Impl;

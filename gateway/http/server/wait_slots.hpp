@@ -40,6 +40,8 @@ class WaitSlots {
     return slot->among_all ? slot : nullptr;
   }
 
+  const BudgetPtr& budget_of_all() const { return all_.budget(); }
+  const BudgetPtr& budget_of_watches() const { return watches_.budget(); }
   std::size_t watches() const { return watches_.used(); }
   std::size_t waits() const {
     const std::size_t all = all_.used();
