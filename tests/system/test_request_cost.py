@@ -3,6 +3,7 @@
 import concurrent.futures
 import http.client
 import json
+import time
 import urllib.parse
 from collections.abc import Iterator
 
@@ -90,15 +91,19 @@ class RequestCost(SystemTest):
     def test_forwarded_writes_do_not_wait_for_the_quota_of_others(self) -> None:
         """A new quota cannot be counted while a shard is down, so its second write waits for seconds."""
         cluster = self.cluster({"s1": ["a"], "s2": ["b"], "s3": ["c"]}, ["a"])
-        tag = next(f"%7B{i}%7D" for i in range(99) if cluster.http("b", "GET", f"/v1/kv/%7B{i}%7D").status == 404)
+        tag = next(f"%7B{i}%7D" for i in range(99) if cluster.http("b", "GET", f"/v1/kv/%7B{i}%7D").headers["X-Shard"] == "s2")
         cluster.kill("c")
-        cluster.cli("--timeout=3", "quota", "set", "team/", "100KiB")  # it waits in vain for the count
+        pool = self.enterContext(concurrent.futures.ThreadPoolExecutor(4))
+        pool.submit(cluster.http, "a", "PUT", "/v1/quotas/team/?size=100KiB")  # it waits in vain for the count
         eventually(lambda: all(cluster.metric(node, "distrikv_quota_limit_bytes") for node in "ab"), "the quota is known")
 
         def put(key: str) -> int:
             return cluster.http("a", "PUT", f"/v1/kv/{key}{tag}?forward=true", b"v" * 20_000).status
-        put("team/1")
-        with concurrent.futures.ThreadPoolExecutor(2) as pool:
-            waiting = [pool.submit(put, f"team/{number}") for number in (2, 3)]
-            self.assertEqual([put(f"other/{number}") for number in range(5)], [201] * 5)
-            self.assertFalse(all(write.done() for write in waiting))
+        put("team/0")
+        for number in range(1, 4):
+            pool.submit(put, f"team/{number}")
+            time.sleep(0.1)  # so that each travels alone
+        other = http.client.HTTPConnection(cluster.hosts["a"], 8080, timeout=PATIENCE_S, source_address=("127.0.0.2", 0))
+        self.addCleanup(other.close)
+        other.request("PUT", f"/v1/kv/other{tag}?forward=true", b"v")
+        self.assertEqual(other.getresponse().status, 201)

@@ -87,7 +87,7 @@ class RequestLoopTest : public ::testing::Test {
   std::map<std::uint64_t, rpc::Reply> replies_;
   FakeNode own_;
   FakeNode other_;
-  const Topology topology_ = test::topology_of({&own_, &other_});
+  Topology topology_ = test::topology_of({&own_, &other_});
   RequestLoop::Options options_;
   std::optional<RequestLoop> loop_;
 };
@@ -174,6 +174,8 @@ TEST_F(RequestLoopTest, AsksForOrderOnlyAmongThePartsOfOneBatch) {
         rpc::encode(rpc::Reply{request.request_id, std::vector<OperationResult>(request.operations.size())})};
   });
   options_.client.is_among_nodes = true;
+  for (NodeInfo& node : topology_.nodes)
+    node.peer = "127.0.0.1:" + std::to_string(node.id.value);  // for its host
   for (const std::size_t count : {std::size_t{1}, kMaxOperations + 1, std::size_t{2}}) {
     submit(count, std::vector(count, remote_put_));
     EXPECT_EQ(results(count).back().code, Errc::ok);
