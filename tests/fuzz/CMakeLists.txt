@@ -30,7 +30,7 @@ decoders(head ${http}/server/head.cpp ${http}/server/target.cpp)
 decoders(checksums ${http}/server/checksums.cpp)
 decoders(http ${http}/kv/conditions.cpp ${http}/kv/scan.cpp
   ${json}/batch.cpp ${json}/json.cpp ${json}/json_fields.cpp ${json}/json_writer.cpp ${json}/scan_page.cpp)
-decoders(shard ${actors}/log/log_segment.cpp ${actors}/store/lmdb/store_format.cpp ${actors}/runtime/memory_disk.cpp)
+decoders(shard ${actors}/log/log_segment.cpp ${actors}/store/lmdb/store_format.cpp ${actors}/runtime/memory_disk.cpp ${actors}/flow/budget.cpp)
 decoders(keeper ${actors}/keeper/keeper_file.cpp)
 decoders(targets target.cpp messages.cpp http.cpp disk.cpp)
 
