@@ -50,7 +50,7 @@ void RequestLoop::submit(std::vector<ClusterRequest> requests) {
   std::vector<Pending> others;
   for (ClusterRequest& request : requests) {
     const Price price = price_of(request.call->request.operations);
-    Reservation memory = reserve(*request.call, price);
+    Reservation memory = reserve(request, price);
     if (is_stopped_ || !memory) {
       return_call(std::move(request.call), {0, too_many_requests()});
       continue;
@@ -71,7 +71,9 @@ void RequestLoop::submit(std::vector<ClusterRequest> requests) {
 
 /// Empty if the request is refused. A smaller holder may overdraw the budget, until the largest has given
 /// way.
-Reservation RequestLoop::reserve(const Call& call, const Price& price) const {
+Reservation RequestLoop::reserve(const ClusterRequest& request, const Price& price) const {
+  const Call& call = *request.call;
+  const bool is_wait = call.request.wait || request.is_for_waits;
   const Price counted =
       price_of(call.request.operations.size(), std::min(price.payload, kMaxCountedPayloadBytes));
   const std::size_t bytes = counted.waiting + counted.running;  // here, and on a shard
@@ -79,9 +81,9 @@ Reservation RequestLoop::reserve(const Call& call, const Price& price) const {
   if (memory.try_grow_to(bytes)) return memory;
   Budget& budget = *options_.budget;
   budget.note_refusal();
-  if (budget.used() < budget.limit() + budget.limit() / kOverdraftDivisor &&
-      budget.who_gives_way(call.origin.sender, bytes) != 0)
-    memory.set(bytes);
+  // The next turn repays the overdraft of waits. If it had a limit, one sender's burst could use it up.
+  const bool may_overdraw = is_wait || budget.used() < budget.limit() + budget.limit() / kOverdraftDivisor;
+  if (may_overdraw && budget.who_gives_way(call.origin.sender, bytes) != 0) memory.set(bytes);
   return memory;
 }
 

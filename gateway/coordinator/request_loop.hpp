@@ -68,7 +68,7 @@ class RequestLoop {
   };
   using PendingMap = std::multimap<std::chrono::steady_clock::time_point, Pending>;  // by deadline
 
-  Reservation reserve(const Call& call, const Price& price) const;
+  Reservation reserve(const ClusterRequest& request, const Price& price) const;
   bool is_plain_and_local(const rpc::Request& request, std::size_t payload) const;
   static std::size_t window_cost_of(const Pending& pending);
   void send_to_router(Pending pending);
