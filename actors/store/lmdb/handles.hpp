@@ -27,7 +27,9 @@ inline Error failure(const std::string& what, int code) {
 /// A transaction that is aborted unless committed. Usable only if code() is 0.
 class Transaction {
  public:
-  Transaction(MDB_env* env, unsigned flags) : code_(mdb_txn_begin(env, nullptr, flags, &txn_)) {}
+  Transaction(MDB_env* env, unsigned flags) : code_(mdb_txn_begin(env, nullptr, flags, &txn_)) {
+    if (code_ == 0 && has_lost_meta_page(flags)) code_ = MDB_CORRUPTED;
+  }
   ~Transaction() {
     if (txn_ != nullptr) mdb_txn_abort(txn_);
   }
@@ -38,6 +40,16 @@ class Transaction {
   int commit() { return mdb_txn_commit(std::exchange(txn_, nullptr)); }
 
  private:
+  /// A page that could not be read stays zeros in the map, even once the file is readable again. LMDB would
+  /// abort on the roots of such a meta page. Every real commit has named databases.
+  bool has_lost_meta_page(unsigned flags) const {
+    constexpr MDB_dbi kListOfDatabases = 1;
+    const bool has_commit = mdb_txn_id(txn_) > ((flags & MDB_RDONLY) != 0 ? 0U : 1U);
+    MDB_stat list{};
+    return has_commit && mdb_stat(txn_, kListOfDatabases, &list) == 0 && list.ms_depth == 0 &&
+           list.ms_entries == 0;
+  }
+
   MDB_txn* txn_ = nullptr;
   int code_;
 };

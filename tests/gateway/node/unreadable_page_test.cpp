@@ -46,11 +46,16 @@ TEST(UnreadablePage, EndsTheProcessWithALineThatNamesTheFile) {
   memtable.seal();
   if (!store->write(memtable, {Epoch{1}, Seq{1}}) || !store->get("500")) std::exit(2);
   store->end_batch();
+  std::filesystem::copy_file(folder + "/data.mdb", folder + "/saved");
   std::filesystem::resize_file(folder + "/data.mdb", 0);
   const auto is_damage = [](const auto& result) { return !result && result.error().code == Errc::corrupt; };
   bool reports_damage =
       is_damage(store->get("500")) && is_damage(store->scan("", [](auto&) { return true; }));
   store->end_batch();
+  reports_damage = reports_damage && is_damage(store->write(memtable, {Epoch{1}, Seq{2}}));
+  // The disk works again, but the map still has zeros for the meta page. Found by chaos seed 13.
+  std::filesystem::copy_file(folder + "/saved", folder + "/data.mdb",
+                             std::filesystem::copy_options::overwrite_existing);
   reports_damage = reports_damage && is_damage(store->write(memtable, {Epoch{1}, Seq{2}}));
   std::filesystem::remove_all(folder);
   std::_Exit(reports_damage ? 0 : 3);
