@@ -89,16 +89,13 @@ class Memory(SystemTest):
         self.assertEqual(cluster.http("a", "PUT", "/v1/kv/largest", largest).status, 201)
         self.assertTrue(cluster.http("a", "GET", "/v1/kv/largest").body == largest)
 
-    def test_idle_http_workers_free_their_stacks(self) -> None:
+    def test_http_workers_keep_shallow_stacks(self) -> None:
         cluster = self.cluster({"s1": ["a"]}, keepers=["a"])
         at_start = deep_stacks(cluster, "a")
-
-        def deep_stacks_after_load() -> int:
-            with concurrent.futures.ThreadPoolExecutor(64) as pool:
-                self.assertEqual(set(pool.map(lambda _: cluster.http("a", "GET", "/v1/usage").status, range(320))), {200})
-            return deep_stacks(cluster, "a")
-        eventually(lambda: deep_stacks_after_load() >= at_start + 8, "many workers have deep stacks")
-        eventually(lambda: deep_stacks(cluster, "a") <= at_start + 3, "the workers have freed their stacks")
+        with concurrent.futures.ThreadPoolExecutor(64) as pool:
+            for path in "/v1/usage", "/v1/topology":
+                self.assertEqual(set(pool.map(lambda _: cluster.http("a", "GET", path).status, range(320))), {200})
+        self.assertLessEqual(deep_stacks(cluster, "a"), at_start + 3)
 
     def test_recovery_of_a_larger_log_stays_within_the_budget(self) -> None:
         cluster = self.cluster({"s1": ["a"]}, keepers=["a"], start=False)
