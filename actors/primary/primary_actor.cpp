@@ -489,7 +489,7 @@ Response PrimaryActor::answer_lease_query(const rpc::Request& request, TimePoint
 // ---- quotas
 
 void PrimaryActor::handle(QuotaChanged&, const Address&, TimePoint now, Effects& out) {
-  quotas_.on_changed(now);
+  quotas_.on_changed();
   if (!handing_over_) return admission_.release(WaitReason::quota, now, out);
   wake(WaitReason::quota, 0);  // the end of the turn refuses them
 }

@@ -39,17 +39,20 @@ class PrefixCount {
   void on_change(std::string_view key, QuotaCharge before, QuotaCharge after);
   /// A change has replaced a record that could not be read, so the next step counts from the start.
   void doubt() { is_in_doubt_ = true; }
-  /// Victims are searched for only while the quota is nearly full.
-  void set_nearly_full(bool is_nearly_full) { is_nearly_full_ = is_nearly_full; }
+  /// Puts marks into sum() for the first `bytes` of the victims, without each key that `is_locked`.
+  void mark_victims(std::uint64_t bytes, const CopyRecords::Passer& is_locked);
+  /// Whether the victim was written after most of the keys that outlive it.
+  bool is_new(const VictimQueue::Victim& victim) const;
+  bool has_work() const;
   /// Runs one step of the count, or of the search for victims. Requires now >= wake_at().
   void step(TimePoint now, Effects& out);
   TimePoint wake_at() const;
 
  private:
-  void add(std::string_view key, QuotaCharge charge);
+  void add(std::string_view key, QuotaCharge charge, std::uint64_t added_at);
   void subtract(std::string_view key, QuotaCharge charge);
   bool is_evictable(QuotaCharge charge) const { return charge.expires_ms != 0 || !options_.rules.only_ttl; }
-  Result<bool> count_next();
+  Result<void> count_next();
 
   const PrimaryState& state_;
   const QuotaOptions& options_;
@@ -59,7 +62,8 @@ class PrefixCount {
   std::string next_key_;  // where the count goes on
   std::optional<VictimQueue> victims_;
   bool is_in_doubt_ = false;
-  bool is_nearly_full_ = false;
+  bool are_victims_locked_ = false;  // all that the queue can hold
+  std::uint64_t added_bytes_ = 0;    // a running total of the puts
   TimePoint not_before_{};
   DiskWait disk_;
   ReadErrors errors_;

@@ -1,8 +1,8 @@
 #include "actors/quota/quota_account.hpp"
 
 #include <algorithm>
+#include <bit>
 #include <utility>
-#include <vector>
 #include <xxhash.h>
 
 #include "messages/quota_refusal.hpp"
@@ -18,6 +18,16 @@ constexpr std::uint64_t kQuotaReserveBytes = std::uint64_t{64} << 20;
 // Q3: how long growth waits for the first complete count after a restart. Requests wait for 4 s.
 constexpr Duration kFirstCountPatience = 3s;
 constexpr Duration kRefusingTime = 1min;
+// The status reports new victims for this long, if so many of the last 16 were new.
+constexpr Duration kNewVictimsTime = 10min;
+constexpr int kManyNewVictims = 10;
+
+/// An upper bound for the shard's victims that expire before `at_ms`.
+std::uint64_t bytes_expiring_before(const peer::QuotaSum& sum, std::uint64_t at_ms) {
+  if (sum.next_victim_ms == 0 || at_ms <= sum.next_victim_ms) return 0;
+  const auto mark = std::ranges::lower_bound(sum.marks, at_ms, {}, &peer::ExpiryMark::at_ms);
+  return mark == sum.marks.end() ? sum.evictable_bytes : mark->bytes;
+}
 
 /// A prefix may be any bytes, and a message must be text.
 std::string prefix_in_message(std::string prefix) {
@@ -38,12 +48,39 @@ void QuotaAccount::on_topology(const Quota& quota) {
   if (quota != quota_) {
     refusing_until_ = {};
     lowest_bytes_ = UINT64_MAX;
+    has_fitted_ = false;
+    new_victims_ = 0;
   }
   quota_ = quota;
+  inner_.clear();
+  activate();
   std::erase_if(shares_, [&](const auto& share) { return !context_.sources.contains(share.first); });
 }
 
+void QuotaAccount::activate() {
+  context_.active[prefix_hash_] = has_changed_ = true;
+  is_settled_ = false;
+}
+
 // ---- sums
+
+bool QuotaAccount::is_local(ShardId shard) const {
+  const auto source = context_.sources.find(shard);
+  return source != context_.sources.end() && source->second.node == context_.self;
+}
+
+/// A node on 0.3.0 takes a part of whatever excess no shard owes, so this shard claims its part by size.
+std::optional<peer::QuotaSum> QuotaAccount::report_of(ShardId shard) const {
+  const Share* share = share_of(shard);
+  if (share == nullptr) return std::nullopt;
+  peer::QuotaSum sum = share->sum;
+  if (sum.marks.empty() || context_.topology->format_8) return sum;
+  const Totals known = totals();
+  const double part =
+      static_cast<double>(whole_excess(known)) / static_cast<double>(known.evictable_bytes + 1);
+  sum.owed_bytes = static_cast<std::uint64_t>(std::min(part, 1.0) * static_cast<double>(sum.evictable_bytes));
+  return sum;
+}
 
 const QuotaAccount::Share* QuotaAccount::share_of(ShardId shard) const {
   const auto found = shares_.find(shard);
@@ -52,22 +89,22 @@ const QuotaAccount::Share* QuotaAccount::share_of(ShardId shard) const {
 
 void QuotaAccount::set_reported(ShardId shard, const peer::QuotaSum& sum) {
   Share& share = shares_[shard];
+  if (share.sum != sum) activate();
   share.sum = sum;
   share.known_bytes = sum.is_counted ? sum.bytes : std::max(share.known_bytes, sum.bytes);
 }
 
 void QuotaAccount::set_local(ShardId shard, peer::QuotaSum sum) {
-  const auto source = context_.sources.find(shard);
-  if (source == context_.sources.end() || source->second.node != context_.self) return;  // it was deposed
+  if (!is_local(shard)) return;  // it was deposed
   const peer::QuotaSum& before = shares_[shard].sum;
   sum.prefix_hash = prefix_hash_;
-  sum.owed_bytes = sum.next_victim_ms == 0 ? 0 : std::min(before.owed_bytes, sum.evictable_bytes);
-  if (sum.is_counted != before.is_counted || (sum != before && is_nearly_full()))
-    context_.is_report_due = true;
+  if (sum == before) return;
+  if (sum.is_counted != before.is_counted || is_nearly_full()) context_.is_report_due = true;
   set_reported(shard, sum);
 }
 
 void QuotaAccount::note_write(std::uint64_t bytes_before, std::uint64_t bytes_after) {
+  activate();
   if (bytes_after > bytes_before) grown_ += bytes_after - bytes_before;
   unreported_bytes_ += std::max(bytes_before, bytes_after) - std::min(bytes_before, bytes_after);
   if (unreported_bytes_ > window() / 2) context_.is_report_due = true;
@@ -96,6 +133,14 @@ QuotaAccount::Totals QuotaAccount::totals() const {
     totals.fixed_bytes += is_silent(source) ? share->known_bytes : sum.bytes - sum.evictable_bytes;
     totals.keys += sum.keys;
     totals.evictable_bytes += sum.evictable_bytes;
+    if (is_counted) totals.counts += (source.epoch.value + 1) * source.counted_slots;
+    if (is_silent(source)) {
+      totals.absent_bytes += share->known_bytes - (sum.bytes - sum.evictable_bytes);
+    } else if (sum.next_victim_ms == 0) {
+      totals.absent_bytes += sum.evictable_bytes;
+    } else if (sum.marks.empty()) {
+      totals.owed_bytes += sum.owed_bytes;
+    }
   }
   return totals;
 }
@@ -153,72 +198,82 @@ bool QuotaAccount::is_nearly_full() const {
   return totals().bytes >= quota_.max_bytes - quota_.max_bytes / kSlackDivisor;
 }
 
-void QuotaAccount::note_evicted(ShardId shard, std::uint64_t bytes) {
+bool QuotaAccount::needs_victims(bool has_victims) const {
+  return has_victims ? totals().bytes >= quota_.max_bytes / 2 : is_nearly_full();
+}
+
+/// A new count may find more than the last one, as when a failover has undone evictions.
+std::uint64_t QuotaAccount::lowest_bytes(const Totals& known) const {
+  return has_fitted_ || known.counts == lowest_counts_ ? std::min(lowest_bytes_, known.bytes) : known.bytes;
+}
+
+/// Q9. The excess of a shrinking cache may lie on a shard that cannot evict, so it waits for that shard. Only
+/// new writes displace the keys of the others.
+std::uint64_t QuotaAccount::whole_excess(const Totals& known) const {
+  if (!quota_.evicts) return 0;
+  const std::uint64_t absent_bytes = context_.rules.absent_share ? known.absent_bytes : 0;
+  const std::uint64_t goal =
+      std::clamp(lowest_bytes(known), quota_.max_bytes, quota_.max_bytes + absent_bytes);
+  return known.bytes - std::min(known.bytes, std::max(goal, known.fixed_bytes));
+}
+
+/// Q8: what the quotas within this one will evict. Nothing while one of them is counting.
+std::optional<std::uint64_t> QuotaAccount::inner_excess() const {
+  std::uint64_t bytes = 0;
+  for (const auto& inner : inner_) {
+    if (inner->is_settled_) continue;
+    const Totals known = inner->totals();
+    const auto nested = inner->inner_excess();
+    if (!nested || (inner->quota_.evicts && known.is_counting)) return std::nullopt;
+    bytes += std::max(*nested, inner->whole_excess(known));
+  }
+  return bytes;
+}
+
+std::uint64_t QuotaAccount::excess() const {
+  const Totals known = totals();
+  const std::uint64_t whole = known.is_counting ? 0 : whole_excess(known);
+  if (whole == 0) return 0;
+  const std::uint64_t inner = context_.rules.inner_first ? inner_excess().value_or(whole) : 0;
+  return whole - std::min(whole, inner + known.owed_bytes);
+}
+
+std::uint64_t QuotaAccount::bytes_ahead(ShardId shard, std::uint64_t at_ms) const {
+  if (!context_.rules.others_first) return 0;
+  std::uint64_t bytes = 0;
+  for (const auto& [other, source] : context_.sources) {
+    const Share* share = share_of(other);
+    if (other == shard || share == nullptr || !concerns(other, source) || is_silent(source)) continue;
+    const bool wins_ties = other < shard && context_.rules.ordered_ties;
+    bytes += bytes_expiring_before(share->sum, wins_ties ? at_ms + 1 : at_ms);
+  }
+  return bytes;
+}
+
+void QuotaAccount::note_evicted(bool is_new) {
   ++evicted_keys_;
-  Share& share = shares_[shard];
-  share.sum.owed_bytes -= std::min(share.sum.owed_bytes, bytes);
-  share.rounds_up = false;
+  new_victims_ = static_cast<std::uint16_t>(new_victims_ << 1 | (is_new ? 1 : 0));
+  evicted_at_ = context_.now;
 }
 
-void QuotaAccount::forgive(ShardId shard) {
-  shares_[shard].sum.owed_bytes = 0;
-  context_.is_report_due = true;
-}
+// ---- rounds
 
-void QuotaAccount::begin_round(std::uint64_t round) {
-  begun_round_ = round;
+void QuotaAccount::begin_round() {
   grown_at_round_ = grown_;
   unreported_bytes_ = 0;
 }
 
-void QuotaAccount::end_round() {
-  ended_round_ = begun_round_;
-  grown_acknowledged_ = grown_at_round_;
-}
-
 bool QuotaAccount::review() {
   const Totals known = totals();
+  const bool fits = known.is_counted && known.bytes <= quota_.max_bytes;
+  is_settled_ = fits && inner_.empty();
   if (known.is_counting) return false;
   settled_bytes_ = known.bytes;
   grown_at_settled_ = grown_;
-  lowest_bytes_ = std::min(lowest_bytes_, known.bytes);
-  if (!quota_.evicts || known.bytes <= quota_.max_bytes) return false;
-  if (!slot_ && ended_round_ <= evicts_after_round_ && context_.rules.fresh_sum) return false;
-  if (!share_out_excess(known.bytes - quota_.max_bytes)) return false;
-  evicts_after_round_ = begun_round_;
-  context_.is_report_due = true;
-  return true;
-}
-
-/// Q6. Shares are rounded down to whole keys, except that of the shard whose victim expires first. Otherwise
-/// one byte of excess would cost every shard a key.
-bool QuotaAccount::share_out_excess(std::uint64_t bytes) {
-  std::vector<Share*> local;
-  const Share* nearest = nullptr;
-  std::uint64_t evictable_bytes = 0;
-  for (const auto& [shard, source] : context_.sources) {
-    const auto found = shares_.find(shard);
-    if (found == shares_.end() || !concerns(shard, source) || is_silent(source)) continue;
-    Share& share = found->second;
-    if (share.sum.next_victim_ms == 0) continue;
-    bytes -= std::min(bytes, share.sum.owed_bytes);
-    evictable_bytes += share.sum.evictable_bytes - share.sum.owed_bytes;
-    if (nearest == nullptr || share.sum.next_victim_ms < nearest->sum.next_victim_ms) nearest = &share;
-    if (source.node == context_.self) local.push_back(&share);
-  }
-  if (bytes == 0 || evictable_bytes == 0) return false;
-  const double part = std::min(1.0, static_cast<double>(bytes) / static_cast<double>(evictable_bytes));
-  bool owes_more = false;
-  for (Share* share : local) {
-    const std::uint64_t left = share->sum.evictable_bytes - share->sum.owed_bytes;
-    auto more =
-        context_.rules.own_share ? static_cast<std::uint64_t>(part * static_cast<double>(left)) : bytes;
-    if (share->sum.owed_bytes == 0) share->rounds_up = share == nearest;
-    if (share->rounds_up) more = std::max<std::uint64_t>(more, 1);
-    share->sum.owed_bytes += std::min(more, left);
-    owes_more = owes_more || more != 0;
-  }
-  return owes_more;
+  lowest_bytes_ = lowest_bytes(known);
+  lowest_counts_ = known.counts;
+  has_fitted_ = has_fitted_ || fits;
+  return std::exchange(has_changed_, false) && whole_excess(known) != 0;
 }
 
 QuotaStatus QuotaAccount::status() const {
@@ -233,7 +288,9 @@ QuotaStatus QuotaAccount::status() const {
           .is_fresh = known.is_fresh,
           .refused_writes = refused_writes_,
           .evicted_keys = evicted_keys_,
-          .is_refusing = context_.now < refusing_until_};
+          .is_refusing = context_.now < refusing_until_,
+          .evicts_new_keys =
+              std::popcount(new_victims_) >= kManyNewVictims && context_.now < evicted_at_ + kNewVictimsTime};
 }
 
 }  // namespace dkv

@@ -4,8 +4,11 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
+#include <utility>
+#include <vector>
 
 #include "actors/quota/quota_options.hpp"
 #include "actors/runtime/time.hpp"
@@ -36,6 +39,10 @@ struct QuotaContext {
   TimePoint serves_since = kNever;         // when this process first had a primary
   bool has_peers = false;                  // other nodes must acknowledge this one's growth
   bool is_report_due = false;              // the others should not wait for the next regular report
+  /// The quotas that have changed lately, by prefix hash: whether since the last regular report. Rounds
+  /// between regular reports deal only with these.
+  std::map<std::uint64_t, bool> active{};
+  BudgetPtr queues_in_use = make_budget();  // see VictimQueue
 };
 
 class QuotaAccount {
@@ -44,7 +51,6 @@ class QuotaAccount {
   struct Share {
     peer::QuotaSum sum{};
     std::uint64_t known_bytes = 0;  // the last complete count, or the running one if that is higher
-    bool rounds_up = false;         // it evicts a key even if that is larger than what it owes
   };
 
   /// `is_new`: the quota was added while this process ran. `context` must outlive the account.
@@ -54,12 +60,19 @@ class QuotaAccount {
   std::uint64_t prefix_hash() const { return prefix_hash_; }
   /// Call it for each topology. `quota` has the same prefix.
   void on_topology(const Quota& quota);
+  /// After on_topology(), call it for each quota that lies directly within this one.
+  void add_inner(std::shared_ptr<const QuotaAccount> inner) { inner_.push_back(std::move(inner)); }
+  /// See QuotaContext::active.
+  void activate();
 
   // Sums.
 
-  const Share* share_of(ShardId shard) const;
+  /// Whether the shard's sums come from this node.
+  bool is_local(ShardId shard) const;
+  /// For the other nodes. Nothing if the shard has none yet.
+  std::optional<peer::QuotaSum> report_of(ShardId shard) const;
   void set_reported(ShardId shard, const peer::QuotaSum& sum);
-  /// From a primary on this node. It keeps what the shard owes, as far as that can still be evicted.
+  /// From a primary on this node.
   void set_local(ShardId shard, peer::QuotaSum sum);
   /// A write on this node has changed a record's size.
   void note_write(std::uint64_t bytes_before, std::uint64_t bytes_after);
@@ -73,18 +86,24 @@ class QuotaAccount {
 
   // Eviction.
 
-  bool is_nearly_full() const;
-  /// The shard has evicted a key of this size.
-  void note_evicted(ShardId shard, std::uint64_t bytes);
-  /// The shard's next victim is larger than what it still owes.
-  void forgive(ShardId shard);
+  /// Needs no lock.
+  const BudgetPtr& queues_in_use() const { return context_.queues_in_use; }
+  /// Whether the shards should have victims ready. Once they have, it stays true down to half the limit.
+  bool needs_victims(bool has_victims) const;
+  /// What all shards together must evict for this quota. 0 while that is unknown.
+  std::uint64_t excess() const;
+  /// The most that the other shards must evict before a key of `shard` that expires at `at_ms`.
+  std::uint64_t bytes_ahead(ShardId shard, std::uint64_t at_ms) const;
+  /// `is_new`: see PrefixCount::is_new().
+  void note_evicted(bool is_new);
 
-  // Rounds of reports, which are numbered.
+  // Rounds of reports.
 
-  void begin_round(std::uint64_t round);
+  void begin_round();
   /// Every node that listens has received that round's sums, and answered with its own.
-  void end_round();
-  /// Call it whenever a sum has changed. Returns whether shards of this node have got more to evict.
+  void end_round() { grown_acknowledged_ = grown_at_round_; }
+  bool is_acknowledged() const { return grown_acknowledged_ == grown_; }
+  /// Call it whenever a sum has changed. Returns whether shards of this node may have more to evict.
   bool review();
 
   QuotaStatus status() const;
@@ -94,20 +113,27 @@ class QuotaAccount {
     std::uint64_t bytes = 0;  // while a shard is counting, a lower bound
     std::uint64_t keys = 0;
     std::uint64_t evictable_bytes = 0;
-    std::uint64_t fixed_bytes = 0;  // that have no TTL, or are on a silent shard
-    bool is_counting = false;       // a shard that is not silent has no valid count
+    std::uint64_t fixed_bytes = 0;   // that have no TTL, or are on a silent shard
+    std::uint64_t absent_bytes = 0;  // that have a TTL, on shards that are silent or cannot evict
+    std::uint64_t owed_bytes = 0;    // that shards on 0.3.0 have decided to evict
+    std::uint64_t counts = 0;        // changes when a shard counts again
+    bool is_counting = false;        // a shard that is not silent has no valid count
     bool is_counted = true;
     bool is_fresh = true;
   };
 
+  const Share* share_of(ShardId shard) const;
   bool concerns(ShardId shard, const SumSource& source) const;
   bool is_silent(const SumSource& source) const { return context_.now >= source.silent_at; }
   bool has_same_slots(const SumSource& source) const;
   Totals totals() const;
+  bool is_nearly_full() const;
   std::uint64_t window() const;
   bool waits_for_count(std::uint64_t growth) const;
   bool waits_for_eviction(std::uint64_t bytes) const;
-  bool share_out_excess(std::uint64_t bytes);
+  std::uint64_t lowest_bytes(const Totals& known) const;
+  std::uint64_t whole_excess(const Totals& known) const;
+  std::optional<std::uint64_t> inner_excess() const;
 
   Quota quota_;
   std::uint64_t prefix_hash_;
@@ -115,6 +141,7 @@ class QuotaAccount {
   bool is_new_;
   QuotaContext& context_;
   std::map<ShardId, Share> shares_;
+  std::vector<std::shared_ptr<const QuotaAccount>> inner_;
 
   // Running totals of this node's growth, which deletes do not reduce.
   std::uint64_t grown_ = 0;
@@ -123,15 +150,17 @@ class QuotaAccount {
   std::uint64_t grown_at_settled_ = 0;
   std::optional<std::uint64_t> settled_bytes_;  // the last total from before a count
   std::uint64_t lowest_bytes_ = UINT64_MAX;     // the lowest total under this limit
-  std::uint64_t unreported_bytes_ = 0;          // added or removed since the round began
-
-  std::uint64_t begun_round_ = 0;
-  std::uint64_t ended_round_ = 0;
-  std::uint64_t evicts_after_round_ = 0;
+  std::uint64_t lowest_counts_ = 0;             // its Totals::counts
+  bool has_fitted_ = false;                     // a complete count was within this limit
+  bool has_changed_ = false;                    // since review()
+  bool is_settled_ = false;             // it has no excess and no inner quota, so an outer one can skip it
+  std::uint64_t unreported_bytes_ = 0;  // added or removed since the round began
 
   std::uint64_t refused_writes_ = 0;
   std::uint64_t evicted_keys_ = 0;
   TimePoint refusing_until_{};
+  std::uint16_t new_victims_ = 0;  // a bit for each of the last evictions
+  TimePoint evicted_at_{};
 };
 
 }  // namespace dkv

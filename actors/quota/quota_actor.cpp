@@ -1,6 +1,7 @@
 #include "actors/quota/quota_actor.hpp"
 
 #include <algorithm>
+#include <utility>
 
 #include "actors/quota/quota_ledger.hpp"
 
@@ -48,7 +49,7 @@ void QuotaActor::on_report(NodeId from, const peer::QuotaReport& report, TimePoi
   const auto sums = peer::decode_sums(report.sums);
   if (!sums) return;
   ledger_->on_report(from, report.serial, *sums);
-  peer.process = report.process;
+  if (std::exchange(peer.process, report.process) != report.process) peer.acknowledged = 0;
   peer.serial = report.serial;
   peer.has_asked = peer.has_asked || report.asks;
   if (report.seen_process != process_ || report.seen_serial <= peer.acknowledged) return;
@@ -63,19 +64,17 @@ void QuotaActor::on_turn_end(TimePoint now, Effects& out) {
   wake_at_ = kNever;
   if (ledger_->accounts().empty()) return;
   end_round_if_acknowledged(now);
-  std::set<ShardId> woken = ledger_->review();
   const bool is_regular = now >= next_report_at_;
+  if (is_regular) begin_regular_report(now);
+  for (const ShardId shard : ledger_->review(is_regular ? ledger_->accounts() : ledger_->active_accounts()))
+    out.send({self_.node, Role::member, shard}, QuotaChanged{});
   const bool begins = round_ == 0 && (is_regular || (context.is_report_due && now >= next_round_at_));
   if (begins) {
     round_ = serial_ + 1;
-    ledger_->begin_round(round_);
+    ledger_->begin_round();
   }
-  send_reports(begins || is_regular, now, out);
-  if (begins && !context.has_peers) {
-    end_round_if_acknowledged(now);
-    woken.merge(ledger_->review());
-  }
-  for (const ShardId shard : woken) out.send({self_.node, Role::member, shard}, QuotaChanged{});
+  send_reports(begins, is_regular, now, out);
+  if (begins && !context.has_peers) end_round_if_acknowledged(now);
   const bool is_round_due = round_ == 0 && context.is_report_due;
   wake_at_ = is_round_due ? std::min(next_round_at_, next_report_at_) : next_report_at_;
 }
@@ -95,19 +94,32 @@ void QuotaActor::end_round_if_acknowledged(TimePoint now) {
   ledger_->end_round();
 }
 
-void QuotaActor::send_reports(bool to_all, TimePoint now, Effects& out) {
-  if (!to_all && std::ranges::none_of(peers_, [](const auto& peer) { return peer.second.has_asked; })) return;
-  const std::string sums = peer::encode_sums(ledger_->local_sums());
+void QuotaActor::begin_regular_report(TimePoint now) {
+  ledger_->retire_idle_accounts();
+  active_since_ = std::exchange(last_regular_, serial_ + 1);
+  next_report_at_ = now + kReportInterval;
+}
+
+/// Q10: a report leaves out the idle quotas only for a node that has their sums.
+void QuotaActor::send_reports(bool begins_round, bool is_regular, TimePoint now, Effects& out) {
+  std::string all_sums;
+  std::string active_sums;
   ++serial_;
   for (auto& [node, peer] : peers_) {
-    if (!std::exchange(peer.has_asked, false) && !to_all) continue;
+    const bool is_due = is_regular || (begins_round && now < peer.deaf_at);
+    if (!std::exchange(peer.has_asked, false) && !is_due) continue;
+    const bool needs_all =
+        is_regular || (peer.acknowledged < active_since_ && ledger_->context().rules.whole_reports);
+    std::string& sums = needs_all ? all_sums : active_sums;
+    if (sums.empty())
+      sums = peer::encode_sums(
+          ledger_->local_sums(needs_all ? ledger_->accounts() : ledger_->active_accounts()));
     const bool asks = peer.acknowledged < round_;  // also in an answer, which may overtake the question
     out.send({node, Role::quota, {}},
              peer::QuotaReport{process_, serial_, peer.process, peer.serial, asks, sums});
   }
-  if (!to_all) return;
-  next_report_at_ = now + kReportInterval;
-  next_round_at_ = now + kRoundPause + static_cast<Duration::rep>(sums.size()) * kPausePerReportByte;
+  const auto bytes = static_cast<Duration::rep>(std::max(all_sums.size(), active_sums.size()));
+  if (begins_round) next_round_at_ = now + kRoundPause + bytes * kPausePerReportByte;
 }
 
 }  // namespace dkv

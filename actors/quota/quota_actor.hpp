@@ -34,15 +34,18 @@ class QuotaActor : public Actor {
   void on_report(NodeId from, const peer::QuotaReport& report, TimePoint now);
   void update_peers(TimePoint now);
   void end_round_if_acknowledged(TimePoint now);
-  void send_reports(bool to_all, TimePoint now, Effects& out);
+  void begin_regular_report(TimePoint now);
+  void send_reports(bool begins_round, bool is_regular, TimePoint now, Effects& out);
 
   Address self_;
   std::uint64_t process_;
   std::shared_ptr<QuotaLedger> ledger_;
   std::map<NodeId, Peer> peers_;
   std::uint64_t serial_ = 0;
-  std::uint64_t round_ = 0;    // the serial of the open round's first report; 0: there is none
-  TimePoint next_round_at_{};  // at the earliest
+  std::uint64_t round_ = 0;         // the serial of the open round's first report; 0: there is none
+  std::uint64_t last_regular_ = 0;  // the serial of the last regular report
+  std::uint64_t active_since_ = 0;  // of the one before; every account that has changed since is active
+  TimePoint next_round_at_{};       // at the earliest
   TimePoint next_report_at_{};
   TimePoint wake_at_ = kNever;
   TopologyPtr topology_;  // of peers_

@@ -40,6 +40,8 @@ void QuotaLedger::learn(const TopologyPtr& topology) {
   context_.topology = topology;
   if (topology->quotas.empty()) {
     accounts_.clear();
+    by_hash_.clear();
+    context_.active.clear();
     context_.sources.clear();
     return;
   }
@@ -52,7 +54,48 @@ void QuotaLedger::learn(const TopologyPtr& topology) {
     accounts_.push_back(is_kept ? *kept : std::make_shared<QuotaAccount>(quota, !is_first, context_));
     accounts_.back()->on_topology(quota);
   }
+  index_accounts();
   context_.is_report_due = true;
+}
+
+void QuotaLedger::index_accounts() {
+  by_hash_.clear();
+  std::vector<QuotaAccount*> outer;
+  for (const auto& account : accounts_) {
+    by_hash_[account->prefix_hash()] = account;
+    while (!outer.empty() && !account->quota().prefix.starts_with(outer.back()->quota().prefix))
+      outer.pop_back();
+    if (!outer.empty()) outer.back()->add_inner(account);
+    outer.push_back(account.get());
+  }
+}
+
+QuotaLedger::Accounts QuotaLedger::active_accounts() const {
+  Accounts active;
+  for (const auto& [hash, is_recent] : context_.active) {
+    if (const auto found = by_hash_.find(hash); found != by_hash_.end()) active.push_back(found->second);
+  }
+  return active;
+}
+
+void QuotaLedger::retire_idle_accounts() {
+  std::erase_if(context_.active, [this](const auto& one) {
+    const auto account = by_hash_.find(one.first);
+    return account == by_hash_.end() || (!one.second && account->second->is_acknowledged());
+  });
+  for (auto& [hash, is_recent] : context_.active) is_recent = false;
+}
+
+bool QuotaLedger::is_overdue(const SumSource& source) const {
+  return context_.now + kQuotaSilence > source.silent_at + kLocalSilence;
+}
+
+/// A shard that is new or has returned concerns every quota, even if its sum is the same.
+void QuotaLedger::set_source(SumSource& source, const SumSource& next) {
+  if (source.epoch != next.epoch || source.counted_slots != next.counted_slots || is_overdue(source)) {
+    for (const auto& account : accounts_) account->activate();
+  }
+  source = next;
 }
 
 void QuotaLedger::learn_shards() {
@@ -80,19 +123,18 @@ bool QuotaLedger::note_primary(ShardId shard, Epoch epoch, std::uint64_t slots_h
   SumSource& source = found->second;
   if (epoch < source.epoch && now < source.silent_at) return false;
   if (epoch != source.epoch) context_.is_report_due = true;
-  source = {context_.self, epoch, 0, slots_hash, source.owned_slots, now + kQuotaSilence};
+  set_source(source, {context_.self, epoch, 0, slots_hash, source.owned_slots, now + kQuotaSilence});
   context_.serves_since = std::min(context_.serves_since, now);
   return true;
 }
 
-std::vector<peer::ShardSums> QuotaLedger::local_sums() const {
+std::vector<peer::ShardSums> QuotaLedger::local_sums(const Accounts& accounts) const {
   std::vector<peer::ShardSums> shards;
   for (const auto& [shard, source] : context_.sources) {
-    if (source.node != context_.self || context_.now + kQuotaSilence > source.silent_at + kLocalSilence)
-      continue;
+    if (source.node != context_.self || is_overdue(source)) continue;
     shards.push_back({shard, source.epoch, source.counted_slots});
-    for (const auto& account : accounts_) {
-      if (const auto* share = account->share_of(shard)) shards.back().sums.push_back(share->sum);
+    for (const auto& account : accounts) {
+      if (auto sum = account->report_of(shard)) shards.back().sums.push_back(std::move(*sum));
     }
   }
   return shards;
@@ -100,8 +142,6 @@ std::vector<peer::ShardSums> QuotaLedger::local_sums() const {
 
 /// An epoch has one process, so the serial orders its reports. A rebuilt register may start a lower epoch.
 void QuotaLedger::on_report(NodeId from, std::uint64_t serial, const std::vector<peer::ShardSums>& shards) {
-  std::map<std::uint64_t, QuotaAccount*> by_prefix;
-  for (const auto& account : accounts_) by_prefix[account->prefix_hash()] = account.get();
   for (const peer::ShardSums& reported : shards) {
     const auto found = context_.sources.find(reported.shard);
     if (found == context_.sources.end()) continue;
@@ -109,10 +149,10 @@ void QuotaLedger::on_report(NodeId from, std::uint64_t serial, const std::vector
     if (std::pair(reported.epoch, serial) <= std::pair(source.epoch, source.serial) &&
         context_.now < source.silent_at)
       continue;
-    source = {
-        from, reported.epoch, serial, reported.slots_hash, source.owned_slots, context_.now + kQuotaSilence};
+    set_source(source, {from, reported.epoch, serial, reported.slots_hash, source.owned_slots,
+                        context_.now + kQuotaSilence});
     for (const peer::QuotaSum& sum : reported.sums) {
-      if (const auto account = by_prefix.find(sum.prefix_hash); account != by_prefix.end())
+      if (const auto account = by_hash_.find(sum.prefix_hash); account != by_hash_.end())
         account->second->set_reported(reported.shard, sum);
     }
   }
@@ -128,18 +168,18 @@ std::set<NodeId> QuotaLedger::writers() const {
   return nodes;
 }
 
-void QuotaLedger::begin_round(std::uint64_t round) {
+void QuotaLedger::begin_round() {
   context_.is_report_due = is_actor_woken_ = false;
-  for (const auto& account : accounts_) account->begin_round(round);
+  for (const auto& account : active_accounts()) account->begin_round();
 }
 
 void QuotaLedger::end_round() {
-  for (const auto& account : accounts_) account->end_round();
+  for (const auto& account : active_accounts()) account->end_round();
 }
 
-std::set<ShardId> QuotaLedger::review() {
+std::set<ShardId> QuotaLedger::review(const Accounts& accounts) {
   bool must_evict = false;
-  for (const auto& account : accounts_) must_evict = account->review() || must_evict;
+  for (const auto& account : accounts) must_evict = account->review() || must_evict;
   for (const auto& [shard, source] : context_.sources) {
     if (must_evict && source.node == context_.self && context_.now < source.silent_at)
       sleepers_.insert(shard);

@@ -37,6 +37,8 @@ class QuotaLedger {
   void learn(const TopologyPtr& topology);
   /// Ordered by prefix. An account whose quota has gone stays usable, but is no longer kept up to date.
   const Accounts& accounts() const { return accounts_; }
+  /// See QuotaContext::active.
+  Accounts active_accounts() const;
   QuotaContext& context() { return context_; }
   std::vector<QuotaStatus> status() const;
 
@@ -51,21 +53,27 @@ class QuotaLedger {
 
   // For the QuotaActor.
 
-  std::vector<peer::ShardSums> local_sums() const;
+  std::vector<peer::ShardSums> local_sums(const Accounts& accounts) const;
+  /// Call it before each regular report. The accounts that have changed since the last one stay active.
+  void retire_idle_accounts();
   void on_report(NodeId from, std::uint64_t serial, const std::vector<peer::ShardSums>& shards);
   /// The other nodes that have a primary which is not silent.
   std::set<NodeId> writers() const;
-  void begin_round(std::uint64_t round);
+  void begin_round();
   void end_round();
-  /// Shares out what must be evicted. Returns the shards that are to get QuotaChanged.
-  std::set<ShardId> review();
+  /// Returns the shards that are to get QuotaChanged.
+  std::set<ShardId> review(const Accounts& accounts);
 
  private:
   void learn_shards();
+  void index_accounts();
+  void set_source(SumSource& source, const SumSource& next);
+  bool is_overdue(const SumSource& source) const;
 
   mutable std::mutex mutex_;
   QuotaContext context_;
   Accounts accounts_;
+  std::map<std::uint64_t, std::shared_ptr<QuotaAccount>> by_hash_;
   std::set<ShardId> sleepers_;
   bool is_actor_woken_ = false;  // for the report that is due
 };

@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <memory>
 
+#include "actors/flow/budget.hpp"
 #include "actors/safety_rule.hpp"
 
 namespace dkv {
@@ -20,9 +21,12 @@ struct QuotaRules {
   SafetyRule eviction_paces{};  // Q3: or while eviction is behind
   SafetyRule only_ttl{};        // Q4: only keys with a TTL are evicted
   SafetyRule nearest_first{};   // Q5: the search for victims does not pass a key that the store lacks
-  SafetyRule own_share{};       // Q6: a shard evicts only its share of the excess
-  SafetyRule fresh_sum{};       // Q6: and only once per round of reports
+  SafetyRule others_first{};    // Q6: what expires earlier on other shards counts against the excess
+  SafetyRule ordered_ties{};    // Q6: of keys that expire together, those of the lower shard go first
   SafetyRule same_slots{};      // Q7: sums count only if they are of the same placement of slots
+  SafetyRule inner_first{};     // Q8: what inner quotas will evict is no excess of the outer one
+  SafetyRule absent_share{};    // Q9: a shrinking cache does not evict in place of a shard that cannot
+  SafetyRule whole_reports{};   // Q10: a node that has missed reports gets all sums again
 };
 
 struct QuotaOptions {
@@ -30,8 +34,10 @@ struct QuotaOptions {
   std::shared_ptr<QuotaLedger> ledger = make_quota_ledger();
   /// Keys that one turn counts, or passes in the expiry index. About half a millisecond.
   std::size_t keys_per_step = 2048;
-  /// Keys that a shard keeps in memory for each evicting quota.
-  std::size_t max_victims = 4096;
+  /// The most keys that a shard keeps in memory for one evicting quota.
+  std::size_t max_victims = 16384;
+  /// For those keys, of all shards and quotas of the node.
+  BudgetPtr memory = make_budget();
   QuotaRules rules{};
 };
 

@@ -13,8 +13,8 @@ namespace dkv {
 namespace {
 using QuotaVerdict = QuotaAccount::Verdict;
 
-// Keeps a step short, since clients wait while it runs.
-constexpr std::size_t kMaxEvictedPerStep = 128;
+// The other shards wait this long for one that may not write. Then they make room without it.
+constexpr Duration kEvictionPatience = 1s;
 // Tells the ledger that this primary still serves.
 constexpr Duration kPublishInterval = 200ms;
 
@@ -25,7 +25,11 @@ std::uint64_t bytes_after_event(const Event& event) {
 
 ShardQuotas::ShardQuotas(PrimaryState& state, Executor& executor, const Journal& journal,
                          const QuotaOptions& options)
-    : state_(state), executor_(executor), journal_(journal), options_(options), ledger_(*options.ledger) {}
+    : state_(state),
+      journal_(journal),
+      options_(options),
+      ledger_(*options.ledger),
+      evictor_(state, executor, ledger_) {}
 
 ShardQuotas::~ShardQuotas() = default;
 
@@ -33,6 +37,7 @@ ShardQuotas::~ShardQuotas() = default;
 
 void ShardQuotas::on_topology(TimePoint now) {
   std::vector<Entry> before = std::exchange(entries_, {});
+  busy_.clear();
   const auto lock = ledger_.lock(now);
   ledger_.learn(state_.topology);
   state_.quotas = ledger_.accounts().empty() ? nullptr : this;
@@ -50,8 +55,9 @@ void ShardQuotas::on_topology(TimePoint now) {
     entries_.push_back({kept != before.end() ? std::move(kept->count)
                                              : std::make_unique<PrefixCount>(state_, options_, account),
                         outer});
+    if (kept != before.end()) entries_.back().excess = kept->excess;
   }
-  publish_all(now);
+  refresh_all(now);
 }
 
 /// Every prefix of `key` is a prefix of the last entry that does not sort after it, or is that entry.
@@ -76,30 +82,44 @@ void ShardQuotas::before_event(const Event& event) {
   if (entry == nullptr || !entry->count->covers(event.key)) return;
   const std::optional<QuotaCharge> before = stored_charge(event.key);
   const QuotaCharge after{bytes_after_event(event), event.type == EventType::put ? event.expires_ms : 0};
+  const auto lock = ledger_.lock();  // Q8: the sums of nested quotas change together
   for (; entry != nullptr; entry = entry->outer) {
     entry->count->on_change(event.key, before.value_or(QuotaCharge{}), after);
     if (!before) entry->count->doubt();
-    const auto lock = ledger_.lock();
     entry->count->account().note_write(before.value_or(QuotaCharge{}).bytes, after.bytes);
     publish(*entry);
   }
 }
 
 void ShardQuotas::publish(Entry& entry) {
-  QuotaAccount& account = entry.count->account();
-  if (is_current_) account.set_local(state_.self.shard, entry.count->sum(may_evict_));
+  if (is_current_) entry.count->account().set_local(state_.self.shard, entry.count->sum(!is_stalled_));
   must_wake_actor_ = ledger_.must_wake_actor() || must_wake_actor_;
-  const VictimQueue* victims = entry.count->victims();
-  if (victims == nullptr) return;
-  entry.count->set_nearly_full(victims->is_low() && account.is_nearly_full());
-  const QuotaAccount::Share* share = account.share_of(state_.self.shard);
-  entry.owed_bytes = is_current_ && may_evict_ && share != nullptr ? share->sum.owed_bytes : 0;
+  if ((entry.must_look || entry.count->has_work()) && !std::exchange(entry.is_busy, true))
+    busy_.push_back(&entry);
 }
 
-void ShardQuotas::publish_all(TimePoint now) {
+/// Reads what the ledger knows of the other shards, and publishes. An excess that has ended still leaves
+/// marks to remove.
+void ShardQuotas::refresh(Entry& entry) {
+  if (VictimQueue* victims = entry.count->victims()) {
+    const QuotaAccount& account = entry.count->account();
+    victims->set_in_use(account.needs_victims(victims->is_in_use()));
+    entry.must_look = is_current_ && (entry.excess != 0 || account.excess() != 0);
+  }
+  publish(entry);
+}
+
+void ShardQuotas::refresh_all(TimePoint now) {
   is_current_ = ledger_.note_primary(state_.self.shard, state_.epoch, slots_hash_);
+  is_stalled_ = now >= stalls_at_;
   publish_at_ = now + kPublishInterval;
-  for (Entry& entry : entries_) publish(entry);
+  for (Entry& entry : entries_) refresh(entry);
+}
+
+void ShardQuotas::refresh_active() {
+  for (const auto& account : ledger_.active_accounts()) {
+    if (Entry* entry = innermost(account->quota().prefix)) refresh(*entry);
+  }
 }
 
 // ---- writes
@@ -191,100 +211,55 @@ std::uint64_t ShardQuotas::bytes_after(const WriteBatch& pending, std::string_vi
 
 void ShardQuotas::tick(TimePoint now, bool may_write, const CopyRecords::Passer& is_locked, Effects& out) {
   const bool may_evict = may_write && !journal_.backpressure();
-  if (std::exchange(may_evict_, may_evict) != may_evict || now >= publish_at_) {
+  stalls_at_ = may_evict ? kNever : std::min(stalls_at_, now + kEvictionPatience);
+  if (now >= publish_at_ || (is_stalled_ && may_evict)) {
     const auto lock = ledger_.lock(now);
-    publish_all(now);
-  }
-  if (Entry* entry = next_entry(next_to_step_, [&](Entry& any) { return any.count->wake_at() <= now; })) {
-    entry->count->step(now, out);
+    refresh_all(now);
+  } else if (has_news_) {
     const auto lock = ledger_.lock(now);
-    publish(*entry);
+    refresh_active();
   }
-  if (!victims_disk_.is_pending()) {
-    if (Entry* entry = next_entry(next_to_evict_, [&](Entry& any) { return any.owed_bytes != 0; }))
-      evict(*entry, now, is_locked, out);
+  has_news_ = false;
+  const auto due = std::ranges::find_if(busy_, [&](const Entry* entry) { return due_at(*entry) <= now; });
+  if (due != busy_.end()) {
+    Entry& entry = **due;
+    busy_.erase(due);
+    work_on(entry, now, is_locked, out);
   }
   if (std::exchange(must_wake_actor_, false)) out.send({state_.self.node, Role::quota, {}}, QuotaChanged{});
 }
 
-template <class IsDue>
-ShardQuotas::Entry* ShardQuotas::next_entry(std::size_t& turn, const IsDue& is_due) {
-  for (std::size_t tried = 0; tried < entries_.size(); ++tried) {
-    Entry& entry = entries_[turn++ % entries_.size()];
-    if (is_due(entry)) return &entry;
+void ShardQuotas::work_on(Entry& entry, TimePoint now, const CopyRecords::Passer& is_locked, Effects& out) {
+  PrefixCount& count = *entry.count;
+  if (count.wake_at() <= now) {
+    count.step(now, out);
+    const auto lock = ledger_.lock(now);
+    refresh(entry);
   }
-  return nullptr;
+  if (may_look(entry)) {
+    entry.must_look = evictor_.step(count, now, is_locked, out);
+    auto lock = ledger_.lock();
+    entry.excess = count.account().excess();
+    lock.unlock();
+    count.mark_victims(entry.excess, is_locked);
+  }
+  const auto lock = ledger_.lock(now);
+  entry.is_busy = false;
+  publish(entry);
+}
+
+bool ShardQuotas::may_look(const Entry& entry) const {
+  return entry.must_look && stalls_at_ == kNever && !evictor_.awaits_disk();
+}
+
+TimePoint ShardQuotas::due_at(const Entry& entry) const {
+  return may_look(entry) ? TimePoint{} : entry.count->wake_at();
 }
 
 TimePoint ShardQuotas::wake_at() const {
-  TimePoint wake = must_wake_actor_ ? TimePoint{} : publish_at_;
-  for (const Entry& entry : entries_) {
-    if (entry.owed_bytes != 0 && !victims_disk_.is_pending()) return {};
-    wake = std::min(wake, entry.count->wake_at());
-  }
+  TimePoint wake = must_wake_actor_ || has_news_ ? TimePoint{} : publish_at_;
+  for (const Entry* entry : busy_) wake = std::min(wake, due_at(*entry));
   return wake;
-}
-
-// ---- eviction
-
-/// About as many as the shard owes, with their pages. Nothing while those are being loaded.
-std::optional<std::vector<Expiry>> ShardQuotas::load_victims(const Entry& entry,
-                                                             const CopyRecords::Passer& is_locked) {
-  const peer::QuotaSum sum = entry.count->sum(true);
-  const std::uint64_t usual_bytes = sum.bytes / std::max<std::uint64_t>(sum.keys, 1) + 1;
-  const std::uint64_t count = std::min<std::uint64_t>(entry.owed_bytes / usual_bytes + 1, kMaxEvictedPerStep);
-  std::vector<Expiry> victims;
-  std::vector<std::string> type_keys;
-  for (const Expiry& victim : entry.count->victims()->keys()) {
-    if (victims.size() == count) break;
-    if (is_locked(victim.key)) continue;
-    victims.push_back(victim);
-    if (state_.copy.reserved().has_types())
-      type_keys.push_back(type_key(slot_of(victim.key).value, victim.key));
-  }
-  std::vector<HashedKey> heads(type_keys.begin(), type_keys.end());
-  for (const Expiry& victim : victims) heads.emplace_back(victim.key);
-  if (!state_.copy.prefetcher().prepare({}, heads, victims_disk_)) return std::nullopt;
-  victims_disk_ = {};
-  return victims;
-}
-
-void ShardQuotas::evict(Entry& entry, TimePoint now, const CopyRecords::Passer& is_locked, Effects& out) {
-  const auto victims = load_victims(entry, is_locked);
-  if (!victims) return;
-  if (victims->empty()) return forgive(entry);
-  for (const Expiry& victim : *victims) {
-    if (entry.owed_bytes == 0) break;
-    // Q4: the record itself must have this expiry time. An attached key has none.
-    const QuotaCharge charge = stored_charge(victim.key).value_or(QuotaCharge{});
-    if (charge.bytes == 0 || charge.expires_ms != victim.at_ms) {
-      entry.count->victims()->remove(victim.at_ms, victim.key);
-      const auto lock = ledger_.lock(now);
-      publish(entry);
-      continue;
-    }
-    if (!claim_victim(entry, charge.bytes)) return forgive(entry);
-    WorkingSet& records = executor_.begin(now);
-    records.remove(victim.key, true);
-    records.flush(out);
-  }
-}
-
-/// Counts a key of this size as evicted. False if it must stay.
-bool ShardQuotas::claim_victim(Entry& entry, std::uint64_t bytes) {
-  const auto lock = ledger_.lock();
-  QuotaAccount& account = entry.count->account();
-  const QuotaAccount::Share* share = account.share_of(state_.self.shard);
-  if (share == nullptr || !account.quota().evicts) return false;
-  if (bytes > share->sum.owed_bytes && !share->rounds_up) return false;
-  account.note_evicted(state_.self.shard, bytes);
-  return true;
-}
-
-void ShardQuotas::forgive(Entry& entry) {
-  const auto lock = ledger_.lock();
-  entry.count->account().forgive(state_.self.shard);
-  publish(entry);
 }
 
 }  // namespace dkv

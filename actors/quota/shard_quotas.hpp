@@ -1,12 +1,12 @@
 // A primary's part in the quotas: it keeps the shard's counts in the node's ledger, checks writes against the
-// ledger, and evicts what the shard owes. Without quotas, writes do not call it.
+// ledger, and evicts its part of each excess. Without quotas, writes do not call it.
 //
 // It locks the ledger for keys under a quota, and five times a second. Turns use what it has last read there.
 #pragma once
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <map>
 #include <memory>
 #include <optional>
@@ -15,6 +15,7 @@
 
 #include "actors/execution/executor.hpp"
 #include "actors/execution/quota_check.hpp"
+#include "actors/quota/evictor.hpp"
 #include "actors/quota/quota_options.hpp"
 
 namespace dkv {
@@ -33,7 +34,7 @@ class ShardQuotas final : public QuotaCheck {
   /// Call it when the primary begins to serve, and then for each topology, before any other event.
   void on_topology(TimePoint now);
   /// Call it for QuotaChanged.
-  void on_changed(TimePoint now) { publish_at_ = std::min(publish_at_, now); }
+  void on_changed() { has_news_ = true; }
 
   /// Requests the pages that tell the old sizes of the request's keys. False if that leaves `wait` pending.
   bool prepare(const rpc::Request& request, DiskWait& wait);
@@ -52,7 +53,9 @@ class ShardQuotas final : public QuotaCheck {
     std::unique_ptr<PrefixCount> count;
     Entry* outer = nullptr;          // the next quota that covers all its keys
     std::int64_t pending_bytes = 0;  // what the batch in Pending adds
-    std::uint64_t owed_bytes = 0;    // what the shard must evict
+    std::uint64_t excess = 0;        // of the quota, when the victims were last marked
+    bool must_look = false;          // for victims, and to mark them
+    bool is_busy = false;            // it is in busy_
   };
   /// How far a request's pending writes have been added up.
   struct Pending {
@@ -64,31 +67,30 @@ class ShardQuotas final : public QuotaCheck {
   Entry* innermost(std::string_view key);
   std::optional<QuotaCharge> stored_charge(std::string_view key) const;
   std::uint64_t bytes_after(const WriteBatch& pending, std::string_view key);
-  template <class IsDue>
-  Entry* next_entry(std::size_t& turn, const IsDue& is_due);
-  // These two require the ledger's lock.
+  TimePoint due_at(const Entry& entry) const;
+  bool may_look(const Entry& entry) const;
+  void work_on(Entry& entry, TimePoint now, const CopyRecords::Passer& is_locked, Effects& out);
+  // These require the ledger's lock.
   void publish(Entry& entry);
-  void publish_all(TimePoint now);
-  bool claim_victim(Entry& entry, std::uint64_t bytes);
-  void forgive(Entry& entry);
-  void evict(Entry& entry, TimePoint now, const CopyRecords::Passer& is_locked, Effects& out);
-  std::optional<std::vector<Expiry>> load_victims(const Entry& entry, const CopyRecords::Passer& is_locked);
+  void refresh(Entry& entry);
+  void refresh_all(TimePoint now);
+  void refresh_active();
 
   PrimaryState& state_;
-  Executor& executor_;
   const Journal& journal_;
   const QuotaOptions& options_;
   QuotaLedger& ledger_;
+  Evictor evictor_;
   std::vector<Entry> entries_;  // ordered by prefix
+  std::deque<Entry*> busy_;     // those with work, which take turns
   std::uint64_t slots_hash_ = 0;
-  bool is_current_ = false;  // the ledger knows of no later primary
-  bool may_evict_ = false;
+  bool is_current_ = false;       // the ledger knows of no later primary
+  TimePoint stalls_at_ = kNever;  // set while it may not evict
+  bool is_stalled_ = false;       // the other shards no longer wait for it
+  bool has_news_ = false;
   bool must_wake_actor_ = false;
-  std::size_t next_to_step_ = 0;  // entries take turns
-  std::size_t next_to_evict_ = 0;
   TimePoint publish_at_ = kNever;
   Pending pending_;
-  DiskWait victims_disk_;
 };
 
 }  // namespace dkv

@@ -557,12 +557,18 @@ const std::vector<Mutation>& mutations() {
        "cache-stays-at-its-size"},
       {"Q5 nearest-first", "the search for victims passes keys that only a memtable has",
        without<&QuotaRules::nearest_first>, 0, "cache-shrinks-to-a-lower-limit"},
-      {"Q6 own-share", "each shard evicts the whole excess", without<&QuotaRules::own_share>, 0,
+      {"Q6 only-excess", "each shard evicts the whole excess", without<&QuotaRules::others_first>, 0,
        "cache-shrinks-to-a-lower-limit"},
-      {"Q6 own-share", "a shard evicts again before the others have reported",
-       without<&QuotaRules::fresh_sum>, 0, "cache-shrinks-to-a-lower-limit"},
+      {"Q6 only-excess", "each shard takes its own keys to be the first of a millisecond",
+       without<&QuotaRules::ordered_ties>, 0, "keys-expire-together"},
       {"Q7 same-slots", "sums from before and after a move are added", without<&QuotaRules::same_slots>, 0,
        "moving-slots-count-once"},
+      {"Q8 inner-first", "an outer quota also evicts for an inner one's excess",
+       without<&QuotaRules::inner_first>, 0, "busy-inner-cache-spares-its-sibling"},
+      {"Q9 absent-share", "a shrinking cache evicts in place of a silent shard",
+       without<&QuotaRules::absent_share>, 0, "excess-waits-for-a-silent-shard"},
+      {"Q10 whole-report", "a node that has missed reports gets only the active quotas",
+       without<&QuotaRules::whole_reports>, 0, "idle-quota-catches-up-after-silence"},
   };
   return kAll;
 }

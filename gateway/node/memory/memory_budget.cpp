@@ -33,6 +33,7 @@ MemoryBudget::MemoryBudget(const MemoryOptions& memory, NodeOptions& limits)
   limits_.copy.share = std::make_shared<MemoryShare>();
   limits_.copy.share->overdraft = budgets_[MemoryUse::large_writes];
   limits_.copy.share->backlog = budgets_[MemoryUse::shard_backlog];
+  limits_.primary.quotas.memory = budgets_[MemoryUse::eviction_queues];
   limits_.measures->memory_budget.set(memory.budget);
   divide();
 }

@@ -144,6 +144,10 @@ void QuotaUsers::expect_only(const std::set<Errc>& codes) {
 
 // ---- the truth
 
+std::vector<QuotaStatus> QuotaUsers::status_at(NodeId node) {
+  return dynamic_cast<const QuotaActor&>(*world_.actor({node, Role::quota, {}})).ledger().status();
+}
+
 QuotaUsers::Truth QuotaUsers::truth(const std::string& prefix) {
   Truth truth;
   const TopologyPtr newest = cluster_.newest();
@@ -154,6 +158,7 @@ QuotaUsers::Truth QuotaUsers::truth(const std::string& prefix) {
       if (!record.key.starts_with(prefix)) return false;
       if (is_reserved(record.key) || newest->owner_of(record.key) != shard.id) return true;
       truth.bytes += record.key.size() + record.value.size();
+      truth.sizes.emplace(record.key, record.key.size() + record.value.size());
       truth.expiries.emplace(record.key, record.expires_ms);
       return true;
     };
@@ -181,8 +186,7 @@ void QuotaUsers::keep_below(const std::string& prefix, std::uint64_t bytes) {
 std::string QuotaUsers::wrong_count() {
   const TopologyPtr newest = cluster_.newest();
   for (const NodeInfo& node : newest->nodes) {
-    const auto* actor = dynamic_cast<const QuotaActor*>(world_.actor({node.id, Role::quota, {}}));
-    const std::vector<QuotaStatus> quotas = actor->ledger().status();
+    const std::vector<QuotaStatus> quotas = status_at(node.id);
     if (quotas.size() != newest->quotas.size()) return node.name + " does not know all quotas";
     for (const QuotaStatus& quota : quotas) {
       const Truth real = truth(quota.prefix);

@@ -28,6 +28,7 @@ class QuotaUsers {
   struct Truth {
     std::uint64_t bytes = 0;
     std::map<std::string, std::uint64_t> expiries;  // of each key
+    std::map<std::string, std::uint64_t> sizes;     // likewise
   };
 
   /// Starts the cluster. A key whose name contains "keep" must never expire.
@@ -56,6 +57,7 @@ class QuotaUsers {
   /// A violation if the writers have had any other.
   void expect_only(const std::set<Errc>& codes);
 
+  std::vector<QuotaStatus> status_at(NodeId node);
   Truth truth(const std::string& prefix);
   /// From now on it is a violation if the prefix holds more.
   void keep_below(const std::string& prefix, std::uint64_t bytes);

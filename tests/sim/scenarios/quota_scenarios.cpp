@@ -1,7 +1,9 @@
-// Quotas (Q1 to Q7), on three nodes that each lead one shard and follow the others.
+// Quotas (Q1 to Q10), on nodes that each lead one shard and follow the others.
 #include <algorithm>
+#include <map>
 
 #include "messages/quota_refusal.hpp"
+#include "tests/sim/checks/eviction_model.hpp"
 #include "tests/sim/clients/quota_users.hpp"
 #include "tests/sim/scenarios/failover_scenarios.hpp"
 #include "tests/sim/scenarios/scenario_steps.hpp"
@@ -49,6 +51,13 @@ Writes any_writes(Random& random, const std::string& prefix) {
     default:
       return {{key(), bytes(), random.between(Duration{1h}, Duration{2h})}};
   }
+}
+
+void expect_model(FailoverCluster& cluster, QuotaUsers& users, const QuotaUsers::Truth& before) {
+  const auto mistake = [&] { return eviction_mistake(cluster.newest()->quotas, before, users.truth("c/")); };
+  for (int tries = 0; tries < 60 && !mistake().empty(); ++tries) cluster.run_for(250ms);
+  users.expect_exact_counts();
+  if (!mistake().empty()) cluster.violated(mistake());
 }
 
 void quota_refuses_only_growth(FailoverCluster& cluster) {
@@ -211,16 +220,116 @@ void cache_shrinks_to_a_lower_limit(FailoverCluster& cluster) {
   const QuotaUsers::Truth before = users.truth("c/");
   users.delay_reports(100ms);
   users.set({"c/", kQuotaBytes - kQuotaSlack, true});
-  cluster.run_for(5s);
-  users.expect_between("c/", kQuotaBytes - kQuotaSlack - kRecordPerNode, kQuotaBytes - kQuotaSlack);
-  const QuotaUsers::Truth after = users.truth("c/");
-  const Topology& topology = cluster.world().topology();
-  for (const auto& [gone, expiry] : before.expiries) {
-    if (after.expiries.contains(gone)) continue;
-    for (const auto& [kept, nearer] : after.expiries) {
-      if (nearer < expiry && topology.owner_of(kept) == topology.owner_of(gone))
-        return cluster.violated(gone + " was evicted before a key that expires sooner");
+  expect_model(cluster, users, before);
+}
+
+/// Each shard gets a batch, whose TTL is adjusted until all expire in the same millisecond.
+void keys_expire_together(FailoverCluster& cluster) {
+  QuotaUsers users(cluster);
+  std::map<ShardId, std::string> prefixes;
+  for (int tag = 0; prefixes.size() < 3; ++tag) {
+    const std::string prefix = "c/{" + std::to_string(tag) + '}';
+    prefixes.emplace(cluster.newest()->owner_of(prefix), prefix);
+  }
+  std::int64_t goal_ms = 0;
+  for (const auto& [shard, prefix] : prefixes) {
+    TimePoint ends_at = cluster.world().now() + 1h;
+    for (std::int64_t off_ms = 1, tries = 0; off_ms != 0; ends_at -= std::chrono::milliseconds(off_ms)) {
+      if (++tries == 100) return cluster.violated("the expiry times still differ");
+      Writes batch;
+      for (int i = 0; i < 20; ++i)
+        batch.push_back({prefix + std::to_string(i), kQuotaRecord, ends_at - cluster.world().now()});
+      users.expect(Errc::ok, batch);
+      const auto expiry_ms = static_cast<std::int64_t>(users.truth(prefix).expiries[prefix + '0']);
+      if (goal_ms == 0) goal_ms = expiry_ms;
+      off_ms = expiry_ms - goal_ms;
     }
+  }
+  users.delay_reports(50ms);
+  users.set({"c/", 35 * kQuotaRecord, true});
+  cluster.run_for(3s);
+  users.expect_between("c/", 35 * kQuotaRecord, 35 * kQuotaRecord);
+}
+
+void busy_inner_cache_spares_its_sibling(FailoverCluster& cluster) {
+  QuotaUsers users(cluster);
+  users.set({"c/", kQuotaBytes, true});
+  users.set({"c/team/", kQuotaBytes});
+  users.set({"c/team/busy/", kQuotaBytes / 2, true});
+  write_new_keys(users, "c/keep", kQuotaBytes / 2, 1h);
+  users.start_writers(12, 2ms, new_keys("c/team/busy/", 2h));
+  cluster.run_until("the inner cache has turned over", 60s, [&] { return users.answers(Errc::ok) > 600; });
+  users.stop_writers();
+  users.expect_only({Errc::ok});
+  users.expect_exact_counts();
+  users.expect_between("c/", kQuotaBytes, kQuotaBytes);
+}
+
+/// Once it has its size, the cache takes writes without the silent shards.
+void excess_waits_for_a_silent_shard(FailoverCluster& cluster) {
+  QuotaUsers users(cluster);
+  users.set({"c/", kQuotaBytes, true});
+  write_new_keys(users, "c/", kQuotaBytes / 2, 1h);
+  users.expect_exact_counts();
+  const QuotaUsers::Truth before = users.truth("c/");
+  users.delay_reports(1h);
+  users.set({"c/", kQuotaBytes / 5, true});
+  cluster.run_for(3s);
+  users.delay_reports({});
+  expect_model(cluster, users, before);
+  users.delay_reports(1h);
+  write_new_keys(users, "c/new", kQuotaBytes / 2, 1h);
+  cluster.run_for(500ms);
+  users.expect_between("c/", kQuotaBytes / 5 - kRecordPerNode, kQuotaBytes / 5 + kRecordPerNode);
+}
+
+/// One node's reports are lost. The first that arrive again are answers, and not regular ones.
+void idle_quota_catches_up_after_silence(FailoverCluster& cluster) {
+  QuotaUsers users(cluster);
+  users.set({"q/", kQuotaBytes});
+  users.expect_exact_counts();
+  bool answers_pass = false;
+  cluster.world().intercept([&](const Address& from, const peer::Body& body, const auto& deliver) {
+    const auto* report = std::get_if<peer::QuotaReport>(&body);
+    if (report == nullptr || from.node != kC || (answers_pass && !report->asks)) deliver();
+  });
+  write_new_keys(users, "q/", 12 * kQuotaRecord);
+  cluster.run_for(3s);
+  answers_pass = true;
+  cluster.run_until("the node is heard again", 1s, [&] { return users.status_at(kA).front().is_fresh; });
+  if (users.status_at(kA).front().keys != 12) cluster.violated("a node takes an old sum to be fresh");
+  users.delay_reports({});
+}
+
+void unused_quotas_stay_out_of_rounds(FailoverCluster& cluster) {
+  constexpr std::size_t kUnused = 40;
+  QuotaUsers users(cluster);
+  for (std::size_t i = 0; i < kUnused; ++i) users.set({"unused" + std::to_string(i), kQuotaBytes, true});
+  users.set({"c/", kQuotaBytes / 10, true});
+  users.expect_exact_counts();
+  std::size_t reports = 0;
+  std::size_t whole_reports = 0;
+  cluster.world().intercept([&](const Address&, const peer::Body& body, const auto& deliver) {
+    if (const auto* report = std::get_if<peer::QuotaReport>(&body)) {
+      ++reports;
+      whole_reports += report->sums.size() > kUnused * sizeof(std::uint64_t) ? 1U : 0U;
+    }
+    deliver();
+  });
+  write_new_keys(users, "c/", kQuotaBytes / 2, 1h);
+  users.delay_reports({});
+  if (whole_reports * 10 >= reports)
+    cluster.violated(std::to_string(whole_reports) + " of " + std::to_string(reports) +
+                     " reports had all quotas");
+}
+
+void status_tells_of_new_victims(FailoverCluster& cluster) {
+  QuotaUsers users(cluster);
+  users.set({"c/", kQuotaBytes / 5, true});
+  for (const auto& [prefix, ttl] : {std::pair("c/a", 7h), std::pair("c/b", 1h), std::pair("c/c", 7h)}) {
+    write_new_keys(users, prefix, kQuotaBytes / 2, ttl);
+    if (users.status_at(kA).front().evicts_new_keys != (ttl == 1h))
+      cluster.violated(std::string("the status is wrong after the writes under ") + prefix);
   }
 }
 
@@ -249,7 +358,8 @@ void moving_slots_count_once(FailoverCluster& cluster) {
 void strike_quota_cluster(FailoverCluster& cluster, bool may_partition) {
   SimWorld& world = cluster.world();
   Random& random = cluster.random();
-  const NodeId node{static_cast<std::uint32_t>(1 + random.below(3))};
+  const auto nodes = static_cast<std::uint32_t>(world.topology().nodes.size());
+  const NodeId node{static_cast<std::uint32_t>(1 + random.below(nodes))};
   const Duration time = random.between(Duration{200ms}, Duration{4s});
   switch (random.below(may_partition ? 7 : 4)) {
     case 0:
@@ -269,12 +379,21 @@ void strike_quota_cluster(FailoverCluster& cluster, bool may_partition) {
       cluster.cut_off(node, true);
       break;
     default:
-      cluster.set_cut(node, NodeId{node.value % 3 + 1}, true, random.chance(500'000), true);
+      cluster.set_cut(node, NodeId{node.value % nodes + 1}, true, random.chance(500'000), true);
   }
   cluster.run_for(time);
   cluster.cut_off(node, false);
   world.start_all();
   cluster.run_for(random.between(Duration{100ms}, Duration{2s}));
+}
+
+void await_quota_cluster(FailoverCluster& cluster, QuotaUsers& users) {
+  users.settle();
+  cluster.run_until("the slots have moved", 30s, [&] {
+    const TopologyPtr newest = cluster.newest();
+    return newest->placement == 0 || newest->slots == newest->goal;
+  });
+  cluster.run_for(3s);
 }
 
 /// Half of the seeds have partitions and frozen nodes too, and so only the weaker bound.
@@ -299,23 +418,46 @@ void quotas_hold_under_random_faults(FailoverCluster& cluster) {
   for (int fault = 0; fault < 6; ++fault) strike_quota_cluster(cluster, may_partition);
   cluster.world().heal();
   users.stop_writers();
-  users.settle();
-  cluster.run_until("the slots have moved", 30s, [&] {
-    const TopologyPtr newest = cluster.newest();
-    return newest->placement == 0 || newest->slots == newest->goal;
-  });
-  cluster.run_for(3s);
+  await_quota_cluster(cluster, users);
   users.expect_exact_counts();
   users.expect_between("c/", kLimit / 2, kLimit);
   if (users.answers(Errc::disk_full) == 0) cluster.violated("no write was refused");
 }
 
-Scenario with_quotas(const char* name, void (*script)(FailoverCluster&)) {
+/// Random keys, sizes and nested limits. Slow reports keep eviction running while the faults strike.
+void eviction_follows_the_model(FailoverCluster& cluster) {
+  const std::vector<std::string> inner_first{"c/a/x/y/", "c/a/x/", "c/a/", "c/{b}/", "c/"};
+  Random& random = cluster.random();
+  QuotaUsers users(cluster);
+  if (random.chance(500'000)) users.set({"c/", 10 * kQuotaBytes, true});
+  for (std::uint64_t i = 0; i < 300; ++i) {
+    const std::string key = inner_first[random.below(inner_first.size())] + std::to_string(i);
+    const Duration ttl = random.chance(50'000) ? Duration{} : 1h + std::chrono::minutes(i * 131 % 307);
+    users.expect(Errc::ok, {{key, 20 + random.below(random.chance(50'000) ? 1000 : 160), ttl}});
+  }
+  const QuotaUsers::Truth before = users.truth("c/");
+  if (random.chance(500'000)) cluster.world().slow_reads(1ms);
+  users.delay_reports(random.between(Duration{}, Duration{300ms}));
+  for (const std::string& prefix : inner_first) {
+    const std::uint64_t limit = 1 + users.truth(prefix).bytes * (10 + random.below(90)) / 100;
+    users.set({prefix, limit, prefix == "c/" || random.chance(700'000)});
+  }
+  cluster.world().set_faults({.drop_per_million = 10'000, .duplicate_per_million = 10'000});
+  cluster.run_for(random.between(Duration{}, Duration{1s}));
+  const std::uint64_t faults = cluster.newest()->nodes.size() == 1 ? 0 : random.below(4);
+  for (std::uint64_t fault = 0; fault < faults; ++fault) strike_quota_cluster(cluster, true);
+  cluster.world().heal();
+  await_quota_cluster(cluster, users);
+  expect_model(cluster, users, before);
+}
+
+Scenario with_quotas(const char* name, void (*script)(FailoverCluster&), std::size_t nodes = 3) {
   return {.name = name,
           .script = script,
-          .members = 3,
+          .members = nodes,
+          .keepers = std::min<std::size_t>(nodes, 3),
           .first_keeper = 1,
-          .shards = 3,
+          .shards = std::max<std::size_t>(nodes, 3),
           .has_readers = true,
           .spreads_slots = true,
           .shares_nodes = true,
@@ -326,6 +468,16 @@ Scenario with_quotas(const char* name, void (*script)(FailoverCluster&)) {
             options.primary.quotas.keys_per_step = 4;
             options.primary.quotas.max_victims = 8;
           }};
+}
+
+/// The queues of victims are limited by their memory, and not by a number of keys.
+Scenario with_little_memory(Scenario scenario) {
+  scenario.set_limits = [](NodeOptions& options) {
+    options.copy.max_bytes = 4 << 20;
+    options.primary.quotas.keys_per_step = 4;
+    options.primary.quotas.memory = make_budget(16 << 10);
+  };
+  return scenario;
 }
 
 }  // namespace
@@ -342,6 +494,15 @@ const std::vector<Scenario>& quota_scenarios() {
       with_quotas("cache-without-victims-refuses", cache_without_victims_refuses),
       with_quotas("one-byte-of-excess-costs-one-key", one_byte_of_excess_costs_one_key),
       with_quotas("cache-shrinks-to-a-lower-limit", cache_shrinks_to_a_lower_limit),
+      with_quotas("keys-expire-together", keys_expire_together),
+      with_quotas("busy-inner-cache-spares-its-sibling", busy_inner_cache_spares_its_sibling),
+      with_quotas("excess-waits-for-a-silent-shard", excess_waits_for_a_silent_shard),
+      with_quotas("idle-quota-catches-up-after-silence", idle_quota_catches_up_after_silence),
+      with_quotas("unused-quotas-stay-out-of-rounds", unused_quotas_stay_out_of_rounds),
+      with_quotas("status-tells-of-new-victims", status_tells_of_new_victims),
+      with_little_memory(with_quotas("eviction-model-on-one-node", eviction_follows_the_model, 1)),
+      with_quotas("eviction-model-on-three-nodes", eviction_follows_the_model, 3),
+      with_quotas("eviction-model-on-five-nodes", eviction_follows_the_model, 5),
       with_quotas("moving-slots-count-once", moving_slots_count_once),
       with_quotas("quotas-hold-under-random-faults", quotas_hold_under_random_faults),
   };
