@@ -208,8 +208,10 @@ void Executor::run_atomically(Operations operations, OnceId id, TimePoint now, R
   const auto own = std::span(results).last(operations.size());
   // A failed condition is recorded too, so that a delayed duplicate cannot succeed after the client saw the
   // failure. A refusal is not: the next attempt may succeed.
-  if (failure == Errc::ok || (reveals_state(failure) && options_.outcomes_of_all))
+  if (failure == Errc::ok || (reveals_state(failure) && options_.outcomes_of_all)) {
     write.record(own, options_.keep_outcomes, outcome_, records_);
+    outcome_space_.add(sender_, id, operations, own, now);
+  }
   records_.flush_atomically(out);
   hide_unrequested(operations, own);
 }

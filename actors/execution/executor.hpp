@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "actors/execution/journal.hpp"
+#include "actors/execution/outcome_space.hpp"
 #include "actors/execution/plan.hpp"
 #include "actors/execution/primary_state.hpp"
 #include "actors/execution/working_set.hpp"
@@ -26,6 +27,7 @@ struct ExecutorOptions {
   SafetyRule scans_wait{};       // R1
   SafetyRule outcomes_of_all{};  // R19
   SafetyRule stored_outcomes{};  // R19
+  OutcomeBudgets outcome_budgets{};
 };
 
 /// The conditions for sending a reply.
@@ -53,6 +55,10 @@ class Executor {
 
   Executor(PrimaryState& state, Journal& journal, const ExecutorOptions& options)
       : state_(state), journal_(journal), options_(options), records_(state, journal) {}
+
+  OutcomeSpace& outcome_space() { return outcome_space_; }
+  /// The outcomes that execute() writes from now on count for this sender.
+  void set_sender(SenderId sender) { sender_ = sender; }
 
   /// The reply to an atomic batch that is refused as a whole: another shard owns its home, or there is no
   /// room for its writes. That reply reveals no data, so it can be sent at once.
@@ -120,6 +126,8 @@ class Executor {
   Journal& journal_;
   ExecutorOptions options_;
   WorkingSet records_;
+  OutcomeSpace outcome_space_{state_, options_.outcome_budgets, options_.keep_outcomes};
+  SenderId sender_ = 0;
   std::uint64_t verified_before_ = 0;  // CopyRecords::once_verified_bytes() at begin()
   std::string outcome_;                // of the write that is being executed; kept for its memory
 };

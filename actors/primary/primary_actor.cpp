@@ -78,7 +78,7 @@ PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions option
       pulls_(state_, commits_),
       executor_(state_, commits_,
                 {options.max_value_bytes, options.keep_outcomes, options.scans_wait, options.outcomes_of_all,
-                 options.stored_outcomes}),
+                 options.stored_outcomes, options.outcome_budgets}),
       transactions_(state_, executor_, commits_, *this, options.transactions, options.max_owed_bytes),
       admission_(self.node, *this, options.max_owed_bytes, state_.copy.share(), options.connection_order),
       sweeper_(state_, commits_, options.moves.owner_expires),
@@ -231,6 +231,7 @@ void PrimaryActor::write_in_background(TimePoint now, Effects& out) {
   const bool may_expire = has_lease && !migration_source_.is_holding();
   if (!handing_over_) sweeper_.tick(now, may_expire, out, is_locked);
   if (state_.quotas != nullptr) quotas_.tick(now, may_expire && !handing_over_, is_locked, out);
+  executor_.outcome_space().expire(now);
   migrator_.tick(now, has_lease && !handing_over_ && !state_.lacks_copies(), out);
   if (!options_.moves.no_timeout && is_hold_overdue(now)) release_hold(now, out);
 }
@@ -339,6 +340,11 @@ std::optional<WaitFor> PrimaryActor::run(ShardCall& call, TimePoint now, Effects
   if (request.atomic) {
     if (const auto wait = transactions_.wait_for_first_attempt({request.client_id, request.number}))
       return wait;
+  }
+  if (executor_.outcome_space().refuses(call->origin.sender, request, now))
+    return refuse(Errc::overloaded, OutcomeSpace::kRefusal);
+  executor_.set_sender(call->origin.sender);
+  if (request.atomic) {
     const bool is_transaction = !is_within(*state_.topology, state_.self.shard, request.operations);
     if (auto refused = executor_.refuse_batch(request, now)) {
       const auto* error = std::get_if<Error>(&refused->body);

@@ -8,6 +8,7 @@
 #include "actors/backup/cut_rules.hpp"
 #include "actors/backup/shard_history.hpp"
 #include "actors/execution/key_lease_rules.hpp"
+#include "actors/execution/outcome_space.hpp"
 #include "actors/migration/move_rules.hpp"
 #include "actors/primary/wait_rules.hpp"
 #include "actors/quota/quota_options.hpp"
@@ -29,6 +30,7 @@ struct PrimaryOptions {
   std::size_t max_recent_bytes = std::size_t{8} << 20;
   /// How long retries of an idempotent write are recognized.
   Duration keep_outcomes = 10min;
+  OutcomeBudgets outcome_budgets{};
   /// --slow-request; 0: off. It changes no decision.
   Duration slow_request = kSlowRequestTime;
   /// The size of the chunks that a migration's destination requests.

@@ -306,6 +306,8 @@ void TransactionDriver::commit(At at, std::vector<OperationResult> results, Time
   Decision decision{std::move(attempt.intents)};
   if (transaction.id) {
     const Outcome outcome{fingerprint(request.operations), results};
+    context_.executor.outcome_space().add(transaction.call->origin.sender, transaction.id, request.operations,
+                                          results, now);
     if (answers_now) {
       context_.executor.stage_outcome(transaction.home, transaction.id, outcome, now);
     } else {
@@ -342,6 +344,8 @@ void TransactionDriver::fail(At at, MergedResults merged, TimePoint now, Effects
     if (!context_.serves(transaction.home)) return void(restart(at, true, out));
     WorkingSet& records = context_.executor.begin(now);
     if (auto error = records.refusal(false, 0)) return refuse(at, std::move(*error), out);
+    context_.executor.outcome_space().add(transaction.call->origin.sender, transaction.id,
+                                          transaction.call->request.operations, merged.results, now);
     context_.executor.stage_outcome(transaction.home, transaction.id,
                                     {fingerprint(transaction.call->request.operations), merged.results}, now);
     records.flush_atomically(out);

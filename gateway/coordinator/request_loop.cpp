@@ -239,6 +239,7 @@ bool RequestLoop::take_incoming() {
 }
 
 void RequestLoop::admit(Pending pending) {
+  router_->begin_call(*pending.call);
   const auto deadline = pending.deadline;
   unstarted_.push_back(pending_.emplace_hint(pending_.end(), deadline, std::move(pending)));
 }
@@ -373,6 +374,7 @@ void RequestLoop::finish(PendingMap::iterator pending, rpc::Reply reply) {
     for (OperationResult& result : *results) blame_node_key(result.code, result.message);
   }
   CallPtr call = std::move(pending->second.call);
+  router_->end_call(*call);
   windows_.end(pending->second.work);
   pending_.erase(pending);
   if (!waits_.empty()) waits_.erase(call->request.request_id);

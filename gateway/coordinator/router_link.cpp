@@ -40,10 +40,22 @@ void RouterLink::send(const rpc::Request& request) {
   const auto bytes = std::make_shared<std::string>();
   own_bytes(call->request.operations, *bytes);
   call->request.owner = bytes;
-  call->origin.sender = sender_;
+  const auto named = sender_by_client_.find(request.client_id);
+  call->origin.sender = named != sender_by_client_.end() ? named->second : sender_;
   options_.charge(*call);
   call->origin.abandoned = abandoned_;
   unsent_.push_back(std::move(call));
+}
+
+/// Waits share a client id.
+void RouterLink::begin_call(const Call& call) {
+  if (call.request.client_id != 0 && !call.request.wait)
+    sender_by_client_.emplace(call.request.client_id, call.origin.sender);
+}
+
+void RouterLink::end_call(const Call& call) {
+  const auto named = sender_by_client_.find(call.request.client_id);
+  if (named != sender_by_client_.end() && !call.request.wait) sender_by_client_.erase(named);
 }
 
 void RouterLink::flush() {

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <deque>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <vector>
@@ -46,6 +47,9 @@ class RouterLink final : public client::LocalNode {
 
   /// The Origin::sender of the next requests.
   void set_sender(std::uint64_t sender) { sender_ = sender; }
+  /// Between these two, every attempt of an idempotent call has that call's sender, who holds its outcomes.
+  void begin_call(const Call& call);
+  void end_call(const Call& call);
   /// Lets the router refuse the requests so far, unless they have begun.
   void abandon();
   /// Forgets all requests, so that a new client gets no replies of the old one.
@@ -73,6 +77,7 @@ class RouterLink final : public client::LocalNode {
   const std::shared_ptr<Replies> replies_;
   std::vector<CallPtr> unsent_;
   std::uint64_t sender_ = 0;
+  std::multimap<std::uint64_t, SenderId> sender_by_client_;
   std::shared_ptr<std::atomic<bool>> abandoned_ = std::make_shared<std::atomic<bool>>(false);
 };
 

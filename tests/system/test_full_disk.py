@@ -171,6 +171,30 @@ class FullDisk(SystemTest):
         cluster.kill("a")
         self.succeeds(cluster.cli("check", str(cluster.data("a"))))
 
+    def test_the_results_of_idempotent_writes_do_not_fill_the_disk(self):
+        cluster = self.cluster({"s1": ["a"], "s2": ["a"]}, ["a"], start=False)
+        self.mount(cluster.data("a").parent, "tmpfs", 32 * MIB)
+        cluster.start("a")
+        cluster.wait_ready("a")
+
+        def count(team, number, counters=4000):
+            batch = {"operations": [{"op": "increment", "key": f"{team}/{counter}"} for counter in range(counters)]}
+            return cluster.http("a", "POST", "/v1/batch", json.dumps(batch).encode(), {"Idempotency-Key": f"{team}{number}"})
+
+        def statuses(reply):
+            return {result["status"] for result in reply.json().get("results", [{"status": reply.status}])}
+
+        def is_refused():
+            reply = count("busy", next(self.numbers))
+            self.assertNotIn(507, statuses(reply))
+            return 429 in statuses(reply) and b"idempotent writes are filling the disk" in reply.body
+
+        first = count("busy", "first", 10)
+        eventually(is_refused, "the largest holder is refused")
+        self.assertEqual(count("busy", "first", 10).json(), first.json())
+        self.assertLessEqual(statuses(count("quiet", 0, 10)), {200, 201})
+        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/busy/plain", VALUE[:MIB]).status, 201)
+
     def test_deletes_end_a_full_tmpfs(self):
         self.fill_and_free("tmpfs")
 

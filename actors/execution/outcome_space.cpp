@@ -1,0 +1,79 @@
+#include "actors/execution/outcome_space.hpp"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+#include <xxhash.h>
+
+#include "actors/execution/idempotent_write.hpp"
+#include "actors/execution/operations.hpp"
+#include "messages/no_reply.hpp"
+
+namespace dkv {
+
+namespace {
+// About what an outcome takes in the store and its expiry index, whose pages are partly empty.
+constexpr std::uint64_t kStoredOutcomeBytes = 192;
+constexpr std::uint64_t kStoredResultBytes = 32;
+constexpr int kPeriodsPerRetention = 10;
+constexpr std::uint64_t kKeyGroups = 64;
+// A client that releases its outcomes can have so many in memory.
+constexpr std::size_t kMaxReleasedOperations = 256;
+
+/// A node that forwards requests is one sender for all its clients. The start of a key tells them apart.
+SenderId key_group_of(SenderId sender, std::string_view key) {
+  const std::size_t end = key.find_first_of("/:");
+  const std::uint64_t group = XXH3_64bits(key.data(), end == std::string_view::npos ? 0 : end) % kKeyGroups;
+  return XXH3_64bits_withSeed(&sender, sizeof sender, group);
+}
+}  // namespace
+
+OutcomeSpace::OutcomeSpace(PrimaryState& state, OutcomeBudgets budgets, Duration retention)
+    : state_(state), budgets_(std::move(budgets)), retention_(retention) {}
+
+/// It counts once for each copy, since this disk also has the outcomes of other nodes' primaries.
+void OutcomeSpace::add(SenderId sender, OnceId id, std::span<const Operation> operations,
+                       std::span<const OperationResult> results, TimePoint now) {
+  const std::uint64_t reserve = state_.copy.room().disk().reserve();  // 0 without a disk
+  if (sender == 0 || reserve == 0 || state_.copy.memtables().held_outcomes().accepts(id)) return;
+  std::uint64_t bytes = kStoredOutcomeBytes;
+  for (const OperationResult& result : results) bytes += kStoredResultBytes + result.value.size();
+  bytes *= state_.shard->replicas.size() + 1;
+  if (periods_.empty() || now >= periods_.back().ends_at)
+    periods_.push_back({now + retention_ / kPeriodsPerRetention});
+  Period& period = periods_.back();
+  period.senders.try_emplace(sender, budgets_.senders, sender).first->second.add(bytes);
+  if (budgets_.senders->held_by(sender) < reserve / 2) return;
+  const SenderId group = key_group_of(sender, operations.front().key);
+  period.groups.try_emplace(group, budgets_.groups, group).first->second.add(bytes);
+}
+
+/// A sender may hold as much as is still free. A full disk refuses by itself, and must accept deletes.
+bool OutcomeSpace::lacks_space(SenderId sender, const rpc::Request& request, TimePoint now) const {
+  const CopyRoom& room = state_.copy.room();
+  if (room.disk().reserve() == 0 || room.is_full() || !rpc::has_writes(request)) return false;
+  const std::uint64_t limit = std::max(room.least_free_space(), room.disk().reserve());
+  if (budgets_.senders->used() < limit || budgets_.senders->held_by(sender) < limit) return false;
+  const auto is_in_large_group = [&](const Operation& operation) {
+    return budgets_.groups->held_by(key_group_of(sender, operation.key)) >= limit / kKeyGroups;
+  };
+  return std::ranges::any_of(request.operations, is_in_large_group) && !is_exempt(request, now);
+}
+
+/// Unlocks and renewals, writes that leave nothing on the disk, and retries.
+bool OutcomeSpace::is_exempt(const rpc::Request& request, TimePoint now) const {
+  const std::span<const Operation> all = request.operations;
+  if (all.size() == 1 && !adds_data(all.front())) return true;
+  const OnceId last{request.client_id,
+                    request.atomic ? request.number : std::ranges::max(all, {}, &Operation::number).number};
+  if (!last) return true;
+  if (all.size() <= kMaxReleasedOperations && state_.copy.memtables().held_outcomes().accepts(last))
+    return true;
+  if (request.atomic) return IdempotentWrite(state_, last, all, now).has_outcome();
+  return std::ranges::any_of(all, [&](const Operation& operation) {
+    const OnceId id{request.client_id, operation.number};
+    return id && IdempotentWrite(state_, id, {&operation, 1}, now).has_outcome();
+  });
+}
+
+}  // namespace dkv
