@@ -18,6 +18,7 @@ VALUE_BYTES, PAUSE_S, CHANGE_PAUSE_S = 4096, 0.05, 2
 # The documented overshoot: while the nodes reach each other, and for each node while they do not.
 CONNECTED_SHARE, CUT_OFF_SHARE = 1.2, 1.3
 PINNED = 3  # keys of each kind that must not be evicted
+CACHE_KEYS = (min(QUOTA_KIB) << 10) // VALUE_BYTES - 2 * PINNED  # that fit beside those, under the lowest limit
 
 
 def value_of(key: str) -> bytes:
@@ -33,6 +34,7 @@ class QuotaLoad:
         self._client = distrikv.Client([f"{host}:7001" for host in hosts()], TIMEOUT_S, credentials=str(credentials or ""))
         self._stored: list[str] = []  # under LIMITED: acknowledged, and no delete was sent
         self._absent: set[str] = set()  # refused, or deleted
+        self._cache_writes = 0  # that were acknowledged
         self._set_quotas(min(QUOTA_KIB))
         lease = until_done(lambda: self._curl("POST", "/v1/leases?ttl=1h").body.decode())
         # The last kind lies just outside the quota, and would expire first.
@@ -64,6 +66,28 @@ class QuotaLoad:
     def _write_cache(self) -> None:
         self._put(f"{CACHE}{next(self._numbers)}", "&ttl=1d")
         self._journal.count("cache writes")
+        self._cache_writes += 1
+        if self._cache_writes % CACHE_KEYS == 0:  # on the writer's thread, because a scan is no snapshot
+            attempt(self._check_cache_size)
+
+    def _cached_keys(self) -> set[str]:
+        return set(call(lambda: [item.key.decode() for item in self._client.scan(CACHE)])) - set(self._pinned)
+
+    def _check_cache_size(self) -> None:
+        """Nodes that do not hear each other go by old sums, so this allows for half of the keys."""
+        if (left := len(self._cached_keys())) < CACHE_KEYS // 2:
+            self._journal.violation("quota", f"eviction has left {left} keys, although at least {CACHE_KEYS} fit")
+
+    def _check_shrinking(self) -> None:
+        """A lower limit must leave exactly the keys that expire last."""
+        eventually(lambda: self._commands.run(f"quota set {CACHE} 1MiB --evict", 20), "the cache's quota is raised")
+        days = range(2, 2 + 3 * CACHE_KEYS)
+        for day in self._choice.sample(days, len(days)):
+            until_done(lambda: self._put(f"{CACHE}day{day}", f"&ttl={day}d"))
+        self._set_quotas(min(QUOTA_KIB))
+        eventually(lambda: len(until_done(self._cached_keys)) <= CACHE_KEYS, "the cache shrinks to its quota")
+        if lost := {f"{CACHE}day{day}" for day in days[-CACHE_KEYS:]} - until_done(self._cached_keys):
+            self._journal.violation("quota", f"{len(lost)} keys beyond the excess were evicted, such as {min(lost)}")
 
     def _add_limited(self) -> bool:
         """One key over HTTP, or two in a transaction. Returns False if the quota refuses."""
@@ -125,6 +149,7 @@ class QuotaLoad:
         for _ in range(2 * limit_bytes // VALUE_BYTES):
             until_done(self._write_cache)
         eventually(lambda: len(self._records(CACHE)) * VALUE_BYTES <= limit_bytes, "the cache fits its quota")
+        self._check_shrinking()
         eventually(self._is_counted_exactly, "`quota list` agrees with the stored keys")
         self._check_records()
 
