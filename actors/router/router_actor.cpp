@@ -357,6 +357,7 @@ void RouterActor::query_status(CallPtr&& call, Effects& out) {
   if (request.only_quotas) {
     std::erase_if(quotas, [&](const QuotaStatus& one) { return !sees_quota(request.caller, one.prefix); });
     NodeStatus status;
+    status.topology_version = topology_->version;
     status.security.emplace();  // the encoding requires these two
     status.disk.emplace();
     status.quotas = std::move(quotas);

@@ -40,26 +40,37 @@ std::string full_quota_warning(const QuotaStatus& quota) {
 
 }  // namespace
 
+void add_node_to_quota(const NodeStatus& node, QuotaStatus& sum) {
+  const auto seen = std::ranges::find(node.quotas, sum.prefix, &QuotaStatus::prefix);
+  if (seen == node.quotas.end()) return;
+  sum.refused_writes += seen->refused_writes;
+  sum.evicted_keys += seen->evicted_keys;
+  sum.is_refusing = sum.is_refusing || seen->is_refusing;
+  sum.evicts_new_keys = sum.evicts_new_keys || seen->evicts_new_keys;
+  if (std::pair(seen->is_counted, seen->is_fresh) < std::pair(sum.is_counted, sum.is_fresh)) return;
+  sum.bytes = seen->bytes;
+  sum.keys = seen->keys;
+  sum.evictable_bytes = seen->evictable_bytes;
+  sum.is_counted = seen->is_counted;
+  sum.is_fresh = seen->is_fresh;
+}
+
 std::vector<QuotaStatus> quotas_of(const ClusterView& view) {
   std::vector<QuotaStatus> quotas;
   for (const Quota& quota : view.topology->quotas) {
     QuotaStatus& sum = quotas.emplace_back(QuotaStatus{quota.prefix, quota.max_bytes, quota.evicts});
     for (const Answer& answer : view.answers) {
-      if (!answer.status) continue;
-      const auto seen = std::ranges::find(answer.status->quotas, quota.prefix, &QuotaStatus::prefix);
-      if (seen == answer.status->quotas.end()) continue;
-      sum.refused_writes += seen->refused_writes;
-      sum.evicted_keys += seen->evicted_keys;
-      sum.is_refusing = sum.is_refusing || seen->is_refusing;
-      if (std::pair(seen->is_counted, seen->is_fresh) < std::pair(sum.is_counted, sum.is_fresh)) continue;
-      sum.bytes = seen->bytes;
-      sum.keys = seen->keys;
-      sum.evictable_bytes = seen->evictable_bytes;
-      sum.is_counted = seen->is_counted;
-      sum.is_fresh = seen->is_fresh;
+      if (answer.status) add_node_to_quota(*answer.status, sum);
     }
   }
   return quotas;
+}
+
+std::string new_keys_warning(const QuotaStatus& quota) {
+  return "the quota on " + quota_subject(quota.prefix) +
+         " is full, and new entries are evicted at once, because the older ones expire later. Give new "
+         "entries "
+         "a longer TTL, delete the older ones, or raise the quota";
 }
 
 bool is_nearly_full(const QuotaStatus& quota) {
@@ -69,6 +80,7 @@ bool is_nearly_full(const QuotaStatus& quota) {
 void add_quota_findings(const ClusterView& view, Diagnosis& diagnosis) {
   for (const QuotaStatus& quota : quotas_of(view)) {
     if (quota.is_refusing || is_nearly_full(quota)) diagnosis.warnings.push_back(full_quota_warning(quota));
+    if (quota.evicts_new_keys) diagnosis.warnings.push_back(new_keys_warning(quota));
     if (quota.is_counted) continue;
     diagnosis.notices.push_back("Not every shard has counted its keys for the quota on " +
                                 quota_subject(quota.prefix) + " yet, so they can exceed it.");

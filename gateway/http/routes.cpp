@@ -75,7 +75,7 @@ Route key_route(std::string_view path, std::vector<std::string_view> methods, Ac
       {"/v1/slow", {"GET", "HEAD"}, kMonitors, handle_slow_requests},
       {"/v1/top", {"GET", "HEAD"}, kMonitors, handle_top},
       {"/v1/usage", {"GET", "HEAD"}, kUsers, handle_usage, ThreadKind::worker, Route::Kind::scan},
-      {"/v1/quotas", {"GET", "HEAD"}, kMonitors, handle_list_quotas, ThreadKind::monitor},
+      {"/v1/quotas", {"GET", "HEAD"}, kUsers, handle_list_quotas, ThreadKind::monitor},
       {kQuotaPrefix, {"PUT"}, kAdmins, handle_set_quota},
       {kQuotaPrefix, {"DELETE"}, kAdmins, handle_remove_quota},
       {"/v1/whoami", {"GET", "HEAD"}, kUsers, handle_whoami, ThreadKind::monitor},

@@ -268,7 +268,8 @@ Json quotas_json(const std::vector<QuotaStatus>& quotas, bool with_counters) {
     if (!with_counters) continue;
     json.update({{"refusing", quota.is_refusing},
                  {"refused_writes", quota.refused_writes},
-                 {"evicted_keys", quota.evicted_keys}});
+                 {"evicted_keys", quota.evicted_keys},
+                 {"evicts_new_keys", quota.evicts_new_keys}});
   }
   return list;
 }

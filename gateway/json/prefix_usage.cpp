@@ -110,11 +110,13 @@ const std::vector<UsageEntry>& PrefixUsage::largest() {
   return finished_;
 }
 
-std::vector<Quota> quotas_touching(std::vector<Quota> quotas, std::string_view prefix) {
-  std::erase_if(quotas, [&](const Quota& quota) {
-    return !prefix.starts_with(quota.prefix) && !quota.prefix.starts_with(prefix);
-  });
-  return quotas;
+std::vector<Quota> quotas_touching(const std::vector<QuotaStatus>& quotas, std::string_view prefix) {
+  std::vector<Quota> touching;
+  for (const QuotaStatus& quota : quotas) {
+    if (quota.prefix.starts_with(prefix) || prefix.starts_with(quota.prefix))
+      touching.push_back({quota.prefix, quota.max_bytes, quota.evicts});
+  }
+  return touching;
 }
 
 nlohmann::ordered_json usage_json(PrefixUsage& usage, const std::vector<Quota>& quotas) {

@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "messages/quota.hpp"
+#include "messages/status.hpp"
 #include "messages/scan.hpp"
 
 namespace dkv::http {
@@ -75,8 +76,8 @@ class PrefixUsage {
   bool is_complete_ = false;
 };
 
-/// Those of `quotas` that apply to any key with this prefix.
-std::vector<Quota> quotas_touching(std::vector<Quota> quotas, std::string_view prefix);
+/// The settings of those of `quotas` that apply to any key with this prefix.
+std::vector<Quota> quotas_touching(const std::vector<QuotaStatus>& quotas, std::string_view prefix);
 
 /// The answer of /v1/usage, with a cursor unless it is complete.
 nlohmann::ordered_json usage_json(PrefixUsage& usage, const std::vector<Quota>& quotas);

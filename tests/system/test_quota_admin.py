@@ -123,22 +123,26 @@ class QuotaAdmin(SystemTest):
         self.assertIn(b'distrikv_quota_limit_bytes{prefix="%FF%00%22"} 2048\n', self.ask("GET", "/metrics").body)
         self.assertEqual([self.ask("DELETE", f"/v1/quotas/{target}").status for target in ("%FF%00%22", "?all=true")], [200, 200])
 
-    def test_users_see_their_own_usage_and_only_admins_change_quotas(self) -> None:
+    def test_users_see_their_own_usage_and_quotas_and_only_admins_change_quotas(self) -> None:
         self.nodes = self.cluster(ONE_NODE, ["a"], secure=True)
         app, monitor = (pathlib.Path(self.nodes.folder, name) for name in ("app.json", "eye.json"))
         self.run_cli("user", "add", "app", "--write=app/", f"--out={app}")
         self.run_cli("user", "add", "eye", "--role=monitor", f"--out={monitor}")
         self.fill({"app/k": 5, "secret/k": 5})
         self.run_cli("quota", "set", "app/", "1G")
+        for other in ["secret/", "1G"], ["ap", "1G"], ["app/cache/", "1G"]:
+            self.run_cli("quota", "set", *other)
         own = json.loads(self.run_cli("usage", "app/", "--json", credentials=app))
-        self.assertEqual((own["bytes"], own["quotas"]), (10, []))
+        self.assertEqual((own["bytes"], [quota["prefix"] for quota in own["quotas"]]), (10, ["app/", "app/cache/"]))
         self.assertEqual(self.ask("GET", "/v1/usage?prefix=app/", credentials=app).json(), own)
-        self.assertIn("app/", self.run_cli("quota", "list", credentials=monitor))
-        self.refusal("quota", "list", credentials=app)
+        for user, others in (app, {}), (monitor, {"ap": 10, "secret/": 13}):
+            for listed in json.loads(self.run_cli("quota", "list", "--json", credentials=user)), self.ask("GET", "/v1/quotas", credentials=user).json():
+                self.assertEqual({quota["prefix"]: quota["bytes"] for quota in listed["quotas"]}, {"app/": 10, "app/cache/": 0, **others})
+        self.refusal("status", credentials=app)
         for user in app, monitor:
             for command in ["usage"], ["quota", "set", "app/", "2G"], ["quota", "remove", "app/"]:
                 self.refusal(*command, credentials=user)
-        self.assertEqual(self.quotas(), {"app/": (1 << 30, False)})
+        self.assertEqual(self.quotas()["app/"], (1 << 30, False))
         self.assertIn('sent: quota set "app/" 1073741824', self.nodes.log("a"))
 
     def test_a_restore_adds_the_quotas_after_the_keys(self) -> None:

@@ -7,6 +7,7 @@
 
 #include "gateway/cli/cluster/layout_change.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/diagnosis/quota_findings.hpp"
 #include "gateway/text/quota_text.hpp"
 #include "gateway/text/quota_warnings.hpp"
 #include "topology/quota_plan.hpp"
@@ -60,7 +61,36 @@ std::string quota_obstacle(const Result<ClusterView>& view) {
                                             : "a node does not hear from the keepers or from every shard";
 }
 
+/// The settings come from the node with the newest topology.
+Result<std::vector<QuotaStatus>> ask_for_own_quotas(const GlobalOptions& options) {
+  const auto made = quota_observer_options(options);
+  if (!made) return made.error();
+  Client client(*made);
+  const auto topology = client.topology();
+  if (!topology) return topology.error();
+  std::vector<std::string> endpoints;
+  for (const NodeInfo& node : (*topology)->nodes) endpoints.push_back(node.rpc);
+  const std::vector<Result<NodeStatus>> answers = client.quotas(endpoints);
+  const auto& newest = *std::ranges::max_element(
+      answers, {}, [](const Result<NodeStatus>& one) { return one ? one->topology_version + 1 : 0; });
+  if (!newest) return newest.error();
+  std::vector<QuotaStatus> quotas;
+  for (const QuotaStatus& quota : newest->quotas) {
+    QuotaStatus& sum = quotas.emplace_back(QuotaStatus{quota.prefix, quota.max_bytes, quota.evicts});
+    for (const auto& answer : answers) {
+      if (answer) add_node_to_quota(*answer, sum);
+    }
+  }
+  return quotas;
+}
+
 }  // namespace
+
+Result<std::vector<QuotaStatus>> list_quotas(const GlobalOptions& options) {
+  const auto view = look_at_quotas(options);
+  if (view) return quotas_of(*view);
+  return view.error().code == Errc::forbidden ? ask_for_own_quotas(options) : view.error();
+}
 
 Result<ClusterView> look_at_quotas(const GlobalOptions& options) {
   const auto made = quota_observer_options(options);

@@ -11,6 +11,9 @@ namespace dkv::cli {
 /// Waits for one node until the timeout, but for the others only briefly. Errors: as look_at_cluster().
 Result<ClusterView> look_at_quotas(const GlobalOptions& options);
 
+/// The quotas that the user may see, with the counters of all nodes.
+Result<std::vector<QuotaStatus>> list_quotas(const GlobalOptions& options);
+
 /// Returns once every shard has a primary that enforces these quotas. The timeout applies only while a shard
 /// has none, because counting many keys takes time. Errors: bad_request, forbidden; unavailable or
 /// unknown_outcome, after which quotas may be stored.

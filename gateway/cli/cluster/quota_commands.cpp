@@ -102,16 +102,19 @@ class QuotaListCommand final : public Command {
             .name = "list",
             .summary = "List the quotas, and how full they are",
             .details =
-                "REFUSED counts writes and EVICTED counts keys, since the nodes started. A secure cluster "
-                "needs the role monitor.",
+                "REFUSED counts writes and EVICTED counts keys, since the nodes started. A user sees the "
+                "quotas within its grants, and a monitor sees all.",
             .examples = "distrikv quota list\n",
             .exit_codes = "0 success, 2 usage error or access denied, 3 no node is reachable"};
   }
 
   Result<int> run(const GlobalOptions& options) override {
-    const auto view = look_at_quotas(options);
-    if (!view) return view.error();
-    const std::vector<QuotaStatus> quotas = quotas_of(*view);
+    const auto listed = list_quotas(options);
+    if (!listed) return listed.error();
+    const std::vector<QuotaStatus>& quotas = *listed;
+    for (const QuotaStatus& quota : quotas) {
+      if (quota.evicts_new_keys) warn(new_keys_warning(quota));
+    }
     if (!std::ranges::all_of(quotas, [](const QuotaStatus& one) { return one.is_counted && one.is_fresh; }))
       warn("a shard is still counting or unavailable, so the sizes may be low or out of date");
     if (options.json || quotas.empty())

@@ -17,14 +17,14 @@ namespace {
 /// Bounds the memory of the table.
 constexpr std::int64_t kMaxUsageRows = 100'000;
 
-/// Empty unless the user is a monitor. It asks primaries, which have just answered the scan.
-std::vector<Quota> readable_quotas(Client& client) {
+/// It asks primaries, which have just answered the scan.
+std::vector<QuotaStatus> readable_quotas(Client& client) {
   const auto topology = client.topology();
   if (!topology) return {};
   for (const ShardInfo& shard : (*topology)->shards) {
-    const auto whole = client.whole_topology_of((*topology)->find_node(shard.primary)->rpc);
-    if (whole) return whole->quotas;
-    if (whole.error().code != Errc::unavailable) break;
+    const auto status = client.quotas({&(*topology)->find_node(shard.primary)->rpc, 1}).front();
+    if (status) return status->quotas;
+    if (status.error().code != Errc::unavailable) break;
   }
   return {};
 }
@@ -68,8 +68,7 @@ class UsageCommand final : public Command {
             .summary = "Show the keys and bytes under each prefix, largest first",
             .details =
                 "Sizes are those of keys and values, without replicas, as a quota counts them. The command "
-                "scans the keys, but not their values. It needs a grant that covers PREFIX, and shows quotas "
-                "to monitors and admins.",
+                "scans the keys, but not their values. It needs a grant that covers PREFIX.",
             .examples =
                 "distrikv usage\n"
                 "distrikv usage ccache/ --depth 2\n"

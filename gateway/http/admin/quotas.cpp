@@ -11,7 +11,6 @@
 #include "gateway/json/prefix_usage.hpp"
 #include "gateway/text/quota_text.hpp"
 #include "gateway/text/quota_warnings.hpp"
-#include "messages/authorizer.hpp"
 #include "messages/compat.hpp"
 #include "topology/codec.hpp"
 #include "topology/quota_plan.hpp"
@@ -31,6 +30,16 @@ Result<Topology> topology_with_quotas(const Context& context) {
   request.reads_transactions_format = request.reads_resilience_format = true;
   const auto reply = ask_node<rpc::TopologyReply>(context, std::move(request));
   return reply ? decode_topology(reply->encoded) : reply.error();
+}
+
+Result<std::vector<QuotaStatus>> visible_quotas(const Context& context, const Caller& caller) {
+  rpc::Request request;
+  request.type = rpc::Type::status;
+  request.with_disk = request.with_problems = request.reads_format_8 = request.only_quotas = true;
+  request.caller = caller;
+  auto status = ask_node<NodeStatus>(context, std::move(request));
+  if (!status) return status.error();
+  return std::move(status->quotas);
 }
 
 Result<rpc::ControlReply> send_quota_command(const Context& context, rpc::ControlAction action, Quota quota) {
@@ -111,9 +120,9 @@ Result<PrefixUsage> measure_usage(const Context& context, const Request& request
 Answer handle_list_quotas(const Context& context, const Request& request, const Target& target) {
   if (const auto none = expect_no_parameters(target); !none) return answer_to(none.error());
   if (!request.body.empty()) return answer_to(no_body_expected());
-  const auto status = ask_status(context);
-  if (!status) return answer_to(status.error());
-  const nlohmann::ordered_json json{{"quotas", quotas_json(status->quotas, false)}};
+  const auto quotas = visible_quotas(context, request.caller);
+  if (!quotas) return answer_to(quotas.error());
+  const nlohmann::ordered_json json{{"quotas", quotas_json(*quotas, false)}};
   return json_answer(escape_json_controls(json.dump()) + '\n');
 }
 
@@ -161,12 +170,9 @@ Answer handle_usage(const Context& context, const Request& request, const Target
   if (!request.body.empty()) return answer_to(no_body_expected());
   auto usage = measure_usage(context, request, target);
   if (!usage) return answer_to(usage.error());
-  std::vector<Quota> quotas;
-  if (authorize(request.caller, UserRole::monitor)) {
-    const auto topology = topology_with_quotas(context);
-    if (!topology) return answer_to(topology.error());
-    quotas = quotas_touching(topology->quotas, usage->total().name);
-  }
+  const auto visible = visible_quotas(context, request.caller);
+  if (!visible) return answer_to(visible.error());
+  const std::vector<Quota> quotas = quotas_touching(*visible, usage->total().name);
   return json_answer(escape_json_controls(usage_json(*usage, quotas).dump()) + '\n');
 }
 

@@ -56,9 +56,10 @@ class HttpAccess : public SecureServerTest {
       return {{path + (method == "PUT" ? "app/?size=1k" : "app/"), "admin", "operator"}};
     if (path == "/healthz" || path == "/readyz" || path.starts_with("/ui")) return {{path}};
     if (path == "/metrics" || path == "/v1/status" || path == "/v1/cluster" || path == "/v1/slow" ||
-        path == "/v1/top" || path == "/v1/quotas")
+        path == "/v1/top")
       return {{path, "monitor", "owner"}};
-    for (const char* shared : {"/", "/v1/topology", "/v1/openapi.json", "/v1/watch/cookie", "/v1/whoami"}) {
+    for (const char* shared : {"/", "/v1/topology", "/v1/openapi.json", "/v1/watch/cookie", "/v1/whoami",
+                               "/v1/quotas"}) {
       if (path == shared) return {{path, "nobody"}};
     }
     for (const std::string target :
