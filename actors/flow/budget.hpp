@@ -108,7 +108,9 @@ class Reservation {
   void add(std::uint64_t amount) { set(amount_ + amount); }
   void remove(std::uint64_t amount) { set(amount_ - amount); }
   /// It keeps its budget and sender, and may grow again.
-  void release() { set(0); }
+  void release() {
+    if (amount_ != 0 && budget_) set(0);  // GCC 12 cannot tell that the first implies the second
+  }
 
  private:
   BudgetPtr budget_;
