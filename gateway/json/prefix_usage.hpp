@@ -13,8 +13,8 @@
 #include <vector>
 
 #include "messages/quota.hpp"
-#include "messages/status.hpp"
 #include "messages/scan.hpp"
+#include "messages/status.hpp"
 
 namespace dkv::http {
 

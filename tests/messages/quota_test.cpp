@@ -10,7 +10,13 @@ namespace dkv {
 namespace {
 
 std::vector<peer::ShardSums> two_shards_of_sums() {
-  const peer::QuotaSum cache{UINT64_MAX, true, 70'000, 12, 60'000, 300, 1'800'000'000'000,
+  const peer::QuotaSum cache{UINT64_MAX,
+                             true,
+                             70'000,
+                             12,
+                             60'000,
+                             300,
+                             1'800'000'000'000,
                              {{1'800'000'000'000, 0}, {UINT64_MAX, 60'000}}};
   return {{ShardId{1}, Epoch{9}, 77, {cache, {}}}, {ShardId{4}, Epoch{2}, 78, {}}};
 }

@@ -7,7 +7,7 @@ import os
 import select
 import time
 
-from nodes import PATIENCE_S, eventually, eventually
+from nodes import PATIENCE_S, eventually
 from system_test import SystemTest
 
 MIB = 1 << 20
