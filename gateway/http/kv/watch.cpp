@@ -95,6 +95,7 @@ std::string stream_head(std::string_view date, std::string_view header_lines) {
 }
 
 void append_event(std::string& output, std::string_view lines, std::string_view token) {
+  output.reserve(output.size() + lines.size() + token.size() + sizeof "id: \n");  // or a large one is copied twice
   output += lines;
   if (!token.empty()) output.append("id: ").append(token).append("\n");
   output += "\n";

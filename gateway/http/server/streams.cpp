@@ -91,6 +91,7 @@ void Streams::stop() {
   interrupt();
   if (thread_.joinable()) thread_.join();
   const std::lock_guard lock(mutex_);
+  send_announcement();
   while (!streams_.empty()) end(streams_.begin());
 }
 
@@ -169,6 +170,7 @@ void Streams::end(Map::iterator stream) {
   stream->second.slot = {};
   tell_watcher_(CloseWatch{stream->first});
   streams_.erase(stream);  // closes
+  if (streams_.empty()) formatted_.clear();
 }
 
 void Streams::run() {
@@ -187,6 +189,7 @@ void Streams::run() {
       const bool has_gone = (event.events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
       if (has_gone || !flush(stream->first, stream->second)) end(stream);
     }
+    send_announcement();
   }
 }
 
@@ -273,6 +276,7 @@ Streams::Map::iterator Streams::replace_watch(Map::iterator stream, OpenWatch wa
 void Streams::tell(const WatchNews& news) {
   const std::lock_guard lock(mutex_);
   end_forbidden();
+  if (!formatted_.empty() && formatted_for_.expired()) formatted_.clear();
   const auto found = streams_.find(news.watch);
   if (found == streams_.end()) return;
   Stream& stream = found->second;
@@ -355,9 +359,17 @@ void Streams::shed_unread() {
 }
 
 void Streams::announce(const Topology& topology) {
-  const std::lock_guard lock(mutex_);
+  const std::lock_guard lock(announcement_mutex_);
   if (std::exchange(announced_layout_, topology.layout) == topology.layout) return;
-  const std::string lines = "cluster: " + cluster_json(topology) + "\n";
+  announcement_ += "cluster: " + cluster_json(topology) + "\n";
+  interrupt();
+}
+
+void Streams::send_announcement() {
+  std::unique_lock lock(announcement_mutex_);
+  const std::string lines = std::exchange(announcement_, {});
+  lock.unlock();
+  if (lines.empty()) return;
   for (auto at = streams_.begin(); at != streams_.end();) {
     const auto stream = at++;
     stream->second.output += lines;
@@ -374,11 +386,7 @@ void Streams::append(Stream& stream, std::string_view lines) const {
 void Streams::append_events(Stream& stream, const WatchNews& news) {
   for (const WatchedEvent& event : news.events) {
     place(stream.at, news.shard) = event.position;
-    if (event.value.size() > kSmallBytes) {  // not worth the memory
-      append(stream, event_data(event, stream.keys_only));
-    } else {
-      append(stream, data_of(news, event, stream.keys_only));
-    }
+    append(stream, data_of(news, event, stream.keys_only));
   }
 }
 

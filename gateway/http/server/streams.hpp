@@ -45,7 +45,8 @@ class Streams {
   void add(ConnectionPtr connection);
   /// The watcher's thread: never waits.
   void tell(const WatchNews& news);
-  /// Any thread. Sends every stream the cluster's nodes, if a command has changed them.
+  /// Any thread. Sends every stream the cluster's nodes, if a command has changed them. It never waits for
+  /// the streams, because its caller renews leases.
   void announce(const Topology& topology);
   /// Ends the thread and closes all. Idempotent.
   void stop();
@@ -81,6 +82,7 @@ class Streams {
   void run();
   void interrupt() const;
   void end_revoked();
+  void send_announcement();
   void run_scans();
   OpenWatch begin_scan(Stream& stream);
   void probe_again(std::uint64_t failed, bool includes_others);
@@ -109,10 +111,13 @@ class Streams {
   int epoll_ = -1;
   int interrupter_ = -1;  // an eventfd
 
+  std::mutex announcement_mutex_;  // guards these two
+  std::uint64_t announced_layout_ = 0;
+  std::string announcement_;  // not sent yet
+
   std::mutex mutex_;
   bool stopped_ = false;
   std::uint64_t last_number_ = 0;
-  std::uint64_t announced_layout_ = 0;
   std::uint64_t checked_generation_ = 0;  // of the AccessControl
   Map streams_;
   // Lines of events that many may be told of: those of one answer of a primary.
