@@ -1,6 +1,7 @@
 #include "actors/execution/outcome_space.hpp"
 
 #include <algorithm>
+#include <array>
 #include <string_view>
 #include <utility>
 #include <xxhash.h>
@@ -16,15 +17,21 @@ namespace {
 constexpr std::uint64_t kStoredOutcomeBytes = 192;
 constexpr std::uint64_t kStoredResultBytes = 32;
 constexpr int kPeriodsPerRetention = 10;
-constexpr std::uint64_t kKeyGroups = 64;
+constexpr std::uint64_t kKeyGroups = 64;  // of each level
+constexpr std::size_t kKeyLevels = 3;
 // A client that releases its outcomes can have so many in memory.
 constexpr std::size_t kMaxReleasedOperations = 256;
 
-/// A node that forwards requests is one sender for all its clients. The start of a key tells them apart.
-SenderId key_group_of(SenderId sender, std::string_view key) {
-  const std::size_t end = key.find_first_of("/:");
-  const std::uint64_t group = XXH3_64bits(key.data(), end == std::string_view::npos ? 0 : end) % kKeyGroups;
-  return XXH3_64bits_withSeed(&sender, sizeof sender, group);
+/// A node that forwards requests is one sender for all its clients. The prefixes of a key tell them apart.
+std::array<SenderId, kKeyLevels> key_groups_of(SenderId sender, std::string_view key) {
+  std::array<SenderId, kKeyLevels> groups{};
+  std::size_t end = 0;
+  for (std::size_t level = 0; level < kKeyLevels; ++level) {
+    if (const std::size_t next = key.find_first_of("/:", end); next != std::string_view::npos) end = next + 1;
+    const std::uint64_t group = XXH3_64bits_withSeed(key.data(), end, level) % kKeyGroups;
+    groups[level] = XXH3_64bits_withSeed(&sender, sizeof sender, level * kKeyGroups + group);
+  }
+  return groups;
 }
 }  // namespace
 
@@ -44,8 +51,8 @@ void OutcomeSpace::add(SenderId sender, OnceId id, std::span<const Operation> op
   Period& period = periods_.back();
   period.senders.try_emplace(sender, budgets_.senders, sender).first->second.add(bytes);
   if (budgets_.senders->held_by(sender) < reserve / 2) return;
-  const SenderId group = key_group_of(sender, operations.front().key);
-  period.groups.try_emplace(group, budgets_.groups, group).first->second.add(bytes);
+  for (const SenderId group : key_groups_of(sender, operations.front().key))
+    period.groups.try_emplace(group, budgets_.groups, group).first->second.add(bytes);
 }
 
 /// A sender may hold as much as is still free. A full disk refuses by itself, and must accept deletes.
@@ -55,7 +62,9 @@ bool OutcomeSpace::lacks_space(SenderId sender, const rpc::Request& request, Tim
   const std::uint64_t limit = std::max(room.least_free_space(), room.disk().reserve());
   if (budgets_.senders->used() < limit || budgets_.senders->held_by(sender) < limit) return false;
   const auto is_in_large_group = [&](const Operation& operation) {
-    return budgets_.groups->held_by(key_group_of(sender, operation.key)) >= limit / kKeyGroups;
+    return std::ranges::all_of(key_groups_of(sender, operation.key), [&](SenderId group) {
+      return budgets_.groups->held_by(group) >= limit / kKeyGroups;
+    });
   };
   return std::ranges::any_of(request.operations, is_in_large_group) && !is_exempt(request, now);
 }

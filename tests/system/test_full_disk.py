@@ -178,7 +178,7 @@ class FullDisk(SystemTest):
         cluster.wait_ready("a")
 
         def count(team, number, counters=4000):
-            batch = {"operations": [{"op": "increment", "key": f"{team}/{counter}"} for counter in range(counters)]}
+            batch = {"operations": [{"op": "increment", "key": f"teams/{team}/{counter}"} for counter in range(counters)]}
             return cluster.http("a", "POST", "/v1/batch", json.dumps(batch).encode(), {"Idempotency-Key": f"{team}{number}"})
 
         def statuses(reply):
