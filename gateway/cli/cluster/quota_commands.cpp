@@ -119,7 +119,8 @@ class QuotaListCommand final : public Command {
       warn("a shard is still counting or unavailable, so the sizes may be low or out of date");
     if (options.json || quotas.empty())
       return print_answer(options.json, {{"quotas", http::quotas_json(quotas, true)}},
-                          "There are no quotas.");
+                          credentials_path(options).empty() ? "There are no quotas."
+                                                            : "There are no quotas that this user may see.");
     Table table({"PREFIX", "USED", "LIMIT", "USE%", "KEYS", "WHEN FULL", "REFUSED", "EVICTED"});
     for (const QuotaStatus& quota : quotas) table.add(quota_row(quota));
     table.print();
