@@ -6,10 +6,14 @@
 
 namespace dkv::http {
 
+namespace {
+constexpr std::chrono::seconds kRenewAfter{1};
+}  // namespace
+
 Workers::Workers(std::size_t count, Serve serve) : serve_(std::move(serve)), workers_(count) {
   for (Worker& worker : workers_) idle_.push_back(&worker);
   try {
-    for (Worker& worker : workers_) worker.thread = std::thread([this, &worker] { run(worker); });
+    for (Worker& worker : workers_) worker.thread = start_thread(worker);
   } catch (const std::system_error&) {
     end();
     throw;
@@ -42,16 +46,25 @@ void Workers::end() {
   }
 }
 
+std::thread Workers::start_thread(Worker& worker) {
+  return std::thread([this, &worker] { run(worker); });
+}
+
 /// A thread begins idle, and sleeps until its worker is taken out of idle_.
 void Workers::run(Worker& worker) {
   const auto is_woken = [&] { return std::find(idle_.begin(), idle_.end(), &worker) == idle_.end(); };
   std::unique_lock lock(mutex_);
-  while (true) {
+  if (std::thread former = std::move(worker.former); former.joinable()) {
+    lock.unlock();
+    former.join();
+    lock.lock();
+  }
+  do {
     worker.woken.wait(lock, is_woken);
     serve_queue(lock);
     if (ends_) return;
     idle_.push_back(&worker);
-  }
+  } while (worker.woken.wait_for(lock, kRenewAfter, is_woken) || !renew(worker));
 }
 
 void Workers::serve_queue(std::unique_lock<std::mutex>& lock) {
@@ -60,6 +73,17 @@ void Workers::serve_queue(std::unique_lock<std::mutex>& lock) {
     lock.unlock();
     serve_(std::move(task.connection), task.timed_out);
     lock.lock();
+  }
+}
+
+/// Gives the worker a new thread, if the system allows one. Only the end of a thread frees the pages of its
+/// stack, almost 1 MiB after some handlers, and the blocks that malloc has cached for it.
+bool Workers::renew(Worker& worker) {
+  try {
+    worker.former = std::exchange(worker.thread, start_thread(worker));
+    return true;
+  } catch (const std::system_error&) {
+    return false;
   }
 }
 

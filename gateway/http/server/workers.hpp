@@ -37,10 +37,13 @@ class Workers {
   struct Worker {
     std::condition_variable woken;
     std::thread thread;
+    std::thread former;  // until its successor has joined it
   };
 
+  std::thread start_thread(Worker& worker);
   void run(Worker& worker);
   void serve_queue(std::unique_lock<std::mutex>& lock);
+  bool renew(Worker& worker);
 
   const Serve serve_;
   std::mutex mutex_;
