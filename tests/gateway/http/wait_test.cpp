@@ -96,7 +96,7 @@ TEST_F(HttpWait, TheNewestWaitOfTheLargestHolderGivesWayToAnotherSender) {
   std::deque<RawClient> clients;
   while (clients.size() < 9) {
     clients.emplace_back(connect()).send(request("PUT", "/v1/kv/job?wait=1h", "me", kIfMissing));
-    backend.await_held(clients.size());
+    backend.await_held(static_cast<int>(clients.size()));
   }
   RawClient other(server().port(), 0, 2);
   other.send(request("PUT", "/v1/kv/lock?wait=1h", "me", kIfMissing));
