@@ -31,7 +31,9 @@ class QuotaLoad:
     def __init__(self, hosts: Hosts, commands: Commands, choice: random.Random, credentials: pathlib.Path | None) -> None:
         self._hosts, self._commands, self._choice, self._credentials = hosts, commands, choice, credentials
         self._journal, self._numbers, self._stop = commands.journal, itertools.count(), threading.Event()
-        self._client = distrikv.Client([f"{host}:7001" for host in hosts()], TIMEOUT_S, credentials=str(credentials or ""))
+        # One for each writer's thread.
+        self._client, self._cache_client = (
+            distrikv.Client([f"{host}:7001" for host in hosts()], TIMEOUT_S, credentials=str(credentials or "")) for _ in range(2))
         self._stored: list[str] = []  # under LIMITED: acknowledged, and no delete was sent
         self._absent: set[str] = set()  # refused, or deleted
         self._cache_writes = 0  # that were acknowledged
@@ -71,7 +73,7 @@ class QuotaLoad:
             attempt(self._check_cache_size)
 
     def _cached_keys(self) -> set[str]:
-        return set(call(lambda: [item.key.decode() for item in self._client.scan(CACHE)])) - set(self._pinned)
+        return set(call(lambda: [item.key.decode() for item in self._cache_client.scan(CACHE)])) - set(self._pinned)
 
     def _check_cache_size(self) -> None:
         """Nodes that do not hear each other go by old sums, so this allows for half of the keys."""
