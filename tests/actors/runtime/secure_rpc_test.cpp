@@ -26,6 +26,7 @@ class SecureRpc : public testing::Test {
     ClientReply reply = reply_to(asked, echo(request));
     if (request.type == rpc::Type::status) {
       NodeStatus status;
+      status.node = "a";
       status.security = open_node_status();
       reply.call->reply.body = status;
     }
