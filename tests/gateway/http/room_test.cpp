@@ -381,7 +381,11 @@ TEST_F(Room, ARangeDeleteAndAnInitialScanTakeTheTurnsOfTheirSender) {
   EXPECT_EQ(backend.last_cluster_sender, sender);
   auto watcher = connect();
   watcher.send(request("GET", "/v1/watch?prefix=b&initial=true"));
-  for (int i = 0; i < 2; ++i) backend.next_command();  // the second follows the scan
+  WatchNews probed;
+  probed.watch = std::get<OpenWatch>(backend.next_command()).watch;
+  probed.kind = WatchNews::Kind::opened;
+  server().tell(probed);
+  backend.next_command();  // it follows the scan
   EXPECT_EQ(backend.last_scan.prefix, "b");
   EXPECT_EQ(backend.last_scan.sender, sender);
 }
