@@ -7,7 +7,7 @@
 namespace dkv {
 namespace {
 
-class BudgetMonitorTest : public testing::Test {
+class BudgetMonitorTest : public ::testing::Test {
  protected:
   BudgetMonitorTest() { budgets_.senders().remember(7, "reports"); }
 
