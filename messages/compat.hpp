@@ -67,6 +67,10 @@ inline void set_move_rate_kib(rpc::Control& command, std::uint64_t rate) { comma
 inline std::uint64_t min_in_sync(const rpc::Control& command) { return command.amount; }
 inline void set_min_in_sync(rpc::Control& command, std::uint64_t copies) { command.amount = copies; }
 
+/// set_healing, pause_healing.
+inline std::uint64_t heal_ms(const rpc::Control& command) { return command.amount; }
+inline void set_heal_ms(rpc::Control& command, std::uint64_t ms) { command.amount = ms; }
+
 /// raise_epochs: the lowest topology version that will do.
 inline std::uint64_t min_version(const rpc::Control& command) { return command.amount; }
 inline void set_min_version(rpc::Control& command, std::uint64_t version) { command.amount = version; }

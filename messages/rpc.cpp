@@ -251,6 +251,8 @@ bool is_complete(const Control& control) {
                           control.names.size() == kNodeAddresses + 1);  // with a zone
     case ControlAction::remove_node:
     case ControlAction::set_zone:
+    case ControlAction::drain_node:
+    case ControlAction::undrain_node:
       return has_node;
     case ControlAction::give_keepers:
       return !control.names.empty();
@@ -270,6 +272,10 @@ bool is_complete(const Control& control) {
     case ControlAction::rebuild_keepers:
     case ControlAction::set_quota:
     case ControlAction::remove_quota:
+    case ControlAction::set_healing:
+    case ControlAction::pause_healing:
+    case ControlAction::rebalance_copies:
+    case ControlAction::set_homes:
       return true;
     case ControlAction::add_user:
     case ControlAction::grant:

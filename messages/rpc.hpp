@@ -112,8 +112,14 @@ enum class ControlAction : std::uint8_t {
   set_quota = 28,            ///< adds `quota`, or replaces the one on its prefix
   remove_quota = 29,         ///< removes the quota on the prefix of `quota`, if there is one
   enable_all = 30,           ///< sets Topology::format_8 and all that it implies, for good
+  set_healing = 31,          ///< healing starts after `amount` ms, or never if that is 0; ends a pause
+  pause_healing = 32,        ///< for `amount` ms from now; 0 ends the pause
+  drain_node = 33,           ///< `node` gives up its primaries, and gets no new ones and no new copies
+  undrain_node = 34,
+  rebalance_copies = 35,  ///< moves copies until the nodes have equal shares
+  set_homes = 36,         ///< the current primary of `shard`, or of every shard, becomes its home
 };
-inline constexpr ControlAction kLastControlAction = ControlAction::enable_all;
+inline constexpr ControlAction kLastControlAction = ControlAction::set_homes;
 
 inline constexpr std::size_t kNodeAddresses = 5;
 /// More than the copies of a shard.
@@ -142,6 +148,9 @@ constexpr bool concerns_users(ControlAction action) {
 }
 constexpr bool concerns_quotas(ControlAction action) {
   return action == ControlAction::set_quota || action == ControlAction::remove_quota;
+}
+constexpr bool concerns_healing(ControlAction action) {
+  return action >= ControlAction::set_healing && action <= ControlAction::set_homes;
 }
 constexpr bool concerns_slots(ControlAction action) {
   return action >= ControlAction::add_shard && action <= ControlAction::stop_moves;

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "messages/heal_status.hpp"
 #include "messages/ids.hpp"
 
 namespace dkv {
@@ -190,6 +191,7 @@ struct NodeStatus {
   std::vector<std::string> problems{};
   std::vector<QuotaStatus> quotas{};  // ordered by prefix. Over rpc, likewise
   std::optional<NodeThreads> threads{};  // only with both Request::with_problems and Request::with_usage
+  std::optional<HealStatus> healing{};   // only with Request::reads_format_8
   bool operator==(const NodeStatus&) const = default;
 };
 

@@ -5,6 +5,7 @@
 #include "topology/check.hpp"
 #include "topology/lineage.hpp"
 #include "topology/raise.hpp"
+#include "topology/stand_ins.hpp"
 
 namespace dkv {
 
@@ -14,6 +15,13 @@ Error impossible(const std::string& why) { return Error{Errc::bad_request, "topo
 
 ShardInfo* find_shard(Topology& topology, ShardId id) {
   return const_cast<ShardInfo*>(std::as_const(topology).find_shard(id));
+}
+
+/// A primary that was forced on the shard stays.
+NodeId home_after(const ShardInfo& before, const ShardEdit& edit) {
+  if (edit.cuts_history && edit.next.primary != before.primary) return {};
+  const NodeId home = edit.next.home == NodeId{} ? before.primary : edit.next.home;
+  return contains(edit.next.replicas, home) ? home : NodeId{};
 }
 
 Result<void> make_edit(Topology& next, const ShardEdit& edit, std::uint64_t change) {
@@ -31,8 +39,12 @@ Result<void> make_edit(Topology& next, const ShardEdit& edit, std::uint64_t chan
   shard->gained = before.gained;
   shard->gained_from = before.gained_from;
   shard->gained_upto = before.gained_upto;
-  shard->writes_alone = next.resilience && shard->in_sync.empty() && shard->replicas.size() >= 2 &&
-                        (shard->writes_alone || before.replicas.size() < 2);
+  shard->home = next.format_8 ? home_after(before, edit) : NodeId{};
+  std::erase_if(shard->stand_ins, [&](const StandIn& pair) {
+    return !is_member(*shard, pair.node) || !is_member(*shard, pair.original);
+  });
+  shard->writes_alone = next.resilience && shard->in_sync.empty() && wanted_copies(*shard) >= 3 &&
+                        (shard->writes_alone || wanted_copies(before) < 3);
   return {};
 }
 
@@ -48,6 +60,9 @@ Result<void> make_edit(Topology& next, const LayoutEdit& edit, std::uint64_t cha
   next.leaving = edit.leaving;
   if (edit.users) next.users = *edit.users;
   if (edit.quotas) next.quotas = *edit.quotas;
+  if (edit.healing) next.healing = *edit.healing;
+  if (edit.drained) next.drained = *edit.drained;
+  std::erase_if(next.drained, [&](NodeId node) { return next.find_node(node) == nullptr; });
   if (edit.min_in_sync) {
     next.min_in_sync = *edit.min_in_sync;
     next.allows_one_copy = next.resilience && next.min_in_sync == 1;

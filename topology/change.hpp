@@ -47,6 +47,8 @@ struct LayoutEdit {
   bool enables_resilience = false;
   std::optional<std::vector<Quota>> quotas{};  // all of them, if they change
   bool enables_format_8 = false;               // and all earlier formats
+  std::optional<HealSettings> healing{};
+  std::optional<std::vector<NodeId>> drained{};  // all of them, if they change
 };
 
 /// Which shards there are, how much each is to hold, and so where slots are to be.

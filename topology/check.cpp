@@ -161,6 +161,40 @@ Result<void> check_layout(const Topology& topology) {
   return {};
 }
 
+Result<void> check_stand_ins(const Topology& topology, const ShardInfo& shard) {
+  if (shard.stand_ins.empty() && shard.home == NodeId{}) return {};
+  if (!topology.format_8) return broken("stand-ins and homes require format 8");
+  if (shard.home != NodeId{} && (shard.home == shard.primary || !is_member(shard, shard.home)))
+    return broken("the home of shard '" + shard.name + "' is not one of its replicas");
+  std::set<NodeId> paired;
+  for (const StandIn& pair : shard.stand_ins) {
+    for (const NodeId node : {pair.node, pair.original}) {
+      if (!is_member(shard, node) || !paired.insert(node).second)
+        return broken("shard '" + shard.name + "' has an invalid stand-in");
+    }
+  }
+  return {};
+}
+
+Result<void> check_healing(const Topology& topology) {
+  if (!topology.format_8 && (topology.healing != HealSettings{} || !topology.drained.empty()))
+    return broken("healing and drained nodes require format 8");
+  for (const std::uint64_t ms : {topology.healing.after_ms, topology.healing.pause_ms}) {
+    if (ms != 0 && (ms < kMinHealMs || ms > kMaxHealMs))
+      return broken("a duration of healing must be 1 second to 30 days");
+  }
+  NodeId before;
+  for (const NodeId node : topology.drained) {
+    if (node <= before || topology.find_node(node) == nullptr)
+      return broken("the drained nodes are unknown or unsorted");
+    before = node;
+  }
+  for (const ShardInfo& shard : topology.shards) {
+    if (auto valid = check_stand_ins(topology, shard); !valid) return valid;
+  }
+  return {};
+}
+
 Result<void> check_slots(const Topology& topology) {
   ShardId known;  // neighbours mostly have the same owner
   for (const ShardId owner : topology.slots) {
@@ -223,6 +257,7 @@ Result<void> check(const Topology& topology) {
   if (auto layout = check_layout(topology); !layout) return layout;
   if (auto users = check_users(topology); !users) return users;
   if (auto quotas = check_quotas(topology); !quotas) return quotas;
+  if (auto healing = check_healing(topology); !healing) return healing;
   if (auto slots = check_slots(topology); !slots) return slots;
   return check_placement(topology);
 }

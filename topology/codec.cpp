@@ -24,13 +24,14 @@ constexpr std::uint64_t kExtendedFormat = 5;
 constexpr std::uint64_t kTransactionsFormat = 6;
 /// With the rules for sick machines, and quotas.
 constexpr std::uint64_t kResilienceFormat = 7;
-/// With each shard's cut, and tokens that expire.
+/// With each shard's cut, healing, and tokens that expire.
 constexpr std::uint64_t kFormat8 = 8;
 /// What the cluster's id is made of.
 constexpr std::uint64_t kIdentityFormat = 1;
+constexpr std::size_t kMaxHealingTokens = 8 + kMaxNodes + kMaxShards * (3 + 2 * (kMaxReplicas + 1));
 constexpr std::size_t kMaxUserTokens = 7 + 3 * kMaxGrants;
 /// What the largest valid topology unpacks to, value by value: it bounds the memory of hostile input.
-constexpr std::size_t kMaxTokens = 24 + kMaxNodes * 10 +
+constexpr std::size_t kMaxTokens = 24 + kMaxNodes * 10 + kMaxHealingTokens +
                                    kMaxShards * (14 + 2 * kMaxReplicas + 3 * (kMaxReplicas + 1)) + 5 * 4 +
                                    2 * kSlotCount * 4 + 1 + kMaxUsers * kMaxUserTokens + 1 + kMaxQuotas * 4;
 
@@ -112,6 +113,9 @@ void list_topology(auto& io, Is<Topology> auto& m, std::uint64_t format, bool ha
   io.array(m.shards.size());
   for (auto& shard : m.shards) io.elements(shard.cut);
   io.elements(m.is_rebuilt);
+  io(m.healing.after_ms, m.healing.pause_ms, m.healing.paused_in, at_most(m.drained, kMaxNodes));
+  io.array(m.shards.size());
+  for (auto& shard : m.shards) io(shard.home, at_most(shard.stand_ins, kMaxReplicas));
 }
 
 std::uint64_t format_of(const Topology& topology) {
@@ -125,7 +129,7 @@ std::uint64_t format_of(const Topology& topology) {
 
 /// Without the optional last field of format 2.
 std::size_t fields_of(std::uint64_t format) {
-  if (format == kFormat8) return 21;
+  if (format == kFormat8) return 23;
   if (format == kResilienceFormat) return 19;
   return format == kFormatVersion ? 9 : format == kChangedFormat ? 13 : format == kUsersFormat ? 14 : 16;
 }
@@ -141,6 +145,8 @@ void list_fields(auto& io, Is<NodeInfo> auto& m) {
 }
 
 void list_fields(auto& io, Is<MemberFolder> auto& m) { io(m.node, m.incarnation); }
+
+void list_fields(auto& io, Is<StandIn> auto& m) { io(m.node, m.original, m.is_move); }
 
 void list_fields(auto& io, Is<ShardInfo> auto& m) {
   io.array(10);

@@ -17,7 +17,13 @@ inline bool needs_extended_format(const Topology& topology) {
 /// What 0.3.0 can read of it.
 inline void strip_format_8(Topology& topology) {
   topology.format_8 = topology.is_rebuilt = false;
-  for (ShardInfo& shard : topology.shards) shard.cut = {};
+  topology.healing = {};
+  topology.drained.clear();
+  for (ShardInfo& shard : topology.shards) {
+    shard.cut = {};
+    shard.stand_ins.clear();
+    shard.home = {};
+  }
   for (User& user : topology.users) {
     if (std::exchange(user.expires_at_s, 0) == 0) continue;
     // An older backup would otherwise restore a token that works forever. No token matches these.

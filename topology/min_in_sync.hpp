@@ -6,6 +6,7 @@
 #include <string>
 
 #include "topology/check.hpp"
+#include "topology/stand_ins.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
@@ -17,7 +18,7 @@ inline std::size_t copies_in_sync(const ShardInfo& shard) { return shard.in_sync
 
 /// It can lose a machine and still have two durable copies.
 inline bool has_spare_copy(const ShardInfo& shard) {
-  return shard.store != StoreKind::memory && shard.replicas.size() >= 2;
+  return shard.store != StoreKind::memory && wanted_copies(shard) >= 3;
 }
 
 /// G1: unless min_in_sync is set, such a shard needs two copies for a write.

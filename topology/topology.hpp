@@ -54,6 +54,15 @@ struct MemberFolder {
   bool operator==(const MemberFolder&) const = default;
 };
 
+/// An extra member that takes the place of another one. Both are ordinary members while the pair lasts.
+struct StandIn {
+  NodeId node;
+  NodeId original;
+  /// The original goes once the stand-in is in sync. Otherwise the stand-in goes once the original is well.
+  bool is_move = false;
+  bool operator==(const StandIn&) const = default;
+};
+
 struct ShardInfo {
   ShardId id;
   std::string name;
@@ -74,6 +83,11 @@ struct ShardInfo {
   bool writes_alone = false;
   /// Format 8: the latest epoch that may have begun without some acknowledged writes. 0: there was none.
   Epoch cut{};
+  /// Format 8. A member is in one pair at most, and a pair ends when either of the two is removed.
+  std::vector<StandIn> stand_ins{};
+  /// Format 8: the replica that is to lead again. 0: the primary is at home. A change of the primary records
+  /// the old one here, unless the change names the new one as the home.
+  NodeId home{};
   bool operator==(const ShardInfo&) const = default;
 };
 
@@ -88,6 +102,17 @@ struct Keeper {
 
 /// No limit to how fast slots move.
 inline constexpr std::uint64_t kAnyMoveRate = UINT32_MAX;
+
+/// The limits of both durations in HealSettings.
+inline constexpr std::uint64_t kMinHealMs = 1000;
+inline constexpr std::uint64_t kMaxHealMs = std::uint64_t{30} * 24 * 3600 * 1000;
+
+struct HealSettings {
+  std::uint64_t after_ms = 600'000;  // a copy that is out of sync for so long gets a stand-in; 0: off
+  std::uint64_t pause_ms = 0;        // the whole length of the current pause; 0: none
+  std::uint64_t paused_in = 0;       // the topology version that the pause was planned from
+  bool operator==(const HealSettings&) const = default;
+};
 
 struct Topology {
   std::uint64_t version = 1;
@@ -126,6 +151,10 @@ struct Topology {
   bool format_8 = false;
   /// Format 8: the register was rebuilt after most keepers were lost. Never cleared.
   bool is_rebuilt = false;
+  /// Part of the layout. Nothing heals below format 8.
+  HealSettings healing{};
+  /// Format 8: nodes that get no primaries and no new copies. Ordered, and part of the layout.
+  std::vector<NodeId> drained{};
 
   /// Commands have changed what the file said. Older releases cannot read such a topology.
   bool is_changed() const { return layout != 0 || placement != 0; }

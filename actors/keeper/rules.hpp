@@ -23,6 +23,13 @@ struct RegisterRules {
   SafetyRule scrub_last{};      // C4: a copy is left alone only after it has passed a scrub
   SafetyRule raise_epochs{};    // B9: epochs have risen when the command that raises them is answered
   SafetyRule wait_for_slow{};   // G6: rounds and commands wait for as long as answers are measured to take
+  SafetyRule heal_waits{};      // H1: nothing is replaced before it has been missing for the set time
+  SafetyRule heal_adds_up{};    // H2: a brief return does not restart that time
+  SafetyRule heal_stays{};      // H3: a stand-in stays until the original has been well for that time
+  SafetyRule heal_fits{};       // H4: a stand-in goes to a healthy node with free space
+  SafetyRule heal_retries{};    // H5: a stand-in that fails is replaced
+  SafetyRule heal_holds{};      // H6: healing waits while many nodes are silent
+  SafetyRule heal_obeys{};      // H7: healing keeps to an operator's pause, drain and choice of primary
 };
 
 }  // namespace dkv

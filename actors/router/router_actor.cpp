@@ -10,6 +10,7 @@
 #include "topology/codec.hpp"
 #include "topology/extended_format.hpp"
 #include "topology/members.hpp"
+#include "topology/stand_ins.hpp"
 
 namespace dkv {
 
@@ -32,12 +33,14 @@ std::set<std::string_view> repeated_attached_keys(std::span<const Operation> ope
 
 RouterActor::RouterActor(Address self, std::size_t max_value_bytes, std::function<DiskHealth()> disk_health,
                          std::function<std::vector<std::string>()> problems,
-                         std::function<std::vector<QuotaStatus>()> quotas)
+                         std::function<std::vector<QuotaStatus>()> quotas,
+                         std::function<HealStatus()> healing)
     : self_(self),
       max_value_bytes_(max_value_bytes),
       disk_health_(std::move(disk_health)),
       problems_(std::move(problems)),
-      quotas_(std::move(quotas)) {}
+      quotas_(std::move(quotas)),
+      healing_(std::move(healing)) {}
 
 void RouterActor::on_message(Envelope&& envelope, TimePoint, Effects& out) {
   if (const auto* started = std::get_if<MemberStarted>(&envelope.message))
@@ -377,6 +380,7 @@ void RouterActor::query_status(CallPtr&& call, Effects& out) {
   if (request.with_disk) gathering.status.disk = disk_health_ ? disk_health_() : DiskHealth{};
   if (request.with_problems && problems_) gathering.status.problems = problems_();
   gathering.status.quotas = std::move(quotas);
+  if (request.reads_format_8) gathering.status.healing = healing_ ? healing_() : HealStatus{};
   const std::uint64_t token = next_token_++;
   status_gatherings_.emplace(token, std::move(gathering));
   for (const ShardId shard : local_shards_)
@@ -446,6 +450,9 @@ std::optional<Error> RouterActor::why_not(const rpc::Control& control) const {
   if (!control.node.empty() && (named == nullptr || !is_member(*shard, named->id)))
     return Error{Errc::bad_request, "no node \"" + control.node + "\" has a replica of shard " + shard->name};
   const bool is_promotion = control.action != rpc::ControlAction::hand_over;
+  if (!is_promotion && named != nullptr && is_drained(*topology_, named->id))
+    return Error{Errc::bad_request,
+                 "node " + named->name + " is drained. First run: distrikv node undrain " + named->name};
   const NodeInfo* right = is_promotion ? named : topology_->find_node(shard->primary);
   if (right->id != self_.node) {
     return Error{Errc::unavailable, (is_promotion ? "the replica" : "the primary of shard " + shard->name) +

@@ -26,7 +26,8 @@ class RouterActor : public Actor {
   /// The functions must not wait.
   RouterActor(Address self, std::size_t max_value_bytes, std::function<DiskHealth()> disk_health = {},
               std::function<std::vector<std::string>()> problems = {},
-              std::function<std::vector<QuotaStatus>()> quotas = {});
+              std::function<std::vector<QuotaStatus>()> quotas = {},
+              std::function<HealStatus()> healing = {});
 
   void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
 
@@ -91,6 +92,7 @@ class RouterActor : public Actor {
   std::function<DiskHealth()> disk_health_;
   std::function<std::vector<std::string>()> problems_;
   std::function<std::vector<QuotaStatus>()> quotas_;
+  std::function<HealStatus()> healing_;
   bool is_confirmed_ = false;  // the topology is the register's, not the one that the node started with
   TopologyPtr topology_;
   std::string encoded_topology_;

@@ -28,6 +28,13 @@ void list_disk(auto& io, Is<DiskHealth> auto& m, auto& members) {
   for (auto& member : members) io(text_of_at_most(member.damage, kMaxRequestBytes), member.scrubbed_ms);
 }
 
+/// An array of one element or none.
+void list_optional(auto& io, auto& field) {
+  const std::size_t count = io.varying_array(field ? 1 : 0);
+  io.require(count <= 1);
+  if (count == 1) io.elements(present(field));
+}
+
 }  // namespace
 
 void list_fields(auto& io, Is<ReplicaStatus> auto& m) {
@@ -69,6 +76,16 @@ void list_fields(auto& io, Is<NodeThreads> auto& m) {
   io(at_most(m.each, kAnyCount), text_of_at_most(m.advice, kMaxRequestBytes));
 }
 
+void list_fields(auto& io, Is<HealTask> auto& m) {
+  io(at_most(m.subject, HealSubject::move), at_most(m.state, HealState::blocked), wire_name(m.shard),
+     wire_name(m.node), wire_name(m.target), m.due_ms, text_of_at_most(m.reason, kMaxRequestBytes));
+}
+
+void list_fields(auto& io, Is<HealStatus> auto& m) {
+  io(at_most(m.tasks, kAnyCount), m.pause_left_ms, m.stand_ins_added, m.stand_ins_removed, m.seats_moved,
+     m.primaries_moved);
+}
+
 void list_fields(auto& io, Is<KeeperStatus> auto& m) { io(wire_name(m.node), m.reached, m.silent_ms); }
 
 void list_fields(auto& io, Is<TrustStatus> auto& m) {
@@ -90,12 +107,13 @@ void list_fields(auto& io, Is<NodeStatus> auto& m) {
   const bool has_leases = std::ranges::any_of(
       m.members, [](const MemberStatus& member) { return member.key_leases != KeyLeaseStatus{}; });
   const std::size_t with_members = has_leases ? 13 : has_transactions ? 12 : 11;
-  const std::size_t with_disk = m.threads             ? 16
+  const std::size_t with_disk = m.healing             ? 17
+                                : m.threads           ? 16
                                 : !m.quotas.empty()   ? 15
                                 : !m.problems.empty() ? 14
                                                       : with_members;
   const std::size_t count = io.varying_array(!m.security ? 8 : m.disk ? with_disk : m.usage ? 10 : 9);
-  io.require(count >= 8 && count <= 16);
+  io.require(count >= 8 && count <= 17);
   io.elements(wire_name(m.node), wire_name(m.version), m.topology_version, m.topology_change, m.ready,
               m.isolated, at_most(m.keepers, kMaxStatusKeepers), at_most(m.members, kMaxStatusMembers));
   if (count >= 9) io.elements(present(m.security));
@@ -114,7 +132,10 @@ void list_fields(auto& io, Is<NodeStatus> auto& m) {
   for (auto& member : m.members) io.elements(member.key_leases);
   if (count >= 14) io.elements(texts_of_at_most(m.problems, kAnyCount, kMaxRequestBytes));
   if (count >= 15) io.elements(at_most(m.quotas, kAnyCount));
-  if (count >= 16) io.elements(present(m.threads));
+  if (count == 16) io.elements(present(m.threads));
+  if (count < 17) return;
+  list_optional(io, m.threads);
+  io.elements(present(m.healing));
 }
 
 void rpc::pack_status(Packer& out, const NodeStatus& status) { FieldWriter(out).elements(status); }

@@ -142,15 +142,19 @@ TEST(TopologyCodec, FormatEightAddsTheCutsWhichOlderReadersDoNotSee) {
   Topology eight = seven;
   eight.format_8 = eight.is_rebuilt = true;
   eight.shards[1].cut = Epoch{5};
+  eight.healing = {1000, 0, 0};
   std::string bytes = encode(eight);
-  EXPECT_EQ(bytes, std::string("\xdc\x00\x15\x08", 4) + encode(seven).substr(4) + std::string("\x92\x00\x05\xc3", 4));
+  const std::string healing("\x94\xcd\x03\xe8\x00\x00\x90\x92\x92\x00\x90\x92\x00\x90", 14);
+  EXPECT_EQ(bytes, std::string("\xdc\x00\x17\x08", 4) + encode(seven).substr(4) +
+                       std::string("\x92\x00\x05\xc3", 4) + healing);
   EXPECT_TRUE(*decode_topology(bytes) == eight);
   EXPECT_EQ(encode_for_clients(eight), encode_for_clients(seven));
   EXPECT_EQ(cluster_id_of(eight), cluster_id_of(seven));
   strip_format_8(eight);
   EXPECT_EQ(encode(eight), encode(seven));
 
-  EXPECT_FALSE(decode_topology(bytes.substr(0, bytes.size() - 4) + "\x91\x05\xc3")) << "each shard has a cut";
+  EXPECT_FALSE(decode_topology(bytes.substr(0, bytes.size() - healing.size() - 4) + "\x91\x05\xc3" + healing))
+      << "each shard has a cut";
   bytes[3] = 7;
   EXPECT_FALSE(decode_topology(bytes));
   bytes[3] = 9;

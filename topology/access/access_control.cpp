@@ -48,7 +48,13 @@ constexpr std::array<std::string_view, static_cast<std::size_t>(rpc::kLastContro
     "rebuild-keepers",
     "quota set",
     "quota remove",
-    "enable"};
+    "enable",
+    "heal after",
+    "heal pause",
+    "node drain",
+    "node undrain",
+    "rebalance --copies",
+    "set homes"};
 static_assert(!kCommandNames.back().empty(), "every ControlAction needs a name");
 
 /// Arguments come from the network, and must not start a line of their own.
