@@ -70,6 +70,10 @@ PlacedActor unopened_member(const ShardInfo& shard, NodeId node, const NodeOptio
   return {thread, member, std::make_unique<MemberActor>(member, nullptr, member_options)};
 }
 
+std::function<NodeHealth(TimePoint)> health_reporter(NodeId node, const NodeOptions& options) {
+  return [node, verdicts = options.verdicts](TimePoint now) { return verdicts->report(node, now); };
+}
+
 }  // namespace
 
 Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId node,
@@ -148,7 +152,8 @@ Result<std::vector<PlacedActor>> assemble_node(const Topology& topology, NodeId 
     const Address router = listeners.emplace_back(router_address(node, i));
     actors.push_back({request_thread_name(i), router,
                       std::make_unique<RouterActor>(router, options.primary.max_value_bytes,
-                                                    options.disk_health, options.problems, quotas)});
+                                                    options.disk_health, options.problems, quotas, nullptr,
+                                                    health_reporter(node, options))});
   }
   const Address quota{node, Role::quota, {}};
   actors.push_back(
@@ -190,7 +195,8 @@ Result<void> place_register(std::vector<PlacedActor>& actors, const Topology& fi
   actors.push_back(
       {"keeper", keeper,
        std::make_unique<KeeperActor>(keeper, std::move(*disk),
-                                     KeeperOptions{file.id, options.process, options.register_rules})});
+                                     KeeperOptions{file.id, options.process, options.register_rules,
+                                                   health_reporter(node, options)})});
   return {};
 }
 

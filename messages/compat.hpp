@@ -98,6 +98,8 @@ inline constexpr std::uint64_t kAsksForTransactions = std::uint64_t{1} << 59;
 inline constexpr std::uint64_t kAsksForResilience = std::uint64_t{1} << 57;
 /// The same for format 8.
 inline constexpr std::uint64_t kAsksForFormat8 = std::uint64_t{1} << 56;
+/// Asks for NodeState::health. Every release echoes it, and those before 0.4.0 add nothing.
+inline constexpr std::uint64_t kAsksForHealth = std::uint64_t{1} << 55;
 inline constexpr std::uint64_t kFormatQuestions =
     kAsksForExtendedFormat | kAsksForTransactions | kAsksForResilience | kAsksForFormat8;
 

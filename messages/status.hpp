@@ -8,6 +8,7 @@
 
 #include "messages/heal_status.hpp"
 #include "messages/ids.hpp"
+#include "messages/node_health.hpp"
 
 namespace dkv {
 
@@ -192,6 +193,7 @@ struct NodeStatus {
   std::vector<QuotaStatus> quotas{};  // ordered by prefix. Over rpc, likewise
   std::optional<NodeThreads> threads{};  // only with both Request::with_problems and Request::with_usage
   std::optional<HealStatus> healing{};   // only with Request::reads_format_8
+  std::optional<NodeHealth> health{};    // only with Request::reads_format_8
   bool operator==(const NodeStatus&) const = default;
 };
 

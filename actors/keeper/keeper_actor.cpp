@@ -40,11 +40,13 @@ void KeeperActor::open(TimePoint now, Effects& out) {
   if (chosen_.topology) handle(TopologyChosen(chosen_), self_, out);
 }
 
-void KeeperActor::on_message(Envelope&& envelope, TimePoint, Effects& out) {
+void KeeperActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
   if (phase_ != Phase::open) {
     if (const auto* chosen = std::get_if<TopologyChosen>(&envelope.message)) chosen_ = *chosen;
     return;
   }
+  if (const auto* query = std::get_if<peer::NodeQuery>(&envelope.message))
+    return describe_node(*query, envelope.from, now, out);
   std::visit([&](auto& message) { handle(message, envelope.from, out); }, envelope.message);
 }
 
@@ -132,12 +134,14 @@ void KeeperActor::handle(const TopologyChosen& message, const Address&, Effects&
   unsaved_ = true;
 }
 
-void KeeperActor::handle(const peer::NodeQuery& message, const Address& from, Effects& out) {
+void KeeperActor::describe_node(const peer::NodeQuery& message, const Address& from, TimePoint now,
+                                Effects& out) {
   const std::uint64_t request = message.request & ~compat::kFormatQuestions;
-  const peer::NodeState state{message.process, request, state_.incarnation};
+  peer::NodeState state{message.process, request, state_.incarnation};
+  if ((request & compat::kAsksForHealth) != 0 && options_.health) state.health = options_.health(now);
   // The incarnation is on disk already, so only a keeper that cannot save waits for the turn's end.
-  if (retry_at_ == kNever) return out.send(from, state);
-  answers_.emplace_back(from, state);
+  if (retry_at_ == kNever) return out.send(from, std::move(state));
+  answers_.emplace_back(from, std::move(state));
 }
 
 /// By what it has accepted last.

@@ -10,6 +10,7 @@
 // that the register is not lost with its keepers' folders (R21).
 #pragma once
 
+#include <functional>
 #include <set>
 #include <vector>
 
@@ -23,6 +24,7 @@ struct KeeperOptions {
   std::uint64_t cluster = 0;
   std::uint64_t process = 0;  // of which a new folder's incarnation is made
   RegisterRules rules;
+  std::function<NodeHealth(TimePoint)> health{};
 };
 
 class KeeperActor final : public Actor {
@@ -51,7 +53,7 @@ class KeeperActor final : public Actor {
   void handle(peer::RegisterCastingVote& message, const Address& from, Effects& out);
   void handle(const peer::RegisterPoll& message, const Address& from, Effects& out);
   void handle(const peer::RegisterRecall& message, const Address& from, Effects& out);
-  void handle(const peer::NodeQuery& message, const Address& from, Effects& out);
+  void describe_node(const peer::NodeQuery& message, const Address& from, TimePoint now, Effects& out);
   void handle(const TopologyChosen& message, const Address& from, Effects& out);
   template <class Other>
   void handle(const Other&, const Address&, Effects&) {}

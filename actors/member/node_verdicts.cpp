@@ -99,4 +99,25 @@ bool NodeVerdicts::is_stalled(NodeId node, TimePoint now) const {
   return found != nodes_.end() && now < found->second.stalled_until;
 }
 
+void NodeVerdicts::note_space(std::uint64_t disk_bytes, std::uint64_t free_bytes) {
+  const std::lock_guard lock(mutex_);
+  space_ = {disk_bytes, free_bytes};
+}
+
+NodeHealth NodeVerdicts::report(NodeId self, TimePoint now) const {
+  const std::lock_guard lock(mutex_);
+  NodeHealth health = space_;
+  for (const auto& [node, known] : nodes_) {
+    if (now < known.slow_until && health.verdicts.size() < kMaxNodeVerdicts)
+      health.verdicts.push_back({node, node == self ? Ailment::slow_disk : Ailment::slow, 100});
+  }
+  return health;
+}
+
+Fitness NodeVerdicts::fitness(NodeId node, const NodeHealth* reported, TimePoint now) const {
+  if (is_sick(node, now)) return Fitness::sick;
+  if (reported == nullptr) return Fitness::doubtful;
+  return std::ranges::count(reported->verdicts, node, &NodeVerdict::node) != 0 ? Fitness::sick : Fitness::sound;
+}
+
 }  // namespace dkv

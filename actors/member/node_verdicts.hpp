@@ -11,6 +11,8 @@
 
 #include "actors/runtime/time.hpp"
 #include "messages/ids.hpp"
+#include "messages/node_health.hpp"
+#include "topology/ranking.hpp"
 
 namespace dkv {
 
@@ -38,6 +40,12 @@ class NodeVerdicts {
     return may_hold_verdict(now) && (is_slow(node, now) || is_stalled(node, now));
   }
 
+  void note_space(std::uint64_t disk_bytes, std::uint64_t free_bytes);
+  NodeHealth report(NodeId self, TimePoint now) const;
+  /// For leading a shard or taking a copy. `reported` is that node's recent report(), or null. The caller
+  /// judges free space and drains.
+  Fitness fitness(NodeId node, const NodeHealth* reported, TimePoint now) const;
+
  private:
   struct Node {
     unsigned slow_syncs = 0;  // in a row
@@ -54,6 +62,7 @@ class NodeVerdicts {
 
   mutable std::mutex mutex_;      // for nodes_, and for all changes but additions to recent_bytes_
   std::map<NodeId, Node> nodes_;  // only those that have been slow
+  NodeHealth space_;
   std::atomic<bool> has_slow_syncs_ = false;
   std::atomic<TimePoint> verdicts_end_at_{};
   std::atomic<Duration> recent_peak_{};

@@ -34,15 +34,18 @@ std::set<std::string_view> repeated_attached_keys(std::span<const Operation> ope
 RouterActor::RouterActor(Address self, std::size_t max_value_bytes, std::function<DiskHealth()> disk_health,
                          std::function<std::vector<std::string>()> problems,
                          std::function<std::vector<QuotaStatus>()> quotas,
-                         std::function<HealStatus()> healing)
+                         std::function<HealStatus()> healing,
+                         std::function<NodeHealth(TimePoint)> health)
     : self_(self),
       max_value_bytes_(max_value_bytes),
       disk_health_(std::move(disk_health)),
       problems_(std::move(problems)),
       quotas_(std::move(quotas)),
-      healing_(std::move(healing)) {}
+      healing_(std::move(healing)),
+      health_(std::move(health)) {}
 
-void RouterActor::on_message(Envelope&& envelope, TimePoint, Effects& out) {
+void RouterActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
+  now_ = now;
   if (const auto* started = std::get_if<MemberStarted>(&envelope.message))
     return on_member_started(envelope.from.shard, started->version);
   // That member is about to be replaced, and what is sent to it meanwhile would be lost.
@@ -379,6 +382,7 @@ void RouterActor::query_status(CallPtr&& call, Effects& out) {
   if (request.with_usage && request.with_problems) gathering.status.threads.emplace();  // likewise
   if (request.with_disk) gathering.status.disk = disk_health_ ? disk_health_() : DiskHealth{};
   if (request.with_problems && problems_) gathering.status.problems = problems_();
+  if (request.reads_format_8 && health_) gathering.status.health = health_(now_);
   gathering.status.quotas = std::move(quotas);
   if (request.reads_format_8) gathering.status.healing = healing_ ? healing_() : HealStatus{};
   const std::uint64_t token = next_token_++;

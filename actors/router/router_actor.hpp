@@ -27,7 +27,8 @@ class RouterActor : public Actor {
   RouterActor(Address self, std::size_t max_value_bytes, std::function<DiskHealth()> disk_health = {},
               std::function<std::vector<std::string>()> problems = {},
               std::function<std::vector<QuotaStatus>()> quotas = {},
-              std::function<HealStatus()> healing = {});
+              std::function<HealStatus()> healing = {},
+              std::function<NodeHealth(TimePoint)> health = {});
 
   void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
 
@@ -93,6 +94,8 @@ class RouterActor : public Actor {
   std::function<std::vector<std::string>()> problems_;
   std::function<std::vector<QuotaStatus>()> quotas_;
   std::function<HealStatus()> healing_;
+  std::function<NodeHealth(TimePoint)> health_;
+  TimePoint now_{};  // of the current message
   bool is_confirmed_ = false;  // the topology is the register's, not the one that the node started with
   TopologyPtr topology_;
   std::string encoded_topology_;

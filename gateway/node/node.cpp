@@ -239,6 +239,8 @@ class RunningNode final : public Node {
       return State::moved;
     }
     data_.tend_ballast();
+    const NodeResources resources = resources_of(data_);
+    options_.verdicts->note_space(resources.disk_bytes, resources.disk_free_bytes);
     clocks_.keep();
     memory_.tend();
     budget_monitor_.sample(runtime::boot_now());

@@ -21,6 +21,7 @@
 
 #include "messages/codec/pack_position.hpp"
 #include "messages/limits.hpp"
+#include "messages/node_health.hpp"
 #include "messages/peer/attempt.hpp"
 #include "messages/peer/ballot.hpp"
 #include "messages/planned_write.hpp"
@@ -254,6 +255,12 @@ void list_fields(auto& io, Is<WrittenVersion> auto& m) {
 void list_fields(auto& io, Is<LeaseId> auto& m) {
   io(m.slot, m.version, at_most(m.ttl_ms, kMaxLeaseMs));
   io.require(m.slot.value < kWireSlots);
+}
+void list_fields(auto& io, Is<NodeVerdict> auto& m) {
+  io(m.node, at_most(m.ailment, Ailment::closed_rpc), at_most(m.percent, 100));
+}
+void list_fields(auto& io, Is<NodeHealth> auto& m) {
+  io(m.disk_bytes, m.free_bytes, at_most(m.verdicts, kMaxNodeVerdicts));
 }
 void list_fields(auto& io, Is<Quota> auto& m) { io(at_most(m.prefix, kMaxKeyBytes), m.max_bytes, m.evicts); }
 void list_fields(auto& io, Is<Grant> auto& m) {

@@ -21,11 +21,13 @@ void list_usage(auto& io, Is<NodeUsage> auto& m, auto& members) {
 }
 
 /// With one entry for each member.
-void list_disk(auto& io, Is<DiskHealth> auto& m, auto& members) {
-  io.array(4);
+void list_disk(auto& io, Is<DiskHealth> auto& m, auto& members, auto& health) {
+  const std::size_t count = io.varying_array(health ? 5 : 4);
+  io.require(count == 4 || count == 5);
   io.elements(m.recent_repairs, m.is_failing, m.scrub_interval_ms);
   io.array(members.size());
   for (auto& member : members) io(text_of_at_most(member.damage, kMaxRequestBytes), member.scrubbed_ms);
+  if (count == 5) io.elements(present(health));
 }
 
 /// An array of one element or none.
@@ -123,7 +125,7 @@ void list_fields(auto& io, Is<NodeStatus> auto& m) {
     io.require(usage_count == 9 || (usage_count == 0 && count >= 11));
     if (usage_count != 0) list_usage(io, present(m.usage), m.members);
   }
-  if (count >= 11) list_disk(io, present(m.disk), m.members);
+  if (count >= 11) list_disk(io, present(m.disk), m.members, m.health);
   if (count < 12) return;
   io.array(m.members.size());
   for (auto& member : m.members) io.elements(member.transactions);

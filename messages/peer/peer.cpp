@@ -85,7 +85,12 @@ void list_fields(auto& io, Is<TimeReply> auto& m) {
 void list_fields(auto& io, Is<NodeQuery> auto& m) {
   io(Feature{(m.request & compat::kAsksForUsers) != 0 ? 4U : 2U}, m.process, m.request);
 }
-void list_fields(auto& io, Is<NodeState> auto& m) { io(Feature{2}, m.process, m.request, m.keeper); }
+void list_fields(auto& io, Is<NodeState> auto& m) {
+  const std::size_t count = io.varying_array(m.health ? 4 : 3);
+  io.elements(Feature{2}, m.process, m.request, m.keeper);
+  if (count == 4) io.elements(present(m.health));
+  io.require(count == 3 || count == 4);
+}
 void list_fields(auto& io, Is<SlotsRequest> auto& m) {
   io(Feature{2}, m.shard, m.process, m.request, m.taker, m.placement, at_most(m.wanted, SlotsWanted::rest),
      m.from, at_most(m.from_key, kMaxKeyBytes), m.max_bytes);

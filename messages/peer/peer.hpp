@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -10,6 +11,7 @@
 
 #include "messages/ids.hpp"
 #include "messages/lease.hpp"
+#include "messages/node_health.hpp"
 #include "messages/peer/attempt.hpp"
 #include "messages/peer/ballot.hpp"
 #include "messages/result.hpp"
@@ -388,6 +390,7 @@ struct NodeState {
   std::uint64_t process = 0;
   std::uint64_t request = 0;
   std::uint64_t keeper = 0;  // the incarnation of its keeper's folder
+  std::optional<NodeHealth> health{};  // only for compat::kAsksForHealth
   bool operator==(const NodeState&) const = default;
 };
 
