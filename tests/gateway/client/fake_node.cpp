@@ -1,6 +1,9 @@
 #include "tests/gateway/client/fake_node.hpp"
 
 #include <future>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <system_error>
 #include <zmq_addon.hpp>
 
 #include "topology/codec.hpp"
@@ -20,9 +23,27 @@ void answer_zap(zmq::socket_t& socket, const FakeNode::Admit& admit) {
   reply.send(socket);
 }
 
+// Binds `socket` to a free port without listening, and returns the endpoint. A listener can still bind it by
+// number.
+std::string reserve_endpoint(int socket) {
+  const int on = 1;
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  socklen_t size = sizeof address;
+  auto* name = reinterpret_cast<sockaddr*>(&address);
+  if (::bind(socket, name, size) != 0 || ::getsockname(socket, name, &size) != 0 ||
+      ::setsockopt(socket, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on) != 0)
+    throw std::system_error(errno, std::generic_category(), "cannot reserve a port");
+  return "127.0.0.1:" + std::to_string(ntohs(address.sin_port));
+}
+
 }  // namespace
 
-FakeNode::FakeNode() : endpoint_("127.0.0.1:*") { start(); }
+FakeNode::FakeNode()
+    : port_(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)), endpoint_(reserve_endpoint(port_.get())) {
+  start();
+}
 
 FakeNode::~FakeNode() { stop(); }
 

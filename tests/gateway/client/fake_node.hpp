@@ -9,6 +9,7 @@
 #include <thread>
 #include <vector>
 
+#include "actors/runtime/descriptor.hpp"
 #include "messages/release.hpp"
 #include "messages/rpc.hpp"
 #include "topology/topology.hpp"
@@ -50,6 +51,7 @@ class FakeNode {
   void run(std::string bind_to, std::function<void(std::string)> bound);
   std::string take_release(const rpc::Request& request);
 
+  Descriptor port_;  // keeps other tests from getting the port while the node is stopped
   std::string endpoint_;
   std::string secret_key_;
   Admit admit_;
