@@ -3,11 +3,15 @@
 #include <utility>
 
 #include "actors/execution/quota_check.hpp"
+#include "actors/primary/store_time.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv {
 
 namespace {
+// How long a commit may stall before the primary counts as stuck: a slow sync plus a network delay.
+constexpr Duration kCommitPatience = 500ms;
+
 /// The first frame that ends after `seq`.
 template <class Frames>
 auto frame_after(Frames& frames, Seq seq) {
@@ -293,6 +297,14 @@ std::size_t CommitQueue::largest_frame_bytes() const {
   std::size_t largest = 0;
   for (const Frame& frame : frames_) largest = std::max(largest, frame.bytes->size());
   return largest;
+}
+
+bool CommitQueue::moves(TimePoint now) const {
+  const Duration stalled = now - progressed_at();
+  if (stalled < kCommitPatience || !log_problem().empty()) return true;
+  // A frame commits only as a whole, so one that is larger than a pull gets more time.
+  const std::size_t excess = std::max(largest_frame_bytes(), kMaxPullBytes) - kMaxPullBytes;
+  return stalled < kCommitPatience + time_to_store(excess);
 }
 
 bool CommitQueue::is_drained() const {

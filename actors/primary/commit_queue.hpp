@@ -114,6 +114,8 @@ class CommitQueue final : public Journal, public Outbox {
   bool has_frames() const { return !frames_.empty(); }
   /// Everything is committed, except what a full disk holds back, and no reply waits for the open frame.
   bool is_drained() const;
+  /// R18: frames are committing, or only wait for disk space.
+  bool moves(TimePoint now) const;
   /// When the commit position last rose, or nothing waited for it.
   TimePoint progressed_at() const { return progressed_at_; }
 

@@ -10,33 +10,17 @@
 #include <string>
 #include <vector>
 
-#include "actors/admission/admission_queue.hpp"
-#include "actors/backup/backup_source.hpp"
-#include "actors/execution/executor.hpp"
-#include "actors/execution/expiry_sweeper.hpp"
-#include "actors/key_lease/key_leases.hpp"
-#include "actors/key_lease/lease_grace.hpp"
-#include "actors/migration/migration_source.hpp"
-#include "actors/migration/migrator.hpp"
-#include "actors/primary/change_feed.hpp"
-#include "actors/primary/commit_queue.hpp"
+#include "actors/primary/background_writers.hpp"
 #include "actors/primary/heartbeat_publisher.hpp"
-#include "actors/primary/key_waits.hpp"
-#include "actors/primary/log_hold.hpp"
-#include "actors/primary/primary_options.hpp"
-#include "actors/primary/pull_server.hpp"
-#include "actors/primary/replica_tracker.hpp"
+#include "actors/primary/log_readers.hpp"
+#include "actors/primary/primary_core.hpp"
 #include "actors/primary/replica_waits.hpp"
-#include "actors/primary/reply_queue.hpp"
-#include "actors/quota/shard_quotas.hpp"
+#include "actors/primary/request_runner.hpp"
 #include "actors/runtime/actor.hpp"
-#include "actors/snapshot/snapshot_source.hpp"
-#include "actors/store/inheritance.hpp"
-#include "actors/transaction/transactions.hpp"
 
 namespace dkv {
 
-class PrimaryActor : public Actor, private RequestHandler, private TransactionHost {
+class PrimaryActor : public Actor {
  public:
   /// Begins `epoch`, which the register has given to this process. The log must be open. It has no lease yet.
   PrimaryActor(Address self, Inheritance from, PrimaryOptions options, Epoch epoch,
@@ -51,17 +35,17 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   // Commands from its member.
 
   /// R1: the replicas that must sync an event before it is committed.
-  void count(std::vector<NodeId> nodes) { replicas_.set_counted(std::move(nodes)); }
+  void count(std::vector<NodeId> nodes) { core_.replicas.set_counted(std::move(nodes)); }
   /// `node` has a new folder or has been dropped, so its acknowledgements no longer hold.
-  void forget(NodeId node) { replicas_.forget(node); }
+  void forget(NodeId node) { core_.replicas.forget(node); }
   /// R7: no executed request is answered without a lease.
-  void set_lease(TimePoint until) { lease_until_ = until; }
+  void set_lease(TimePoint until) { core_.authority.set_lease(until); }
   /// During a handover it starts no writes of its own, so that it can become idle.
-  void set_handing_over(bool is_handing_over) { handing_over_ = is_handing_over; }
+  void set_handing_over(bool is_handing_over) { core_.authority.set_handing_over(is_handing_over); }
   /// While it hands over or its node stops, requests that ask to wait are refused, also the parked ones.
   void set_leaving(bool is_leaving);
   /// A replica without known damage can take over. So a request that meets damage is worth a retry.
-  void set_has_successor(bool has_successor) { has_successor_ = has_successor; }
+  void set_has_successor(bool has_successor) { requests_.set_has_successor(has_successor); }
   /// M5: the shard has gained slots, and with them a new epoch. Pending requests are not affected.
   void enter(const ShardInfo& shard, Effects& out);
   /// Fails everything that is pending. After that it only finishes a running checkpoint.
@@ -70,138 +54,56 @@ class PrimaryActor : public Actor, private RequestHandler, private TransactionHo
   // Questions from its member.
 
   /// M3: slots have been held for too long. They are released by any change of the shard's state.
-  bool is_hold_overdue(TimePoint now) const { return migration_source_.is_hold_overdue(now); }
+  bool is_hold_overdue(TimePoint now) const { return core_.migration.is_hold_overdue(now); }
   /// Migrated slots that are ready for the change of owner.
   std::optional<MigrationDestination::Arrived> arrived() const {
-    if (state_.lacks_copies()) return std::nullopt;  // R25
-    return migrator_.arrived(commits_.commit());
+    if (core_.state.lacks_copies()) return std::nullopt;  // R25
+    return writers_.migrator().arrived(core_.commits.commit());
   }
   /// The last event that `node` has acknowledged.
-  Seq durable_on(NodeId node) const { return replicas_.durable_on(node); }
+  Seq durable_on(NodeId node) const { return core_.replicas.durable_on(node); }
   /// R24: `node` has restarted from an out-of-date folder.
-  bool went_back(NodeId node) const { return replicas_.went_back(node, commits_.commit()); }
+  bool went_back(NodeId node) const { return core_.replicas.went_back(node, core_.commits.commit()); }
   /// The last event sent to the replicas.
-  Position published() const { return commits_.published(); }
+  Position published() const { return core_.commits.published(); }
   /// The last event on the local disk.
-  Seq durable() const { return commits_.durable().seq; }
-  std::uint64_t logged_bytes() const { return commits_.logged_bytes(); }
-  std::size_t in_flight_bytes() const { return commits_.in_flight_bytes(); }
-  bool has_failed() const { return phase_ == Phase::failed; }
+  Seq durable() const { return core_.commits.durable().seq; }
+  std::uint64_t logged_bytes() const { return core_.commits.logged_bytes(); }
+  std::size_t in_flight_bytes() const { return core_.commits.in_flight_bytes(); }
+  bool has_failed() const { return core_.authority.phase() == Authority::Phase::failed; }
   /// R18: it is serving, and its writes are committing or only wait for disk space.
-  bool moves(TimePoint now) const;
+  bool moves(TimePoint now) const { return core_.authority.may_serve() && core_.commits.moves(now); }
   /// The next commit waits for the local log, and for no replica.
   bool waits_for_own_log() const;
   /// The next commit waits for this replica.
   bool waits_for(NodeId node) const;
   /// Every request has been committed and answered.
   bool is_idle() const {
-    return is_serving() && replies_.empty() && commits_.is_drained() && !transactions_.has_clients();
+    return core_.authority.may_serve() && core_.replies.empty() && core_.commits.is_drained() &&
+           !requests_.transactions().has_clients();
   }
-  ShardCopy& copy() { return state_.copy; }
+  ShardCopy& copy() { return core_.state.copy; }
 
  private:
-  enum class Phase : std::uint8_t { starting, serving, failed, deposed };
-  static const char* name_of(Phase phase);
-
-  void handle(TopologyChanged& message, const Address& from, TimePoint now, Effects& out);
-  void handle(ClientRequest& message, const Address& from, TimePoint now, Effects& out);
-  void handle(StatusQuery& message, const Address& from, TimePoint now, Effects& out);
-  void handle(Durable& message, const Address& from, TimePoint now, Effects& out);
-  void handle(LogRead& message, const Address& from, TimePoint now, Effects& out);
-  void handle(LogReadFailed& message, const Address& from, TimePoint now, Effects& out);
-  void handle(LogBlocked& message, const Address& from, TimePoint now, Effects& out);
-  void handle(LogFailed& message, const Address& from, TimePoint now, Effects& out);
-  void handle(CheckpointWritten& message, const Address& from, TimePoint now, Effects& out);
-  void handle(CheckpointFailed& message, const Address& from, TimePoint now, Effects& out);
-  void handle(PagesLoaded& message, const Address& from, TimePoint now, Effects& out);
-  void handle(peer::ReplicaAck& message, const Address& from, TimePoint now, Effects& out);
-  void handle(peer::ReplicaRoom& message, const Address& from, TimePoint now, Effects& out);
-  void handle(peer::PullRequest& message, const Address& from, TimePoint now, Effects& out);
-  void handle(peer::SnapshotRequest& message, const Address& from, TimePoint now, Effects& out);
-  void handle(peer::ChangesRequest& message, const Address& from, TimePoint now, Effects& out);
-  void handle(peer::ChangesReply& message, const Address& from, TimePoint now, Effects& out);
-  void handle(peer::SlotsRequest& message, const Address& from, TimePoint now, Effects& out);
-  void handle(peer::SlotsReply& message, const Address& from, TimePoint now, Effects& out);
-  void handle(peer::TransactionStep& message, const Address& from, TimePoint now, Effects& out);
-  void handle(peer::KeyLeaseNews& message, const Address& from, TimePoint now, Effects& out);
-  void handle(QuotaChanged& message, const Address& from, TimePoint now, Effects& out);
-  /// Messages for the member's other roles are ignored.
-  template <class Other>
-  void handle(Other&, const Address&, TimePoint, Effects&) {}
-
-  bool is_serving() const { return phase_ == Phase::serving; }
-  /// It replicates, though it may not serve yet.
-  bool is_leading() const { return phase_ == Phase::serving || phase_ == Phase::starting; }
   void begin_epoch(Epoch epoch, const ShardInfo& shard, Effects& out);
+  void recover_transactions(TimePoint now, Effects& out);
   void fail(const std::string& problem, Effects& out);
   void abandon_pending(const std::string& reason, Effects& out);
 
-  void release_outcomes(CallPtr call, Effects& out);
-  bool prepare(ShardCall& call) override;
-  std::optional<WaitFor> run(ShardCall& call, TimePoint now, Effects& out) override;
-  KeyWaits::Decision decide_wait(ShardCall& call, TimePoint now);
-  std::optional<WaitFor> reply_later(ShardCall& call, Response&& response);
-  std::optional<WaitFor> reply_later(ShardCall& call, ReplyTerms terms);
-  rpc::Reply refusal(const rpc::Request& request, WaitReason reason, Error error) const override;
-  void count_operations(const rpc::Request& request, bool has_writes);
-  void invite_retry(rpc::Reply& reply) const;
-  void release_hold(TimePoint now, Effects& out);
-  /// Unsent replies and messages have reached their memory limit. Transactions may take half of it.
-  bool is_overloaded() const;
+  void on_topology(TopologyChanged& message, TimePoint now, Effects& out);
+  void on_checkpoint(CheckpointWritten& message, Effects& out);
+  void on_checkpoint_failed(CheckpointFailed& message, TimePoint now, Effects& out);
 
-  bool is_held(std::optional<SlotId> slot) const override;
-  bool awaits_successor() const override {
-    return (has_successor_ && state_.copy.health().is_damaged()) || state_.copy.health().is_in_doubt();
-  }
-  void answer(CallPtr&& call, Response&& response) override;
-  void wake(WaitReason reason, std::uint64_t subject) override;
-  std::optional<WaitFor> wait_for_room(ShardCall& call);
-  bool admits_waiting_transaction() const;
-  void recover_transactions(TimePoint now, Effects& out);
+  void commit(TimePoint now, Effects& out);
+  void checkpoint_and_trim(TimePoint now, Effects& out);
 
-  bool accepts_renewals(TimePoint now) const;
-  Response answer_lease_query(const rpc::Request& request, TimePoint now, Effects& out);
-
-  void write_in_background(TimePoint now, Effects& out);
-  bool needs_sealed_head() const;
-  void feed_readers(TimePoint now, Effects& out);
-  /// The last event that the local log and every counted replica have synced.
-  Seq synced_everywhere() const { return std::min(commits_.durable().seq, replicas_.replicated()); }
-  void trim_log(bool disk_is_full, Effects& out, bool is_idle = false);
-  NodeId node_without_room(std::uint64_t bytes) const;
-  void report_availability(MemberStatus& status) const;
-
-  PrimaryOptions options_;
-  PrimaryState state_;
-  Phase phase_ = Phase::starting;
-  TimePoint lease_until_{};
-  bool handing_over_ = false;
-  bool is_leaving_ = false;
-  bool has_successor_ = false;
-  std::string problem_;
-  std::string remark_;            // shown in the status while there is no problem
-  std::uint64_t next_token_ = 1;  // of a log read
-
-  ReplyQueue replies_;
-  ChangeFeed changes_;
-  CommitQueue commits_;
-  ReplicaTracker replicas_;
-  ReplicaWaits replica_waits_{state_, replicas_, options_.slow_request};
-  LogHold log_hold_{state_, commits_, replicas_, options_.log_hold};
-  HeartbeatPublisher heartbeats_;
-  PullServer pulls_;
-  Executor executor_;
-  KeyWaits waits_{state_, admission_, options_.waits};  // the next two hold calls with positions in it
-  Transactions transactions_;
-  AdmissionQueue admission_;  // its requests are in the lock table, so it is destroyed first
-  KeyLeases key_leases_{state_, executor_, commits_, transactions_.locks(), *this};
-  LeaseGrace lease_grace_{state_};
-  ExpirySweeper sweeper_;
-  ShardQuotas quotas_{state_, executor_, commits_, options_.quotas};
-  SnapshotSource snapshots_;
-  BackupSource backups_;
-  MigrationSource migration_source_;
-  Migrator migrator_;
+  PrimaryCore core_;
+  std::string remark_;  // shown in the status while there is no problem
+  ReplicaWaits replica_waits_{core_.state, core_.replicas, core_.options.slow_request};
+  HeartbeatPublisher heartbeats_{core_.state, core_.commits};
+  LogReaders readers_{core_};
+  RequestRunner requests_{core_, readers_.backups()};
+  BackgroundWriters writers_{core_, requests_};
 };
 
 }  // namespace dkv
