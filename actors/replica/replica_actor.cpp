@@ -453,7 +453,7 @@ void ReplicaActor::begin_anew(Position at, Effects& out) {
 }
 
 void ReplicaActor::handle(RecordsImported message, TimePoint now, Effects& out) {
-  state_.snapshot.handle(message, now);
+  state_.snapshot.handle(message, fill_pace(*state_.topology, state_.shard(), state_.self.node), now);
   if (!state_.snapshot.active()) say_copied(out);
 }
 

@@ -13,6 +13,9 @@ constexpr Duration kMostPatience = 8s;
 // After a refusal, or when the store could not be written.
 constexpr Duration kRefusedPause = 100ms;
 constexpr Duration kFailedPause = 1s;
+// A paced snapshot rests so many times as long as each chunk took, up to the limit.
+constexpr int kRestFactor = 7;
+constexpr Duration kMaxRest = 250ms;
 }  // namespace
 
 SnapshotDestination::SnapshotDestination(Address self, std::uint64_t process, std::uint64_t chunk_bytes,
@@ -87,6 +90,7 @@ bool SnapshotDestination::take(peer::SnapshotReply message, Position oldest, Tim
     return false;
   }
   ask_at(now);
+  if (std::exchange(chunk_at_, message.at) != message.at && !is_first) written_until_ = now + kMaxRest;
   chunk_ = std::move(message);
   if (is_first) {
     step_ = Step::emptying;
@@ -112,13 +116,14 @@ void SnapshotDestination::hand_over(Effects& out) {
   chunk_ = {};
 }
 
-void SnapshotDestination::handle(const RecordsImported& message, TimePoint now) {
+void SnapshotDestination::handle(const RecordsImported& message, FillPace pace, TimePoint now) {
   if (step_ != Step::importing) return;
   problem_.clear();
   if (!message.progress) return end();
   progress_ = *message.progress;
   step_ = progress_.ended ? Step::tail : Step::chunk;
-  ask_at(now);
+  const bool rests = pace == FillPace::always || (pace == FillPace::during_writes && now < written_until_);
+  ask_at(rests ? now + std::min<Duration>(kRestFactor * (now - asked_at_), kMaxRest) : now);
 }
 
 void SnapshotDestination::handle(const ImportFailed& message, TimePoint now) {
