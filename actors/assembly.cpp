@@ -148,11 +148,13 @@ Result<std::vector<PlacedActor>> assemble_node(const Topology& topology, NodeId 
   std::vector<PlacedActor> actors;
   std::vector<Address> listeners{{node, Role::world, {}}};
   const auto quotas = [ledger = options.primary.quotas.ledger] { return ledger->status(); };
+  const HealerLinks healer{options.verdicts};
+  const auto healing = [board = healer.board] { return board->status(); };
   for (std::size_t i = 0; i < options.threads; ++i) {
     const Address router = listeners.emplace_back(router_address(node, i));
     actors.push_back({request_thread_name(i), router,
                       std::make_unique<RouterActor>(router, options.primary.max_value_bytes,
-                                                    options.disk_health, options.problems, quotas, nullptr,
+                                                    options.disk_health, options.problems, quotas, healing,
                                                     health_reporter(node, options))});
   }
   const Address quota{node, Role::quota, {}};
@@ -164,7 +166,7 @@ Result<std::vector<PlacedActor>> assemble_node(const Topology& topology, NodeId 
   const Address steward{node, Role::steward, {}};
   actors.push_back({kMainThread, steward,
                     std::make_unique<StewardActor>(steward, options.process, options.register_rules,
-                                                   options.user_policy)});
+                                                   options.user_policy, healer)});
   for (const ShardInfo& shard : topology.shards) {
     if (!is_member(shard, node)) continue;
     auto copy = assemble_copy(shard, node, options, open_storage);

@@ -1,6 +1,6 @@
 dkv_library(dkv_topology
   SOURCES atomic_batch.cpp topology.cpp placement.cpp endpoint.cpp inner.cpp lineage.cpp identity.cpp check.cpp codec.cpp toml.cpp generate.cpp change.cpp plan.cpp shard_plan.cpp
-          user_plan.cpp quota_plan.cpp access/access_control.cpp access/keys.cpp access/credentials.cpp resolver.cpp raise.cpp zones.cpp access/pem.cpp
+          heal_plan.cpp stand_in_plan.cpp heal_commands.cpp user_plan.cpp quota_plan.cpp access/access_control.cpp access/keys.cpp access/credentials.cpp resolver.cpp raise.cpp zones.cpp access/pem.cpp
           access/tls.cpp access/token_expiry.cpp
   LINKS dkv_messages
   USES PkgConfig::xxhash PkgConfig::tomlplusplus PkgConfig::zmq PkgConfig::openssl nlohmann_json::nlohmann_json)

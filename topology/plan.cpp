@@ -3,6 +3,7 @@
 #include "messages/compat.hpp"
 #include "topology/check.hpp"
 #include "topology/endpoint.hpp"
+#include "topology/heal_commands.hpp"
 #include "topology/members.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/plan_step.hpp"
@@ -34,9 +35,24 @@ Result<const NodeInfo*> node_of(const Topology& topology, const std::string& nam
 std::vector<NodeId> usable_nodes(const Topology& topology, const KeeperFolders& folders) {
   std::vector<NodeId> nodes;
   for (const auto& [node, folder] : folders) {
-    if (topology.find_node(node) != nullptr && !contains(topology.leaving, node)) nodes.push_back(node);
+    if (topology.find_node(node) != nullptr && !contains(topology.leaving, node) &&
+        !is_drained(topology, node))
+      nodes.push_back(node);
   }
   return nodes;
+}
+
+Error drained_refusal(const std::string& node) {
+  return refusal("node " + node + " is drained. First run: distrikv node undrain " + node);
+}
+
+ShardEdit without_copy(const ShardInfo& shard, NodeId node) {
+  ShardEdit edit{shard.change, shard, false};
+  std::erase(edit.next.replicas, node);
+  std::erase(edit.next.in_sync, node);
+  std::erase_if(edit.next.folders, [&](const MemberFolder& folder) { return folder.node == node; });
+  if (const StandIn* pair = pair_of(shard, node)) std::erase(edit.next.stand_ins, *pair);
+  return edit;
 }
 
 namespace {
@@ -156,15 +172,6 @@ Planned set_min_in_sync(const Topology& topology, const rpc::Control& command) {
   return checked(topology, std::move(change));
 }
 
-/// Without the copy on that node.
-ShardEdit without_copy(const ShardInfo& shard, NodeId node) {
-  ShardEdit edit{shard.change, shard, false};
-  std::erase(edit.next.replicas, node);
-  std::erase(edit.next.in_sync, node);
-  std::erase_if(edit.next.folders, [&](const MemberFolder& folder) { return folder.node == node; });
-  return edit;
-}
-
 bool keeps_enough_copies(const Topology& topology, const ShardInfo& shard) {
   return staying_copies(topology, shard).size() >= topology.min_in_sync;
 }
@@ -185,9 +192,10 @@ Error no_room_for(const Topology& topology, const ShardInfo& shard) {
 
 /// A usable node for another copy of the shard. Counts that copy in `copies`.
 std::optional<NodeId> room_for(const ShardInfo& shard, const Topology& topology, const KeeperFolders& folders,
-                               CopyCounts& copies) {
-  const auto best =
-      pick_apart(topology, staying_copies(topology, shard), usable_nodes(topology, folders), copies);
+                               const UnfitNodes& unfit, CopyCounts& copies) {
+  std::vector<NodeId> candidates = usable_nodes(topology, folders);
+  std::erase_if(candidates, [&](NodeId node) { return is_member(shard, node); });
+  const auto best = pick_apart(topology, staying_copies(topology, shard), candidates, copies, unfit);
   if (best) ++copies[*best];
   return best;
 }
@@ -205,16 +213,13 @@ std::vector<NodeId> seat_takers(const Topology& topology, const KeeperFolders& f
   return nodes;
 }
 
-Error no_seat_taker(const NodeInfo& leaving) {
-  return refusal(leaving.name + " is a keeper, and no reachable node can replace it: add one");
-}
-
-/// Each keeper that is being removed needs a successor of its own.
+/// Each keeper that is being removed needs a successor of its own. A dead one loses its copies first.
 Result<void> check_successor(const Topology& topology, const NodeInfo& leaving,
                              const KeeperFolders& folders) {
-  if (!is_keeper(topology, leaving.id)) return {};
+  if (!is_keeper(topology, leaving.id) || !folders.contains(leaving.id)) return {};
   const auto takers = std::ssize(seat_takers(topology, folders));
-  if (takers == 0) return no_seat_taker(leaving);
+  if (takers == 0)
+    return refusal(leaving.name + " is a keeper, and no reachable node can replace it: add one");
   const auto reserved = std::count_if(topology.leaving.begin(), topology.leaving.end(),
                                       [&](NodeId node) { return is_keeper(topology, node); });
   if (takers > reserved) return {};
@@ -223,9 +228,10 @@ Result<void> check_successor(const Topology& topology, const NodeInfo& leaving,
                  "being removed: add a node");
 }
 
-/// The first step of a removal: each shard that has a copy there gets another one elsewhere.
+/// The first step of a removal: each shard that has a copy there gets another one elsewhere, or keeps
+/// its stand-in for good.
 Planned begin_removal(const Topology& topology, const NodeInfo& leaving, const rpc::Control& command,
-                      const KeeperFolders& folders) {
+                      const KeeperFolders& folders, const UnfitNodes& unfit) {
   if (auto replaceable = check_successor(topology, leaving, folders); !replaceable)
     return replaceable.error();
   auto copies = copies_by_node(topology);
@@ -236,12 +242,18 @@ Planned begin_removal(const Topology& topology, const NodeInfo& leaving, const r
   without.leaving = all;
   for (const ShardInfo& shard : topology.shards) {
     if (!is_member(shard, leaving.id)) continue;
-    const auto node = room_for(shard, without, folders, copies);
-    if (!node && (!compat::allows_fewer_copies(command) || !keeps_enough_copies(without, shard)))
+    ShardInfo next = shard;
+    const StandIn* pair = pair_of(shard, leaving.id);
+    if (pair != nullptr) std::erase(next.stand_ins, *pair);
+    const bool is_needed =
+        pair == nullptr || (pair->node == leaving.id && !has_current_copy(shard, pair->original));
+    if (const auto node = is_needed ? room_for(shard, without, folders, unfit, copies) : std::nullopt) {
+      next.replicas.push_back(*node);
+      if (pair != nullptr) next.stand_ins.push_back({*node, pair->original, pair->is_move});
+    } else if (is_needed && (!compat::allows_fewer_copies(command) || !keeps_enough_copies(without, shard))) {
       return no_room_for(without, shard);
-    if (!node) continue;
-    change.shards.push_back({shard.change, shard, false});
-    change.shards.back().next.replicas.push_back(*node);
+    }
+    if (next != shard) change.shards.push_back({shard.change, std::move(next), false});
   }
   return checked(topology, std::move(change));
 }
@@ -252,7 +264,8 @@ std::string behind(const Topology& topology, const ShardInfo& shard, NodeId leav
   std::string running;
   std::string silent;
   for (const NodeId node : shard.replicas) {
-    if (node == leaving || contains(shard.in_sync, node) || contains(topology.leaving, node)) continue;
+    if (node == leaving || is_covered(shard, node) || contains(topology.leaving, node)) continue;
+    if (pair_of(shard, node) != nullptr && !is_stand_in(shard, node)) continue;  // its stand-in is named
     std::string& names = folders.contains(node) ? running : silent;
     names += (names.empty() ? "" : " and ") + topology.find_node(node)->name;
   }
@@ -261,13 +274,14 @@ std::string behind(const Topology& topology, const ShardInfo& shard, NodeId leav
 }
 
 /// A copy goes once all others of its shard are in sync: so there are never fewer than before.
-Planned remove_copies(const Topology& topology, const NodeInfo& leaving, const KeeperFolders& folders) {
+Planned remove_copies(const Topology& topology, const NodeInfo& leaving, const KeeperFolders& folders,
+                      const UnfitNodes& unfit) {
   std::string awaits;
   for (const ShardInfo& shard : topology.shards) {
     if (!is_member(shard, leaving.id)) continue;
     if (!keeps_enough_copies(topology, shard)) {  // another command has removed the replacement
       auto copies = copies_by_node(topology);
-      const auto node = room_for(shard, topology, folders, copies);
+      const auto node = room_for(shard, topology, folders, unfit, copies);
       if (!node) return no_room_for(topology, shard);
       return with_copy(topology, shard, *node);
     }
@@ -285,17 +299,20 @@ Planned remove_copies(const Topology& topology, const NodeInfo& leaving, const K
 
 Planned give_seat_away(const Topology& topology, const NodeInfo& leaving, const KeeperFolders& folders) {
   const auto taker = pick_apart(topology, staying_keepers(topology), seat_takers(topology, folders));
-  if (!taker) return no_seat_taker(leaving);
+  if (!taker)
+    return refusal(leaving.name + " has no copies left, but stays a keeper, because no reachable node can " +
+                   "replace it: add one, and repeat this command");
   TopologyChange change = layout_of(topology);
   change.layout->seats.push_back({leaving.id, *taker, folders.at(*taker)});
   return checked(topology, std::move(change));
 }
 
-Planned remove_node(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders) {
+Planned remove_node(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders,
+                    const UnfitNodes& unfit) {
   const NodeInfo* node = topology.find_node(command.node);
   if (node == nullptr) return Step{};
-  if (!contains(topology.leaving, node->id)) return begin_removal(topology, *node, command, folders);
-  auto step = remove_copies(topology, *node, folders);
+  if (!contains(topology.leaving, node->id)) return begin_removal(topology, *node, command, folders, unfit);
+  auto step = remove_copies(topology, *node, folders, unfit);
   if (!step || step->change || !step->awaits.empty()) return step;
   if (is_keeper(topology, node->id)) return give_seat_away(topology, *node, folders);
   TopologyChange change = layout_of(topology);
@@ -309,7 +326,16 @@ Planned add_copy(const Topology& topology, const rpc::Control& command) {
   if (!node) return node.error();
   const ShardInfo* shard = topology.find_shard(command.shard);
   if (shard == nullptr) return refusal("there is no shard \"" + command.shard + '"');
+  // Healing must not remove a copy that an operator has asked for.
+  if (const StandIn* pair = pair_of(*shard, (*node)->id);
+      pair != nullptr && (*node)->id == (pair->is_move ? pair->original : pair->node)) {
+    TopologyChange change = layout_of(topology);
+    change.shards.push_back({shard->change, *shard, false});
+    std::erase(change.shards.back().next.stand_ins, *pair);
+    return checked(topology, std::move(change));
+  }
   if (is_member(*shard, (*node)->id)) return Step{};
+  if (is_drained(topology, (*node)->id)) return drained_refusal(command.node);
   if (contains(topology.leaving, (*node)->id)) return refusal("node " + command.node + " is being removed");
   return with_copy(topology, *shard, (*node)->id);
 }
@@ -326,13 +352,13 @@ Planned remove_copy(const Topology& topology, const rpc::Control& command) {
                    ": run distrikv failover first");
   TopologyChange change = layout_of(topology);
   change.shards.push_back(without_copy(*shard, id));
-  if (shard->replicas.size() < compat::min_copies(command)) {
-    return refusal("shard " + shard->name + " has " + std::to_string(shard->replicas.size()) +
-                   " other copies, and " + std::to_string(compat::min_copies(command)) +
-                   " are required: add one first");
+  const std::size_t others = wanted_copies(change.shards.back().next);
+  if (others < compat::min_copies(command)) {
+    return refusal("shard " + shard->name + " has " + std::to_string(others) + " other copies, and " +
+                   std::to_string(compat::min_copies(command)) + " are required: add one first");
   }
-  if (shard->replicas.size() < topology.min_in_sync) {
-    return refusal("shard " + shard->name + " would have " + counted_copies(shard->replicas.size()) +
+  if (others < topology.min_in_sync) {
+    return refusal("shard " + shard->name + " would have " + counted_copies(others) +
                    ", and min_in_sync is " + std::to_string(topology.min_in_sync) +
                    ": add a copy first, or lower it with distrikv min-in-sync");
   }
@@ -440,6 +466,7 @@ std::size_t steps_done(const Topology& topology, const rpc::Control& command) {
         topology.keepers.begin(), topology.keepers.end(),
         [&](const Keeper& keeper) { return is_named_in(command, *topology.find_node(keeper.node)); }));
   }
+  if (rpc::concerns_healing(command.action)) return healing_steps_done(topology, command);
   return slots_steps_done(topology, command);
 }
 
@@ -507,6 +534,7 @@ Result<void> CommandProgress::observe(const Topology& topology, const rpc::Contr
 
 std::string describe(const Topology& topology, const TopologyChange& change, std::uint32_t weight) {
   if (change.placement) return describe(topology, *change.placement, weight);
+  if (std::string healing = describe_healing_step(topology, change); !healing.empty()) return healing;
   if (!change.layout) return "every shard begins a new epoch";
   if (change.layout->users) return "the users are updated";
   if (change.layout->quotas) return "the quotas are updated";
@@ -541,6 +569,11 @@ std::string describe(const Topology& topology, const TopologyChange& change, std
     for (const NodeId node : edit.next.replicas) {
       if (!is_member(before, node)) say("shard " + before.name + " gets a copy on " + name_of(node));
     }
+    for (const StandIn& pair : before.stand_ins) {
+      if (pair_of(edit.next, pair.node) == nullptr && is_member(edit.next, pair.node) &&
+          !contains(layout.leaving, pair.node))
+        say("shard " + before.name + " keeps its copy on " + name_of(pair.node));
+    }
     for (const NodeId node : before.replicas) {
       if (!is_member(edit.next, node)) say("shard " + before.name + " drops its copy on " + name_of(node));
     }
@@ -550,7 +583,9 @@ std::string describe(const Topology& topology, const TopologyChange& change, std
   return text.empty() ? "the node's removal is cancelled" : text;
 }
 
-Planned next_step(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders) {
+Planned next_step(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders,
+                  const UnfitNodes& unfit) {
+  if (rpc::concerns_healing(command.action)) return next_healing_step(topology, command, folders, unfit);
   switch (command.action) {
     case rpc::ControlAction::raise_epochs:
       return next_raise_step(topology, compat::min_version(command));
@@ -559,7 +594,7 @@ Planned next_step(const Topology& topology, const rpc::Control& command, const K
     case rpc::ControlAction::move_node:
       return move_node(topology, command);
     case rpc::ControlAction::remove_node:
-      return remove_node(topology, command, folders);
+      return remove_node(topology, command, folders, unfit);
     case rpc::ControlAction::add_copy:
       return add_copy(topology, command);
     case rpc::ControlAction::remove_copy:
@@ -580,7 +615,7 @@ Planned next_step(const Topology& topology, const rpc::Control& command, const K
     case rpc::ControlAction::remove_quota:
       return next_quota_step(topology, command);
     default:
-      return next_slots_step(topology, command, folders);
+      return next_slots_step(topology, command, folders, unfit);
   }
 }
 

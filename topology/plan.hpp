@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "messages/result.hpp"
@@ -15,6 +16,8 @@ namespace dkv {
 
 /// Of the nodes that have answered lately: the incarnation of the keeper's folder on each.
 using KeeperFolders = std::map<NodeId, std::uint64_t>;
+/// Those of them that are sick or full. They get a new copy only if no other node can take it.
+using UnfitNodes = std::set<NodeId>;
 
 /// Whether the command moves or removes this node, its copy or its seat, and so expects that it may be down.
 bool is_let_go(const Topology& topology, const NodeInfo& node, const rpc::Control& command);
@@ -44,12 +47,14 @@ class CommandProgress {
 struct Step {
   std::optional<TopologyChange> change{};  // its id is not set
   std::string awaits{};                    // what must come about first, by itself
+  bool is_last = false;                    // the command is done once `change` is chosen
 };
 
 /// For people. `weight`: that a shard which is added is to have once it can take slots.
 std::string describe(const Topology& topology, const TopologyChange& change, std::uint32_t weight = 1);
 
 /// Errors: bad_request (it cannot be done so; the message says what must be done first, if anything can).
-Result<Step> next_step(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders);
+Result<Step> next_step(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders,
+                       const UnfitNodes& unfit = {});
 
 }  // namespace dkv

@@ -86,7 +86,8 @@ Planned arrival_of_share(const Topology& topology, const ShardInfo& shard) {
 }
 
 /// For a new shard: as many nodes as the shard with the most copies has.
-Result<std::vector<NodeId>> chosen_nodes(const Topology& topology, const KeeperFolders& folders) {
+Result<std::vector<NodeId>> chosen_nodes(const Topology& topology, const KeeperFolders& folders,
+                                         const UnfitNodes& unfit) {
   std::size_t wanted = topology.min_in_sync;
   for (const ShardInfo& shard : topology.shards)
     wanted = std::max(wanted, staying_copies(topology, shard).size());
@@ -94,7 +95,7 @@ Result<std::vector<NodeId>> chosen_nodes(const Topology& topology, const KeeperF
   const CopyCounts load = copies_by_node(topology);
   std::vector<NodeId> nodes;
   while (nodes.size() < wanted) {
-    const auto next = pick_apart(topology, nodes, usable, load);
+    const auto next = pick_apart(topology, nodes, usable, load, unfit);
     if (!next)
       return refusal("too few nodes are reachable for " + counted_copies(wanted) +
                      ", as other shards have: start or add a node, or name the shard's nodes");
@@ -109,6 +110,7 @@ Result<std::vector<NodeId>> named_nodes(const Topology& topology, const std::vec
     const auto node = node_of(topology, name);
     if (!node) return node.error();
     if (contains(topology.leaving, (*node)->id)) return refusal("node \"" + name + "\" is being removed");
+    if (is_drained(topology, (*node)->id)) return drained_refusal(name);
     nodes.push_back((*node)->id);
   }
   if (nodes.size() >= topology.min_in_sync) return nodes;
@@ -117,7 +119,7 @@ Result<std::vector<NodeId>> named_nodes(const Topology& topology, const std::vec
 }
 
 Result<ShardInfo> described(const Topology& topology, const rpc::Control& command,
-                            const KeeperFolders& folders) {
+                            const KeeperFolders& folders, const UnfitNodes& unfit) {
   ShardInfo shard;
   shard.id = ShardId{std::max(topology.last_shard, topology.shards.back().id).value + 1};
   shard.name = command.shard;
@@ -129,21 +131,22 @@ Result<ShardInfo> described(const Topology& topology, const rpc::Control& comman
     return refusal("a shard's store must be \"lmdb\" or \"memory\"");
   }
   const auto nodes =
-      command.names.empty() ? chosen_nodes(topology, folders) : named_nodes(topology, command.names);
+      command.names.empty() ? chosen_nodes(topology, folders, unfit) : named_nodes(topology, command.names);
   if (!nodes) return nodes.error();
   shard.primary = nodes->front();
   shard.replicas.assign(nodes->begin() + 1, nodes->end());
   return shard;
 }
 
-Planned add_shard(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders) {
+Planned add_shard(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders,
+                  const UnfitNodes& unfit) {
   if (compat::weight(command) > kMaxWeight)
     return refusal("a shard's weight must be 1 to " + std::to_string(kMaxWeight));
   const auto weight = static_cast<std::uint32_t>(std::max<std::uint64_t>(compat::weight(command), 1));
   const ShardInfo* known = topology.find_shard(command.shard);
   PlacementEdit edit = placement_of(topology);
   if (known == nullptr) {
-    auto added = described(topology, command, folders);
+    auto added = described(topology, command, folders, unfit);
     if (!added) return added.error();
     edit.added.push_back(std::move(*added));
     return place(topology, std::move(edit));
@@ -160,7 +163,7 @@ Planned add_shard(const Topology& topology, const rpc::Control& command, const K
     return refusal("shard \"" + command.shard + "\" already exists with weight " +
                    std::to_string(known->weight));
   if (known->weight > 0) return arrival_of_share(topology, *known);
-  if (known->epoch == Epoch{} || known->in_sync.size() < known->replicas.size())
+  if (known->epoch == Epoch{} || !has_all_copies(*known))
     return Step{std::nullopt, "waiting for the replicas of shard " + known->name + " to catch up"};
   edit.weights.emplace_back(known->id, weight);
   edit.goal = balanced(topology, known->id, weight);
@@ -265,10 +268,11 @@ std::size_t slots_steps_done(const Topology& topology, const rpc::Control& comma
   }
 }
 
-Planned next_slots_step(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders) {
+Planned next_slots_step(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders,
+                        const UnfitNodes& unfit) {
   switch (command.action) {
     case rpc::ControlAction::add_shard:
-      return add_shard(topology, command, folders);
+      return add_shard(topology, command, folders, unfit);
     case rpc::ControlAction::remove_shard:
       return remove_shard(topology, command);
     case rpc::ControlAction::weigh_shard:

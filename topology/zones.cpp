@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <string>
-#include <tuple>
 
 #include "topology/check.hpp"
-#include "topology/members.hpp"
+#include "topology/ranking.hpp"
+#include "topology/stand_ins.hpp"
 
 namespace dkv {
 
@@ -20,10 +20,16 @@ bool has_zones(const Topology& topology) {
                      [](const NodeInfo& node) { return !node.zone.empty(); });
 }
 
-std::vector<NodeId> staying_copies(const Topology& topology, const ShardInfo& shard) {
+std::vector<NodeId> members_of(const ShardInfo& shard) {
   std::vector<NodeId> nodes{shard.primary};
   nodes.insert(nodes.end(), shard.replicas.begin(), shard.replicas.end());
-  std::erase_if(nodes, [&](NodeId node) { return contains(topology.leaving, node); });
+  return nodes;
+}
+
+std::vector<NodeId> staying_copies(const Topology& topology, const ShardInfo& shard) {
+  std::vector<NodeId> nodes = members_of(shard);
+  std::erase_if(nodes,
+                [&](NodeId node) { return contains(topology.leaving, node) || is_stand_in(shard, node); });
   return nodes;
 }
 
@@ -52,17 +58,17 @@ std::size_t count_in_zone_of(const Topology& topology, NodeId node, const std::v
 }
 
 std::optional<NodeId> pick_apart(const Topology& topology, const std::vector<NodeId>& group,
-                                 const std::vector<NodeId>& candidates, const CopyCounts& load) {
-  const auto rank = [&](NodeId node) {
-    const auto copies = load.find(node);
-    return std::tuple(count_in_zone_of(topology, node, group), topology.find_node(node)->zone.empty(),
-                      copies == load.end() ? std::size_t{0} : copies->second);
-  };
-  std::optional<NodeId> best;
+                                 const std::vector<NodeId>& candidates, const CopyCounts& load,
+                                 const std::set<NodeId>& unfit) {
+  std::vector<RankedNode> ranked;
   for (const NodeId node : candidates) {
-    if (!contains(group, node) && (!best || rank(node) < rank(*best))) best = node;
+    if (contains(group, node)) continue;
+    const std::uint64_t crowding =
+        2 * count_in_zone_of(topology, node, group) + (topology.find_node(node)->zone.empty() ? 1U : 0U);
+    const std::uint64_t cost = crowding << 32 | (load.contains(node) ? load.at(node) : 0);
+    ranked.push_back({node, unfit.contains(node) ? Fitness::sick : Fitness::sound, UINT64_MAX - cost});
   }
-  return best;
+  return best_candidate(ranked);
 }
 
 std::vector<NodeId> default_keepers(const Topology& topology) {

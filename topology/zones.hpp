@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string_view>
 #include <vector>
 
@@ -19,7 +20,9 @@ Result<void> check_zone_name(std::string_view zone);
 
 bool has_zones(const Topology& topology);
 
-/// The nodes with a copy of the shard that are not being removed, the primary first.
+/// The nodes with a copy of the shard, the primary first.
+std::vector<NodeId> members_of(const ShardInfo& shard);
+/// The same, without stand-ins and the nodes that are being removed.
 std::vector<NodeId> staying_copies(const Topology& topology, const ShardInfo& shard);
 /// The keepers that are not being removed.
 std::vector<NodeId> staying_keepers(const Topology& topology);
@@ -33,8 +36,10 @@ std::size_t count_in_zone_of(const Topology& topology, NodeId node, const std::v
 
 /// The candidate to add to `group`: one whose zone has the fewest of the group, preferably with a zone, then
 /// with the least `load`, then the first. Skips members of the group. Nothing if no candidate is left.
+/// The `unfit` ones come last.
 std::optional<NodeId> pick_apart(const Topology& topology, const std::vector<NodeId>& group,
-                                 const std::vector<NodeId>& candidates, const CopyCounts& load = {});
+                                 const std::vector<NodeId>& candidates, const CopyCounts& load = {},
+                                 const std::set<NodeId>& unfit = {});
 
 /// The keepers of a new cluster that names none: 5, 3 or 1 of its nodes, in the order of their ids.
 std::vector<NodeId> default_keepers(const Topology& topology);

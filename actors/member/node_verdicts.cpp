@@ -117,7 +117,8 @@ NodeHealth NodeVerdicts::report(NodeId self, TimePoint now) const {
 Fitness NodeVerdicts::fitness(NodeId node, const NodeHealth* reported, TimePoint now) const {
   if (is_sick(node, now)) return Fitness::sick;
   if (reported == nullptr) return Fitness::doubtful;
-  return std::ranges::count(reported->verdicts, node, &NodeVerdict::node) != 0 ? Fitness::sick : Fitness::sound;
+  return std::ranges::count(reported->verdicts, node, &NodeVerdict::node) != 0 ? Fitness::sick
+                                                                               : Fitness::sound;
 }
 
 }  // namespace dkv

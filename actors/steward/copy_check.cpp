@@ -15,6 +15,15 @@ const ShardEdit* copy_removal(const Topology& topology, const TopologyChange& ch
   return nullptr;
 }
 
+std::uint64_t copy_check_request(const ShardInfo& remaining, std::uint64_t number, SafetyRule scrub_last) {
+  const bool needs_scrub = remaining.in_sync.empty() && remaining.store != StoreKind::memory && scrub_last;
+  return (peer::kStewardRequests + number) | (needs_scrub ? kAsksForScrub : 0);
+}
+
+Duration patience_for_copies(const AnswerTimes& times, const ShardInfo& remaining) {
+  return std::max(times.patience(remaining.in_sync), times.patience({remaining.primary}));
+}
+
 CopyCheck::CopyCheck(ShardInfo remaining, std::uint64_t process, std::uint64_t request, TimePoint now)
     : shard_(std::move(remaining)),
       query_{shard_.id, process, request},

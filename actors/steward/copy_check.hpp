@@ -6,12 +6,19 @@
 #include <string>
 #include <vector>
 
+#include "actors/keeper/answer_times.hpp"
 #include "actors/runtime/actor.hpp"
 
 namespace dkv {
 
 /// The edit of `change` that removes a copy, or nullptr. A command's change has one at most.
 const ShardEdit* copy_removal(const Topology& topology, const TopologyChange& change);
+
+/// The `request` of the check with this number. It asks for a scrub if only the primary remains (C4).
+std::uint64_t copy_check_request(const ShardInfo& remaining, std::uint64_t number, SafetyRule scrub_last);
+
+/// G6: the extra time for a check, because a replica answers only between two syncs.
+Duration patience_for_copies(const AnswerTimes& times, const ShardInfo& remaining);
 
 class CopyCheck {
  public:

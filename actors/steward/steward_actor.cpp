@@ -3,9 +3,10 @@
 #include <algorithm>
 
 #include "actors/runtime/jitter.hpp"
+#include "actors/steward/node_facts.hpp"
 #include "messages/compat.hpp"
-#include "messages/repair.hpp"
 #include "topology/extended_format.hpp"
+#include "topology/members.hpp"
 #include "topology/user_plan.hpp"
 
 namespace dkv {
@@ -28,6 +29,7 @@ constexpr Duration kResentWithin = 5s;
 
 /// Such a command depends neither on the nodes' releases nor on which nodes answer.
 bool keeps_format(const rpc::Control& command) {
+  if (rpc::concerns_healing(command.action)) return command.action != rpc::ControlAction::rebalance_copies;
   return command.action == rpc::ControlAction::raise_epochs || rpc::concerns_quotas(command.action);
 }
 
@@ -52,6 +54,7 @@ std::string release_obstacles(const Topology& topology, std::vector<NodeId> unco
 }  // namespace
 
 void StewardActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
+  healer_.on_message(envelope, now, out);
   std::visit([&](auto& message) { handle(message, envelope.from, now, out); }, envelope.message);
 }
 
@@ -79,6 +82,8 @@ void StewardActor::handle(ChangeLayout& message, const Address& from, TimePoint 
       command.survey = earlier->command.survey;
       command.copies = earlier->command.copies;
       command.change = earlier->command.change;
+      command.is_last_step = earlier->command.is_last_step;
+      command.is_done = earlier->command.is_done;
     }
     unfinished_.erase(earlier);
   }
@@ -120,7 +125,9 @@ void StewardActor::handle(TopologyChanged& message, const Address&, TimePoint no
 /// What it has come to is in the topology.
 void StewardActor::handle(ChangeSettled& message, const Address& from, TimePoint now, Effects& out) {
   for (Command* command : all_commands()) {
-    if (command->change == message.change) command->change = 0;
+    if (command->change != message.change) continue;
+    command->change = 0;
+    command->is_done = command->is_last_step && message.outcome == ChangeOutcome::chosen;
   }
   if (message.topology) {
     TopologyChanged changed{message.topology};
@@ -132,7 +139,7 @@ void StewardActor::handle(peer::NodeState& message, const Address& from, TimePoi
   if (message.process != process_) return;
   const bool is_too_old = (message.request & compat::kFormatQuestions) != 0;
   if (!is_too_old) upgraded_.insert(from.node);
-  const std::uint64_t request = message.request & ~compat::kFormatQuestions;
+  const std::uint64_t request = message.request & ~(compat::kFormatQuestions | compat::kAsksForHealth);
   survey_times_.on_answer(from.node, request, now);
   for (Command* command : all_commands()) {
     if (command->survey.request != request) continue;
@@ -140,11 +147,14 @@ void StewardActor::handle(peer::NodeState& message, const Address& from, TimePoi
       command->survey.too_old.insert(from.node);
     } else {
       command->survey.answers[from.node] = message.keeper;
+      const NodeFacts facts = node_facts(from.node, message, *verdicts_, now);
+      if (facts.is_full || facts.fitness >= Fitness::sick) command->survey.unfit.insert(from.node);
     }
   }
 }
 
 void StewardActor::on_turn_end(TimePoint now, Effects& out) {
+  healer_.on_turn_end(now, out);
   if (topology_ && now >= probe_at_) probe_releases(now, out);
   for (auto at = commands_.begin(); at != commands_.end();) {
     const Outcome outcome = tend(*at, now, out);
@@ -178,6 +188,8 @@ StewardActor::Outcome StewardActor::await_register(Command& command, Error failu
 
 StewardActor::Outcome StewardActor::tend(Command& command, TimePoint now, Effects& out) {
   command.wake_at = command.began + kPatience;
+  const auto done = [&] { return "done, in topology version " + std::to_string(topology_->version); };
+  if (command.is_done) return done();
   if (command.change != 0) {
     return await_register(
         command,
@@ -201,11 +213,12 @@ StewardActor::Outcome StewardActor::tend(Command& command, TimePoint now, Effect
   if (auto upgraded = check_releases(command); !upgraded) return upgraded.error();
   auto step = rpc::concerns_users(command.wanted.action)
                   ? next_user_step(*topology_, command.wanted, *users_.first_admin)
-                  : next_step(*topology_, command.wanted, command.survey.answers);
+                  : next_step(*topology_, command.wanted, command.survey.answers, command.survey.unfit);
   if (!step) return step.error();
   if (command.wanted.action == rpc::ControlAction::raise_epochs && !rules_.raise_epochs) step->change.reset();
+  command.is_last_step = step->is_last;
   if (step->change) return carry_out(command, std::move(*step->change), now, out);
-  if (step->awaits.empty()) return "done, in topology version " + std::to_string(topology_->version);
+  if (step->awaits.empty()) return done();
   if (command.wanted.only_tells) return "nothing was changed; first step: " + step->awaits;
   return now < command.began + kPatience ? Outcome() : Outcome(compat::in_progress(step->awaits));
 }
@@ -270,7 +283,10 @@ bool StewardActor::survey_nodes(Command& command, TimePoint now, Effects& out) {
   const std::uint64_t format = needed_format(command.wanted);
   std::vector<NodeId> awaited;
   for (const NodeInfo& node : nodes) {
-    const bool is_subject = node.name == compat::subject_node(command.wanted);
+    // Whether a keeper's removal may begin depends on whether it is alive.
+    const bool is_judged = command.wanted.action == rpc::ControlAction::remove_node &&
+                           is_keeper(*topology_, node.id) && !contains(topology_->leaving, node.id);
+    const bool is_subject = node.name == compat::subject_node(command.wanted) && !is_judged;
     if (!survey.answers.contains(node.id) && !(is_subject && topology_->is_changed() && format == 0))
       awaited.push_back(node.id);
   }
@@ -281,7 +297,7 @@ bool StewardActor::survey_nodes(Command& command, TimePoint now, Effects& out) {
     return true;
   }
   if (!may_ask(command, now)) return false;
-  const std::uint64_t request = survey.request | format | format_question();
+  const std::uint64_t request = survey.request | format | format_question() | compat::kAsksForHealth;
   for (const NodeInfo& node : nodes) {
     if (!survey.answers.contains(node.id))
       out.send({node.id, Role::keeper, {}}, peer::NodeQuery{process_, request});
@@ -293,13 +309,9 @@ Result<void> StewardActor::confirm_copies(Command& command, const TopologyChange
                                           Effects& out) {
   const ShardEdit* removal = copy_removal(*topology_, change);
   if (removal == nullptr || !rules_.confirm_copies) return {};
-  // G6: a replica answers only between two syncs.
-  const Duration patience =
-      std::max(copy_times_.patience(removal->next.in_sync), copy_times_.patience({removal->next.primary}));
+  const Duration patience = patience_for_copies(copy_times_, removal->next);
   if (!command.copies || !command.copies->is_valid_for(removal->next, now - patience)) {
-    const bool needs_scrub =
-        removal->next.in_sync.empty() && removal->next.store != StoreKind::memory && rules_.scrub_last;
-    const std::uint64_t request = (peer::kStewardRequests + ++requests_) | (needs_scrub ? kAsksForScrub : 0);
+    const std::uint64_t request = copy_check_request(removal->next, ++requests_, rules_.scrub_last);
     command.copies.emplace(removal->next, process_, request, now);
     copy_times_.on_asked(request, now);
     command.ask_at = now;
@@ -409,7 +421,7 @@ Error StewardActor::no_majority(const rpc::Control& wanted) const {
 }
 
 TimePoint StewardActor::wake_at() const {
-  TimePoint wake = topology_ ? probe_at_ : kNever;
+  TimePoint wake = std::min(topology_ ? probe_at_ : kNever, healer_.wake_at());
   for (const Command& command : commands_) wake = std::min(wake, command.wake_at);
   return wake;
 }

@@ -12,6 +12,7 @@
 #include "actors/keeper/rules.hpp"
 #include "actors/runtime/actor.hpp"
 #include "actors/steward/copy_check.hpp"
+#include "actors/steward/healer.hpp"
 #include "actors/steward/user_policy.hpp"
 #include "topology/plan.hpp"
 
@@ -23,8 +24,14 @@ class StewardActor final : public Actor {
   static constexpr std::size_t kMaxCommands = 64;
 
   /// `process`: different in every run.
-  StewardActor(Address self, std::uint64_t process, const RegisterRules& rules = {}, UserPolicy users = {})
-      : self_(self), process_(process), rules_(rules), users_(std::move(users)) {}
+  StewardActor(Address self, std::uint64_t process, const RegisterRules& rules = {}, UserPolicy users = {},
+               const HealerLinks& healing = {})
+      : self_(self),
+        process_(process),
+        rules_(rules),
+        users_(std::move(users)),
+        verdicts_(healing.verdicts),
+        healer_(self.node, ~process, rules, healing) {}
 
   void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
   void on_turn_end(TimePoint now, Effects& out) override;
@@ -37,6 +44,7 @@ class StewardActor final : public Actor {
     TimePoint began{};
     TimePoint ended = kNever;
     KeeperFolders answers{};
+    UnfitNodes unfit{};
     std::set<NodeId> too_old{};  // they have answered, but cannot read the format that was asked for
   };
   struct Command {
@@ -51,8 +59,10 @@ class StewardActor final : public Actor {
     TimePoint scrubs_until{};  // the remaining copy counts as being scrubbed (C4)
     TimePoint ask_at{};        // earliest time to repeat a question
     TimePoint wake_at = kNever;
-    std::uint64_t change = 0;  // that the register is making; 0: none
-    bool is_paused = false;    // it was answered while it waited for something slow
+    std::uint64_t change = 0;   // that the register is making; 0: none
+    bool is_paused = false;     // it was answered while it waited for something slow
+    bool is_last_step = false;  // of `change`; see Step::is_last
+    bool is_done = false;
   };
   /// A command that was answered as unfinished. The same command soon afterwards continues it.
   struct Unfinished {
@@ -94,6 +104,8 @@ class StewardActor final : public Actor {
   std::uint64_t process_;
   RegisterRules rules_;
   UserPolicy users_;
+  std::shared_ptr<const NodeVerdicts> verdicts_;
+  Healer healer_;
   TopologyPtr topology_;
   TimePoint learnt_at_{};
   std::vector<Command> commands_;

@@ -9,11 +9,11 @@ add_library(dkv_sim STATIC runs/failover_cluster.cpp runs/failover_run.cpp scena
   runs/damage_run.cpp scenarios/damage_scenarios.cpp checks/repair_check.cpp world/sim_repairs.cpp clients/transaction_client.cpp scenarios/transaction_scenarios.cpp clients/transactors.cpp
   scenarios/read_error_scenarios.cpp world/sim_disk_faults.cpp
   clients/lease_client.cpp checks/lease_history.cpp scenarios/lease_scenarios.cpp clients/lease_users.cpp world/volumes.cpp scenarios/volume_scenarios.cpp
-  clients/quota_users.cpp scenarios/quota_scenarios.cpp checks/eviction_model.cpp)
+  clients/quota_users.cpp scenarios/quota_scenarios.cpp checks/eviction_model.cpp scenarios/heal_scenarios.cpp)
 target_link_libraries(dkv_sim PUBLIC dkv_sim_base dkv_backup dkv_linearizability)
 dkv_cold(dkv_sim -O1)
 
-dkv_test(failover_sim_test OPTIMIZED LABEL sim TIMEOUT 600 SOURCES failover_test.cpp failover_seeds_test.cpp folder_seeds_test.cpp layout_seeds_test.cpp watch_seeds_test.cpp repeat_seeds_test.cpp backup_seeds_test.cpp damage_seeds_test.cpp full_disk_seeds_test.cpp transaction_seeds_test.cpp lease_seeds_test.cpp sick_seeds_test.cpp quota_seeds_test.cpp USES dkv_sim)
+dkv_test(failover_sim_test OPTIMIZED LABEL sim TIMEOUT 600 SOURCES failover_test.cpp failover_seeds_test.cpp folder_seeds_test.cpp layout_seeds_test.cpp watch_seeds_test.cpp repeat_seeds_test.cpp backup_seeds_test.cpp damage_seeds_test.cpp full_disk_seeds_test.cpp transaction_seeds_test.cpp lease_seeds_test.cpp sick_seeds_test.cpp quota_seeds_test.cpp heal_seeds_test.cpp USES dkv_sim)
 # A sanitizer makes a seed some ten times as long, and looks at the code, not at the seeds: all of that is in the
 # lives of whole clusters, some of which it sees.
 if(DKV_SANITIZE)

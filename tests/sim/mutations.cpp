@@ -23,6 +23,10 @@ template <SafetyRule QuotaRules::*kRule>
 void without(NodeOptions& options) {
   options.primary.quotas.rules.*kRule = SafetyRule::disabled();
 }
+template <SafetyRule RegisterRules::*kRule>
+void without(NodeOptions& options) {
+  options.register_rules.*kRule = SafetyRule::disabled();
+}
 template <SafetyRule WaitRules::*kRule>
 void without(NodeOptions& options) {
   options.primary.waits.*kRule = SafetyRule::disabled();
@@ -569,6 +573,22 @@ const std::vector<Mutation>& mutations() {
        without<&QuotaRules::absent_share>, 0, "excess-waits-for-a-silent-shard"},
       {"Q10 whole-report", "a node that has missed reports gets only the active quotas",
        without<&QuotaRules::whole_reports>, 0, "idle-quota-catches-up-after-silence"},
+      {"H1 wait-first", "a missing copy gets a stand-in at once", without<&RegisterRules::heal_waits>, 0,
+       "restarts-move-no-copy"},
+      {"H2 add-up", "each return restarts the wait", without<&RegisterRules::heal_adds_up>, 0,
+       "flapping-node-keeps-its-stand-in"},
+      {"H3 stay", "a stand-in goes as soon as the original is in sync", without<&RegisterRules::heal_stays>, 0,
+       "flapping-node-keeps-its-stand-in"},
+      {"H4 fit-target", "any node that answers may get a stand-in", without<&RegisterRules::heal_fits>, 0,
+       "stand-in-avoids-a-full-node"},
+      {"H5 retry", "a dead stand-in stays", without<&RegisterRules::heal_retries>, 0,
+       "dead-stand-in-is-replaced"},
+      {"H6 hold", "copies are rebuilt however many nodes are silent", without<&RegisterRules::heal_holds>, 0,
+       "large-outage-holds-healing"},
+      {"H7 obey", "the healer ignores a pause", without<&RegisterRules::heal_obeys>, 0,
+       "pause-holds-healing-and-ends"},
+      {"H7 obey", "the healer ignores a drain", without<&RegisterRules::heal_obeys>, 0,
+       "drained-node-leads-nothing"},
   };
   return kAll;
 }

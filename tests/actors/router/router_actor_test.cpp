@@ -421,6 +421,28 @@ TEST_F(Router, GathersStatusFromEveryLocalMemberAndTheRegistrar) {
   EXPECT_EQ(status.keepers, (std::vector<KeeperStatus>{{"alpha", false, 2600}}));
 }
 
+TEST_F(Router, AStandInAffectsReadinessOnlyOnceItHasBeenInSync) {
+  for (const bool was_in_sync : {false, true}) {
+    auto healing = std::make_shared<Topology>(*topology_);
+    ShardInfo& shard = *std::ranges::find(healing->shards, kNear, &ShardInfo::id);
+    shard.stand_ins = {{kPrimaryNode, kReplicaNode}};
+    shard.folders.assign(was_in_sync ? 1 : 0, {kPrimaryNode, 1});
+    world_.tell(TopologyChanged{healing});
+    rpc::Request request;
+    request.type = rpc::Type::status;
+    ask(request);
+    for (int i = 0; i < 3; ++i) {
+      const auto query = world_.said<StatusQuery>();
+      MemberStatus status;
+      status.shard = world_.last_to().shard;
+      status.ready = status.shard != kNear;
+      world_.tell(StatusReport{query.token, status});
+    }
+    world_.tell(RegisterReport{world_.said<StatusQuery>().token, false, {}});
+    EXPECT_EQ(std::get<NodeStatus>(world_.said<ClientReply>().call->reply.body).ready, !was_in_sync);
+  }
+}
+
 TEST_F(Router, ARemovedNodeReportsThatItIsNotReady) {
   auto without = std::make_shared<Topology>(*topology_);
   ++without->version;

@@ -86,6 +86,39 @@ TEST_F(Steward, HasTheFirstChangeMadeOnlyOnceEveryNodeUnderstandsIt) {
   EXPECT_NE(now_.find_node("pune"), nullptr);
 }
 
+TEST_F(Steward, PutsANewShardWhereThereIsFreeSpace) {
+  now_.shards[0].replicas = now_.shards[0].in_sync = {};
+  learn();
+  talk_.tell(ChangeLayout{5, {ControlAction::add_shard, "new", ""}}, kRouter);
+  answer(0);
+  for (const std::uint64_t free : {900U, 50U}) {
+    const auto query = talk_.said<peer::NodeQuery>();
+    ASSERT_NE(query.request & compat::kAsksForHealth, 0U);
+    talk_.tell(peer::NodeState{query.process, query.request, 1, NodeHealth{1000, free}}, talk_.last_to());
+  }
+  EXPECT_EQ(talk_.said<ProposeChange>().change.placement->added.at(0).primary, kPrimaryNode);
+}
+
+TEST_F(Steward, RemovesAStandInOnlyAfterTheOtherCopiesHaveConfirmed) {
+  now_.transactions = now_.resilience = now_.format_8 = true;
+  now_.healing.after_ms = 4000;
+  now_.shards[0].stand_ins = {{kReplicaNode, kPrimaryNode}};
+  now_.shards[0].folders = {{kPrimaryNode, 1}};
+  talk_.tell(RegisterReach{false}, kRegistrar);
+  learn();
+  MemberStatus serving;
+  serving.shard = kShard;
+  serving.primary = serving.leased = true;
+  for (int second = 0; second < 10; ++second) {
+    talk_.forget();
+    talk_.tell(StatusReport{0, serving});
+    talk_.pass(1s);
+    ASSERT_FALSE(talk_.has_said<ProposeChange>());
+  }
+  copy_answers(peer::CopyPart::leads);
+  EXPECT_TRUE(talk_.said<ProposeChange>().change.shards.at(0).next.replicas.empty());
+}
+
 TEST_F(Steward, NamesTheNodesThatDoNotUnderstand) {
   learn();
   want_pune();

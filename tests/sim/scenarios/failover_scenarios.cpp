@@ -653,7 +653,7 @@ const Scenario* find_scenario(const std::string& name) {
        {&scenarios(), &sick_scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(),
         &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios(), &damage_scenarios(),
         &read_error_scenarios(), &transaction_scenarios(), &lease_scenarios(), &full_disk_scenarios(),
-        &volume_scenarios(), &quota_scenarios()}) {
+        &volume_scenarios(), &quota_scenarios(), &heal_scenarios()}) {
     for (const Scenario& one : *all) {
       if (one.name == name) return &one;
     }

@@ -1,0 +1,316 @@
+#include "topology/heal_plan.hpp"
+
+#include <gtest/gtest.h>
+#include <random>
+
+#include "topology/check.hpp"
+#include "topology/codec.hpp"
+#include "topology/min_in_sync.hpp"
+#include "topology/plan.hpp"
+#include "topology/toml.hpp"
+#include "topology/zones.hpp"
+
+namespace dkv {
+namespace {
+
+/// Nodes a to f. The keepers and the shards s and t are on a, b and c, and a leads both.
+class Healing : public ::testing::Test {
+ protected:
+  using Action = rpc::ControlAction;
+  static constexpr std::uint64_t kDiskBytes = 1000;
+
+  Healing() {
+    std::string text = "[cluster]\nname = 'c'\nkeepers = ['a', 'b', 'c']\n";
+    for (const char name : std::string("abcdef"))
+      text += std::string("[[node]]\nname = '") + name + "'\nhost = 'host-" + name + "'\n";
+    for (const char* name : {"s", "t"})
+      text += std::string("[[shard]]\nname = '") + name + "'\nprimary = 'a'\nreplicas = ['b', 'c']\n";
+    now_ = *parse_topology(text, "file");
+    now_.change = 7;
+    now_.transactions = now_.resilience = now_.format_8 = true;
+    for (Keeper& keeper : now_.keepers) keeper.incarnation = 1;
+    for (const NodeInfo& node : now_.nodes) start(node.id);
+    catch_up();
+  }
+
+  static NodeId id(char name) { return NodeId{static_cast<std::uint32_t>(name - 'a' + 1)}; }
+  void start(NodeId node) { nodes_[node] = {1, kDiskBytes, kDiskBytes}; }
+  void kill(NodeId node) {
+    nodes_.erase(node);
+    for (ShardInfo& shard : now_.shards) std::erase(shard.in_sync, node);
+  }
+  void catch_up() {
+    for (ShardInfo& shard : now_.shards) {
+      shard.in_sync = shard.replicas;
+      std::erase_if(shard.in_sync, [&](NodeId node) { return !nodes_.contains(node); });
+    }
+  }
+  void set_zones(const std::string& zones) {
+    for (std::size_t i = 0; i < zones.size(); ++i) now_.nodes[i].zone = zones.substr(i, 1);
+  }
+
+  /// Everything has been as it is for `age_`.
+  HealPlan plan(NodeId self = id('a')) const {
+    HealFacts facts{.self = self, .nodes = nodes_, .silent_nodes = count_silent_nodes(now_, nodes_)};
+    const auto attendance = [&](NodeId node, bool is_current) {
+      if (is_current) return Attendance{.well = age_};
+      return Attendance{.missing = age_, .is_missing = true, .is_catching_up = nodes_.contains(node)};
+    };
+    for (const ShardInfo& shard : now_.shards) {
+      if (shard.primary != self) continue;
+      ShardFacts& led = facts.shards[shard.id] = {.bytes = 100, .calm = age_};
+      for (const NodeId node : members_of(shard))
+        led.copies[node] = attendance(node, has_current_copy(shard, node));
+    }
+    for (const Keeper& keeper : now_.keepers) {
+      if (sees_keepers_) facts.keepers[keeper.node] = attendance(keeper.node, nodes_.contains(keeper.node));
+    }
+    return heal_plan(now_, facts);
+  }
+
+  void apply(TopologyChange change) {
+    change.id = 100 + now_.version;
+    now_ = successor_of(now_, change.id);
+    const auto made = make_change(now_, change);
+    ASSERT_TRUE(made) << made.error().message;
+  }
+
+  void lead(ShardId shard, NodeId to) {
+    ShardInfo next = *now_.find_shard(shard);
+    ASSERT_TRUE(contains(next.in_sync, to));
+    std::ranges::replace(next.replicas, to, next.primary);
+    std::ranges::replace(next.in_sync, to, next.primary);
+    next.primary = to;
+    apply({0, {{next.change, next}}});
+  }
+
+  /// Takes the first step and describes it. Otherwise describes the last task.
+  std::string heal(NodeId self = id('a')) {
+    const HealPlan next = plan(self);
+    if (!next.changes.empty()) {
+      apply(next.changes[0].change);
+      return next.changes[0].text;
+    }
+    if (!next.handovers.empty()) {
+      lead(next.handovers[0].shard, next.handovers[0].to);
+      return "handover to " + now_.find_node(next.handovers[0].to)->name;
+    }
+    return next.tasks.empty() ? "" : name_of(next.tasks.back().state) + (": " + next.tasks.back().reason);
+  }
+
+  void heal_all() {
+    for (std::uint64_t before = 0, rounds = 0; std::exchange(before, now_.version) != now_.version;) {
+      ASSERT_LT(++rounds, 30U) << "healing does not end";
+      catch_up();
+      for (const auto& [node, known] : nodes_) heal(node);
+    }
+  }
+
+  std::string step(const rpc::Control& command, const UnfitNodes& unfit = {}) {
+    KeeperFolders folders;
+    for (const auto& [node, known] : nodes_) folders[node] = 1;
+    const auto next = next_step(now_, command, folders, unfit);
+    if (!next) return "refused: " + next.error().message;
+    if (!next->change) return next->awaits;
+    std::string text = describe(now_, *next->change);
+    apply(*next->change);
+    return text;
+  }
+
+  Topology now_;
+  std::map<NodeId, NodeFacts> nodes_;
+  HealTime age_ = std::chrono::minutes(10);
+  bool sees_keepers_ = false;
+};
+
+TEST_F(Healing, WaitsTenMinutesAndFillsOneCopyAtATime) {
+  kill(id('c'));
+  age_ -= std::chrono::seconds(1);
+  EXPECT_EQ(heal(), "waiting: ");
+  EXPECT_EQ(plan().tasks[0].due_ms, 1000U);
+  age_ += std::chrono::seconds(1);
+  EXPECT_EQ(heal(), "shard s gets a stand-in on d for its copy on c");
+  EXPECT_EQ(heal(), "waiting: its primary is filling another copy");
+  lead(now_.shards[1].id, id('b'));
+  now_.drained = {id('a'), id('e'), id('f')};
+  EXPECT_EQ(heal(id('b')), "waiting: d is receiving another copy");
+  EXPECT_TRUE(*decode_topology(encode(now_)) == now_);
+}
+
+TEST_F(Healing, KeepsCopiesAndKeepersInDifferentZones) {
+  set_zones("xyzxyz");
+  kill(id('c'));
+  EXPECT_EQ(heal(), "shard s gets a stand-in on f for its copy on c");
+  sees_keepers_ = true;
+  set_zones("xyzxyy");
+  EXPECT_EQ(heal(), "blocked: every spare node would put more keepers into one zone");
+  set_zones("xyzxyz");
+  EXPECT_EQ(heal(id('b')), "");
+  EXPECT_EQ(heal(), "f becomes a keeper in place of c");
+}
+
+TEST_F(Healing, SaysWhyNoNodeCanTakeACopy) {
+  kill(id('c'));
+  nodes_[id('d')].free_bytes = 349;
+  nodes_[id('e')].fitness = Fitness::sick;
+  EXPECT_EQ(step({Action::drain_node, "", "f"}), "node f is drained");
+  EXPECT_EQ(heal(), "blocked: no node can take a copy: d has too little free space, e is sick, f is drained");
+  nodes_[id('d')].free_bytes = 350;
+  EXPECT_EQ(heal(), "shard s gets a stand-in on d for its copy on c");
+  nodes_[id('d')].free_bytes = 99;
+  EXPECT_EQ(heal(), "shard s drops its copy on d");
+}
+
+TEST_F(Healing, WaitsForAMigrationButNotForever) {
+  step({Action::weigh_shard, "s", "", {}, 2});
+  kill(id('c'));
+  EXPECT_EQ(heal(), "waiting: slots are moving");
+  age_ = std::chrono::hours(1);
+  EXPECT_FALSE(plan().changes.empty());
+}
+
+TEST_F(Healing, LeavesOutVolatileShardsAndCanBeTurnedOff) {
+  kill(id('c'));
+  now_.shards[0].store = StoreKind::memory;
+  EXPECT_EQ(plan().tasks.size(), 1U);
+  EXPECT_EQ(step({Action::set_healing, "", "", {}, 999}),
+            "refused: the duration must be 1 second to 30 days");
+  EXPECT_EQ(step({Action::set_healing, "", ""}), "healing is turned off");
+  EXPECT_EQ(heal(), "stopped: healing is off");
+  now_.format_8 = false;
+  EXPECT_TRUE(step({Action::drain_node, "", "a"}).ends_with("distrikv enable"));
+}
+
+TEST_F(Healing, AStandInDoesNotRaiseTheNumberOfCopies) {
+  for (const char* shard : {"s", "t"}) step({Action::remove_copy, shard, "b"});
+  kill(id('c'));
+  heal_all();
+  EXPECT_EQ(now_.shards[0].replicas.size(), 2U);
+  EXPECT_EQ(copies_for_write(now_, now_.shards[0]), 1U);
+  step({Action::add_shard, "u", ""});
+  EXPECT_EQ(now_.shards[2].replicas.size(), 1U);
+}
+
+TEST_F(Healing, AStandInThatIsNoLongerNeededCoversTheNextLoss) {
+  kill(id('c'));
+  heal_all();
+  start(id('c'));
+  kill(id('b'));
+  catch_up();
+  EXPECT_EQ(heal(), "shard s gets a stand-in on d for its copy on b");
+  EXPECT_EQ(copies_in_sync(now_.shards[0]), 3U);
+}
+
+TEST_F(Healing, CommandsMakeAStandInPermanent) {
+  kill(id('c'));
+  heal_all();
+  EXPECT_EQ(step({Action::add_copy, "t", "e"}), "shard t keeps its copy on e");
+  step({Action::remove_copy, "t", "c"});
+  EXPECT_EQ(step({Action::remove_node, "", "c"}),
+            "node c is marked for removal; shard s keeps its copy on d");
+  EXPECT_EQ(step({Action::remove_node, "", "c"}), "shard s drops its copy on c");
+  sees_keepers_ = true;
+  heal_all();
+  EXPECT_EQ(now_.find_node("c"), nullptr);
+  for (const ShardInfo& shard : now_.shards) EXPECT_EQ(wanted_copies(shard), 3U);
+}
+
+TEST_F(Healing, TheNodeOfAStandInCanBeRemoved) {
+  kill(id('c'));
+  heal_all();
+  EXPECT_EQ(step({Action::remove_node, "", "d"}), "node d is marked for removal; shard s gets a copy on f");
+  EXPECT_EQ(step({Action::remove_node, "", "d"}), "shard s is catching up on f");
+  catch_up();
+  EXPECT_EQ(step({Action::remove_node, "", "d"}), "shard s drops its copy on d");
+  EXPECT_TRUE(is_stand_in(now_.shards[0], id('f')));
+}
+
+TEST_F(Healing, APrimaryGoesHomeUnlessAnOperatorKeepsIt) {
+  for (const std::size_t i : {0U, 1U}) lead(now_.shards[i].id, id('b'));
+  step({Action::set_homes, "t", ""});
+  age_ = std::chrono::minutes(4);
+  EXPECT_EQ(heal(id('b')), "waiting: ");
+  age_ = std::chrono::minutes(5);
+  EXPECT_EQ(heal(id('b')), "handover to a");
+  EXPECT_EQ(heal(id('b')), "");
+  EXPECT_FALSE(now_.is_changed());
+}
+
+TEST_F(Healing, ADrainedNodeGetsNothing) {
+  step({Action::drain_node, "", "a"});
+  EXPECT_EQ(step({Action::drain_node, "", "a"}), "shard t is waiting for a new primary");
+  EXPECT_EQ(heal(), "handover to b");
+  EXPECT_EQ(heal(), "handover to c");
+  EXPECT_EQ(step({Action::drain_node, "", "a"}), "");
+  step({Action::drain_node, "", "b"});
+  EXPECT_TRUE(step({Action::drain_node, "", "c"}).starts_with("refused: no other node may lead shard t"));
+  step({Action::drain_node, "", "d"});
+  EXPECT_TRUE(step({Action::add_copy, "s", "d"}).starts_with("refused: node d is drained"));
+  EXPECT_TRUE(step({Action::add_shard, "u", ""}).ends_with("its nodes are e, f, c"));
+}
+
+TEST_F(Healing, NewCopiesAvoidAFullNode) {
+  EXPECT_TRUE(step({Action::remove_node, "", "c"}, {id('d')}).ends_with("on e; shard t gets a copy on f"));
+  EXPECT_TRUE(step({Action::add_shard, "u", ""}, {id('d')}).ends_with("its nodes are e, f, a"));
+}
+
+TEST_F(Healing, RebalancingGivesEachNodeItsShareAndKeepsZonesApart) {
+  set_zones("xyzxyz");
+  step({Action::set_healing, "", ""});
+  const rpc::Control rebalance{Action::rebalance_copies, "", ""};
+  for (const char* move : {"b to e", "c to f", "a to d"}) {
+    EXPECT_EQ(step(rebalance), std::string("the copy of shard s moves from ") + move);
+    heal_all();
+  }
+  EXPECT_EQ(step(rebalance), "");
+  for (const auto& [node, copies] : copies_by_node(now_)) EXPECT_EQ(copies, 1U);
+}
+
+TEST_F(Healing, RebalancingFailsWhenAMoveIsCancelled) {
+  const rpc::Control rebalance{Action::rebalance_copies, "", ""};
+  CommandProgress progress;
+  step(rebalance);
+  EXPECT_TRUE(progress.observe(now_, rebalance));
+  kill(id('d'));
+  EXPECT_EQ(heal(), "shard s drops its copy on d");
+  EXPECT_FALSE(progress.observe(now_, rebalance));
+}
+
+TEST_F(Healing, InvalidPairsAndHomesAreRefused) {
+  for (const StandIn pair :
+       {StandIn{id('d'), id('c')}, StandIn{id('c'), id('d')}, StandIn{id('c'), id('c')}}) {
+    now_.shards[0].stand_ins = {pair};
+    EXPECT_FALSE(decode_topology(encode(now_)));
+  }
+  now_.shards[0].stand_ins.clear();
+  now_.shards[0].home = id('d');
+  EXPECT_FALSE(decode_topology(encode(now_)));
+}
+
+TEST_F(Healing, AnyFaultsCostNoCurrentCopyAndLeaveThePlacementAsItWas) {
+  std::mt19937 random(1);
+  for (int event = 1; event <= 2000; ++event) {
+    const NodeId node = now_.nodes[random() % now_.nodes.size()].id;
+    const std::vector<ShardInfo> before = now_.shards;
+    const auto kind = random() % 8;
+    if (kind == 0 && std::ranges::count(before, node, &ShardInfo::primary) == 0) kill(node);
+    if (kind == 1) start(node);
+    if (kind == 2) catch_up();
+    if (kind == 3 && contains(before[0].in_sync, node)) lead(before[0].id, node);
+    if (kind >= 4) heal(before[kind % 2].primary);
+    for (std::size_t i = 0; i < before.size(); ++i) {
+      const ShardInfo& shard = now_.shards[i];
+      ASSERT_EQ(wanted_copies(shard), 3U) << event;
+      ASSERT_TRUE(kind < 4 || copies_in_sync(shard) >= std::min<std::size_t>(copies_in_sync(before[i]), 3))
+          << event;
+    }
+    if (event % 100 != 0) continue;
+    for (const NodeInfo& one : now_.nodes) start(one.id);
+    heal_all();
+    ASSERT_TRUE(copies_by_node(now_) == (CopyCounts{{id('a'), 2}, {id('b'), 2}, {id('c'), 2}})) << event;
+    ASSERT_EQ(now_.shards[0].primary, id('a')) << event;
+  }
+}
+
+}  // namespace
+}  // namespace dkv

@@ -1,0 +1,206 @@
+#include "topology/heal_commands.hpp"
+
+#include <algorithm>
+#include <tuple>
+
+#include "messages/compat.hpp"
+#include "topology/plan_step.hpp"
+#include "topology/stand_ins.hpp"
+#include "topology/zones.hpp"
+
+namespace dkv {
+
+namespace {
+
+Planned set_healing(const Topology& topology, const rpc::Control& command) {
+  const std::uint64_t ms = compat::heal_ms(command);
+  if (ms != 0 && (ms < kMinHealMs || ms > kMaxHealMs))
+    return refusal("the duration must be 1 second to 30 days");
+  HealSettings wanted{ms};
+  if (command.action == rpc::ControlAction::pause_healing) {
+    if (topology.healing.after_ms == 0)
+      return refusal("healing is off. To turn it on: distrikv heal after 10m");
+    wanted = {topology.healing.after_ms, ms, ms == 0 ? 0 : topology.version};
+  }
+  if (wanted == topology.healing) return Step{};
+  TopologyChange change = layout_of(topology);
+  change.layout->healing = wanted;
+  return Step{std::move(change), "", true};
+}
+
+Planned set_drained(const Topology& topology, NodeId node, bool drains) {
+  if (is_drained(topology, node) == drains) return Step{};
+  TopologyChange change = layout_of(topology);
+  std::vector<NodeId>& drained = change.layout->drained.emplace(topology.drained);
+  if (std::erase(drained, node) == 0) drained.insert(std::ranges::lower_bound(drained, node), node);
+  return checked(topology, std::move(change));
+}
+
+Planned drain_node(const Topology& topology, const NodeInfo& node) {
+  const auto may_lead = [&](NodeId other) {
+    return !is_drained(topology, other) && !contains(topology.leaving, other);
+  };
+  std::string awaits;
+  for (const ShardInfo& shard : topology.shards) {
+    if (shard.primary != node.id) continue;
+    if (std::ranges::none_of(shard.replicas, may_lead))
+      return refusal("no other node may lead shard " + shard.name +
+                     ". Undrain one of its nodes, or first run: distrikv shard add-copy " + shard.name +
+                     " NODE");
+    awaits = "shard " + shard.name + " is waiting for " +
+             (std::ranges::any_of(shard.in_sync, may_lead) ? "a new primary" : "a replica to catch up");
+  }
+  if (!is_drained(topology, node.id)) return set_drained(topology, node.id, true);
+  return Step{std::nullopt, std::move(awaits)};
+}
+
+/// It leaves the layout alone, so that a cluster still takes its addresses from the topology file.
+Planned set_homes(const Topology& topology, const std::string& only) {
+  if (!only.empty() && topology.find_shard(only) == nullptr)
+    return refusal("there is no shard \"" + only + '"');
+  TopologyChange change;
+  for (const ShardInfo& shard : topology.shards) {
+    const bool is_meant = only.empty() ? !is_stand_in(shard, shard.primary) : shard.name == only;
+    if (!is_meant || shard.home == NodeId{}) continue;
+    change.shards.push_back({shard.change, shard});
+    change.shards.back().next.home = shard.primary;
+  }
+  if (change.shards.empty()) return Step{};
+  return Step{std::move(change), "", true};
+}
+
+/// Durable copies per node, once all pairs have ended.
+CopyCounts lasting_copies(const Topology& topology) {
+  CopyCounts copies;
+  for (const ShardInfo& shard : topology.shards) {
+    if (shard.store == StoreKind::memory) continue;
+    for (const NodeId node : members_of(shard)) ++copies[node];
+    for (const StandIn& pair : shard.stand_ins) --copies[pair.is_move ? pair.original : pair.node];
+  }
+  return copies;
+}
+
+struct CopyMove {
+  const ShardInfo* shard = nullptr;
+  NodeId from;
+  NodeId to;
+};
+
+/// The move that evens the counts most, and puts no more copies of a shard into one zone. Prefers replicas.
+std::optional<CopyMove> best_copy_move(const Topology& topology, const std::vector<NodeId>& targets) {
+  CopyCounts load = lasting_copies(topology);
+  const auto gain = [&](const CopyMove& move) {
+    return std::tuple(load[move.from] - load[move.to], move.from != home_of(*move.shard));
+  };
+  std::optional<CopyMove> best;
+  for (const ShardInfo& shard : topology.shards) {
+    if (shard.store == StoreKind::memory || shard.weight == 0) continue;
+    for (const NodeId from : members_of(shard)) {
+      std::vector<NodeId> others = members_of(shard);
+      std::erase(others, from);
+      for (const NodeId to : targets) {
+        if (load[from] < load[to] + 2 || is_member(shard, to)) continue;
+        if (count_in_zone_of(topology, to, others) > count_in_zone_of(topology, from, others)) continue;
+        if (const CopyMove move{&shard, from, to}; !best || gain(move) > gain(*best)) best = move;
+      }
+    }
+  }
+  return best;
+}
+
+std::string describe_move(const Topology& topology, const ShardInfo& shard, const StandIn& pair) {
+  return "the copy of shard " + shard.name + " moves from " + topology.find_node(pair.original)->name +
+         " to " + topology.find_node(pair.node)->name;
+}
+
+/// One copy at a time, and only while all others are in place.
+Planned rebalance_copies(const Topology& topology, const KeeperFolders& folders, const UnfitNodes& unfit) {
+  const CopyCounts copies = copies_by_node(topology);
+  for (const NodeInfo& node : topology.nodes) {
+    const bool is_leaving = contains(topology.leaving, node.id);
+    if ((is_leaving || is_drained(topology, node.id)) && !copies.contains(node.id)) continue;
+    if (is_leaving) return refusal("node " + node.name + " is being removed: finish that first");
+    if (!folders.contains(node.id))
+      return refusal("node " + node.name + " does not answer: start or remove it first");
+  }
+  for (const ShardInfo& shard : topology.shards) {
+    if (!shard.stand_ins.empty() && shard.stand_ins[0].is_move)
+      return Step{std::nullopt, describe_move(topology, shard, shard.stand_ins[0])};
+    if (!shard.stand_ins.empty())
+      return refusal("shard " + shard.name + " has a stand-in: see distrikv heal");
+    if (!has_all_copies(shard))
+      return Step{std::nullopt, "waiting for the replicas of shard " + shard.name + " to catch up"};
+  }
+  std::vector<NodeId> targets = usable_nodes(topology, folders);
+  const auto wanted = best_copy_move(topology, targets);
+  if (!wanted) return Step{};
+  std::erase_if(targets, [&](NodeId node) { return unfit.contains(node); });
+  const auto move = best_copy_move(topology, targets);
+  if (!move)
+    return refusal("node " + topology.find_node(wanted->to)->name +
+                   " is sick or full, and cannot take its share");
+  TopologyChange change = layout_of(topology);
+  change.shards.push_back({move->shard->change, *move->shard});
+  change.shards.back().next.replicas.push_back(move->to);
+  change.shards.back().next.stand_ins.push_back({move->to, move->from, true});
+  return checked(topology, std::move(change));
+}
+
+std::string describe_settings(const HealSettings& settings) {
+  const auto text_of = [](std::uint64_t ms) {
+    return ms % 60'000 == 0 ? std::to_string(ms / 60'000) + " min" : std::to_string(ms / 1000) + " s";
+  };
+  if (settings.after_ms == 0) return "healing is turned off";
+  if (settings.pause_ms != 0) return "healing pauses for " + text_of(settings.pause_ms);
+  return "a missing copy is rebuilt after " + text_of(settings.after_ms);
+}
+
+}  // namespace
+
+Planned next_healing_step(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders,
+                          const UnfitNodes& unfit) {
+  using Action = rpc::ControlAction;
+  if (command.action == Action::set_homes) return set_homes(topology, command.shard);
+  if (!topology.format_8)
+    return refusal("this needs the features of 0.4.0. Upgrade every node, and first run: distrikv enable");
+  if (command.action == Action::rebalance_copies) return rebalance_copies(topology, folders, unfit);
+  if (command.action == Action::set_healing || command.action == Action::pause_healing)
+    return set_healing(topology, command);
+  const auto node = node_of(topology, command.node);
+  if (!node) return node.error();
+  if (command.action == Action::drain_node) return drain_node(topology, **node);
+  return set_drained(topology, (*node)->id, false);
+}
+
+std::size_t healing_steps_done(const Topology& topology, const rpc::Control& command) {
+  if (command.action == rpc::ControlAction::drain_node) {
+    const NodeInfo* node = topology.find_node(command.node);
+    return node != nullptr && is_drained(topology, node->id) ? 1 : 0;
+  }
+  if (command.action != rpc::ControlAction::rebalance_copies) return 0;
+  // Each move lowers the sum of the squares, and its cancellation raises it.
+  std::size_t evenness = SIZE_MAX;
+  for (const auto& [node, count] : lasting_copies(topology)) evenness -= count * count;
+  return evenness;
+}
+
+std::string describe_healing_step(const Topology& topology, const TopologyChange& change) {
+  for (const ShardEdit& edit : change.shards) {
+    if (edit.next.home == edit.next.primary) return "the current primaries become the homes of their shards";
+    for (const StandIn& pair : edit.next.stand_ins) {
+      if (pair.is_move && pair_of(*topology.find_shard(edit.next.id), pair.original) == nullptr)
+        return describe_move(topology, edit.next, pair);
+    }
+  }
+  if (!change.layout) return "";
+  if (change.layout->healing) return describe_settings(*change.layout->healing);
+  if (!change.layout->drained) return "";
+  for (const NodeInfo& node : topology.nodes) {
+    const bool drains = contains(*change.layout->drained, node.id);
+    if (drains != is_drained(topology, node.id))
+      return "node " + node.name + (drains ? " is drained" : " is no longer drained");
+  }
+  return "";
+}
+
+}  // namespace dkv

@@ -1,0 +1,86 @@
+// What one node does next to heal the cluster: a pure function of the topology and of what that node has
+// observed. The rules H1 to H7 are in actors/safety-rules.md, and the design in actors/steward/README.md.
+#pragma once
+
+#include <chrono>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <vector>
+
+#include "messages/heal_status.hpp"
+#include "topology/change.hpp"
+#include "topology/ranking.hpp"
+
+namespace dkv {
+
+using HealTime = std::chrono::nanoseconds;
+
+/// A node that answers.
+struct NodeFacts {
+  std::uint64_t keeper_folder = 0;
+  std::uint64_t free_bytes = 0;
+  std::uint64_t total_bytes = 0;  // 0: its disk has no known limit
+  bool is_full = false;
+  Fitness fitness = Fitness::sound;
+  unsigned failed_stand_ins = 0;  // recently
+
+  bool is_fit() const { return fitness == Fitness::sound && !is_full; }
+};
+
+/// Of a copy or a keeper.
+struct Attendance {
+  HealTime missing{};  // in total, since it was last well for long. Catching up does not count
+  HealTime well{};     // without a break
+  bool is_missing = false;
+  bool is_catching_up = false;
+};
+
+/// A shard that the observer serves as its primary.
+struct ShardFacts {
+  std::map<NodeId, Attendance> copies{};  // of every member
+  std::uint64_t bytes = 0;
+  bool is_damaged = false;
+  HealTime calm{};       // since the shard last changed
+  unsigned returns = 0;  // recent attempts to send its primary home
+};
+
+struct HealFacts {
+  NodeId self;
+  std::map<NodeId, NodeFacts> nodes{};
+  std::map<ShardId, ShardFacts> shards{};
+  std::map<NodeId, Attendance> keepers{};  // all of them if the observer is one, else none
+  std::size_t silent_nodes = 0;            // see count_silent_nodes()
+};
+
+/// The changes of one plan exclude each other (R12).
+struct HealChange {
+  TopologyChange change;    // its id is not set
+  std::string text;         // for the log
+  NodeId added{};           // a new stand-in
+  NodeId removed{};         // a copy of the one shard in `change`, which rule C1 must allow first
+  bool has_failed = false;  // that copy is a stand-in that has failed
+  bool ends_move = false;   // that copy is part of a move
+};
+
+struct HealHandover {
+  ShardId shard;
+  NodeId to;
+};
+
+struct HealPlan {
+  std::vector<HealChange> changes{};  // the most urgent first
+  std::vector<HealHandover> handovers{};
+  std::vector<HealTask> tasks{};
+};
+
+/// Requires format 8.
+HealPlan heal_plan(const Topology& topology, const HealFacts& facts);
+
+/// HealSettings::after_ms, or its default while healing is off.
+HealTime heal_delay(const Topology& topology);
+
+/// The nodes that do not answer, and have a durable copy without a stand-in.
+std::size_t count_silent_nodes(const Topology& topology, const std::map<NodeId, NodeFacts>& answering);
+
+}  // namespace dkv
