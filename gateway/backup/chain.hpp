@@ -4,6 +4,7 @@
 // the shard's records, read in chunks while writes continue. A restore point names a position in each log.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -30,7 +31,22 @@ struct ShardCut {
 struct RestorePoint {
   TopologyPtr topology;          // with users and slot owners
   std::vector<ShardCut> shards;  // one for each of its shards, ordered by id
+
+  /// Requires a shard of the topology.
+  const ShardCut& cut_of(ShardId shard) const { return *std::ranges::find(shards, shard, &ShardCut::shard); }
 };
+
+/// The keys with a prefix, or a single key.
+struct KeySelection {
+  std::string_view prefix{};
+  bool is_single = false;
+
+  bool contains(std::string_view key) const { return is_single ? key == prefix : key.starts_with(prefix); }
+};
+
+inline Error log_gap_after(Position position) {
+  return {Errc::corrupt, "the backup's log has a gap after position " + to_string(position)};
+}
 
 /// The end of a stored chain that has a complete base. A later run continues from here.
 struct ChainEnd {

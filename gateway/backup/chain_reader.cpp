@@ -6,15 +6,17 @@
 #include "messages/frame.hpp"
 #include "messages/limits.hpp"
 #include "messages/peer/records.hpp"
+#include "messages/reserved/keys.hpp"
 
 namespace dkv::backup {
 
 ChainReader::ChainReader(ChainSink& sink, ShardId shard, std::optional<ChainEnd> stored,
-                         std::uint64_t chunk_bytes, const Rules& rules)
+                         std::uint64_t chunk_bytes, const Rules& rules, std::string prefix)
     : sink_(sink),
       shard_(shard),
       chunk_bytes_(chunk_bytes),
       rules_(rules),
+      prefix_(std::move(prefix)),
       guard_(stored && rules.same_history ? stored->state : 0),
       trusts_last_base_(stored.has_value()) {
   if (!stored) {
@@ -78,6 +80,12 @@ bool ChainReader::wants_chunk() const {
   return !reading_->next_key.empty() && (has_passed(reading_->chunks->last_chunk) || !rules_.log_has_chunks);
 }
 
+/// Skips user keys without the prefix. An empty key stands for the end.
+std::string_view ChainReader::first_wanted_key(std::string_view from) const {
+  if (from.empty() || from.starts_with(prefix_) || from >= kReservedPrefix) return from;
+  return from < prefix_ ? std::min<std::string_view>(prefix_, kReservedPrefix) : kReservedPrefix;
+}
+
 Query ChainReader::next_query(std::uint64_t run, std::optional<Position> mark) {
   asked_stubs_upto_.reset();
   if (!wants_chunk() || (mark && base_)) return {run, FramesQuery{log_end(), mark && !has_passed(*mark)}};
@@ -124,7 +132,7 @@ Result<void> ChainReader::store_chunk(const Chunk& chunk, std::string records) {
   }
   if (!rules_.from_first_chunk) reading_->chunks->start = chunk.at;
   reading_->chunks->last_chunk = chunk.at;
-  reading_->next_key = chunk.next_key;
+  reading_->next_key = first_wanted_key(chunk.next_key);
   return sink_.add_chunk(shard_, std::move(records));
 }
 

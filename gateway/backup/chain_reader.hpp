@@ -25,9 +25,9 @@ class ChainReader {
     std::uint64_t records = 0;
   };
 
-  /// Continues `stored`, if there is one. `sink` must outlive the reader.
+  /// Continues `stored`, if there is one. `sink` must outlive the reader. See Copier::Options::prefix.
   ChainReader(ChainSink& sink, ShardId shard, std::optional<ChainEnd> stored, std::uint64_t chunk_bytes,
-              const Rules& rules);
+              const Rules& rules, std::string prefix = {});
 
   /// Starts another base, unless one is being read or the shard has not changed since the last.
   void renew_base();
@@ -83,11 +83,13 @@ class ChainReader {
   Result<Step> take_frames(const Frames& answer);
   Result<Step> review_base(Step step);
   Step restart();
+  std::string_view first_wanted_key(std::string_view from) const;
 
   ChainSink& sink_;
   ShardId shard_;
   std::uint64_t chunk_bytes_;
   Rules rules_;
+  std::string prefix_;
   HistoryGuard guard_;
   bool trusts_last_base_;
   std::vector<EpochRange> epochs_;  // of the stored log; empty before the chain begins

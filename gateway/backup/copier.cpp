@@ -47,8 +47,8 @@ void Copier::set_topology(TopologyPtr topology) {
       chains_, [&](const auto& entry) { return topology_->find_shard(entry.first) == nullptr; });
   for (const ShardInfo& shard : topology_->shards) {
     if (chains_.contains(shard.id)) continue;
-    chains_[shard.id] =
-        std::make_unique<ChainReader>(sink_, shard.id, std::nullopt, options_.chunk_bytes, options_.rules);
+    chains_[shard.id] = std::make_unique<ChainReader>(sink_, shard.id, std::nullopt, options_.chunk_bytes,
+                                                      options_.rules, options_.prefix);
     ++changes;
   }
   if (changes == 0) return;

@@ -30,6 +30,7 @@ class Copier {
     std::uint64_t id = 1;  // random for each run
     std::uint64_t chunk_bytes = kSnapshotChunkBytes;
     Rules rules{};
+    std::string prefix{};  // new chains may lack the user keys without it
   };
 
   struct Round {

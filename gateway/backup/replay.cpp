@@ -1,9 +1,10 @@
 #include "gateway/backup/replay.hpp"
 
+#include <algorithm>
 #include <string>
 #include <utility>
+#include <vector>
 
-#include "messages/codec/little_endian.hpp"
 #include "messages/frame.hpp"
 #include "messages/peer/records.hpp"
 #include "messages/reserved/leases.hpp"
@@ -14,10 +15,10 @@ namespace dkv::backup {
 
 namespace {
 
-/// Calls `take(record)` for the base's records that start with `prefix`.
+/// Calls `take(record)` for the base's selected records.
 template <class Take>
-Result<void> read_base(ChainSource& chain, std::string_view prefix, const Take& take) {
-  const auto base = chain.open_base(prefix);
+Result<void> read_base(ChainSource& chain, KeySelection keys, const Take& take) {
+  const auto base = chain.open_base(keys.prefix);
   if (!base) return base.error();
   while (true) {
     const auto chunk = (*base)->next();
@@ -26,24 +27,22 @@ Result<void> read_base(ChainSource& chain, std::string_view prefix, const Take& 
     const auto records = decode_records(*chunk);
     if (!records) return records.error();
     for (const RecordView& record : *records) {
-      if (record.key < prefix) continue;
-      if (!record.key.starts_with(prefix)) return {};
+      if (record.key < keys.prefix) continue;
+      if (!keys.contains(record.key)) return {};
       if (auto taken = take(record); !taken) return taken;
     }
   }
 }
 
-Error log_gap_after(Position position) {
-  return {Errc::corrupt, "the backup's log has a gap after position " + to_string(position)};
-}
-
-/// Calls `take(record, is_removed)` for the base's records that start with `base_prefix`, and then for all
+/// Calls `take(record, is_removed)` for the base's records with one of `base_prefixes`, and then for all
 /// writes up to the mark. So the last call for such a key has its state at the cut.
 template <class Take>
-Result<void> read_changes(ChainSource& chain, const ShardCut& cut, std::string_view base_prefix,
-                          const Take& take) {
-  auto read = read_base(chain, base_prefix, [&](const RecordView& record) { return take(record, false); });
-  if (!read) return read;
+Result<void> read_changes(ChainSource& chain, const ShardCut& cut,
+                          const std::vector<std::string>& base_prefixes, const Take& take) {
+  for (const std::string& prefix : base_prefixes) {
+    auto read = read_base(chain, {prefix}, [&](const RecordView& record) { return take(record, false); });
+    if (!read) return read;
+  }
   Position reached = cut.base_start;
   const auto take_frame = [&](const FrameView& frame) -> Result<void> {
     if (frame.last() <= reached || frame.last() > cut.mark) return {};
@@ -57,7 +56,7 @@ Result<void> read_changes(ChainSource& chain, const ShardCut& cut, std::string_v
     }
     return {};
   };
-  read = chain.read_log(
+  auto read = chain.read_log(
       [&](std::string_view frames) { return for_each_frame(frames, cut.shard, decode_frame, take_frame); });
   if (read && reached != cut.mark) return log_gap_after(reached);
   return read;
@@ -78,58 +77,57 @@ void note_record(PendingRecords& records, const RecordView& record, bool is_kept
   }
 }
 
+/// The prefixes of the reserved records that may concern these keys.
+std::vector<std::string> reserved_prefixes_of(KeySelection keys) {
+  if (!keys.is_single) return {std::string(kReservedPrefix)};
+  const std::uint16_t slot = slot_of(keys.prefix).value;
+  return {std::string(kTransactionPrefix), type_key(slot, keys.prefix), marker_key(slot, keys.prefix)};
+}
+
 /// The log's last word on a key overrides the base. So the log, the content types, the markers and the
 /// decided intents go into the scratch map first, and the base is then streamed past it.
-///
-///     scratch value = epoch:8 seq:8 expires_ms:8 value | empty, for a deleted key
 class ChainReplay {
  public:
-  using Visit = std::function<Result<void>(const RestoredRecord&)>;
-
-  ChainReplay(ChainSource& chain, const ShardCut& cut, const Topology& topology,
-              const DecidedIntents& decided, std::string_view prefix, Scratch& scratch, const Visit& visit,
-              const Rules& rules)
+  ChainReplay(ChainSource& chain, const ShardCut& cut, const Topology& topology, DecidedIntents& decided,
+              KeySelection keys, Scratch& scratch, const VisitRecord& visit, const Rules& rules)
       : chain_(chain),
         cut_(cut),
         topology_(topology),
         decided_(decided),
-        prefix_(prefix),
-        scratch_(scratch),
+        keys_(keys),
+        records_(scratch),
         visit_(visit),
         rules_(rules) {}
 
   Result<void> run() {
-    auto done = read_changes(chain_, cut_, kReservedPrefix, [&](const RecordView& record, bool is_removed) {
+    auto done = read_changes(chain_, cut_, reserved_, [&](const RecordView& record, bool is_removed) {
       return load(record, is_removed);
     });
     if (done) done = apply_intents();
-    if (done) done = read_base(chain_, prefix_, [&](const RecordView& one) { return emit_unchanged(one); });
+    if (done) done = read_base(chain_, keys_, [&](const RecordView& one) { return emit_unchanged(one); });
     if (!done) return done;
-    return scratch_.for_each([&](std::string_view key, std::string_view stored) {
-      return stored.empty() || is_reserved(key) ? Result<void>() : emit(record_of(key, stored));
-    });
+    return records_.for_each(
+        [&](const RecordView& record) { return is_reserved(record.key) ? Result<void>() : emit(record); });
   }
 
  private:
-  static constexpr std::size_t kNumberBytes = sizeof(std::uint64_t);
+  bool is_needed(std::string_view key) const {
+    if (!is_reserved(key)) return keys_.contains(key);
+    return RecordMap::is_attribute(key) &&
+           std::ranges::any_of(reserved_, [&](const std::string& prefix) { return key.starts_with(prefix); });
+  }
 
   Result<void> load(const RecordView& record, bool is_removed) {
-    const RecordKind kind = record_kind(record.key);
-    if (kind == RecordKind::intent) note_record(intents_, record, !is_removed && is_decided(record));
-    has_types_ = has_types_ || kind == RecordKind::content_type;
-    has_markers_ = has_markers_ || kind == RecordKind::marker;
-    const bool is_needed = kind == RecordKind::user
-                               ? record.key.starts_with(prefix_)
-                               : kind == RecordKind::content_type || kind == RecordKind::marker;
-    if (!is_needed) return {};
-    return is_removed ? scratch_.put(record.key, {}) : remember(record);
+    if (record_kind(record.key) == RecordKind::intent) note_record(intents_, record, !is_removed);
+    if (!is_needed(record.key)) return {};
+    return is_removed ? records_.remove(record.key) : records_.put(record);
   }
 
   /// B10
-  bool is_decided(const RecordView& intent) const {
+  Result<bool> is_decided(const std::string& key, Position version, SlotId home) {
     if (!rules_.only_decided) return true;
-    const auto named = decided_.find(intent.key);
-    return rules_.decided_intents && named != decided_.end() && named->second == intent.version;
+    if (!rules_.decided_intents) return false;
+    return decided_.contains(key, version, home);
   }
 
   /// After the log: a migration may log a key later than the intent that locks it.
@@ -137,6 +135,11 @@ class ChainReplay {
     for (const auto& [key, record] : intents_) {
       const auto intent = decode_intent(record.value);
       if (!intent) return intent.error();
+      if (std::ranges::none_of(intent->writes, [&](const PlannedWrite& one) { return is_needed(one.key); }))
+        continue;
+      const auto applies = is_decided(key, record.version, intent->home);
+      if (!applies) return applies.error();
+      if (!*applies) continue;
       for (const PlannedWrite& write : intent->writes) {
         if (auto applied = apply(write, record.version); !applied) return applied;
       }
@@ -160,107 +163,66 @@ class ChainReplay {
     return load({write.key, version, write.value, expires_ms}, write.removes);
   }
 
-  Result<void> remember(const RecordView& record) {
-    buffer_.resize(3 * kNumberBytes);
-    put_little_endian(buffer_.data(), record.version.epoch.value);
-    put_little_endian(buffer_.data() + kNumberBytes, record.version.seq.value);
-    put_little_endian(buffer_.data() + 2 * kNumberBytes, record.expires_ms);
-    return scratch_.put(record.key, buffer_.append(record.value));
-  }
-
-  static RecordView record_of(std::string_view key, std::string_view stored) {
-    const auto number = [&](std::size_t i) {
-      return get_little_endian<std::uint64_t>(stored.substr(i * kNumberBytes));
-    };
-    return {key, {Epoch{number(0)}, Seq{number(1)}}, stored.substr(3 * kNumberBytes), number(2)};
-  }
-
   Result<void> emit_unchanged(const RecordView& record) {
     if (is_reserved(record.key)) return {};
-    const auto changed = scratch_.get(record.key);
+    const auto changed = records_.find(record.key);
     if (!changed) return changed.error();
     return changed->has_value() ? Result<void>() : emit(record);
   }
 
   Result<void> emit(const RecordView& record) {
     if (rules_.owner_of_cut && !topology_.owns(cut_.shard, record.key)) return {};
-    const bool expires = record.expires_ms != 0;
-    if (expires && record.expires_ms <= cut_.clock_ms) return {};
-    const auto type = type_of(record);
-    if (!type) return type.error();
-    const auto ttl_ms =
-        expires ? Result<std::uint64_t>(record.expires_ms - cut_.clock_ms) : lease_ttl_of(record);
-    if (!ttl_ms) return ttl_ms.error();
-    return visit_({record.key, record.version, record.value, *type, *ttl_ms, !expires && *ttl_ms != 0});
-  }
-
-  /// A reserved record in the scratch map. A missing one has version zero.
-  Result<RecordView> stored_record(const std::string& key) {
-    const auto stored = scratch_.get(key);
-    if (!stored) return stored.error();
-    return stored->has_value() && !(*stored)->empty() ? record_of({}, **stored) : RecordView{};
-  }
-
-  Result<std::string_view> type_of(const RecordView& record) {
-    if (!has_types_) return std::string_view();
-    const auto type = stored_record(type_key(slot_of(record.key).value, record.key));
-    if (!type) return type.error();
-    return is_type_of(type->version, record.version) ? type->value : std::string_view();
-  }
-
-  /// The full TTL of the record's lease, or 0 if it has none.
-  Result<std::uint64_t> lease_ttl_of(const RecordView& record) {
-    if (!has_markers_) return std::uint64_t{0};
-    const auto stored = stored_record(marker_key(slot_of(record.key).value, record.key));
-    if (!stored) return stored.error();
-    if (!is_marker_of(stored->version, record.version)) return std::uint64_t{0};
-    const auto marker = decode_marker(stored->value);
-    if (!marker) return Error{Errc::corrupt, "the backup has a malformed marker of a leased key"};
-    return marker->lease.ttl_ms;
+    return records_.present(record, cut_.clock_ms, visit_);
   }
 
   ChainSource& chain_;
   const ShardCut& cut_;
   const Topology& topology_;
-  const DecidedIntents& decided_;
-  std::string_view prefix_;
-  Scratch& scratch_;
-  const Visit& visit_;
+  DecidedIntents& decided_;
+  KeySelection keys_;
+  std::vector<std::string> reserved_ = reserved_prefixes_of(keys_);
+  RecordMap records_;
+  const VisitRecord& visit_;
   const Rules& rules_;
-  PendingRecords intents_;  // those to apply
-  bool has_types_ = false;
-  bool has_markers_ = false;
-  std::string buffer_;
+  PendingRecords intents_;
 };
 
 }  // namespace
 
-Result<DecidedIntents> collect_decisions(const RestorePoint& point,
-                                         const std::function<std::unique_ptr<ChainSource>(ShardId)>& open) {
-  DecidedIntents decided;
-  if (!point.topology->transactions) return decided;
-  for (const ShardCut& cut : point.shards) {
-    PendingRecords decisions;
-    const auto take = [&](const RecordView& record, bool is_removed) {
-      if (record_kind(record.key) == RecordKind::decision && point.topology->owns(cut.shard, record.key))
-        note_record(decisions, record, !is_removed);
-      return Result<void>();
-    };
-    if (auto read = read_changes(*open(cut.shard), cut, kTransactionPrefix, take); !read) return read.error();
-    for (const auto& [key, record] : decisions) {
-      const auto decision = decode_decision(record.value);
-      if (!decision) return decision.error();
-      for (const auto& [slot, version] : decision->intents)
-        decided[intent_key(slot, attempt_in(key))] = version;
-    }
+Result<bool> DecidedIntents::contains(const std::string& key, Position version, SlotId home) {
+  const ShardId shard = point_.topology->owner_of(decision_key(home, attempt_in(key)));
+  const std::lock_guard lock(mutex_);
+  if (!by_home_.contains(shard)) {
+    auto versions = read(point_.cut_of(shard));
+    if (!versions) return versions.error();
+    by_home_[shard] = std::move(*versions);
   }
-  return decided;
+  const Versions& named = by_home_[shard];
+  return named.contains(key) && named.at(key) == version;
+}
+
+Result<DecidedIntents::Versions> DecidedIntents::read(const ShardCut& cut) const {
+  PendingRecords decisions;
+  const auto take = [&](const RecordView& record, bool is_removed) {
+    if (record_kind(record.key) == RecordKind::decision) note_record(decisions, record, !is_removed);
+    return Result<void>();
+  };
+  if (auto done = read_changes(*open_(cut.shard), cut, {std::string(kTransactionPrefix)}, take); !done)
+    return done.error();
+  Versions versions;
+  for (const auto& [key, record] : decisions) {
+    const auto decision = decode_decision(record.value);
+    if (!decision) return decision.error();
+    for (const auto& [slot, version] : decision->intents)
+      versions[intent_key(slot, attempt_in(key))] = version;
+  }
+  return versions;
 }
 
 Result<void> replay(ChainSource& chain, const ShardCut& cut, const Topology& topology,
-                    const DecidedIntents& decided, std::string_view prefix, Scratch& scratch,
-                    const std::function<Result<void>(const RestoredRecord&)>& visit, const Rules& rules) {
-  return ChainReplay(chain, cut, topology, decided, prefix, scratch, visit, rules).run();
+                    DecidedIntents& decided, KeySelection keys, Scratch& scratch, const VisitRecord& visit,
+                    const Rules& rules) {
+  return ChainReplay(chain, cut, topology, decided, keys, scratch, visit, rules).run();
 }
 
 }  // namespace dkv::backup

@@ -21,12 +21,13 @@ dkv_program(distrikv
     data/batch_command.cpp data/call_settings.cpp data/import_command.cpp data/json_records.cpp
     data/key_commands.cpp data/key_reads.cpp data/leased_keys.cpp
     data/printable.cpp data/range_commands.cpp data/record_format.cpp data/record_reader.cpp data/record_sink.cpp
-    data/foreign_formats.cpp data/packed_records.cpp data/tsv_escapes.cpp data/folder_export.cpp
+    data/foreign_formats.cpp data/packed_records.cpp data/tsv_escapes.cpp data/folder_export.cpp data/export_command.cpp
     data/set_aside_command.cpp data/table_records.cpp data/text_input.cpp data/watch_command.cpp
     restore/new_epochs.cpp restore/cluster_restore.cpp restore/gated_chain.cpp restore/lmdb_scratch.cpp
     restore/prefix_restore.cpp restore/record_stream.cpp restore/record_writer.cpp restore/restore_command.cpp
-    restore/restore_job.cpp restore/restore_marker.cpp restore/restore_time.cpp
+    restore/restore_job.cpp restore/restore_marker.cpp restore/restore_time.cpp restore/rollback_plan.cpp
     backup/backup_commands.cpp backup/backup_link.cpp backup/backup_run.cpp
+    backup/history_command.cpp backup/history_format.cpp backup/point_choice.cpp backup/point_reads.cpp backup/temporary_backup.cpp
   USES dkv_cli_control ${libraries}
   HOT dkv_messages dkv_topology dkv_client dkv_backup_parts dkv_store)
 install(TARGETS distrikv)

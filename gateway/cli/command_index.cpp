@@ -15,7 +15,7 @@ constexpr std::pair<const char*, const char*> kHelpSections[] = {
     {"Cluster commands",
      "status slow top topology node shard rebalance failover min-in-sync quota compact enable"},
     {"Security commands", "credentials user"},
-    {"Backup and recovery commands", "backup restore verify check export-set-aside"},
+    {"Backup and recovery commands", "backup restore history verify check export-set-aside"},
     {"Dangerous commands", "salvage promote rebuild-keepers"},
 };
 

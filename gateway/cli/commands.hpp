@@ -10,6 +10,7 @@ void add_key_commands(Commands& commands);
 void add_range_commands(Commands& commands);
 void add_usage_command(Commands& commands);
 void add_import_command(Commands& commands);
+void add_export_command(Commands& commands);
 void add_set_aside_command(Commands& commands);
 void add_watch_command(Commands& commands);
 void add_batch_command(Commands& commands);
@@ -20,6 +21,7 @@ void add_lock_command(Commands& commands);
 
 // backup/
 void add_backup_commands(Commands& commands);
+void add_history_command(Commands& commands);
 
 // cluster/
 void add_status_command(Commands& commands);

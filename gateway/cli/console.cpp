@@ -26,6 +26,12 @@ Result<std::string> read_stdin(std::size_t most_bytes) {
   return text;
 }
 
+Result<void> write_stdout(std::string_view bytes) {
+  std::fwrite(bytes.data(), 1, bytes.size(), stdout);
+  if (std::ferror(stdout) != 0) return Error{Errc::io_error, "cannot write to stdout"};
+  return {};
+}
+
 int exit_code_of(Errc code) {
   switch (code) {
     case Errc::ok:

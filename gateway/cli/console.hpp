@@ -23,6 +23,9 @@ using Json = nlohmann::ordered_json;
 /// bad_request.
 Result<std::string> read_stdin(std::size_t most_bytes);
 
+/// Errors: io_error, which the parser reports when the command has returned.
+Result<void> write_stdout(std::string_view bytes);
+
 int exit_code_of(Errc code);
 
 /// Prints the text and a newline, with control characters other than newlines and tabs escaped. Use it for

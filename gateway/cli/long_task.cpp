@@ -68,7 +68,8 @@ std::chrono::milliseconds ProgressMeter::elapsed() const {
 }
 
 std::string ProgressMeter::amount_text(std::uint64_t amount) const {
-  return unit_ == Unit::bytes ? format_size(amount) : std::to_string(amount) + " records";
+  if (unit_ == Unit::bytes) return format_size(amount);
+  return std::to_string(amount) + (unit_ == Unit::points ? " points" : " records");
 }
 
 std::string ProgressMeter::line() const {

@@ -19,7 +19,7 @@ std::string format_duration(std::chrono::milliseconds duration);
 ///     Copying: 1200000 of about 3000000 records (40%), 250000 records/s, 7s left
 class ProgressMeter {
  public:
-  enum class Unit : std::uint8_t { bytes, records };
+  enum class Unit : std::uint8_t { bytes, records, points };
 
   /// `what` starts the line, such as "Copying".
   ProgressMeter(std::string what, Unit unit);

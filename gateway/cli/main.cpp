@@ -13,11 +13,13 @@ int main(int argc, char** argv) {
   add_range_commands(commands);
   add_usage_command(commands);
   add_import_command(commands);
+  add_export_command(commands);
   add_watch_command(commands);
   add_batch_command(commands);
   add_lease_commands(commands);
   add_lock_command(commands);
   add_backup_commands(commands);
+  add_history_command(commands);
   add_status_command(commands);
   add_slow_command(commands);
   add_top_command(commands);

@@ -100,6 +100,9 @@ class Examples(SystemTest):
     def test_backup(self) -> None:
         self.check_examples(DOCS / "backup.md")
 
+    def test_undo(self) -> None:
+        self.check_examples(DOCS / "undo.md")
+
     def test_sharing(self) -> None:
         self.check_examples(DOCS / "sharing.md")
 

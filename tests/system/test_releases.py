@@ -56,6 +56,19 @@ class ReleasedBackup(SystemTest):
         self.assertTrue(older and older != self.expected)
         self.assertEqual(older, self.restored(backup, "--at", self.older_point, programs=self.release(self.commit)))
 
+    def test_the_folder_answers_without_a_cluster(self) -> None:
+        cluster = self.cluster(ONE_NODE, ["a"], start=False)
+        backup = self.unpack(cluster)
+
+        def field(line: dict[str, str], name: str) -> bytes:
+            return line[name].encode() if name in line else base64.b64decode(line[f"{name}_b64"])
+
+        for command in ["export"], ["history", "--prefix", "", "--json"]:
+            lines = map(json.loads, self.succeeds(cluster.cli(*command, "--from", backup)).split("\n")[:-1])
+            last = {field(line, "key"): line for line in lines if line.get("event") != "gap"}
+            self.assertEqual({base64.b64encode(key).decode(): hashlib.sha256(field(line, "value")).hexdigest()[:16]
+                              for key, line in last.items() if line.get("event") != "delete"}, self.expected, command)
+
     def test_the_released_cluster_continues_its_backup(self) -> None:
         if "DISTRIKV_OWN_NETWORK" not in os.environ:  # the folders record the addresses of a user's local cluster
             return self.rerun_in_own_network()

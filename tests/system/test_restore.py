@@ -223,6 +223,7 @@ class Restore(RebuildTest):
         eventually(is_decided_and_not_applied, "the transaction is decided")
         folder = self.back_up(source)
         self.assertEqual(client.get(keys[0], from_replica=True), b"old", "the backup has only the intent")
+        self.assertEqual(self.succeeds(source.cli("get", keys[100], "--from", folder)), records[keys[100]])
 
         target = self.cluster(ONE_NODE, ["a"])
         restored = self.client(target)

@@ -24,6 +24,8 @@ constexpr std::size_t kMaxBlockBytes = std::size_t{128} << 20;
 /// The fastest regular level: a backup often shares its processors with a node.
 constexpr int kBlockZstdLevel = 1;
 constexpr std::uint64_t kWriteBackBytes = std::uint64_t{8} << 20;
+/// So much of a file is read when it is opened, which saves two system calls for each block in it.
+constexpr std::uint64_t kFileStartBytes = std::uint64_t{32} << 10;
 
 std::uint64_t trailer_checksum(const std::string& name, std::uint64_t last_block, std::uint64_t end) {
   std::string covered = name;
@@ -119,6 +121,25 @@ Result<void> BlockWriter::publish(const std::filesystem::path& folder, const std
 std::uint64_t BlockReader::Block::end() const { return offset + kBlockHeaderBytes + stored_bytes; }
 
 Result<BlockReader> BlockReader::open(const std::filesystem::path& folder, const std::string& name) {
+  return std::move(open_all(folder, {&name, 1}).front());
+}
+
+std::deque<Result<BlockReader>> BlockReader::open_all(const std::filesystem::path& folder,
+                                                      std::span<const std::string> names) {
+  std::deque<Result<BlockReader>> files;
+  for (const std::string& name : names) {
+    const Result<BlockReader>& file = files.emplace_back(open_unchecked(folder, name));
+    if (file) static_cast<void>(::posix_fadvise(file->file_.get(), 0, kFileStartBytes, POSIX_FADV_WILLNEED));
+  }
+  for (std::size_t i = 0; i < names.size(); ++i) {
+    if (!files[i]) continue;
+    if (const auto checked = files[i]->read_trailer(names[i]); !checked) files[i] = checked.error();
+  }
+  return files;
+}
+
+Result<BlockReader> BlockReader::open_unchecked(const std::filesystem::path& folder,
+                                                const std::string& name) {
   const std::string path = folder / name;
   Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (file.get() < 0 && errno == ENOENT) return Error{Errc::corrupt, path + " is missing"};
@@ -127,13 +148,18 @@ Result<BlockReader> BlockReader::open(const std::filesystem::path& folder, const
   BlockReader reader(path, std::move(file));
   const auto size = static_cast<std::uint64_t>(about.st_size);
   reader.end_ = size - std::min<std::uint64_t>(size, kBlockTrailerBytes);
-  const auto trailer = reader.read_exactly(reader.end_, kBlockTrailerBytes);
-  if (!trailer) return trailer.error();
-  reader.last_block_ = get_little_endian<std::uint64_t>(*trailer);
-  if (get_little_endian<std::uint64_t>(*trailer, 8) !=
-      trailer_checksum(name, reader.last_block_, reader.end_))
-    return Error{Errc::corrupt, path + " is truncated or damaged: it has no valid trailer"};
   return reader;
+}
+
+Result<void> BlockReader::read_trailer(const std::string& name) {
+  auto start = read_exactly(0, std::min(size(), kFileStartBytes));
+  if (!start) return start.error();
+  start_ = std::move(*start);
+  const auto trailer = read_exactly(end_, kBlockTrailerBytes);
+  if (!trailer) return trailer.error();
+  last_block_ = get_little_endian<std::uint64_t>(*trailer);
+  if (get_little_endian<std::uint64_t>(*trailer, 8) == trailer_checksum(name, last_block_, end_)) return {};
+  return Error{Errc::corrupt, path_ + " is truncated or damaged: it has no valid trailer"};
 }
 
 std::uint64_t BlockReader::size() const { return end_ + kBlockTrailerBytes; }
@@ -193,6 +219,7 @@ Error BlockReader::damage(const std::string& what) const {
 }
 
 Result<std::string> BlockReader::read_exactly(std::uint64_t offset, std::size_t size) const {
+  if (offset < start_.size() && size <= start_.size() - offset) return start_.substr(offset, size);
   std::string bytes(size, '\0');
   for (std::size_t filled = 0; filled < size;) {
     const ssize_t count =

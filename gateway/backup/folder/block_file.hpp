@@ -4,8 +4,10 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <deque>
 #include <filesystem>
 #include <functional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -76,6 +78,9 @@ class BlockReader {
 
   /// Checks the trailer.
   static Result<BlockReader> open(const std::filesystem::path& folder, const std::string& name);
+  /// Like open() for each name, but the disk reads the files at the same time.
+  static std::deque<Result<BlockReader>> open_all(const std::filesystem::path& folder,
+                                                  std::span<const std::string> names);
 
   /// Blocks lie between offset 0 and this one.
   std::uint64_t end() const { return end_; }
@@ -91,11 +96,14 @@ class BlockReader {
 
  private:
   BlockReader(std::string path, Descriptor file) : path_(std::move(path)), file_(std::move(file)) {}
+  static Result<BlockReader> open_unchecked(const std::filesystem::path& folder, const std::string& name);
+  Result<void> read_trailer(const std::string& name);
   Result<std::string> read_exactly(std::uint64_t offset, std::size_t size) const;
   Result<std::string> read_stored(const Block& block) const;
 
   std::string path_;
   Descriptor file_;
+  std::string start_;  // the first bytes; most point files have no more
   std::uint64_t end_ = 0;
   std::uint64_t last_block_ = 0;
 };

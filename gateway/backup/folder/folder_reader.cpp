@@ -9,28 +9,42 @@
 #include "gateway/backup/folder/block_file.hpp"
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/backup/folder/manifest.hpp"
+#include "gateway/backup/folder/point_files.hpp"
 #include "gateway/backup/folder/point_times.hpp"
 
 namespace dkv::backup {
 
 namespace {
 
+using LogProgress = std::function<void(std::uint64_t done, std::uint64_t total)>;
+
+/// The point files that the manifest needs. Empty unless `listed` has exactly one of each number.
+std::vector<PointInfo> listed_log_files(const Manifest& manifest, Points listed) {
+  const auto first = std::ranges::find(listed, manifest.first_needed());
+  const auto last = std::find(first, listed.end(), manifest.self);
+  const auto is_break = [](const PointInfo& a, const PointInfo& b) { return a.number + 1 != b.number; };
+  if (last == listed.end() || std::adjacent_find(first, last + 1, is_break) != last + 1) return {};
+  return {first, last + 1};
+}
+
 class FolderPoint final : public StoredPoint {
  public:
-  FolderPoint(std::filesystem::path folder, Descriptor pin, Manifest manifest, TopologyPtr topology)
+  FolderPoint(std::filesystem::path folder, Descriptor pin, Manifest manifest, TopologyPtr topology,
+              Points listed)
       : folder_(std::move(folder)),
         pin_(std::move(pin)),
         manifest_(std::move(manifest)),
-        point_{std::move(topology), manifest_.cuts()} {}
+        point_{std::move(topology), manifest_.cuts()},
+        log_files_(listed_log_files(manifest_, listed)) {}
 
   PointInfo info() const override { return manifest_.self; }
   const RestorePoint& point() const override { return point_; }
   std::uint64_t base_records() const override;
   Result<void> verify(const std::function<void(std::uint64_t done, std::uint64_t total)>& progress) override;
-  std::unique_ptr<ChainSource> chain(ShardId shard) override;
+  std::unique_ptr<ChainSource> chain(ShardId shard, LogProgress progress) override;
 
   const std::filesystem::path& folder() const { return folder_; }
-  /// The point files that it needs, oldest first. They are looked up at the first call.
+  /// The point files that it needs, oldest first. The first call may look them up.
   const Result<std::vector<PointInfo>>& log_files();
 
  private:
@@ -41,12 +55,13 @@ class FolderPoint final : public StoredPoint {
   Manifest manifest_;
   RestorePoint point_;
   std::once_flag looked_up_;
-  Result<std::vector<PointInfo>> log_files_ = std::vector<PointInfo>{};
+  Result<std::vector<PointInfo>> log_files_;
 };
 
 class FolderChain final : public ChainSource {
  public:
-  FolderChain(FolderPoint& point, const ShardEntry& entry) : point_(point), entry_(entry) {}
+  FolderChain(FolderPoint& point, const ShardEntry& entry, LogProgress progress)
+      : point_(point), entry_(entry), progress_(std::move(progress)) {}
 
   Result<std::unique_ptr<BaseReader>> open_base(std::string_view from_key) override {
     return open_base_file(point_.folder(), base_file(entry_.base.first_use, entry_.cut.shard), from_key);
@@ -56,9 +71,11 @@ class FolderChain final : public ChainSource {
     if (entry_.base.first_log.number == 0) return {};
     const auto& files = point_.log_files();
     if (!files) return files.error();
-    for (const PointInfo& point : *files) {
-      if (point.number < entry_.base.first_log.number) continue;
-      const auto file = BlockReader::open(point_.folder(), point_file(point));
+    const Points needed = Points(*files).subspan(entry_.base.first_log.number - files->front().number);
+    PointFiles opened(point_.folder(), needed);
+    for (std::size_t done = 0; done < needed.size(); ++done) {
+      if (progress_) progress_(done, needed.size());
+      const auto file = opened.next();
       if (!file) return file.error();
       auto visited = file->for_each([&](const BlockReader::Block& block) -> Result<void> {
         if (block.stream != entry_.chain) return {};
@@ -73,6 +90,7 @@ class FolderChain final : public ChainSource {
  private:
   FolderPoint& point_;
   const ShardEntry& entry_;
+  LogProgress progress_;
 };
 
 std::uint64_t FolderPoint::base_records() const {
@@ -83,9 +101,10 @@ std::uint64_t FolderPoint::base_records() const {
 
 Result<void> FolderPoint::verify(
     const std::function<void(std::uint64_t done, std::uint64_t total)>& progress) {
-  if (!log_files()) return log_files().error();
+  const auto linked = find_log_files();
+  if (!linked) return linked.error();
   std::vector<std::string> names = manifest_.shared_files();
-  for (const PointInfo& file : *log_files()) names.push_back(point_file(file));
+  for (const PointInfo& file : *linked) names.push_back(point_file(file));
   std::uint64_t total = 0;
   for (const std::string& name : names) {
     const auto file = BlockReader::open(folder_, name);
@@ -104,15 +123,17 @@ Result<void> FolderPoint::verify(
   return {};
 }
 
-std::unique_ptr<ChainSource> FolderPoint::chain(ShardId shard) {
+std::unique_ptr<ChainSource> FolderPoint::chain(ShardId shard, LogProgress progress) {
   const auto entry = std::find_if(manifest_.shards.begin(), manifest_.shards.end(),
                                   [&](const ShardEntry& one) { return one.cut.shard == shard; });
   DKV_ASSERT(entry != manifest_.shards.end());
-  return std::make_unique<FolderChain>(*this, *entry);
+  return std::make_unique<FolderChain>(*this, *entry, std::move(progress));
 }
 
 const Result<std::vector<PointInfo>>& FolderPoint::log_files() {
-  std::call_once(looked_up_, [this] { log_files_ = find_log_files(); });
+  std::call_once(looked_up_, [this] {
+    if (log_files_->empty()) log_files_ = find_log_files();
+  });
   return log_files_;
 }
 
@@ -130,18 +151,15 @@ Result<std::vector<PointInfo>> FolderPoint::find_log_files() const {
 }
 
 Result<std::unique_ptr<StoredPoint>> load_point(const std::filesystem::path& folder, Descriptor pin,
-                                                PointInfo info) {
+                                                PointInfo info, Points listed = {}) {
   auto manifest = read_manifest(folder, info);
   if (!manifest) return manifest.error();
   auto topology = read_topology(folder, manifest->topology);
   if (!topology) return topology.error();
-  const std::vector<ShardInfo>& shards = (*topology)->shards;
-  if (!std::equal(
-          shards.begin(), shards.end(), manifest->shards.begin(), manifest->shards.end(),
-          [](const ShardInfo& shard, const ShardEntry& entry) { return shard.id == entry.cut.shard; }))
+  if (!manifest->matches(**topology))
     return Error{Errc::corrupt, (folder / point_file(info)).string() + " does not match its topology"};
-  return std::unique_ptr<StoredPoint>(
-      std::make_unique<FolderPoint>(folder, std::move(pin), std::move(*manifest), std::move(*topology)));
+  return std::unique_ptr<StoredPoint>(std::make_unique<FolderPoint>(
+      folder, std::move(pin), std::move(*manifest), std::move(*topology), listed));
 }
 
 /// `wanted` follows the words "no restore point".
@@ -177,7 +195,7 @@ Result<std::unique_ptr<StoredPoint>> open_point_by(const std::filesystem::path& 
   const Result<PointInfo> info = choose(*points);
   if (!info) return info.error();
   if (info->number == 0) return no_such_point_error(folder, wanted);
-  auto point = load_point(folder, std::move(*pin), *info);
+  auto point = load_point(folder, std::move(*pin), *info, *points);
   const auto newest = last_intact_manifest(folder, *points);
   if (!newest) return newest.error();
   // A copy of the folder from which nothing is deleted still has the files of expired points.

@@ -31,8 +31,10 @@ class StoredPoint {
   /// which name the missing, truncated or damaged file.
   virtual Result<void> verify(
       const std::function<void(std::uint64_t done, std::uint64_t total)>& progress) = 0;
-  /// Requires a shard of the point. The result must not outlive this object.
-  virtual std::unique_ptr<ChainSource> chain(ShardId shard) = 0;
+  /// Requires a shard of the point. The result must not outlive this object. While it reads its log, it
+  /// reports progress in point files.
+  virtual std::unique_ptr<ChainSource> chain(
+      ShardId shard, std::function<void(std::uint64_t done, std::uint64_t total)> progress = {}) = 0;
 };
 
 /// Oldest first. Errors: not_found if `folder` is no backup; wrong_version; corrupt; io_error.

@@ -63,6 +63,10 @@ std::vector<ShardCut> Manifest::cuts() const {
   return all;
 }
 
+bool Manifest::matches(const Topology& stored) const {
+  return std::ranges::equal(stored.shards, cuts(), {}, &ShardInfo::id, &ShardCut::shard);
+}
+
 PointInfo Manifest::first_needed() const {
   PointInfo first = self;
   for (const ShardEntry& entry : shards) {
@@ -99,8 +103,11 @@ std::string encode_manifest(const Manifest& manifest) {
 
 Result<Manifest> read_manifest(const std::filesystem::path& folder, PointInfo point) {
   const auto file = BlockReader::open(folder, point_file(point));
-  if (!file) return file.error();
-  const auto bytes = file->read_last();
+  return file ? read_manifest(*file, point) : file.error();
+}
+
+Result<Manifest> read_manifest(const BlockReader& file, PointInfo point) {
+  const auto bytes = file.read_last();
   if (!bytes) return bytes.error();
   Unpacker in;
   in.parse(*bytes, 1 + kManifestFields + kMaxShards * (1 + kShardEntryFields));
@@ -112,7 +119,7 @@ Result<Manifest> read_manifest(const std::filesystem::path& folder, PointInfo po
   for (std::size_t left = in.array(); left > 0 && in.ok(); --left)
     manifest.shards.push_back(read_shard_entry(in, point));
   if (!in.done() || manifest.previous.number + 1 != point.number)
-    return file->damage("its manifest is malformed");
+    return file.damage("its manifest is malformed");
   return manifest;
 }
 

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "gateway/backup/folder/block_file.hpp"
 #include "gateway/backup/folder/folder_reader.hpp"
 
 namespace dkv::backup {
@@ -37,6 +38,8 @@ struct Manifest {
   std::vector<ShardEntry> shards{};
 
   std::vector<ShardCut> cuts() const;
+  /// Whether both have the same shards.
+  bool matches(const Topology& stored) const;
   /// The point needs every point file from this one to its own.
   PointInfo first_needed() const;
   /// The names of its topology and its bases.
@@ -49,6 +52,7 @@ std::string encode_manifest(const Manifest& manifest);
 
 /// Errors: those of BlockReader.
 Result<Manifest> read_manifest(const std::filesystem::path& folder, PointInfo point);
+Result<Manifest> read_manifest(const BlockReader& file, PointInfo point);
 Result<TopologyPtr> read_topology(const std::filesystem::path& folder, PointInfo first_use);
 
 /// The newest manifest of `points` that is not damaged, or an empty one.

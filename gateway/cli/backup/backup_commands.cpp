@@ -20,7 +20,6 @@ namespace dkv::cli {
 namespace {
 
 constexpr CommandGroup kBackupGroup{"backup", "Back up the cluster into a folder"};
-constexpr std::chrono::seconds kBackupPatience{60};
 /// `list` shows points that are at most this far apart as one range. An idle cluster has one each minute.
 constexpr std::uint64_t kListedRangeGapMs = 90'000;
 constexpr std::size_t kMinListedRangePoints = 10;

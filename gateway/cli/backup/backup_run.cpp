@@ -78,6 +78,7 @@ Result<void> BackupRun::run() {
   last_progress_ = Steady::now();
   auto result = settings_.follow ? follow() : take_one_point();
   meter_.reset();
+  if (settings_.export_prefix) return result;
   return !result && result.error().code == Errc::disk_full ? make_room(result.error()) : result;
 }
 
@@ -137,6 +138,7 @@ Result<void> BackupRun::start_copier() {
   diverged_.clear();
   std::random_device source;
   backup::Copier::Options options{.id = std::uniform_int_distribution<std::uint64_t>(1, UINT64_MAX)(source)};
+  options.prefix = settings_.export_prefix.value_or("");
   if (const std::uint64_t rate = settings_.rate.bytes_per_second(); rate != 0)
     options.chunk_bytes =
         std::clamp<std::uint64_t>(rate / 2 / link_.topology()->shards.size(), 256, options.chunk_bytes);
@@ -308,7 +310,8 @@ Result<BackupRun::Step> BackupRun::store(const backup::RestorePoint& point) {
     std::fprintf(stderr, "distrikv: the backup is current again at %s\n",
                  backup::utc_text(cut_time_ms_).c_str());
   next_warning_ = {};
-  (void)link_.ask_primaries(copier_->completion_calls(std::max(cut_time_ms_, writer_.newest().time_ms)));
+  if (!settings_.export_prefix)
+    (void)link_.ask_primaries(copier_->completion_calls(std::max(cut_time_ms_, writer_.newest().time_ms)));
   if (const auto pruned = writer_.prune(settings_.follow ? kFilesPrunedPerPoint : SIZE_MAX); !pruned)
     warn("cannot delete expired restore points: " + pruned.error().message);
   return Step::took_point;

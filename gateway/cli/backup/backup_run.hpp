@@ -7,6 +7,7 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -19,6 +20,8 @@
 
 namespace dkv::cli {
 
+inline constexpr std::chrono::seconds kBackupPatience{60};
+
 struct BackupSettings {
   std::string folder;
   bool follow = false;
@@ -27,6 +30,8 @@ struct BackupSettings {
   RateLimit rate;
   /// Without `follow`, the run fails after this long without progress.
   std::chrono::milliseconds patience{};
+  /// Set for the temporary backup of an export. It may lack other keys, and the nodes do not count it.
+  std::optional<std::string> export_prefix;
 };
 
 struct BackupTotals {

@@ -19,6 +19,8 @@ class CallSettings {
   void declare_ack(Usage& usage);
   void declare_once(Usage& usage);
   void declare_session(Usage& usage);
+  /// Whether --replica or --session was given.
+  bool has_read_options() const { return read_ == ReadMode::replica || !session_file_.empty(); }
   /// See ClientOptions::exactly_once.
   void make_writes_idempotent() { exactly_once_ = true; }
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <cstring>
 #include <filesystem>
 #include <optional>
 #include <set>
@@ -11,38 +10,16 @@
 #include "actors/log/log_segment.hpp"
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/runtime/time.hpp"
+#include "gateway/cli/data/key_range.hpp"
 #include "gateway/cli/restore/lmdb_scratch.hpp"
 #include "gateway/node/folder/data_folder.hpp"
 #include "gateway/node/folder/saved_state.hpp"
 #include "gateway/salvage/copy_remains.hpp"
-#include "messages/reserved/leases.hpp"
 #include "messages/reserved/transactions.hpp"
-#include "messages/reserved/values.hpp"
 
 namespace dkv::cli {
 
 namespace {
-
-constexpr std::size_t kFolderPageBytes = std::size_t{64} << 10;
-
-/// Precedes each value in the scratch map. A deleted key has no bytes at all.
-struct ScratchHeader {
-  Position version;
-  std::uint64_t expires_ms;
-};
-
-std::string to_scratch(const dkv::Record& record) {
-  if (record.removed) return {};
-  const ScratchHeader header{record.version, record.expires_ms};
-  return std::string(reinterpret_cast<const char*>(&header), sizeof(header)).append(record.value);
-}
-
-dkv::Record from_scratch(std::string_view bytes) {
-  if (bytes.empty()) return {{}, true, {}};
-  ScratchHeader header{};
-  std::memcpy(&header, bytes.data(), sizeof(header));
-  return {header.version, false, bytes.substr(sizeof(header)), header.expires_ms};
-}
 
 bool holds_copy(const std::filesystem::path& folder) {
   std::error_code code;
@@ -54,16 +31,20 @@ bool holds_copy(const std::filesystem::path& folder) {
 
 class FolderExporter {
  public:
-  FolderExporter(const ScanOptions& range, std::filesystem::path scratch_folder, const TakePage& take)
+  FolderExporter(const ScanOptions& range, std::filesystem::path scratch_folder,
+                 const backup::VisitRecord& take)
       : range_(range), scratch_folder_(std::move(scratch_folder)), take_(take) {}
 
   /// `topology`, which may be null, is the last one that the copy's node has saved.
   Result<void> export_copy(const std::filesystem::path& folder, const Topology* topology) {
     const auto scratch = make_lmdb_scratch(scratch_folder_);
     if (!scratch) return scratch.error();
+    backup::RecordMap records(**scratch);
     Result<void> stored;
     const auto copy = CopyRemains::read(folder, [&](std::string_view key, const dkv::Record& record) {
-      if (stored && is_needed(key)) stored = (*scratch)->put(key, to_scratch(record));
+      if (!stored || !is_needed(key)) return;
+      stored = record.removed ? records.remove(key)
+                              : records.put({key, record.version, record.value, record.expires_ms});
     });
     if (!copy || !stored) return copy ? stored.error() : copy.error();
     note_damage(*copy);
@@ -72,30 +53,27 @@ class FolderExporter {
         topology != nullptr && copy->log.shard() ? topology->find_shard(*copy->log.shard()) : nullptr;
     const bool knows_slots = shard != nullptr && shard->epoch == copy->end().epoch;
     std::uint64_t undecided = 0;
-    auto done = (*scratch)->for_each([&](std::string_view key, std::string_view bytes) -> Result<void> {
-      const dkv::Record record = from_scratch(bytes);
-      if (record.removed) return {};
+    auto done = records.for_each([&](const RecordView& record) -> Result<void> {
+      const std::string_view key = record.key;
       if (record_kind(key) == RecordKind::intent) {
         const auto intent = decode_intent(record.value);
         if (!intent || !intent->is_receipt()) ++undecided;
       }
       if (is_reserved(key) || (knows_slots && !topology->owns(shard->id, key))) return {};
-      return add(key, record, **scratch);
+      return records.present(record, now_ms_, take_);
     });
     if (undecided > 0)
       result.warnings.push_back(
           folder.string() + ": left out the writes of unfinished transactions: " + std::to_string(undecided));
-    return done ? flush() : done;
+    return done;
   }
 
   FolderExport result;
 
  private:
   bool is_needed(std::string_view key) const {
-    const RecordKind kind = record_kind(key);
-    if (kind != RecordKind::user)
-      return kind == RecordKind::content_type || kind == RecordKind::marker || kind == RecordKind::intent;
-    return key.starts_with(range_.prefix) && key >= range_.start && (range_.end.empty() || key < range_.end);
+    if (!is_reserved(key)) return is_in_range(range_, key);
+    return backup::RecordMap::is_attribute(key) || record_kind(key) == RecordKind::intent;
   }
 
   void note_damage(const CopyRemains& copy) {
@@ -109,37 +87,9 @@ class FolderExporter {
       lacks("some records may be missing or out of date, because the log is damaged");
   }
 
-  Result<void> add(std::string_view key, const dkv::Record& record, backup::Scratch& scratch) {
-    if (record.expires_ms != 0 && record.expires_ms <= now_ms_) return {};
-    const std::uint16_t slot = slot_of(key).value;
-    const auto stored_marker = scratch.get(marker_key(slot, key));
-    const auto stored_type = scratch.get(type_key(slot, key));
-    if (!stored_marker || !stored_type) return stored_marker ? stored_type.error() : stored_marker.error();
-    const dkv::Record marker = from_scratch(stored_marker->value_or(""));
-    if (!marker.removed && is_marker_of(marker.version, record.version)) {
-      result.leased.add(key);
-      return {};
-    }
-    rpc::ScanItem item{std::string(key), record.version, std::string(record.value)};
-    if (record.expires_ms != 0) item.ttl_ms = record.expires_ms - now_ms_;
-    const dkv::Record type = from_scratch(stored_type->value_or(""));
-    if (!type.removed && is_type_of(type.version, record.version)) item.content_type = type.value;
-    page_.items.push_back(std::move(item));
-    page_bytes_ += key.size() + record.value.size();
-    return page_bytes_ < kFolderPageBytes ? Result<void>{} : flush();
-  }
-
-  Result<void> flush() {
-    page_bytes_ = 0;
-    if (take_(std::exchange(page_, {}))) return {};
-    return Error{Errc::aborted, {}};
-  }
-
   const ScanOptions& range_;
   std::filesystem::path scratch_folder_;
-  const TakePage& take_;
-  ScanResult page_;
-  std::size_t page_bytes_ = 0;
+  const backup::VisitRecord& take_;
   std::uint64_t now_ms_ = dkv::in_ms(std::chrono::system_clock::now().time_since_epoch());
 };
 
@@ -174,9 +124,8 @@ Result<std::set<std::filesystem::path>> find_copies(const std::filesystem::path&
 }  // namespace
 
 Result<FolderExport> export_folder(const std::string& path, const ScanOptions& range,
-                                   const std::string& scratch_folder, const TakePage& take) {
-  FolderExporter exporter(range, scratch_folder.empty() ? default_scratch_folder().string() : scratch_folder,
-                          take);
+                                   const std::string& scratch_folder, const backup::VisitRecord& take) {
+  FolderExporter exporter(range, scratch_folder, take);
   std::error_code code;
   std::filesystem::path folder = std::filesystem::absolute(path, code).lexically_normal();
   if (!folder.has_filename()) folder = folder.parent_path();
@@ -194,9 +143,7 @@ Result<FolderExport> export_folder(const std::string& path, const ScanOptions& r
   const auto saved = read_saved_state(data);
   for (const std::filesystem::path& copy : *copies) {
     const auto done = exporter.export_copy(copy, saved ? saved->chosen.get() : nullptr);
-    if (done) continue;
-    if (done.error().code == Errc::aborted) break;
-    return done.error();
+    if (!done) return done.error();
   }
   return std::move(exporter.result);
 }

@@ -2,10 +2,12 @@
 #include <cstdio>
 #include <unistd.h>
 
+#include "gateway/cli/backup/point_reads.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/call_settings.hpp"
 #include "gateway/cli/data/durations.hpp"
+#include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/text/json_bytes.hpp"
 #include "gateway/text/lease_text.hpp"
 #include "messages/limits.hpp"
@@ -54,6 +56,7 @@ class KeyCommand : public Command {
     Json json;
     set_bytes(json, "key", key_);
     json.update(fields);
+    json.update(source_fields_);
     return json;
   }
 
@@ -80,6 +83,7 @@ class KeyCommand : public Command {
   Condition condition_;
   CallSettings settings_;
   bool json_ = false;
+  Json source_fields_ = Json::object();  // of an answer from a backup
 
  private:
   virtual void declare_options(Usage& /*usage*/) {}
@@ -90,10 +94,14 @@ class GetCommand final : public KeyCommand {
   Help help() const override {
     return {.name = "get",
             .summary = "Print the value of a key",
+            .details =
+                "With --from, it reads a backup folder and needs no cluster. A missing folder or restore "
+                "point then has exit code 2, and a damaged file 3.",
             .examples =
                 "distrikv get city\n"
                 "distrikv get photo.jpg >photo.jpg\n"
                 "distrikv get leader --wait 1m --changed-from 7-1042\n"
+                "distrikv get city --from /backups/shop --at 'yesterday 18:00'\n"
                 "distrikv get city --json --node 127.0.0.2:7001\n"};
   }
 
@@ -102,13 +110,44 @@ class GetCommand final : public KeyCommand {
     usage.parsed("--changed-from", "VERSION", condition_, parse_version_condition,
                  "With --wait: wait instead until the key no longer has this version");
     settings_.declare_read(usage);
+    source_.declare_source(usage);
+  }
+
+  Result<int> run(const GlobalOptions& options) override {
+    if (const auto checked = source_.check_source(); !checked) return checked.error();
+    if (source_.folder.empty()) return KeyCommand::run(options);
+    if (wait_ || condition_ != Condition{} || settings_.has_read_options())
+      return Error{Errc::bad_request,
+                   "--from cannot be combined with --wait, --changed-from, --replica or --session"};
+    json_ = options.json;
+    return print_record(read_backup());
+  }
+
+  Result<RecordResult> read_backup() {
+    if (const auto checked = check_user_key(key_); !checked) return checked.error();
+    const auto point = open_source_point(source_);
+    if (!point) return point.error();
+    source_fields_["point"] = restore_point_json((*point)->info());
+    Result<RecordResult> got = Error{Errc::not_found, {}};
+    const auto read = read_point_key(**point, key_, [&](const backup::RestoredRecord& record) {
+      got = RecordResult{{std::string(record.value), record.version, record.ttl_ms},
+                         std::string(record.content_type)};
+      if (record.is_leased) source_fields_["leased"] = true;
+      return Result<void>();
+    });
+    if (!read) return source_error(source_.folder, read.error());
+    return got;
   }
 
   Result<int> send(Client& client, const CallOptions& call) override {
     if (!wait_ && condition_ != Condition{}) return Error{Errc::bad_request, "--changed-from needs --wait"};
     if (wait_ && (call.read == ReadMode::replica || call.session))
       return Error{Errc::bad_request, "--wait cannot be combined with --replica or --session"};
-    const auto got = wait_ ? client.wait(key_, condition_.version, *wait_) : client.get_record(key_, call);
+    return print_record(wait_ ? client.wait(key_, condition_.version, *wait_)
+                              : client.get_record(key_, call));
+  }
+
+  Result<int> print_record(const Result<RecordResult>& got) const {
     if (!got) return report_if_missing(got.error(), "found");
     if (json_) {
       Json record = answer({{"found", true}});
@@ -127,6 +166,7 @@ class GetCommand final : public KeyCommand {
   }
 
   std::optional<std::chrono::milliseconds> wait_;
+  PointChoice source_;
 };
 
 class SetCommand final : public KeyCommand {
@@ -214,12 +254,12 @@ class TouchCommand final : public KeyCommand {
   }
 
   void declare_options(Usage& usage) override {
-    Option::exclusive(
-        {usage.parsed("TTL", "", ttl_, read_ttl_option,
-                      "Time to live, such as 500ms, 30s, 5m, 12h, 7d or forever")
-             .optional(),
-         usage.parsed("--lease", "LEASE", lease_, read_lease_id,
-                      "Instead of TTL: delete the key when this lease ends")});
+    Option::exclusive({usage
+                           .parsed("TTL", "", ttl_, read_ttl_option,
+                                   "Time to live, such as 500ms, 30s, 5m, 12h, 7d or forever")
+                           .optional(),
+                       usage.parsed("--lease", "LEASE", lease_, read_lease_id,
+                                    "Instead of TTL: delete the key when this lease ends")});
     declare_write(usage, OpCode::touch);
   }
 

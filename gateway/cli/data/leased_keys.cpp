@@ -78,6 +78,15 @@ Result<void> drop_leased_items(Client& client, std::vector<rpc::ScanItem>& items
   return read;
 }
 
+std::optional<rpc::ScanItem> exported_item(const backup::RestoredRecord& record, KeyGroup& leased) {
+  if (record.is_leased) {
+    leased.add(record.key);
+    return std::nullopt;
+  }
+  return rpc::ScanItem{std::string(record.key), record.version, std::string(record.value), record.ttl_ms,
+                       std::string(record.content_type)};
+}
+
 std::vector<std::optional<OperationResult>> put_unless_leased(Client& client,
                                                               const std::vector<Operation>& puts,
                                                               std::chrono::milliseconds patience) {

@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include "gateway/backup/record_map.hpp"
 #include "gateway/cli/data/key_group.hpp"
 #include "gateway/client/client.hpp"
 
@@ -15,6 +16,9 @@ namespace dkv::cli {
 /// have one are read again, and take their newer state. Errors: those of a read, after `patience`.
 Result<void> drop_leased_items(Client& client, std::vector<rpc::ScanItem>& items,
                                std::chrono::milliseconds patience, KeyGroup& leased);
+
+/// A record from a file, as an export prints it. A leased key goes to `leased` instead.
+std::optional<rpc::ScanItem> exported_item(const backup::RestoredRecord& record, KeyGroup& leased);
 
 /// Runs unconditional puts of distinct keys, except where a key has a lease, however recent. Returns the
 /// result of each, or nothing for a leased key. A key that changes between every read and write for

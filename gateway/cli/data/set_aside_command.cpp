@@ -2,20 +2,17 @@
 #include <chrono>
 #include <cstdio>
 #include <filesystem>
-#include <map>
 #include <string>
+#include <tuple>
 
 #include "actors/log/set_aside_file.hpp"
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/runtime/time.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
-#include "gateway/cli/data/key_group.hpp"
+#include "gateway/cli/data/leased_keys.hpp"
 #include "gateway/cli/data/record_format.hpp"
 #include "gateway/text/escaping.hpp"
-#include "messages/reserved/leases.hpp"
-#include "messages/reserved/values.hpp"
-#include "topology/topology.hpp"
 
 namespace dkv::cli {
 
@@ -51,8 +48,11 @@ class ExportSetAsideCommand final : public Command {
         PosixDisk(path.parent_path(), PosixDisk::Access::read_only).open(path.filename(), false);
     if (!file) return Error{Errc::bad_request, file.error().message};
     const auto indexed = read_set_aside(**file, [&](const Event& event, Position at) { index(event, at); });
-    const auto printed =
-        read_set_aside(**file, [&](const Event& event, Position at) { print_last(event, at); });
+    Result<void> printed;
+    const auto reread = read_set_aside(**file, [&](const Event& event, Position at) {
+      if (printed) printed = print_last(event, at);
+    });
+    if (!reread) printed = reread;
     warn_of_skipped_leases(leased_);
     if (deleted_ > 0 && !lists_deleted_)
       warn("deleted keys are not exported: " + std::to_string(deleted_) + ". To list them, add --deleted");
@@ -62,41 +62,33 @@ class ExportSetAsideCommand final : public Command {
   }
 
  private:
-  struct LastWrite {
-    Position version;
-    std::string content_type;  // only of a record that holds one
-  };
-
   void index(const Event& event, Position version) {
-    const bool is_type = event.type == EventType::put && is_type_key(event.key);
+    const bool is_attribute = event.type == EventType::put && backup::RecordMap::is_attribute(event.key);
     const bool has_expired = event.type == EventType::remove && event.expires_ms == kExpired;
-    if (is_type || marker_in(event) || has_expired || is_client_write(event))
-      last_[std::string(event.key)] = {version, std::string(is_type ? event.value : "")};
+    if (is_attribute || has_expired || is_client_write(event))
+      std::ignore = last_.put({event.key, version, is_attribute ? event.value : ""});
   }
 
-  void print_last(const Event& event, Position version) {
-    const auto last = last_.find(event.key);
-    if (!is_client_write(event) || last == last_.end() || last->second.version != version) return;
-    last_.erase(last);
+  Result<void> print_last(const Event& event, Position version) {
+    const auto last = *last_.find(event.key);
+    if (!is_client_write(event) || !last || last->version != version) return {};
+    std::ignore = last_.remove(event.key);
     const bool is_deleted = event.type == EventType::remove;
     if (is_deleted) ++deleted_;
-    if (is_deleted != lists_deleted_ || (event.expires_ms != 0 && event.expires_ms <= now_ms_)) return;
-    const auto marker = last_.find(marker_key(slot_of(event.key).value, event.key));
-    if (!is_deleted && marker != last_.end() && is_marker_of(marker->second.version, version))
-      return leased_.add(event.key);
-    rpc::ScanItem item{std::string(event.key), version, std::string(event.value)};
-    if (event.expires_ms != 0) item.ttl_ms = event.expires_ms - now_ms_;
-    const auto type = last_.find(type_key(slot_of(event.key).value, event.key));
-    if (type != last_.end() && is_type_of(type->second.version, version))
-      item.content_type = type->second.content_type;
-    std::string line;
-    append_json_line(line, item, is_deleted);
-    std::fputs(escape_json_controls(line).c_str(), stdout);
+    if (is_deleted != lists_deleted_) return {};
+    const auto print_record = [&](const backup::RestoredRecord& record) {
+      std::string line;
+      if (const auto item = exported_item(record, leased_)) append_json_line(line, *item, is_deleted);
+      std::fputs(escape_json_controls(line).c_str(), stdout);
+      return Result<void>();
+    };
+    return last_.present({event.key, version, event.value, event.expires_ms}, now_ms_, print_record);
   }
 
   std::string path_;
   bool lists_deleted_ = false;
-  std::map<std::string, LastWrite, std::less<>> last_;
+  backup::MemoryScratch memory_;
+  backup::RecordMap last_{memory_};  // the last write of each key, without the users' values
   KeyGroup leased_;
   std::uint64_t deleted_ = 0;
   std::uint64_t now_ms_ = in_ms(std::chrono::system_clock::now().time_since_epoch());

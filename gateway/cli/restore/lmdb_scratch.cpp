@@ -147,7 +147,8 @@ class LmdbScratch final : public backup::Scratch {
 
 }  // namespace
 
-std::filesystem::path default_scratch_folder() {
+std::filesystem::path choose_scratch_folder(const std::filesystem::path& given) {
+  if (!given.empty()) return given;
   const char* const named = std::getenv("TMPDIR");
   const char* fallback = nullptr;
   for (const char* folder : {named, "/var/tmp", "/tmp"}) {
@@ -160,7 +161,7 @@ std::filesystem::path default_scratch_folder() {
 }
 
 Result<std::unique_ptr<backup::Scratch>> make_lmdb_scratch(const std::filesystem::path& folder) {
-  auto scratch = std::make_unique<LmdbScratch>(folder);
+  auto scratch = std::make_unique<LmdbScratch>(choose_scratch_folder(folder));
   if (auto opened = scratch->open(); !opened) return opened.error();
   return std::unique_ptr<backup::Scratch>(std::move(scratch));
 }

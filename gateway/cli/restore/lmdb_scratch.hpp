@@ -8,12 +8,12 @@
 
 namespace dkv::cli {
 
-/// The first of $TMPDIR, /var/tmp and /tmp that is writable and not in memory, or else the first writable
-/// one.
-std::filesystem::path default_scratch_folder();
+/// `given`, unless it is empty. Then the first of $TMPDIR, /var/tmp and /tmp that is writable and not in
+/// memory, or else the first writable one.
+std::filesystem::path choose_scratch_folder(const std::filesystem::path& given);
 
-/// An empty map, which uses about 32 MiB of memory at most. Its file has no name, so it vanishes with the
-/// process. Errors, also of its functions: io_error, which names the folder.
+/// An empty map in choose_scratch_folder(folder), which uses about 32 MiB of memory at most. Its file has no
+/// name, so it vanishes with the process. Errors, also of its functions: io_error, which names the folder.
 Result<std::unique_ptr<backup::Scratch>> make_lmdb_scratch(const std::filesystem::path& folder);
 
 }  // namespace dkv::cli

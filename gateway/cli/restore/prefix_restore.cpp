@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include "gateway/cli/backup/point_reads.hpp"
 #include "gateway/cli/data/key_group.hpp"
 #include "gateway/cli/data/key_reads.hpp"
 #include "gateway/cli/data/printable.hpp"
@@ -11,6 +12,7 @@
 #include "gateway/cli/restore/record_writer.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/cli/restore/restore_marker.hpp"
+#include "gateway/cli/restore/rollback_plan.hpp"
 #include "topology/raise.hpp"
 
 namespace dkv::cli {
@@ -39,12 +41,7 @@ bool holds_record(const OperationResult& found, const Operation& put) {
 /// key has not changed since. So a key that gets a lease meanwhile is kept too.
 Result<void> compare_batch(const RestoreJob& job, const Topology& target, RecordBatch& batch,
                            KeyComparison& comparison) {
-  const RestoreSettings& settings = job.settings;
-  const ShardInfo* shard = target.find_shard(settings.shard);
-  const auto is_left_out = [&](const Operation& put) {
-    return put.key <= settings.after || (!settings.before.empty() && put.key >= settings.before) ||
-           (shard != nullptr && target.owner_of(put.key) != shard->id);
-  };
+  const auto is_left_out = [&](const Operation& put) { return !job.settings.selects(target, put.key); };
   std::erase_if(batch.puts, is_left_out);
   std::erase_if(batch.leased, is_left_out);
   for (const Operation& put : batch.leased) comparison.leased.add(put.key);
@@ -78,10 +75,12 @@ class PrefixRestore {
 
   Result<int> run() {
     if (auto compared = preview(); !compared) return compared.error();
-    const std::uint64_t planned = found_.missing.count + (settings_.overwrites ? found_.differing.count : 0);
+    const std::uint64_t planned = found_.missing.count + (settings_.overwrites ? found_.differing.count : 0) +
+                                  (settings_.is_exact ? extra_->count : 0);
     // A cluster that replaces one with nothing but locks must not repeat their fencing tokens either.
     const bool has_work = planned != 0 || (covers_all_keys() && needs_new_epochs());
     print_preview(has_work);
+    if (planned == 0) explain_newest_point();
     if (settings_.is_dry_run) return print_result();
     if (!has_work) return finish();
     if (!settings_.is_confirmed && !is_confirmed("cluster", target_->name))
@@ -140,6 +139,34 @@ class PrefixRestore {
       return Error{Errc::bad_request, "the cluster has no shard " + printable(settings_.shard)};
     if (auto joined = join_unfinished_restore(); !joined) return joined;
     if (auto verified = verify_for_restore(settings_, *point_); !verified) return verified;
+    auto done = settings_.is_exact ? check_point_is_complete() : Result<void>();
+    if (done) done = plan_.open();
+    if (done) done = compare_keys();
+    if (!done) return done;
+    extra_ = plan_.find_extra_keys(*target_, extra_leased_);
+    return extra_ || !settings_.is_exact ? Result<void>() : extra_.error();
+  }
+
+  Result<void> check_point_is_complete() {
+    return read_point_key(*point_, kRestoreMarkerKey, [](const backup::RestoredRecord& /*marker*/) {
+      return Error{Errc::bad_request, std::string(kPointOfIncompleteRestore) + ". --exact would delete them"};
+    });
+  }
+
+  Result<void> plan_batch(RecordBatch& batch) {
+    for (const auto* puts : {&batch.puts, &batch.leased}) {
+      for (const Operation& put : *puts) {
+        if (auto added = plan_.add_key(put.key); !added) return added;
+      }
+    }
+    auto done = compare_batch(job_, *target_, batch, found_);
+    for (const Operation& put : batch.puts) {
+      if (done && settings_.is_exact) done = plan_.add_put(put);
+    }
+    return done;
+  }
+
+  Result<void> compare_keys() {
     ProgressMeter meter("Comparing", ProgressMeter::Unit::records);
     if (prefix_.empty()) meter.set_total(point_->base_records());
     RateLimit rate = settings_.rate;
@@ -148,11 +175,30 @@ class PrefixRestore {
       const auto batch = stream.take(std::chrono::seconds(1));
       if (!batch) return batch.error();
       if (*batch == nullptr) continue;
-      if (auto compared = compare_batch(job_, *target_, **batch, found_); !compared) return compared;
+      if (auto compared = plan_batch(**batch); !compared) return compared;
       meter.add((*batch)->count);
       rate.wait((*batch)->bytes.size());
     }
     return {};
+  }
+
+  void explain_newest_point() const {
+    if (!settings_.is_newest() || point_->info().number == 1) return;
+    warn(
+        "nothing to restore from the newest point, which may already include the mistake. Add --at with a "
+        "time "
+        "before it, such as --at '10m ago'. To find the time, run distrikv history");
+  }
+
+  /// The lines about the keys that the backup does not have.
+  std::string describe_extra_keys() const {
+    if (!extra_) return "\n  extra: kept, and not counted: " + printable(extra_.error().message);
+    std::string text = "\n  extra: " + std::to_string(extra_->count) +
+                       (settings_.is_exact ? ", to be DELETED" : ", kept without --exact") + extra_->examples;
+    if (extra_leased_.count != 0)
+      text +=
+          "\n  extra and leased: " + std::to_string(extra_leased_.count) + ", kept" + extra_leased_.examples;
+    return text;
   }
 
   void print_preview(bool has_work) const {
@@ -169,7 +215,7 @@ class PrefixRestore {
             found_.differing.examples;
     if (found_.leased.count != 0)
       text += "\n  leased: " + std::to_string(found_.leased.count) + ", skipped" + found_.leased.examples;
-    text += "\n  equal: " + std::to_string(found_.equal) + "\nKeys that the backup does not have are kept.\n";
+    text += "\n  equal: " + std::to_string(found_.equal) + describe_extra_keys() + '\n';
     if (has_work && needs_new_epochs())
       text +=
           "The backup is from another cluster, so the epochs will be raised. Each shard pauses briefly.\n";
@@ -182,12 +228,17 @@ class PrefixRestore {
           !raised)
         return raised;
     }
+    // The deletes come first, because the extra keys may have filled a quota or a disk.
+    const auto deleted = settings_.is_exact ? plan_.delete_extra_keys(changed_) : Result<std::uint64_t>(0);
+    if (!deleted) return deleted.error();
+    deleted_ = *deleted;
     ProgressMeter meter("Restoring", ProgressMeter::Unit::records);
     meter.set_total(total());
     KeyComparison current;
     WriteHooks hooks;
     hooks.before = [&](RecordBatch& batch) {
       auto compared = compare_batch(job_, *target_, batch, current);
+      if (compared && settings_.is_exact) return plan_.drop_unplanned(batch.puts, changed_);
       if (!settings_.overwrites)
         std::erase_if(batch.puts,
                       [](const Operation& put) { return put.condition.kind != Condition::Kind::missing; });
@@ -198,6 +249,7 @@ class PrefixRestore {
     const auto counts = write_records(job_, stream, hooks);
     if (!counts) return counts.error();
     counts_ = *counts;
+    counts_.kept += changed_.count;
     found_.leased = std::move(current.leased);
     return {};
   }
@@ -205,17 +257,22 @@ class PrefixRestore {
   int print_result() const {
     warn_of_skipped_leases(found_.leased);
     if (counts_.kept != 0)
-      warn(std::to_string(counts_.kept) + " keys changed during the restore, and were kept");
+      warn(std::to_string(counts_.kept) + " keys changed during the restore, and were kept" +
+           changed_.examples);
     const Json result{{"point", restore_point_json(point_->info())},
                       {"missing", found_.missing.count},
                       {"differing", found_.differing.count},
                       {"equal", found_.equal},
                       {"leased", found_.leased.count},
                       {"restored", counts_.written},
-                      {"kept", counts_.kept}};
-    return print_answer(job_.options.json, result,
-                        counts_.written == 0 ? "Nothing was written"
-                                             : "Restored " + std::to_string(counts_.written) + " keys");
+                      {"kept", counts_.kept},
+                      {"extra", extra_ ? Json(extra_->count) : Json()},
+                      {"extra_leased", extra_leased_.count},
+                      {"deleted", deleted_}};
+    std::string text = "Restored " + std::to_string(counts_.written) + " keys";
+    if (deleted_ != 0) text += " and deleted " + std::to_string(deleted_);
+    print_answer(job_.options.json, result, counts_.written + deleted_ == 0 ? "Nothing was written" : text);
+    return settings_.is_exact && counts_.kept != 0 ? kProblems : kOk;
   }
 
   const RestoreJob& job_;
@@ -224,6 +281,11 @@ class PrefixRestore {
   std::unique_ptr<backup::StoredPoint> point_;
   TopologyPtr target_;
   KeyComparison found_;
+  RollbackPlan plan_{job_};
+  Result<KeyGroup> extra_ = KeyGroup{};  // only the cluster has them
+  KeyGroup extra_leased_;
+  KeyGroup changed_;  // since the preview of a rollback
+  std::uint64_t deleted_ = 0;
   WriteCounts counts_;
 };
 

@@ -42,7 +42,7 @@ RecordStream::RecordStream(backup::StoredPoint& point, std::string prefix,
       prefix_(std::move(prefix)),
       scratch_folder_(std::move(scratch_folder)),
       written_(std::move(written)),
-      decided_(backup::collect_decisions(point.point(), [&](ShardId shard) { return point.chain(shard); })) {
+      decided_(point.point(), [this](ShardId shard) { return point_.chain(shard); }) {
   written_.resize(point_.point().shards.size());
   const std::size_t count = running_ = std::min(written_.size(), kMostChainReaders);
   for (std::size_t i = 0; i < count; ++i) readers_.emplace_back([this] { read_chains(); });
@@ -87,7 +87,6 @@ void RecordStream::read_chains() {
 }
 
 Result<void> RecordStream::read_chain(std::size_t chain) {
-  if (!decided_) return decided_.error();
   const auto scratch = make_lmdb_scratch(scratch_folder_);
   if (!scratch) return scratch.error();
   const backup::ShardCut& cut = point_.point().shards[chain];
@@ -97,7 +96,7 @@ Result<void> RecordStream::read_chain(std::size_t chain) {
   const auto add = [&](const backup::RestoredRecord& record) -> Result<void> {
     if (is_closing_) return Error{Errc::aborted, {}};
     if (record.key == kRestoreMarkerKey) {
-      warn("this restore point was taken during an incomplete restore, and lacks some of that backup's keys");
+      warn(kPointOfIncompleteRestore);
       return {};
     }
     const bool was_written = ++seen <= written_[chain];
@@ -112,7 +111,7 @@ Result<void> RecordStream::read_chain(std::size_t chain) {
     if (batch->count == kRestoreBatchRecords || size >= kRestoreBatchBytes) publish(std::exchange(batch, {}));
     return {};
   };
-  auto replayed = backup::replay(*source, cut, *point_.point().topology, *decided_, prefix_, **scratch, add);
+  auto replayed = backup::replay(*source, cut, *point_.point().topology, decided_, {prefix_}, **scratch, add);
   if (replayed && batch) publish(std::move(batch));
   return replayed;
 }

@@ -40,7 +40,6 @@ class RecordStream {
   /// The stream reads ahead only while few batches exist. A batch must not outlive its stream.
   using BatchPtr = std::shared_ptr<RecordBatch>;
 
-  /// Reads all logs for their decisions before it returns.
   /// `written`: for each chain, how many of its first records an earlier run has written. May be empty.
   RecordStream(backup::StoredPoint& point, std::string prefix, std::filesystem::path scratch_folder,
                std::vector<std::uint64_t> written = {});
@@ -64,7 +63,7 @@ class RecordStream {
   const std::string prefix_;
   const std::filesystem::path scratch_folder_;
   std::vector<std::uint64_t> written_;
-  const Result<backup::DecidedIntents> decided_;
+  backup::DecidedIntents decided_;
   std::atomic<std::size_t> next_chain_ = 0;
   std::atomic<bool> is_closing_ = false;
   std::mutex block_gate_;

@@ -3,7 +3,6 @@
 
 #include "gateway/cli/allocator.hpp"
 #include "gateway/cli/commands.hpp"
-#include "gateway/cli/restore/lmdb_scratch.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
 
 namespace dkv::cli {
@@ -26,29 +25,23 @@ class RestoreCommand final : public Command {
             "keys, shows a "
             "preview and asks for confirmation. It skips keys that have a lease, in the backup or in the "
             "cluster. To undo a mistake, give --at a time before it: the newest point may include it."
+            "\n\n--exact rolls the prefix back. It is not atomic, and keeps any key that a client writes "
+            "after the preview."
             "\n\n--timeout limits how long a shard may be unavailable "
             "(default: 60s).",
         .examples =
             "distrikv restore /backups/kv\n"
             "distrikv restore /backups/kv --at '2026-03-01 14:30:00'\n"
-            "distrikv restore /backups/kv --at '10m ago' --prefix users/\n",
+            "distrikv restore /backups/kv --at '10m ago' --prefix users/\n"
+            "distrikv restore /backups/kv --at '10m ago' --prefix shop/ --exact\n",
         .exit_codes =
-            "0 success, 1 no such restore point or damaged backup, 2 usage error, access denied, cluster not "
-            "empty or not confirmed, "
-            "3 cluster unavailable"};
+            "0 success, 1 no such restore point, damaged backup, or --exact has kept a changed key, 2 usage "
+            "error, access denied, cluster not empty or not confirmed, 3 cluster unavailable"};
   }
 
   void declare(Usage& usage) override {
     usage.argument("DIR", settings_.folder, "The backup folder").not_empty();
-    const Option at =
-        usage.parsed("--at", "TIME", settings_.at, parse_restore_time,
-                     "Use the last restore point at or before this time, which is local unless it has a zone "
-                     "(default: the newest)");
-    const Option point = usage
-                             .option("--point", "NUMBER", settings_.point,
-                                     "Use the restore point with this number; see backup list")
-                             .positive();
-    Option::exclusive({at, point});
+    settings_.declare_point(usage);
     usage.parsed(
         "--prefix", "PREFIX", settings_.prefix,
         [](const std::string& text) { return Result<std::string>(text); },
@@ -61,6 +54,8 @@ class RestoreCommand final : public Command {
     usage.option("--shard", "NAME", settings_.shard, "With --prefix, only the keys that this shard has now")
         .not_empty();
     usage.flag("--overwrite", settings_.overwrites, "With --prefix, also replace the keys that differ");
+    usage.flag("--exact", settings_.is_exact,
+               "Like --overwrite, but also delete the keys that the backup lacks");
     usage.flag("--yes", settings_.is_confirmed, "Do not ask for confirmation");
     usage.flag("--dry-run", settings_.is_dry_run, "Verify and compare, but write nothing");
     usage.flag("--skip-users", settings_.skips_users, "Do not add the backup's users");
@@ -73,7 +68,6 @@ class RestoreCommand final : public Command {
 
   Result<int> run(const GlobalOptions& options) override {
     if (const auto chosen = choose_keys(); !chosen) return chosen.error();
-    if (settings_.scratch_folder.empty()) settings_.scratch_folder = default_scratch_folder();
     auto connection = client_options(options);
     if (!connection) return connection.error();
     connection->deadline = std::min<std::chrono::milliseconds>(connection->deadline, kDefaultTimeout);
@@ -88,6 +82,9 @@ class RestoreCommand final : public Command {
   /// An empty prefix selects all keys, as in 0.1.2. It may be an unset shell variable, hence the warning.
   Result<void> choose_keys() {
     if (selects_all_ && !settings_.prefix) settings_.prefix.emplace();
+    if (settings_.is_exact && !selects_all_ && settings_.prefix.value_or("").empty())
+      return Error{Errc::bad_request, "--exact needs a --prefix that is not empty, or --everything"};
+    settings_.overwrites = settings_.overwrites || settings_.is_exact;
     if (!settings_.prefix) {
       if (settings_.overwrites) return Error{Errc::bad_request, "--overwrite needs --prefix or --everything"};
       if (!settings_.is_narrowed()) return {};

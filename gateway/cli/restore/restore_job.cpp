@@ -1,6 +1,5 @@
 #include "gateway/cli/restore/restore_job.hpp"
 
-#include <ctime>
 #include <utility>
 
 #include "gateway/backup/folder/layout.hpp"
@@ -16,10 +15,9 @@ std::string RestoreSettings::choice() const {
   return at->age_ms ? "age " + std::to_string(*at->age_ms) : "time " + std::to_string(at->unix_ms);
 }
 
-Result<std::unique_ptr<backup::StoredPoint>> open_chosen_point(const RestoreSettings& settings) {
-  if (settings.point != 0) return backup::open_numbered_point(settings.folder, settings.point);
-  return backup::open_point(settings.folder, settings.at ? std::optional(settings.at->unix_ms) : std::nullopt,
-                            static_cast<std::uint64_t>(std::time(nullptr)) * 1000);
+bool RestoreSettings::selects(const Topology& target, std::string_view key) const {
+  return key > after && (before.empty() || key < before) &&
+         (shard.empty() || target.find_shard(target.owner_of(key))->name == shard);
 }
 
 Result<void> continue_restore(const RestoreSettings& settings, const RestoreMarker& marker,

@@ -7,31 +7,31 @@
 #include <string>
 
 #include "gateway/backup/folder/folder_reader.hpp"
+#include "gateway/cli/backup/point_choice.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/global_options.hpp"
 #include "gateway/cli/long_task.hpp"
 #include "gateway/cli/restore/restore_marker.hpp"
-#include "gateway/cli/restore/restore_time.hpp"
 #include "gateway/client/client.hpp"
 
 namespace dkv::cli {
 
-struct RestoreSettings {
-  std::string folder;
-  std::optional<RestoreTime> at;
-  std::uint64_t point = 0;  // its number; 0: not given
+struct RestoreSettings : PointChoice {
   std::optional<std::string> prefix;
   std::string after;   // with `prefix`: only keys above this one
   std::string before;  // and below this one, unless it is empty
   std::string shard;   // and of this shard of the cluster, unless it is empty
   std::string scratch_folder;
   bool overwrites = false;
+  bool is_exact = false;  // implies `overwrites`
   bool is_confirmed = false;
   bool is_dry_run = false;
   bool skips_users = false;
   RateLimit rate;
 
   bool is_narrowed() const { return !after.empty() || !before.empty() || !shard.empty(); }
+  /// Whether `after`, `before` and `shard` admit the key.
+  bool selects(const Topology& target, std::string_view key) const;
   /// How the point was asked for. It is the same when the command is repeated.
   std::string choice() const;
 };
@@ -49,8 +49,6 @@ Result<int> restore_cluster(const RestoreJob& job);
 /// Brings keys back into a serving cluster. Returns the exit code.
 Result<int> restore_prefix(const RestoreJob& job);
 
-/// The point that --at or --point selects. Errors: those of open_point().
-Result<std::unique_ptr<backup::StoredPoint>> open_chosen_point(const RestoreSettings& settings);
 /// Makes `point` the one of an unfinished restore, if the settings select that or repeat its command. Errors:
 /// bad_request, because the cluster would hold a mixture of two points.
 Result<void> continue_restore(const RestoreSettings& settings, const RestoreMarker& marker,

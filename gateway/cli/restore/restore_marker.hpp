@@ -14,6 +14,9 @@
 
 namespace dkv::cli {
 
+inline constexpr const char* kPointOfIncompleteRestore =
+    "this restore point was taken during an incomplete restore, and lacks some of that backup's keys";
+
 class RestoreMarker {
  public:
   /// Of a restore that has written nothing. `choice` is RestoreSettings::choice().

@@ -1,6 +1,7 @@
 #include "gateway/cli/restore/restore_time.hpp"
 
 #include <algorithm>
+#include <array>
 #include <cctype>
 #include <charconv>
 #include <chrono>
@@ -53,22 +54,31 @@ class TimeScanner {
 /// "1h30m ago", in milliseconds.
 std::optional<std::int64_t> read_age(std::string text) {
   constexpr std::string_view kAgo = "ago";
+  if (text == "now") return 0;
+  if (text == "yesterday") text = "1d ago";
   if (!text.ends_with(kAgo)) return std::nullopt;
+  if (text.starts_with("a ") || text.starts_with("an ")) text.erase(0, text.find(' ')).front() = '1';
   text.resize(text.size() - kAgo.size());
   std::ranges::replace(text, ',', '.');
   const auto age = parse_duration(text, std::chrono::milliseconds(0));  // "10 ago" may mean minutes
   return age ? std::optional<std::int64_t>(age->count()) : std::nullopt;
 }
 
+/// Without `@`, only 10 digits are seconds, and 13 are milliseconds. A compact date such as 2026030114 is
+/// then in the future, and so refused.
 std::optional<std::int64_t> read_unix_time(TimeScanner in) {
+  const std::size_t digits = in.skip("@") ? 0 : 10;
+  std::int64_t milliseconds = 0;
+  if (TimeScanner all = in; all.number(milliseconds, 13, 13) && all.at_end()) return milliseconds;
   std::int64_t seconds = 0;
-  if (!in.skip("@") || !in.number(seconds, 1, 12)) return std::nullopt;
+  if (!in.number(seconds, digits, digits == 0 ? 12 : digits)) return std::nullopt;
   const std::int64_t time_ms = seconds * 1000 + in.thousandths();
   return in.at_end() ? std::optional(time_ms) : std::nullopt;
 }
 
 struct CivilTime {
   bool has_date = false;
+  int days_ago = 0;  // without a date
   std::tm fields{};
   std::int64_t milliseconds = 0;
   std::optional<int> utc_offset_s{};  // none: local time
@@ -83,33 +93,72 @@ bool read_time_zone(TimeScanner& in, CivilTime& time) {
   int minutes = 0;
   if (!in.number(hours, 1, 2)) return false;
   if ((in.skip(":") || !in.at_end()) && !in.number(minutes, 2, 2)) return false;
+  in.skip(" utc");  // as Go, and so Terraform, prints it
   time.utc_offset_s = sign * (hours * 60 + minutes) * 60;
   return in.at_end() && hours < 24 && minutes < 60;
+}
+
+/// "14:30:05.25", "2:30 pm" or "2pm".
+bool read_time_of_day(TimeScanner& in, CivilTime& time) {
+  std::tm& fields = time.fields;
+  if (!in.number(fields.tm_hour, 1, 2)) return false;
+  const bool has_minutes = in.skip(":");
+  if (has_minutes && !in.number(fields.tm_min, 2, 2)) return false;
+  if (in.skip(":")) {
+    if (!in.number(fields.tm_sec, 2, 2)) return false;
+    time.milliseconds = in.thousandths();
+  }
+  in.skip_spaces();
+  const bool is_pm = in.skip("pm");
+  if (!is_pm && !in.skip("am")) return has_minutes;
+  if (fields.tm_hour < 1 || fields.tm_hour > 12) return false;
+  fields.tm_hour = fields.tm_hour % 12 + (is_pm ? 12 : 0);
+  return true;
 }
 
 std::optional<CivilTime> read_civil_time(TimeScanner in) {
   CivilTime time;
   std::tm& fields = time.fields;
+  bool names_day = true;
   if (TimeScanner date = in; date.number(fields.tm_year, 4, 4)) {
-    if (!date.skip("-") || !date.number(fields.tm_mon, 1, 2) || !date.skip("-") ||
+    if (date.take("-/", 1).empty() || !date.number(fields.tm_mon, 1, 2) || date.take("-/", 1).empty() ||
         !date.number(fields.tm_mday, 1, 2))
       return std::nullopt;
     fields.tm_year -= 1900;
     fields.tm_mon -= 1;
     time.has_date = true;
     in = date;
-    if (!in.skip("t")) in.skip_spaces();
+    in.skip("t");
+  } else if (in.skip("yesterday")) {
+    time.days_ago = 1;
+  } else {
+    names_day = in.skip("today");
   }
-  if (in.number(fields.tm_hour, 1, 2)) {
-    if (!in.skip(":") || !in.number(fields.tm_min, 2, 2)) return std::nullopt;
-    if (in.skip(":")) {
-      if (!in.number(fields.tm_sec, 2, 2)) return std::nullopt;
-      time.milliseconds = in.thousandths();
-    }
-  } else if (!time.has_date) {
+  in.take(", \t");
+  in.skip("at ");
+  if (TimeScanner clock = in; read_time_of_day(clock, time)) {
+    in = clock;
+  } else if (!names_day) {
     return std::nullopt;
   }
   return read_time_zone(in, time) ? std::optional(time) : std::nullopt;
+}
+
+/// Rewrites a date with the name of a month, as HTTP, git and `date -u` print it. Other text is unchanged.
+std::string with_numeric_date(const std::string& text) {
+  constexpr std::pair<const char*, const char*> kForms[] = {{"%a, %d %b %Y", "%F"},
+                                                            {"%a %b %d %T utc %Y", "%F %Tz"},
+                                                            {"%a %b %d %T %Y", "%F %T"},
+                                                            {"%d %b %Y", "%F"},
+                                                            {"%b %d, %Y", "%F"}};
+  for (const auto& [form, numeric] : kForms) {
+    std::tm fields{};
+    const char* rest = ::strptime(text.c_str(), form, &fields);
+    std::array<char, 32> date{};
+    if (rest != nullptr && std::strftime(date.data(), date.size(), numeric, &fields) > 0)
+      return std::string(date.data()) + rest;
+  }
+  return text;
 }
 
 /// In Unix milliseconds. A time without a date is today's.
@@ -119,6 +168,8 @@ Result<std::int64_t> resolve_civil_time(CivilTime time, std::int64_t now_ms) {
     const std::time_t now = now_ms / 1000 + time.utc_offset_s.value_or(0);
     std::tm today{};
     time.utc_offset_s ? ::gmtime_r(&now, &today) : ::localtime_r(&now, &today);
+    today.tm_mday -= time.days_ago;
+    ::timegm(&today);  // carries into the month and year
     fields.tm_year = today.tm_year;
     fields.tm_mon = today.tm_mon;
     fields.tm_mday = today.tm_mday;
@@ -148,13 +199,13 @@ Result<RestoreTime> parse_restore_time(const std::string& text) {
   };
   std::string lower = text.substr(0, text.find_last_not_of(" \t\r\n") + 1);
   for (char& letter : lower) letter = static_cast<char>(std::tolower(static_cast<unsigned char>(letter)));
-  TimeScanner in(lower);
-  in.skip_spaces();
+  lower = with_numeric_date(lower.erase(0, lower.find_first_not_of(" \t")));
+  const TimeScanner in(lower);
   const auto since_1970 = std::chrono::system_clock::now().time_since_epoch();
   const std::int64_t now_ms = std::chrono::duration_cast<std::chrono::milliseconds>(since_1970).count();
-  const auto age = lower == "now" ? std::optional<std::int64_t>(0) : read_age(lower);
+  const auto age = read_age(lower);
   std::optional<std::int64_t> time_ms = age ? now_ms - *age : read_unix_time(in);
-  if (const auto civil = read_civil_time(in)) {
+  if (const auto civil = read_civil_time(in); civil && !age) {
     const auto resolved = resolve_civil_time(*civil, now_ms);
     if (!resolved) return refuse(resolved.error().message);
     time_ms = *resolved;

@@ -60,13 +60,12 @@ class CutTransaction : public ::testing::Test {
   }
 
   /// Each value is followed by its content type and TTL, if it has them.
-  Result<Texts> restore(std::string_view prefix = {}) {
+  Result<Texts> restore(std::string_view prefix = {}, bool is_single = false) {
     RestorePoint point{std::make_shared<const Topology>(topology_), {}};
     for (const auto& [shard, chain] : chains_)
       point.shards.push_back({shard, kBaseStart, chain.log_end, kCutClockMs});
-    const auto decided = collect_decisions(
+    DecidedIntents decided(
         point, [&](ShardId shard) { return std::make_unique<sim::MemoryChain>(chains_.at(shard)); });
-    if (!decided) return decided.error();
     Texts restored;
     const auto add = [&](const RestoredRecord& record) {
       std::string& text = restored[std::string(record.key)].append(record.value);
@@ -75,8 +74,10 @@ class CutTransaction : public ::testing::Test {
       return Result<void>();
     };
     for (const ShardCut& cut : point.shards) {
-      sim::MemoryScratch scratch;
-      if (auto done = replay(chains_.at(cut.shard), cut, topology_, *decided, prefix, scratch, add); !done)
+      MemoryScratch scratch;
+      if (auto done =
+              replay(chains_.at(cut.shard), cut, topology_, decided, {prefix, is_single}, scratch, add);
+          !done)
         return done.error();
     }
     return restored;
@@ -99,6 +100,15 @@ TEST_F(CutTransaction, IsAppliedOnlyWithItsDecision) {
   EXPECT_EQ(*restore(), after_);
   EXPECT_EQ(*restore("{a}1"), after_);
   EXPECT_EQ(*restore("{a}2"), Texts{});
+}
+
+TEST_F(CutTransaction, IsAppliedToASingleKey) {
+  const Intent typed{.writes = {{.key = "{a}1", .value = "new", .content_type = "a/b"}}};
+  set_base(kWrittenShard, {{"{a}1", "old"}, {"{a}10", "longer"}, {intent_key_, encode(typed)}});
+  EXPECT_EQ(*restore("{a}1", true), (Texts{{"{a}1", "old"}}));
+  log_decision(kBaseVersion);
+  EXPECT_EQ(*restore("{a}1", true), (Texts{{"{a}1", "new a/b"}}));
+  EXPECT_EQ(*restore("{a}", true), Texts{});
 }
 
 TEST_F(CutTransaction, IsAppliedFromTheBases) {

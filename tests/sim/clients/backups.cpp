@@ -142,19 +142,18 @@ void Backups::keep_following(TimePoint until) {
 // ---- what must hold
 
 void Backups::judge(const backup::RestorePoint& point) {
-  const auto decided = backup::collect_decisions(
+  backup::DecidedIntents decided(
       point, [&](ShardId shard) { return std::make_unique<MemoryChain>(chains_.chains.at(shard)); });
-  if (!decided) return cluster_.violated("a restore failed: " + decided.error().message);
   image_.clear();
   for (const backup::ShardCut& cut : point.shards) {
-    MemoryScratch scratch;
+    backup::MemoryScratch scratch;
     const auto add = [&](const backup::RestoredRecord& record) -> Result<void> {
       Restored restored{record.version, std::string(record.value), std::string(record.content_type)};
       if (image_.emplace(record.key, std::move(restored)).second) return {};
       return Error{Errc::internal, std::string(record.key) + " is restored twice"};
     };
-    const auto replayed = backup::replay(chains_.chains.at(cut.shard), cut, *point.topology, *decided, "",
-                                         scratch, add, rules_);
+    const auto replayed =
+        backup::replay(chains_.chains.at(cut.shard), cut, *point.topology, decided, {}, scratch, add, rules_);
     if (!replayed) return cluster_.violated("a restore failed: " + replayed.error().message);
   }
   compare_with_logs(logged_at(point), image_);

@@ -1,4 +1,4 @@
-// A backup's folder and a restore's scratch space, in memory.
+// A backup's folder, in memory.
 #pragma once
 
 #include <map>
@@ -70,27 +70,6 @@ struct MemoryChains final : backup::ChainSink {
   }
 
   std::map<ShardId, MemoryChain> chains;
-};
-
-class MemoryScratch final : public backup::Scratch {
- public:
-  Result<void> put(std::string_view key, std::string_view value) override {
-    entries_[std::string(key)] = value;
-    return {};
-  }
-  Result<std::optional<std::string_view>> get(std::string_view key) override {
-    const auto found = entries_.find(key);
-    return found == entries_.end() ? std::nullopt : std::optional<std::string_view>(found->second);
-  }
-  Result<void> for_each(const Visitor& visit) override {
-    for (const auto& [key, value] : entries_) {
-      if (auto visited = visit(key, value); !visited) return visited;
-    }
-    return {};
-  }
-
- private:
-  std::map<std::string, std::string, std::less<>> entries_;
 };
 
 }  // namespace dkv::sim

@@ -1,0 +1,210 @@
+// `distrikv history`. It holds no lock on the folder while it prints.
+#include <algorithm>
+#include <cstdio>
+#include <ctime>
+#include <unistd.h>
+
+#include "gateway/backup/folder/layout.hpp"
+#include "gateway/backup/folder/point_times.hpp"
+#include "gateway/cli/allocator.hpp"
+#include "gateway/cli/backup/history_format.hpp"
+#include "gateway/cli/backup/point_choice.hpp"
+#include "gateway/cli/backup/point_reads.hpp"
+#include "gateway/cli/commands.hpp"
+#include "gateway/cli/console.hpp"
+#include "gateway/cli/long_task.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+/// Also takes "1h" for "1h ago", as other tools' --since does.
+Result<RestoreTime> parse_history_time(const std::string& text) {
+  auto age = parse_restore_time(text + " ago");
+  return age ? age : parse_restore_time(text);
+}
+
+class HistoryCommand final : public Command {
+ public:
+  Help help() const override {
+    return {
+        .name = "history",
+        .summary = "List the changes of a key from a backup folder",
+        .details =
+            "Needs no cluster. Each change has two times in UTC: the restore points before and after it. To "
+            "undo a change, give its first time to restore --at. Without --since, the list starts with the "
+            "values at the oldest point.\n\nWhere the backup lacks a log, it prints a gap, and then the "
+            "values after the gap. On a terminal, long values are shortened.",
+        .examples =
+            "distrikv history city --from /backups/shop\n"
+            "distrikv history --prefix users/ --from /backups/shop --since '1h ago'\n",
+        .exit_codes =
+            "0 success, 2 usage error or no such backup, 3 a file is damaged and the list is incomplete",
+        .globals = Globals::json};
+  }
+
+  void declare(Usage& usage) override {
+    key_option_ = usage.argument("KEY", key_, "The key, unless --prefix is given").optional();
+    prefix_option_ = usage.option("--prefix", "PREFIX", key_, "List all keys with this prefix");
+    usage.option("--from", "DIR", folder_, "The backup folder").not_empty().required();
+    usage.parsed("--since", "TIME", since_, parse_history_time,
+                 "Only changes after this time, which is local unless it has a zone");
+    usage.parsed("--until", "TIME", until_, parse_history_time, "Only changes up to this time");
+    usage.flag("--keys-only", format_.keys_only, "Omit values");
+    usage.option("--scratch", "DIR", scratch_, "Folder for temporary files (default: $TMPDIR or /var/tmp)");
+  }
+
+  Result<int> run(const GlobalOptions& options) override {
+    format_.json = options.json;
+    format_.shortens = is_terminal_;
+    configure_allocator_for_streams();
+    auto done = check_options();
+    if (done) done = choose_points();
+    if (done) done = list();
+    meter_.reset();
+    if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) return kUnavailable;
+    if (!done) {
+      const Error error = source_error(folder_, done.error());
+      return report(error, options.json && !has_printed_);
+    }
+    print_escaped("Changes from " + backup::utc_text(points_.front().time_ms) + " to " +
+                      backup::utc_text(points_.back().time_ms) +
+                      (reaches_end_ ? ", where the backup ends" : "") + ": " + std::to_string(changes_) +
+                      (gaps_ == 0 ? "" : ". Gaps: " + std::to_string(gaps_)),
+                  stderr);
+    return kOk;
+  }
+
+ private:
+  Result<void> check_options() const {
+    if (key_option_.is_given() == prefix_option_.is_given())
+      return Error{Errc::bad_request, "give either KEY or --prefix PREFIX"};
+    if (since_ && until_ && since_->unix_ms > until_->unix_ms)
+      return Error{Errc::bad_request, "--since is later than --until"};
+    return key_option_.is_given() ? check_user_key(key_) : Result<void>();
+  }
+
+  /// The fewest points whose intervals cover the requested time.
+  Result<void> choose_points() {
+    const auto all = backup::list_points(folder_);
+    if (!all) return all.error();
+    if (all->empty())
+      return Error{Errc::not_found, folder_ + " has no restore point: no backup into it has finished"};
+    if (auto single = backup::check_not_merged(folder_, *all); !single) return single;
+    const auto now_ms = static_cast<std::uint64_t>(std::time(nullptr)) * 1000;
+    const auto find = [&](const RestoreTime& time) {
+      return std::ranges::find(*all, backup::point_at(folder_, *all, time.unix_ms, now_ms));
+    };
+    auto first = since_ ? find(*since_) : all->end();
+    auto last = until_ ? find(*until_) : all->end() - 1;
+    if (last == all->end()) {
+      return Error{Errc::not_found,
+                   "--until is before the oldest restore point, " + backup::utc_text(all->front().time_ms)};
+    }
+    if (last + 1 != all->end() && last->time_ms != until_->unix_ms) ++last;
+    starts_with_values_ = first == all->end();
+    reaches_end_ = last + 1 == all->end();
+    points_.assign(starts_with_values_ ? all->begin() : std::min(first, last), last + 1);
+    return {};
+  }
+
+  Result<void> list() {
+    meter_.emplace("Reading", ProgressMeter::Unit::points);
+    meter_->set_total(points_.size());
+    auto done = starts_with_values_ ? print_values({.point = points_.front()}, {}) : Result<void>();
+    while (true) {
+      if (done) done = print_changes();
+      if (done || std::ferror(stdout) != 0) return done;
+      // If retention has overtaken the command, it continues at the oldest point that is left.
+      const backup::PointInfo reached = points_[reached_];
+      const auto left = backup::list_points(folder_);
+      if (!left || left->empty() || left->front().number <= reached.number) return done;
+      reached_ = static_cast<std::size_t>(std::ranges::find(points_, left->front()) - points_.begin());
+      if (reached_ == points_.size())
+        return Error{Errc::unavailable, "the restore points expired while they were being read"};
+      done = print_values({reached, points_[reached_]}, {});
+    }
+  }
+
+  Result<void> print_changes() {
+    backup::ChangeReader reader(folder_, backup::Points(points_).subspan(reached_),
+                                {key_, key_option_.is_given()});
+    if (auto started = reader.start(); !started) return started;
+    for (; reached_ + 1 < points_.size(); meter_->set_done(++reached_)) {
+      const HistoryFormat::Interval interval{points_[reached_], points_[reached_ + 1]};
+      const auto gaps = reader.advance([&](const backup::LoggedChange& change) {
+        ++changes_;
+        return write(format_.change(interval, change));
+      });
+      if (!gaps) return gaps.error();
+      if (gaps->empty()) continue;
+      if (auto printed = print_values(interval, *gaps); !printed) return printed;
+    }
+    return {};
+  }
+
+  /// Prints the gap in these shards, or in all if none is given, and then their values.
+  Result<void> print_values(HistoryFormat::Interval gap, const std::vector<ShardId>& shards) {
+    auto point = backup::open_numbered_point(folder_, gap.point.number);
+    if (!point) return point.error();
+    std::vector<std::string> names;
+    for (const ShardInfo& shard : (*point)->point().topology->shards) {
+      if (shards.empty() || std::ranges::find(shards, shard.id) != shards.end()) names.push_back(shard.name);
+    }
+    const auto lines = read_values(**point, shards);
+    point->reset();
+    if (!lines) return lines.error();
+    if (since_ || gap.after.number != 0) {
+      ++gaps_;
+      if (auto written = write(format_.gap(gap, names)); !written) return written;
+    }
+    return (*lines)->for_each([&](std::string_view /*key*/, std::string_view line) { return write(line); });
+  }
+
+  Result<std::unique_ptr<backup::Scratch>> read_values(backup::StoredPoint& point,
+                                                       const std::vector<ShardId>& shards) const {
+    const auto format = [&](std::string& out, const backup::RestoredRecord& record) {
+      out = format_.value(point.info(), record);
+      return Result<void>();
+    };
+    if (prefix_option_.is_given()) return sort_point_records(point, key_, scratch_, format, shards);
+    std::string line = format_.missing(point.info(), key_);
+    auto read =
+        read_point_key(point, key_, [&](const backup::RestoredRecord& one) { return format(line, one); });
+    std::unique_ptr<backup::Scratch> lines = std::make_unique<backup::MemoryScratch>();
+    if (read) read = lines->put(key_, line);
+    if (!read) return read.error();
+    return lines;
+  }
+
+  Result<void> write(std::string_view line) {
+    if (is_terminal_) meter_->clear();
+    has_printed_ = true;
+    return write_stdout(line);
+  }
+
+  std::string key_;  // or the prefix
+  Option key_option_{nullptr};
+  Option prefix_option_{nullptr};
+  std::string folder_;
+  std::string scratch_;
+  std::optional<RestoreTime> since_;
+  std::optional<RestoreTime> until_;
+  HistoryFormat format_;
+  bool is_terminal_ = isatty(STDOUT_FILENO) != 0;
+
+  std::vector<backup::PointInfo> points_;
+  std::size_t reached_ = 0;  // all changes up to this one of them are printed
+  bool starts_with_values_ = false;
+  bool reaches_end_ = false;
+  bool has_printed_ = false;
+  std::uint64_t changes_ = 0;
+  std::uint64_t gaps_ = 0;
+  std::optional<ProgressMeter> meter_;
+};
+
+}  // namespace
+
+void add_history_command(Commands& commands) { add<HistoryCommand>(commands); }
+
+}  // namespace dkv::cli

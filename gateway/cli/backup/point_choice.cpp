@@ -1,0 +1,79 @@
+#include "gateway/cli/backup/point_choice.hpp"
+
+#include <ctime>
+#include <filesystem>
+#include <vector>
+
+#include "gateway/backup/folder/layout.hpp"
+#include "gateway/cli/restore/restore_job.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+/// Advice for a path that is no backup folder, or nothing.
+std::string advice_on_source(const std::filesystem::path& path) {
+  if (path.string().find("://") != std::string::npos) return ". Copy or mount the backup on this machine";
+  if (path.string().starts_with('~')) return ". The shell has not expanded ~; write $HOME instead";
+  std::vector<std::filesystem::path> nearby;
+  for (auto parent = path.parent_path(); parent.has_relative_path(); parent = parent.parent_path())
+    nearby.push_back(parent);
+  if (const auto names = backup::names_in(path)) {
+    for (const std::string& name : *names) nearby.push_back(path / name);
+  }
+  for (const std::filesystem::path& other : nearby) {
+    if (backup::check_format(other)) return ". Did you mean " + other.string() + '?';
+  }
+  return {};
+}
+
+}  // namespace
+
+void PointChoice::declare_point(Usage& usage) {
+  Option::exclusive(
+      {usage.parsed("--at", "TIME", at, parse_restore_time,
+                    "Use the last restore point at or before this time, which is local unless it has a zone "
+                    "(default: the newest)"),
+       usage.option("--point", "NUMBER", point, "Use the restore point with this number; see backup list")
+           .positive()});
+}
+
+Option PointChoice::declare_source(Usage& usage) {
+  const Option from =
+      usage.option("--from", "DIR", folder, "Read this backup folder instead of a cluster").not_empty();
+  declare_point(usage);
+  return from;
+}
+
+Result<void> PointChoice::check_source() const {
+  if (!folder.empty() || is_newest()) return {};
+  return Error{Errc::bad_request,
+               "--at and --point need --from DIR, because only a backup has earlier values"};
+}
+
+Result<std::unique_ptr<backup::StoredPoint>> open_chosen_point(const PointChoice& choice) {
+  if (choice.point != 0) return backup::open_numbered_point(choice.folder, choice.point);
+  return backup::open_point(choice.folder, choice.at ? std::optional(choice.at->unix_ms) : std::nullopt,
+                            static_cast<std::uint64_t>(std::time(nullptr)) * 1000);
+}
+
+Result<std::unique_ptr<backup::StoredPoint>> open_source_point(const PointChoice& choice) {
+  constexpr std::uint64_t kUsualDistanceMs = 2000;  // of a continuous backup's points, with some slack
+  auto point = open_chosen_point(choice);
+  if (!point) return source_error(choice.folder, point.error());
+  const backup::PointInfo info = (*point)->info();
+  std::string text = "As of " + describe_point(info);
+  if (choice.at && choice.at->unix_ms > info.time_ms + kUsualDistanceMs) {
+    text += ", which is " + format_duration(std::chrono::milliseconds(choice.at->unix_ms - info.time_ms)) +
+            " before the requested time";
+  }
+  print_escaped(text, stderr);
+  return point;
+}
+
+Error source_error(const std::string& folder, Error error) {
+  if (error.code != Errc::not_found) return error;
+  return {Errc::bad_request, error.message + (backup::check_format(folder) ? "" : advice_on_source(folder))};
+}
+
+}  // namespace dkv::cli

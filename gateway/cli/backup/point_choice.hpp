@@ -1,0 +1,38 @@
+// The options that choose a restore point of a backup folder.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "gateway/backup/folder/folder_reader.hpp"
+#include "gateway/cli/restore/restore_time.hpp"
+#include "gateway/cli/usage.hpp"
+
+namespace dkv::cli {
+
+struct PointChoice {
+  std::string folder;
+  std::optional<RestoreTime> at;
+  std::uint64_t point = 0;  // its number; 0: not given
+
+  /// --at and --point.
+  void declare_point(Usage& usage);
+  /// Those two and --from, which it returns.
+  Option declare_source(Usage& usage);
+  bool is_newest() const { return !at && point == 0; }
+  /// Errors: bad_request for a point without a folder.
+  Result<void> check_source() const;
+};
+
+/// Errors: those of open_point().
+Result<std::unique_ptr<backup::StoredPoint>> open_chosen_point(const PointChoice& choice);
+
+/// For --from. It names the point on stderr, and its errors have passed through source_error().
+Result<std::unique_ptr<backup::StoredPoint>> open_source_point(const PointChoice& choice);
+
+/// Turns not_found into bad_request, because a missing folder or point must not look like a missing key.
+Error source_error(const std::string& folder, Error error);
+
+}  // namespace dkv::cli

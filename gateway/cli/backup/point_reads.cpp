@@ -1,0 +1,82 @@
+#include "gateway/cli/backup/point_reads.hpp"
+
+#include <algorithm>
+#include <optional>
+
+#include "gateway/backup/replay.hpp"
+#include "gateway/cli/long_task.hpp"
+#include "gateway/cli/restore/lmdb_scratch.hpp"
+#include "messages/reserved/keys.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+/// The chains of a point, with a progress line for the log that is being read.
+class MeteredPoint {
+ public:
+  explicit MeteredPoint(backup::StoredPoint& point)
+      : point_(point), decided_(point.point(), [this](ShardId shard) { return chain(shard); }) {}
+
+  Result<void> replay(ShardId shard, backup::KeySelection keys, backup::Scratch& scratch,
+                      const backup::VisitRecord& visit) {
+    return backup::replay(*chain(shard), point_.point().cut_of(shard), *point_.point().topology, decided_,
+                          keys, scratch, visit);
+  }
+
+ private:
+  std::unique_ptr<backup::ChainSource> chain(ShardId shard) {
+    meter_.emplace("Reading the log of shard " + point_.point().topology->find_shard(shard)->name,
+                   ProgressMeter::Unit::points);
+    return point_.chain(shard, [this](std::uint64_t done, std::uint64_t total) {
+      meter_->set_total(total);
+      meter_->set_done(done);
+    });
+  }
+
+  backup::StoredPoint& point_;
+  backup::DecidedIntents decided_;
+  std::optional<ProgressMeter> meter_;
+};
+
+}  // namespace
+
+Result<void> read_point_key(backup::StoredPoint& point, std::string_view key,
+                            const backup::VisitRecord& visit) {
+  backup::MemoryScratch scratch;
+  return MeteredPoint(point).replay(point.point().topology->owner_of(key), {key, true}, scratch, visit);
+}
+
+Result<std::unique_ptr<backup::Scratch>> sort_point_records(backup::StoredPoint& point,
+                                                            std::string_view prefix,
+                                                            const std::string& scratch_folder,
+                                                            const FormatRecord& format,
+                                                            const std::vector<ShardId>& shards) {
+  auto sorted = make_lmdb_scratch(scratch_folder);
+  if (!sorted) return sorted;
+  ProgressMeter meter("Sorting", ProgressMeter::Unit::records);
+  if (prefix.empty() && shards.empty()) meter.set_total(point.base_records());
+  std::string output;
+  const auto add = [&](const backup::RestoredRecord& record) {
+    meter.add(1);
+    output.clear();
+    const auto formatted = format(output, record);
+    return !formatted || output.empty() ? formatted : (*sorted)->put(record.key, output);
+  };
+  MeteredPoint chains(point);
+  for (const backup::ShardCut& cut : point.point().shards) {
+    if (!shards.empty() && std::ranges::find(shards, cut.shard) == shards.end()) continue;
+    const auto scratch = make_lmdb_scratch(scratch_folder);
+    if (!scratch) return scratch.error();
+    if (const auto read = chains.replay(cut.shard, {prefix}, **scratch, add); !read) return read.error();
+  }
+  return sorted;
+}
+
+Result<void> check_user_key(std::string_view key) {
+  if (key.empty() || key.size() > kMaxKeyBytes) return Error{Errc::bad_request, "a key has 1 to 480 bytes"};
+  if (is_reserved(key)) return Error{Errc::bad_request, "the key has a reserved prefix"};
+  return {};
+}
+
+}  // namespace dkv::cli

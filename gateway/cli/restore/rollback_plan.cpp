@@ -1,0 +1,135 @@
+#include "gateway/cli/restore/rollback_plan.hpp"
+
+#include <algorithm>
+#include <thread>
+#include <utility>
+
+#include "gateway/cli/data/key_reads.hpp"
+#include "gateway/cli/data/leased_keys.hpp"
+#include "gateway/cli/restore/lmdb_scratch.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+constexpr std::size_t kRollbackBatchKeys = 1000;
+constexpr std::chrono::milliseconds kRollbackRetry{100};
+
+}  // namespace
+
+Result<void> RollbackPlan::open() {
+  for (auto* map : {&backed_up_, &extra_}) {
+    auto made = make_lmdb_scratch(job_.settings.scratch_folder);
+    if (!made) return made.error();
+    *map = std::move(*made);
+  }
+  return {};
+}
+
+Result<void> RollbackPlan::add_key(std::string_view key) { return backed_up_->put(key, ""); }
+
+Result<void> RollbackPlan::add_put(const Operation& put) {
+  return backed_up_->put(put.key, to_string(put.condition.version));
+}
+
+Result<KeyGroup> RollbackPlan::find_extra_keys(const Topology& target, KeyGroup& leased) {
+  const RestoreSettings& settings = job_.settings;
+  ScanOptions range;
+  range.prefix = *settings.prefix;
+  range.start = settings.after;
+  range.end = settings.before;
+  range.keys_only = true;
+  range.limit = kMaxScanItems;
+  ProgressMeter meter("Looking for extra keys", ProgressMeter::Unit::records);
+  KeyGroup extra;
+  do {
+    auto page = scan(range);
+    if (!page) return page.error();
+    range.cursor = page->cursor;
+    meter.add(page->items.size());
+    std::vector<rpc::ScanItem> items;
+    for (rpc::ScanItem& item : page->items) {
+      const auto known = backed_up_->get(item.key);
+      if (!known) return known.error();
+      if (!*known && item.key != kRestoreMarkerKey && settings.selects(target, item.key))
+        items.push_back(std::move(item));
+    }
+    if (auto read = drop_leased_items(job_.client, items, job_.patience, leased); !read) return read.error();
+    for (const rpc::ScanItem& item : items) {
+      extra.add(item.key);
+      if (auto stored = extra_->put(item.key, to_string(item.version)); !stored) return stored.error();
+    }
+  } while (!range.cursor.empty());
+  return extra;
+}
+
+/// Only a rollback waits for a shard. Any other restore can do without the scan.
+Result<ScanResult> RollbackPlan::scan(const ScanOptions& range) const {
+  const auto until = std::chrono::steady_clock::now() + job_.patience;
+  for (;; std::this_thread::sleep_for(kRollbackRetry)) {
+    auto page = job_.client.scan(range);
+    if (page || !job_.settings.is_exact || !passes_with_time(page.error().code) ||
+        std::chrono::steady_clock::now() >= until)
+      return page;
+  }
+}
+
+Result<std::uint64_t> RollbackPlan::delete_extra_keys(KeyGroup& kept) {
+  ProgressMeter meter("Deleting", ProgressMeter::Unit::records);
+  RateLimit rate = job_.settings.rate;
+  const std::uint64_t kept_before = kept.count;
+  std::vector<Operation> removes;
+  auto done = extra_->for_each([&](std::string_view key, std::string_view version) {
+    Operation& remove = removes.emplace_back();
+    remove.code = OpCode::remove;
+    remove.key = key;
+    remove.condition = {Condition::Kind::version, parse_position(version).value()};
+    meter.add(1);
+    rate.wait(key.size());
+    return removes.size() < kRollbackBatchKeys ? Result<void>()
+                                               : delete_batch(std::exchange(removes, {}), kept);
+  });
+  if (done) done = delete_batch(std::move(removes), kept);
+  if (!done) return done.error();
+  return meter.done() - (kept.count - kept_before);
+}
+
+/// A condition also fails if the key has expired, or an earlier attempt has deleted it. A read tells.
+Result<void> RollbackPlan::delete_batch(std::vector<Operation> removes, KeyGroup& kept) const {
+  std::vector<std::string_view> refused;
+  for (const auto until = std::chrono::steady_clock::now() + job_.patience; !removes.empty();) {
+    const std::vector<Operation> sent = std::exchange(removes, {});
+    const auto results = job_.client.execute(sent);
+    for (std::size_t i = 0; i < sent.size(); ++i) {
+      const Errc code = results[i].code;
+      if (is_answer(code)) continue;
+      if (code == Errc::condition_failed) {
+        refused.push_back(sent[i].key);
+      } else if (passes_with_time(code) && std::chrono::steady_clock::now() < until) {
+        removes.push_back(sent[i]);
+      } else {
+        return Error{code, "cannot delete " + printable(sent[i].key) + ": " + results[i].message};
+      }
+    }
+    if (!removes.empty()) std::this_thread::sleep_for(kRollbackRetry);
+  }
+  return read_keys(job_.client, refused, job_.patience, [&](std::size_t i, OperationResult& found) {
+    if (found.code == Errc::ok) kept.add(refused[i]);
+    return is_answer(found.code) ? Result<void>() : key_read_error(refused[i], found);
+  });
+}
+
+Result<void> RollbackPlan::drop_unplanned(std::vector<Operation>& puts, KeyGroup& kept) {
+  for (const Operation& put : std::exchange(puts, {})) {
+    const auto planned = backed_up_->get(put.key);
+    if (!planned) return planned.error();
+    if (*planned == to_string(put.condition.version)) {
+      puts.push_back(put);
+    } else {
+      kept.add(put.key);
+    }
+  }
+  return {};
+}
+
+}  // namespace dkv::cli
