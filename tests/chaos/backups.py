@@ -17,28 +17,23 @@ from history import LINEAR, Call
 from load import Load, has_command
 from machines import Machines
 from nodes import PROGRAMS, Cluster, eventually
+from past import ListedHistory, may_have_left, possible_writes
 from quota_load import CACHE, LIMITED
-from workload import ANSWERS, CONTENT_TYPE, EXPIRING, FIXED, LONG_TTL_S, TTL_TOLERANCE_S
+from workload import CONTENT_TYPE, EXPIRING, FIXED, LONG_TTL_S, TTL_TOLERANCE_S
 
 CLOCK_TOLERANCE_S = 0.1  # between the wall clock of a point and the monotonic clock of the history
 Records = dict[bytes, dict[str, Any]]
 
 
-def may_have_left(write: Call, value: bytes | None) -> bool:
-    """Whether this write can explain that its key has the value, or is missing."""
-    if write.operation["op"] == "increment":
-        return value is not None and (write.answer.code != "ok" or write.answer.value == value)
-    return write.operation.get("value") == value
+def linear_values(export: str) -> dict[bytes, bytes]:
+    return {one["key"].encode(): one["value"].encode() for one in map(json.loads, export.splitlines())}
 
 
 def cut_problems(history: list[Call], values: dict[bytes, bytes], earliest: float, latest: float) -> list[str]:
     """If a write is in the cut, so is every write that was acknowledged before that one began.
 
     The cut was taken between the two times. A write without an answer may take effect at any later time."""
-    writes = collections.defaultdict(list)
-    for call in history:
-        if call.operation["op"] != "get" and (call.answer.code == "ok" or call.answer.code not in ANSWERS):
-            writes[call.operation["key"]].append(call)
+    writes = possible_writes(history)
     sources = {key: [write for write in writes[key] if may_have_left(write, values.get(key)) and write.invoked <= latest]
                for key in {*writes, *values}}
     problems = [f"{key!r} has {value[:40]!r}, which no write had stored by then" for key, value in values.items() if not sources[key]]
@@ -106,13 +101,45 @@ class Backups:
             target.wait_ready("t")
             for point in choice.sample(under_faults, min(points_per_folder, len(under_faults))):
                 self._check_point(target, folder, point)
+            if has_command("history"):
+                self._check_past(target, folder, points, choice)
             if self.load.transactions:
                 self._check_point(target, folder, choice.choice(under_faults), "--prefix", isolation.KEYS, "--yes")
         target.close()
 
+    def _cut_times(self, folder: pathlib.Path, points: list[dict[str, Any]]) -> dict[int, tuple[float, float]]:
+        """Each cut began after the previous point's time."""
+        times = [point["time_ms"] / 1000 - self._unix_time_at_zero for point in points]
+        return {point["number"]: (self._began.get((folder, point["number"]), previous - CLOCK_TOLERANCE_S), own + CLOCK_TOLERANCE_S)
+                for point, previous, own in zip(points, [self.load.fixed_at[1], *times], times)}
+
+    def _check_past(self, target: Cluster, folder: pathlib.Path, points: list[dict[str, Any]], choice: random.Random) -> None:
+        """`history`, --at and --exact. The target holds another point."""
+        def read(*arguments: str) -> str:
+            return self._succeed(target, *arguments, "--from", str(folder), "--json")
+
+        prefix, told, cuts = LINEAR.decode(), self.load.history.linear(), self._cut_times(folder, points)
+        listed = ListedHistory(list(map(json.loads, read("history", "--prefix", prefix).splitlines())), cuts)
+        problems = list(listed.problems(told))
+        self.journal.count("listed changes", listed.confirmed)
+        for point in points[-1], choice.choice(points[:-1] or points):
+            values = linear_values(read("export", prefix, "--at", point["time"]))
+            problems += [*cut_problems(told, values, *cuts[point["number"]]), *listed.state_problems(point["number"], values)]
+            for key in choice.sample(sorted(values), min(3, len(values))):
+                if json.loads(read("get", key.decode(), "--at", point["time"]))["value"].encode() != values[key]:
+                    problems.append(f"get and export disagree on {key!r} at {point['time']}")
+                if [one for one in map(json.loads, read("history", key.decode()).splitlines()) if "version" in one] != listed.by_key[key]:
+                    problems.append(f"the history of {key!r} differs from that of its prefix")
+            self._succeed(target, "restore", str(folder), "--at", point["time"], "--prefix", prefix, "--exact", "--yes")
+            if linear_values(self._succeed(target, "export", prefix, "--consistent")) != values:
+                problems.append(f"a rollback to {point['time']} left other keys than that point has")
+            self.journal.count("rollbacks")
+        for problem in problems:
+            self.journal.violation("backup history", f"{folder.name}: {problem}")
+
     @staticmethod
     def _succeed(target: Cluster, *arguments: str) -> str:
-        is_offline = arguments[0] == "backup"
+        is_offline = arguments[0] == "backup" or "--from" in arguments
         command = [str(PROGRAMS / "distrikv"), *arguments] if is_offline else target.command("--timeout=60", *arguments)
         done = subprocess.run(command, capture_output=True, text=True, check=False)
         assert done.returncode == 0, f"distrikv {arguments}: {done.stdout}{done.stderr}"
