@@ -360,6 +360,8 @@ TEST_F(Bench, BackupComparesWithExportAndRestoreWithFill) {
   expect_ratio(size["restore"]["ratio"], size["restore"], size["fill"]);
   const Json& followed = size["clients"]["under --follow"];
   expect_ratio(followed["ratio"], followed, size["clients"]["alone"]);
+  EXPECT_EQ(keys_of(found()["reads"][0]["rows"]),
+            (Names{"get-newest", "get-oldest", "history", "export-from"}));
 }
 
 TEST_F(Bench, LargeMeasuresEveryRowOnOneStore) {
@@ -468,7 +470,8 @@ TEST_F(Bench, ThreadsMeasuresSharesInstructionsAndThroughput) {
     expect_load_figures(summary);
     EXPECT_GT(summary["thread_us"]["requests"].get<double>(), 0.0) << load;
     EXPECT_LT(summary["busiest_share"].get<double>(), 1.0) << load;
-    for (const char* build : {"many", "one", "baseline"}) EXPECT_GT(report["instructions"][build][load], 1000);
+    for (const char* build : {"many", "one", "baseline"})
+      EXPECT_GT(report["instructions"][build][load], 1000);
   }
   const Json& batches = report["loads"]["JSON batches"];
   expect_ratio(report["throughput"]["JSON batches"], batches["2"], batches["1"]);
@@ -555,7 +558,8 @@ TEST_F(Bench, RaceGivesThreeStoresTheSameWork) {
     EXPECT_GE(figures.at("p999_ms"), figures.at("p99_ms")) << system;
   }
   EXPECT_EQ(report["latency"]["systems"].contains(redis), report["versions"].contains(redis));
-  for (const char* line : {"| Operations/s |", "| Ratio of the medians |", "| GET, 32 clients, HTTP |", "| p99.9 ms |"})
+  for (const char* line :
+       {"| Operations/s |", "| Ratio of the medians |", "| GET, 32 clients, HTTP |", "| p99.9 ms |"})
     EXPECT_NE(written.find(line), std::string::npos) << written;
 
   std::size_t bars = 0;
