@@ -2,6 +2,7 @@
 
 #include <iterator>
 
+#include "actors/backup/cutter_actor.hpp"
 #include "actors/clock/clock_actor.hpp"
 #include "actors/keeper/keeper_actor.hpp"
 #include "actors/keeper/register_actor.hpp"
@@ -160,6 +161,9 @@ Result<std::vector<PlacedActor>> assemble_node(const Topology& topology, NodeId 
   const Address quota{node, Role::quota, {}};
   actors.push_back(
       {kMainThread, quota, std::make_unique<QuotaActor>(quota, options.process, options.primary.quotas)});
+  const Address cutter{node, Role::cutter, {}};
+  actors.push_back(
+      {kMainThread, cutter, std::make_unique<CutterActor>(cutter, options.process, options.primary.cuts)});
   const Address watcher{node, Role::watcher, {}};
   actors.push_back(
       {"watch", watcher, std::make_unique<WatchActor>(watcher, options.process, options.primary.moves)});
@@ -176,7 +180,7 @@ Result<std::vector<PlacedActor>> assemble_node(const Topology& topology, NodeId 
   for (std::uint32_t i = 0; options.copy.has_readers && i < kReaders; ++i)
     actors.push_back(
         {"reader-" + std::to_string(i), reader_address(node, i), std::make_unique<ReaderActor>()});
-  listeners.insert(listeners.end(), {watcher, steward, quota});
+  listeners.insert(listeners.end(), {watcher, steward, quota, cutter});
   if (auto placed = place_register(actors, topology, node, options, listeners, open_keeper); !placed)
     return placed.error();
   return actors;

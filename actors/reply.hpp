@@ -15,7 +15,8 @@ namespace dkv {
 
 /// Sends an answered call to its port, or a part to the router that made it.
 inline void send_reply(NodeId node, CallPtr&& call, Effects& out) {
-  const Role role = call->is_part() ? Role::router : Role::client;
+  const Role sender = call->origin.door == kCutterDoor ? Role::cutter : Role::client;
+  const Role role = call->is_part() ? Role::router : sender;
   const ShardId thread{call->origin.thread};
   out.send({node, role, thread}, ClientReply{std::move(call)});
 }

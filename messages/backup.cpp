@@ -22,9 +22,23 @@ void list_fields(auto& io, Is<Frames> auto& m) {
 }
 void list_fields(auto& io, Is<Marked> auto& m) { io(m.mark, m.clock_ms); }
 
+void list_fields(auto& io, Is<PlannedShard> auto& m) { io(m.shard, m.mark_state, m.check_state); }
+void list_fields(auto& io, Is<CutPlan> auto& m) {
+  io(m.run, m.topology_version, at_most(m.shards, kAnyCount));
+}
+void list_fields(auto& io, Is<CutAnswer> auto& m) {
+  io(at_most(m.code, kLastErrc), at_most(m.bytes, kMaxCutStepBytes));
+}
+void list_fields(auto& io, Is<CutReport> auto& m) {
+  io(at_most(m.marks, kAnyCount), at_most(m.checks, kAnyCount));
+  io.require(m.marks.size() == m.checks.size());
+}
+
 namespace {
 
 constexpr std::size_t kMaxBackupTokens = 9;
+// A report has six for each of up to 1,024 shards.
+constexpr std::size_t kMaxCutTokens = 8192;
 
 Error malformed_backup_message() { return {Errc::bad_request, "the backup message is malformed"}; }
 
@@ -42,6 +56,8 @@ std::string encode(const Query& query) {
 std::string encode(const Chunk& chunk) { return encode_fields(chunk); }
 std::string encode(const Frames& frames) { return encode_fields(frames); }
 std::string encode(const Marked& marked) { return encode_fields(marked); }
+std::string encode(const CutPlan& plan) { return encode_fields(plan); }
+std::string encode(const CutReport& report) { return encode_fields(report); }
 
 void append_state(std::string& answer, std::uint64_t state) { append_little_endian(answer, state); }
 
@@ -74,6 +90,14 @@ Result<Frames> decode_frames(std::string_view bytes) {
 
 Result<Marked> decode_marked(std::string_view bytes) {
   return decode_fields<Marked>(bytes, kMaxBackupTokens, malformed_backup_message());
+}
+
+Result<CutPlan> decode_cut_plan(std::string_view bytes) {
+  return decode_fields<CutPlan>(bytes, kMaxCutTokens, malformed_backup_message());
+}
+
+Result<CutReport> decode_cut_report(std::string_view bytes) {
+  return decode_fields<CutReport>(bytes, kMaxCutTokens, malformed_backup_message());
 }
 
 }  // namespace dkv::backup

@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <variant>
+#include <vector>
 
 #include "messages/ids.hpp"
 #include "messages/result.hpp"
@@ -74,6 +75,37 @@ struct Marked {
   std::uint64_t clock_ms = 0;
 };
 
+/// The longest query, answer or error message of a mark or a check.
+inline constexpr std::size_t kMaxCutStepBytes = 1024;
+
+struct PlannedShard {
+  ShardId shard;
+  std::uint64_t mark_state = 0;  // see Query::state
+  std::uint64_t check_state = 0;
+};
+
+/// The query of rpc::Service::cut: the node sends every primary a mark, and then a check. Answered by a
+/// CutReport. It fails as unavailable if the node has another topology.
+struct CutPlan {
+  std::uint64_t run = 0;
+  std::uint64_t topology_version = 0;
+  std::vector<PlannedShard> shards{};  // all of that topology, in its order
+};
+
+/// What a primary has answered to a mark or a check.
+struct CutAnswer {
+  Errc code = Errc::ok;
+  std::string bytes{};  // or the error's message
+};
+
+/// Both lists are in the plan's order.
+struct CutReport {
+  std::vector<CutAnswer> marks;
+  std::vector<CutAnswer> checks;
+};
+
+std::string encode(const CutPlan& plan);
+std::string encode(const CutReport& report);
 std::string encode(const Query& query);
 std::string encode(const Chunk& chunk);
 std::string encode(const Frames& frames);
@@ -87,5 +119,7 @@ Result<Query> decode_query(std::string_view bytes);
 Result<Chunk> decode_chunk(std::string_view bytes);
 Result<Frames> decode_frames(std::string_view bytes);
 Result<Marked> decode_marked(std::string_view bytes);
+Result<CutPlan> decode_cut_plan(std::string_view bytes);
+Result<CutReport> decode_cut_report(std::string_view bytes);
 
 }  // namespace dkv::backup

@@ -156,11 +156,11 @@ constexpr bool concerns_slots(ControlAction action) {
   return action >= ControlAction::add_shard && action <= ControlAction::stop_moves;
 }
 
-enum class Service : std::uint8_t { backup = 1, verify = 2, compact = 3, leases = 4 };
-inline constexpr Service kLastService = Service::leases;
+enum class Service : std::uint8_t { backup = 1, verify = 2, compact = 3, leases = 4, cut = 5 };
+inline constexpr Service kLastService = Service::cut;
 
 /// An admin's request to one copy of a shard. It goes to the primary, or with ReadMode::replica to the copy on
-/// the node that is asked.
+/// the node that is asked. Any node takes Service::cut, which concerns all shards.
 struct Maintenance {
   ShardId shard;
   Service service = Service::backup;

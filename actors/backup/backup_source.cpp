@@ -120,7 +120,9 @@ const char* BackupSource::objection_to(const backup::Query& query, const Reveale
   if ((rules_.nothing_committed && revealed.committed.seq > check.mark.seq) ||
       (rules_.nothing_answered &&
        revealed.answered_locally > std::max(check.mark.seq, revealed.committed.seq)))
-    return "the cut took longer than 100 ms; run the backup closer to the cluster";
+    return state_.topology->format_8
+               ? "the cut took longer than 100 ms; the primaries are too slow, or too far apart"
+               : "the cut took longer than 100 ms; run distrikv enable, or back up closer to the cluster";
   return nullptr;
 }
 

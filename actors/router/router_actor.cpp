@@ -134,6 +134,8 @@ void RouterActor::handle(ClientRequest&& message, Effects& out) {
     case rpc::Type::scan:
       return route_scan(std::move(call), out);
     case rpc::Type::maintenance:
+      if (request.maintenance->service == rpc::Service::cut)
+        return out.send({self_.node, Role::cutter, {}}, ClientRequest{std::move(call)});
       return route_to(request.maintenance->shard, std::move(call), out);
     case rpc::Type::release:
       return route_to(request.release->shard, std::move(call), out);

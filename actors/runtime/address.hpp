@@ -23,6 +23,7 @@ enum class Role : std::uint8_t {
   world,       ///< not an actor: the node's world, which goes by the newest TopologyChanged that it gets
   reader,      ///< several per node: loads pages of the stores, so that members do not wait for a disk
   quota,       ///< one per node: exchanges the sums under each quota with the other nodes
+  cutter,      ///< one per node: runs the barrier of a backup's cut
 };
 
 struct Address {

@@ -22,6 +22,9 @@ class SampledRequest;
 struct Call;
 using CallPtr = std::unique_ptr<Call>;
 
+/// The Origin::door of the calls that the node's cutter makes. Their replies return to it.
+inline constexpr std::uint8_t kCutterDoor = 255;
+
 /// The port and the connection of a request. Never shown to anyone: it holds a ZeroMQ routing id.
 struct Origin {
   std::uint8_t door = 0;

@@ -11,8 +11,8 @@ namespace {
 const char* name_of(Role role) {
   static constexpr std::array kRoleNames{"router",  "member", "log",     "checkpoint", "keeper", "registrar",
                                          "watcher", "clock",  "steward", "client",     "world",  "reader",
-                                         "quota"};
-  static_assert(kRoleNames.size() == static_cast<std::size_t>(Role::quota) + 1, "in the order of Role");
+                                         "quota",   "cutter"};
+  static_assert(kRoleNames.size() == static_cast<std::size_t>(Role::cutter) + 1, "in the order of Role");
   return kRoleNames.at(static_cast<std::size_t>(role));
 }
 

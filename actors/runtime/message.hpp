@@ -397,7 +397,7 @@ using AnyMessage = std::variant<
     peer::SlotsReply, peer::ReplicaRoom, peer::RegisterCastingVote, LoadPages, PagesLoaded, CompactStore,
     CompactionEnded, ShardIdle, ScrubStore, StoreScrubbed, StoreDamaged, peer::DamageReport,
     peer::SourceChecked, peer::TransactionStep, peer::KeyLeaseNews, peer::CopyCondition,
-    peer::QuotaReport, QuotaChanged>;
+    peer::QuotaReport, QuotaChanged, peer::CutRequest, peer::CutReply>;
 
 template <class Kind, class Variant>
 inline constexpr bool kIsAlternative = false;

@@ -27,6 +27,11 @@ std::optional<Error> fatal_error(const Result<std::string>& answer) {
   return std::nullopt;
 }
 
+Result<std::string> result_of_step(const CutAnswer& answer) {
+  if (answer.code != Errc::ok) return Error{answer.code, answer.bytes};
+  return answer.bytes;
+}
+
 }  // namespace
 
 Copier::Copier(ChainSink& sink, TopologyPtr topology, const std::vector<ChainEnd>& stored, Options options)
@@ -42,6 +47,7 @@ Copier::~Copier() = default;
 void Copier::set_topology(TopologyPtr topology) {
   if (topology_ && topology->version == topology_->version && topology->change == topology_->change) return;
   topology_ = std::move(topology);
+  runner_.prefer_nodes();
   for (const auto& [shard, chain] : chains_) chain->guard().forget_primary();
   std::size_t changes = std::erase_if(
       chains_, [&](const auto& entry) { return topology_->find_shard(entry.first) == nullptr; });
@@ -66,14 +72,21 @@ void Copier::renew_bases() {
 
 bool Copier::is_urgent() const { return phase_ == Phase::checking; }
 
+bool Copier::is_ending_cut() const { return phase_ == Phase::checking || phase_ == Phase::delegated; }
+
 // ---- calls
 
-std::vector<rpc::Maintenance> Copier::next_calls() {
+std::vector<rpc::Maintenance> Copier::next_calls(bool nodes_can_cut) {
   if (phase_ == Phase::copying && may_cut()) {
     phase_ = Phase::marking;
     cut_ = {topology_, {}};
     checked_ = 0;
     cut_failure_.reset();
+    if (const auto runner = nodes_can_cut ? runner_.choose(*topology_) : std::nullopt) {
+      phase_ = Phase::delegated;
+      asked_ = {*runner};
+      return {delegated_cut(*runner)};
+    }
   }
   auto calls = phase_ == Phase::marking || phase_ == Phase::checking ? cut_calls() : data_calls();
   asked_.clear();
@@ -150,6 +163,13 @@ std::vector<rpc::Maintenance> Copier::cut_calls() {
   return calls;
 }
 
+rpc::Maintenance Copier::delegated_cut(ShardId runner) const {
+  CutPlan plan{options_.id, cut_.topology->version};
+  for (const ShardInfo& shard : cut_.topology->shards)
+    plan.shards.push_back({shard.id, chains_.at(shard.id)->guard().state().value_or(0), shard.change});
+  return {runner, rpc::Service::cut, encode(plan)};
+}
+
 std::vector<rpc::Maintenance> Copier::completion_calls(std::uint64_t unix_ms) const {
   std::vector<rpc::Maintenance> calls;
   calls.reserve(chains_.size());
@@ -163,6 +183,44 @@ std::vector<rpc::Maintenance> Copier::completion_calls(std::uint64_t unix_ms) co
 Result<Copier::Round> Copier::on_answers(std::vector<Result<std::string>> answers) {
   DKV_ASSERT(answers.size() == asked_.size());
   Round round;
+  const auto taken =
+      phase_ == Phase::delegated ? take_report(answers[0], round) : take_answers(std::move(answers), round);
+  if (!taken) return taken.error();
+  return round;
+}
+
+/// Takes the two rounds that a node has run, as if they were the command's own.
+Result<void> Copier::take_report(const Result<std::string>& answer, Round& round) {
+  const std::vector<ShardInfo>& shards = cut_.topology->shards;
+  auto report = answer ? decode_cut_report(*answer) : answer.error();
+  if (report && report->marks.size() != shards.size())
+    report = Error{Errc::internal, "the report of the cut has the wrong number of shards"};
+  if (!report) {
+    cut_failure_ = about(asked_[0], report.error());
+    failing_.insert(asked_[0]);  // its next query shows whether the error is fatal
+    take_checks({}, round);
+    return {};
+  }
+  std::vector<Result<std::string>> marks;
+  std::map<ShardId, Result<std::string>> check_of;
+  asked_.clear();
+  for (std::size_t i = 0; i < shards.size(); ++i) {
+    asked_.push_back(shards[i].id);
+    marks.push_back(result_of_step(report->marks[i]));
+    check_of.emplace(shards[i].id, result_of_step(report->checks[i]));
+  }
+  phase_ = Phase::marking;
+  if (auto taken = take_answers(std::move(marks), round); !taken || phase_ != Phase::checking) return taken;
+  std::vector<Result<std::string>> checks;
+  asked_.clear();
+  for (const ShardCut& marked : cut_.shards) {
+    asked_.push_back(marked.shard);
+    checks.push_back(check_of.at(marked.shard));
+  }
+  return take_answers(std::move(checks), round);
+}
+
+Result<void> Copier::take_answers(std::vector<Result<std::string>> answers, Round& round) {
   check_histories(answers, round);
   for (std::size_t i = 0; i < answers.size(); ++i) {
     if (const auto fatal = fatal_error(answers[i])) return about(asked_[i], *fatal);
@@ -171,10 +229,10 @@ Result<Copier::Round> Copier::on_answers(std::vector<Result<std::string>> answer
     take_marks(answers, round);
   } else if (phase_ == Phase::checking) {
     take_checks(answers, round);
-  } else if (auto taken = take_data(answers, round); !taken) {
-    return taken.error();
+  } else {
+    return take_data(answers, round);
   }
-  return round;
+  return {};
 }
 
 void Copier::check_histories(std::vector<Result<std::string>>& answers, Round& round) {
@@ -232,8 +290,10 @@ void Copier::take_checks(const std::vector<Result<std::string>>& answers, Round&
   checked_ = cut_.shards.size();
   round.setback = cut_failure_;
   if (cut_failure_) {
+    runner_.on_failure();
     phase_ = Phase::copying;
   } else {
+    runner_.on_success();
     phase_ = checked_ == chains_.size() ? Phase::collecting : Phase::marking;
   }
 }

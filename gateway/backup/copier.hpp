@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "gateway/backup/chain.hpp"
+#include "gateway/backup/cut_runner.hpp"
 #include "gateway/backup/rules.hpp"
 #include "messages/rpc.hpp"
 
@@ -60,8 +61,11 @@ class Copier {
   /// Reads a new base of each shard that has changed, so that its older log can be deleted. Cuts continue.
   void renew_bases();
 
-  /// Empty if there is nothing to do until one of the three requests above.
-  std::vector<rpc::Maintenance> next_calls();
+  /// Empty if there is nothing to do until one of the three requests above. `nodes_can_cut`: all nodes know
+  /// rpc::Service::cut.
+  std::vector<rpc::Maintenance> next_calls(bool nodes_can_cut);
+  /// All marks of a cut are set once the last next_calls() are answered.
+  bool is_ending_cut() const;
   /// The primaries hold back commits until the next round arrives, so the caller must not pause before it.
   bool is_urgent() const;
   /// The answers to the last next_calls(), in order. Errors end the run: those of the sink; forbidden;
@@ -72,12 +76,15 @@ class Copier {
   std::vector<rpc::Maintenance> completion_calls(std::uint64_t unix_ms) const;
 
  private:
-  enum class Phase : std::uint8_t { copying, marking, checking, collecting };
+  enum class Phase : std::uint8_t { copying, marking, checking, delegated, collecting };
 
   bool may_cut() const;
   std::vector<rpc::Maintenance> data_calls();
   std::optional<Position> awaited_mark(ShardId shard) const;
   std::vector<rpc::Maintenance> cut_calls();
+  rpc::Maintenance delegated_cut(ShardId runner) const;
+  Result<void> take_answers(std::vector<Result<std::string>> answers, Round& round);
+  Result<void> take_report(const Result<std::string>& answer, Round& round);
   void check_histories(std::vector<Result<std::string>>& answers, Round& round);
   Result<void> take_data(std::vector<Result<std::string>>& answers, Round& round);
   void take_marks(const std::vector<Result<std::string>>& answers, Round& round);
@@ -96,6 +103,7 @@ class Copier {
   Phase phase_ = Phase::copying;
   bool wants_cut_ = false;
   bool wants_log_ = false;
+  CutRunner runner_;
   RestorePoint cut_;
   std::size_t checked_ = 0;  // of its shards
   std::optional<Error> cut_failure_;

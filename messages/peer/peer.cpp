@@ -2,6 +2,7 @@
 
 #include <xxhash.h>
 
+#include "messages/backup.hpp"
 #include "messages/codec/fields.hpp"
 #include "messages/codec/little_endian.hpp"
 #include "messages/compat.hpp"
@@ -127,6 +128,13 @@ void list_fields(auto& io, Is<KeyLeaseNews> auto& m) {
 }
 void list_fields(auto& io, Is<CopyCondition> auto& m) {
   io(Feature{7}, m.shard, m.is_busy, m.is_slow, m.is_low, m.is_full, m.given_up, m.moves);
+}
+void list_fields(auto& io, Is<CutRequest> auto& m) {
+  io(Feature{8}, m.shard, m.process, m.request, at_most(m.query, backup::kMaxCutStepBytes));
+}
+void list_fields(auto& io, Is<CutReply> auto& m) {
+  io(Feature{8}, m.shard, m.process, m.request, at_most(m.code, kLastErrc),
+     at_most(m.answer, backup::kMaxCutStepBytes));
 }
 void list_fields(auto& io, Is<QuotaReport> auto& m) {
   io(Feature{7}, m.process, m.serial, m.seen_process, m.seen_serial, m.asks,

@@ -21,7 +21,7 @@ namespace dkv::peer {
 inline constexpr std::uint64_t kVersion = 2;
 /// The newest feature that this program understands, see Hello. A release that adds kinds of messages counts
 /// it up.
-inline constexpr std::uint64_t kNewestFeature = 7;
+inline constexpr std::uint64_t kNewestFeature = 8;
 
 /// In every process number that an acknowledgement names.
 inline constexpr std::uint64_t kProcessBit = std::uint64_t{1} << 63;
@@ -493,6 +493,24 @@ struct CopyCondition {
   bool operator==(const CopyCondition&) const = default;
 };
 
+/// Cutter to cutter: a backup's mark or check for a primary on the receiver. See actors/backup/README.md.
+struct CutRequest {
+  ShardId shard;
+  std::uint64_t process = 0;
+  std::uint64_t request = 0;
+  std::string query{};  // a backup::Query
+  bool operator==(const CutRequest&) const = default;
+};
+
+struct CutReply {
+  ShardId shard;
+  std::uint64_t process = 0;
+  std::uint64_t request = 0;
+  Errc code = Errc::ok;
+  std::string answer{};  // or the error's message
+  bool operator==(const CutReply&) const = default;
+};
+
 /// Node to node, while the cluster has quotas: what the sender's primaries hold under each. See
 /// actors/quota/README.md.
 struct QuotaReport {
@@ -512,7 +530,8 @@ using Body =
                  RegisterChosen, Heartbeat, LeaseGrant, ChangesRequest, ChangesReply, Hello, Piece,
                  PieceReceipt, RegisterRecall, CopyQuery, CopyState, TimeRequest, TimeReply, NodeQuery,
                  NodeState, SlotsRequest, SlotsReply, ReplicaRoom, RegisterCastingVote, DamageReport,
-                 SourceChecked, Identity, TransactionStep, KeyLeaseNews, CopyCondition, QuotaReport>;
+                 SourceChecked, Identity, TransactionStep, KeyLeaseNews, CopyCondition, QuotaReport,
+                 CutRequest, CutReply>;
 
 /// The feature with which nodes know this kind of message; 0: every node does. A node refuses what it does
 /// not know, with a warning, so a message goes only to one whose greeting named its feature, or a newer one.

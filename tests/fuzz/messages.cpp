@@ -166,6 +166,8 @@ void backup_message(std::string_view bytes) {
   round_trip(bytes, backup::decode_chunk);
   round_trip(bytes, backup::decode_frames);
   round_trip(bytes, backup::decode_marked);
+  round_trip(bytes, backup::decode_cut_plan);
+  round_trip(bytes, backup::decode_cut_report);
 }
 
 void lease_message(std::string_view bytes) {

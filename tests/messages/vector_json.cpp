@@ -347,6 +347,15 @@ peer::Body body_of(const json& meaning) {
     return peer::QuotaReport{report.at("process"), report.at("serial"), report.at("seen_process"),
                              report.at("seen_serial"), report.at("asks")};
   }
+  if (meaning.contains("cut_request")) {
+    const json& step = meaning.at("cut_request");
+    return peer::CutRequest{ShardId{step.at("shard")}, step.at("process"), step.at("request")};
+  }
+  if (meaning.contains("cut_reply")) {
+    const json& step = meaning.at("cut_reply");
+    return peer::CutReply{ShardId{step.at("shard")}, step.at("process"), step.at("request"),
+                          step.at("code").get<Errc>(), step.at("answer").get<std::string>()};
+  }
   if (meaning.contains("source_checked")) {
     const json& answer = meaning.at("source_checked");
     return peer::SourceChecked{ShardId{answer.at("shard")}, answer.at("process"), Epoch{answer.at("epoch")}};

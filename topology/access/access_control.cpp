@@ -254,6 +254,9 @@ void AccessControl::log_maintenance(const Caller& caller, std::string_view addre
     case rpc::Service::backup:
       if (const auto query = backup::decode_query(request.query)) sent(query->run, "backup");
       break;
+    case rpc::Service::cut:
+      if (const auto plan = backup::decode_cut_plan(request.query)) sent(plan->run, "backup");
+      break;
     case rpc::Service::verify:
       if (const auto query = verify::decode_query(request.query);
           query && query->step >= verify::Step::rebuild)

@@ -224,9 +224,9 @@ Result<BackupRun::Step> BackupRun::step() {
     if (const auto refreshed = refresh_topology(); !refreshed) return refreshed.error();
     if (must_confirm_cluster_) return Step::worked;
   }
-  auto calls = copier_->next_calls();
+  auto calls = copier_->next_calls(link_.topology()->format_8);
   if (calls.empty()) return Step::idle;
-  const bool checks_cut = copier_->is_urgent();
+  const bool checks_cut = copier_->is_ending_cut();
   const auto start = Steady::now();
   auto answers = link_.ask_primaries(std::move(calls));
   // All marks are set by now, so the cut holds no write that begins later.

@@ -49,19 +49,21 @@ void Backups::send(const rpc::Maintenance& call, const std::function<void(Result
   rpc::Request request;
   request.type = rpc::Type::maintenance;
   request.maintenance = std::make_shared<const rpc::Maintenance>(call);
-  const Duration delay = delay_of ? delay_of(call.shard, *backup::decode_query(call.query)) : Duration{};
-  world.at(world.now() + delay, [&world, node = topology_->find_shard(call.shard)->primary, request, once] {
-    world.ask(node, request, [once](const rpc::Reply& reply) {
-      const auto* error = std::get_if<Error>(&reply.body);
-      once(error != nullptr ? Result<std::string>(*error)
-                            : std::get<rpc::MaintenanceReply>(reply.body).answer);
-    });
-  });
+  const auto query = backup::decode_query(call.query);  // not of a whole cut
+  const Duration delay = distance + (delay_of && query ? delay_of(call.shard, *query) : Duration{});
+  const auto on_reply = [&world, once, way_back = distance](const rpc::Reply& reply) {
+    const auto* error = std::get_if<Error>(&reply.body);
+    const auto answer =
+        error != nullptr ? Result<std::string>(*error) : std::get<rpc::MaintenanceReply>(reply.body).answer;
+    world.at(world.now() + way_back, [once, answer] { once(answer); });
+  };
+  world.at(world.now() + delay, [&world, node = topology_->find_shard(call.shard)->primary, request,
+                                 on_reply] { world.ask(node, request, on_reply); });
   world.at(world.now() + kBackupCallTimeout, [once] { once(Error{Errc::unavailable, "no answer"}); });
 }
 
 void Backups::run_round(const std::function<void(Duration pause)>& then) {
-  const std::vector<rpc::Maintenance> calls = copier_->next_calls();
+  const std::vector<rpc::Maintenance> calls = copier_->next_calls(nodes_can_cut);
   const auto answers = std::make_shared<std::vector<Result<std::string>>>(calls.size(), Error{});
   const auto missing = std::make_shared<std::size_t>(calls.size());
   DKV_ASSERT(!calls.empty());  // a cut is always wanted
@@ -125,6 +127,7 @@ void Backups::follow(std::uint64_t seed, TimePoint until) {
 void Backups::keep_following(TimePoint until) {
   SimWorld& world = cluster_.world();
   if (world.now() >= until) return;
+  nodes_can_cut = random_.chance(700'000);
   request_cut();
   run_round([this, &world, until](Duration pause) {
     if (!requested_at_) {

@@ -38,6 +38,10 @@ class Backups {
   bool has_restored(const std::string& key) const { return image_.contains(key); }
   /// Called before a query is sent. Returns how long that takes to arrive.
   std::function<Duration(ShardId, const backup::Query&)> delay_of;
+  /// Nodes run the cuts. follow() draws it for each round.
+  bool nodes_can_cut = false;
+  /// Added to each call, and to each answer.
+  Duration distance{};
   /// Acknowledged writes that are not in the cluster's history.
   linear::History other_writes;
 

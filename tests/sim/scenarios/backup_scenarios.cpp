@@ -80,6 +80,78 @@ void pause_lets_the_check_pass(FailoverCluster& cluster) {
   if (!cluster.history().back().returned) cluster.violated("the check did not end the pause");
 }
 
+/// Each shard gets a write every 20 ms, so no pause may last until a check from the command could arrive.
+void backup_is_far_away(FailoverCluster& cluster) {
+  settle_two_shards(cluster);
+  Backups backups(cluster);
+  backups.take_point();
+  backups.nodes_can_cut = true;
+  backups.distance = 100ms;
+  SimWorld& world = cluster.world();
+  const std::size_t first = cluster.history().size();
+  const TimePoint end = world.now() + 2s;
+  for (int i = 0; i < 100; ++i) {
+    world.at(world.now() + i * 20ms, [&cluster, i] {
+      cluster.put(kA, "key-0", "a" + std::to_string(i));
+      cluster.put(kC, "key-1", "c" + std::to_string(i));
+    });
+  }
+  for (int point = 0; point < 3; ++point) backups.take_point();
+  if (world.now() > end) cluster.violated("a distant backup made no progress during the writes");
+  cluster.run_for(2s);
+  for (std::size_t i = first; i < cluster.history().size(); ++i) {
+    const linear::Operation& write = cluster.history()[i];
+    if (!write.returned || *write.returned - write.invoked >= 80ms)
+      return cluster.violated("a distant backup stalled a write");
+  }
+}
+
+/// Calls back with each mark or check that goes to another node.
+template <class Step>
+void intercept_cut_step(FailoverCluster& cluster, std::function<void(const std::function<void()>&)> on_step) {
+  cluster.world().intercept([on_step = std::move(on_step)](const Address&, const peer::Body& body,
+                                                           const std::function<void()>& deliver) {
+    const auto* request = std::get_if<peer::CutRequest>(&body);
+    if (request == nullptr || !std::holds_alternative<Step>(backup::decode_query(request->query)->step))
+      return deliver();
+    on_step(deliver);
+  });
+}
+
+/// As delay_second_mark(), in a cut that A runs.
+void mark_of_a_node_arrives_late(FailoverCluster& cluster) {
+  settle_two_shards(cluster);
+  Backups backups(cluster);
+  backups.nodes_can_cut = true;
+  backups.take_point();
+  SimWorld& world = cluster.world();
+  bool is_first = true;
+  intercept_cut_step<backup::MarkQuery>(cluster, [&](const auto& deliver) {
+    if (!std::exchange(is_first, false)) return deliver();
+    world.at(world.now() + 150ms, [&] { cluster.put(kA, "key-0", "earlier"); });
+    world.at(world.now() + 220ms, [&] { cluster.put(kC, "key-1", "later"); });
+    world.at(world.now() + 300ms, deliver);
+  });
+  backups.take_point();
+  world.intercept({});
+}
+
+/// No node's cut may count, so the command has to run one.
+void checks_between_nodes_are_lost(FailoverCluster& cluster) {
+  settle_two_shards(cluster);
+  Backups backups(cluster);
+  backups.nodes_can_cut = true;
+  bool has_checked = false;
+  backups.delay_of = [&](ShardId, const backup::Query& query) {
+    has_checked = has_checked || std::holds_alternative<backup::CheckQuery>(query.step);
+    return Duration{};
+  };
+  intercept_cut_step<backup::CheckQuery>(cluster, [](const auto&) {});
+  backups.take_point();
+  if (!has_checked) cluster.violated("a cut became a restore point without one of its checks");
+  cluster.world().intercept({});
+}
+
 /// The backup and the second shard have not heard of the failover, and the backup still reaches A.
 void backup_asks_a_deposed_primary(FailoverCluster& cluster) {
   settle_two_shards(cluster);
@@ -237,6 +309,9 @@ const std::vector<Scenario>& backup_scenarios() {
       {.name = "mark-arrives-late", .script = mark_arrives_late, .shards = 2},
       {.name = "mark-arrives-after-a-local-answer", .script = mark_arrives_after_a_local_answer, .shards = 2},
       {.name = "pause-lets-the-check-pass", .script = pause_lets_the_check_pass, .shards = 2},
+      {.name = "backup-is-far-away", .script = backup_is_far_away, .shards = 2},
+      {.name = "mark-of-a-node-arrives-late", .script = mark_of_a_node_arrives_late, .shards = 2},
+      {.name = "checks-between-nodes-are-lost", .script = checks_between_nodes_are_lost, .shards = 2},
       {.name = "backup-asks-a-deposed-primary", .script = backup_asks_a_deposed_primary, .shards = 2},
       {.name = "slots-move-between-cuts", .script = slots_move_between_cuts, .shards = 2},
       {.name = "cut-during-a-stalled-move", .script = cut_during_a_stalled_move, .shards = 2},

@@ -111,6 +111,8 @@ Route route_of(const Kind& message) {
     return {Role::watcher, Role::member, message.shard};
   } else if constexpr (OneOf<Kind, ChangesReply>) {
     return {Role::member, Role::watcher, message.shard};
+  } else if constexpr (OneOf<Kind, CutRequest, CutReply>) {
+    return {Role::cutter, Role::cutter, {}};
   } else if constexpr (OneOf<Kind, TimeRequest, TimeReply>) {
     return {Role::clock, Role::clock, message.shard};
   } else if constexpr (OneOf<Kind, QuotaReport>) {
