@@ -166,7 +166,8 @@ Result<std::vector<PlacedActor>> assemble_node(const Topology& topology, NodeId 
       {kMainThread, cutter, std::make_unique<CutterActor>(cutter, options.process, options.primary.cuts)});
   const Address watcher{node, Role::watcher, {}};
   actors.push_back(
-      {"watch", watcher, std::make_unique<WatchActor>(watcher, options.process, options.primary.moves)});
+      {"watch", watcher,
+       std::make_unique<WatchActor>(watcher, options.process, options.primary.moves, options.whole_groups)});
   const Address steward{node, Role::steward, {}};
   actors.push_back({kMainThread, steward,
                     std::make_unique<StewardActor>(steward, options.process, options.register_rules,

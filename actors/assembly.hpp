@@ -68,6 +68,7 @@ struct NodeOptions {
   std::function<std::size_t(const ShardInfo&)> place_copy{};
   UserPolicy user_policy{};
   std::size_t threads = 1;   // request threads
+  SafetyRule whole_groups{};  // a watch's events end where an answer of the primary ends
   SafetyRule shares_time{};  // what a test may break: nodes go by one clock in each shard
 };
 

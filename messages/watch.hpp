@@ -65,7 +65,7 @@ using WatchCommand = std::variant<OpenWatch, CloseWatch, WatchTaken>;
 struct WatchNews {
   enum class Kind : std::uint8_t {
     opened,    // it has begun in every shard and passed OpenWatch::scanned, and is at `positions`
-    events,    // of `shard`, in its order, without any left out
+    events,    // of `shard`, in its order, without any left out. They never end within an atomic batch
     too_old,   // events of `shard` were left out: its log no longer reaches back. It goes on after `upto`
     diverged,  // likewise: what was seen is not in the shard's history (any more)
     progress,  // every now and then: nothing was left out up to `positions`

@@ -366,18 +366,22 @@ void ShardStream::skip(Cursors::iterator cursor, const peer::ChangesReply& reply
   meet(cursor);
 }
 
+/// A filter splits frames, so only the end of the answer is known to end a batch. If the cursor merges into
+/// another one, that one therefore takes the rest.
 void ShardStream::go_through(Cursors::iterator cursor, peer::ChangesReply reply, bool is_filtered,
                              TimePoint now, const MayGoOn& may_go_on, News& news) {
   news.owner = std::make_shared<const std::string>(std::move(reply.frames));
+  const std::uint64_t asker = cursor->first;
   bool fits = true;
   bool goes_on = true;
   const auto take_frame = [&](const FrameView& frame) {
     Position& at = cursor->second.at;
     if (is_boundary(at) && frame.prev < at && at.epoch <= frame.epoch) at = frame.prev;
-    if (is_filtered && !pass_unwanted(cursor, frame.prev)) return false;
+    if (is_filtered) cursor = pass_unwanted(cursor, frame.prev);
     if (!hold_back(cursor, frame, may_go_on, news)) return false;
     fits = go_through(cursor->second, cursor->first, frame, reply.clock_ms, news);
-    return fits && !meet(cursor);  // the other one's questions go on from there
+    if (fits) cursor = meet(cursor);
+    return fits && (whole_groups_ || cursor->first == asker);
   };
   const auto decoded = for_each_frame(*news.owner, shard_, decode_frame,
                                       [&](const FrameView& frame) { return goes_on = take_frame(frame); });
@@ -389,11 +393,10 @@ void ShardStream::go_through(Cursors::iterator cursor, peer::ChangesReply reply,
   }
 }
 
-/// Moves past events that the primary has left out, which are all of one epoch. False if the cursor has met
-/// another one, and is no more.
-bool ShardStream::pass_unwanted(Cursors::iterator cursor, Position upto) {
-  Position& at = cursor->second.at;
-  while (at.epoch == upto.epoch && at < upto) {
+/// Moves past events that the primary has left out, which are all of one epoch. Returns as meet() does.
+ShardStream::Cursors::iterator ShardStream::pass_unwanted(Cursors::iterator cursor, Position upto) {
+  while (cursor->second.at.epoch == upto.epoch && cursor->second.at < upto) {
+    Position& at = cursor->second.at;
     Position next = upto;
     if (const auto waiting = waiting_.upper_bound(at); waiting != waiting_.end())
       next = std::min(next, waiting->first);
@@ -401,10 +404,11 @@ bool ShardStream::pass_unwanted(Cursors::iterator cursor, Position upto) {
       if (other.at > at) next = std::min(next, other.at);
     }
     at = next;
+    cursor->second.question = {};  // it was asked from the old position
     let_join(cursor->second, cursor->first);
-    if (meet(cursor)) return false;
+    cursor = meet(cursor);
   }
-  return true;
+  return cursor;
 }
 
 /// Before an epoch that began with slots of another shard, those wait who have not been told all that
@@ -447,6 +451,7 @@ bool ShardStream::go_through(Cursor& cursor, std::uint64_t number, const FrameVi
                              std::uint64_t clock_ms, News& news) {
   const bool is_within = frame.prev.seq < cursor.at.seq && frame.epoch == cursor.at.epoch;
   if (frame.prev != cursor.at && !is_within) return false;
+  cursor.question = {};  // it was asked from the old position
   if (frame.prev.epoch != frame.epoch) news.epoch_changes.emplace_back(frame.prev, frame.after(1));
   Position at = frame.prev;
   for (std::size_t index = 0; index < frame.events.size(); ++index) {
@@ -478,18 +483,18 @@ void ShardStream::let_join(Cursor& cursor, std::uint64_t number) {
   waiting_.erase(begin, end);
 }
 
-/// True when it has met another one, and is no more.
-bool ShardStream::meet(Cursors::iterator cursor) {
+/// Merges it with another cursor at its position, if there is one. Returns the one that remains.
+ShardStream::Cursors::iterator ShardStream::meet(Cursors::iterator cursor) {
   for (auto other = cursors_.begin(); other != cursors_.end(); ++other) {
     if (other == cursor || other->second.at != cursor->second.at) continue;
     if (other->second.followers.size() >= cursor->second.followers.size()) {
       merge(cursor, other);
-      return true;
+      return other;
     }
     merge(other, cursor);
-    return false;  // two others are never in one place
+    break;  // two others are never in one place
   }
-  return false;
+  return cursor;
 }
 
 void ShardStream::merge(Cursors::iterator from, Cursors::iterator into) {

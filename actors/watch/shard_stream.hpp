@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "actors/runtime/actor.hpp"
+#include "actors/safety_rule.hpp"
 #include "actors/watch/prefix_filter.hpp"
 #include "actors/watch/prefix_index.hpp"
 #include "messages/reserved/values.hpp"
@@ -55,7 +56,8 @@ struct Follower {
 class ShardStream {
  public:
   /// Of which log, and who asks.
-  ShardStream(ShardId shard, std::uint64_t process) : shard_(shard), process_(process) {}
+  ShardStream(ShardId shard, std::uint64_t process, SafetyRule whole_groups)
+      : shard_(shard), process_(process), whole_groups_(whole_groups) {}
 
   /// `watch` wants what follows `from`; zero: all that ever happened; none: what follows the newest event.
   void follow(std::uint64_t watch, std::set<std::string> prefixes, std::optional<Position> from);
@@ -151,16 +153,17 @@ class ShardStream {
   void skip(Cursors::iterator cursor, const peer::ChangesReply& reply, News& news);
   void go_through(Cursors::iterator cursor, peer::ChangesReply reply, bool is_filtered, TimePoint now,
                   const MayGoOn& may_go_on, News& news);
-  bool pass_unwanted(Cursors::iterator cursor, Position upto);
+  Cursors::iterator pass_unwanted(Cursors::iterator cursor, Position upto);
   bool hold_back(Cursors::iterator cursor, const FrameView& frame, const MayGoOn& may_go_on, News& news);
   bool go_through(Cursor& cursor, std::uint64_t number, const FrameView& frame, std::uint64_t clock_ms,
                   News& news);
   void let_join(Cursor& cursor, std::uint64_t number);
-  bool meet(Cursors::iterator cursor);
+  Cursors::iterator meet(Cursors::iterator cursor);
   void merge(Cursors::iterator from, Cursors::iterator into);
 
   ShardId shard_;
   std::uint64_t process_;
+  SafetyRule whole_groups_;
   std::uint64_t last_request_ = 0;
   std::uint64_t last_cursor_ = 0;
   std::map<std::uint64_t, Follower> followers_;  // by watch

@@ -122,7 +122,7 @@ void WatchActor::handle(TopologyChanged message, TimePoint, Effects& out) {
 void WatchActor::learn_shards(const TopologyPtr& before, Effects& out) {
   bool has_more = false;
   for (const ShardInfo& shard : topology_->shards) {
-    const auto [place, is_new] = streams_.try_emplace(shard.id, shard.id, process_);
+    const auto [place, is_new] = streams_.try_emplace(shard.id, shard.id, process_, whole_groups_);
     ShardStream& stream = place->second;
     if (!is_new) {
       const ShardInfo& was = *before->find_shard(shard.id);

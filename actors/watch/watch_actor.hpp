@@ -21,8 +21,8 @@ class WatchActor : public Actor {
   static constexpr std::uint64_t kMaxUntakenBytes = std::uint64_t{1} << 20;
 
   /// `process`: different in every run.
-  WatchActor(Address self, std::uint64_t process, const MoveRules& rules = {})
-      : self_(self), process_(process), rules_(rules) {}
+  WatchActor(Address self, std::uint64_t process, const MoveRules& rules = {}, SafetyRule whole_groups = {})
+      : self_(self), process_(process), rules_(rules), whole_groups_(whole_groups) {}
 
   void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
   void on_wake(TimePoint, Effects&) override {}  // what is due is done at the turn's end
@@ -78,6 +78,7 @@ class WatchActor : public Actor {
   Address self_;
   std::uint64_t process_;
   MoveRules rules_;
+  SafetyRule whole_groups_;
   TopologyPtr topology_;
   bool isolated_ = true;
   std::map<ShardId, ShardStream> streams_;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <deque>
 #include <thread>
 
 #include "gateway/client/http_requester.hpp"
@@ -101,6 +102,7 @@ std::optional<WatchEvent> event_of(const std::string& name, const std::string& d
   event.content_type = json.value("content_type", "");
   event.ttl_ms = json.value("ttl_ms", std::uint64_t{0});
   event.expired = json.value("expired", false);
+  event.more = json.value("more", false);
   return event;
 } catch (const Json::exception&) {
   return std::nullopt;  // a field of the wrong type
@@ -156,6 +158,7 @@ class Watch::Impl {
     reply_ = {};
     taken_ = searched_ = 0;
     fields_ = {};
+    group_.clear();  // the next connection resumes before it
   }
 
   /// To the next node, and after all of them have been tried, later.
@@ -243,6 +246,7 @@ class Watch::Impl {
   /// lines with LF, and has one line of data.)
   std::optional<WatchEvent> take_event() {
     while (connection_) {
+      if (!group_.empty() && !group_.back().first.more) return take_from_group();
       const std::size_t end = reply_.body.find('\n', searched_);
       if (end == std::string::npos) {
         searched_ = reply_.body.size();
@@ -289,15 +293,30 @@ class Watch::Impl {
       on_error_event(fields.data);
       return std::nullopt;
     }
-    if (fields.is_heartbeat()) return on_heartbeat(fields);
+    if (fields.is_heartbeat()) return group_.empty() ? on_heartbeat(fields) : std::nullopt;
     auto event = event_of(fields.name, fields.data);
     if (!event && !fields.is_of_later_release()) {
       on_unreadable_event();
       return std::nullopt;
     }
-    if (!fields.id.empty()) place_ = fields.id;
-    can_resume_ = !place_.empty();
+    if (event) {
+      group_.emplace_back(std::move(*event), fields.id);
+    } else if (group_.empty()) {
+      advance_to(fields.id);
+    }
+    return std::nullopt;
+  }
+
+  WatchEvent take_from_group() {
+    WatchEvent event = std::move(group_.front().first);
+    advance_to(group_.front().second);
+    group_.pop_front();
     return event;
+  }
+
+  void advance_to(const std::string& id) {
+    if (!id.empty()) place_ = id;
+    can_resume_ = !place_.empty();
   }
 
   std::optional<WatchEvent> on_heartbeat(const EventFields& fields) {
@@ -345,6 +364,9 @@ class Watch::Impl {
   std::size_t taken_ = 0;                   // of its body
   std::size_t searched_ = 0;                // for a line's end
   EventFields fields_;  // of the event that is coming
+  /// Events with their ids. None is returned before the last has arrived, or a new connection could put
+  /// another shard's events between them.
+  std::deque<std::pair<WatchEvent, std::string>> group_;
 };
 
 Watch::Watch(WatchOptions options) : impl_(std::make_unique<Impl>(std::move(options))) {}

@@ -59,6 +59,9 @@ struct WatchEvent {
   std::string content_type{};  ///< of a put's value; empty: none
   std::uint64_t ttl_ms = 0;    ///< what is left of a put's TTL, or its lease's full TTL; 0: permanent
   bool expired = false;        ///< the key was removed by its TTL or with its lease
+  /// The next event belongs to the same group, and has already arrived. A copy of the records shows no half
+  /// transaction of a shard after an event without this flag.
+  bool more = false;
 };
 
 class Watch {

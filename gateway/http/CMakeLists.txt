@@ -14,7 +14,7 @@ dkv_library(dkv_http
     server/event_loop.cpp server/exchange.cpp server/head.cpp server/headers.cpp server/listener.cpp
     server/httplib_server.cpp server/mailbox.cpp server/pages.cpp server/prefix_waits.cpp server/responder.cpp server/room_queue.cpp server/server.cpp
     server/answer_writer.cpp server/body_space.cpp server/compression.cpp server/gate.cpp server/input_buffer.cpp server/peer.cpp server/pressure.cpp server/request_reader.cpp server/spool_folder.cpp
-    server/slow_requests.cpp server/spool.cpp server/streams.cpp server/target.cpp server/tls_context.cpp server/transport.cpp server/upload.cpp server/waits.cpp server/workers.cpp
+    server/slow_requests.cpp server/spool.cpp server/stream_output.cpp server/streams.cpp server/target.cpp server/tls_context.cpp server/transport.cpp server/upload.cpp server/waits.cpp server/workers.cpp
     ${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp admin/dashboard.cpp
   LINKS dkv_json dkv_messages dkv_topology dkv_runtime
   USES dkv_coordinator dkv_ui dkv_text PkgConfig::httplib PkgConfig::openssl PkgConfig::simdjson nlohmann_json::nlohmann_json)

@@ -125,6 +125,8 @@ const std::vector<Mutation>& mutations() {
        "stop-beside-a-dead-replica"},
       {"R17 committed-only", "a replica shows what is on its own disk alone",
        [](NodeOptions& o) { o.replica_rules.committed_only = SafetyRule::disabled(); }, 1},
+      {"whole groups", "a watch's events end where its cursor meets another",
+       [](NodeOptions& o) { o.whole_groups = SafetyRule::disabled(); }, 0, "watches-meet-within-a-batch"},
       {"R18 quiet", "who makes no progress gives leases, and goes on with heartbeats",
        [](NodeOptions& o) { o.member_rules.quiet = SafetyRule::disabled(); }, 0,
        "hanging-primary-makes-room"},

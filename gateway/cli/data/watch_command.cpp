@@ -37,6 +37,7 @@ void print_json(const WatchEvent& event, bool keys_only, const std::string& plac
     json["version"] = to_string(event.version);
     if (event.ttl_ms != 0) json["ttl_ms"] = event.ttl_ms;
     if (event.expired) json["expired"] = true;
+    if (event.more) json["more"] = true;
   }
   if (!event.text.empty()) json["message"] = event.text;
   json["place"] = place;

@@ -94,14 +94,13 @@ std::string stream_head(std::string_view date, std::string_view header_lines) {
   return head.append(header_lines).append("\r\n");
 }
 
-void append_event(std::string& output, std::string_view lines, std::string_view token) {
-  output.reserve(output.size() + lines.size() + token.size() + sizeof "id: \n");  // or a large one is copied twice
-  output += lines;
-  if (!token.empty()) output.append("id: ").append(token).append("\n");
-  output += "\n";
+std::string event_data(const WatchedEvent& event, bool keys_only) {
+  return event_data_start(event, keys_only) + std::string(event_data_end(false));
 }
 
-std::string event_data(const WatchedEvent& event, bool keys_only) {
+std::string_view event_data_end(bool more) { return more ? ",\"more\":true}\n" : "}\n"; }
+
+std::string event_data_start(const WatchedEvent& event, bool keys_only) {
   Json data = Json::object();
   const bool is_put = event.type == EventType::put;
   set_bytes(data, "key", event.key);
@@ -110,7 +109,9 @@ std::string event_data(const WatchedEvent& event, bool keys_only) {
   if (event.ttl_ms != 0) data["ttl_ms"] = event.ttl_ms;
   if (event.expired) data["expired"] = true;
   if (!keys_only && !event.content_type.empty()) data["content_type"] = event.content_type;
-  return lines(is_put ? "put" : "delete", data);
+  std::string text = lines(is_put ? "put" : "delete", data);
+  text.resize(text.size() - event_data_end(false).size());
+  return text;
 }
 
 std::string error_data(const Error& error) {

@@ -39,9 +39,23 @@ inline constexpr std::string_view kStreamType = "text/event-stream";
 std::string stream_head(std::string_view date, std::string_view header_lines);
 
 /// Appends an event or a comment, and its resume token unless that is empty.
-void append_event(std::string& output, std::string_view lines, std::string_view token);
+void append_event(auto& output, std::string_view lines, std::string_view token) {
+  if constexpr (requires { output.reserve(0); })  // or a large one is copied twice
+    output.reserve(output.size() + lines.size() + token.size() + sizeof "id: \n\n");
+  output.append(lines);
+  if (token.empty()) {
+    output.append("\n");
+  } else {
+    output.append("id: ");
+    output.append(token);
+    output.append("\n\n");
+  }
+}
 /// The line `data:` of an event, with its name.
 std::string event_data(const WatchedEvent& event, bool keys_only);
+/// The same in two parts. Only the end depends on the watch: `more` says that its group continues.
+std::string event_data_start(const WatchedEvent& event, bool keys_only);
+std::string_view event_data_end(bool more);
 /// The same of a gap.
 std::string gap_data(const WatchNews& gap);
 /// The same of the error that ends a watch.

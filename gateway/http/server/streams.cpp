@@ -26,8 +26,6 @@ constexpr std::chrono::seconds kStalledStreamTime{2};
 constexpr int kRecheckMs = 250;
 /// What has been taken is told in such steps: well below what the watcher lets be untaken.
 constexpr std::uint64_t kToldBytes = std::uint64_t{256} << 10;
-/// Output that grew beyond this is given back when it is sent.
-constexpr std::size_t kKeptBytes = std::size_t{64} << 10;
 /// After a page that could not be read.
 constexpr std::chrono::milliseconds kRescanPause{50};
 /// In a heartbeat, in place of the shards that a scan cannot read.
@@ -161,7 +159,7 @@ void Streams::end_revoked() {
 }
 
 void Streams::end_with(Map::iterator stream, const Error& error) {
-  stream->second.output += error_data(error) + "\n";
+  stream->second.output.append(error_data(error) + "\n");
   flush(stream->first, stream->second);  // a client that is behind learns the reason when it reconnects
   end(stream);
 }
@@ -245,7 +243,7 @@ void Streams::take_page(std::uint64_t number, std::unique_ptr<InitialScan> scan,
   auto found = streams_.find(number);
   if (found == streams_.end()) return;
   Stream& stream = found->second;
-  stream.output += events;
+  stream.output.append(events);
   stream.scan_fails = scan->has_failed();
   if (scan->is_done()) {
     stream.phase = Phase::catching_up;
@@ -372,7 +370,7 @@ void Streams::send_announcement() {
   if (lines.empty()) return;
   for (auto at = streams_.begin(); at != streams_.end();) {
     const auto stream = at++;
-    stream->second.output += lines;
+    stream->second.output.append(lines);
     if (!stream->second.waits && !flush(stream->first, stream->second)) end(stream);
   }
 }
@@ -386,40 +384,37 @@ void Streams::append(Stream& stream, std::string_view lines) const {
 void Streams::append_events(Stream& stream, const WatchNews& news) {
   for (const WatchedEvent& event : news.events) {
     place(stream.at, news.shard) = event.position;
-    append(stream, data_of(news, event, stream.keys_only));
+    stream.output.append(data_of(news, event, stream.keys_only));
+    append(stream, event_data_end(&event != &news.events.back()));
   }
 }
 
 /// Made once for all who are told of it.
-const std::string& Streams::data_of(const WatchNews& news, const WatchedEvent& event, bool keys_only) {
+const Streams::Text& Streams::data_of(const WatchNews& news, const WatchedEvent& event, bool keys_only) {
   if (formatted_for_.lock() != news.owner) {
     formatted_.clear();
     formatted_for_ = news.owner;
   }
-  std::string& lines = formatted_[event.position.seq.value * 2 + (keys_only ? 1 : 0)];
-  if (lines.empty()) lines = event_data(event, keys_only);
+  Text& lines = formatted_[event.position.seq.value * 2 + (keys_only ? 1 : 0)];
+  if (!lines) lines = std::make_shared<const std::string>(event_data_start(event, keys_only));
   return lines;
 }
 
 /// False: the client is gone.
 bool Streams::flush(std::uint64_t number, Stream& stream) {
-  while (stream.written < stream.output.size()) {
-    const auto sent =
-        stream.connection->transport().send(std::string_view(stream.output).substr(stream.written));
+  while (stream.output.size() != 0) {
+    const auto sent = stream.connection->transport().send(stream.output.front());
     if (sent.status == Transport::Status::closed) return false;
     if (sent.status != Transport::Status::done) {
       if (!stream.waits) stream.moved = Clock::now();
       want_output(number, stream, true);
       return true;
     }
-    stream.written += sent.bytes;
+    stream.output.consume(sent.bytes);
     stream.moved = Clock::now();
   }
   want_output(number, stream, false);
   stream.unread.release();
-  stream.output.clear();
-  stream.written = 0;
-  if (stream.output.capacity() > kKeptBytes) stream.output.shrink_to_fit();
   if (stream.untaken >= kToldBytes) tell_watcher_(WatchTaken{number, std::exchange(stream.untaken, 0)});
   if (stream.phase == Phase::scanning && stream.scan && !std::exchange(stream.is_scan_due, true)) {
     due_scans_.push(stream.unread.sender(), number);

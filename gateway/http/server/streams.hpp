@@ -22,6 +22,7 @@
 #include "gateway/http/kv/initial_scan.hpp"
 #include "gateway/http/kv/watch.hpp"
 #include "gateway/http/server/connection.hpp"
+#include "gateway/http/server/stream_output.hpp"
 #include "gateway/http/server/wait_slots.hpp"
 #include "topology/topology.hpp"
 
@@ -67,9 +68,8 @@ class Streams {
     Phase phase = Phase::opening;
     std::unique_ptr<InitialScan> scan;  // null while a page is being read
     ShardPositions at;  // what has been told, up to here
-    std::string output;
+    StreamOutput output;
     Reservation unread;         // for output, while it waits
-    std::size_t written = 0;    // of output
     std::uint64_t untaken = 0;  // as the watcher counts
     Clock::time_point moved;    // when output began to wait, or some was taken, last
     bool waits = false;         // for the client to take output
@@ -78,6 +78,7 @@ class Streams {
     bool had_keepers = false;   // a heartbeat has shown that the node was not isolated
   };
   using Map = std::unordered_map<std::uint64_t, Stream>;
+  using Text = std::shared_ptr<const std::string>;
 
   void run();
   void interrupt() const;
@@ -96,7 +97,7 @@ class Streams {
   void end_if_forbidden(Map::iterator stream);
   void append(Stream& stream, std::string_view lines) const;
   void append_events(Stream& stream, const WatchNews& news);
-  const std::string& data_of(const WatchNews& news, const WatchedEvent& event, bool keys_only);
+  const Text& data_of(const WatchNews& news, const WatchedEvent& event, bool keys_only);
   bool flush(std::uint64_t number, Stream& stream);
   void arm(std::uint64_t number, const Stream& stream) const;
   void want_output(std::uint64_t number, Stream& stream, bool wanted);
@@ -122,8 +123,8 @@ class Streams {
   Map streams_;
   // Lines of events that many may be told of: those of one answer of a primary.
   std::weak_ptr<const std::string> formatted_for_;
-  std::unordered_map<std::uint64_t, std::string> formatted_;  // by seq, and whether keys only
-  FairQueue<std::uint64_t> due_scans_;                        // streams' numbers; some may be gone
+  std::unordered_map<std::uint64_t, Text> formatted_;  // by seq, and whether keys only
+  FairQueue<std::uint64_t> due_scans_;                 // streams' numbers; some may be gone
   std::condition_variable scan_is_due_;
   std::thread thread_;
   std::thread scanner_;

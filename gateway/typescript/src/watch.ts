@@ -41,7 +41,13 @@ type Change =
   | { kind: "open" | "reset" | "synced" | "progress" };
 
 /** "open" repeats at each reconnection. `resumeToken` is undefined only before the first "open". */
-export type WatchEvent = Change & { resumeToken: string | undefined };
+export type WatchEvent = Change & {
+  resumeToken: string | undefined;
+  /** The next event belongs to the same group: a transaction may be incomplete until then. */
+  more?: true;
+};
+
+type MarkedChange = Change & Pick<WatchEvent, "more">;
 
 /** A node before 0.4.0 announces no interval, and sends a heartbeat every ten seconds. */
 const OLD_NODE_SILENCE_MS = 25_000;
@@ -92,21 +98,22 @@ async function* fieldsOf({ body, abort, silenceMs }: Stream,
   }
 }
 
-function recordOf(data: string): EntryJson {
-  const json = JSON.parse(data) as EntryJson;
+function writeOf(kind: "put" | "delete", data: string): MarkedChange {
+  const json = JSON.parse(data) as EntryJson & { more?: boolean };
   if (keyOf(json).length === 0) throw new TypeError("the event has no key");
-  return json;
+  const change: MarkedChange = kind === "put" ? Object.assign(new Entry(json), { kind }) : Object.assign(new Deletion(json), { kind });
+  if (json.more) change.more = true;
+  return change;
 }
 
 /**
  * Undefined for heartbeats and unknown events. After "error" the stream ends, and the next connection gets the refusal.
  * Throws if the event cannot be parsed.
  */
-function changeOf(kind: string | undefined, data = ""): Change | undefined {
+function changeOf(kind: string | undefined, data = ""): MarkedChange | undefined {
   if (kind === undefined && data !== "") throw new TypeError("the event has no name");
   switch (kind) {
-    case "put": return Object.assign(new Entry(recordOf(data)), { kind });
-    case "delete": return Object.assign(new Deletion(recordOf(data)), { kind });
+    case "put": case "delete": return writeOf(kind, data);
     case "gap": return { ...(JSON.parse(data) as Extract<Change, { kind: "gap" }>), kind };
     case "open": case "reset": case "synced": return { kind };
     default: return undefined;
@@ -133,9 +140,20 @@ class Follower {
 
   constructor(public resumeToken: string | undefined, private readonly reportsProgress: boolean) {}
 
-  /** Takes the fields of an event or a heartbeat. Throws Unavailable if the watch should continue at another node. */
-  take(fields: Map<string, string>, node: string): Change | undefined {
-    const change = this.#parse(fields, node);
+  /**
+   * Takes the fields of an event or a heartbeat, and returns the events that are due. `group` holds those of this connection
+   * until their last one has arrived, or a new connection could put another shard's events between them.
+   */
+  take(fields: Map<string, string>, node: string, group: WatchEvent[]): WatchEvent[] {
+    const parsed = this.#parse(fields, node);
+    const isWithinGroup = parsed ? parsed.more : group.length > 0;
+    const change = isWithinGroup ? parsed : this.#advance(fields, parsed, node);
+    if (change) group.push(Object.assign(change, { resumeToken: fields.get("id") ?? this.resumeToken }));
+    return isWithinGroup ? [] : group.splice(0);
+  }
+
+  /** Throws Unavailable if the watch should continue at another node. */
+  #advance(fields: Map<string, string>, change: Change | undefined, node: string): Change | undefined {
     const before = this.resumeToken;
     this.resumeToken = fields.get("id") ?? before;
     this.#canResume = Boolean(this.resumeToken) || (this.#canResume && !change);
@@ -146,7 +164,7 @@ class Follower {
   }
 
   /** The next connection resumes before an event that cannot be parsed. If it is unreadable there too, the caller must know. */
-  #parse(fields: Map<string, string>, node: string): Change | undefined {
+  #parse(fields: Map<string, string>, node: string): MarkedChange | undefined {
     try {
       return changeOf(fields.get("event"), fields.get("data"));
     } catch (cause) {
@@ -171,11 +189,15 @@ export async function* watch(nodes: Nodes, prefixes: Bytes | readonly Bytes[], o
     try {
       const request = { method: "GET", path: "/v1/watch", query: { ...query, after: follower.resumeToken }, isStream: true } as const;
       stream = await connect(nodes, request, timeoutMs - lost.elapsedMs, signal);
+      const group: WatchEvent[] = [];
       for await (const fields of fieldsOf(stream, signal)) {
         signal?.throwIfAborted();
-        const change = follower.take(fields, stream.node);
+        const events = follower.take(fields, stream.node, group);
         if (fields.get("event") !== "error") [lost, backoff] = [undefined, new Backoff()];
-        if (change) yield Object.assign(change, { resumeToken: follower.resumeToken });
+        for (const event of events) {
+          signal?.throwIfAborted();
+          yield event;
+        }
       }
       throw new Unavailable("the watch has lost its connection");
     } catch (error) {

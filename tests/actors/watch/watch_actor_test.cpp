@@ -292,14 +292,12 @@ TEST_F(Watcher, WhoIsBehindMeetsTheOthersAndSharesTheirQuestionsFromThen) {
   EXPECT_EQ(world_.said<WatchNews>().watch, 2U);
   const auto behind = asked();
   EXPECT_EQ(behind.from, at(3, 12));
-  // Its answer reaches beyond where the other one is: told is what lies between.
+  // Its answer reaches beyond where the other one is, and serves both.
   answer(behind, at(3, 16), frame(at(3, 12), 3, {"a", "b"}) + frame(at(3, 14), 3, {"c", "d"}));
-  EXPECT_EQ(keys(2), (Keys{"a", "b"}));
-  EXPECT_FALSE(world_.has_said<WatchNews>());
-  EXPECT_FALSE(world_.has_said<peer::ChangesRequest>());
-  answer(level, at(3, 16), frame(at(3, 14), 3, {"c", "d"}));
+  EXPECT_EQ(keys(2), (Keys{"a", "b", "c", "d"}));
   EXPECT_EQ(keys(1), (Keys{"c", "d"}));
-  EXPECT_EQ(keys(2), (Keys{"c", "d"}));
+  answer(level, at(3, 16), frame(at(3, 14), 3, {"c", "d"}));
+  EXPECT_FALSE(world_.has_said<WatchNews>());
   EXPECT_EQ(asked().from, at(3, 16));
   EXPECT_FALSE(world_.has_said<peer::ChangesRequest>());
 }
@@ -446,6 +444,7 @@ TEST_F(FilteringWatcher, CursorsMeetAmongWhatWasLeftOut) {
   resume(2, "a", at(3, 15));
   const auto ahead = asked();
   answer(behind, at(3, 20), frame(at(3, 17), 3, {"a"}));
+  EXPECT_EQ(asked().from, at(3, 20));
   EXPECT_FALSE(world_.has_said<peer::ChangesRequest>());
   answer(ahead, at(3, 20), frame(at(3, 17), 3, {"a"}));
   EXPECT_EQ(world_.said<WatchNews>().events.size() + world_.said<WatchNews>().events.size(), 2U);

@@ -282,7 +282,7 @@ rpc::Request FakeBackend::last() const {
 }
 
 void FakeBackend::tell_watcher(WatchCommand command) {
-  const std::lock_guard lock(mutex_);
+  const auto lock = holds_watch_commands ? await_release() : std::unique_lock(mutex_);
   commands_.push_back(std::move(command));
   changed_.notify_all();
 }

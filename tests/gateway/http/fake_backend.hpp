@@ -51,6 +51,7 @@ class FakeBackend : public Backend {
   int overloads = 0;                           // so many operations are refused first
   bool omits_large_values = false;             // false: as a node of an older release
   bool throws = false;
+  bool holds_watch_commands = false;  // hold() includes tell_watcher()
   bool replies_last_first = false;   // at release()
   Topology topology = two_shards();  // what it says that it has
   NodeStatus status;

@@ -1,9 +1,11 @@
 // Watches as server-sent events.
 #include "gateway/http/kv/watch.hpp"
 
+#include <future>
 #include <thread>
 
 #include "gateway/http/kv/initial_scan.hpp"
+#include "gateway/http/server/stream_output.hpp"
 #include "tests/gateway/http/fixture.hpp"
 
 namespace dkv::testing {
@@ -80,12 +82,65 @@ TEST_F(WatchTest, EventsComeAsTheyHappenEachWithItsPlace) {
        {{at(7, 12), EventType::put, "user/1", "A\nda"}, {at(7, 13), EventType::remove, "user/1", ""}});
   EXPECT_EQ(
       lines(client, 6),
-      (Lines{"event: put", R"(data: {"key":"user/1","value":"A\nda","etag":"\"7-12\""})", "id: 1:7-12,2:5-33",
+      (Lines{"event: put", R"(data: {"key":"user/1","value":"A\nda","etag":"\"7-12\"","more":true})", "id: 1:7-12,2:5-33",
              "event: delete", R"(data: {"key":"user/1","etag":"\"7-13\""})", "id: 1:7-13,2:5-33"}));
   tell(asked.watch, kMumbai, {{at(5, 40), EventType::put, "user/\xff", "\xfe"}});
   EXPECT_EQ(lines(client, 3),
             (Lines{"event: put", R"(data: {"key_b64":"dXNlci//","value_b64":"/g==","etag":"\"5-40\""})",
                    "id: 1:7-13,2:5-40"}));
+}
+
+TEST_F(WatchTest, ASharedEventEndsTheGroupOfOneWatchButNotOfAnother) {
+  const std::string value(100'000, 'v');
+  const std::string start = R"(data: {"key":"a","value":")" + value + R"(","etag":"\"7-1\"")";
+  WatchNews news;
+  news.shard = kDelhi;
+  news.owner = std::make_shared<const std::string>();
+  news.events = {{at(7, 1), EventType::put, "a", value}, {at(7, 2), EventType::remove, "b", ""}};
+  auto wide = watch("");
+  news.watch = opened().watch;
+  server().tell(news);
+  auto narrow = watch("?prefix=a");
+  news.watch = opened().watch;
+  news.events.pop_back();
+  server().tell(news);
+  EXPECT_EQ(lines(wide, 4), (Lines{"event: put", start + R"(,"more":true})", "event: delete",
+                                   R"(data: {"key":"b","etag":"\"7-2\""})"}));
+  EXPECT_EQ(lines(narrow, 2), (Lines{"event: put", start + "}"}));
+}
+
+TEST(StreamOutput, SharesALargeTextUntilItIsSent) {
+  const auto large = std::make_shared<const std::string>(100'000, 'v');
+  http::StreamOutput output;
+  output.append("ab");
+  output.consume(1);
+  output.append(large);
+  output.append(std::make_shared<const std::string>("c"));
+  output.append("d");
+  EXPECT_EQ(output.size(), 100'004U);
+  EXPECT_EQ(output.front(), "b");
+  output.consume(1);
+  output.consume(10);
+  EXPECT_TRUE(output.front().data() == &(*large)[10]);
+  output.consume(output.front().size());
+  EXPECT_EQ(large.use_count(), 1);
+  EXPECT_EQ(output.front(), "cd");
+  output.consume(2);
+  EXPECT_EQ(output.size(), 0U);
+}
+
+/// The streams call the watcher under their lock.
+TEST_F(WatchTest, ATopologyChangeDoesNotWaitForTheStreams) {
+  backend.holds_watch_commands = true;
+  backend.hold();
+  auto client = watch("");
+  backend.await_held(1);
+  Topology changed = backend.topology;
+  ++changed.layout;
+  auto announced = std::async(std::launch::async, [&] { server().announce(changed); });
+  EXPECT_EQ(announced.wait_for(60s), std::future_status::ready);
+  backend.release();
+  EXPECT_TRUE(client.line("\n").value_or("").starts_with("cluster: "));
 }
 
 TEST_F(WatchTest, GoesOnAfterTheLastEventsId) {
@@ -134,7 +189,7 @@ TEST_F(WatchTest, EventsHaveTheirTtlAndTheCauseOfADelete) {
   tell(opened().watch, kDelhi,
        {{at(7, 1), EventType::put, "a", "v", "", 300}, {at(7, 2), EventType::remove, "a", "", "", 0, true}});
   EXPECT_EQ(lines(client, 4),
-            (Lines{"event: put", R"(data: {"key":"a","etag":"\"7-1\"","ttl_ms":300})", "event: delete",
+            (Lines{"event: put", R"(data: {"key":"a","etag":"\"7-1\"","ttl_ms":300,"more":true})", "event: delete",
                    R"(data: {"key":"a","etag":"\"7-2\"","expired":true})"}));
 }
 

@@ -36,6 +36,7 @@ std::string PrefixCheck::appended(ShardId shard, const FrameBytes& bytes) {
     before = &*at.first;
     prev = position;
   }
+  frame_ends_.emplace(shard, prev);
   return problem;
 }
 

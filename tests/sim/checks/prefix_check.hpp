@@ -40,6 +40,8 @@ class PrefixCheck {
   bool is_released(std::string_view key) const;
   /// The position before this event.
   Position before(ShardId shard, Position position) { return histories_[shard].at(position).prev; }
+  /// Whether a frame ends with this event, so that no atomic batch continues after it.
+  bool ends_frame(ShardId shard, Position position) const { return frame_ends_.contains({shard, position}); }
   /// The event of that number in the history that ends at `last`; zero where there is none.
   Position event_at(ShardId shard, Position last, Seq seq) const;
   /// Empty, or how what a watch of keys that begin with `prefix` was told of, in this order and up to `upto`,
@@ -94,6 +96,7 @@ class PrefixCheck {
   std::map<ShardId, std::map<Position, Change>> histories_;
   std::map<ShardId, std::set<std::string>> keys_;                   // that were ever written
   std::map<std::pair<std::string, Position>, std::string> values_;  // by key and version
+  std::set<std::pair<ShardId, Position>> frame_ends_;
   std::map<std::string, Follower> followers_;
   std::map<ShardId, std::map<Position, std::string>> shown_;  // by whom
   std::map<std::pair<std::uint64_t, std::uint64_t>, std::uint64_t> released_;  // the end, by client and first

@@ -108,6 +108,8 @@ void Watchers::take(NodeId node, const WatchNews& news) {
 
 void Watchers::take_events(Watcher& watcher, const WatchNews& news) {
   events_ += news.events.size();
+  if (!history_.ends_frame(news.shard, news.upto))
+    violated_(watcher.name + " got a group of events that ends within a frame, at " + to_string(news.upto));
   // Where it began is told when it is opened; what is told before that follows it. A shard that is added
   // later is told from its first event.
   const auto known = watcher.at.find(news.shard);

@@ -607,10 +607,36 @@ void volatile_loses_all(FailoverCluster& cluster) {
   cluster.run_until("B is in sync", 5s, [&] { return in_sync(cluster, kB); });
 }
 
+/// A filter splits a batch in two. One watch resumes before it, and meets another that resumes within it.
+void watches_meet_within_a_batch(FailoverCluster& cluster) {
+  settle(cluster);
+  SimWorld& world = cluster.world();
+  const Position before = cluster.member(kA, kShard)->primary()->copy().last();
+  rpc::Request batch;
+  batch.atomic = true;
+  for (const char* key : {"{db}a/host", "{db}b/other", "{db}a/password"})
+    batch.operations.push_back({OpCode::put, key, "new"});
+  world.ask(kA, std::move(batch), [](const rpc::Reply&) {});
+  cluster.run_for(200ms);
+  std::vector<std::size_t> groups;
+  world.on_news([&](NodeId, const WatchNews& news) {
+    if (news.watch == 1 && !news.events.empty()) groups.push_back(news.events.size());
+  });
+  for (std::uint64_t skipped = 0; skipped < 2; ++skipped) {
+    const Position from{before.epoch, Seq{before.seq.value + skipped}};
+    world.tell({kA, Role::client, {}}, {kA, Role::watcher, {}},
+               OpenWatch{1 + skipped, {"{db}a/"}, {{kShard, from}}});
+  }
+  cluster.run_for(500ms);
+  world.on_news({});
+  if (groups != std::vector<std::size_t>{2}) cluster.violated("a watch did not get a batch in one group");
+}
+
 }  // namespace
 
 const std::vector<Scenario>& scenarios() {
   static const std::vector<Scenario> kAll = {
+      {.name = "watches-meet-within-a-batch", .script = watches_meet_within_a_batch, .resilience = true},
       {"isolated-primary", isolated_primary},
       {"stalled-disk", stalled_disk},
       {"both-end-while-a-disk-is-slow", both_end_while_a_disk_is_slow},
