@@ -29,10 +29,18 @@ std::uint64_t operations_per_second(const NodeUsage& before, const NodeUsage& af
   return (later - earlier) * 1000 / (after.uptime_ms - before.uptime_ms);
 }
 
+/// Of whichever cluster answers there, so it takes a new client. A secure connection from another region
+/// needs longer than the scout's deadline.
+Result<Topology> fetch_any_topology(ClientOptions options, const std::string& endpoint) {
+  options.seeds = {endpoint};
+  return Client(std::move(options)).whole_topology_of(endpoint);
+}
+
 }  // namespace
 
 BackupLink::BackupLink(const ClientOptions& options)
-    : client_(with_deadline(options, kBackupRoundDeadline)),
+    : options_(with_deadline(options, kBackupRoundDeadline)),
+      client_(options_),
       scout_(with_deadline(options, kBackupScoutDeadline)) {}
 
 Result<void> BackupLink::refresh(bool must_confirm) {
@@ -57,7 +65,7 @@ Result<void> BackupLink::refresh(bool must_confirm) {
     const bool has_news = !topology_ || version > topology_->version ||
                           (!status.isolated && status.topology_change != topology_->change);
     if (!has_news && !must_confirm) return {};
-    auto whole = scout_.any_topology_of(endpoint);
+    auto whole = fetch_any_topology(options_, endpoint);
     if (!whole) {
       failure = whole.error();
     } else if (membership_of(lineage_of(*whole), lineage_of(**known)) != Membership::confirmed) {

@@ -44,8 +44,9 @@ class BackupLink {
   bool is_busy() const { return is_busy_; }
 
  private:
+  ClientOptions options_;
   Client client_;
-  Observer scout_;  // has a shorter deadline, because it also asks nodes that are down
+  Client scout_;  // has a shorter deadline, because it also asks nodes that are down
   TopologyPtr topology_;
   std::map<ShardId, std::uint64_t> keys_;
   std::map<std::string, NodeUsage> usage_;  // the last sample of each endpoint
