@@ -24,6 +24,7 @@ STEADY_TTL_S, SHORT_TTL_S, WAIT_S = 20, 2, 3
 REVOKED_TTL_S, TRUSTED_SHARE = 6, 0.6
 BEFORE_RESILIENCE = ("bad_request", "unknown_path", "method_not_allowed")  # an admin's request, during an upgrade
 COPIED = ["live/coordination/", LEASED, "live/account/", "fixed/1/"]  # two overlap, and the last never changes
+PAIR = [b"live/coordination/{pair}/host", b"live/coordination/{pair}/password"]  # always written together
 Wait = Callable[[Any], tuple[int, Any]]  # from the version or ETag that it knows, to the signal's value and the new one
 
 
@@ -36,6 +37,7 @@ class LocalCopy:
         journal.spawn(lambda: self._follow(events))
 
     def _follow(self, events: Iterator[watchers.Event]) -> None:
+        is_complete = False
         for event in events:
             if event.kind == "reset":
                 self.records = {}
@@ -47,6 +49,14 @@ class LocalCopy:
                 self._journal.violation("local copy", f"{self.name}: a gap instead of a reset")
             elif event.kind == "synced" and (lacks := [key for key in FIXED if key.startswith(b"fixed/1/") and key not in self.records]):
                 self._journal.violation("local copy", f"{self.name}: synced without {lacks[:3]}")
+            is_complete = event.kind == "synced" or (is_complete and event.kind != "reset")
+            if is_complete and not event.more:
+                self._check_pair()
+
+    def _check_pair(self) -> None:
+        values = [self.records.get(key, (None,))[0] for key in PAIR]
+        if values[0] != values[1]:
+            self._journal.violation("local copy", f"{self.name}: half a transaction: {values}")
 
 
 class CoordinationLoad:
@@ -73,7 +83,7 @@ class CoordinationLoad:
                          self._repeat(self._revoke_as_admin, 0.5), self._repeat(self._list_leases, 1),
                          *(self._repeat(lambda name=name: self._read(name), 0.1) for name in self._waits)]
         query = "initial=true&" + "&".join(f"prefix={prefix}" for prefix in COPIED)
-        self._copies = [LocalCopy("http", watchers.http_events(hosts, random.Random(f"{seed} copy"), self._stop, query), journal),
+        self._copies = [LocalCopy("http", watchers.http_events(hosts, random.Random(f"{seed} copy"), self._stop, query, True), journal),
                         LocalCopy("python", watchers.python_events(hosts, distrikv.Client, COPIED, initial=True), journal)]
         self._holders = Holders(hosts, tools, seed, journal)
 
@@ -82,6 +92,17 @@ class CoordinationLoad:
 
     def _curl(self, *request: Any, as_admin: bool = False) -> Any:
         return curl(self._choice.choice(self._hosts()), *request, credentials=self._admin if as_admin else None)
+
+    def write_pairs(self) -> None:
+        """Requires that no node is older than 0.4.0, because those mark no groups."""
+        client = distrikv.Client([f"{host}:7001" for host in self._hosts()], TIMEOUT_S)
+        self._threads.append(self._repeat(lambda: self._write_pair(client), 0.1))
+
+    def _write_pair(self, client: distrikv.Client) -> None:
+        """The key between the two is not copied, so a filter may split the frame."""
+        value = str(next(self._numbers))
+        client.execute_atomically([distrikv.put(key, value) for key in (PAIR[0], b"live/between/{pair}", PAIR[1])])
+        self._journal.count("pairs")
 
     # ---- leases
 

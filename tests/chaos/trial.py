@@ -77,6 +77,8 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         worker.has_current_nodes = is_current
     if not release:
         load.start_transactions()
+    if is_current and load.coordination:
+        load.coordination.write_pairs()
     backups = Backups(cluster, load, choice) if has_command("restore") else None
     commands, stop = Commands(cluster), threading.Event()
     faults = Faults(cluster, commands, choice("faults"), strangers)

@@ -29,6 +29,7 @@ class Event(NamedTuple):
     version: Version | None
     message: str
     arrived: float = 0.0
+    more: bool = False
 
 
 def python_events(hosts: Hosts, client_type: type, prefix: str | list[str] = PREFIX, **options: bool) -> Iterator[Event]:
@@ -40,12 +41,12 @@ def python_events(hosts: Hosts, client_type: type, prefix: str | list[str] = PRE
         return None
 
     for event in eventually(begin, "a node answers the watch's client"):
-        yield Event(event.kind, event.key, event.value, event.version, event.message)
+        yield Event(event.kind, event.key, event.value, event.version, event.message, more=getattr(event, "more", False))
 
 
 def event_of(kind: str, data: dict[str, str]) -> Event:
     return Event(kind, data.get("key", "").encode(), data.get("value", "").encode(),
-                 version_of(data.get("version") or data.get("etag")), data.get("message", ""))
+                 version_of(data.get("version") or data.get("etag")), data.get("message", ""), more="more" in data)
 
 
 def cli_events(hosts: Hosts, programs: pathlib.Path) -> Iterator[Event]:
@@ -66,12 +67,14 @@ def typescript_events(client: TypeScript) -> Iterator[Event]:
             yield event_of(data["event"], data)
 
 
-def http_events(hosts: Hosts, choice: random.Random, hurry: threading.Event, query: str = f"prefix={PREFIX}") -> Iterator[Event]:
-    """Disconnects every few seconds, pauses, and resumes at another node."""
+def http_events(hosts: Hosts, choice: random.Random, hurry: threading.Event, query: str = f"prefix={PREFIX}",
+                by_groups: bool = False) -> Iterator[Event]:
+    """Disconnects every few seconds, pauses, and resumes at another node. With `by_groups`, it resumes before an unfinished group."""
     headers: dict[str, str] = {}
     while True:
         connection = connect(f"{choice.choice(hosts())}:8080", 3)
         leave_at, fields = time.monotonic() + choice.uniform(1, 5), {}
+        held: list[Event] = []
         try:
             connection.request("GET", f"/v1/watch?{query}", headers=headers)
             with connection.getresponse() as response:
@@ -82,8 +85,11 @@ def http_events(hosts: Hosts, choice: random.Random, hurry: threading.Event, que
                         fields[name] = value
                         continue
                     if "event" in fields:
-                        yield event_of(fields["event"], json.loads(fields["data"]))
-                    if "id" in fields:
+                        held.append(event_of(fields["event"], json.loads(fields["data"])))
+                    if held and not (by_groups and held[-1].more):
+                        yield from held
+                        held = []
+                    if "id" in fields and not held:
                         headers["Last-Event-ID"] = fields["id"]
                     if time.monotonic() > leave_at:
                         hurry.wait(choice.choice([0, 1, 6]))

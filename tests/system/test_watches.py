@@ -45,6 +45,13 @@ class WatchTest(SystemTest):
 
         eventually(is_trimmed, "the log is trimmed")
 
+    def write_group(self, cluster: Cluster) -> tuple[str, list[str]]:
+        """Returns the token before a transaction, and its watched keys. Other keys lie between them."""
+        client, keys = self.client(cluster), [f"{PREFIX}{{tag}}{number}" for number in range(3)]
+        start = next(client.watch()).place
+        client.execute_atomically([distrikv.put(name, "v") for key in keys for name in (key, "other/" + key)])
+        return start, keys
+
     def expect_keys(self, watches: list[Follower], keys: list[str], timeout_s: float = PATIENCE_S) -> None:
         for watch in watches:
             for key in keys:
@@ -153,6 +160,14 @@ class Tokens(WatchTest):
         self.assertGreater(latest, count)
 
 
+class Groups(WatchTest):
+    def test_released_clients_read_a_group(self) -> None:
+        cluster = self.cluster(THREE_SHARDS, ["a"])
+        start, keys = self.write_group(cluster)
+        with followers(cluster, self.release(OLD_RELEASE), after=start) as watches:
+            self.expect_keys(watches, keys)
+
+
 class BehindAProxy(WatchTest):
     def setUp(self) -> None:
         self.nodes = self.cluster(THREE_SHARDS, ["a"], start=False)
@@ -172,14 +187,35 @@ class BehindAProxy(WatchTest):
     def test_an_event_that_cannot_be_parsed_is_never_skipped(self) -> None:
         client = self.client(self.nodes)
         start = next(client.watch()).place
-        for key in "{tag}1", "{tag}2", "{tag}3":
-            client.put(PREFIX + key, "v")
+        client.put(PREFIX + "{tag}1", "v")
         self.proxy.damage = lambda line: line.replace(b'{tag}2"', b"{tag}2")
         with followers(self.nodes, after=start) as watches:
+            self.expect_keys(watches, [PREFIX + "{tag}1"])  # so it is not in the damaged group
+            for key in "{tag}2", "{tag}3":
+                client.put(PREFIX + key, "v")
             for watch in watches:
                 self.assertIn("an event that cannot be parsed", watch.await_failure())
                 self.assertEqual(watch.keys(), [PREFIX + "{tag}1"])
                 self.assertEqual(watch.kinds().count("open"), 2)
+
+    def test_a_group_that_loses_its_connection_arrives_whole_and_once(self) -> None:
+        def disconnect(line: bytes) -> bytes:
+            if b'{tag}2"' in line:
+                raise ConnectionError
+            return line
+
+        start, keys = self.write_group(self.nodes)
+        self.proxy.damage = disconnect
+        with followers(self.nodes, after=start) as watches:
+            eventually(lambda: all(watch.kinds().count("open") > 1 for watch in watches), "all have reconnected")
+            self.assertEqual([watch.keys() for watch in watches], [[]] * len(watches))
+            self.proxy.damage = lambda line: line
+            for watch in watches:
+                watch.await_key(keys[-1])
+                puts = [event for event in watch.events if event["event"] == "put"]
+                self.assertEqual(watch.keys(), keys, watch.name)
+                self.assertEqual([bool(event.get("more")) for event in puts], [True, True, False], watch.name)
+                self.assertEqual(len({event["place"] for event in puts}), 3, watch.name)
 
     def test_a_wait_for_a_prefix_reads_its_answer(self) -> None:
         """A client that cannot would fall back to the rpc port, which has the real value."""

@@ -23,7 +23,8 @@ distrikv = sys.modules["distrikv"] = importlib.util.module_from_spec(spec)
 spec.loader.exec_module(distrikv)
 
 def show(event):
-    print(json.dumps({"event": event.kind, "key": event.key.decode(), "place": event.place}), flush=True)
+    print(json.dumps({"event": event.kind, "key": event.key.decode(), "place": event.place,
+                      "more": getattr(event, "more", False)}), flush=True)
 
 async def follow():
     async for event in distrikv.AsyncClient(endpoint, 60).watch(prefix, **json.loads(options)):
@@ -38,9 +39,9 @@ TYPESCRIPT = """
 const [folder, urls, prefix, options] = process.argv.slice(1);
 const { Client } = await import(`${folder}/dist/index.js`);
 let known = JSON.parse(urls).slice(0, 1); // it begins at the first node, as the other clients do
-for await (const { kind, key, resumeToken } of new Client({ nodes: () => known }).watch(prefix, JSON.parse(options))) {
+for await (const { kind, key, resumeToken, more } of new Client({ nodes: () => known }).watch(prefix, JSON.parse(options))) {
   known = JSON.parse(urls);
-  console.log(JSON.stringify({ event: kind, key, place: resumeToken }));
+  console.log(JSON.stringify({ event: kind, key, place: resumeToken, more }));
 }
 """
 

@@ -244,7 +244,16 @@ class Recipes(unittest.TestCase):
         copies = recipe("A local copy").follow(self.new_client(), self.name)
         self.assertEqual(next(copies), dict.fromkeys(keys, b"0"))
         self.client.execute([*map(distrikv.delete, keys[:50]), *(distrikv.put(key, "1") for key in keys[50:])])
-        self.assertEqual([next(copies) for _ in keys][-1], dict.fromkeys(keys[50:], b"1"))
+        self.assertEqual(next(copy for copy in copies if b"0" not in copy.values()), dict.fromkeys(keys[50:], b"1"))
+
+    def test_the_copy_never_shows_half_a_transaction(self) -> None:
+        keys = [f"{self.name}/{{db}}/{name}".encode() for name in ("host", "password")]
+        copies = recipe("A local copy").follow(self.new_client(), self.name)
+        seen, values = [next(copies)], [b"%d" % number for number in range(20)]
+        for value in values:
+            self.client.execute_atomically([distrikv.put(key, value) for key in keys])
+            seen.append(next(copy for copy in copies if copy != seen[-1]))
+        self.assertEqual(seen, [{}, *(dict.fromkeys(keys, value) for value in values)])
 
     # ---- over HTTP ----
 
