@@ -325,6 +325,19 @@ void list_maintenance(auto& io, Is<ReadMode> auto& read, Is<Maintenance> auto& m
   io.require(m.service >= Service::backup);
 }
 
+/// A whole probe is as large as its reply.
+void list_slow(auto& io, Is<Request> auto& m) {
+  const std::size_t count = io.varying_array(!m.is_probe ? 1 : m.whole ? 3 : 2);
+  if (count >= 1) io.elements(m.whole);
+  if (count >= 2) io.elements(m.is_probe);
+  if (count >= 3) {
+    using Filler = std::conditional_t<std::is_same_v<decltype(io), FieldReader&>, std::string, const std::string>;
+    Filler filler(kProbeBytes, '\0');
+    io.elements(at_most(filler, kProbeBytes));
+  }
+  io.require(m.is_probe ? count == 2 || (count == 3 && m.whole) : count == 1);
+}
+
 /// The body of a topology or status request is a list of flags that ends with the last one that is set.
 std::size_t detail_fields(bool whole, bool second, bool third, bool fourth, bool fifth, bool sixth) {
   return !whole ? 0 : sixth ? 6 : fifth ? 5 : fourth ? 4 : third ? 3 : second ? 2 : 1;
@@ -379,12 +392,8 @@ void list_body(auto& io, Is<Request> auto& m) {
       return list_scan(io, m.read, required_part(m.scan));
     case Type::maintenance:
       return list_maintenance(io, m.read, required_part(m.maintenance));
-    case Type::slow: {
-      const std::size_t count = io.varying_array(m.is_probe ? 2 : 1);
-      if (count >= 1) io.elements(m.whole);
-      if (count >= 2) io.elements(m.is_probe);
-      return io.require(count == (m.is_probe ? 2U : 1U));
-    }
+    case Type::slow:
+      return list_slow(io, m);
     case Type::top:
       return io(m.whole);
     case Type::release: {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <utility>
 #include <vector>
 
 namespace dkv {
@@ -9,6 +10,14 @@ namespace dkv {
 namespace {
 Duration::rep rank_in(const std::vector<NodeId>& nodes, NodeId node) {
   return std::find(nodes.begin(), nodes.end(), node) - nodes.begin();
+}
+
+/// The order of the in-sync set, with the stand-ins last.
+Duration::rep takeover_rank(const ShardInfo& shard, NodeId node) {
+  const auto key = [&](NodeId one) {
+    return std::pair(is_stand_in(shard, one), rank_in(shard.in_sync, one));
+  };
+  return std::ranges::count_if(shard.in_sync, [&](NodeId other) { return key(other) < key(node); });
 }
 }  // namespace
 
@@ -38,12 +47,11 @@ TimePoint ElectionTimer::take_over_at() const {
   if (!view_.is_eligible() && view_.rules.in_sync_only) return kNever;
   // When a partition heals, the primary needs time to be heard again.
   const TimePoint reconnected = view_.connected_since + view_.timing.reconnect_time();
-  // A damaged copy is the last resort, and one on a sick disk the last but one.
-  const Duration reluctance = view_.health->is_damaged() ? view_.timing.grace / 2
-                              : view_.has_sick_disk      ? view_.timing.grace / 4
-                                                         : Duration{};
+  // G7: each replica knows only its own fitness, so the less fit wait longer.
+  const Fitness fitness = view_.health->is_damaged() ? Fitness::damaged : view_.fitness;
+  const Duration reluctance = static_cast<int>(fitness) * view_.timing.grace / 5;
   return std::max(silent_since_ + view_.timing.grace, reconnected) + reluctance +
-         stagger(rank_in(view_.shard->in_sync, view_.self.node));
+         stagger(takeover_rank(*view_.shard, view_.self.node));
 }
 
 TimePoint ElectionTimer::recover_at(Position head) const {

@@ -1,5 +1,6 @@
 #include "actors/member/handover.hpp"
 
+#include <algorithm>
 #include <utility>
 
 namespace dkv {
@@ -27,6 +28,9 @@ void Handover::request(const Requester& requester, NodeId to, const InSyncSet& i
   if (in_sync.is_damaged(to, now)) return refuse("the target node's replica is waiting for repair");
   if (!in_sync.can_succeed(to, now))
     return refuse("the target node is unreachable or has no in-sync replica of the shard");
+  const Fitness fitness = in_sync.policy().fitness_of(to, now);
+  if (!requester.is_operator() && fitness >= Fitness::sick && fitness >= view_.fitness)
+    return refuse("the target node is sick or drained");
   attempt_ = Attempt{requester, to, now + kDrainTimeout};
 }
 
@@ -57,16 +61,14 @@ void Handover::start_for_stop(const InSyncSet& in_sync, TimePoint now) {
     attempt_ = Attempt{std::nullopt, *to, deadline, *to != lender_};
 }
 
-/// Waits until every replica that stays in the cluster is in sync.
+/// Waits until every replica that stays in the cluster is in sync, or its stand-in is.
 void Handover::start_for_removal(const InSyncSet& in_sync, TimePoint now) {
   const auto& leaving = view_.topology->leaving;
   if (!contains(leaving, view_.self.node) || proposer_.pending() || now < removal_retry_at_) return;
-  std::optional<NodeId> to;
-  for (const NodeId node : view_.shard->replicas) {
-    if (contains(leaving, node)) continue;
-    if (!view_.is_in_sync(node)) return;
-    if (!to && in_sync.can_succeed(node, now)) to = node;
-  }
+  const auto stays = [&](NodeId node) { return !contains(leaving, node); };
+  const auto is_missing = [&](NodeId node) { return stays(node) && !is_covered(*view_.shard, node); };
+  if (std::ranges::any_of(view_.shard->replicas, is_missing)) return;
+  const auto to = in_sync.best_successor(now, stays);
   if (!to || !in_sync.is_serving(now)) return;
   removal_retry_at_ = now + 2 * kDrainTimeout;
   attempt_ = Attempt{std::nullopt, *to, now + kDrainTimeout};
@@ -117,6 +119,7 @@ void Handover::on_topology(const ShardInfo* before) {
 void Handover::propose(const InSyncSet& in_sync, TimePoint now, Effects& out) {
   ShardInfo next = *view_.shard;
   next.primary = attempt_->to;
+  if (attempt_->requester && attempt_->requester->is_operator()) next.home = attempt_->to;
   for (auto* nodes : {&next.replicas, &next.in_sync}) {
     std::erase(*nodes, attempt_->to);
     nodes->push_back(view_.self.node);

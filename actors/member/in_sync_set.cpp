@@ -180,13 +180,15 @@ bool InSyncSet::can_succeed(NodeId node, TimePoint now) const {
   return view_.is_in_sync(node) && now < lease_.until(node) && !is_stopping(node) && !is_damaged(node, now);
 }
 
-std::optional<NodeId> InSyncSet::best_successor(TimePoint now) const {
-  std::optional<NodeId> best;
+std::optional<NodeId> InSyncSet::best_successor(TimePoint now,
+                                                const std::function<bool(NodeId)>& qualifies) const {
+  std::vector<RankedNode> candidates;
   for (const NodeId node : view_.shard->in_sync) {
-    if (can_succeed(node, now) && (!best || primary_.durable_on(node) > primary_.durable_on(*best)))
-      best = node;
+    if (!can_succeed(node, now) || (qualifies && !qualifies(node))) continue;
+    const std::uint64_t merit = is_stand_in(*view_.shard, node) ? 0 : 1 + primary_.durable_on(node).value;
+    candidates.push_back({node, policy_.fitness_of(node, now), merit});
   }
-  return best;
+  return best_candidate(candidates);
 }
 
 bool InSyncSet::is_drained_to(NodeId node) const {

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <vector>
@@ -60,8 +61,10 @@ class InSyncSet {
   bool knows_replicas(TimePoint now) const { return now >= term_.began_at() + view_.timing.reconnect_time(); }
   /// `node` is in sync, is neither stopping nor damaged, and its grant is valid.
   bool can_succeed(NodeId node, TimePoint now) const;
-  /// Of the replicas that can_succeed(), the one with the longest log.
-  std::optional<NodeId> best_successor(TimePoint now) const;
+  /// G7: the fittest replica that can_succeed() and `qualifies`. Of equally fit ones, a stand-in comes last,
+  /// and the longest log first.
+  std::optional<NodeId> best_successor(TimePoint now,
+                                       const std::function<bool(NodeId)>& qualifies = {}) const;
   /// Every request has been answered, and every event is on the disk of `node`.
   bool is_drained_to(NodeId node) const;
 

@@ -72,7 +72,7 @@ void MemberActor::on_turn_end(TimePoint now, Effects& out) {
   if (replica_) condition_.time_sync(replica_->log().durable().seq, replica_->head().seq, now);
   if (primary_) condition_.time_sync(primary_->durable(), primary_->published().seq, now);
   condition_.tick(copy(), replica_.get(), now);
-  view_.has_sick_disk = condition_.is_sick();
+  view_.fitness = view_.fitness_of(view_.self.node, condition_.get(), now);
   if (replica_ && !repair_.is_released()) {
     if (const auto mandate = election_.tick(*replica_, now, out)) become_primary(*mandate, now, out);
   }
@@ -109,6 +109,7 @@ void MemberActor::become_primary(const Election::Mandate& mandate, TimePoint now
 
 void MemberActor::tick_primary(TimePoint now, Effects& out) {
   in_sync_->policy().tick(now, out);
+  if (view_.verdicts->is_own_network_bad(now)) backoff_.restart_calm(now);
   if (primary_->has_failed()) return;  // R18: without heartbeats, a replica takes over
   if (in_sync_->is_serving(now) || in_sync_->awaits_slow_disk(now)) term_.note_progress(now);
   term_.set_quiet(in_sync_->policy().is_quiet(), now);
@@ -226,6 +227,7 @@ void MemberActor::learn(const TopologyPtr& newer, TimePoint now, Effects& out) {
 // ---- leases
 
 bool MemberActor::handle(peer::Heartbeat& message, const Address& from, TimePoint now, Effects& out) {
+  view_.verdicts->note_heard(from.node, now);
   const bool is_from_later_primary =
       message.epoch > term_.epoch() && (view_.shard == nullptr || message.epoch >= view_.shard->epoch);
   if (stop_.is_active() && is_from_later_primary) {  // in any role, to avoid waiting for the log to reopen
@@ -246,6 +248,7 @@ bool MemberActor::handle(peer::Heartbeat& message, const Address& from, TimePoin
 }
 
 bool MemberActor::handle(peer::LeaseGrant& message, const Address& from, TimePoint now, Effects&) {
+  view_.verdicts->note_heard(from.node, now);
   if (is_leading()) in_sync_->on_grant(from.node, message, now);
   return true;
 }

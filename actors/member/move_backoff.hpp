@@ -15,18 +15,22 @@ class MoveBackoff {
   /// Call after each change of the view. `before` is null for the first topology.
   void on_topology(const ShardInfo* before, TimePoint now) {
     if (before != nullptr && before->change == view_.shard->change) return;
-    moves_ = moves(now);
     restart_calm(now);
+  }
+  /// The fault may still be there.
+  void restart_calm(TimePoint now) {
+    moves_ = moves(now);
+    calm_at_ = has_all_copies(*view_.shard) ? now + kCalmTime : kNever;
   }
   /// This member has given up `epoch`.
   void note_move(Epoch epoch, TimePoint now) { learn(epoch, moves(now) + 1, now); }
   /// Ignored unless `epoch` is later than the last one that is known to have been given up.
   void learn(Epoch epoch, std::uint64_t count, TimePoint now) {
     if (epoch <= given_up_ || count == 0) return;
+    restart_calm(now);
     given_up_ = epoch;
     moves_ = count;
     moved_at_ = now;
-    restart_calm(now);
   }
 
   bool allows_move(TimePoint now) const {
@@ -44,10 +48,6 @@ class MoveBackoff {
   static constexpr Duration kLaterWait = 10min;
   /// A fault is over when all copies have stayed in sync for so long.
   static constexpr Duration kCalmTime = 15s;
-
-  void restart_calm(TimePoint now) {
-    calm_at_ = view_.shard->in_sync.size() == view_.shard->replicas.size() ? now + kCalmTime : kNever;
-  }
 
   const ShardView& view_;
   Epoch given_up_;

@@ -29,9 +29,9 @@ void OwnCondition::tick(ShardCopy& copy, const ReplicaActor* replica, TimePoint 
     busy_until_ = now + kBusyMemory;
   full_from_ = copy.room().is_tight() ? std::min(full_from_, now + kLastingShortage) : kNever;
   const std::uint64_t moves = backoff_.moves(now);
-  condition_ = {.is_busy = replica != nullptr &&
-                           (now < busy_until_ || replica->is_opening() || !replica->makes_progress(now)),
-                .is_slow = view_.verdicts->is_sick(view_.self.node, now),
+  condition_ = {.is_busy = replica != nullptr && (now < busy_until_ || view_.verdicts->is_read_late(now) ||
+                                                  replica->is_opening() || !replica->makes_progress(now)),
+                .is_slow = view_.verdicts->is_slow(view_.self.node, now) || view_.has_hung_disk(now),
                 .is_low = full_from_ != kNever || has_little_room(copy, view_.is_eligible()),
                 .is_full = now >= full_from_,
                 .given_up = moves == 0 ? Epoch{} : backoff_.given_up(),

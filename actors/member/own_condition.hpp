@@ -18,7 +18,6 @@ class OwnCondition {
   /// Call in each turn. `replica` is null on a primary.
   void tick(ShardCopy& copy, const ReplicaActor* replica, TimePoint now);
   const peer::CopyCondition& get() const { return condition_; }
-  bool is_sick() const { return condition_.is_busy || condition_.is_slow || condition_.is_full; }
   /// G6: the disk is slow, and the running sync is not late by that standard.
   bool is_syncing_slowly(TimePoint now) const { return is_syncing_ && now < awaited_since_ + patience(); }
   /// R18: the replica must grant no lease.

@@ -19,6 +19,8 @@ constexpr Duration kOldestSample = 5s;
 constexpr Duration kLeastSlowLag = 100ms;
 constexpr Duration kDelayedSample = 600ms;
 constexpr Duration kDelayMemory = 3s;
+// A replica that is out of sync and lags by more has been away.
+constexpr Duration kCatchUpLag = 2s;
 }  // namespace
 
 void Pace::tick(bool is_fair, TimePoint now) {
@@ -76,13 +78,32 @@ void Pace::finish_sample(Copy& copy, TimePoint now) {
   const bool is_slow = lag > copy.tolerance;
   copy.is_slow_again = std::exchange(copy.was_slow, is_slow) && is_slow;
   if (awake_ - *copy.sent_at >= kDelayedSample) copy.delayed_until = now + kDelayMemory;
-  if (speaks_for_node(copy)) {
-    if (copy.is_stalled) verdicts.end_stall(copy.node);
-    is_slow ? verdicts.note_slow(copy.node, lag, now) : verdicts.note_fast(copy.node);
-  }
+  if (copy.is_stalled && speaks_for_node(copy)) verdicts.end_stall(copy.node);
+  copy.is_following = !is_slow || view_.is_in_sync(copy.node) || (copy.is_following && lag < kCatchUpLag);
+  if (view_.rules.count_all_waits ? is_slow : copy.is_slow_again) report_lag(copy, lag, now);
   copy.is_stalled = false;
   copy.patience = patience_for(now - copy.began_at);
   copy.sent_at = copy.passed_at = std::nullopt;
+}
+
+/// A replica that is left out is charged for the waits that it would cause, so that it stays out.
+void Pace::report_lag(const Copy& copy, Duration lag, TimePoint now) {
+  using Wait = NodeVerdicts::Wait;
+  const bool is_in_sync = view_.is_in_sync(copy.node);
+  const bool is_disk = copy.node == view_.self.node || now < copy.busy_until;
+  if (is_in_sync && !is_disk) view_.verdicts->note_doubt(copy.node, now);
+  if (speaks_for_node(copy) || (!is_in_sync && copy.is_following && !view_.shard->in_sync.empty()))
+    view_.verdicts->note_wait(copy.node, is_disk ? Wait::disk : Wait::copy, lag, now);
+}
+
+void Pace::on_busy(NodeId node, TimePoint now) {
+  const auto copy = std::ranges::find(copies_, node, &Copy::node);
+  if (copy != copies_.end()) copy->busy_until = now + view_.timing.lease;
+}
+
+void Pace::on_restart(NodeId node) {
+  const auto copy = std::ranges::find(copies_, node, &Copy::node);
+  if (copy != copies_.end()) copy->is_following = false;
 }
 
 bool Pace::is_passed(const Copy& copy) const {

@@ -24,6 +24,9 @@ class Pace {
   /// be connecting.
   void tick(bool is_fair, TimePoint now);
   TimePoint wake_at() const;
+  /// The replica has reported that it waits for its disk.
+  void on_busy(NodeId node, TimePoint now);
+  void on_restart(NodeId node);
 
   /// The copy has stalled, or has just synced twice in a row much later than the others.
   bool lags(NodeId node) const;
@@ -42,15 +45,18 @@ class Pace {
     std::optional<Duration> passed_at{};  // by the other copies
     Duration tolerance{};                 // of this sample's lag
     bool is_stalled = false;
+    bool is_following = false;  // and not catching up
     bool was_slow = false;
     bool is_slow_again = false;  // in this turn
     TimePoint delayed_until{};
+    TimePoint busy_until{};
     TimePoint began_at{};  // this sample
     Duration patience{};   // for this sample, by the clock
   };
 
   void follow_members();
   void finish_sample(Copy& copy, TimePoint now);
+  void report_lag(const Copy& copy, Duration lag, TimePoint now);
   void await_sample(Copy& copy, TimePoint now);
   bool is_passed(const Copy& copy) const;
   bool speaks_for_node(const Copy& copy) const;

@@ -24,11 +24,14 @@ TimePoint PlannedStop::probe_at() const { return began_at_ + kSignalSpread; }
 TimePoint PlannedStop::handover_deadline() const { return began_at_ + kStopHandoverTimeout; }
 
 std::optional<NodeId> PlannedStop::live_successor(const InSyncSet& in_sync, TimePoint now) const {
-  for (const NodeId node : view_.shard->in_sync) {
-    const bool answered_probe = in_sync.grant_ends_at(node) >= probe_at() + view_.timing.lease;
-    if (in_sync.can_succeed(node, now) && (answered_probe || !view_.rules.live_heir)) return node;
-  }
-  return std::nullopt;
+  const auto live = in_sync.best_successor(now, [&](NodeId node) {
+    return in_sync.grant_ends_at(node) >= probe_at() + view_.timing.lease || !view_.rules.live_heir;
+  });
+  if (!live || now >= probe_at() + view_.timing.reconnect_time()) return live;
+  const auto is_fitter = [&](NodeId node) {
+    return in_sync.policy().fitness_of(node, now) < in_sync.policy().fitness_of(*live, now);
+  };
+  return in_sync.best_successor(now, is_fitter) ? std::nullopt : live;
 }
 
 void PlannedStop::on_heartbeat(TimePoint now) {

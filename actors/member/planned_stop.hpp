@@ -21,7 +21,7 @@ class PlannedStop {
   TimePoint probe_at() const;
   TimePoint handover_deadline() const;
   /// An in-sync replica that has answered the probe. An older grant may come from a node that has since died
-  /// or begun to stop.
+  /// or begun to stop. Nothing while a fitter replica may still answer.
   std::optional<NodeId> live_successor(const InSyncSet& in_sync, TimePoint now) const;
 
   void on_handover_proposed() { awaits_successor_ = is_active_; }

@@ -13,6 +13,8 @@ struct Requester {
   Address address;
   std::uint64_t token = 0;
 
+  /// Otherwise it is the healer.
+  bool is_operator() const { return address.role != Role::steward; }
   /// Call once per command.
   void reply(Errc code, std::string text, Effects& out) const {
     out.send(address, ControlReport{token, code, std::move(text)});

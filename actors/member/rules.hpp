@@ -32,6 +32,11 @@ struct MemberRules {
   SafetyRule leave_sick_disk{};   // G4: a primary with a sick disk gives way
   SafetyRule back_off{};          // G5: a constant fault moves a shard at most twice in ten minutes
   SafetyRule wait_for_slow{};     // G6: a copy that writes need gets as long as its syncs are measured to take
+  SafetyRule count_all_waits{};   // G3: a fast sync does not excuse the slow ones around it
+  SafetyRule rank_successors{};   // G7: the fittest replica gets the shard
+  SafetyRule blame_common_end{};  // G8: a primary with two bad links gives way
+  SafetyRule keep_last_replica{};  // G8: it does so instead of dropping its last in-sync replica, despite G5
+  SafetyRule test_reads{};        // G9: a disk that answers no read counts as hung
   SafetyRule needs_keepers{};     // C5: an isolated primary starts no handover
   SafetyRule handover_expires{};  // C5: a handover that no keeper was asked to accept expires
   SafetyRule record_cut{};        // C6: the topology records an epoch that may lack acknowledged writes

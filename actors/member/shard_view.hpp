@@ -14,6 +14,7 @@
 #include "actors/runtime/request_thread.hpp"
 #include "actors/store/copy_health.hpp"
 #include "topology/members.hpp"
+#include "topology/stand_ins.hpp"
 
 namespace dkv {
 
@@ -30,7 +31,7 @@ struct ShardView {
   TimePoint started_at{};
   bool isolated = true;         // from a majority of the keepers
   TimePoint connected_since{};  // to that majority
-  bool has_sick_disk = false;   // G4
+  Fitness fitness{};            // G7: of this copy
   TopologyPtr topology{};
   /// Points into `topology`. Null until the first topology arrives; all functions below require it.
   const ShardInfo* shard = nullptr;
@@ -41,6 +42,20 @@ struct ShardView {
   /// G2 to G4 apply.
   bool avoids_sick_nodes() const {
     return topology->resilience && !is_volatile() && !shard->replicas.empty();
+  }
+  /// G9: this node's disk does not answer.
+  bool has_hung_disk(TimePoint now) const {
+    return verdicts->is_stalled(self.node, now) || (verdicts->is_read_hung(now) && rules.test_reads);
+  }
+  /// G7: how well a copy without damage would lead, by its report and this node's verdicts.
+  Fitness fitness_of(NodeId node, const peer::CopyCondition& condition, TimePoint now) const {
+    if (!rules.rank_successors) return Fitness::sound;
+    if (is_drained(*topology, node)) return Fitness::drained;
+    const bool has_bad_link =
+        node == self.node ? verdicts->is_own_network_bad(now) : verdicts->is_hard_to_reach(node, now);
+    if (has_bad_link || condition.is_slow || condition.is_full || verdicts->is_sick(node, now))
+      return Fitness::sick;
+    return condition.is_busy || condition.is_low ? Fitness::doubtful : Fitness::sound;
   }
   /// False if the register names another folder for this node, or none.
   bool has_registered_folder() const { return knows_folder(*shard, self.node, incarnation); }

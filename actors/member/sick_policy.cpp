@@ -13,18 +13,25 @@ namespace {
 constexpr Duration kWitnessLifetime = 5s;
 // Enough to drop the replicas that did not take over.
 constexpr Duration kSuspicionPause = 10s;
+// If nobody takes over, a bad network is better than repeated pauses.
+constexpr Duration kNetworkReviewPause = 10min;
 }  // namespace
 
 void SickPolicy::on_condition(NodeId node, const peer::CopyCondition& condition, TimePoint now) {
   Replica& replica = replicas_[node];
   replica.condition = condition;
+  // G9: the nodes may share their storage.
+  if (condition.is_busy && view_.verdicts->is_read_late(now)) replica.condition.is_slow = false;
   replica.reported_at = replica.heard_at = now;
+  if (condition.is_busy) pace_.on_busy(node, now);
 }
 
 void SickPolicy::on_ack(NodeId node, std::uint64_t process) {
   Replica& replica = replicas_[node];
   const std::uint64_t before = std::exchange(replica.process, process);
-  if (before != 0 && before != process) replica.probation = {};
+  if (before == 0 || before == process) return;
+  replica.probation = {};
+  pace_.on_restart(node);
 }
 
 void SickPolicy::tick(TimePoint now, Effects& out) {
@@ -44,7 +51,7 @@ void SickPolicy::tick(TimePoint now, Effects& out) {
     if (condition.is_full || pace_.lags(node) || misses_heartbeats(node, now)) probation.restart(now);
     if (view_.rules.probation_ends) probation.relent(now);
   }
-  if (suspected_at_) review_suspicion(now, out);
+  suspected_at_ ? review_suspicion(now, out) : review_own_network(now, out);
   review_own_disk(now, out);
 }
 
@@ -83,7 +90,7 @@ bool SickPolicy::is_responsive(NodeId node, TimePoint now) const {
 /// Requires the primary or an in-sync replica.
 bool SickPolicy::is_sound(NodeId node, bool needs_room, TimePoint now) const {
   if (sickness_of(node, now) != nullptr || (needs_room && condition_of(node, now).is_low)) return false;
-  if (node == view_.self.node) return !view_.health->is_damaged();
+  if (node == view_.self.node) return !view_.health->is_damaged() && !view_.verdicts->is_own_network_bad(now);
   return is_responsive(node, now) && !in_sync_.is_stopping(node) && !in_sync_.is_damaged(node, now);
 }
 
@@ -150,7 +157,7 @@ void SickPolicy::explain(TimePoint now, std::string& problem) const {
                    : " has been slow or silent, so writes do not wait for it until it keeps pace. If this "
                      "lasts, check its disk and its network";
   }
-  if (view_.shard->in_sync.size() == view_.shard->replicas.size()) return;
+  if (has_all_copies(*view_.shard)) return;
   for (const NodeId node : view_.shard->in_sync) {
     if (!is_slow_but_needed(node, now)) continue;
     problem += (problem.empty() ? "node " : "; node ") + view_.node_name(node);
@@ -160,6 +167,11 @@ void SickPolicy::explain(TimePoint now, std::string& problem) const {
 
 // ---- the primary
 
+Fitness SickPolicy::fitness_of(NodeId node, TimePoint now) const {
+  return std::max(view_.fitness_of(node, condition_of(node, now), now),
+                  is_responsive(node, now) ? Fitness::sound : Fitness::doubtful);
+}
+
 std::optional<SickPolicy::Refuge> SickPolicy::refuge(TimePoint now) const {
   const NodeId self = view_.self.node;
   // One stall is no reason to move.
@@ -167,20 +179,18 @@ std::optional<SickPolicy::Refuge> SickPolicy::refuge(TimePoint now) const {
   if (!lasts || !view_.rules.leave_sick_disk || !backoff_.allows_move(now)) return std::nullopt;
   const char* reason = reason_to_leave(self, now);
   if (reason == nullptr) return std::nullopt;
-  for (const NodeId node : view_.shard->in_sync) {
-    if (in_sync_.can_succeed(node, now) && is_sound(node, own_.get().is_full, now))
-      return Refuge{node, reason};
-  }
-  return std::nullopt;
+  const auto to =
+      in_sync_.best_successor(now, [&](NodeId node) { return is_sound(node, own_.get().is_full, now); });
+  return to ? std::optional(Refuge{*to, reason}) : std::nullopt;
 }
 
 bool SickPolicy::allows_return(NodeId node, TimePoint now) const {
   const bool has_less_room = condition_of(node, now).is_low && !own_.get().is_low;
-  return sickness_of(node, now) == nullptr && !has_less_room && backoff_.allows_move(now);
+  return fitness_of(node, now) < Fitness::sick && !has_less_room && backoff_.allows_move(now);
 }
 
 void SickPolicy::review_own_disk(TimePoint now, Effects& out) {
-  if (!view_.verdicts->is_stalled(view_.self.node, now) || !view_.rules.leave_sick_disk) {
+  if (!view_.has_hung_disk(now) || !view_.rules.leave_sick_disk) {
     is_hung_ = false;
   } else if (!is_hung_ && backoff_.allows_move(now)) {
     is_hung_ = std::ranges::any_of(view_.shard->in_sync, [&](NodeId node) {
@@ -190,7 +200,28 @@ void SickPolicy::review_own_disk(TimePoint now, Effects& out) {
   }
 }
 
-/// At least two replicas lag or are silent, none keeps up, and no in-sync one has a cause of its own.
+void SickPolicy::review_own_network(TimePoint now, Effects& out) {
+  const NodeVerdicts& verdicts = *view_.verdicts;
+  if (!verdicts.is_own_network_bad(now) || !view_.rules.blame_common_end) return;
+  // Until the replicas have reported, the backoff may lack earlier moves.
+  if (view_.isolated || now < reviews_network_at_ || !in_sync_.knows_replicas(now) ||
+      !backoff_.allows_move(now))
+    return;
+  const auto has_sound_disk = [&](NodeId node) {
+    const peer::CopyCondition condition = condition_of(node, now);
+    return !condition.is_busy && !condition.is_slow && !condition.is_full;
+  };
+  const auto had_bad_link = [&](NodeId node) { return verdicts.had_bad_link(node, now); };
+  if (!std::ranges::all_of(view_.shard->in_sync, had_bad_link) ||
+      !in_sync_.best_successor(now, has_sound_disk))
+    return;
+  suspected_at_ = now;
+  reviews_network_at_ = now + kNetworkReviewPause;
+  view_.log(LogLevel::warning, "this node's links to the other nodes lose packets: pausing heartbeats", out);
+}
+
+/// At least two replicas lag, are silent or have a bad link, none keeps up, and no in-sync one has a cause of
+/// its own. A fault that stops all writes shows here several seconds before it does in the probes.
 bool SickPolicy::do_all_replicas_fail(TimePoint now) const {
   unsigned witnesses = 0;
   for (const NodeId node : view_.shard->replicas) {
@@ -201,16 +232,18 @@ bool SickPolicy::do_all_replicas_fail(TimePoint now) const {
       const auto found = replicas_.find(node);
       if (has_cause || found == replicas_.end() || now - found->second.heard_at >= kWitnessLifetime) continue;
     }
-    if (has_cause || is_responsive(node, now)) return false;
+    if (has_cause || (is_responsive(node, now) && !view_.verdicts->had_bad_link(node, now))) return false;
     ++witnesses;
   }
   return witnesses >= 2;
 }
 
 bool SickPolicy::give_way(TimePoint now, Effects& out) {
-  if (!view_.avoids_sick_nodes() || !view_.rules.two_against_one || now < suspects_again_at_ ||
-      !backoff_.allows_move(now) || !do_all_replicas_fail(now))
-    return false;
+  if (!view_.avoids_sick_nodes() || !view_.rules.two_against_one || now < suspects_again_at_) return false;
+  // Without an in-sync replica, nobody could ever replace this primary.
+  const bool is_last_chance = view_.shard->in_sync.size() == 1 && view_.verdicts->is_own_network_bad(now) &&
+                              view_.rules.keep_last_replica;
+  if (!is_last_chance && !(backoff_.allows_move(now) && do_all_replicas_fail(now))) return false;
   suspected_at_ = now;
   view_.log(LogLevel::warning,
             "all replicas lag or are silent, so this node's network may be at fault: pausing heartbeats",
@@ -226,6 +259,7 @@ void SickPolicy::review_suspicion(TimePoint now, Effects& out) {
   if (now - silent_since < 2 * view_.timing.grace) return;
   suspected_at_.reset();
   suspects_again_at_ = now + kSuspicionPause;
+  reviews_network_at_ = std::max(reviews_network_at_, suspects_again_at_);
   view_.log(LogLevel::info, "no replica has taken over: resuming heartbeats", out);
 }
 

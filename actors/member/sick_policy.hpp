@@ -1,4 +1,4 @@
-// G2 to G6: which copy a primary should do without, and when it should give way itself. It only advises the
+// G2 to G9: which copy a primary should do without, and when it should give way itself. It only advises the
 // InSyncSet, the Handover and the Term, which keep the safety rules. See "Sick machines" in README.md.
 #pragma once
 
@@ -38,7 +38,7 @@ class SickPolicy {
   void tick(TimePoint now, Effects& out);
   TimePoint wake_at() const { return view_.avoids_sick_nodes() ? pace_.wake_at() : kNever; }
 
-  /// G2: call before a silent or blocking replica is dropped. True if the primary goes quiet instead.
+  /// G2, G8: call before a silent or blocking replica is dropped. True if the primary goes quiet instead.
   bool give_way(TimePoint now, Effects& out);
   /// The primary must send no heartbeats and propose nothing, so that a replica takes over.
   bool is_quiet() const { return suspected_at_ || is_hung_; }
@@ -49,6 +49,8 @@ class SickPolicy {
   bool holds_back(NodeId node, TimePoint now) const;
   /// G6: commits should keep waiting for the disk of this copy, which may be the primary's.
   bool is_worth_waiting_for(NodeId node, TimePoint now) const;
+  /// G7: of an in-sync replica without damage.
+  Fitness fitness_of(NodeId node, TimePoint now) const;
   /// G4: the replica to which a sick primary should hand over.
   std::optional<Refuge> refuge(TimePoint now) const;
   /// G4: a lent shard may return to `node`.
@@ -74,6 +76,7 @@ class SickPolicy {
   bool may_spare(NodeId node, bool needs_room, TimePoint now) const;
   bool is_slow_but_needed(NodeId node, TimePoint now) const;
   bool do_all_replicas_fail(TimePoint now) const;
+  void review_own_network(TimePoint now, Effects& out);
   void review_suspicion(TimePoint now, Effects& out);
   void review_own_disk(TimePoint now, Effects& out);
 
@@ -86,6 +89,7 @@ class SickPolicy {
   std::map<NodeId, Replica> replicas_;
   std::optional<TimePoint> suspected_at_;  // G2
   TimePoint suspects_again_at_{};
+  TimePoint reviews_network_at_{};
   bool is_hung_ = false;
 };
 

@@ -3,31 +3,34 @@
 namespace dkv {
 
 namespace {
-// Five slow samples raise the alarm, and at most two fast ones end it.
-constexpr int kAlarmScore = 5;
-constexpr int kMaxLatencyScore = 8;
-constexpr int kFastSampleWeight = 2;
+// About 5 s of slow samples raise the alarm, and at most four fast ones end it.
+constexpr double kAlarmShare = 0.6;
+constexpr double kRecoveredShare = 0.5;
+// Then the share's clock restarts, so that it cannot overflow.
+constexpr double kForgottenShare = 0.01;
+// Nothing is compared here, so fast samples weigh much: a busy disk has many slow ones.
+constexpr Duration kFastSampleTime = 1s;
 // Slow samples that are further apart are unrelated.
 constexpr Duration kMaxSlowGap = 5min;
 }  // namespace
 
 void CopyLatency::add(Duration took, TimePoint now) {
   times_.add(took);
-  if (took >= limit_) {
-    if (score_ == 0 || now - last_slow_ > kMaxSlowGap) {
-      score_ = 0;
-      first_slow_ = now;
-      average_ = took;
-    }
-    score_ = std::min(score_ + 1, kMaxLatencyScore);
-    last_slow_ = now;
-    average_ = (average_.load() * 3 + took) / 4;
-  } else if (score_ == 0) {
-    return;
-  } else {
-    score_ = std::max(score_ - kFastSampleWeight, 0);
+  const bool is_slow = took >= limit_;
+  const bool was_reported = slow_until_.load() != TimePoint{};
+  if (now - last_slow_ > kMaxSlowGap || (is_slow && share_.at(sampled_until_) < kForgottenShare)) {
+    share_ = {};
+    sampled_until_ = {};
   }
-  const bool stays_slow = score_ >= kAlarmScore && last_slow_ - first_slow_ >= kMustLast;
+  sampled_until_ += is_slow ? took : kFastSampleTime;
+  if (is_slow) {
+    average_ = was_reported ? (average_.load() * 3 + took) / 4 : took;
+    share_.add(took, sampled_until_);
+    last_slow_ = now;
+  } else if (!was_reported) {
+    return;
+  }
+  const bool stays_slow = share_.at(sampled_until_) >= (was_reported ? kRecoveredShare : kAlarmShare);
   slow_until_ = stays_slow ? last_slow_ + kReportedFor : TimePoint{};
 }
 

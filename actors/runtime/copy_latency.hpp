@@ -8,6 +8,7 @@
 #include <optional>
 
 #include "actors/runtime/measures.hpp"
+#include "actors/runtime/wait_share.hpp"
 
 namespace dkv {
 
@@ -15,7 +16,6 @@ class CopyLatency {
  public:
   /// A lower --slow-request must not make healthy disks a problem.
   static constexpr Duration kLeastSlow = 250ms;
-  static constexpr Duration kMustLast = 5s;
   /// Without writes, nobody knows whether it has recovered.
   static constexpr Duration kReportedFor = 30s;
 
@@ -30,8 +30,8 @@ class CopyLatency {
  private:
   const Duration limit_;
   Times times_;
-  int score_ = 0;  // rises with each slow sample, and falls with each fast one
-  TimePoint first_slow_{};
+  WaitShare share_;
+  TimePoint sampled_until_{};  // the clock of share_. It skips idle time, so that rare writes are judged too
   TimePoint last_slow_{};
   std::atomic<Duration> average_{};
   std::atomic<TimePoint> slow_until_{};

@@ -102,6 +102,31 @@ std::optional<Traffic> traffic_on(int fd) {
                  port.data(), info.tcpi_bytes_acked + info.tcpi_bytes_received};
 }
 
+/// The descriptors that bytes_moved() leaves out. Thread-safe.
+class HiddenDescriptors {
+ public:
+  static HiddenDescriptors& of_process() {
+    static auto& all = *new HiddenDescriptors;  // never destroyed: other threads may outlive main()
+    return all;
+  }
+  /// It is hidden while the result lives.
+  std::shared_ptr<int> add(int descriptor) {
+    const std::lock_guard lock(mutex_);
+    auto token = std::make_shared<int>();
+    tokens_[descriptor] = token;
+    return token;
+  }
+  bool contains(int descriptor) {
+    const std::lock_guard lock(mutex_);
+    const auto found = tokens_.find(descriptor);
+    return found != tokens_.end() && !found->second.expired();
+  }
+
+ private:
+  std::mutex mutex_;  // for tokens_
+  std::map<int, std::weak_ptr<int>> tokens_;
+};
+
 /// What has passed, both ways, between this process and an endpoint; by the port alone where the endpoint has
 /// a host's name. libzmq tells nothing of a message before it is whole; the kernel does.
 ///
@@ -115,7 +140,9 @@ std::uint64_t bytes_moved(std::string_view endpoint) {
     sample.clear();
     std::error_code failed;
     for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", failed)) {
-      if (auto traffic = traffic_on(std::atoi(entry.path().filename().c_str()))) sample.push_back(*traffic);
+      const int descriptor = std::atoi(entry.path().filename().c_str());
+      if (HiddenDescriptors::of_process().contains(descriptor)) continue;
+      if (auto traffic = traffic_on(descriptor)) sample.push_back(*traffic);
     }
     next_sample = Clock::now() + kMovementCheckPause;
   }
@@ -145,6 +172,8 @@ struct Transport::Connection {
   Time check_name_at{};
   std::optional<Dialer> dialer;  // until there is a socket
   std::optional<zmq::socket_t> socket;
+  int descriptor = -1;                   // of its TCP connection, once a message has arrived
+  std::shared_ptr<int> hidden;           // see HiddenDescriptors
   std::optional<Membership> membership;  // of the node behind this socket
   Time next_step{};                      // when to connect, or to identify the node
   std::size_t unanswered = 0;            // requests on this socket
@@ -197,6 +226,8 @@ struct Transport::Connection {
   void close(Time reopen_at) {
     dialer.reset();
     socket.reset();
+    descriptor = -1;
+    hidden.reset();
     membership.reset();
     replace_by.reset();
     unanswered = 0;
@@ -280,6 +311,7 @@ struct Transport::Connection {
   /// The next message, if one is there. A message of several parts is none of ours: it comes out empty.
   bool next(zmq::message_t& message, zmq::recv_flags flags = zmq::recv_flags::dontwait) {
     if (!socket->recv(message, flags)) return false;
+    if (descriptor < 0) descriptor = zmq_msg_get(message.handle(), ZMQ_SRCFD);
     if (unanswered > 0) --unanswered;
     if (!message.more()) return true;
     while (message.more() && socket->recv(message, zmq::recv_flags::dontwait)) {
@@ -472,6 +504,24 @@ Delivery Transport::delivery_of(Peer peer, std::uint64_t id) const {
 }
 
 bool Transport::is_moving(Peer peer) { return state_->connections[peer.value].is_moving(Clock::now()); }
+
+std::uint64_t Transport::retransmissions(Peer peer) const {
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  const int descriptor = state_->connections[peer.value].descriptor;
+  return ::getsockopt(descriptor, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 ? info.tcpi_total_retrans : 0;
+}
+
+void Transport::hide_traffic(Peer peer) {
+  Connection& connection = state_->connections[peer.value];
+  if (!connection.hidden) connection.hidden = HiddenDescriptors::of_process().add(connection.descriptor);
+}
+
+void Transport::disconnect(Peer peer) {
+  Connection& connection = state_->connections[peer.value];
+  connection.unsent.clear();
+  connection.close({});
+}
 
 bool Transport::has_unsent(Peer peer) const { return !state_->connections[peer.value].unsent.empty(); }
 

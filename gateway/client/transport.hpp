@@ -96,6 +96,12 @@ class Transport {
   /// Whether a large message is on its way to or from it, or to or from another client in this process. Call
   /// it a few times a second while something is waited for: it compares.
   bool is_moving(Peer peer);
+  /// How many TCP segments this side has sent again on the connection. Call it from the handler of receive().
+  std::uint64_t retransmissions(Peer peer) const;
+  /// is_moving() ignores this connection, in all clients of the process. Call it from the handler of receive().
+  void hide_traffic(Peer peer);
+  /// Closes the connection, and drops what waits for it. Do not call it from the handler of receive().
+  void disconnect(Peer peer);
   /// Whether something waits for a connection to it.
   bool has_unsent(Peer peer) const;
   /// Takes back a message that was not handed to ZeroMQ yet: true means that it will never be sent.

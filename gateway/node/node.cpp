@@ -35,6 +35,8 @@
 #include "gateway/node/memory/budget_monitor.hpp"
 #include "gateway/node/memory/memory_budget.hpp"
 #include "gateway/node/metrics.hpp"
+#include "gateway/node/probes/disk_prober.hpp"
+#include "gateway/node/probes/link_prober.hpp"
 #include "gateway/node/repair/disk_recovery.hpp"
 #include "gateway/node/repair/repairs.hpp"
 #include "gateway/node/shard_storage.hpp"
@@ -170,6 +172,7 @@ class RunningNode final : public Node {
     set_aside_.collect();
     if (auto spawned = spawn(); !spawned) return spawned;
     if (auto started = world_.start(); !started) return started;
+    start_probers();
     // In a secure cluster, another cluster's node fails the client's certificate check.
     if (!setup_.security.access())
       foreign_.emplace(
@@ -211,6 +214,7 @@ class RunningNode final : public Node {
     exit_if_files_are_lost();
     world_.announce_stop();
     if (!failed_) data_.forget_crashes();
+    link_prober_.request_stop();
     former_copies_.reset();  // its thread may be using the router
     // The world after HTTP, so that what came in through HTTP is still answered.
     if (http_) http_->stop();
@@ -271,6 +275,12 @@ class RunningNode final : public Node {
   }
 
  private:
+  void start_probers() {
+    disk_prober_ = start_disk_prober(data_.path() + "/" + DataFolder::kIdentityFile, options_.verdicts);
+    link_prober_ = start_link_prober(
+        {self_.id, [this] { return known(); }, coordinator_.node_client_options(), options_.verdicts});
+  }
+
   /// An orderly stop would write new files, and the next start would refuse a folder that has only those.
   void exit_if_files_are_lost() const {
     const auto lost = in_use_.find_lost();
@@ -561,6 +571,7 @@ class RunningNode final : public Node {
     options.process = random_number();
     options.timing = timing_of(setup_.first.topology->failover);
     options.machine = machine_time();
+    options.verdicts = std::make_shared<NodeVerdicts>();
     options.copy.has_readers = true;
     options.starts_with_transactions = true;
     options.user_policy = setup_.security.user_policy();
@@ -641,6 +652,8 @@ class RunningNode final : public Node {
   std::optional<FormerCopies> former_copies_{std::in_place, data_, coordinator_.node_client_options(),
                                              setup_.log};
   std::optional<ForeignNodes> foreign_;
+  std::jthread disk_prober_;
+  std::jthread link_prober_;
   std::optional<HttpServer> http_;
   const double began_ =
       std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();

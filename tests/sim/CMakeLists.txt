@@ -7,7 +7,7 @@ add_library(dkv_sim STATIC runs/failover_cluster.cpp runs/failover_run.cpp scena
   checks/prefix_check.cpp checks/register_check.cpp runs/register_run.cpp clients/repeaters.cpp clients/replica_reads.cpp clients/scanners.cpp scenarios/scenario_steps.cpp world/sim_world.cpp clients/traffic.cpp clients/watchers.cpp scenarios/command_scenarios.cpp clients/backups.cpp scenarios/backup_scenarios.cpp checks/write_copies.cpp scenarios/slow_read_scenarios.cpp scenarios/outcome_scenarios.cpp
   runs/sick_run.cpp scenarios/sick_scenarios.cpp clients/steady_writer.cpp scenarios/full_disk_scenarios.cpp
   runs/damage_run.cpp scenarios/damage_scenarios.cpp checks/repair_check.cpp world/sim_repairs.cpp clients/transaction_client.cpp scenarios/transaction_scenarios.cpp clients/transactors.cpp
-  scenarios/read_error_scenarios.cpp world/sim_disk_faults.cpp
+  scenarios/read_error_scenarios.cpp world/sim_disk_faults.cpp world/sim_probes.cpp
   clients/lease_client.cpp checks/lease_history.cpp scenarios/lease_scenarios.cpp clients/lease_users.cpp world/volumes.cpp scenarios/volume_scenarios.cpp
   clients/quota_users.cpp scenarios/quota_scenarios.cpp checks/eviction_model.cpp scenarios/heal_scenarios.cpp)
 target_link_libraries(dkv_sim PUBLIC dkv_sim_base dkv_backup dkv_linearizability)

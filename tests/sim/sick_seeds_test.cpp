@@ -25,5 +25,11 @@ TEST(SickSeeds, TwoHealthyNodesServeAndLoseNothing) {
         << "distrikv-sim --one-sick --seed " << seed;
 }
 
+TEST(SickSeeds, ShardsServeDespiteTwoFaults) {
+  for (std::uint64_t seed = 1; seed <= std::max<std::uint64_t>(seed_count() / 8, 2); ++seed)
+    ASSERT_EQ(all_of(run_two_sick({.seed = seed}).violations), "")
+        << "distrikv-sim --scenario any-two-faults-at-once --seed " << seed;
+}
+
 }  // namespace
 }  // namespace dkv::sim

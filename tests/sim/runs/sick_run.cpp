@@ -11,8 +11,10 @@ namespace {
 constexpr Duration kSickHealsWithin = 24s;
 
 TopologyPtr three_copy_topology(Random& random) {
-  return small_topology(random, 1, 3,
-                        [&](std::size_t nodes) { return nodes > 3 && random.chance(200'000) ? 3U : 2U; });
+  auto topology = std::make_shared<Topology>(*small_topology(
+      random, 1, 3, [&](std::size_t nodes) { return nodes > 3 && random.chance(200'000) ? 3U : 2U; }));
+  topology->format_8 = random.chance(750'000);
+  return topology;
 }
 
 class SickRun : public Life {
@@ -24,7 +26,7 @@ class SickRun : public Life {
  private:
   void cause_trouble(NodeId node) override {
     const TimePoint until = world_.now() + random().between(Duration{300ms}, Duration{6s});
-    switch (random().below(9)) {
+    switch (random().below(11)) {
       case 0:
         return crash(node);
       case 1:
@@ -41,6 +43,10 @@ class SickRun : public Life {
         return sicken(node, {.hangs_until = until}, until);
       case 7:
         return sicken(node, {.time_per_byte = random().between(Duration{20us}, Duration{500us})}, until);
+      case 8:
+        return sicken(node, {.sync_time = 200ms, .fast_syncs_per_million = 333'333}, until);
+      case 9:
+        return sicken(node, {.lost_per_million = 200'000}, until);
       default:
         return sicken(node, {.largest_message = 70 + random().below(200)}, until);
     }
@@ -55,6 +61,12 @@ class SickRun : public Life {
 }  // namespace
 
 FailoverResult run_sick(const FailoverOptions& options) { return SickRun(options).go(); }
+
+FailoverResult run_two_sick(const FailoverOptions& options) {
+  Scenario scenario = *find_scenario("any-two-faults-at-once");
+  scenario.seed = options.seed;
+  return run_scenario(scenario, options.breaks);
+}
 
 FailoverResult run_one_sick(const FailoverOptions& options) {
   Scenario scenario = *find_scenario("any-sick-node-is-destroyed");

@@ -9,5 +9,7 @@ namespace dkv::sim {
 FailoverResult run_sick(const FailoverOptions& options);
 /// Progress: one of three nodes gets sick, and is destroyed later. The others must serve, and lose nothing.
 FailoverResult run_one_sick(const FailoverOptions& options);
+/// Two faults at once among three nodes. The shards must serve whenever two nodes can.
+FailoverResult run_two_sick(const FailoverOptions& options);
 
 }  // namespace dkv::sim

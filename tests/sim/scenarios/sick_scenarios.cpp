@@ -1,4 +1,4 @@
-// Scripted runs of the rules G1 to G6 and C5. A leads three shards, and B and C follow. All times are
+// Scripted runs of the rules G1 to G9 and C5. A leads three shards, and B and C follow. All times are
 // virtual.
 #include <algorithm>
 #include <array>
@@ -16,6 +16,7 @@ namespace {
 
 constexpr Sickness kWrongMtu{.largest_message = 1'400};
 constexpr Sickness kThinLink{.time_per_byte = 1ms};
+constexpr Sickness kLossyLink{.lost_per_million = 100'000};
 
 struct Trio {
   explicit Trio(FailoverCluster& staged) : cluster(staged), world(staged.world()), writer(staged) {
@@ -56,13 +57,16 @@ struct Trio {
   }
   void expect_no_failover() { expect(cluster.result().take_overs == 0, "no shard changes its primary"); }
   /// Every shard takes three writes in a row, when one step of the disk or link takes `delay`.
-  void expect_slow_service(Duration delay) {
+  void expect_slow_writes(Duration delay) {
     writer.set_timeout(3s + 3 * delay);
     const TimePoint began = world.now();
     const TimePoint end = began + 15s + 100 * delay;
     for (std::uint32_t written = 0; written < 9 && world.now() < end; cluster.run_for(40ms))
       written = writer.write(ShardId{1 + written % 3}) == Errc::ok ? written + 1 : 0;
     expect(world.now() < end, "the shards serve slowly");
+  }
+  void expect_slow_service(Duration delay) {
+    expect_slow_writes(delay);
     writer.expect_no_loss();
   }
   /// Repeats the command. It may fail until the steward has measured the keepers.
@@ -82,6 +86,24 @@ struct Trio {
       cluster.run_for(200ms);
     }
     expect(false, "the command is done");
+  }
+  void enable_probes() {
+    expect_done(kA, {rpc::ControlAction::enable_all, "", ""});
+    cluster.run_for(1s);
+  }
+  bool leads_nothing(NodeId node) {
+    return every_shard([&](const ShardInfo& shard) { return shard.primary != node; });
+  }
+  void expect_verdict(NodeId reporter, NodeId node, std::optional<Ailment> ailment = {}) {
+    const std::vector<NodeVerdict> all = world.report_of(reporter).verdicts;
+    expect(all.size() == 1 && all[0].node == node && (!ailment || all[0].ailment == *ailment),
+           "node " + std::to_string(reporter.value) + " reports the fault, and no other");
+  }
+  void stop(NodeId node) {
+    for (const ShardInfo& shard : world.topology().shards)
+      world.tell({node, Role::router, {}}, {node, Role::member, shard.id}, Stopping{});
+    cluster.run_for(2s);
+    cluster.crash(node);
   }
   /// The machine is gone, with its disk.
   void destroy(NodeId node) {
@@ -411,6 +433,174 @@ void any_sick_node_is_destroyed(Trio& trio) {
   trio.destroy(node);
 }
 
+template <std::uint32_t kNode, std::uint64_t kFastPerMillion>
+void disk_is_uneven(Trio& trio) {
+  trio.world.set_sickness(NodeId{kNode}, {.sync_time = 180ms, .fast_syncs_per_million = kFastPerMillion});
+  trio.writer.write_for(12s);
+  trio.expect_full_speed();
+  trio.expect_out(NodeId{kNode});
+  trio.expect_verdict(trio.cluster.newest_of(kShard).primary, NodeId{kNode});
+  trio.world.set_sickness(NodeId{kNode}, {});
+  trio.await_all_in_sync();
+}
+
+template <std::uint32_t kNode>
+void node_loses_packets(Trio& trio) {
+  const NodeId node{kNode};
+  trio.enable_probes();
+  trio.world.set_sickness(node, kLossyLink);
+  trio.writer.write_for(15s);
+  trio.expect_full_speed();
+  trio.expect_out(node);
+  trio.expect_verdict(kC, node, Ailment::bad_link);
+  if (node != kA) trio.expect_no_failover();
+  trio.world.set_sickness(node, {});
+  trio.await_all_in_sync();
+}
+
+void idle_primary_loses_packets(Trio& trio) {
+  trio.enable_probes();
+  trio.world.set_sickness(kA, kLossyLink);
+  trio.cluster.run_until("the shards leave the primary", 40s, [&] { return trio.leads_nothing(kA); });
+  trio.expect_verdict(kA, kA, Ailment::bad_link);
+}
+
+void all_nodes_lose_packets(Trio& trio) {
+  trio.enable_probes();
+  for (const NodeId node : {kA, kB, kC}) trio.world.set_sickness(node, kWrongMtu);
+  trio.cluster.run_for(30s);
+  const std::uint64_t version = trio.cluster.newest()->version;
+  trio.cluster.run_for(60s);
+  trio.expect(trio.cluster.newest()->version == version, "the shards come to rest");
+}
+
+/// Nobody writes, so the sick replica stays in sync, and it is the first one.
+template <bool kIsPlanned>
+void primary_ends_beside_a_wrong_mtu(Trio& trio) {
+  trio.enable_probes();
+  const NodeId sick = trio.cluster.newest_of(kShard).in_sync.front();
+  const NodeId sound = sick == kB ? kC : kB;
+  trio.world.set_sickness(sick, kWrongMtu);
+  trio.world.delay(sound, kA, 20ms);
+  trio.cluster.run_for(10s);
+  trio.expect(in_sync(trio.cluster, sick), "a single bad link changes nothing");
+  kIsPlanned ? trio.stop(kA) : trio.cluster.crash(kA);
+  trio.cluster.run_until("the shards have moved", 5s, [&] { return trio.leads_nothing(kA); });
+  trio.expect(trio.leads_nothing(sick), "the sound replica leads all shards");
+}
+
+void restarts_beside_a_wrong_mtu(Trio& trio) {
+  trio.enable_probes();
+  trio.world.set_sickness(kA, kWrongMtu);
+  trio.cluster.run_for(15s);
+  for (const NodeId node : {kB, kC}) {
+    trio.stop(node);
+    trio.world.start(node);
+    trio.await_all_in_sync();
+  }
+  trio.writer.write_for(15s);
+  trio.expect_full_speed();
+  trio.expect_out(kA);
+}
+
+/// An operator insists, until G5 allows no further move.
+void wrong_mtu_gets_the_shard_back(Trio& trio) {
+  trio.enable_probes();
+  trio.world.set_sickness(kA, kWrongMtu);
+  for (int move = 0; move < 2; ++move) {
+    trio.cluster.run_until("the shards leave the primary", 20s, [&] { return trio.leads_nothing(kA); });
+    trio.await_all_in_sync();
+    trio.cluster.run_for(1s);
+    trio.cluster.hand_over(kShard, trio.cluster.newest_of(kShard).primary, kA);
+    wait_for_leader(trio.cluster, kA);
+  }
+  trio.writer.write_for(15s);
+  trio.expect_full_speed();
+  trio.expect_out(kA);
+}
+
+void idle_primary_hangs(Trio& trio) {
+  trio.cluster.run_for(1s);
+  trio.world.set_sickness(kA, {.hangs_until = trio.world.now() + 10s});
+  trio.cluster.run_until("the shards leave the primary", 5s, [&] { return trio.leads_nothing(kA); });
+  trio.expect_verdict(kA, kA, Ailment::hung_disk);
+  trio.await_all_in_sync();
+}
+
+void shared_disk_hangs(Trio& trio) {
+  trio.cluster.run_for(1s);
+  const std::uint64_t version = trio.cluster.newest()->version;
+  for (const NodeId node : {kA, kB, kC})
+    trio.world.set_sickness(node, {.hangs_until = trio.world.now() + 8s});
+  trio.cluster.run_for(7s);
+  trio.expect(trio.cluster.leader(kShard) == kA && trio.cluster.newest()->version == version, "reads go on");
+  trio.cluster.run_for(5s);
+  trio.expect(trio.cluster.newest()->version == version, "nothing moves");
+}
+
+void rpc_port_is_closed(Trio& trio) {
+  trio.enable_probes();
+  const std::uint64_t version = trio.cluster.newest()->version;
+  trio.world.set_sickness(kA, {.has_closed_rpc = true});
+  trio.cluster.run_for(10s);
+  trio.expect_verdict(kB, kA, Ailment::closed_rpc);
+  trio.expect(trio.cluster.newest()->version == version, "nothing moves");
+}
+
+/// They share too few cores: most of the time, one of them is not running.
+void starved_nodes_get_no_verdict(Trio& trio) {
+  trio.enable_probes();
+  Random& random = trio.cluster.random();
+  const TimePoint end = trio.world.now() + 60s;
+  for (TimePoint at = trio.world.now(); at < end;) {
+    const NodeId node{static_cast<std::uint32_t>(1 + random.below(3))};
+    const TimePoint until = at + random.between(Duration{10ms}, Duration{200ms});
+    trio.world.at(at, [&world = trio.world, node, until] { world.freeze(node, until); });
+    at = until + 20ms;
+  }
+  while (trio.world.now() < end) {
+    trio.writer.write_for(1s);
+    for (const NodeId node : {kA, kB, kC})
+      trio.expect(trio.world.report_of(node).verdicts.empty(), "no node is called sick");
+  }
+  trio.expect_no_failover();
+}
+
+/// One node has a fault that only slows it. The second fault may stop a node, and may hit the same one.
+void any_two_faults_at_once(Trio& trio) {
+  trio.enable_probes();
+  Random& random = trio.cluster.random();
+  const NodeId first{static_cast<std::uint32_t>(1 + random.below(3))};
+  const NodeId second{static_cast<std::uint32_t>(1 + random.below(3))};
+  const std::array<Sickness, 3> mild{
+      kLossyLink, {.sync_time = 200ms, .fast_syncs_per_million = 333'333}, {.sync_time = 350ms}};
+  const Sickness slows = mild.at(random.below(mild.size()));
+  trio.world.set_sickness(first, slows);
+  trio.writer.write_for(random.between(Duration{100ms}, Duration{12s}));
+  // Without another copy in sync, the loss of a primary needs an operator.
+  trio.cluster.run_until("each shard has a replica in sync", 20s, [&] {
+    return trio.every_shard([](const ShardInfo& shard) { return !shard.in_sync.empty(); });
+  });
+  Sickness other = first == second ? slows : Sickness{};
+  const std::uint64_t kind = random.below(6);
+  if (kind == 0) trio.cluster.crash(second);
+  if (kind == 1) trio.stop(second);
+  if (kind == 2) other.hangs_until = trio.world.now() + 1h;
+  if (kind == 3) other.largest_message = kWrongMtu.largest_message;
+  if (kind == 4) other.lost_per_million = kLossyLink.lost_per_million;
+  if (kind == 5) other.sync_time = 300ms;
+  trio.world.set_sickness(second, other);
+  trio.writer.write_for(25s);
+  if (first == second) trio.expect_full_speed();
+  trio.expect_slow_writes(350ms);
+  if (kind == 2) trio.cluster.crash(second);
+  trio.world.heal();
+  trio.writer.write_for(10s);
+  trio.await_all_in_sync();
+  trio.cluster.run_for(3s);
+  trio.writer.expect_no_loss();
+}
+
 /// `first_keeper` 0 puts the keepers on other nodes, so that two copies can fail.
 template <auto kScript, bool kHasOneThread = false>
 Scenario on_trio(const char* name, std::size_t first_keeper = 1) {
@@ -474,6 +664,22 @@ const std::vector<Scenario>& sick_scenarios() {
       on_trio<handover_without_keepers>("handover-without-keepers", 0),
       on_trio<promotion_without_keepers>("promotion-without-keepers", 0),
       on_trio<fault_follows_the_primary>("fault-follows-the-primary"),
+      on_trio<disk_is_uneven<2, 333'333>>("follower-is-unevenly-slow"),
+      on_trio<disk_is_uneven<1, 333'333>>("primary-is-unevenly-slow"),
+      on_trio<disk_is_uneven<2, 930'000>>("follower-is-rarely-slow"),
+      on_trio<node_loses_packets<1>>("primary-loses-packets"),
+      on_trio<node_loses_packets<2>>("follower-loses-packets"),
+      on_trio<primary_ends_beside_a_wrong_mtu<true>>("stop-beside-a-wrong-mtu"),
+      on_trio<primary_ends_beside_a_wrong_mtu<false>>("crash-beside-a-wrong-mtu"),
+      on_trio<idle_primary_loses_packets>("idle-primary-loses-packets"),
+      on_trio<all_nodes_lose_packets>("all-nodes-lose-packets"),
+      on_trio<restarts_beside_a_wrong_mtu>("restarts-beside-a-wrong-mtu"),
+      on_trio<wrong_mtu_gets_the_shard_back>("wrong-mtu-gets-the-shard-back"),
+      on_trio<idle_primary_hangs>("idle-primary-hangs"),
+      on_trio<shared_disk_hangs>("shared-disk-hangs"),
+      on_trio<rpc_port_is_closed>("rpc-port-is-closed"),
+      on_trio<starved_nodes_get_no_verdict>("starved-nodes-get-no-verdict"),
+      on_trio<any_two_faults_at_once>("any-two-faults-at-once"),
       on_trio<any_sick_node_is_destroyed>("any-sick-node-is-destroyed"),
   };
   return kAll;

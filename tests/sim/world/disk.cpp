@@ -56,8 +56,10 @@ class SimFile : public File {
     settle();
     watch_.spent += random_.between(50us, random_.chance(20'000) ? Duration{50ms} : Duration{2ms});
     watch_.spent += platter_.sync_stalls;
-    watch_.spent =
-        std::max(watch_.spent + watch_.sickness.sync_time, watch_.sickness.hangs_until - watch_.now);
+    const Sickness& sickness = watch_.sickness;
+    if (sickness.fast_syncs_per_million == 0 || !random_.chance(sickness.fast_syncs_per_million))
+      watch_.spent += sickness.sync_time;
+    watch_.spent = std::max(watch_.spent, sickness.hangs_until - watch_.now);
     if (platter_.sync_fails) {
       // As Linux does: what was not written counts as clean from now on, and is read from the cache.
       state_.unsynced.clear();

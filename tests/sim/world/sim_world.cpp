@@ -398,9 +398,7 @@ void SimWorld::keep_times(NodeId id, std::uint64_t generation) {
     const bool all_known = std::all_of(node.clocks.begin(), node.clocks.end(),
                                        [](const auto& one) { return one.second->is_known(); });
     if (all_known) node.time_kept = now_;
-    constexpr std::uint64_t kLargeDisk = std::uint64_t{1} << 40;
-    node.options.verdicts->note_space(node.volume ? node.volume->capacity : kLargeDisk,
-                                      node.volume ? node.volume->free_bytes() : kLargeDisk);
+    tend_probes(id);
     for (const auto& [shard, clock] : node.clocks) {
       auto& kept = node.kept_times[shard];
       if (const auto next = clock->to_keep(kept, machine_time(node))) kept = next;
@@ -570,7 +568,7 @@ void SimWorld::carry_out(NodeId id, const Address& from, Thread& thread, Effects
 
 std::optional<Duration> SimWorld::time_on_links(NodeId from, NodeId to, std::size_t bytes) {
   constexpr Duration kLongestQueue = 2s;
-  Duration total{};
+  Duration total = retransmission_time(from);
   for (const NodeId id : {from, to}) {
     Node& node = nodes_.at(id);
     if (bytes > node.sickness.largest_message) return std::nullopt;

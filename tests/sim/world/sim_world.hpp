@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "actors/assembly.hpp"
+#include "actors/member/link_probe.hpp"
 #include "actors/runtime/disk_faults.hpp"
 #include "tests/sim/world/disk.hpp"
 #include "tests/sim/world/random.hpp"
@@ -116,6 +117,7 @@ class SimWorld {
   }
   /// It lasts over restarts, until the next call or heal().
   void set_sickness(NodeId node, const Sickness& sickness) { nodes_.at(node).sickness = sickness; }
+  NodeHealth report_of(NodeId node) { return nodes_.at(node).options.verdicts->report(node, now_at(node)); }
   /// Until its next start, syncs of its keeper fail.
   void break_keeper_disk(NodeId node) { nodes_.at(node).folders[ShardId{}].platter.sync_fails = true; }
   /// What a checkpoint takes for each of its records, from now on.
@@ -228,6 +230,7 @@ class SimWorld {
     TimePoint frozen_until{};
     TimePoint paused_until{};  // of some thread
     Sickness sickness;
+    std::map<NodeId, std::uint64_t> probed_in;  // the generation that has begun to probe each link
     TimePoint sends_from{};  // when its link has passed on what is queued
     TimePoint receives_from{};
     TimePoint uninformed_until{};
@@ -316,6 +319,9 @@ class SimWorld {
   /// `deliver` is called with whether a bit of it is to be flipped.
   template <class Deliver>
   void through_network(NodeId from, NodeId to, std::size_t bytes, Deliver deliver);
+  Duration retransmission_time(NodeId sender);
+  void tend_probes(NodeId id);
+  void send_probe(NodeId from, NodeId to, const std::shared_ptr<LinkProbe>& probe);
   /// How long sick links delay a message. Nothing if they lose it.
   std::optional<Duration> time_on_links(NodeId from, NodeId to, std::size_t bytes);
   std::string with_flipped_bit(std::string bytes);

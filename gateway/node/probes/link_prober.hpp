@@ -1,0 +1,23 @@
+// G8: sends the probes of actors/member/link_probe.hpp to the rpc ports of other nodes, from one thread.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <thread>
+
+#include "actors/member/node_verdicts.hpp"
+#include "gateway/client/options.hpp"
+#include "topology/topology.hpp"
+
+namespace dkv {
+
+struct LinkProberOptions {
+  NodeId self;
+  std::function<TopologyPtr()> topology;  // called on the prober's thread
+  ClientOptions client;                   // only its credentials are used
+  std::shared_ptr<NodeVerdicts> verdicts;
+};
+
+[[nodiscard]] std::jthread start_link_prober(LinkProberOptions options);
+
+}  // namespace dkv
