@@ -33,7 +33,10 @@ STALL_S = 0.1
 FLAP_S = 1.5  # frozen for this long, then running for this long
 VALUE = b"v" * 100
 RELATIVE, STALLED, LONGEST = "relative_writes", "stalled_percent", "longest_stall_seconds"
-FIGURES = {RELATIVE: "writes, relative to healthy", STALLED: "time stalled, %", LONGEST: "longest stall, s"}
+SERVED = "served_after_seconds"
+COLD_VALUE = b"v" * 100_000  # on pages of its own, which nothing else loads
+FIGURES = {RELATIVE: "writes, relative to healthy", STALLED: "time stalled, %", LONGEST: "longest stall, s",
+           SERVED: "cold reads are served after, s"}
 Request = tuple[str, str, bytes]
 
 
@@ -46,8 +49,15 @@ class Ours(ChartMachines):
         self.lead_all(NODES[0])
         return NODES[0]
 
-    def writes(self) -> list[Request]:
-        return [("PUT", f"/v1/kv/{key}", VALUE) for key in key_of_each(self.shards(NODES[0]), "key-")]
+    def writes(self, value: bytes = VALUE) -> list[Request]:
+        return [("PUT", f"/v1/kv/{key}", value) for key in key_of_each(self.shards(NODES[0]), "key-")]
+
+    def reads(self) -> list[Request]:
+        return [("GET", path, b"") for _, path, _ in self.writes()]
+
+    def await_checkpoints(self, node: str) -> None:
+        eventually(lambda: all(copy["applied"] == copy["head"] for copy in self.http(node, "GET", "/v1/status").json()["members"]),
+                   "the values have left the memory")
 
 
 class EtcdMembers(ChartMachines):
@@ -67,9 +77,15 @@ class EtcdMembers(ChartMachines):
         self.start(*NODES)
         return eventually(lambda: list(filter(leads, NODES)), "etcd has a leader")[0]
 
-    def writes(self) -> list[Request]:
-        return [("POST", "/v3/kv/put", b'{"key":"%s","value":"%s"}' % (base64.b64encode(b"key-%d" % number), base64.b64encode(VALUE)))
+    def writes(self, value: bytes = VALUE) -> list[Request]:
+        return [("POST", "/v3/kv/put", b'{"key":"%s","value":"%s"}' % (base64.b64encode(b"key-%d" % number), base64.b64encode(value)))
                 for number in range(3)]
+
+    def reads(self) -> list[Request]:
+        return [("POST", "/v3/kv/range", b'{"key":"%s"}' % base64.b64encode(b"key-%d" % number)) for number in range(3)]
+
+    def await_checkpoints(self, _: str) -> None:
+        time.sleep(1)  # it commits every 100 ms
 
 
 SYSTEMS = {"ours": Ours, "etcd": EtcdMembers}
@@ -109,6 +125,7 @@ class Row:
     hits_primary: bool = False
     length: int = 1  # in units of --seconds
     patience_s: float = 0.25  # then the writer sends its request again
+    uncounted: float = 1 / 3  # the start of the fault, in units of --seconds
 
 
 def slow_row(role: str, sync_ms: int) -> Row:
@@ -116,11 +133,20 @@ def slow_row(role: str, sync_ms: int) -> Row:
                hits_primary=role == "primary", patience_s=3)
 
 
+def uneven_row(title: str, fault: Callable[[ChartMachines, str], sickness.Fault], hits_primary: bool) -> Row:
+    return Row(title, RELATIVE, fault, hits_primary, length=2, patience_s=3, uncounted=1)
+
+
 ROWS = {**{f"{role}-{sync_ms}": slow_row(role, sync_ms) for role in ("follower", "primary") for sync_ms in (200, 700)},
         "follower-flaps": Row("the follower flaps", STALLED, flapping, length=4),
         "follower-freezes": Row("the follower freezes", LONGEST, frozen),
         "follower-hangs": Row("the follower's disk hangs", LONGEST, lambda cluster, node: cluster.disks[node].hung()),
-        "primary-hangs": Row("the primary's disk hangs", LONGEST, lambda cluster, node: cluster.disks[node].hung(), hits_primary=True)}
+        "primary-hangs": Row("the primary's disk hangs", LONGEST, lambda cluster, node: cluster.disks[node].hung(), hits_primary=True),
+        **{f"{role}-uneven": uneven_row(f"two of the {role}'s three syncs take 200 ms",
+                                        lambda cluster, node: cluster.disks[node].uneven(), role == "primary")
+           for role in ("follower", "primary")},
+        "primary-lossy": uneven_row("the primary loses 10% of its packets", lambda _, node: sickness.lost_packets(node), True),
+        "primary-hangs-reads": Row("the primary's disk hangs under reads", SERVED, lambda cluster, node: cluster.disks[node].hung())}
 
 
 @contextmanager
@@ -154,6 +180,21 @@ def write(endpoint: str, writes: list[Request], patience_s: float, seconds: floa
     return [at for at in times if at <= seconds]
 
 
+def measure_reads(cluster: Ours | EtcdMembers, row: Row, seconds: float) -> Figures:
+    """The time until each shard has answered a read that the primary has not cached. `seconds` means never."""
+    cluster.add_disks(HEALTHY_SYNC_S)
+    primary = cluster.elect()
+    endpoint = f"{cluster.hosts[next(node for node in NODES if node != primary)]}:{cluster.port}"
+    for one in cluster.writes(COLD_VALUE):
+        eventually(lambda: request(endpoint, *one).status < 300, "a write succeeds")
+    cluster.await_checkpoints(primary)
+    reads, disk = cluster.reads(), cluster.disks[primary]
+    disk.drop_from_cache(disk.files(), cluster.processes[primary].pid)
+    with row.fault(cluster, primary):
+        times = write(endpoint, reads, row.patience_s, seconds)
+    return {SERVED: times[len(reads) - 1] if len(times) >= len(reads) else seconds}
+
+
 def measure_row(cluster: Ours | EtcdMembers, row: Row, unit_s: float) -> Figures:
     cluster.add_disks(HEALTHY_SYNC_S)
     primary = cluster.elect()
@@ -166,7 +207,8 @@ def measure_row(cluster: Ours | EtcdMembers, row: Row, unit_s: float) -> Figures
         times = write(endpoint, writes, row.patience_s, seconds)
     # A pass writes once to each shard, so shards that stall one after the other make one long stall.
     passes = [end - start for start, end in itertools.pairwise([0, *times[len(writes) - 1::len(writes)], seconds])]
-    return {"healthy_per_second": healthy, RELATIVE: sum(at > settle_s for at in times) / (seconds - settle_s) / healthy,
+    uncounted_s = unit_s * row.uncounted
+    return {"healthy_per_second": healthy, RELATIVE: sum(at > uncounted_s for at in times) / (seconds - uncounted_s) / healthy,
             STALLED: 100 * sum(length for length in passes if length > STALL_S) / seconds, LONGEST: max(passes)}
 
 
@@ -209,7 +251,7 @@ def measure(options: argparse.Namespace, folder: Path) -> Figures:
         rounds: dict[str, list[Figures]] = {system: [] for system in systems}
         for label, system in turns(systems, options.rounds):
             with machines(system, options, folder) as cluster:
-                rounds[system].append(measure_row(cluster, row, options.seconds))
+                rounds[system].append((measure_reads if row.figure == SERVED else measure_row)(cluster, row, options.seconds))
             say(f"{label} {system}, {row.title}: {FIGURES[row.figure]}: {rounds[system][-1][row.figure]:.2f}")
         report["rows"][name] = {system: summarize(each) for system, each in rounds.items()}
     if CALM in options.only:
@@ -227,7 +269,8 @@ def table(report: Figures) -> str:
             row = ROWS[name]
             lines.append((f"{row.title}: {FIGURES[row.figure]}", *(spread_text(one, row.figure) for one in systems.values())))
         text += [*aligned(lines), "", *([SPREAD_NOTE] if report["rounds"] > 1 else []),
-                 f"Writes are counted after the first {report['seconds'] / 3:.3g} s of the fault. "
+                 f"Writes are counted after the first {report['seconds'] / 3:.3g} s of a steady fault, "
+                 f"and {report['seconds']:g} s of an uneven one. "
                  f"A stall is one write to each of three shards that takes over {STALL_S} s in all."]
     if calm := report[CALM]:
         text += [f"Full load on healthy nodes for {calm['seconds']:g} s, {calm['writes_per_second']:,.0f} writes/s: "

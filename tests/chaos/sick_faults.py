@@ -20,8 +20,8 @@ class SickFaults:
     def __init__(self, cluster: Machines, commands: Commands, choice: random.Random) -> None:
         self.cluster, self.commands, self.choice, self.journal = cluster, commands, choice, cluster.journal
         self.progress = Progress(cluster)
-        self._links: list[Fault] = [] if sickness.absence() else [self.thin_link, self.lose_large_packets]
-        self.overlapping: list[Fault] = [*self._links, *([self.slow_disk, self.hang_disk] if cluster.disks else [])]
+        self._links: list[Fault] = [] if sickness.absence() else [self.thin_link, self.lose_large_packets, self.lose_packets]
+        self.overlapping: list[Fault] = [*self._links, *([self.slow_disk, self.uneven_disk, self.hang_disk] if cluster.disks else [])]
         self._alone = [*self.overlapping, *([self.fail_reads, self.fill_disk] if cluster.disks else [])]
 
     def one_sick_node(self, node: str) -> Iterator[None]:
@@ -32,7 +32,8 @@ class SickFaults:
                 return
             fault = self.choice.choice(self._alone)
             other = self.choice.choice([name for name in self.cluster.nodes() if name != node] or [node])
-            tolerant = {shard["name"] for shard in self.progress.shards_that_tolerate(other)} if fault == self.slow_disk else set()
+            is_slow = fault in (self.slow_disk, self.uneven_disk)
+            tolerant = {shard["name"] for shard in self.progress.shards_that_tolerate(other)} if is_slow else set()
             self.journal.note(f"fault: {fault.__name__} {node}")
             with contextlib.contextmanager(fault)(node):
                 yield
@@ -48,6 +49,10 @@ class SickFaults:
 
     def slow_disk(self, node: str) -> Iterator[None]:
         with self.cluster.disks[node].slow(self.choice.choice([0.2, 0.7, 0.7])):
+            yield
+
+    def uneven_disk(self, node: str) -> Iterator[None]:
+        with self.cluster.disks[node].uneven():
             yield
 
     def hang_disk(self, node: str) -> Iterator[None]:
@@ -71,6 +76,10 @@ class SickFaults:
 
     def lose_large_packets(self, node: str) -> Iterator[None]:
         with sickness.lost_large_packets(node):
+            yield
+
+    def lose_packets(self, node: str) -> Iterator[None]:
+        with sickness.lost_packets(node):
             yield
 
     def fail_all_reads(self, _: str) -> Iterator[None]:

@@ -28,6 +28,8 @@ class Image(fusepy.Operations):
 
     def __init__(self, path: str) -> None:
         self.sync_s, self.hangs, self.fails_reads = 0.0, False, False
+        self.extra_sync_s: list[float] = [0]  # added to the syncs in turn
+        self._syncs = 0
         self.bad_blocks: list[int] = []  # unreadable until they are written, as on a real disk
         self.unwritable_blocks: list[int] = []
         self._file = os.open(path, os.O_RDWR)
@@ -73,7 +75,9 @@ class Image(fusepy.Operations):
     def fsync(self, *_: object) -> int:
         """The image need not survive the machine, so a sync only takes time."""
         self._wait_while_hung()
-        time.sleep(self.sync_s)
+        self._syncs += 1
+        extra_s = self.extra_sync_s
+        time.sleep(self.sync_s + extra_s[self._syncs % len(extra_s)])
         return 0
 
 

@@ -66,7 +66,7 @@ class Disk:
 
     def __init__(self, folder: pathlib.Path, size_bytes: int, sync_s: float = 0) -> None:
         self.folder = folder
-        self._healthy = {"sync_s": sync_s, "hangs": False, "fails_reads": False, "unwritable_blocks": []}
+        self._healthy = {"sync_s": sync_s, "extra_sync_s": [0], "hangs": False, "fails_reads": False, "unwritable_blocks": []}
         self._bad_blocks: list[int] = []
         image = folder.with_name(f"{folder.name}.image")
         with open(image, "xb") as file:
@@ -114,6 +114,10 @@ class Disk:
         """Each flush of the device takes this long, and other requests wait behind it."""
         return self._changed("sync_s", sync_s)
 
+    def uneven(self) -> Fault:
+        """Two of three flushes take 200 ms longer."""
+        return self._changed("extra_sync_s", [0.2, 0.2, 0])
+
     def hung(self) -> Fault:
         """No request ends. A process that waits for one exits only afterwards, even if it is killed."""
         return self._changed("hangs", True)
@@ -121,15 +125,21 @@ class Disk:
     @contextlib.contextmanager
     def unreadable(self, pid: int | None = None) -> Iterator[None]:
         """Reads fail with EIO. The files are dropped from the page cache, with the pages that process `pid` has mapped."""
-        paths = [os.path.join(folder, name) for folder, _, names in os.walk(self.folder) for name in names]
+        paths = self.files()
         with self._changed("fails_reads", True):
-            if pid:
-                with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-                    self._page_out(pid)
-            for path in paths:
-                with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:
-                    os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+            self.drop_from_cache(paths, pid)
             yield
+
+    def files(self) -> list[str]:
+        return [os.path.join(folder, name) for folder, _, names in os.walk(self.folder) for name in names]
+
+    def drop_from_cache(self, paths: Iterable[str], pid: int | None) -> None:
+        if pid:
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                self._page_out(pid)
+        for path in paths:
+            with contextlib.suppress(FileNotFoundError), open(path, "rb") as file:
+                os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
     def unwritable(self, *paths: pathlib.Path) -> Fault:
         """Writes to the present blocks of these files fail. The journal works, so the volume does not become read-only."""
@@ -204,11 +214,21 @@ def thin_link(node: str, inbound: bool = False) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def lost_large_packets(node: str, most_bytes: int = 1400) -> Iterator[None]:
-    """The switch silently drops the node's larger packets, as with a wrong MTU."""
-    system("nft", f'table netdev mtu-{node} {{ chain sent {{ type filter hook ingress device "to-{node}" priority 0; '
-                  f"ip length > {most_bytes} drop; }}; }}")
+def _dropping(table: str, node: str, packets: str) -> Iterator[None]:
+    """The switch silently drops those of the node's packets that match the nftables expression."""
+    system("nft", f'table netdev {table}-{node} {{ chain sent {{ type filter hook ingress device "to-{node}" priority 0; '
+                  f"{packets} drop; }}; }}")
     try:
         yield
     finally:
-        system(f"nft delete table netdev mtu-{node}")
+        system(f"nft delete table netdev {table}-{node}")
+
+
+def lost_large_packets(node: str, most_bytes: int = 1400) -> Fault:
+    """As with a wrong MTU."""
+    return _dropping("mtu", node, f"ip length > {most_bytes}")
+
+
+def lost_packets(node: str) -> Fault:
+    """A tenth of what the node sends."""
+    return _dropping("loss", node, "ip protocol tcp numgen random mod 10 == 0")

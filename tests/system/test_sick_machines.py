@@ -61,11 +61,12 @@ class ThreeMachines(SystemTest):
         """Each shard has a writer of new keys."""
         def write(shard):
             while not stop.wait(pause_s):
-                self.put(self.new_keys()[shard], size)
+                self.put(key_of_each(shards, f"key/{next(self.serial)}/")[shard], size)
 
+        shards = self.shards()
         stop = threading.Event()
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            writers = [pool.submit(write, shard) for shard in range(len(self.shards()))]
+            writers = [pool.submit(write, shard) for shard in range(len(shards))]
             try:
                 yield
             finally:
@@ -120,6 +121,27 @@ class BadLink(ThreeMachines):
         self.start(primary=SICK)
         self.expect_takeover(sickness.thin_link(SICK), size=1 << 20, pause_s=0.5)
 
+    def test_an_idle_primary_that_loses_packets_gives_way(self):
+        self.start(primary=SICK)
+        with sickness.lost_packets(SICK):
+            self.expect_shards(lambda shard: {shard["primary"], *shard["in_sync"]} == set(HEALTHY), "only the healthy nodes are in sync")
+            self.expect_writes()
+        self.nodes.wait_healthy()
+        self.expect_nothing_lost()
+
+    def test_writes_resume_after_restarts_beside_a_node_whose_large_packets_are_lost(self):
+        self.start(primary=SICK)
+        with sickness.lost_large_packets(SICK):
+            self.expect_shards(lambda shard: shard["primary"] != SICK, "healthy nodes lead all shards")
+            with self.writing(size=3000):
+                for node in HEALTHY:
+                    self.expect_shards(lambda shard: set(HEALTHY) <= {shard["primary"], *shard["in_sync"]}, "both are in sync")
+                    self.assertEqual(self.nodes.stop(node), 0)
+                    self.nodes.start(node)
+                    eventually(lambda: self.nodes.http(node, "GET", "/readyz").status == 200, f"{node} is ready")
+            self.expect_writes()
+        self.expect_nothing_lost()
+
 
 class BadDisk(ThreeMachines):
     def expect_left_out(self):
@@ -136,6 +158,16 @@ class BadDisk(ThreeMachines):
     def test_a_slow_follower_is_dropped_and_returns(self):
         self.start(primary=HEALTHY[1])
         self.expect_left_out_during(self.disk.slow(0.2))
+
+    def test_an_unevenly_slow_follower_is_dropped_and_returns(self):
+        self.start(primary=HEALTHY[1])
+        self.expect_left_out_during(self.disk.uneven())
+
+    def test_an_idle_primary_whose_disk_hangs_is_replaced(self):
+        self.start(primary=SICK)
+        with self.disk.hung():
+            self.expect_shards(lambda shard: shard["primary"] != SICK, "healthy nodes lead all shards")
+        self.nodes.wait_healthy()
 
     def test_a_slow_primary_hands_over_and_returns(self):
         self.start(primary=SICK)
