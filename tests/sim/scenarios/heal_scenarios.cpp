@@ -102,8 +102,9 @@ class HealingCluster {
   }
 
   bool is_at_rest() {
-    return all_shards([](const ShardInfo& one) {
-      return one.replicas.size() == 2 && one.in_sync.size() == 2 && one.home == NodeId{};
+    return all_shards([&](const ShardInfo& one) {
+      return one.replicas.size() == 2 && one.in_sync.size() == 2 && one.home == NodeId{} &&
+             cluster_.leader(one.id) == one.primary;
     });
   }
 
@@ -247,7 +248,7 @@ void drained_node_leads_nothing(FailoverCluster& cluster) {
   healing.expect(healing.shard().primary == kA, "the primary has gone home");
 }
 
-void failover_is_not_undone(FailoverCluster& cluster) {
+void failover_sets_the_home(FailoverCluster& cluster) {
   HealingCluster healing(cluster);
   cluster.hand_over(kShard, kA, kB);
   cluster.run_for(2 * kHealAfter);
@@ -338,7 +339,7 @@ const std::vector<Scenario>& heal_scenarios() {
       healing_scenario("stopped-shard-heals-in-an-outage", stopped_shard_heals_in_an_outage),
       healing_scenario("pause-holds-healing-and-ends", pause_holds_healing_and_ends),
       healing_scenario("drained-node-leads-nothing", drained_node_leads_nothing),
-      healing_scenario("failover-is-not-undone", failover_is_not_undone),
+      healing_scenario("failover-sets-the-home", failover_sets_the_home),
       healing_scenario("dead-keepers-seat-moves", dead_keepers_seat_moves, 1, 3, 3),
       healing_scenario("dead-keeper-without-a-successor", dead_keeper_is_removed_without_a_successor),
       healing_scenario("any-two-faults-heal", any_two_faults_heal, 3, 3),
