@@ -16,7 +16,7 @@ bool clear_first_set(std::initializer_list<bool*> details) {
 
 bool drop_newest_scan_detail(rpc::Request& request) {
   rpc::Scan scan = *request.scan;
-  if (!clear_first_set({&scan.with_sizes, &scan.checks_coverage})) {
+  if (!clear_first_set({&scan.defers_large, &scan.packs_keys, &scan.with_sizes, &scan.checks_coverage})) {
     if (scan.grouping.delimiter.empty()) return false;
     scan.grouping = {};
   }

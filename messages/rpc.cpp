@@ -302,19 +302,24 @@ void list_control(auto& io, Is<Control> auto& m) {
 }
 
 void list_scan(auto& io, Is<ReadMode> auto& read, Is<Scan> auto& m) {
-  const std::size_t checked = m.with_sizes ? 11 : 10;
+  const std::size_t checked = m.packs_keys || m.defers_large ? 13 : m.with_sizes ? 11 : 10;
   const std::size_t count = io.varying_array(m.checks_coverage              ? checked
                                              : m.grouping.delimiter.empty() ? 7
                                                                             : 9);
-  io.require(count == 7 || (count >= 9 && count <= 11));
+  io.require(count == 7 || (count >= 9 && count <= 11) || count == 13);
   // One byte more than a key: the next one of the longest.
   io.elements(at_most(read, ReadMode::replica), m.shard, at_most(m.from, kMaxKeyBytes + 1),
               at_most(m.to, kMaxKeyBytes + 1), m.down, m.keys_only, at_most(m.limit, kMaxScanItems));
   if (count >= 9)
     io.elements(at_most(m.grouping.from, kMaxKeyBytes), at_most(m.grouping.delimiter, kMaxKeyBytes));
   if (count >= 10) io.elements(m.with_types);
-  if (count == 11) io.elements(m.with_sizes);
-  io.require(count != 11 || (m.with_sizes && m.keys_only));
+  if (count >= 11) io.elements(m.with_sizes);
+  if (count == 13) io.elements(m.packs_keys, m.defers_large);
+  io.require(count != 11 || m.with_sizes);
+  io.require(count != 13 || m.packs_keys || m.defers_large);
+  io.require(!m.with_sizes || m.keys_only);
+  io.require(!m.packs_keys ||
+             (m.keys_only && !m.with_sizes && !m.with_types && m.grouping.delimiter.empty()));
   if constexpr (std::is_same_v<decltype(io), FieldReader&>) m.checks_coverage = count >= 10;
   io.require(m.limit != 0 && (count != 9 || !m.grouping.delimiter.empty()));
 }

@@ -74,6 +74,13 @@ struct Scan {
   /// Each item's value is the size of the record's value, in decimal. Requires keys_only and checks_coverage.
   /// Older releases refuse such a request.
   bool with_sizes = false;
+  // Older releases refuse these two as well. They require checks_coverage.
+  /// The page's keys come as one item: see packed_keys.hpp. Requires keys_only, and neither sizes, types nor
+  /// groups.
+  bool packs_keys = false;
+  /// The page ends before a record over kScanPageBytes, unless it begins exactly there. So of the shards that
+  /// are asked for one range, only one sends such a record.
+  bool defers_large = false;
   bool operator==(const Scan&) const = default;
 };
 

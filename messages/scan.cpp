@@ -4,6 +4,7 @@
 #include <iterator>
 
 #include "messages/limits.hpp"
+#include "messages/packed_keys.hpp"
 
 namespace dkv {
 
@@ -32,6 +33,17 @@ void pass_group(const std::string& group, bool down, KeyRange& range) {
   range.low = std::max(range.low, std::move(end));
 }
 
+/// Null if all have ended. What lies beyond the end of one page may be on the next page of that shard.
+const std::string* nearest_end(const std::vector<rpc::ScanReply>& pages, bool down) {
+  const std::string* bound = nullptr;
+  for (const rpc::ScanReply& page : pages) {
+    if (page.ended) continue;
+    const bool is_nearer = bound == nullptr || (down ? page.next > *bound : page.next < *bound);
+    if (is_nearer) bound = &page.next;
+  }
+  return bound;
+}
+
 }  // namespace
 
 std::string behind_prefix(std::string prefix) {
@@ -56,13 +68,7 @@ KeyRange range_of(const ScanOptions& options) {
 
 void merge_pages(std::vector<rpc::ScanReply> pages, bool down, std::size_t most, KeyRange& range,
                  std::vector<rpc::ScanItem>& items, const rpc::Grouping& grouping) {
-  // What lies beyond the end of one page may be on the next page of that shard.
-  const std::string* bound = nullptr;
-  for (const rpc::ScanReply& page : pages) {
-    if (page.ended) continue;
-    const bool is_nearer = bound == nullptr || (down ? page.next > *bound : page.next < *bound);
-    if (is_nearer) bound = &page.next;
-  }
+  const std::string* bound = nearest_end(pages, down);
   std::vector<rpc::ScanItem> known;
   known.reserve(std::min(most, kMaxScanItems));
   const auto is_before = [down](const rpc::ScanItem& a, const rpc::ScanItem& b) {
@@ -95,6 +101,29 @@ void merge_pages(std::vector<rpc::ScanReply> pages, bool down, std::size_t most,
     read_all(range);
   }
   items.insert(items.end(), std::move_iterator(known.begin()), std::move_iterator(known.end()));
+}
+
+Result<std::uint64_t> count_pages(const std::vector<rpc::ScanReply>& pages, bool down, KeyRange& range) {
+  const std::string* bound = nearest_end(pages, down);
+  std::uint64_t count = 0;
+  const auto add = [&](std::string_view key) {
+    if (bound == nullptr || (down ? key >= *bound : key < *bound)) ++count;
+  };
+  for (const rpc::ScanReply& page : pages) {
+    for (const rpc::ScanItem& item : page.items) {
+      if (!item.key.empty()) {
+        add(item.key);
+      } else if (!for_each_packed_key(item.value, add)) {
+        return Error{Errc::internal, "a node sent a malformed page of keys"};
+      }
+    }
+  }
+  if (bound == nullptr) {
+    read_all(range);
+  } else {
+    (down ? range.high : range.low) = *bound;
+  }
+  return count;
 }
 
 }  // namespace dkv

@@ -35,6 +35,12 @@ struct ScanOptions {
   /// A prefix with a hash tag is read from its shard alone. But the session of a first page serves as a resume
   /// token only if all shards were asked. Clear this if you do not use it so.
   bool session_is_place = true;
+  /// Receives at most one value over kScanPageBytes at a time, for one more round trip each. It does not
+  /// apply to the first page of a session.
+  bool saves_memory = false;
+  /// Fails with Errc::repeat if a shard is unavailable at the start, so that the caller can wait without a
+  /// thread.
+  bool fails_fast = false;
 };
 
 struct ScanResult {
@@ -80,5 +86,8 @@ std::string behind_prefix(std::string prefix);
 /// it: it becomes one item.
 void merge_pages(std::vector<rpc::ScanReply> pages, bool down, std::size_t most, KeyRange& range,
                  std::vector<rpc::ScanItem>& items, const rpc::Grouping& grouping = {});
+/// The same for pages without groups whose keys are only counted. They may be packed.
+/// Errors: internal for a malformed page.
+Result<std::uint64_t> count_pages(const std::vector<rpc::ScanReply>& pages, bool down, KeyRange& range);
 
 }  // namespace dkv

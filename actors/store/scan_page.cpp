@@ -1,6 +1,7 @@
 #include "actors/store/scan_page.hpp"
 
 #include "messages/limits.hpp"
+#include "messages/packed_keys.hpp"
 #include "messages/reserved/keys.hpp"
 #include "messages/scan.hpp"
 
@@ -31,11 +32,12 @@ class Page {
       expired_->emplace_back(record.key);
       return pass(record.key);
     }
+    if (scan_.packs_keys) return pack(record.key);
     const std::string_view group = scan_.grouping.of(record.key);
     const bool has_value = !scan_.keys_only && group.empty();
     const std::size_t bytes = record.key.size() + (has_value ? record.value.size() : 0);
     const bool is_full = page_.items.size() == scan_.limit || bytes_ + bytes > kScanPageBytes;
-    if (!page_.items.empty() && is_full) return stop_before(record.key);
+    if (is_full && (!page_.items.empty() || is_deferred(record.key))) return stop_before(record.key);
     bytes_ += bytes;
     if (group.empty()) {
       const LeaseId lease = copy_.reserved().leases().lease_of(record.key, record.version);
@@ -73,6 +75,15 @@ class Page {
   rpc::ScanReply finish() { return std::move(page_); }
 
  private:
+  bool pack(std::string_view key) {
+    if (packed_keys_++ == scan_.limit) return stop_before(key);
+    if (page_.items.empty()) page_.items.emplace_back();
+    append_packed_key(page_.items.front().value, key);
+    return pass(key);
+  }
+  bool is_deferred(std::string_view key) const {
+    return scan_.defers_large && (scan_.down ? std::string(key) + '\0' != scan_.from : key != scan_.from);
+  }
   bool is_beyond(std::string_view key) const {
     return scan_.down ? key < scan_.to : !scan_.to.empty() && key >= scan_.to;
   }
@@ -113,6 +124,7 @@ class Page {
   std::size_t bytes_ = 0;
   std::uint64_t checked_before_ = copy_.records().checked_bytes();
   std::size_t keys_ = 0;
+  std::size_t packed_keys_ = 0;
   std::string group_;  // the last that was shown
   std::size_t passed_of_group_ = 0;
   bool has_left_group_ = false;

@@ -25,6 +25,15 @@ constexpr std::chrono::milliseconds kLongestRerunPause{128};
 /// All of them, whatever the number of shards, which are each asked for as much as a page may hold.
 constexpr std::size_t kMostCountedAtOnce = std::size_t{1} << 40;
 
+/// Several shards may have the same group, so groups must be merged first.
+Result<std::uint64_t> count_round(std::vector<rpc::ScanReply> pages, const ScanOptions& options,
+                                  KeyRange& range) {
+  if (options.delimiter.empty()) return count_pages(pages, options.reverse, range);
+  std::vector<rpc::ScanItem> items;
+  merge_pages(std::move(pages), options.reverse, kMostCountedAtOnce, range, items, grouping_of(options));
+  return std::uint64_t{items.size()};
+}
+
 template <class Body>
 Result<Body> body_of(Result<rpc::Reply> answer) {
   if (!answer) return answer.error();
@@ -245,13 +254,14 @@ Result<ScanResult> Client::scan(const ScanOptions& options) {
     // What there is already is a page, if a shorter one.
     if (!pages && (!result.items.empty() || result.count > 0)) break;
     if (!pages) return pages.error();
-    merge_pages(std::move(*pages), options.reverse, wanted, range, result.items, grouping_of(options));
     if (options.count_only) {
-      result.count += result.items.size();
-      result.items.clear();
+      const auto counted = count_round(std::move(*pages), options, range);
+      if (!counted) return counted.error();
+      result.count += *counted;
       if (Clock::now() >= until - deadline_ / 2) break;
       continue;
     }
+    merge_pages(std::move(*pages), options.reverse, wanted, range, result.items, grouping_of(options));
     for (std::size_t i = before; i < result.items.size(); ++i)
       bytes += result.items[i].key.size() + result.items[i].value.size();
     if (is_first) result.place = to_string(round.place(*session));

@@ -45,6 +45,10 @@ Result<std::vector<rpc::ScanReply>> ScanRound::run(Session& session) {
     if (missing_shards().empty()) break;
     if (dispatcher_.topology() == before) {
       dispatcher_.want_topology();
+      if (!asked && fails_fast(asked.error())) {
+        dispatcher_.turn(Clock::now());  // asks for the topology, which the next scan finds
+        return Error{Errc::repeat, asked.error().message};
+      }
       const Time next_try = std::min(until_, Clock::now() + kScanPause);
       while (Clock::now() < next_try) dispatcher_.turn(next_try);
     }
@@ -66,6 +70,11 @@ Result<std::vector<rpc::ScanReply>> ScanRound::run(Session& session) {
     all.push_back(std::move(page.reply));
   }
   return all;
+}
+
+/// A later round waits, because an error would cut the page short.
+bool ScanRound::fails_fast(const Error& error) const {
+  return options_.fails_fast && error.code == Errc::unavailable && range_ == range_of(options_);
 }
 
 ShardPositions ScanRound::place(Session session) const {
@@ -149,6 +158,10 @@ rpc::Request ScanRound::request_for(ShardId shard) const {
   scan->checks_coverage = true;
   scan->with_types = !scan->keys_only;
   scan->with_sizes = options_.with_sizes && options_.keys_only;
+  scan->packs_keys = options_.count_only && options_.delimiter.empty() && !scan->with_sizes;
+  // The first page of a session is a single round, and should not be empty.
+  scan->defers_large =
+      options_.saves_memory && !scan->keys_only && !(options_.session && options_.cursor.empty());
   rpc::Request request;
   request.type = rpc::Type::scan;
   request.read = options_.read;

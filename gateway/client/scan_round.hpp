@@ -28,7 +28,7 @@ class ScanRound {
         slot_(slot) {}
 
   /// Advances `session` to what the pages show. Errors: unavailable if there is no proof by the deadline;
-  /// what a node answers.
+  /// repeat (ScanOptions::fails_fast); what a node answers.
   Result<std::vector<rpc::ScanReply>> run(Session& session);
   /// The resume token, after run() with this session.
   ShardPositions place(Session session) const;
@@ -41,6 +41,7 @@ class ScanRound {
     bool lacks_types = false;  // they were wanted, but the node was asked in an older form
   };
 
+  bool fails_fast(const Error& error) const;
   std::vector<ShardId> missing_shards();
   Result<void> ask(const std::vector<ShardId>& shards, std::size_t attempt);
   rpc::Request request_for(ShardId shard) const;

@@ -31,7 +31,8 @@ auto ClientPool::with_client(const Call& call, std::uint64_t sender) -> decltype
   }
 }
 
-Result<ScanResult> ClientPool::scan(const ScanOptions& options) {
+Result<ScanResult> ClientPool::scan(ScanOptions options) {
+  options.saves_memory = true;
   return with_client([&](Client& client) { return client.scan(options); }, options.sender);
 }
 

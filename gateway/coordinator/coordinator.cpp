@@ -13,7 +13,7 @@ namespace {
 /// Scans that run at once. Each client has a connection to every node.
 constexpr std::uint64_t kMaxClients = 16;
 constexpr std::uint64_t kMinClients = 3;
-/// A client may receive a largest value from each of several shards, before it knows that they are too many.
+/// A client may hold a largest value, and a page from each other shard.
 constexpr std::uint64_t kBudgetPerClient = std::uint64_t{128} << 20;
 /// libzmq counts the replies that it queues, and each may hold a largest value.
 constexpr std::uint64_t kBudgetPerQueuedReply = std::uint64_t{64} << 20;

@@ -181,5 +181,41 @@ TEST(ScanPage, ChildrenOfAllShardsAreShownOnceAndInOrder) {
   }
 }
 
+TEST_F(ScanPages, ALargeRecordIsDeferredUntilAPageBeginsThere) {
+  put("a", std::string(kScanPageBytes, 'v'));
+  put("b");
+  put("c", std::string(kScanPageBytes, 'v'));
+  for (rpc::Scan scan : {up("", "", 10), down("", "", 10)}) {
+    scan.defers_large = true;
+    EXPECT_EQ(all(scan), scan.down ? "|c|b|a|" : "|a|b|c|");
+  }
+}
+
+TEST_F(ScanPages, PackedAndPlainPagesOfDifferentLengthsCountEachKeyOnce) {
+  for (int i = 0; i < 50; ++i) put(std::to_string(i));
+  remove("7");
+  for (const bool is_down : {false, true}) {
+    std::uint64_t count = 0;
+    for (KeyRange range; !range.empty();) {
+      rpc::Scan plain = is_down ? down(range.high, range.low, 5) : up(range.low, range.high, 5);
+      plain.keys_only = true;
+      rpc::Scan packed = plain;
+      packed.packs_keys = true;
+      packed.limit = count < 40 ? 3 : 8;
+      count += *count_pages({*scan_page(copy_, plain, {}), *scan_page(copy_, packed, {})}, is_down, range);
+    }
+    EXPECT_EQ(count, 2 * 49U);
+  }
+}
+
+TEST_F(ScanPages, MalformedPackedKeysAreNotCounted) {
+  for (const char* bytes : {"\1", "\1\1key"}) {
+    rpc::ScanReply page;
+    page.items.push_back({"", {}, bytes});
+    KeyRange range;
+    EXPECT_FALSE(count_pages({page}, false, range));
+  }
+}
+
 }  // namespace
 }  // namespace dkv::test
