@@ -1,6 +1,7 @@
 #include "gateway/coordinator/authorized_backend.hpp"
 
 #include <future>
+#include <utility>
 
 #include "actors/runtime/traffic_sampler.hpp"
 #include "gateway/client/remove_all.hpp"
@@ -83,12 +84,17 @@ Result<RemovedKeys> AuthorizedBackend::delete_range(const RemoveOptions& range, 
                                                     std::uint64_t sender) const {
   if (const auto allowed = audited(authorize(caller_, whole_range(range), Access::write)); !allowed)
     return allowed.error();
-  if (access_ != nullptr) access_->log_range_delete(caller_, address_, whole_range(range));
+  bool is_first = true;
   return remove_all(
       range, std::chrono::steady_clock::now() + timeout / 2,
       [&](ScanOptions page) {
         page.sender = sender;
-        return backend_.scan(page);
+        page.fails_fast = std::exchange(is_first, false);
+        auto found = backend_.scan(page);
+        // An attempt that is repeated has deleted nothing, and would fill the audit log.
+        if (access_ != nullptr && page.fails_fast && (found || found.error().code != Errc::repeat))
+          access_->log_range_delete(caller_, address_, whole_range(range));
+        return found;
       },
       [&](const std::vector<Operation>& deletes) {
         rpc::Request batch;

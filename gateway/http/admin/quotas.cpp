@@ -108,6 +108,7 @@ Result<PrefixUsage> measure_usage(const Context& context, const Request& request
   do {
     ScanOptions next = usage.next_page();
     next.sender = request.sender;
+    next.fails_fast = usage.total().keys == earlier;
     const auto page = context.backend.scan(next);
     if (auto counted = page ? usage.add(*page) : page.error(); !counted) return counted.error();
   } while (!usage.is_complete() && usage.total().keys - earlier < *max_keys &&
@@ -169,7 +170,7 @@ Answer handle_remove_quota(const Context& context, const Request& request, const
 Answer handle_usage(const Context& context, const Request& request, const Target& target) {
   if (!request.body.empty()) return answer_to(no_body_expected());
   auto usage = measure_usage(context, request, target);
-  if (!usage) return answer_to(usage.error());
+  if (!usage) return answer_to_failed_scan(usage.error());
   const auto visible = visible_quotas(context, request.caller);
   if (!visible) return answer_to(visible.error());
   const std::vector<Quota> quotas = quotas_touching(*visible, usage->total().name);

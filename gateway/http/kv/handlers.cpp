@@ -16,8 +16,9 @@ Answer handle_scan(const Context& context, const Request& request, const Target&
   if (!session) return answer_to(session.error());
   options->session = *session;
   options->sender = request.sender;
+  options->fails_fast = true;
   const auto page = context.backend.scan(*options);
-  if (!page) return answer_to(page.error());
+  if (!page) return answer_to_failed_scan(page.error());
   return with_session(
       json_answer(options->count_only ? count_json(*page)
                                       : page_json(*page, options->keys_only, options->with_sizes)),
@@ -34,7 +35,7 @@ Answer handle_delete_range(const Context& context, const Request& request, const
   if (!session) return answer_to(session.error());
   const auto removed =
       context.backend.delete_range(asked->options, asked->ack, *session, context.options.call_timeout, request.sender);
-  if (!removed) return answer_to(removed.error());
+  if (!removed) return answer_to_failed_scan(removed.error());
   return with_session(json_answer(removed_json(*removed)), *session);
 }
 

@@ -67,6 +67,13 @@ std::string_view status_text(int status) {
   return answer;
 }
 
+Answer answer_to_failed_scan(const Error& error) {
+  if (error.code != Errc::repeat) return answer_to(error);
+  Answer answer = answer_to(Error{Errc::unavailable, error.message});
+  answer.may_repeat = true;
+  return answer;
+}
+
 Answer plain(int status, std::string_view body) { return {status, "text/plain", std::string(body), {}}; }
 
 Answer json_answer(std::string body) { return {200, "application/json", std::move(body), {}}; }

@@ -25,12 +25,15 @@ struct Answer {
   /// In place of `body`, only for a key or a batch. Many answers have it, and it has its own room.
   std::shared_ptr<const std::string> shared_body{};
   std::size_t omitted_bytes = 0;  // of the body of a HEAD, which was not read; only for a key
+  bool may_repeat = false;        // a scan has found a shard unavailable, and has had no effect
 };
 
 /// An answer with a JSON error body.
 Answer error_answer(int status, std::string_view code, std::string_view message);
 /// The one of this error, with Retry-After where that helps.
 Answer answer_to(const Error& error);
+/// The same for a scan with ScanOptions::fails_fast.
+Answer answer_to_failed_scan(const Error& error);
 Answer plain(int status, std::string_view body);
 Answer json_answer(std::string body);
 /// Adds X-Session, unless `session` is null.

@@ -303,6 +303,7 @@ bool Connection::respond(Responder& responder, Head& head) {
   // Again after a body, because the caller's rights may have changed while it arrived.
   if (!admit(responder, head, false)) {
     exchange_.parsed.reset();
+    exchange_.repeats_until.reset();
     end_request();
     return true;
   }
@@ -361,7 +362,7 @@ void Connection::take_turn(RoomQueue::Turn& turn) {
 }
 
 void Connection::give_up_need(Responder& responder) {
-  need_.gate->budget()->note_refusal();
+  if (!need_.is_pause()) need_.gate->budget()->note_refusal();
   refuse_at(responder, *std::exchange(need_.gate, nullptr));
 }
 

@@ -26,6 +26,8 @@ constexpr int kLongRunDivisor = 5;
 /// A client that only ends its sending does so at once, and still reads its answer. One that has waited for
 /// so long first has given up.
 constexpr std::chrono::milliseconds kHalfCloseTime{100};
+/// Between the attempts of a scan that needs an unavailable shard.
+constexpr std::chrono::milliseconds kUnavailablePause{100};
 /// Each change is told once, so that nothing has to be set anew between requests.
 constexpr std::uint32_t kAllChanges = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET;
 
@@ -298,7 +300,10 @@ void EventLoop::on_events(Held& held, std::uint32_t events) {
   if (!is_reset && (held.connection->has_ended() || slice_.now() < held.exchange().asked_at + kHalfCloseTime))
     return;
   if (held.waiting == nullptr) shared_.room.note_leaver(held.exchange().sender, slice_.now());
-  if (held.awaits == Wait::For::room) return connections_.await(held, slice_.now());
+  if (held.awaits == Wait::For::room) {
+    held.is_paused = false;
+    return connections_.await(held, slice_.now());
+  }
   if (held.exchange().abandon() && held.is_paused) held.gives_up_at = {};
 }
 
@@ -335,8 +340,10 @@ void EventLoop::serve(Held& held, bool timed_out) {
 // ---- room ----
 
 [[gnu::noinline]] void EventLoop::await_room(Held& held) {
-  calls_.hold(held, slice_.now() + options_.queue_timeout);
+  held.is_paused = held.connection->need().is_pause();
+  calls_.hold(held, slice_.now() + (held.is_paused ? kUnavailablePause : options_.queue_timeout));
   held.exchange().asked_at = slice_.now();
+  if (held.is_paused) return;
   held.ticket = std::make_shared<RoomQueue::Ticket>(RoomQueue::Request{
       held.connection->need(), held.exchange().sender, slice_.now(), number_, held.call_id});
   held.ticket->has_ended = held.connection->has_ended();
@@ -411,11 +418,11 @@ void EventLoop::answer(Held& held, CallPtr call) {
 void EventLoop::give_up(Held& held) {
   if (held.awaits == Wait::For::room) {
     held.ticket.reset();
-    held.connection->give_up_need(responder_);
-    return refuse(held);
+    if (!std::exchange(held.is_paused, false) || !is_listening()) held.connection->give_up_need(responder_);
+    return resume(held);
   }
   if (std::exchange(held.is_paused, false))
-    return is_listening() && slice_.now() < held.gives_up_at ? calls_.end_pause(held) : refuse(held);
+    return is_listening() && slice_.now() < held.gives_up_at ? calls_.end_pause(held) : resume(held);
   const Waiting* waiting = held.waiting;
   const bool is_owed_reply = waiting == nullptr || waiting->is_asking;
   if (!is_owed_reply && !waiting->ended) return waits_.time_out(held);
@@ -426,8 +433,8 @@ void EventLoop::give_up(Held& held) {
   answer(held, answered_call({held.call_id, error}));
 }
 
-/// Sends the refusal that the connection has.
-void EventLoop::refuse(Held& held) {
+/// Sends the refusal that the connection has, or repeats its scan.
+void EventLoop::resume(Held& held) {
   held.call_id = 0;
   serve(held, false);
 }

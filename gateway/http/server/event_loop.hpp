@@ -91,7 +91,7 @@ class EventLoop final : private HostedLoop {
   void on_reply(CallPtr call);
   void answer(Held& held, CallPtr call);
   void give_up(Held& held);
-  void refuse(Held& held);
+  void resume(Held& held);
   void review_wait(Held& held);
   void review_waits();
 

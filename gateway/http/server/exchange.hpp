@@ -7,6 +7,7 @@
 #include <atomic>
 #include <chrono>
 #include <memory>
+#include <optional>
 
 #include "actors/runtime/call.hpp"
 #include "gateway/http/kv/batch_request.hpp"
@@ -59,6 +60,7 @@ class Exchange {
   Reservation room;          // that the request has waited for, or has taken for its answer
   Reservation running;       // of Shared::running
   std::uint64_t sender = 0;  // see Origin::sender
+  std::optional<std::chrono::steady_clock::time_point> repeats_until;  // of a scan that has paused
   // For the slow-request log:
   std::size_t body_bytes = 0;
   Caller caller;

@@ -72,6 +72,8 @@ class Gate {
 /// The reservation that a request must wait for.
 struct Need {
   explicit operator bool() const { return gate != nullptr; }
+  /// It waits only for a short time, and then comes to the gate again.
+  bool is_pause() const { return bytes == 0; }
 
   Gate* gate = nullptr;  // null: none
   std::size_t bytes = 0;

@@ -191,8 +191,15 @@ Responder::Outcome Responder::run_httplib(const Request& request, Exchange& exch
                                           std::string_view connection, std::string& output) {
   Outcome outcome;
   const auto answer_route = [&](const Route* route) {
+    const auto until =
+        std::exchange(exchange.repeats_until, {}).value_or(Clock::now() + shared_.limits.scan_timeout);
     Answer answer = run_handler(route, request);
-    outcome.need = find_room(route, request, answer.body.size(), exchange.room);
+    if (answer.may_repeat && Clock::now() < until && !shared_.stopping) {
+      exchange.repeats_until = until;
+      outcome.need = {&shared_.scans, 0};
+    } else {
+      outcome.need = find_room(route, request, answer.body.size(), exchange.room);
+    }
     if (outcome.need) answer.body.clear();
     // The server may have begun to stop while the handler ran.
     if (shared_.stopping) connection = kClose;

@@ -39,6 +39,7 @@ http::ConnectionLimits limits_of(const HttpServerOptions& options) {
   limits.idle_timeout = options.idle_timeout;
   limits.transfer_timeout = options.transfer_timeout;
   limits.drain_timeout = options.transfer_timeout;
+  limits.scan_timeout = options.call_timeout;
   limits.min_bytes_per_second = options.min_bytes_per_second;
   limits.drain_bytes = options.max_value_bytes * 4 + kBodySlackBytes;
   limits.max_connections = options.max_connections;

@@ -31,6 +31,7 @@ struct ConnectionLimits {
   std::chrono::milliseconds transfer_timeout{10'000};
   std::size_t min_bytes_per_second = std::size_t{64} << 10;
   std::chrono::milliseconds drain_timeout{10'000};  // after a refusal: for the client to read it
+  std::chrono::milliseconds scan_timeout{5'000};    // for a shard that is unavailable
   std::size_t max_connections = 10'000;
   std::size_t max_streams = 5'000;  // of them
   std::size_t drain_bytes = std::size_t{64} << 20;

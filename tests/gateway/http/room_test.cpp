@@ -402,6 +402,31 @@ TEST_F(Room, ScansWaitWithoutAThread) {
   for (auto& client : clients) EXPECT_EQ(client.receive().status, 200);
 }
 
+TEST_F(Room, AScanOfAnUnavailableShardPausesWithoutAThreadOrATurn) {
+  options.max_scans = options.threads = 1;
+  backend.refuses_all = Error{Errc::repeat, "no answer from pune"};
+  backend.hold();
+  auto paused = send_from(1, request("GET", "/v1/kv"));
+  backend.await_held(1);
+  backend.release();
+  EXPECT_EQ(ask("GET", "/v1/kv?limit=0").status, 400);
+  backend.hold();
+  backend.await_held(1);
+  backend.refuses_all.reset();
+  backend.release();
+  EXPECT_EQ(paused.receive().status, 200);
+}
+
+TEST_F(Room, AScanOfAnUnavailableShardEndsWithItsError) {
+  options.call_timeout = 150ms;
+  backend.refuses_all = Error{Errc::repeat, "no answer from pune"};
+  for (const Response& response :
+       {ask("GET", "/v1/kv"), ask("GET", "/v1/usage"), ask("DELETE", "/v1/kv?prefix=a")}) {
+    EXPECT_EQ(response.status, 503);
+    EXPECT_NE(response.body.find("pune"), std::string::npos) << response.body;
+  }
+}
+
 TEST_F(Room, OneSendersScansLeaveATurnToAnother) {
   options.max_scans = 3;
   backend.hold();
