@@ -15,6 +15,9 @@ constexpr std::chrono::seconds kGivingUpTime{1};
 constexpr std::chrono::seconds kLongWait{1};
 /// The oldest requests of a sender that is giving up never get their turn, and would use up the connections.
 constexpr std::chrono::seconds kTooLate{5};
+/// Clients leave in waves, one timeout apart. Between two, the oldest requests are still about to be given
+/// up.
+constexpr std::chrono::seconds kNewestFirstTime = kTooLate + kGivingUpTime;
 }  // namespace
 
 void RoomQueue::add(const std::shared_ptr<const Ticket>& ticket) {
@@ -31,7 +34,7 @@ void RoomQueue::note_leaver(std::uint64_t sender, Time now) {
   const std::lock_guard lock(mutex_);
   for (auto& [gate, line] : lines_) {
     if (const auto found = line.by_sender.find(sender); found != line.by_sender.end())
-      found->second.gives_up_until = now + kGivingUpTime;
+      found->second.left_at = now;
   }
 }
 
@@ -75,11 +78,12 @@ std::uint64_t RoomQueue::next_sender(const Budget& budget, const Line& line) {
 void RoomQueue::advance(const Budget& budget, Line& line, Time now) {
   while (!line.turns.empty()) {
     const std::uint64_t sender = next_sender(budget, line);
-    auto& [tickets, gives_up_until] = line.by_sender.at(sender);
-    const bool is_giving_up = now < gives_up_until;
+    auto& [tickets, left_at] = line.by_sender.at(sender);
+    const bool is_giving_up = now < left_at + kGivingUpTime;
     const auto oldest = tickets.front().lock();
     const bool is_too_late = oldest != nullptr && now >= oldest->since + kTooLate;
-    const bool takes_newest = is_giving_up && oldest != nullptr && !is_too_late;
+    const bool takes_newest =
+        now < left_at + kNewestFirstTime && oldest != nullptr && !(is_giving_up && is_too_late);
     std::size_t bytes = 0;
     if (const auto ticket = takes_newest ? tickets.back().lock() : oldest) {
       if (is_giving_up && (is_too_late || ticket->has_ended)) {

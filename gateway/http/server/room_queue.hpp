@@ -63,7 +63,7 @@ class RoomQueue {
  private:
   struct Requests {
     std::deque<std::weak_ptr<const Ticket>> tickets;  // oldest first
-    Time gives_up_until;
+    Time left_at = Time::min();                       // when a client last gave up
   };
   struct Line {
     FairQueue<std::monostate> turns;  // one for each ticket

@@ -39,14 +39,14 @@ class RoomOrder : public ::testing::Test {
   RoomQueue queue{[this](std::size_t, RoomQueue::Turn turn) { take(std::move(turn)); }, [] {}};
 };
 
-TEST_F(RoomOrder, TheNewestGoesFirstForASecondAfterAClientOfItsSenderHasLeft) {
+TEST_F(RoomOrder, TheNewestGoesFirstForSixSecondsAfterAClientOfItsSenderHasLeft) {
   for (std::uint64_t id = 1; id <= 5; ++id) add(id, 0ms);
   queue.note_leaver(2, kStart);
   finish_one(10ms);
   queue.note_leaver(1, kStart + 20ms);
   finish_one(30ms);
-  finish_one(1019ms);
-  finish_one(1020ms);
+  finish_one(6019ms);
+  finish_one(6020ms);
   EXPECT_EQ(granted, (Ids{1, 5, 4, 2}));
   EXPECT_EQ(refused, Ids{});
 }
