@@ -10,13 +10,13 @@ import sys
 from collections.abc import Callable
 
 import distrikv
-from nodes import NO_ANSWER, PATIENCE_S, Cluster, eventually, poll
+from nodes import NO_ANSWER, PATIENCE_S, Cluster, poll
 from system_test import SystemTest
 from teams import IF_MISSING, Team, response_of, start_small, tag_in
 
 SEED = int(os.environ.get("DISTRIKV_SEED", "5"))
 ROUNDS = int(os.environ.get("DISTRIKV_ROUNDS", "2"))
-OPEN_FILES, SPARE_CONNECTIONS = 512, 8
+OPEN_FILES = 512
 MAX_BURSTS = 4  # at once. Their waits exceed a node's slots, and their transfers its memory
 WAITS, TRANSFERS = 120, 4
 LARGE, MEDIUM = b"L" * 900_000, b"M" * 100_000
@@ -81,17 +81,6 @@ class RandomMix(SystemTest):
         if self.choice.random() < 0.2:
             (self.nodes.kill if "b" in self.nodes.running() else self.nodes.start)("b")
 
-    def has_spare_connections(self) -> bool:
-        """The connection limit is not shared among senders. With few open files, the requests that a node is about to
-        refuse can take the last connections for a moment."""
-        with Team(self.nodes, 3) as team:
-            connections = [team.send("GET", "/healthz") for _ in range(SPARE_CONNECTIONS)]
-            for connection in connections:
-                connection.getresponse().read()
-            for connection in connections:  # none was closed to make room for another
-                connection.request("GET", "/healthz")
-            return all(response_of(connection).status == 200 for connection in connections)
-
     def serve_bystander(self, key: str) -> None:
         with Team(self.nodes, 0) as team:
             path = f"/v1/kv/{key}"
@@ -114,7 +103,6 @@ class RandomMix(SystemTest):
             self.assertEqual(next(events), "open")
             for name in self.choice.sample(list(BURSTS) * ROUNDS, len(BURSTS) * ROUNDS):
                 self.disturb(name)
-                eventually(self.has_spare_connections, "the node has refused what exceeds its slots")
                 self.serve_bystander(key)
                 self.assertEqual([next(events, None), next(events, None)], ["put", "delete"])
         page = self.nodes.http("a", "GET", "/metrics").body.decode()

@@ -56,6 +56,7 @@ class Connection {
   const std::string& address() const { return peer_.address(); }
   /// Whether the node is secure, and no request of this connection has been authenticated yet.
   bool is_stranger() const { return peer_.is_stranger(); }
+  ConnectionSlot& slot() { return peer_.slot(); }
   /// What a new connection waits for.
   Wait first_wait() const;
   /// Whether shake_hands() comes next, in place of serve().

@@ -9,6 +9,8 @@ namespace {
 constexpr std::chrono::milliseconds kDeadlineSlack{5};
 /// A stopping node closes a connection whose client has neither sent nor taken anything for this long.
 constexpr std::chrono::milliseconds kStopSilence{500};
+/// Bounds the search for a connection to close.
+constexpr std::size_t kMaxProtected = 256;
 }  // namespace
 
 Held& ConnectionTable::add(ConnectionPtr connection) {
@@ -102,6 +104,16 @@ Held* ConnectionTable::pop_due() {
   Held* held = find(due_.front());
   due_.pop_front();
   return held != nullptr && std::exchange(held->is_due, false) ? held : nullptr;
+}
+
+Held* ConnectionTable::longest_idle_unprotected(Clock::time_point recent) {
+  std::size_t skipped = 0;
+  for (Held& held : idle_) {
+    const ConnectionSlot& slot = held.connection->slot();
+    if (slot.is_spare()) continue;
+    if (held.deadline <= recent || !slot.is_light() || ++skipped > kMaxProtected) return &held;
+  }
+  return nullptr;
 }
 
 Held* ConnectionTable::oldest_stranger() {

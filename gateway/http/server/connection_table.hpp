@@ -73,9 +73,11 @@ class ConnectionTable {
   /// Null if that connection has left meanwhile. Requires due_count() > 0.
   Held* pop_due();
 
-  /// These two are null if there is none.
+  /// These three are null if there is none.
   Held* oldest_stranger();
   Held* longest_idle() { return idle_.empty() ? nullptr : &idle_.front(); }
+  /// Skips the spare ones, and those of light senders whose idle time ends after `recent`.
+  Held* longest_idle_unprotected(Clock::time_point recent);
 
  private:
   using List = std::list<Held>;

@@ -230,9 +230,9 @@ void EventLoop::begin_stop() {
 /// Returns false if other loops must make room before the next one.
 bool EventLoop::admit(int fd) {
   auto connection = std::make_unique<Connection>(fd, shared_);
-  if (shared_.open > options_.max_connections) {
+  if (shared_.open > shared_.allowed_connections()) {
     make_room(std::move(connection), false);
-    return shared_.open <= options_.max_connections + options_.max_connections / kExcessShare ||
+    return shared_.open <= shared_.allowed_connections() + options_.max_connections / kExcessShare ||
            shared_.stopping;
   }
   // Loops with equally few take turns.
@@ -256,23 +256,50 @@ void EventLoop::deal(ConnectionPtr connection, std::size_t loop) {
 
 /// Closes a connection that can be spared, and gives its place to `newcomer`, which is null if the system has
 /// no descriptors left. If another loop has an older one, the task goes there, and the result is false. If no
-/// loop has one, the newcomer is closed. `is_chosen`: another loop has passed the task to this one.
+/// loop has one, the newcomer gets a spare slot or is closed. `is_chosen`: another loop has passed the task
+/// to this one.
 bool EventLoop::make_room(ConnectionPtr newcomer, bool is_chosen) {
-  if (newcomer == nullptr || shared_.open > options_.max_connections) {
+  if (newcomer == nullptr || shared_.open > shared_.allowed_connections()) {
     // A few strangers are normal: every client starts as one. Many must not displace the users.
     const bool has_many_strangers =
         shared_.strangers > std::max<std::size_t>(options_.max_connections / kStrangersShare, 1);
     Held* held = has_many_strangers ? connections_.oldest_stranger() : connections_.longest_idle();
     loops_.publish(number_, connections_);
     const auto loop = is_chosen && held != nullptr ? number_ : loops_.find_oldest(has_many_strangers);
-    if (loop && *loop != number_)
+    if (loop && *loop != number_) {
       loops_.mailbox(*loop).post([&](Mailbox::Mail& mail) { mail.newcomers.push_back(std::move(newcomer)); });
-    if (loop != number_ || held == nullptr) return false;
-    let_go(*held);
+      return false;
+    }
+    if (newcomer != nullptr && !has_many_strangers) {
+      if (!find_slot(newcomer->slot())) return false;
+    } else {
+      if (held == nullptr) return false;
+      displace(*held, newcomer ? &newcomer->slot() : nullptr);
+    }
   }
   if (newcomer != nullptr) deal(std::move(newcomer), number_);
   if (has_other_loops_) loops_.publish(number_, connections_);
   return true;
+}
+
+/// For a connection beyond the limit. A sender with many connections gets no spare slot, and does not
+/// displace a connection that a light sender has just opened or used.
+bool EventLoop::find_slot(ConnectionSlot& slot) {
+  const ConnectionLimits& limits = shared_.limits;
+  Held* held =
+      connections_.longest_idle_unprotected(slice_.now() - limits.head_timeout + limits.idle_timeout);
+  if (held == nullptr && slot.is_light()) {
+    if (slot.take_spare()) return true;
+    held = connections_.longest_idle();
+  }
+  if (held != nullptr) displace(*held, &slot);
+  return held != nullptr;
+}
+
+/// Closes a connection. If its slot is a spare one, so is that of `heir`, which may be null.
+void EventLoop::displace(Held& held, ConnectionSlot* heir) {
+  const bool was_spare = let_go(held)->slot().is_spare();
+  if (was_spare && heir != nullptr) heir->take_spare();
 }
 
 /// Closes it, unless somebody takes it.

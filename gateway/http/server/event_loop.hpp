@@ -76,6 +76,8 @@ class EventLoop final : private HostedLoop {
   bool admit(int fd);
   void deal(ConnectionPtr connection, std::size_t loop);
   bool make_room(ConnectionPtr newcomer, bool is_chosen);
+  bool find_slot(ConnectionSlot& slot);
+  void displace(Held& held, ConnectionSlot* heir);
   ConnectionPtr let_go(Held& held);
   void on_events(Held& held, std::uint32_t events);
   void on_hang_up(Held& held, std::uint32_t events);

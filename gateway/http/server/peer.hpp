@@ -7,6 +7,7 @@
 #include "actors/flow/sender.hpp"
 #include "gateway/http/access/authenticator.hpp"
 #include "gateway/http/files/terraform_classifier.hpp"
+#include "gateway/http/server/connection_slots.hpp"
 
 namespace dkv::http {
 
@@ -25,6 +26,7 @@ class Peer {
   bool is_stranger() const { return is_stranger_; }
   /// Of the last request that was admitted: its user, or else the address.
   SenderId sender() const { return sender_; }
+  ConnectionSlot& slot() { return slot_; }
 
   /// Adds what the request's bytes do not say. Call it for each request, in order.
   void describe(Request& request) {
@@ -35,11 +37,13 @@ class Peer {
   std::optional<Answer> admit(const Api& api, Request& request, bool awaits_body);
 
  private:
+  std::optional<Answer> review_spare_slot();
   void leave_strangers();
   void name_sender(std::string_view name);
 
   const std::string address_;
   Shared& shared_;
+  ConnectionSlot slot_;
   bool is_stranger_;
   Login login_;
   Caller caller_;  // whom sender_ stands for

@@ -9,6 +9,7 @@
 
 #include "actors/runtime/request_thread.hpp"
 #include "actors/runtime/slow_log.hpp"
+#include "gateway/http/server/connection_slots.hpp"
 #include "gateway/http/server/head.hpp"
 #include "gateway/http/server/room_queue.hpp"
 #include "gateway/http/server/spool_folder.hpp"
@@ -60,6 +61,10 @@ struct Shared {
   std::atomic<std::size_t> strangers{0};                     // of them: see Connection::is_stranger()
   std::array<std::atomic<std::size_t>, kMaxRequestThreads> open_by_loop{};  // without event streams
   WaitSlots wait_slots{limits.max_connections, limits.max_streams};
+  ConnectionSlots connection_slots{limits.max_connections};
+
+  /// The limit, and the spare slots that are taken.
+  std::size_t allowed_connections() const { return limits.max_connections + connection_slots.spare->used(); }
 };
 
 }  // namespace dkv::http

@@ -440,6 +440,23 @@ TEST_F(Room, OneSendersScansLeaveATurnToAnother) {
   for (auto& client : clients) EXPECT_EQ(client.receive().status, 200);
 }
 
+TEST_F(Room, OneSendersConnectionsLeaveASlotToAnother) {
+  options.max_connections = 32;
+  backend.hold();
+  std::vector<RawClient> clients;
+  while (clients.size() < 32) clients.push_back(send_from(1, request("GET", path)));
+  backend.await_held(32);
+  EXPECT_TRUE(connect().closes());
+  auto light = send_from(2, request("GET", "/healthz"));
+  EXPECT_EQ(light.receive().status, 200);
+  EXPECT_TRUE(connect().closes());
+  light.send(request("GET", path));
+  backend.await_held(33);
+  EXPECT_TRUE(RawClient(server().port(), 0, 3).closes());
+  backend.release();
+  EXPECT_EQ(light.receive().status, 404);
+}
+
 TEST_F(Room, SmallBodiesWaitForTheirOwnBudget) {
   limit(MemoryUse::http_small_bodies, 100'000);
   const std::string small = value.substr(0, 60'000);
