@@ -60,6 +60,10 @@ struct PlanRow {
   std::uint64_t set_aside(std::uint64_t memory) const;
 };
 
+/// How far the senders that hold little may together exceed a full budget, until its largest holder has given
+/// way.
+constexpr std::uint64_t overdraft_of(std::uint64_t limit) { return limit / 8; }
+
 /// In the order of MemoryUse.
 std::span<const PlanRow> memory_plan();
 

@@ -14,13 +14,15 @@ bool RevocableBudget::Claim::is_revoked() const {
   return !owner_.entries_.contains(key_);
 }
 
-RevocableBudget::ClaimPtr RevocableBudget::claim(SenderId sender, std::uint64_t amount,
-                                                 OnRevoked on_revoked) {
+RevocableBudget::ClaimPtr RevocableBudget::claim(SenderId sender, std::uint64_t amount, OnRevoked on_revoked,
+                                                 IfAlone if_alone) {
   ClaimPtr granted;
   std::vector<OnRevoked> revoked;
   {
     const std::lock_guard lock(mutex_);
-    if (Reservation held(budget_, sender); make_room(held, amount, revoked)) {
+    Reservation held(budget_, sender);
+    if (if_alone == IfAlone::overdraw && budget_->held_by(sender) == budget_->used()) held.set(amount);
+    if (make_room(held, amount, revoked)) {
       const std::pair key(sender, ++last_number_);
       granted = std::make_unique<Claim>(*this, key);
       entries_.emplace(key, Entry{std::move(held), std::move(on_revoked)});

@@ -38,11 +38,15 @@ class RevocableBudget {
   };
   using ClaimPtr = std::unique_ptr<Claim>;
 
+  /// What happens at the limit to a sender that holds everything.
+  enum class IfAlone : std::uint8_t { refuse, overdraw };
+
   /// Requires that nothing else draws on `budget`.
   explicit RevocableBudget(BudgetPtr budget) : budget_(std::move(budget)) {}
 
   /// Null if the amount does not fit, and nobody holds more than `sender` then would.
-  ClaimPtr claim(SenderId sender, std::uint64_t amount, OnRevoked on_revoked);
+  ClaimPtr claim(SenderId sender, std::uint64_t amount, OnRevoked on_revoked,
+                 IfAlone if_alone = IfAlone::refuse);
   std::uint64_t used() const { return budget_->used(); }
   const BudgetPtr& budget() const { return budget_; }
 

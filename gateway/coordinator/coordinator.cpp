@@ -60,7 +60,8 @@ Coordinator::Coordinator(ZmqWorld& world, const Options& options, const RequestL
                std::clamp(options.memory_budget / kBudgetPerClient, kMinClients, kMaxClients)),
       reads_({loop.client, loop.router, options.budgets[MemoryUse::cluster_reads]}),
       writes_({loop.client, loop.router, options.budgets[MemoryUse::cluster_writes]}),
-      waits_({loop.client, loop.router, options.budgets[MemoryUse::cluster_waits]}) {}
+      waits_({loop.client, loop.router, options.budgets[MemoryUse::cluster_writes],
+              options.budgets[MemoryUse::cluster_waits]}) {}
 
 void Coordinator::learn(const Topology& topology, NodeId self) {
   reads_.learn(topology, self);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/flow/memory_plan.hpp"
 #include "gateway/client/dispatcher.hpp"
 #include "gateway/client/request_options.hpp"
 #include "gateway/coordinator/errors.hpp"
@@ -16,8 +17,6 @@ namespace {
 
 /// The HTTP server's budget for bodies limits the requests that are larger.
 constexpr std::size_t kMaxCountedPayloadBytes = std::size_t{64} << 10;
-/// Smaller holders may overdraw the budget by this part.
-constexpr std::size_t kOverdraftDivisor = 8;
 constexpr std::chrono::milliseconds kRestartPause{10};
 /// A home gives up a transaction after 2 s. One that the deadline cuts off would have an unknown outcome.
 constexpr std::chrono::milliseconds kTimeForTransaction{2250};
@@ -50,12 +49,11 @@ void RequestLoop::submit(std::vector<ClusterRequest> requests) {
   std::vector<Pending> others;
   for (ClusterRequest& request : requests) {
     const Price price = price_of(request.call->request.operations);
-    Reservation memory = reserve(request, price);
-    if (is_stopped_ || !memory) {
-      return_call(std::move(request.call), {0, too_many_requests()});
+    Pending pending{std::move(request), price};
+    if (is_stopped_ || !reserve(pending)) {
+      return_call(std::move(pending.call), {0, too_many_requests()});
       continue;
     }
-    Pending pending{std::move(request), std::move(memory), price};
     // cancel() finds only what the client has.
     !pending.is_for_waits&& is_plain_and_local(pending.call->request, price.payload)
         ? send_to_router(std::move(pending))
@@ -69,22 +67,30 @@ void RequestLoop::submit(std::vector<ClusterRequest> requests) {
   for (Pending& pending : others) return_call(std::move(pending.call), {0, too_many_requests()});
 }
 
-/// Empty if the request is refused. A smaller holder may overdraw the budget, until the largest has given
-/// way.
-Reservation RequestLoop::reserve(const ClusterRequest& request, const Price& price) const {
-  const Call& call = *request.call;
-  const bool is_wait = call.request.wait || request.is_for_waits;
+/// Returns false if the request is refused. A wait could last for an hour, so it is revocable. Other requests
+/// end within seconds, and a write that is cut off would have an unknown outcome: there, a smaller holder
+/// overdraws the budget instead.
+bool RequestLoop::reserve(Pending& pending) {
+  const rpc::Request& request = pending.call->request;
+  const SenderId sender = pending.call->origin.sender;
   const Price counted =
-      price_of(call.request.operations.size(), std::min(price.payload, kMaxCountedPayloadBytes));
+      price_of(request.operations.size(), std::min(pending.price.payload, kMaxCountedPayloadBytes));
   const std::size_t bytes = counted.waiting + counted.running;  // here, and on a shard
-  Reservation memory(options_.budget, call.origin.sender);
-  if (memory.try_grow_to(bytes)) return memory;
+  if (pending.is_for_waits || (request.wait && request.wait->wait_ms > request.wait->waited_ms)) {
+    // A shard counts the copy that waits there.
+    pending.claim = wait_budget_.claim(sender, bytes - counted.payload,
+                                       [this, id = request.request_id] { cancel({id}); });
+    return pending.claim != nullptr;
+  }
+  pending.memory = Reservation(options_.budget, sender);
+  if (pending.memory.try_grow_to(bytes)) return true;
   Budget& budget = *options_.budget;
   budget.note_refusal();
-  // The next turn repays the overdraft of waits. If it had a limit, one sender's burst could use it up.
-  const bool may_overdraw = is_wait || budget.used() < budget.limit() + budget.limit() / kOverdraftDivisor;
-  if (may_overdraw && budget.who_gives_way(call.origin.sender, bytes) != 0) memory.set(bytes);
-  return memory;
+  if (budget.used() >= budget.limit() + overdraft_of(budget.limit()) ||
+      budget.who_gives_way(sender, bytes) == 0)
+    return false;
+  pending.memory.set(bytes);
+  return true;
 }
 
 /// Requires mutex_, and that the loop is not stopped.
@@ -239,6 +245,9 @@ bool RequestLoop::take_incoming() {
 }
 
 void RequestLoop::admit(Pending pending) {
+  // Its cancellation may have arrived first.
+  if (pending.claim && pending.claim->is_revoked())
+    cancelled_waits_.push_back(pending.call->request.request_id);
   router_->begin_call(*pending.call);
   const auto deadline = pending.deadline;
   unstarted_.push_back(pending_.emplace_hint(pending_.end(), deadline, std::move(pending)));
@@ -260,25 +269,6 @@ void RequestLoop::admit_queued() {
 void RequestLoop::cancel_abandoned(client::Dispatcher& client) {
   for (const auto& [deadline, pending] : pending_) {
     if (pending.call->origin.is_abandoned()) client.cancel(pending.ticket);
-  }
-}
-
-/// Ends the largest holder's newest waits, which could last for an hour. Other requests end within seconds,
-/// and a write that is cut off would have an unknown outcome.
-void RequestLoop::repay_overdraft(client::Dispatcher& client) {
-  const Budget& budget = *options_.budget;
-  if (waits_.empty() || budget.used() <= budget.limit()) return;
-  const Budget::Holder largest = budget.largest_holder();
-  if (largest.amount == budget.used()) return;
-  std::vector<Pending*> held;
-  for (auto& [deadline, pending] : pending_) {
-    const bool waits = pending.call->request.wait || pending.is_for_waits;
-    if (waits && pending.memory && pending.memory.sender() == largest.sender) held.push_back(&pending);
-  }
-  std::ranges::sort(held, {}, [](const Pending* one) { return one->ticket.value; });
-  for (; !held.empty() && budget.used() > budget.limit(); held.pop_back()) {
-    held.back()->memory.release();
-    client.cancel(held.back()->ticket);
   }
 }
 
@@ -306,7 +296,6 @@ void RequestLoop::start_all(client::Dispatcher& client) {
 void RequestLoop::turn(client::Dispatcher& client) {
   using Clock = std::chrono::steady_clock;
   start_all(client);
-  repay_overdraft(client);
   for (const std::uint64_t id : cancelled_waits_) {
     if (const auto wait = waits_.find(id); wait != waits_.end()) client.cancel(wait->second);
   }

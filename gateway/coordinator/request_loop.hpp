@@ -15,6 +15,7 @@
 
 #include "actors/flow/fair_queue.hpp"
 #include "actors/flow/price.hpp"
+#include "actors/flow/revocable_budget.hpp"
 #include "actors/flow/sender_windows.hpp"
 #include "gateway/client/options.hpp"
 #include "gateway/coordinator/backend.hpp"
@@ -36,6 +37,8 @@ class RequestLoop {
     /// Estimated memory of unfinished requests. Beyond it, the largest holder gives way, or new ones are
     /// refused. A single one always fits.
     BudgetPtr budget = make_budget();
+    /// The same for requests that have time left to wait. Nothing else may draw on it.
+    BudgetPtr wait_budget = make_budget();
   };
 
   /// The thread starts with the first request that needs it. Throws what RouterLink throws.
@@ -59,16 +62,17 @@ class RequestLoop {
   static constexpr std::size_t kWindowCost = 256;
 
   struct Pending : ClusterRequest {
-    Reservation memory{};
     Price price{};
-    bool was_tried = false;  // call->reply has the router's results
+    Reservation memory{};
+    RevocableBudget::ClaimPtr claim{};  // of a wait, in place of `memory`
+    bool was_tried = false;             // call->reply has the router's results
     std::shared_ptr<Session> session{};
     Ticket ticket{};
     Windows::Work work{};
   };
   using PendingMap = std::multimap<std::chrono::steady_clock::time_point, Pending>;  // by deadline
 
-  Reservation reserve(const ClusterRequest& request, const Price& price) const;
+  bool reserve(Pending& pending);
   bool is_plain_and_local(const rpc::Request& request, std::size_t payload) const;
   static std::size_t window_cost_of(const Pending& pending);
   void send_to_router(Pending pending);
@@ -81,7 +85,6 @@ class RequestLoop {
   void admit(Pending pending);
   void admit_queued();
   void cancel_abandoned(client::Dispatcher& client);
-  void repay_overdraft(client::Dispatcher& client);
   void start_all(client::Dispatcher& client);
   void turn(client::Dispatcher& client);
   void start(client::Dispatcher& client, PendingMap::iterator pending);
@@ -89,6 +92,7 @@ class RequestLoop {
 
   Options options_;
   const std::shared_ptr<RouterLink> router_;
+  RevocableBudget wait_budget_{options_.wait_budget};
 
   std::mutex mutex_;
   std::vector<Pending> incoming_;

@@ -62,6 +62,17 @@ class SharedWatches(SystemTest):
         self.assertEqual(next(self.modest.watch("prefix=quiet")), "open")
         self.assertIn("error", watches[-1])
 
+    def test_the_waits_of_a_lone_team_do_not_refuse_its_watch(self) -> None:
+        for _ in range(MAX_WATCHES_AND_WAITS):
+            self.greedy.send("GET", "/v1/kv/job?wait=1h")
+        self.await_metric("http_waiting_requests", MAX_WATCHES_AND_WAITS)
+        self.assertEqual(next(self.greedy.watch("prefix=quiet")), "open")
+
+    def test_puts_that_exceed_the_memory_for_waits_still_wait(self) -> None:
+        self.put(f"{self.tag}lock")
+        puts = [self.greedy.send("PUT", f"/v1/kv/{self.tag}lock?wait=2s", LARGE[:60_000], IF_MISSING) for _ in range(100)]
+        self.assertEqual({response_of(put).status for put in puts}, {412})
+
     def test_every_client_resumes_a_watch_that_has_given_way(self) -> None:
         own = [self.watch(self.nodes) for _ in range(MAX_WATCHES - 4)]  # from the address of the clients
         for events in own:

@@ -30,6 +30,8 @@ struct Waiting {
   bool is_asking = false;                    // a reply is owed; for a prefix, only after the timeout
   std::optional<Error> ended{};              // why it must end before its time
   std::shared_ptr<PrefixListing> listing{};  // of a prefix that has changed
+  std::optional<std::chrono::steady_clock::time_point>
+      refused_since{};  // the backend has had no memory for it
 
   /// Whether a read that finds this version, or ETag, goes on waiting. Zero: missing, or empty.
   bool is_unchanged(Position present) const;

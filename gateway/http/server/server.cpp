@@ -21,8 +21,6 @@ namespace {
 constexpr std::size_t kBodySlackBytes = 4096;
 /// Bodies and answers up to this size need not wait behind larger ones.
 constexpr std::size_t kPassingBytes = std::size_t{2} << 20;
-/// Senders that hold nothing of a budget may together exceed it by this part.
-constexpr std::size_t kSpareDivisor = 8;
 /// Spools take descriptors beyond those of the connections, which leave at least a fifth as many.
 constexpr std::size_t kConnectionsPerSpool = 10;
 /// For readiness, status and metrics: enough for a few load balancers and scrapers at once.
@@ -49,7 +47,7 @@ http::ConnectionLimits limits_of(const HttpServerOptions& options) {
 
 http::Gate gate_of(const HttpServerOptions& options, MemoryUse use, std::size_t passing, std::string_view crowd) {
   const BudgetPtr& budget = options.budgets[use];
-  return {budget, {.spare = budget->limit() / kSpareDivisor, .passing = passing, .crowd = crowd}};
+  return {budget, {.spare = overdraft_of(budget->limit()), .passing = passing, .crowd = crowd}};
 }
 
 /// Each scan keeps a processor busy, so more of them would only delay other requests. The remaining turns are
@@ -241,7 +239,7 @@ std::vector<HttpServer::Count> HttpServer::counts() const {
   return {{"http_scans", "running scans", shared.scans.budget()},
           {"http_watches", "HTTP watches", shared.wait_slots.budget_of_watches()},
           {"http_waits", "HTTP watches and waits", shared.wait_slots.budget_of_all()},
-          {"http_spools", "bytes in temporary files", shared.spools.bytes()}};
+          {"http_spools", "bytes reserved for temporary files", shared.spools.bytes()}};
 }
 
 HttpServer::Open HttpServer::open() const {

@@ -11,7 +11,7 @@
 
 namespace dkv::http {
 
-/// A watch counts against two limits.
+/// A watch counts against two limits. Only the first refuses a lone sender.
 struct WatchSlot {
   RevocableBudget::ClaimPtr among_watches;
   RevocableBudget::ClaimPtr among_all;
@@ -36,7 +36,8 @@ class WaitSlots {
   std::shared_ptr<WatchSlot> claim_watch(SenderId sender) {
     auto slot = std::make_shared<WatchSlot>();
     slot->among_watches = watches_.claim(sender, 1, on_watch_revoked_);
-    if (slot->among_watches) slot->among_all = all_.claim(sender, 1, on_watch_revoked_);
+    if (slot->among_watches)
+      slot->among_all = all_.claim(sender, 1, on_watch_revoked_, RevocableBudget::IfAlone::overdraw);
     return slot->among_all ? slot : nullptr;
   }
 

@@ -13,6 +13,8 @@ namespace {
 constexpr std::chrono::milliseconds kLastReadSlack{500};
 /// How often a secure node looks for changed users while requests wait.
 constexpr std::chrono::milliseconds kWaitReview{250};
+/// Between the attempts of a request for which the backend has no memory. There may be thousands.
+constexpr std::chrono::milliseconds kWaitRefusalPause{250};
 
 /// Nothing is sent while it waits, so only this notices a client whose machine has gone: within 25 s.
 void probe_client(int fd) {
@@ -35,6 +37,7 @@ Waits::Waits(ConnectionTable& connections, CallQueue& calls, Shared& shared, Bac
       backend_(backend),
       mailbox_(mailbox),
       call_timeout_(prefixes.read_timeout),
+      queue_timeout_(prefixes.queue_timeout),
       prefixes_(prefixes, backend, shared.answers, shared.room) {}
 
 [[gnu::noinline]] void Waits::begin(Held& held) {
@@ -59,6 +62,7 @@ void Waits::ask(Held& held) {
 }
 
 void Waits::time_out(Held& held) {
+  if (!held.exchange().batch) return ask(held);  // after a pause
   held.waiting->is_asking = true;
   prefixes_.on_timeout(held.call_id, held.exchange().awaited().key);
   connections_.await(held, Clock::now() + call_timeout_ + kLastReadSlack);
@@ -76,6 +80,8 @@ bool Waits::continues(Held& held) {
   rpc::Reply& reply = held.exchange().reply();
   const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
   const Errc code = results != nullptr ? results->front().code : std::get<Error>(reply.body).code;
+  if (results == nullptr && code == Errc::overloaded && pauses(held)) return true;
+  waiting.refused_since.reset();
   const bool may_go_on = !held.exchange().batch && !waiting.ended && Clock::now() < waiting.until;
   if (may_go_on && results != nullptr && is_answer(code) && !held.exchange().has_writes()) {
     waiting.seen = code == Errc::ok ? results->front().version : Position{};
@@ -87,6 +93,18 @@ bool Waits::continues(Held& held) {
   if (waiting.ended && code == Errc::unavailable) reply.body = *waiting.ended;  // a put that was withdrawn
   end(held);
   return false;
+}
+
+/// After a refusal, when nothing has run. Returns false if the request must end with it.
+bool Waits::pauses(Held& held) {
+  Waiting& waiting = *held.waiting;
+  if (held.exchange().batch || waiting.ended) return false;
+  const auto now = Clock::now();
+  if (!waiting.refused_since) waiting.refused_since = now;
+  if (now >= std::min(*waiting.refused_since + queue_timeout_, waiting.until + call_timeout_)) return false;
+  waiting.is_asking = false;
+  calls_.hold(held, now + kWaitRefusalPause);
+  return true;
 }
 
 void Waits::abandon(Held& held) {

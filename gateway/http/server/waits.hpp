@@ -26,7 +26,7 @@ class Waits {
   /// sender needs its slot, or the server stops. A put is withdrawn instead, because it may have succeeded
   /// meanwhile.
   std::optional<Error> review(Held& held);
-  /// A prefix's time is over. It may still need a read.
+  /// A prefix's time is over, and it may still need a read. For a key, its pause is over.
   void time_out(Held& held);
   /// That read is late. Returns true if it gets more time, because it has had to wait for room.
   bool extends(Held& held);
@@ -44,6 +44,7 @@ class Waits {
 
  private:
   void ask(Held& held);
+  bool pauses(Held& held);
   void end(Held& held);
   std::optional<Error> why_end(const Held& held) const;
 
@@ -53,6 +54,7 @@ class Waits {
   Backend& backend_;
   Mailbox& mailbox_;
   const std::chrono::milliseconds call_timeout_;
+  const std::chrono::milliseconds queue_timeout_;
   PrefixWaits prefixes_;
   std::uint64_t reviewed_generation_ = 0;  // of the AccessControl
   std::size_t count_ = 0;

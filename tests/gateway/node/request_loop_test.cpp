@@ -158,7 +158,7 @@ TEST_F(RequestLoopTest, EndsTheLargestHoldersNewestWaitForAnotherSender) {
   request.wait = std::make_shared<rpc::Wait>(rpc::Wait{.wait_ms = 600'000});
   sender_ = 1;
   for (request.request_id = 1; request.request_id <= 3; ++request.request_id) submit(request);
-  options_.budget->set_limit(options_.budget->used());
+  options_.wait_budget->set_limit(options_.wait_budget->used());
   sender_ = 2;
   submit(request);
   EXPECT_EQ(results(3).at(0).code, Errc::unavailable);
