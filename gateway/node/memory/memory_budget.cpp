@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "actors/runtime/node_usage.hpp"
+#include "gateway/node/memory/block_cache.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv {
@@ -102,7 +103,9 @@ void MemoryBudget::tend() {
   const bool has_released = std::exchange(releases_, releases) != releases;
   // Another thread frees what a copy releases, and may not have finished yet.
   const bool is_repeat = std::exchange(trims_again_, has_released);
-  if (has_released || is_repeat || memory_in_use() > memory_.budget / 4 * 3) ::malloc_trim(0);
+  const bool is_tight = memory_in_use() > memory_.budget / 4 * 3;
+  large_block_cache().reset(is_tight ? 0 : budgets_[MemoryUse::overhead]->limit() / 2);
+  if (has_released || is_repeat || is_tight) ::malloc_trim(0);
 }
 
 }  // namespace dkv
