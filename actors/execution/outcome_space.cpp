@@ -66,7 +66,9 @@ bool OutcomeSpace::lacks_space(SenderId sender, const rpc::Request& request, Tim
       return budgets_.groups->held_by(group) >= limit / kKeyGroups;
     });
   };
-  return std::ranges::any_of(request.operations, is_in_large_group) && !is_exempt(request, now);
+  if (std::ranges::none_of(request.operations, is_in_large_group) || is_exempt(request, now)) return false;
+  budgets_.senders->note_refusal();
+  return true;
 }
 
 /// Unlocks and renewals, writes that leave nothing on the disk, and retries.

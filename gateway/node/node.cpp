@@ -186,6 +186,7 @@ class RunningNode final : public Node {
     http.spool_folder = data_.path();
     http_.emplace(std::move(http), coordinator_);
     for (const auto& count : http_->counts()) budget_monitor_.add(count.name, count.unit, count.budget);
+    budget_monitor_.add_outcomes(options_.primary.outcome_budgets.senders);
     auto started = http_->start();
     serves_http_ = started.has_value();
     return started;

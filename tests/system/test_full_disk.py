@@ -191,6 +191,7 @@ class FullDisk(SystemTest):
 
         first = count("busy", "first", 10)
         eventually(is_refused, "the largest holder is refused")
+        eventually(lambda: is_refused() and "idempotent writes are being refused" in cluster.cli("status").stdout, "status reports it")
         self.assertEqual(count("busy", "first", 10).json(), first.json())
         self.assertLessEqual(statuses(count("quiet", 0, 10)), {200, 201})
         self.assertEqual(cluster.http("a", "PUT", "/v1/kv/busy/plain", VALUE[:MIB]).status, 201)

@@ -38,6 +38,8 @@ class BudgetMonitor {
   /// Also watches a budget that counts something else. `unit` is a plural, such as "scans". The texts must be
   /// literals.
   void add(std::string_view name, std::string_view unit, BudgetPtr budget);
+  /// Also watches OutcomeBudgets::senders. It has no fixed limit, so levels() omits it.
+  void add_outcomes(BudgetPtr budget);
   /// Call about once a second.
   void sample(TimePoint now);
 
@@ -46,11 +48,12 @@ class BudgetMonitor {
   std::vector<std::string> problems() const;
 
  private:
+  enum class Kind : std::uint8_t { memory, count, outcomes };
   struct Watched {
     std::string_view name;
     std::string_view contents;
     BudgetPtr budget;
-    bool is_memory = true;
+    Kind kind = Kind::memory;
     std::uint64_t refusals = 0;  // at the last sample
     TimePoint refuses_until{};
     TimePoint short_since = kNever;

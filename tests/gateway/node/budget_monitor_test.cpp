@@ -52,5 +52,14 @@ TEST_F(BudgetMonitorTest, ReportsAFullBudgetOnlyAfterARefusal) {
   EXPECT_EQ(problem_after(BudgetMonitor::kRefusalMemory), "");
 }
 
+TEST_F(BudgetMonitorTest, ReportsScansThatKeepWaiting) {
+  const Reservation held(make_budget(2), 7, 2);
+  monitor_.add("scans", "running scans", held.budget());
+  held.budget()->add_waiting(9);
+  EXPECT_EQ(problem_after(1s), "");
+  EXPECT_TRUE(problem_after(BudgetMonitor::kLastingShortage)
+                  .starts_with("9 requests are waiting: it has 2 of 2 running scans"));
+}
+
 }  // namespace
 }  // namespace dkv
