@@ -82,7 +82,9 @@ Result<void> authorize(const Caller& caller, const rpc::Request& request) {
 }
 
 bool sees_quota(const Caller& caller, std::string_view prefix) {
-  return has_role(caller, UserRole::monitor) || authorize_watch(caller, prefix).has_value();
+  const auto is_within = [&](const std::string& granted) { return granted.starts_with(prefix); };
+  return has_role(caller, UserRole::monitor) || authorize_watch(caller, prefix).has_value() ||
+         require_grant(caller, Access::write, "this prefix", is_within).has_value();
 }
 
 bool sees_users(const Caller& caller) { return has_role(caller, UserRole::admin); }

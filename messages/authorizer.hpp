@@ -29,8 +29,8 @@ Result<void> authorize_watch(const Caller& caller, std::string_view prefix);
 /// Any rpc request. One with operations passes only if all of them do.
 Result<void> authorize(const Caller& caller, const rpc::Request& request);
 
-/// Monitors see every quota. A user needs a grant that covers the whole prefix, because a wider quota reveals
-/// what others store.
+/// Monitors see every quota. A user sees those within its grants, and the wider ones that limit its writes. A
+/// refusal would tell it their use anyway.
 bool sees_quota(const Caller& caller, std::string_view prefix);
 
 /// Whether the caller may see the users in a topology.

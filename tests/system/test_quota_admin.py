@@ -133,9 +133,9 @@ class QuotaAdmin(SystemTest):
         for other in ["secret/", "1G"], ["ap", "1G"], ["app/cache/", "1G"]:
             self.run_cli("quota", "set", *other)
         own = json.loads(self.run_cli("usage", "app/", "--json", credentials=app))
-        self.assertEqual((own["bytes"], [quota["prefix"] for quota in own["quotas"]]), (10, ["app/", "app/cache/"]))
+        self.assertEqual((own["bytes"], [quota["prefix"] for quota in own["quotas"]]), (10, ["ap", "app/", "app/cache/"]))
         self.assertEqual(self.ask("GET", "/v1/usage?prefix=app/", credentials=app).json(), own)
-        for user, others in (app, {}), (monitor, {"ap": 10, "secret/": 13}):
+        for user, others in (app, {"ap": 10}), (monitor, {"ap": 10, "secret/": 13}):
             for listed in json.loads(self.run_cli("quota", "list", "--json", credentials=user)), self.ask("GET", "/v1/quotas", credentials=user).json():
                 self.assertEqual({quota["prefix"]: quota["bytes"] for quota in listed["quotas"]}, {"app/": 10, "app/cache/": 0, **others})
         self.refusal("status", credentials=app)
