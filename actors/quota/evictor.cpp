@@ -19,20 +19,23 @@ bool Evictor::step(PrefixCount& count, TimePoint now, const CopyRecords::Passer&
   const std::vector<Choice> chosen = choose(count, now, is_locked);
   if (!chosen.empty() && !load(chosen)) return true;
   disk_ = {};
-  for (const auto& [expiry, is_new] : chosen) {
+  std::size_t evicted = 0;
+  for (const Choice& choice : chosen) {
+    const Expiry& expiry = choice.expiry;
     // Q4: the record itself must have this expiry time. An attached key has none.
     const auto head = state_.copy.records().look_up(expiry.key, Store::Check::header);
     if (!head || !head->version || head->expires_ms != expiry.at_ms) {
       count.victims()->drop(expiry);
-      return true;
+      break;
     }
     WorkingSet& records = executor_.begin(now);
     records.remove(expiry.key, true);
     records.flush(out);
-    const auto lock = ledger_.lock();
-    count.account().note_evicted(is_new);
+    ++evicted;
   }
-  return chosen.size() == kMaxEvictedPerStep;
+  const auto lock = ledger_.lock();
+  for (std::size_t i = 0; i < evicted; ++i) count.account().note_evicted(chosen[i].is_new);
+  return evicted < chosen.size() || evicted == kMaxEvictedPerStep;
 }
 
 /// Q6: a key goes only if the keys that expire before it, on all shards, do not cover the excess.

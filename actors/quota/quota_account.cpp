@@ -235,7 +235,9 @@ std::uint64_t QuotaAccount::excess() const {
   const std::uint64_t whole = known.is_counting ? 0 : whole_excess(known);
   if (whole == 0) return 0;
   const std::uint64_t inner = context_.rules.inner_first ? inner_excess().value_or(whole) : 0;
-  return whole - std::min(whole, inner + known.owed_bytes);
+  // Inner quotas evict whole keys, and so a little more than their excess. The last part waits for them.
+  const std::uint64_t deferred = inner == 0 ? 0 : quota_.max_bytes / kSlackDivisor / 2;
+  return whole - std::min(whole, inner + deferred + known.owed_bytes);
 }
 
 std::uint64_t QuotaAccount::bytes_ahead(ShardId shard, std::uint64_t at_ms) const {
