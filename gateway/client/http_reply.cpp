@@ -2,23 +2,14 @@
 
 #include <algorithm>
 #include <charconv>
-#include <strings.h>
+
+#include "gateway/text/header_text.hpp"
 
 namespace dkv::client {
 
 namespace {
 /// Of the head, together with a line between chunks.
 constexpr std::size_t kMaxFramingBytes = std::size_t{64} << 10;
-
-bool equals_in_any_case(std::string_view a, std::string_view b) {
-  return a.size() == b.size() && ::strncasecmp(a.data(), b.data(), a.size()) == 0;
-}
-
-std::string_view without_blanks(std::string_view text) {
-  constexpr std::string_view kBlanks = " \t\r\n";
-  text.remove_prefix(std::min(text.size(), text.find_first_not_of(kBlanks)));
-  return text.substr(0, text.find_last_not_of(kBlanks) + 1);
-}
 }  // namespace
 
 void HttpReply::take(std::string_view bytes) {
@@ -37,7 +28,7 @@ void HttpReply::take(std::string_view bytes) {
       if (head_.size() + line_.size() > kMaxFramingBytes) {
         part_ = Part::end;
       } else if (line_.back() == '\n') {
-        take_line(without_blanks(line_));
+        take_line(trim_blanks(std::string_view(line_).substr(0, line_.find_last_not_of("\r\n") + 1)));
         line_.clear();
       }
     }
@@ -52,7 +43,7 @@ void HttpReply::take_line(std::string_view line) {
   } else if (part_ == Part::chunk_end) {
     part_ = line.empty() ? Part::chunk_size : Part::end;
   } else {
-    const std::string_view digits = without_blanks(line.substr(0, line.find(';')));
+    const std::string_view digits = trim_blanks(line.substr(0, line.find(';')));
     const char* const end = digits.data() + digits.size();
     const auto [at, error] = std::from_chars(digits.data(), end, left_, 16);
     part_ = error == std::errc() && at == end && left_ != 0 ? Part::chunk_data : Part::end;
@@ -63,7 +54,7 @@ void HttpReply::begin_body() {
   constexpr std::size_t kStatusAt = std::string_view("HTTP/1.1 ").size();
   if (head_.starts_with("HTTP/1.") && head_.size() > kStatusAt)
     std::from_chars(head_.data() + kStatusAt, head_.data() + head_.size(), status);
-  part_ = equals_in_any_case(header("Transfer-Encoding"), "chunked") ? Part::chunk_size : Part::plain;
+  part_ = same_name(header("Transfer-Encoding"), "chunked") ? Part::chunk_size : Part::plain;
   if (status == 0) part_ = Part::end;
 }
 
@@ -72,8 +63,8 @@ std::string_view HttpReply::header(std::string_view name) const {
     const std::string_view line = rest.substr(0, rest.find('\n'));
     rest.remove_prefix(line.size() + 1);
     const std::size_t colon = line.find(':');
-    if (colon != std::string_view::npos && equals_in_any_case(line.substr(0, colon), name))
-      return without_blanks(line.substr(colon + 1));
+    if (colon != std::string_view::npos && same_name(line.substr(0, colon), name))
+      return trim_blanks(line.substr(colon + 1));
   }
   return {};
 }

@@ -49,18 +49,11 @@ const char* skip_printable(const char* at, const char* end, unsigned char least)
   return at;
 }
 
-std::string_view trim(std::string_view text) {
-  const auto is_space = [](char c) { return c == ' ' || c == '\t'; };
-  while (!text.empty() && is_space(text.front())) text.remove_prefix(1);
-  while (!text.empty() && is_space(text.back())) text.remove_suffix(1);
-  return text;
-}
-
 /// Whether a comma-separated header value holds `token`.
 bool holds_token(std::string_view value, std::string_view token) {
   while (!value.empty()) {
     const auto comma = value.find(',');
-    if (same_name(trim(value.substr(0, comma)), token)) return true;
+    if (same_name(trim_blanks(value.substr(0, comma)), token)) return true;
     value = comma == value.npos ? std::string_view() : value.substr(comma + 1);
   }
   return false;
@@ -179,7 +172,7 @@ std::optional<Refusal> HeadParser::header() {
   if (!is_line_end(value_end)) return bad_head("a header value contains a control character");
   const std::string_view name(at_, colon);
   at_ = value_end + 2;
-  return known_header(name, trim({colon + 1, value_end}));
+  return known_header(name, trim_blanks({colon + 1, value_end}));
 }
 
 std::optional<Refusal> HeadParser::known_header(std::string_view name, std::string_view value) {
@@ -303,16 +296,6 @@ std::optional<Refusal> HeadParser::finish() {
 }
 
 }  // namespace
-
-bool same_name(std::string_view a, std::string_view b) {
-  if (a.size() != b.size()) return false;
-#pragma GCC unroll 32  // a constant `b` then takes one comparison for each character
-  for (std::size_t i = 0; i < b.size(); ++i) {
-    const int capital_bit = (b[i] | 0x20) >= 'a' && (b[i] | 0x20) <= 'z' ? 0x20 : 0;
-    if ((a[i] | capital_bit) != (b[i] | capital_bit)) return false;
-  }
-  return true;
-}
 
 Refusal too_large_body(const HeadLimits& limits, std::size_t bytes) {
   return {413, "too_large",

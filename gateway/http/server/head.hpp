@@ -15,6 +15,7 @@
 #include <string_view>
 #include <variant>
 
+#include "gateway/text/header_text.hpp"
 #include "messages/user.hpp"
 
 namespace dkv::http {
@@ -101,9 +102,6 @@ struct Head : Request {
   std::shared_ptr<const std::string> joined_if_match{};
   std::shared_ptr<const std::string> joined_if_none_match{};
 };
-
-/// Whether they are the same but for capitals, as names of headers are.
-bool same_name(std::string_view a, std::string_view b);
 
 /// An answer given before routing, after which the connection closes.
 struct Refusal {
