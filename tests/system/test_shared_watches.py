@@ -30,11 +30,13 @@ class SharedWatches(SystemTest):
         eventually(has_event, "an event arrives")
 
     def test_stalled_watches_do_not_cut_a_healthy_one(self) -> None:
-        for _ in range(24):
-            self.assertEqual(next(self.greedy.watch(f"prefix={self.tag}greedy", stalls=True)), "open")
+        keys = [f"{self.tag}greedy{number:02}" for number in range(24)]  # watches of one key would share its bytes
+        for key in keys:
+            self.assertEqual(next(self.greedy.watch(f"prefix={key}", stalls=True)), "open")
         healthy = self.modest.watch(f"prefix={self.tag}modest", stalls=True)
         self.assertEqual(next(healthy), "open")
-        self.put(f"{self.tag}greedy", LARGE[:200_000])
+        for key in keys:
+            self.put(key, LARGE[:200_000])
         for _ in range(2):
             self.put(f"{self.tag}modest", LARGE)
         self.put(f"{self.tag}modest")

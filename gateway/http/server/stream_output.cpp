@@ -14,22 +14,30 @@ constexpr std::size_t kKeptTailBytes = std::size_t{64} << 10;
 void StreamOutput::append(std::string_view bytes) {
   tail_ += bytes;
   size_ += bytes.size();
+  own_size_ += bytes.size();
 }
 
-void StreamOutput::append(const std::shared_ptr<const std::string>& text) {
-  if (text->size() < kMinSharedEventBytes) return append(*text);
-  if (!tail_.empty()) pieces_.push_back(std::make_shared<const std::string>(std::exchange(tail_, {})));
-  pieces_.push_back(text);
-  size_ += text->size();
+void StreamOutput::append(const std::shared_ptr<EventText>& text, const BudgetPtr& budget, SenderId sender) {
+  if (text->bytes.size() < kMinSharedEventBytes) return append(text->bytes);
+  if (!tail_.empty()) pieces_.push_back({std::make_shared<EventText>(EventText{std::exchange(tail_, {})})});
+  auto charge = text->charge.lock();
+  if (!charge) {
+    charge = std::make_shared<Reservation>(budget, sender);
+    charge->set(text->bytes.size());
+    text->charge = charge;
+  }
+  pieces_.push_back({text, std::move(charge)});
+  size_ += text->bytes.size();
 }
 
 std::string_view StreamOutput::front() const {
-  return std::string_view(pieces_.empty() ? tail_ : *pieces_.front()).substr(sent_);
+  return std::string_view(pieces_.empty() ? tail_ : pieces_.front().text->bytes).substr(sent_);
 }
 
 void StreamOutput::consume(std::size_t bytes) {
   sent_ += bytes;
   if (!front().empty()) return;
+  if (pieces_.empty() || !pieces_.front().charge) own_size_ -= sent_;
   size_ -= std::exchange(sent_, 0);
   if (!pieces_.empty()) return pieces_.pop_front();
   tail_.clear();

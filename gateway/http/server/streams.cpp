@@ -3,8 +3,11 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/socket.h>
 #include <system_error>
 #include <tuple>
 #include <unistd.h>
@@ -26,6 +29,8 @@ constexpr std::chrono::seconds kStalledStreamTime{2};
 constexpr int kRecheckMs = 250;
 /// What has been taken is told in such steps: well below what the watcher lets be untaken.
 constexpr std::uint64_t kToldBytes = std::uint64_t{256} << 10;
+/// Otherwise the kernel copies megabytes for each client that does not read, while all streams wait.
+constexpr int kMaxUnsentSocketBytes = 64 << 10;
 /// After a page that could not be read.
 constexpr std::chrono::milliseconds kRescanPause{50};
 /// In a heartbeat, in place of the shards that a scan cannot read.
@@ -98,6 +103,7 @@ void Streams::interrupt() const { static_cast<void>(::eventfd_write(interrupter_
 void Streams::add(ConnectionPtr connection) {
   const auto asked = connection->watch();
   const int fd = connection->fd();
+  ::setsockopt(fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &kMaxUnsentSocketBytes, sizeof kMaxUnsentSocketBytes);
   const std::lock_guard lock(mutex_);
   if (stopped_) return;
   const std::uint64_t number = ++last_number_;
@@ -286,7 +292,7 @@ void Streams::tell(const WatchNews& news) {
   if (is_probe && news.kind != WatchNews::Kind::progress) return;
   const WatchAsked& asked = *stream.connection->watch();
   stream.untaken += news.bytes;
-  // It may have taken some: the system says so only when a third of its buffer is free.
+  // It may have taken some: the system says so only when much of its buffer is free.
   if (news.kind == WatchNews::Kind::progress && stream.waits && !flush(found->first, stream))
     return end(found);
   if (!news.positions.empty()) stream.at = news.positions;
@@ -332,26 +338,40 @@ void Streams::send_heartbeat(Map::iterator found, std::string_view unreachable) 
 void Streams::send(Map::iterator found) {
   Stream& stream = found->second;
   if (!stream.waits && !flush(found->first, stream)) return end(found);
-  stream.unread.set(stream.output.size());
-  while (unread_->used() > unread_->limit()) shed_unread();
+  stream.unread.set(stream.output.own_size());
+  while (has_too_much_unread()) shed_unread();
+}
+
+bool Streams::has_too_much_unread() const {
+  const std::uint64_t used = unread_->used();
+  return used > unread_->limit() && (used > spared_bytes_ || Clock::now() >= spared_until_);
 }
 
 /// Ends the newest stream of the sender with the most unread output. Streams that still move come last,
 /// because one large value can make a healthy client the largest holder. The client resumes from its last
-/// event.
+/// complete group. A sole holder is spared while it moves, or a group above the limit would never arrive.
 void Streams::shed_unread() {
   const auto long_ago = Clock::now() - kStalledStreamTime;
+  std::unordered_map<SenderId, std::uint64_t> unread_of;  // a shared event counts for each stream
+  for (const auto& [number, stream] : streams_) unread_of[stream.unread.sender()] += stream.output.size();
+  std::size_t holders = 0;
   auto victim = streams_.end();
   std::tuple<bool, std::uint64_t, std::uint64_t> highest;
   for (auto at = streams_.begin(); at != streams_.end(); ++at) {
     const Stream& stream = at->second;
     if (!stream.unread) continue;
-    const std::tuple rank(stream.moved < long_ago, unread_->held_by(stream.unread.sender()), stream.arrival);
+    ++holders;
+    const std::tuple rank(stream.moved < long_ago, unread_of[stream.unread.sender()], stream.arrival);
     if (rank < highest) continue;
     highest = rank;
     victim = at;
   }
   DKV_ASSERT(victim != streams_.end());
+  if (holders == 1 && victim->second.moved >= long_ago) {
+    spared_bytes_ = unread_->used();
+    spared_until_ = victim->second.moved + kStalledStreamTime;
+    return;
+  }
   unread_->note_refusal();
   end(victim);
 }
@@ -384,7 +404,7 @@ void Streams::append(Stream& stream, std::string_view lines) const {
 void Streams::append_events(Stream& stream, const WatchNews& news) {
   for (const WatchedEvent& event : news.events) {
     place(stream.at, news.shard) = event.position;
-    stream.output.append(data_of(news, event, stream.keys_only));
+    stream.output.append(data_of(news, event, stream.keys_only), unread_, stream.unread.sender());
     append(stream, event_data_end(&event != &news.events.back()));
   }
 }
@@ -396,7 +416,7 @@ const Streams::Text& Streams::data_of(const WatchNews& news, const WatchedEvent&
     formatted_for_ = news.owner;
   }
   Text& lines = formatted_[event.position.seq.value * 2 + (keys_only ? 1 : 0)];
-  if (!lines) lines = std::make_shared<const std::string>(event_data_start(event, keys_only));
+  if (!lines) lines = std::make_shared<EventText>(EventText{event_data_start(event, keys_only)});
   return lines;
 }
 

@@ -69,7 +69,7 @@ class Streams {
     std::unique_ptr<InitialScan> scan;  // null while a page is being read
     ShardPositions at;  // what has been told, up to here
     StreamOutput output;
-    Reservation unread;         // for output, while it waits
+    Reservation unread;         // for the output that is not shared, while it waits
     std::uint64_t untaken = 0;  // as the watcher counts
     Clock::time_point moved;    // when output began to wait, or some was taken, last
     bool waits = false;         // for the client to take output
@@ -78,7 +78,7 @@ class Streams {
     bool had_keepers = false;   // a heartbeat has shown that the node was not isolated
   };
   using Map = std::unordered_map<std::uint64_t, Stream>;
-  using Text = std::shared_ptr<const std::string>;
+  using Text = std::shared_ptr<EventText>;
 
   void run();
   void interrupt() const;
@@ -92,6 +92,7 @@ class Streams {
   void restart(Map::iterator stream);
   void send_heartbeat(Map::iterator stream, std::string_view unreachable);
   void send(Map::iterator stream);
+  bool has_too_much_unread() const;
   void shed_unread();
   void end_forbidden();
   void end_if_forbidden(Map::iterator stream);
@@ -121,6 +122,8 @@ class Streams {
   std::uint64_t last_number_ = 0;
   std::uint64_t checked_generation_ = 0;  // of the AccessControl
   Map streams_;
+  std::uint64_t spared_bytes_ = 0;  // replaces the limit on unread output for a while: see shed_unread()
+  Clock::time_point spared_until_;
   // Lines of events that many may be told of: those of one answer of a primary.
   std::weak_ptr<const std::string> formatted_for_;
   std::unordered_map<std::uint64_t, Text> formatted_;  // by seq, and whether keys only

@@ -109,24 +109,54 @@ TEST_F(WatchTest, ASharedEventEndsTheGroupOfOneWatchButNotOfAnother) {
   EXPECT_EQ(lines(narrow, 2), (Lines{"event: put", start + "}"}));
 }
 
-TEST(StreamOutput, SharesALargeTextUntilItIsSent) {
-  const auto large = std::make_shared<const std::string>(100'000, 'v');
+TEST_F(WatchTest, OutputSharesALargeTextUntilItIsSent) {
+  const BudgetPtr budget = options.budgets[MemoryUse::http_streams];
+  const auto large = std::make_shared<http::EventText>(http::EventText{std::string(100'000, 'v')});
   http::StreamOutput output;
   output.append("ab");
   output.consume(1);
-  output.append(large);
-  output.append(std::make_shared<const std::string>("c"));
+  output.append(large, budget, 1);
+  output.append(std::make_shared<http::EventText>(http::EventText{"c"}), budget, 1);
   output.append("d");
   EXPECT_EQ(output.size(), 100'004U);
+  EXPECT_EQ(output.own_size(), 4U);
+  EXPECT_EQ(budget->used(), 100'000U);
   EXPECT_EQ(output.front(), "b");
   output.consume(1);
   output.consume(10);
-  EXPECT_TRUE(output.front().data() == &(*large)[10]);
+  EXPECT_TRUE(output.front().data() == &large->bytes[10]);
   output.consume(output.front().size());
   EXPECT_EQ(large.use_count(), 1);
+  EXPECT_EQ(budget->used(), 0U);
   EXPECT_EQ(output.front(), "cd");
   output.consume(2);
   EXPECT_EQ(output.size(), 0U);
+}
+
+TEST_F(WatchTest, PausedWatchesOfOneValueNeedItsMemoryOnlyOnce) {
+  const std::string value(std::size_t{1} << 20, 'v');
+  const BudgetPtr budget = options.budgets[MemoryUse::http_streams];
+  budget->set_limit(2 * value.size());
+  WatchNews news;
+  news.shard = kDelhi;
+  news.owner = std::make_shared<const std::string>();
+  news.events = {{at(7, 1), EventType::put, "k", value}};
+  std::vector<RawClient> clients;
+  while (clients.size() < 6) {
+    clients.push_back(watch("", "", 4096));
+    news.watch = opened().watch;
+    server().tell(news);
+  }
+  EXPECT_GT(budget->used(), value.size());  // the sockets have not taken it
+  for (RawClient& client : clients) EXPECT_TRUE(client.receive_bytes(value.size()));
+}
+
+TEST_F(WatchTest, AGroupAboveTheLimitReachesItsOnlyReader) {
+  const std::string value(std::size_t{1} << 20, 'v');
+  options.budgets[MemoryUse::http_streams]->set_limit(value.size());
+  auto client = watch("", "", 4096);
+  tell(opened().watch, kDelhi, {{at(7, 1), EventType::put, "a", value}, {at(7, 2), EventType::put, "b", value}});
+  EXPECT_TRUE(client.receive_bytes(2 * value.size()));
 }
 
 /// The streams call the watcher under their lock.
@@ -374,6 +404,8 @@ TEST_F(WatchTest, WhoIsBehindIsCutWhenThereIsNoRoom) {
   const std::string value(std::size_t{1} << 20, 'v');
   for (std::uint64_t seq = 2; seq < 34; ++seq)
     tell(asked.watch, kDelhi, {{at(7, seq), EventType::put, "k", value}}, value.size());
+  std::this_thread::sleep_for(2100ms);  // it has stalled
+  tell(asked.watch, kDelhi, {{at(7, 34), EventType::put, "k", "v"}});
   while (true) {
     const auto command = backend.next_command();
     if (std::holds_alternative<CloseWatch>(command)) break;
