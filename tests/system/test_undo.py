@@ -1,13 +1,17 @@
 """Reading a backup folder with `get`, `export` and `history`, and `restore --exact`."""
 
 import concurrent.futures
+import contextlib
 import datetime
+import fcntl
 import json
 import os
+import pty
 import signal
 import subprocess
 import threading
 import unittest.mock
+from time import sleep
 
 import distrikv
 from nodes import PATIENCE_S, PROGRAMS, eventually
@@ -48,9 +52,8 @@ class UndoTest(SystemTest):
         self.assertEqual(done.returncode, code, done.stdout + done.stderr)
         self.assertIn(text, done.stderr)
 
-    def spawn(self, command):
-        process = self.enterContext(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
-                                                     text=True))
+    def spawn(self, command, stderr=subprocess.PIPE):
+        process = self.enterContext(subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=stderr, text=True))
         self.addCleanup(process.kill)
         return process
 
@@ -205,6 +208,39 @@ class Reads(UndoTest):
         self.assertEqual(reader.wait(), 0)
 
 
+class Progress(UndoTest):
+    def read_slowly(self, *arguments):
+        """Returns stdout and what the terminal shows. A file lease delays the opening of the base."""
+        screen, terminal = pty.openpty()
+        self.addCleanup(os.close, screen)
+        with next(self.folder.glob("bases/*")).open("rb") as base:
+            fcntl.fcntl(base, fcntl.F_SETSIG, signal.SIGURG)  # the default, SIGIO, would end this process
+            fcntl.fcntl(base, fcntl.F_SETLEASE, fcntl.F_WRLCK)
+            process = self.spawn([PROGRAMS / "distrikv", *arguments, "--from", self.folder], stderr=terminal)
+            os.close(terminal)
+            eventually(lambda: fcntl.fcntl(base, fcntl.F_GETLEASE) != fcntl.F_WRLCK, "the command opens the base")
+            sleep(0.3)  # the first line is due after 250 ms
+        shown = b""
+        with contextlib.suppress(OSError):
+            while part := os.read(screen, 4096):
+                shown += part
+        return process.communicate()[0], shown.decode()
+
+    def test_a_slow_read_shows_progress_and_erases_it(self):
+        self.start({"s1": ["a"]})
+        for value in "123":
+            self.client.put("k", value)
+            self.back_up()
+        for command, line in {"get": "Reading the log of shard s1: 0 points", "export": "Sorting: 1 ",
+                              "history": "Reading: 1 of about 3 points (33%)"}.items():
+            output, shown = self.read_slowly(command, "k")
+            plain = self.read(command, "k")
+            self.assertEqual(output, self.succeeds(plain))
+            self.assertIn(line, shown)
+            remains = [row.split("\r")[-1].replace("\x1b[K", "") for row in shown.split("\r\n")]
+            self.assertEqual(remains, [plain.stderr.splitlines()[0], ""])
+
+
 class UnderLoad(UndoTest):
     def test_each_export_is_one_moment_and_history_has_each_write_once(self):
         self.start()
@@ -304,6 +340,32 @@ class Rollback(UndoTest):
         result = json.loads(process.communicate("test\n")[0])
         self.assertEqual((process.returncode, result["kept"], result["restored"], result["deleted"]), (1, 5, 1, 2))
         self.assertEqual(self.contents(), meanwhile | {"undone": "old", "leased": "held"})
+
+    def test_it_undoes_a_touch(self):
+        self.start()
+        self.client.put_many(dict.fromkeys(["k/shorter", "k/longer", "k/same"], "1"), ttl=86400)
+        self.back_up()
+        self.succeeds(self.nodes.cli("touch", "k/shorter", "1h"))
+        self.succeeds(self.nodes.cli("touch", "k/longer", "30d"))
+        for mode, restored in ("--overwrite", 0), ("--exact", 2), ("--exact", 0):
+            self.assertEqual(json.loads(self.succeeds(self.restore("--prefix", "k/", mode, "--yes", "--json")))["restored"], restored)
+        records = map(json.loads, self.succeeds(self.nodes.cli("export")).splitlines())
+        self.assertEqual([round(one["ttl_ms"] / 3_600_000) for one in records], [24] * 3)
+
+    def test_the_preview_names_another_cluster_and_an_early_point(self):
+        self.start()
+        self.client.put("k", "1")
+        later = datetime.datetime.fromisoformat(self.back_up()) + datetime.timedelta(seconds=3)
+        self.assertNotRegex(self.restore("--prefix", "k", "--exact").stderr, "another cluster|requested time")
+        folder = self.folder
+        self.start()
+        self.folder = folder
+        self.succeeds(self.restore())  # so the epochs need no further raise
+        self.client.put("k2", "2")
+        eventually(lambda: datetime.datetime.now(datetime.UTC) > later, "the time has come")
+        done = self.restore("--prefix", "k", "--exact", "--at", later.isoformat())
+        self.fails(done, 2, "The backup is from another cluster")
+        self.fails(done, 2, "3s before the requested time")
 
     def test_an_unsuitable_point_is_explained(self):
         self.start()

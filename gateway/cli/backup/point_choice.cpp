@@ -57,17 +57,20 @@ Result<std::unique_ptr<backup::StoredPoint>> open_chosen_point(const PointChoice
                             static_cast<std::uint64_t>(std::time(nullptr)) * 1000);
 }
 
-Result<std::unique_ptr<backup::StoredPoint>> open_source_point(const PointChoice& choice) {
+std::string describe_chosen_point(const PointChoice& choice, backup::PointInfo info) {
   constexpr std::uint64_t kUsualDistanceMs = 2000;  // of a continuous backup's points, with some slack
-  auto point = open_chosen_point(choice);
-  if (!point) return source_error(choice.folder, point.error());
-  const backup::PointInfo info = (*point)->info();
-  std::string text = "As of " + describe_point(info);
+  std::string text = describe_point(info);
   if (choice.at && choice.at->unix_ms > info.time_ms + kUsualDistanceMs) {
     text += ", which is " + format_duration(std::chrono::milliseconds(choice.at->unix_ms - info.time_ms)) +
             " before the requested time";
   }
-  print_escaped(text, stderr);
+  return text;
+}
+
+Result<std::unique_ptr<backup::StoredPoint>> open_source_point(const PointChoice& choice) {
+  auto point = open_chosen_point(choice);
+  if (!point) return source_error(choice.folder, point.error());
+  print_escaped("As of " + describe_chosen_point(choice, (*point)->info()), stderr);
   return point;
 }
 

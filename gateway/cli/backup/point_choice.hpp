@@ -29,6 +29,9 @@ struct PointChoice {
 /// Errors: those of open_point().
 Result<std::unique_ptr<backup::StoredPoint>> open_chosen_point(const PointChoice& choice);
 
+/// Names the point, and its distance from --at if that is more than a moment.
+std::string describe_chosen_point(const PointChoice& choice, backup::PointInfo info);
+
 /// For --from. It names the point on stderr, and its errors have passed through source_error().
 Result<std::unique_ptr<backup::StoredPoint>> open_source_point(const PointChoice& choice);
 

@@ -93,8 +93,9 @@ class LmdbScratch final : public backup::Scratch {
 
   Result<void> outcome(int code) const {
     if (code == 0) return {};
+    const char* hint = code == EIO ? ", or the disk is full" : "";  // LMDB reports a short write as EIO
     return Error{Errc::io_error, "cannot use a temporary file in " + folder_.string() + ": " +
-                                     mdb_strerror(code) + ". Choose another folder with --scratch"};
+                                     mdb_strerror(code) + hint + ". Choose another folder with --scratch"};
   }
 
   bool ends_round(std::size_t bytes) {

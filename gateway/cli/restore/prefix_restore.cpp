@@ -1,9 +1,11 @@
 // `distrikv restore --prefix`. It keeps no state: a second run finds the keys that the first has restored.
 #include <algorithm>
 #include <cstdio>
+#include <ctime>
 #include <memory>
 #include <utility>
 
+#include "gateway/backup/folder/point_times.hpp"
 #include "gateway/cli/backup/point_reads.hpp"
 #include "gateway/cli/data/key_group.hpp"
 #include "gateway/cli/data/key_reads.hpp"
@@ -37,10 +39,18 @@ bool holds_record(const OperationResult& found, const Operation& put) {
   return found.value == put.value && type == put.content_type && (found.ttl_ms != 0) == (put.ttl.ms != 0);
 }
 
+/// Whether a TTL is what the point has, less at most the time since then. Otherwise a client has changed it.
+bool has_only_run_down(std::uint64_t ttl_ms, std::uint64_t ttl_at_point_ms, backup::PointInfo point) {
+  constexpr auto kSlackMs = static_cast<std::uint64_t>(backup::kClockToleranceMs);
+  const auto now_ms = static_cast<std::uint64_t>(std::time(nullptr)) * 1000;
+  const std::uint64_t age_ms = now_ms - std::min(now_ms, point.time_ms);
+  return ttl_ms <= ttl_at_point_ms + kSlackMs && ttl_ms + age_ms + kSlackMs >= ttl_at_point_ms;
+}
+
 /// Reads the batch's keys. Leaves the puts of missing and differing keys, each with the condition that its
 /// key has not changed since. So a key that gets a lease meanwhile is kept too.
-Result<void> compare_batch(const RestoreJob& job, const Topology& target, RecordBatch& batch,
-                           KeyComparison& comparison) {
+Result<void> compare_batch(const RestoreJob& job, const Topology& target, backup::PointInfo point,
+                           RecordBatch& batch, KeyComparison& comparison) {
   const auto is_left_out = [&](const Operation& put) { return !job.settings.selects(target, put.key); };
   std::erase_if(batch.puts, is_left_out);
   std::erase_if(batch.leased, is_left_out);
@@ -48,24 +58,25 @@ Result<void> compare_batch(const RestoreJob& job, const Topology& target, Record
   std::vector<Operation> puts = std::exchange(batch.puts, {});
   std::vector<std::string_view> keys(puts.size());
   std::ranges::transform(puts, keys.begin(), &Operation::key);
-  return read_keys(job.client, keys, job.patience,
-                   [&](std::size_t i, OperationResult& found) -> Result<void> {
-                     Operation& put = puts[i];
-                     if (!is_answer(found.code)) {
-                       if (found.code == Errc::corrupt) found.message += kSalvageFirst;
-                       return key_read_error(put.key, found);
-                     }
-                     if (!found.lease().empty()) {
-                       comparison.leased.add(put.key);
-                     } else if (found.code == Errc::ok && holds_record(found, put)) {
-                       ++comparison.equal;
-                     } else {
-                       (found.code == Errc::ok ? comparison.differing : comparison.missing).add(put.key);
-                       if (found.code == Errc::ok) put.condition = {Condition::Kind::version, found.version};
-                       batch.puts.push_back(put);
-                     }
-                     return {};
-                   });
+  return read_keys(
+      job.client, keys, job.patience, [&](std::size_t i, OperationResult& found) -> Result<void> {
+        Operation& put = puts[i];
+        if (!is_answer(found.code)) {
+          if (found.code == Errc::corrupt) found.message += kSalvageFirst;
+          return key_read_error(put.key, found);
+        }
+        if (!found.lease().empty()) {
+          comparison.leased.add(put.key);
+        } else if (found.code == Errc::ok && holds_record(found, put) &&
+                   (!job.settings.is_exact || has_only_run_down(found.ttl_ms, put.ttl.ms, point))) {
+          ++comparison.equal;
+        } else {
+          (found.code == Errc::ok ? comparison.differing : comparison.missing).add(put.key);
+          if (found.code == Errc::ok) put.condition = {Condition::Kind::version, found.version};
+          batch.puts.push_back(put);
+        }
+        return {};
+      });
 }
 
 class PrefixRestore {
@@ -159,7 +170,7 @@ class PrefixRestore {
         if (auto added = plan_.add_key(put.key); !added) return added;
       }
     }
-    auto done = compare_batch(job_, *target_, batch, found_);
+    auto done = compare_batch(job_, *target_, point_->info(), batch, found_);
     for (const Operation& put : batch.puts) {
       if (done && settings_.is_exact) done = plan_.add_put(put);
     }
@@ -186,8 +197,7 @@ class PrefixRestore {
     if (!settings_.is_newest() || point_->info().number == 1) return;
     warn(
         "nothing to restore from the newest point, which may already include the mistake. Add --at with a "
-        "time "
-        "before it, such as --at '10m ago'. To find the time, run distrikv history");
+        "time before it, such as --at '10m ago'. To find the time, run distrikv history");
   }
 
   /// The lines about the keys that the backup does not have.
@@ -206,8 +216,8 @@ class PrefixRestore {
     if (!settings_.after.empty()) which += ", after " + printable(settings_.after);
     if (!settings_.before.empty()) which += ", before " + printable(settings_.before);
     if (!settings_.shard.empty()) which += ", of shard " + settings_.shard;
-    std::string text =
-        "Found " + std::to_string(total()) + " keys" + which + " in " + describe_point(point_->info());
+    std::string text = "Found " + std::to_string(total()) + " keys" + which + " in " +
+                       describe_chosen_point(settings_, point_->info());
     text +=
         "\n  missing: " + std::to_string(found_.missing.count) + ", to be restored" + found_.missing.examples;
     text += "\n  differing: " + std::to_string(found_.differing.count) +
@@ -216,9 +226,10 @@ class PrefixRestore {
     if (found_.leased.count != 0)
       text += "\n  leased: " + std::to_string(found_.leased.count) + ", skipped" + found_.leased.examples;
     text += "\n  equal: " + std::to_string(found_.equal) + describe_extra_keys() + '\n';
-    if (has_work && needs_new_epochs())
-      text +=
-          "The backup is from another cluster, so the epochs will be raised. Each shard pauses briefly.\n";
+    if (has_work && !is_backup_source(*target_, *point_)) {
+      text += "The backup is from another cluster";
+      text += needs_new_epochs() ? ", so the epochs will be raised. Each shard pauses briefly.\n" : ".\n";
+    }
     std::fputs(text.c_str(), stderr);
   }
 
@@ -237,7 +248,7 @@ class PrefixRestore {
     KeyComparison current;
     WriteHooks hooks;
     hooks.before = [&](RecordBatch& batch) {
-      auto compared = compare_batch(job_, *target_, batch, current);
+      auto compared = compare_batch(job_, *target_, point_->info(), batch, current);
       if (compared && settings_.is_exact) return plan_.drop_unplanned(batch.puts, changed_);
       if (!settings_.overwrites)
         std::erase_if(batch.puts,
