@@ -27,6 +27,7 @@ void add_history_command(Commands& commands);
 void add_status_command(Commands& commands);
 void add_primary_commands(Commands& commands);
 void add_rebuild_keepers_command(Commands& commands);
+void add_heal_command(Commands& commands);  // before the next, which adds its settings
 void add_layout_commands(Commands& commands);
 void add_quota_commands(Commands& commands);
 void add_topology_commands(Commands& commands);

@@ -124,13 +124,33 @@ std::string list(const std::vector<std::string>& names) {
   return text;
 }
 
-std::string duties_of(const Topology& topology, NodeId node) {
-  std::string duties;
-  for (const ShardInfo& shard : topology.shards) {
-    if (!is_member(shard, node)) continue;
-    duties += (duties.empty() ? "" : " and ") + std::string(shard.primary == node ? "primary" : "replica") +
-              " of shard " + shard.name;
+std::string list_shards(const std::vector<std::string>& names) {
+  return (names.size() == 1 ? "shard " : "shards ") + list(names);
+}
+
+std::string as_sentence(std::string text) {
+  for (const char* word : {"the ", "node ", "keeper ", "shard ", "shards "}) {
+    if (text.starts_with(word)) text[0] = static_cast<char>(text[0] - 'a' + 'A');
   }
+  return text;
+}
+
+void append_sentence(std::string& text, const std::string& sentence) {
+  if (text.empty() || sentence.empty()) {
+    text += sentence;
+  } else {
+    text += (text.ends_with('.') ? " " : ". ") + as_sentence(sentence);
+  }
+}
+
+std::string duties_of(const Topology& topology, NodeId node) {
+  std::map<std::string, std::vector<std::string>> shards;  // by role
+  for (const ShardInfo& shard : topology.shards) {
+    if (is_member(shard, node)) shards[shard.primary == node ? "primary" : "replica"].push_back(shard.name);
+  }
+  std::string duties;
+  for (const auto& [role, names] : shards)
+    duties += (duties.empty() ? "" : " and ") + role + " of " + list_shards(names);
   return duties;
 }
 
@@ -205,16 +225,31 @@ std::vector<std::string> ClusterView::available_nodes() const {
   return names;
 }
 
+std::vector<NodeId> ClusterView::willing_nodes() const {
+  std::vector<NodeId> nodes;
+  for (const Answer& answer : answers) {
+    const NodeId id = answer.node->id;
+    if (answer.status && !contains(topology->leaving, id) && !contains(topology->drained, id))
+      nodes.push_back(id);
+  }
+  return nodes;
+}
+
+std::vector<std::string> ClusterView::missing_keepers() const {
+  std::vector<std::string> names;
+  for (const Keeper& keeper : topology->keepers) {
+    if (reached_by(name_of(keeper.node)) == 0) names.push_back(name_of(keeper.node));
+  }
+  return names;
+}
+
 bool ClusterView::has_register_majority() const {
   const auto& keepers = topology->keepers;
-  const auto reached = std::count_if(keepers.begin(), keepers.end(), [&](const Keeper& keeper) {
-    return reached_by(name_of(keeper.node)) > 0;
-  });
   // Each keeper may reach only itself.
   const bool one_reaches_enough = std::any_of(answers.begin(), answers.end(), [](const Answer& answer) {
     return answer.status && !answer.status->isolated;
   });
-  return one_reaches_enough && static_cast<std::size_t>(reached) > keepers.size() / 2;
+  return one_reaches_enough && keepers.size() - missing_keepers().size() > keepers.size() / 2;
 }
 
 std::size_t ClusterView::reached_by(const std::string& keeper) const {

@@ -66,6 +66,10 @@ struct ClusterView {
   std::vector<std::string> silent_nodes() const;
   /// The nodes that answer and are not being removed.
   std::vector<std::string> available_nodes() const;
+  /// Those of them that are not drained either, and so may get a copy or a primary.
+  std::vector<NodeId> willing_nodes() const;
+  /// The keepers that no node reaches.
+  std::vector<std::string> missing_keepers() const;
   /// Of the keepers that the topology names a majority is reached, by some node.
   bool has_register_majority() const;
   /// The number of responding nodes that reach this keeper.
@@ -77,6 +81,15 @@ struct ClusterView {
 
 /// "a", "a and b", "a, b and c".
 std::string list(const std::vector<std::string>& names);
+
+/// "shard a", "shards a and b".
+std::string list_shards(const std::vector<std::string>& names);
+
+/// Capitalizes a finding, unless it may begin with a name.
+std::string as_sentence(std::string text);
+
+/// Ends the last sentence of `text`, and appends another. Either may be empty.
+void append_sentence(std::string& text, const std::string& sentence);
 
 /// "primary of shard delhi and replica of shard mumbai"; empty for a node without a shard.
 std::string duties_of(const Topology& topology, NodeId node);

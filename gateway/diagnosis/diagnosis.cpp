@@ -6,19 +6,19 @@
 #include "gateway/diagnosis/histories.hpp"
 #include "gateway/diagnosis/keeper_findings.hpp"
 #include "gateway/diagnosis/moves.hpp"
+#include "gateway/diagnosis/node_findings.hpp"
 #include "gateway/diagnosis/primary_spread.hpp"
 #include "gateway/diagnosis/quota_findings.hpp"
 #include "gateway/diagnosis/release_findings.hpp"
+#include "gateway/diagnosis/tolerance.hpp"
 #include "gateway/diagnosis/transaction_findings.hpp"
 #include "gateway/diagnosis/zone_findings.hpp"
 #include "messages/compat.hpp"
 #include "messages/repair.hpp"
 #include "messages/size_text.hpp"
-#include "topology/endpoint.hpp"
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
 #include "topology/min_in_sync.hpp"
-#include "topology/plan.hpp"
 
 namespace dkv {
 
@@ -28,149 +28,28 @@ std::string text_of(std::uint64_t number) { return std::to_string(number); }
 
 using Findings = std::vector<std::string>;
 
-/// Also true for about a second after the node has died.
-bool is_heard_by_others(const ClusterView& view, const NodeInfo& node) {
-  return view.reached_by(node.name) > 0 ||
-         std::ranges::any_of(view.topology->shards, [&](const ShardInfo& shard) {
-           return view.server_of(shard.id) != nullptr &&
-                  view.sync_state(shard, node.id) == SyncState::in_sync;
-         });
-}
-
-// ---- nodes and their copies
-
-/// Empty unless the cluster could remove the node as it is now.
-std::string way_to_replace(const ClusterView& view, const NodeInfo& node) {
-  const auto& shards = view.topology->shards;
-  const bool is_needed = std::any_of(shards.begin(), shards.end(), [&](const ShardInfo& shard) {
-    return is_member(shard, node.id) &&
-           (view.server_of(shard.id) == nullptr || lacks_repair_source(view, shard));
-  });
-  if (is_needed || !view.has_register_majority()) return {};
-  return " If it is permanently lost, join a new node, then run: distrikv node remove " + node.name;
-}
-
-/// The topology does not list the nodes that were given up, but it knows none of their folders.
-std::string given_up_warning(const Topology& topology, NodeId node) {
-  const bool is_registered =
-      std::any_of(topology.keepers.begin(), topology.keepers.end(),
-                  [&](const Keeper& keeper) { return keeper.node == node; }) ||
-      std::any_of(topology.shards.begin(), topology.shards.end(),
-                  [&](const ShardInfo& shard) { return folder_of(shard, node) != nullptr; });
-  if (is_registered || !has_register_restarted(topology)) return {};
-  return " If it was given up (--give-up-missing), never start it with its old data folder: use an empty "
-         "one. Keep the old one, which may hold lost writes: distrikv export --data reads it.";
-}
-
-void add_node_problems(const ClusterView& view, const Answer& answer, Findings& problems) {
-  const std::string& name = answer.node->name;
-  if (!answer.status && answer.status.error().code == Errc::in_use) {
-    problems.push_back(name + " is down: " + answer.status.error().message +
-                       ". Stop that process and start " + name + ".");
-    return;
-  }
-  if (!answer.status && (answer.status.error().code == Errc::unauthenticated ||
-                         answer.status.error().code == Errc::forbidden)) {
-    problems.push_back(
-        name + " cannot be checked with these credentials: " + answer.status.error().message +
-        ". If the fault is the node's, restart it with the current --credentials folder and the "
-        "other nodes' --security.");
-    return;
-  }
-  if (!answer.status) {
-    const std::string duties = duties_of(*view.topology, answer.node->id);
-    const auto endpoint = parse_endpoint(answer.node->rpc);
-    const bool has_host_name = endpoint && !parse_address(endpoint->host);  // which may not resolve
-    problems.push_back(
-        name + " is unreachable at " + answer.node->rpc + (duties.empty() ? "" : " (" + duties + ")") +
-        (has_host_name ? ": " + answer.status.error().message : "") +
-        ". Start it if it is down (distrikvd --node " + name + " ...), or check its log and the network." +
-        (is_heard_by_others(view, *answer.node)
-             ? " Other nodes have just heard from it. If it still runs, it may be too slow to answer: check "
-               "its disk and its load. If it runs behind NAT, name its published rpc port with --node, or "
-               "run this command on a node."
-             : "") +
-        given_up_warning(*view.topology, answer.node->id) + way_to_replace(view, *answer.node));
-    return;
-  }
-  for (const std::string& problem : answer.status->problems) {
-    if (!problem.starts_with(kKeptFolder)) problems.push_back("node " + name + ": " + problem);
-  }
-  if (answer.status->isolated) {
-    problems.push_back(name +
-                       " is isolated: it cannot reach a majority of the keepers, so it receives no topology "
-                       "changes and cannot become primary. Check the network to their peer ports" +
-                       (answer.status->security && answer.status->security->certificate_expires != 0
-                            ? ", and that all nodes have the same node.key and a matching --security."
-                            : "."));
-  } else if (!answer.status->ready && answer.status->members.empty()) {
-    problems.push_back(name + " is starting: it has not received the topology yet.");
-  } else if (answer.status->topology_version != view.topology->version) {
-    problems.push_back(name + " has topology version " + text_of(answer.status->topology_version) +
-                       ", but the latest is " + text_of(view.topology->version) +
-                       ". If it does not catch up within a few seconds, check its log.");
-  }
-}
-
-/// Requires a copy without damage, which damage_problems() reports.
-std::string problem_of(const std::string& node, const MemberStatus& member) {
-  if (member.ready && member.problem.empty()) return {};
-  const std::string where = describe_copy(node, member) + ": ";
-  // A failover does not help: the full copy stays in sync, or the primary leaves its disk by itself (G4).
-  if (is_read_only(member))
-    return where + member.problem + (member.is_volatile ? "." : ". Free disk space or delete keys.") +
-           " To see which prefixes use the space, run: distrikv usage";
-  if (compat::lacks_copies(member)) {
-    const auto in_sync = std::count_if(member.replicas.begin(), member.replicas.end(),
-                                       [](const ReplicaStatus& one) { return one.in_sync; });
-    return where + member.problem +
-           ". Reads continue. Start its replicas, or add one on another node with shard add-copy. To accept "
-           "writes on fewer copies, run: distrikv min-in-sync " +
-           std::to_string(in_sync + 1);
-  }
-  if (!member.problem.empty()) return where + member.problem;
-  if (compat::state_of(member) == compat::State::copying) {
-    return where + "receiving a snapshot from the primary: " + text_of(member.copied_records) +
-           " records so far, " + text_of(member.copied_bytes >> 20) +
-           " MiB. It serves no reads until the snapshot is complete.";
-  }
-  if (compat::state_of(member) == compat::State::failed)
-    return where + "failed. Check the node's log, then restart the node.";
-  return where + "not ready yet (" + member.state + "). If this persists, check the node's log.";
-}
-
 // ---- shards
 
-/// Of a shard that is served: what is wrong with its replicas, beyond what each says of itself.
-void add_replica_problems(const ClusterView& view, const ShardInfo& shard, const MemberStatus& primary,
-                          Findings& problems) {
-  std::vector<std::string> in_sync;
-  for (const ReplicaStatus& replica : primary.replicas) {
-    if (replica.in_sync) in_sync.push_back(replica.node);
-    const NodeInfo* node = view.topology->find_node(replica.node);
-    // Of a node that is down all is said already.
-    if (replica.heard || node == nullptr || !view.answers_at(node->id)) continue;
-    problems.push_back("the primary of shard " + shard.name + " has not heard from its replica " +
-                       replica.node +
-                       " since it became primary. Check that they can reach each other's peer ports.");
+/// Of a primary with too few copies in sync. A lower minimum is advised only if the running ones cannot meet
+/// it.
+std::string shortage_problem(const ClusterView& view, const ShardInfo& shard, const NodeInfo& server) {
+  const MemberStatus& primary = *view.member(server.id, shard.id);
+  const std::string text =
+      describe_copy(server.name, primary) + ": " + primary.problem + ". Reads continue. ";
+  std::vector<std::string> running;
+  for (const NodeId node : shard.replicas) {
+    if (view.answers_at(node) && !contains(shard.in_sync, node)) running.push_back(view.name_of(node));
   }
-  if (primary.replicas.empty()) return;
-  for (const ReplicaStatus& replica : primary.replicas) {
-    const NodeInfo* node = view.topology->find_node(replica.node);
-    const MemberStatus* copy = node == nullptr ? nullptr : view.member(node->id, shard.id);
-    // Of others all is said already.
-    if (replica.in_sync || in_sync.empty() || !replica.heard || copy == nullptr || is_damaged(*copy) ||
-        !problem_of(replica.node, *copy).empty())
-      continue;
-    problems.push_back(
-        "shard " + shard.name + ": the replica on " + replica.node +
-        " is not in sync yet, so it cannot take over. It joins the in-sync set once it has caught up.");
+  if (copies_in_sync(shard) + running.size() < copies_for_write(*view.topology, shard)) {
+    return text +
+           "Start its replicas, or add one on another node with shard add-copy. To accept writes on fewer "
+           "copies, run: distrikv min-in-sync " +
+           text_of(copies_in_sync(shard));
   }
-  if (!in_sync.empty() || copies_for_write(*view.topology, shard) > 1) return;
-  problems.push_back("shard " + shard.name +
-                     ": no replica is in sync, so new writes are stored only on the primary and failover is "
-                     "not possible." +
-                     (is_damaged(primary) ? "" : " Running replicas catch up automatically."));
+  return text + "Writes resume when enough replicas have caught up." +
+         (running.empty() ? ""
+                          : " If this persists, check the disk of " + list(running) +
+                                ", and the network and MTU of " + server.name + ".");
 }
 
 /// The copies of a shard that nobody serves, by what becomes of them.
@@ -278,13 +157,8 @@ std::string way_back(const ClusterView& view, const ShardInfo& shard) {
          (copies.best == nullptr ? "" : ". To use the longest log, which may not be the latest, on " + copies.best->name) + then;
 }
 
+/// An outage has a remedy of its own, so it is not part of a node's problem.
 void add_shard_problems(const ClusterView& view, const ShardInfo& shard, Findings& problems) {
-  for (const Answer& answer : view.answers) {
-    const bool is_current = answer.status && answer.status->topology_version == view.topology->version;
-    if (is_current && is_member(shard, answer.node->id) && view.member(answer.node->id, shard.id) == nullptr)
-      problems.push_back(answer.node->name + " has not started its replica of shard " + shard.name +
-                         ". If this persists, check its log.");
-  }
   const NodeInfo* server = view.server_of(shard.id);
   if (server == nullptr) {
     const std::string what =
@@ -294,27 +168,17 @@ void add_shard_problems(const ClusterView& view, const ShardInfo& shard, Finding
                        (can_go ? " To remove it: distrikv shard remove " + shard.name : ""));
     return;
   }
-  add_replica_problems(view, shard, *view.member(server->id, shard.id), problems);
+  const MemberStatus& primary = *view.member(server->id, shard.id);
+  if (compat::lacks_copies(primary) && !is_damaged(primary))
+    problems.push_back(shortage_problem(view, shard, *server));
 }
 
 // ---- keepers
 
-bool reaches(const NodeStatus& status, const std::string& keeper) {
-  return std::any_of(status.keepers.begin(), status.keepers.end(),
-                     [&](const KeeperStatus& seen) { return seen.node == keeper && seen.reached; });
-}
-
-/// A node that does not count its own keeper yet has no network problem.
-bool is_being_admitted(const ClusterView& view, const Keeper& keeper) {
-  return std::any_of(view.answers.begin(), view.answers.end(), [&](const Answer& answer) {
-    return answer.node->id == keeper.node && answer.status && !answer.status->isolated &&
-           !reaches(*answer.status, answer.node->name);
-  });
-}
-
-void add_missing_keepers(const ClusterView& view, const std::vector<std::string>& missing,
-                         Findings& problems) {
+void add_lost_majority(const ClusterView& view, Findings& problems) {
   const std::vector<Keeper>& keepers = view.topology->keepers;
+  const std::vector<std::string> missing = view.missing_keepers();
+  if (missing.empty() || view.has_register_majority()) return;
   const std::size_t alive = keepers.size() - missing.size();
   const std::string who = (missing.size() == 1 ? "keeper " : "keepers ") + list(missing) +
                           (missing.size() == 1 ? " is unreachable" : " are unreachable");
@@ -323,13 +187,6 @@ void add_missing_keepers(const ClusterView& view, const std::vector<std::string>
   // A missing node may have the last sound copy of a shard.
   const bool needs_their_data =
       std::ranges::any_of(shards, [&](const ShardInfo& shard) { return lacks_repair_source(view, shard); });
-  if (view.has_register_majority()) {
-    problems.push_back(who + ": " + count + " remain, and a majority is " + text_of(keepers.size() / 2 + 1) +
-                       (needs_their_data
-                            ? ". Start it with its data folder."
-                            : ". Start it; one with an empty data folder is admitted within seconds."));
-    return;
-  }
   const std::vector<std::string> silent = view.silent_nodes();
   std::string way =
       who + ": " +
@@ -353,76 +210,21 @@ void add_missing_keepers(const ClusterView& view, const std::vector<std::string>
   problems.push_back(std::move(way));
 }
 
-void add_keeper_problems(const ClusterView& view, Findings& problems) {
-  const std::vector<Keeper>& keepers = view.topology->keepers;
-  std::vector<std::string> missing;
-  for (const Keeper& keeper : keepers) {
-    const std::string& name = view.name_of(keeper.node);
-    if (view.reached_by(name) == 0) {
-      missing.push_back(name);
-      continue;
-    }
-    if (is_being_admitted(view, keeper)) {
-      problems.push_back("keeper " + name +
-                         " is being admitted. If that takes more than a few seconds, check its log.");
-      continue;
-    }
-    for (const Answer& answer : view.answers) {
-      if (!answer.status || answer.status->isolated || reaches(*answer.status, name)) continue;
-      problems.push_back(answer.node->name + " cannot reach the keeper on " + name +
-                         ". If this persists, check the network between their peer ports.");
-    }
-  }
-  if (!missing.empty()) add_missing_keepers(view, missing, problems);
-}
-
-/// The command that cancels a node's removal.
-std::string add_node_command(const NodeInfo& node) {
-  const std::string host = parse_endpoint(node.peer)->host;
-  const std::string clients = parse_endpoint(node.rpc)->host;
-  std::string command = "distrikv node add " + node.name + " --host " + host;
-  if (clients != host) command += " --clients " + clients;
-  for (const auto& [option, address] : {std::pair{" --http ", &node.http},
-                                        {" --rpc ", &node.rpc},
-                                        {" --events ", &node.events},
-                                        {" --peer ", &node.peer},
-                                        {" --watch ", &node.watch}})
-    command += option + std::to_string(parse_endpoint(*address)->port);
-  return command;
-}
-
-/// Reports each removal whose next step would be refused.
-void add_removal_problems(const ClusterView& view, Findings& problems) {
-  KeeperFolders answering;
-  for (const Answer& answer : view.answers) {
-    if (answer.status) answering[answer.node->id] = 1;  // any folder will do, as the step is not proposed
-  }
-  for (const NodeId node : view.topology->leaving) {
-    const std::string& name = view.name_of(node);
-    const auto step = next_step(*view.topology, {rpc::ControlAction::remove_node, "", name}, answering);
-    if (step) continue;
-    problems.push_back("the removal of " + name + " cannot finish: " + step.error().message +
-                       ". To keep the node instead: " + add_node_command(*view.topology->find_node(node)));
-  }
-}
-
-Findings problems_of(const ClusterView& view) {
+void add_problems(const ClusterView& view, Diagnosis& diagnosis) {
+  Findings& problems = diagnosis.problems;
   // The other findings follow from this one, and their advice would mislead.
-  if (const auto lost = find_lost_keepers(view); lost && view.silent_nodes().empty()) return {lost->problem};
-  Findings problems = damage_problems(view);
+  if (const auto lost = find_lost_keepers(view); lost && view.silent_nodes().empty())
+    return problems.push_back(lost->problem);
+  problems = damage_problems(view);
+  add_node_findings(view, diagnosis);
   for (const Answer& answer : view.answers) {
-    add_node_problems(view, answer, problems);
     if (!answer.status) continue;
-    for (const MemberStatus& member : answer.status->members) {
-      if (is_damaged(member)) continue;
-      if (auto problem = problem_of(answer.node->name, member); !problem.empty())
-        problems.push_back(std::move(problem));
+    for (const std::string& problem : answer.status->problems) {
+      if (!problem.starts_with(kKeptFolder)) problems.push_back("node " + answer.node->name + ": " + problem);
     }
   }
-  add_keeper_problems(view, problems);
-  add_removal_problems(view, problems);
+  add_lost_majority(view, problems);
   for (const ShardInfo& shard : view.topology->shards) add_shard_problems(view, shard, problems);
-  return problems;
 }
 
 // ---- notices
@@ -526,6 +328,12 @@ Findings notices_of(const ClusterView& view) {
     notices.push_back("Node " + name + " is being removed" + (duties.empty() ? "" : " and is still ") +
                       duties + ". To finish, run: distrikv node remove " + name);
   }
+  for (const NodeId id : topology.drained) {
+    notices.push_back("Node " + view.name_of(id) +
+                      " is drained: it gets no primaries and no new copies. To end that, "
+                      "run: distrikv node undrain " +
+                      view.name_of(id));
+  }
   return notices;
 }
 
@@ -540,7 +348,10 @@ Diagnosis diagnose(const ClusterView& view, std::uint64_t now_ms) {
   for (std::string& warning : address_warnings(view)) warnings.push_back(std::move(warning));
   for (std::string& warning : kept_folder_warnings(view)) warnings.push_back(std::move(warning));
   for (std::string& warning : scrub_warnings(view, now_ms)) warnings.push_back(std::move(warning));
-  Diagnosis diagnosis{problems_of(view), notices_of(view), is_writable, std::move(warnings)};
+  if (std::string warning = single_copy_warning(view); !warning.empty())
+    warnings.push_back(std::move(warning));
+  Diagnosis diagnosis{{}, notices_of(view), is_writable, std::move(warnings)};
+  add_problems(view, diagnosis);
   add_spread_notice(view, diagnosis);
   add_transaction_findings(view, diagnosis);
   add_quota_findings(view, diagnosis);

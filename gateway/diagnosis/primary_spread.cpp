@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <map>
 
-#include "topology/members.hpp"
+#include "topology/stand_ins.hpp"
 
 namespace dkv {
 
@@ -12,13 +12,15 @@ namespace {
 constexpr std::size_t kMaxDescribedPrimaryMoves = 8;
 
 /// The nodes that could be the shard's primary, the present one first.
-std::vector<NodeId> possible_primaries(const ClusterView& view, const ShardInfo& shard) {
+std::vector<NodeId> possible_primaries(const ClusterView& view, const ShardInfo& shard,
+                                       const std::vector<NodeId>& fit) {
   std::vector<NodeId> nodes{shard.primary};
   const NodeInfo* server = view.server_of(shard.id);
   if (server == nullptr || server->id != shard.primary) return nodes;
   for (const NodeId node : shard.in_sync) {
     const MemberStatus* copy = view.member(node, shard.id);
-    if (copy != nullptr && copy->ready && !is_damaged(*copy) && !contains(view.topology->leaving, node))
+    if (copy != nullptr && copy->ready && !is_damaged(*copy) && contains(fit, node) &&
+        !is_stand_in(shard, node))
       nodes.push_back(node);
   }
   return nodes;
@@ -29,10 +31,12 @@ std::vector<NodeId> possible_primaries(const ClusterView& view, const ShardInfo&
 class PrimaryAssignment {
  public:
   explicit PrimaryAssignment(const ClusterView& view) {
+    std::vector<NodeId> fit = view.willing_nodes();
+    for (const auto& [node, ailments] : find_sick_nodes(view)) std::erase(fit, node);
     for (const ShardInfo& shard : view.topology->shards) {
       // Both are about to change by themselves.
       if (shard.weight == 0 || contains(view.topology->leaving, shard.primary)) continue;
-      choices_.push_back({{&shard, shard.primary}, possible_primaries(view, shard)});
+      choices_.push_back({{&shard, shard.primary}, possible_primaries(view, shard, fit)});
       ++counts_[shard.primary];
     }
   }

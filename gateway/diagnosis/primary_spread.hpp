@@ -14,7 +14,8 @@ struct PrimaryMove {
 };
 
 /// The handovers after which the nodes' numbers of primaries are as even as the replicas allow. Each goes to
-/// a sound, in-sync replica on a node that stays. Empty if no handover would improve the spread.
+/// a sound, in-sync replica that stays, on a node that is neither sick nor drained.
+/// Empty if no handover would improve the spread.
 std::vector<PrimaryMove> primary_moves(const ClusterView& view);
 
 /// "s1 from b to a and s3 from b to c". Abbreviates a long list.

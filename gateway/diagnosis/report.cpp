@@ -4,12 +4,15 @@
 
 #include "actors/runtime/measures.hpp"
 #include "actors/runtime/request_thread.hpp"
+#include "gateway/diagnosis/heal_findings.hpp"
 #include "gateway/diagnosis/moves.hpp"
 #include "gateway/diagnosis/primary_spread.hpp"
 #include "gateway/diagnosis/quota_findings.hpp"
+#include "gateway/diagnosis/tolerance.hpp"
 #include "gateway/diagnosis/transaction_findings.hpp"
 #include "gateway/json/json.hpp"
 #include "messages/compat.hpp"
+#include "topology/stand_ins.hpp"
 
 namespace dkv {
 
@@ -36,6 +39,7 @@ Report report_replica(const ClusterView& view, const ShardInfo& shard, NodeId no
                        : sync == SyncState::joining ? "joining"
                                                     : "behind"}};
   if (const MemberStatus* member = view.member(node, shard.id)) json["lag_events"] = lag_of(*member);
+  if (is_stand_in(shard, node)) json["stands_in_for"] = view.name_of(pair_of(shard, node)->original);
   return json;
 }
 
@@ -67,6 +71,8 @@ Report report_shard(const ClusterView& view, const ShardInfo& shard) {
               {"slot_count", view.slots_of(shard.id)}};
   for (const NodeId node : shard.in_sync) json["in_sync"].push_back(view.name_of(node));
   for (const NodeId node : shard.replicas) json["replicas"].push_back(report_replica(view, shard, node));
+  const Tolerance tolerance = tolerance_of(view, shard);
+  json["can_lose"] = {{"writes", tolerance.writes}, {"data", tolerance.data}};
   const ShardCounts counts = counts_of(view, shard.id);
   json["transactions"] = http::transactions_json(counts.transactions);
   json["leases"] = http::leases_json(counts.leases);
@@ -139,6 +145,12 @@ Report report_json(const ClusterView& view, const Diagnosis& diagnosis, const Se
     json["primary_moves"].push_back(
         {{"shard", shard->name}, {"from", view.name_of(shard->primary)}, {"to", view.name_of(to)}});
   }
+  for (const char* name : {"drained", "sick"}) json[name] = Report::array();
+  for (const NodeId node : topology.drained) json["drained"].push_back(view.name_of(node));
+  for (const auto& [name, problem] : diagnosis.nodes) {
+    if (!problem.ailments.empty()) json["sick"].push_back(name);
+  }
+  json["healing"] = healing_json(view);
   json["writable"] = diagnosis.is_writable;
   json["problems"] = diagnosis.problems;
   json["warnings"] = security.warnings;

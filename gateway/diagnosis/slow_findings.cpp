@@ -4,6 +4,7 @@
 #include <map>
 #include <nlohmann/json.hpp>
 
+#include "gateway/diagnosis/node_findings.hpp"
 #include "gateway/diagnosis/node_reports.hpp"
 #include "gateway/text/json_bytes.hpp"
 
@@ -20,7 +21,6 @@ struct SlowShards {
     names.push_back(copy.shard);
     takes_ms = std::max(takes_ms, copy.takes_ms);
   }
-  std::string text() const { return (names.size() == 1 ? "shard " : "shards ") + list(names); }
 };
 
 nlohmann::ordered_json slow_request_json(const std::string& node, const SlowRequest& request, bool with_key) {
@@ -66,15 +66,16 @@ void add_slow_findings(const ClusterSlowness& nodes, Diagnosis& diagnosis) {
       (copy.replica.empty() ? disks[node] : replicas[copy.replica]).add(copy);
   }
   for (const auto& [node, shards] : disks) {
-    diagnosis.problems.push_back("node " + node + " has a slow disk: a sync takes about " +
-                                 std::to_string(shards.takes_ms) + " ms, which delays writes to " +
-                                 shards.text() + ". Check the disk, and what else uses it.");
+    add_ailment(diagnosis, node, Ailment::slow_disk,
+                "node " + node + " has a slow disk: a sync takes about " + std::to_string(shards.takes_ms) +
+                    " ms, which delays writes to " + list_shards(shards.names) +
+                    ". Check the disk, and what else uses it.");
   }
   for (const auto& [node, shards] : replicas) {
-    if (disks.contains(node)) continue;
-    diagnosis.problems.push_back("node " + node + " is a slow replica: writes to " + shards.text() +
-                                 " wait about " + std::to_string(shards.takes_ms) +
-                                 " ms for it. Check its network, its load and its disk.");
+    add_ailment(diagnosis, node, Ailment::slow,
+                "node " + node + " is a slow replica: writes to " + list_shards(shards.names) +
+                    " wait about " + std::to_string(shards.takes_ms) +
+                    " ms for it. Check its network, its load and its disk.");
   }
 }
 
@@ -85,9 +86,10 @@ void add_lost_packets(Observer& client, const ClusterView& view, Diagnosis& diag
     if (!answer.status) continue;
     const auto& reply = *next++;
     if (reply || reply.error().code != Errc::unavailable) continue;
-    diagnosis.problems.push_back("node " + answer.node->name +
-                                 " sent a small reply, but a large one did not arrive. If this repeats, its "
-                                 "network loses large packets: check the MTU.");
+    add_ailment(diagnosis, answer.node->name, Ailment::bad_link,
+                "node " + answer.node->name +
+                    " sent a small reply, but a large one did not arrive. If this repeats, its "
+                    "network loses large packets: check the MTU.");
   }
 }
 

@@ -20,10 +20,10 @@ using ClusterSlowness = std::vector<NodeSlowness>;
 /// One entry for each node. Only those that have answered for `view` are asked.
 ClusterSlowness ask_for_slowness(Observer& client, const ClusterView& view, bool with_requests);
 
-/// Adds one problem for each node with a slow disk, and for each other node that primaries wait for.
+/// Reports each node with a slow disk, and each other node that primaries wait for.
 void add_slow_findings(const ClusterSlowness& nodes, Diagnosis& diagnosis);
 
-/// Adds one problem for each node that has answered for `view`, but cannot send a large reply. Call it last:
+/// Reports each node that has answered for `view`, but cannot send a large reply. Call it last:
 /// a lost packet blocks the connection.
 void add_lost_packets(Observer& client, const ClusterView& view, Diagnosis& diagnosis);
 

@@ -27,11 +27,8 @@ std::optional<NodeId> most_crowded(const Topology& topology, const std::vector<N
 std::optional<NodeId> better_node(const ClusterView& view, const std::vector<NodeId>& group, NodeId crowded,
                                   const CopyCounts& load) {
   const Topology& topology = *view.topology;
-  std::vector<NodeId> candidates;
-  for (const NodeInfo& node : topology.nodes) {
-    if (!node.zone.empty() && view.answers_at(node.id) && !contains(topology.leaving, node.id))
-      candidates.push_back(node.id);
-  }
+  std::vector<NodeId> candidates = view.willing_nodes();
+  std::erase_if(candidates, [&](NodeId node) { return topology.find_node(node)->zone.empty(); });
   const auto best = pick_apart(topology, group, candidates, load);
   if (!best || count_in_zone_of(topology, *best, group) + 1 >= count_in_zone_of(topology, crowded, group))
     return std::nullopt;
@@ -53,7 +50,7 @@ std::string shard_zone_warning(const ClusterView& view, const ShardInfo& shard, 
   const Topology& topology = *view.topology;
   const std::vector<NodeId> copies = staying_copies(topology, shard);
   const auto crowded = most_crowded(topology, copies);
-  if (!crowded) return {};
+  if (!crowded || !shard.stand_ins.empty()) return {};  // its copies are about to change
   const std::string text =
       "shard " + shard.name + ": the copies on " + describe_crowd(topology, copies, *crowded);
   if (const auto to = better_node(view, copies, *crowded, load)) {

@@ -113,16 +113,21 @@ Json slot_ranges(const Topology& topology, ShardId shard) {
 
 Json shard_json(const Topology& topology, const ShardInfo& shard) {
   const auto count = std::count(topology.slots.begin(), topology.slots.end(), shard.id);
-  return {{"id", shard.id.value},
-          {"name", shard.name},
-          {"weight", shard.weight},
-          {"store", name_of(shard.store)},
-          {"epoch", shard.epoch.value},
-          {"primary", name_of_node(topology, shard.primary)},
-          {"replicas", names(topology, shard.replicas)},
-          {"in_sync", names(topology, shard.in_sync)},
-          {"slot_count", count},
-          {"slots", slot_ranges(topology, shard.id)}};
+  Json json = {{"id", shard.id.value},
+               {"name", shard.name},
+               {"weight", shard.weight},
+               {"store", name_of(shard.store)},
+               {"epoch", shard.epoch.value},
+               {"primary", name_of_node(topology, shard.primary)},
+               {"replicas", names(topology, shard.replicas)},
+               {"in_sync", names(topology, shard.in_sync)},
+               {"slot_count", count},
+               {"slots", slot_ranges(topology, shard.id)}};
+  for (const StandIn& pair : shard.stand_ins)
+    json["stand_ins"].push_back(
+        {{"node", name_of_node(topology, pair.node)}, {"for", name_of_node(topology, pair.original)}});
+  if (shard.home != NodeId{}) json["home"] = name_of_node(topology, shard.home);
+  return json;
 }
 
 Json move_json(const Topology& topology, const SlotMove& move) {
@@ -325,6 +330,7 @@ std::string topology_json(const Topology& topology) {
                {"moves", Json::array()},
                {"move_rate", topology.move_rate}};
   if (topology.min_in_sync > 1) json["min_in_sync"] = topology.min_in_sync;
+  if (!topology.drained.empty()) json["drained"] = names(topology, topology.drained);
   for (const auto& node : topology.nodes) json["nodes"].push_back(node_json(node));
   for (const auto& shard : topology.shards) json["shards"].push_back(shard_json(topology, shard));
   for (const auto& move : moves_of(topology)) json["moves"].push_back(move_json(topology, move));

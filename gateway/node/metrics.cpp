@@ -15,10 +15,12 @@
 #include "actors/runtime/copy_latency.hpp"
 #include "actors/runtime/node_usage.hpp"
 #include "actors/runtime/request_thread.hpp"
+#include "gateway/diagnosis/tolerance.hpp"
 #include "gateway/http/server/target.hpp"
 #include "gateway/node/threads/thread_advisor.hpp"
 #include "gateway/text/escaping.hpp"
 #include "messages/compat.hpp"
+#include "topology/stand_ins.hpp"
 
 namespace dkv {
 
@@ -288,6 +290,50 @@ void add_replication(const NodeStatus& status, Page& page) {
          [](const ReplicaStatus& one) { return one.in_sync; });
 }
 
+void add_redundancy(const NodeStatus& status, const TopologyPtr& topology, Page& page) {
+  if (!topology) return;
+  const auto family = [&](const char* name, const char* help, const auto& value_of) {
+    page.family(name, "gauge", help);
+    for (const MemberStatus& member : status.members) {
+      const ShardInfo* shard = topology->find_shard(member.shard);
+      if (member.primary && shard != nullptr)
+        page.sample(shard_label(member.shard_name), static_cast<std::uint64_t>(value_of(*shard, member)));
+    }
+  };
+  family("distrikv_tolerated_failures",
+         "How many more nodes the shard can lose and still accept writes, reported by the primary.",
+         [&](const ShardInfo&, const MemberStatus& primary) {
+           return tolerance_of(*topology, status, primary).writes;
+         });
+  family("distrikv_stand_ins", "Replicas that take the place of another copy, reported by the primary.",
+         [](const ShardInfo& shard, const MemberStatus&) { return shard.stand_ins.size(); });
+  family("distrikv_healing_blocked",
+         "1 if the shard lacks a copy and cannot heal, or healing is off or paused.",
+         [&](const ShardInfo& shard, const MemberStatus&) {
+           return !has_all_copies(shard) && status.healing &&
+                  std::ranges::any_of(status.healing->tasks, [&](const HealTask& task) {
+                    return task.subject == HealSubject::copy && task.shard == shard.name &&
+                           (task.state == HealState::blocked || task.state == HealState::stopped);
+                  });
+         });
+  page.family("distrikv_node_sick", "gauge", "1 for each node that this one finds sick, itself included.");
+  if (!status.health) return;
+  for (const NodeVerdict& verdict : status.health->verdicts) {
+    if (const NodeInfo* node = topology->find_node(verdict.node))
+      page.sample("suspect=\"" + node->name + '"', std::uint64_t{1});
+  }
+}
+
+void add_healing(const NodeStatus& status, Page& page) {
+  page.family("distrikv_healing_steps_total", "counter",
+              "Changes that this node has made to heal the cluster.");
+  if (!status.healing) return;
+  page.sample(R"(step="stand_in_added")", status.healing->stand_ins_added);
+  page.sample(R"(step="stand_in_removed")", status.healing->stand_ins_removed);
+  page.sample(R"(step="seat_moved")", status.healing->seats_moved);
+  page.sample(R"(step="primary_moved")", status.healing->primaries_moved);
+}
+
 /// Percent-encoding gives different prefixes different labels, which are valid whatever their bytes.
 void add_quotas(const NodeStatus& status, Page& page) {
   const auto family = [&](const char* name, const char* type, const char* help, const auto& value_of) {
@@ -472,6 +518,8 @@ std::string metrics_page(const NodeStatus& status, const Measures& measures, con
   add_threads(thread_statuses(measures, status), page);
   add_members(status, page);
   add_replication(status, page);
+  add_redundancy(status, levels.topology, page);
+  add_healing(status, page);
   add_disk_health(status, page);
   add_quotas(status, page);
   add_measures(measures, page);

@@ -11,6 +11,7 @@
 #include "messages/status.hpp"
 #include "messages/top.hpp"
 #include "messages/user.hpp"
+#include "topology/topology.hpp"
 
 namespace dkv {
 
@@ -37,6 +38,7 @@ struct NodeLevels {
   std::uint64_t slow_requests = 0;
   std::uint64_t large_requests = 0;
   std::vector<BudgetLevel> budgets{};
+  TopologyPtr topology{};  // may be null
 };
 
 /// Reads no file, and so does not wait for a local disk.

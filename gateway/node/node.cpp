@@ -297,6 +297,7 @@ class RunningNode final : public Node {
   std::optional<NodeStatus> status(bool with_usage = false) {
     rpc::Request request;
     request.with_usage = request.with_problems = with_usage;  // the latter brings the quotas
+    request.reads_format_8 = with_usage;
     request.type = rpc::Type::status;
     request.with_disk = true;
     rpc::Reply reply = world_.call(std::move(request), kStatusTimeout);
@@ -531,6 +532,7 @@ class RunningNode final : public Node {
     if (status) amend(*status);
     NodeLevels levels = levels_of(data_);
     levels.budgets = budget_monitor_.levels();
+    levels.topology = known();
     levels.start_time = began_;
     levels.slow_requests = slow_log_->slow_count();
     levels.large_requests = slow_log_->large_count();

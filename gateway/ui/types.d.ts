@@ -17,7 +17,8 @@ interface ShardReport {
   writable: boolean;
   primary: string;
   epoch: number;
-  replicas: { node: string; sync: "in_sync" | "joining" | "behind"; lag_events?: number }[];
+  replicas: { node: string; sync: "in_sync" | "joining" | "behind"; lag_events?: number; stands_in_for?: string }[];
+  can_lose: { writes: number; data: number };
   slot_count: number;
   transactions: { commits: number; restarts: number; locked: { home: string; keys: number }[] };
   usage?: { keys: number; bytes: number; backed_up_ms: number };
@@ -108,6 +109,9 @@ interface ClusterReport {
   moves: MoveReport[];
   move_rate: number;
   leaving: string[];
+  drained: string[];
+  sick: string[];
+  healing: { summary: string[]; tasks: { subject: string; state: string; shard: string }[] };
   writable: boolean;
   problems: string[];
   warnings: string[];

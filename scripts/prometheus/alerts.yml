@@ -34,6 +34,20 @@ groups:
         annotations:
           summary: "Shard {{ $labels.shard }} refuses writes: fewer than min_in_sync copies are in sync. Run distrikv status."
 
+      - alert: DistrikvCannotHeal
+        expr: max by (job, shard) (distrikv_healing_blocked) == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Shard {{ $labels.shard }} lacks a copy and cannot heal. Run distrikv heal."
+
+      - alert: DistrikvNodeSick
+        expr: max by (job, suspect) (distrikv_node_sick) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.suspect }} has a bad disk or link. Run distrikv status."
+
       - alert: DistrikvNoKeeperMajority
         expr: distrikv_keepers_reached * 2 <= distrikv_keepers
         for: 1m

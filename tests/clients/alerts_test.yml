@@ -64,6 +64,26 @@ tests:
           - exp_labels: {job: distrikv, shard: short, severity: critical}
             exp_annotations: {summary: "Shard short refuses writes: fewer than min_in_sync copies are in sync. Run distrikv status."}
 
+  - name: a shard cannot heal and a node is sick, unless that passes
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_healing_blocked{job="distrikv", instance="a", shard="stuck"}', values: 1x20}
+      - {series: 'distrikv_healing_blocked{job="distrikv", instance="a", shard="reboots"}', values: 0x9 1x10}
+      - {series: 'distrikv_node_sick{job="distrikv", instance="a", suspect="c"}', values: 1x20}
+      - {series: 'distrikv_node_sick{job="distrikv", instance="b", suspect="c"}', values: 1x20}
+      - {series: 'distrikv_node_sick{job="distrikv", instance="a", suspect="b"}', values: 1 1 stale}
+    alert_rule_test:
+      - alertname: DistrikvCannotHeal
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: distrikv, shard: stuck, severity: warning}
+            exp_annotations: {summary: "Shard stuck lacks a copy and cannot heal. Run distrikv heal."}
+      - alertname: DistrikvNodeSick
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: distrikv, suspect: c, severity: warning}
+            exp_annotations: {summary: "Node c has a bad disk or link. Run distrikv status."}
+
   - name: keys stay locked, unless their home only fails over
     interval: 1m
     input_series:

@@ -441,6 +441,9 @@ class Dashboard(unittest.TestCase):
         patiently(lambda: self.assertEqual(self.page.texts("#diagnosis .bad li"),
                                            json.loads(self.cluster.cli("status", "--json", "--timeout", "1").stdout)["problems"]))
         self.page.see("Degraded", "#health")
+        self.page.see("can lose no more nodes", "#healing")
+        self.page.press("Shards")
+        self.page.see("0 nodes", "[aria-label=Shards] [data-id=s2]")
 
     def test_a_rebalance_can_be_paused(self) -> None:
         """At 1 MiB/s, it would take half a minute."""

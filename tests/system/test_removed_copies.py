@@ -46,6 +46,12 @@ class ForcedPromotion(CopiesTest):
         cluster.start("c")
         self.command(cluster, "promote s1 --to c --force --yes")
 
+    def test_status_does_not_advise_an_empty_folder_for_a_node_with_lost_writes(self) -> None:
+        cluster = self.five_nodes()
+        self.lose_writes(cluster)  # its imports raise the topology version, as a rebuild of the keepers does
+        report = eventually(lambda: "a is unreachable" in (text := cluster.cli("status").stdout) and text, "status names a")
+        self.assertNotIn("empty", report)
+
     def replace_dead_copies(self, cluster: Cluster) -> None:
         for line in "add-copy s1 d", "add-copy s1 e", "remove-copy s1 a", "remove-copy s1 b":
             self.command(cluster, f"shard {line}")

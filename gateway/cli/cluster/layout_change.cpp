@@ -16,6 +16,7 @@
 #include "messages/compat_requests.hpp"
 #include "topology/members.hpp"
 #include "topology/plan.hpp"
+#include "topology/stand_ins.hpp"
 
 namespace dkv::cli {
 
@@ -69,6 +70,16 @@ std::string warning_for(const Topology& topology, const rpc::Control& command, b
          (is_volatile ? "without" : "with") + " --volatile";
 }
 
+/// Empty, or what goes on after the command has succeeded.
+std::string sequel_of(const Topology& topology, const rpc::Control& command) {
+  if (command.action != rpc::ControlAction::add_copy || command.only_tells) return {};
+  const ShardInfo* shard = topology.find_shard(command.shard);
+  const NodeInfo* node = topology.find_node(command.node);
+  if (shard != nullptr && node != nullptr && has_current_copy(*shard, node->id)) return {};
+  return "the copy of shard " + command.shard + " on " + command.node +
+         " is filling; it can take over once it is in sync";
+}
+
 /// Describes the releases that lack a form of `enable`. Null for other commands.
 const char* release_without(rpc::ControlAction action) {
   if (action == rpc::ControlAction::enable_transactions) return "without transactions";
@@ -85,9 +96,11 @@ class Sender {
     if (node_.empty()) {
       const auto topology = choose_node(observer, compat::subject_node(command));
       if (!topology) return topology.error();
+      has_healing_ = topology->format_8;
       if (failures_.empty()) {
         nothing_there_ = nothing_there(*topology, command);
         warning_ = warning_for(*topology, command, is_subject_running_);
+        sequel_ = sequel_of(*topology, command);
       }
       // This node has not seen the earlier steps, and would repeat those that another command has undone.
       if (progress_) {
@@ -100,6 +113,9 @@ class Sender {
     if (const char* lacking = release_without(command.action);
         lacking && compat::lacks_request(answer.error()))
       answer = Error{Errc::unavailable, node_ + " runs a release " + lacking + ". Upgrade every node"};
+    // An older node would only say that it does not know the command.
+    if (rpc::concerns_healing(command.action) && !has_healing_ && compat::lacks_request(answer.error()))
+      return Error{Errc::bad_request, "healing is not enabled. Upgrade every node, and run: distrikv enable"};
     if (!compat::step_in_progress(answer.error())) {
       ++failures_[std::exchange(node_, {})];
     } else if (const auto topology = observer.whole_topology_of(node_)) {
@@ -109,7 +125,11 @@ class Sender {
     return answer;
   }
 
-  const std::string& warning() const { return warning_; }
+  /// Prints to stderr what the operator should know of a command that has succeeded.
+  void print_remarks() const {
+    if (!warning_.empty()) warn(warning_);
+    if (!sequel_.empty()) print_escaped(sequel_, stderr);
+  }
 
  private:
   /// Sets node_ and returns its topology. Prefers nodes that reach the keepers, have not failed this command,
@@ -157,6 +177,8 @@ class Sender {
   std::optional<CommandProgress> progress_;   // once the command is under way
   std::string nothing_there_;
   std::string warning_;
+  std::string sequel_;
+  bool has_healing_ = false;
   bool is_subject_running_ = false;  // at its registered address
 };
 
@@ -186,7 +208,7 @@ bool holds_up_removal(const ClusterView& view, NodeId other, const rpc::Control&
       view.answers_at(other) || contains(topology.leaving, other))
     return false;
   return std::any_of(topology.shards.begin(), topology.shards.end(), [&](const ShardInfo& shard) {
-    return is_member(shard, leaving->id) && is_member(shard, other);
+    return is_member(shard, leaving->id) && is_member(shard, other) && pair_of(shard, other) == nullptr;
   });
 }
 
@@ -264,7 +286,7 @@ Result<std::string> run_layout_command(const GlobalOptions& options, rpc::Contro
   const bool is_rebalance = command.action == rpc::ControlAction::rebalance;
   while (true) {
     const auto done = sender.send(observer, command);
-    if (done && !sender.warning().empty()) warn(sender.warning());
+    if (done) sender.print_remarks();
     if (done && command.action == rpc::ControlAction::give_keepers && !command.only_tells)
       await_keepers(observer, patience);
     if (done) return is_rebalance ? spread_primaries(*made, command.only_tells, *done) : done;
@@ -286,12 +308,6 @@ Result<std::string> run_layout_command(const GlobalOptions& options, rpc::Contro
     }
     std::this_thread::sleep_for(kBetweenQuestions);
   }
-}
-
-Result<int> change_layout(const GlobalOptions& options, rpc::Control command) {
-  const auto message = run_layout_command(options, std::move(command));
-  if (!message) return message.error();
-  return print_message(*message, options.json);
 }
 
 }  // namespace dkv::cli

@@ -10,7 +10,4 @@ namespace dkv::cli {
 /// timeout applies only while no node accepts the command. Returns the message for the operator.
 Result<std::string> run_layout_command(const GlobalOptions& options, rpc::Control command);
 
-/// The same, but prints the message and returns the exit code.
-Result<int> change_layout(const GlobalOptions& options, rpc::Control command);
-
 }  // namespace dkv::cli

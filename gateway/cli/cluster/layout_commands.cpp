@@ -1,8 +1,11 @@
-// `distrikv node`, `shard`, `rebalance`, `min-in-sync` and `enable`. Each builds a control request for
-// change_layout().
+// `distrikv node`, `shard`, `rebalance`, `min-in-sync`, `enable` and the settings of `heal`. Each builds a
+// control request for run_layout_command().
 
+#include "gateway/cli/cluster/await_copy.hpp"
 #include "gateway/cli/cluster/layout_change.hpp"
 #include "gateway/cli/commands.hpp"
+#include "gateway/cli/console.hpp"
+#include "gateway/text/heal_text.hpp"
 #include "messages/compat.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/placement.hpp"
@@ -13,8 +16,9 @@ namespace dkv::cli {
 
 namespace {
 
-constexpr CommandGroup kNodeGroup{"node", "Add, move or remove nodes, or choose the keepers"};
+constexpr CommandGroup kNodeGroup{"node", "Add, move, drain or remove nodes, or choose the keepers"};
 constexpr CommandGroup kShardGroup{"shard", "Add, resize or remove shards and their replicas"};
+constexpr CommandGroup kHealGroup{"heal", ""};  // heal_command.cpp has its summary
 
 /// What a command line gives. Each command declares some of the fields.
 struct LayoutInput {
@@ -30,6 +34,9 @@ struct LayoutInput {
   bool pauses = false;
   bool resumes = false;
   bool stops = false;
+  bool moves_copies = false;
+  bool waits = false;
+  std::chrono::milliseconds duration{};
 };
 
 Result<std::string> parse_zone(const std::string& text) {
@@ -98,6 +105,11 @@ void declare_copy(Usage& usage, LayoutInput& input) {
   declare_node(usage, input);
 }
 
+void declare_add_copy(Usage& usage, LayoutInput& input) {
+  declare_copy(usage, input);
+  usage.flag("--wait", input.waits, "Also wait until the copy is in sync, and show its progress");
+}
+
 void declare_remove_copy(Usage& usage, LayoutInput& input) {
   declare_copy(usage, input);
   usage
@@ -110,9 +122,19 @@ void declare_rebalance(Usage& usage, LayoutInput& input) {
   const Option limit =
       usage.option("--limit", "MIB", input.limit_mib, "Limit migration to MIB MiB/s per destination shard")
           .range(1, 1'000'000);
-  Option::exclusive({limit, usage.flag("--pause", input.pauses, "Pause migration"),
-                     usage.flag("--resume", input.resumes, "Resume migration and remove the limit"),
-                     usage.flag("--stop", input.stops, "Cancel migration; slots stay where they are now")});
+  Option::exclusive(
+      {limit, usage.flag("--pause", input.pauses, "Pause migration"),
+       usage.flag("--resume", input.resumes, "Resume migration and remove the limit"),
+       usage.flag("--stop", input.stops, "Cancel migration; slots stay where they are now"),
+       usage.flag("--copies", input.moves_copies, "Move replicas instead, until each node has its share")});
+}
+
+void declare_heal_after(Usage& usage, LayoutInput& input) {
+  usage.duration("DURATION", input.duration, kHealDelayRange, "Such as 10m, which is the default").required();
+}
+
+void declare_heal_pause(Usage& usage, LayoutInput& input) {
+  usage.duration("DURATION", input.duration, kHealPauseRange, "Such as 2h; 0 ends the pause").required();
 }
 
 void declare_min_in_sync(Usage& usage, LayoutInput& input) {
@@ -146,6 +168,10 @@ Result<void> complete_request(LayoutInput& input) {
     compat::set_min_copies(request, input.copies);
   } else if (action == set_min_in_sync) {
     compat::set_min_in_sync(request, input.copies);
+  } else if (action == set_healing || action == pause_healing) {
+    compat::set_heal_ms(request, static_cast<std::uint64_t>(input.duration.count()));
+  } else if (input.moves_copies) {
+    request.action = rebalance_copies;
   } else if (input.stops) {
     request.action = stop_moves;
   } else if (input.pauses || input.resumes || input.limit_mib != 0) {
@@ -174,6 +200,10 @@ constexpr LayoutKind kLayoutKinds[] = {
      "distrikv node move delhi --host 127.0.0.10\n"},
     {&kNodeGroup, "remove", rpc::ControlAction::remove_node, declare_node_remove,
      "Remove a live or dead node, after replacing its replicas", "distrikv node remove delhi-replica\n"},
+    {&kNodeGroup, "drain", rpc::ControlAction::drain_node, declare_node,
+     "Move a node's primaries away; it gets no new ones or new replicas", "distrikv node drain delhi\n"},
+    {&kNodeGroup, "undrain", rpc::ControlAction::undrain_node, declare_node,
+     "Let a drained node have primaries and new replicas again", "distrikv node undrain delhi\n"},
     {&kNodeGroup, "zone", rpc::ControlAction::set_zone, declare_node_zone,
      "Set a node's zone; replicas and keepers are placed in different ones",
      "distrikv node zone delhi north\n"
@@ -188,7 +218,7 @@ constexpr LayoutKind kLayoutKinds[] = {
      "Migrate a shard's slots to the other shards and remove it", "distrikv shard remove pune\n"},
     {&kShardGroup, "weigh", rpc::ControlAction::weigh_shard, declare_shard_weigh,
      "Change a shard's share of the slots", "distrikv shard weigh pune 2\n"},
-    {&kShardGroup, "add-copy", rpc::ControlAction::add_copy, declare_copy,
+    {&kShardGroup, "add-copy", rpc::ControlAction::add_copy, declare_add_copy,
      "Add a replica of a shard to a node", "distrikv shard add-copy delhi pune\n"},
     {&kShardGroup, "remove-copy", rpc::ControlAction::remove_copy, declare_remove_copy,
      "Remove a replica of a shard from a node", "distrikv shard remove-copy delhi pune --copies 2\n"},
@@ -196,6 +226,12 @@ constexpr LayoutKind kLayoutKinds[] = {
      "Spread slots by weight and primaries evenly, or control migration",
      "distrikv rebalance --dry-run\n"
      "distrikv rebalance --limit 10\n"},
+    {&kHealGroup, "after", rpc::ControlAction::set_healing, declare_heal_after,
+     "Rebuild a copy that is out of sync for this long; ends a pause", "distrikv heal after 30m\n"},
+    {&kHealGroup, "pause", rpc::ControlAction::pause_healing, declare_heal_pause,
+     "Pause healing for this long, such as during maintenance", "distrikv heal pause 2h\n"},
+    {&kHealGroup, "off", rpc::ControlAction::set_healing, [](Usage&, LayoutInput&) {},
+     "Turn healing off, until the next heal after", "distrikv heal off\n"},
     {nullptr, "min-in-sync", rpc::ControlAction::set_min_in_sync, declare_min_in_sync,
      "Refuse writes to a shard that has fewer than N copies in sync", "distrikv min-in-sync 2\n"},
     {nullptr, "enable", rpc::ControlAction::enable_all, declare_enable,
@@ -226,7 +262,14 @@ class LayoutCommand final : public Command {
 
   Result<int> run(const GlobalOptions& options) override {
     if (const auto completed = complete_request(input_); !completed) return completed.error();
-    return change_layout(options, input_.request);
+    const rpc::Control& request = input_.request;
+    const auto message = run_layout_command(options, request);
+    if (!message) return message.error();
+    if (input_.waits && !request.only_tells) {
+      if (const auto filled = await_copy(options, request.shard, request.node); !filled)
+        return filled.error();
+    }
+    return print_message(*message, options.json);
   }
 
  private:

@@ -253,6 +253,14 @@ std::optional<Result<int>> try_failover(const GlobalOptions& options, const Atte
   if (!found) return found.error();
   const ShardInfo& shard = **found;
   const NodeInfo& primary = *view->topology->find_node(shard.primary);
+  if (primary.name == to && shard.home != NodeId{}) {  // or healing would move the primary away
+    if (const auto settled = attempt.ask(primary, {rpc::ControlAction::set_homes, shard_name, ""});
+        !settled) {
+      why = settled.error();
+      if (exit_code_of(why.code) == kUsage) return why;
+      return std::nullopt;
+    }
+  }
   if (primary.name == to) return report_leader(options, attempt, shard, to, to, "it already had that role");
   if (shard.replicas.empty())
     return Error{Errc::bad_request, "shard " + shard_name + " has no replica to fail over to"};

@@ -64,7 +64,7 @@ class PrimarySpreader {
         return Error{Errc::unavailable, "shard " + shard.name + " has no primary yet: see distrikv status"};
     }
     const auto moves = primary_moves(*view);
-    if (moves.empty()) return view->topology->version;
+    if (moves.empty()) return settle(*view);
     for (const PrimaryMove& move : moves) {
       const std::string text = describe(*view, {move});
       moved_.insert(move.shard->id);
@@ -80,6 +80,18 @@ class PrimarySpreader {
       print_escaped("handed over " + text, stderr);
     }
     return Error{Errc::unavailable, "the new primaries do not serve yet: see distrikv status"};
+  }
+
+  /// Makes each serving primary its shard's home, or healing would undo the spread.
+  Result<std::uint64_t> settle(const ClusterView& view) {
+    for (const ShardInfo& shard : view.topology->shards) {
+      const NodeInfo* server = view.server_of(shard.id);
+      if (shard.home == NodeId{} || server == nullptr) continue;
+      if (const auto done = client_.control(server->rpc, {rpc::ControlAction::set_homes, "", ""}); !done)
+        return done.error();
+      break;
+    }
+    return view.topology->version;
   }
 
   Observer observer_;

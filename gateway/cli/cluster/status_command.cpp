@@ -5,12 +5,14 @@
 #include <map>
 #include <unistd.h>
 
+#include "gateway/cli/cluster/prose.hpp"
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/long_task.hpp"
 #include "gateway/diagnosis/damage_findings.hpp"
 #include "gateway/diagnosis/diagnosis.hpp"
+#include "gateway/diagnosis/heal_findings.hpp"
 #include "gateway/diagnosis/report.hpp"
 #include "gateway/diagnosis/restore_findings.hpp"
 #include "gateway/diagnosis/security_findings.hpp"
@@ -22,8 +24,6 @@
 namespace dkv::cli {
 
 namespace {
-
-constexpr std::size_t kNarrowStatusWidth = 100;
 
 Cell sync_cell(const ClusterView& view, const ShardInfo& shard, NodeId node) {
   const SyncState state = view.sync_state(shard, node);
@@ -97,7 +97,7 @@ void print_table(const ClusterView& view, std::uint64_t now_ms, bool is_wide) {
   if (!is_wide) {
     for (const char* column : {"EPOCH", "HEAD", "COMMIT", "LEASE"}) table.drop_column(column);
     for (const char* column : {"SCRUBBED", "LIVE / ALLOCATED"}) {
-      if (table.width() > kNarrowStatusWidth) table.drop_column(column);
+      if (table.width() > kTerminalColumns) table.drop_column(column);
     }
   }
   table.print();
@@ -105,14 +105,13 @@ void print_table(const ClusterView& view, std::uint64_t now_ms, bool is_wide) {
 
 void print_keepers(const ClusterView& view) {
   const Topology& topology = *view.topology;
-  std::size_t reached = 0;
   std::string names;
-  for (const Keeper& keeper : topology.keepers) {
+  for (const Keeper& keeper : topology.keepers)
     names += (names.empty() ? "" : ", ") + view.name_of(keeper.node);
-    reached += view.reached_by(view.name_of(keeper.node)) > 0 ? 1 : 0;
-  }
-  std::printf("Topology version %s; keepers %s: %zu of %zu reachable.\n",
-              std::to_string(topology.version).c_str(), names.c_str(), reached, topology.keepers.size());
+  const std::size_t seats = topology.keepers.size();
+  print_prose("Topology version " + std::to_string(topology.version) + "; keepers " + names + ": " +
+              std::to_string(seats - view.missing_keepers().size()) + " of " + std::to_string(seats) +
+              " reachable.");
 }
 
 void print_redundancy(const Topology& topology) {
@@ -120,7 +119,7 @@ void print_redundancy(const Topology& topology) {
   for (const NodeInfo& node : topology.nodes) {
     if (!node.zone.empty()) zones[node.zone].push_back(node.name);
   }
-  for (const auto& [zone, nodes] : zones) std::printf("Zone %s: %s.\n", zone.c_str(), list(nodes).c_str());
+  for (const auto& [zone, nodes] : zones) print_prose("Zone " + zone + ": " + list(nodes) + ".");
   if (topology.min_in_sync > 1) std::printf("Writes need %u copies in sync.\n", topology.min_in_sync);
 }
 
@@ -152,13 +151,16 @@ void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis, const 
   std::printf("\n");
   print_keepers(view);
   print_redundancy(topology);
-  print_counts(view);
-  if (!security.summary.empty()) std::printf("%s\n", security.summary.c_str());
-  for (const auto* warnings : {&security.warnings, &diagnosis.warnings}) {
-    for (const std::string& warning : *warnings) print_escaped("Warning: " + warning);
+  if (topology.nodes.size() > 1) {
+    for (const std::string& line : healing_summary(view)) print_prose(line);
   }
-  for (const std::string& notice : diagnosis.notices) print_escaped(notice);
-  for (const std::string& problem : diagnosis.problems) print_escaped("! " + problem);
+  print_counts(view);
+  if (!security.summary.empty()) print_prose(security.summary);
+  for (const auto* warnings : {&security.warnings, &diagnosis.warnings}) {
+    for (const std::string& warning : *warnings) print_prose("Warning: " + warning);
+  }
+  for (const std::string& notice : diagnosis.notices) print_prose(notice);
+  for (const std::string& problem : diagnosis.problems) print_prose("! " + problem);
   if (!diagnosis.problems.empty()) return;
   std::printf("All is well: %zu of %zu nodes reachable, %zu of %zu shards available.\n", view.answers.size(),
               view.answers.size(), topology.shards.size(), topology.shards.size());

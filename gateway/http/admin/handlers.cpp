@@ -66,6 +66,9 @@ Cluster
   curl HOST/v1/topology                                  nodes, shards, slots
   curl -X PUT 'HOST/v1/nodes/pune?host=127.0.0.10'       add a node; -X DELETE removes it
   curl -X PUT 'HOST/v1/nodes/pune?zone=west'             set a node's zone
+  curl -X PUT HOST/v1/drains/pune                        drain a node; -X DELETE ends that
+  curl -X PUT 'HOST/v1/heal?after=10m'                   rebuild missing copies; -X DELETE: never
+  curl -X PUT 'HOST/v1/heal/pause?for=2h'                pause that; -X DELETE resumes it
   curl -X PUT 'HOST/v1/min-in-sync?copies=2'             refuse writes that fewer copies would hold
   curl -X PUT HOST/v1/enable                             turn on all new features after an upgrade
   curl -X PUT HOST/v1/enable/transactions                only those of 0.2.0
@@ -158,6 +161,7 @@ Answer handle_topology(const Context& context, const Request& asked, const Targe
   request.type = rpc::Type::topology;
   request.whole = authorize(asked.caller, UserRole::monitor).has_value();
   request.reads_extended_format = request.reads_transactions_format = request.whole;
+  request.reads_resilience_format = request.reads_format_8 = request.whole;
   const auto encoded = ask_node<rpc::TopologyReply>(context, std::move(request));
   if (!encoded) return answer_to(encoded.error());
   const auto decoded = decode_topology(encoded->encoded);

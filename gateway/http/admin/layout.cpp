@@ -6,6 +6,7 @@
 
 #include "gateway/http/admin/ask_node.hpp"
 #include "gateway/http/kv/scan.hpp"
+#include "gateway/text/heal_text.hpp"
 #include "messages/compat.hpp"
 #include "topology/placement.hpp"
 #include "topology/toml.hpp"
@@ -45,9 +46,25 @@ std::vector<std::string> split(std::string_view text) {
   return parts;
 }
 
-Result<rpc::Control> read_enable(rpc::ControlAction action, const Target& target, Parameters& parameters) {
+Result<rpc::Control> read_action(rpc::ControlAction action, const Target& target, Parameters& parameters) {
   if (auto added = parameters.add(target.query, {"dry-run"}); !added) return added.error();
   return rpc::Control{action, "", ""};
+}
+
+/// PUT takes the duration from the parameter `name`, and DELETE clears it.
+Result<rpc::Control> read_heal_setting(rpc::ControlAction action, const char* name, const Request& request,
+                                       const Target& target, Parameters& parameters) {
+  if (request.method == "DELETE") return read_action(action, target, parameters);
+  if (auto added = parameters.add(target.query, {name, "dry-run"}); !added) return added.error();
+  const std::string* text = parameters.find(name);
+  if (text == nullptr)
+    return Error{Errc::bad_request,
+                 "the parameter '" + std::string(name) + "' is missing; give a duration, such as 10m"};
+  const auto duration = read_duration(*text, kHealDelayRange);
+  if (!duration) return duration.error();
+  rpc::Control command{action, "", ""};
+  compat::set_heal_ms(command, static_cast<std::uint64_t>(duration->count()));
+  return command;
 }
 
 }  // namespace
@@ -134,13 +151,14 @@ Result<rpc::Control> read_shard(const Request& request, const Target& target, co
 
 Result<rpc::Control> read_rebalance(const Request&, const Target& target, const std::string&,
                                     Parameters& parameters) {
-  const auto added = parameters.add(target.query, {"pause", "resume", "stop", "limit", "dry-run"});
+  const auto added = parameters.add(target.query, {"pause", "resume", "stop", "copies", "limit", "dry-run"});
   if (!added) return added.error();
   rpc::Control command{rpc::ControlAction::rebalance, "", "", {}, 0};
   const std::tuple<const char*, rpc::ControlAction, std::uint64_t> flags[] = {
       {"pause", rpc::ControlAction::limit_moves, 0},
       {"resume", rpc::ControlAction::limit_moves, kAnyMoveRate},
-      {"stop", rpc::ControlAction::stop_moves, 0}};
+      {"stop", rpc::ControlAction::stop_moves, 0},
+      {"copies", rpc::ControlAction::rebalance_copies, 0}};
   int chosen = 0;
   for (const auto& [name, action, amount] : flags) {
     const auto is_set = read_confirmation(parameters, name);
@@ -157,7 +175,8 @@ Result<rpc::Control> read_rebalance(const Request&, const Target& target, const 
     compat::set_move_rate_kib(command, std::min<std::uint64_t>(*mib << 10, kAnyMoveRate));
     ++chosen;
   }
-  if (chosen > 1) return Error{Errc::bad_request, "give only one of 'pause', 'resume', 'stop' and 'limit'"};
+  if (chosen > 1)
+    return Error{Errc::bad_request, "give only one of 'pause', 'resume', 'stop', 'copies' and 'limit'"};
   return command;
 }
 
@@ -185,17 +204,35 @@ Result<rpc::Control> read_min_in_sync(const Request&, const Target& target, cons
 
 Result<rpc::Control> read_enable_all(const Request&, const Target& target, const std::string&,
                                      Parameters& parameters) {
-  return read_enable(rpc::ControlAction::enable_all, target, parameters);
+  return read_action(rpc::ControlAction::enable_all, target, parameters);
 }
 
 Result<rpc::Control> read_enable_transactions(const Request&, const Target& target, const std::string&,
                                               Parameters& parameters) {
-  return read_enable(rpc::ControlAction::enable_transactions, target, parameters);
+  return read_action(rpc::ControlAction::enable_transactions, target, parameters);
 }
 
 Result<rpc::Control> read_enable_resilience(const Request&, const Target& target, const std::string&,
                                             Parameters& parameters) {
-  return read_enable(rpc::ControlAction::enable_resilience, target, parameters);
+  return read_action(rpc::ControlAction::enable_resilience, target, parameters);
+}
+
+Result<rpc::Control> read_heal(const Request& request, const Target& target, const std::string&,
+                               Parameters& parameters) {
+  return read_heal_setting(rpc::ControlAction::set_healing, "after", request, target, parameters);
+}
+
+Result<rpc::Control> read_heal_pause(const Request& request, const Target& target, const std::string&,
+                                     Parameters& parameters) {
+  return read_heal_setting(rpc::ControlAction::pause_healing, "for", request, target, parameters);
+}
+
+Result<rpc::Control> read_drain(const Request& request, const Target& target, const std::string& name,
+                                Parameters& parameters) {
+  if (auto added = parameters.add(target.query, {"dry-run"}); !added) return added.error();
+  return rpc::Control{
+      request.method == "DELETE" ? rpc::ControlAction::undrain_node : rpc::ControlAction::drain_node, "",
+      name};
 }
 
 Answer change_layout(const Context& context, const Request& request, const Target& target, ReadLayout& read) {

@@ -55,6 +55,13 @@ class LayoutTest(ScriptedTest):
         self.assertEqual(self.asked("shard", "remove-copy", "city", "beta", "--copies", "2"),
                          [REMOVE_COPY, "city", "beta", [], 2, False])
 
+    def test_healing_commands(self):
+        for line, action, node, amount in (
+                ("heal after 1m30s", 31, "", 90_000), ("heal off", 31, "", 0), ("heal pause 2h", 32, "", 7_200_000),
+                ("heal pause 0", 32, "", 0), ("node drain beta", 33, "beta", 0), ("node undrain beta", 34, "beta", 0),
+                ("rebalance --copies", 35, "", 0)):
+            self.assertEqual(self.asked(*line.split()), [action, "", node, [], amount, False])
+
     def test_rebalance(self):
         for options, action, amount in (
                 ([], REBALANCE, 0), (["--stop"], STOP_MOVES, 0), (["--pause"], LIMIT_MOVES, 0),
@@ -69,6 +76,9 @@ class LayoutTest(ScriptedTest):
                 (["put", "k", "v"], 'did you mean "set"'), (["delete", "k"], 'did you mean "del"'), (["stauts"], 'did you mean "status"'),
                 (["user", "delete", "u"], 'did you mean "remove"'), (["help", "gte"], 'did you mean "get"'), (["xyzzy"], "the commands are get"),
                 (["enable", "resilence"], "is not one of"), (["enable", ""], "is not one of"),
+                (["heal", "after"], "DURATION is required"), (["heal", "after", "0s"], "from 1s to 30d"), (["heal", "after", "10"], "units"),
+                (["heal", "of"], "not expected"), (["heal", "off", "after", "1m"], "not expected"),
+                (["rebalance", "--copies", "--stop"], "excludes"),
                 (["shard", "add"], "SHARD is required"), (["shard", "weigh", "city"], "WEIGHT is required"),
                 (["shard", "weigh", "city", "0"], "range 1 to 1000"), (["node", "add", "pune"], "--host is required"),
                 (["node", "add", "pune", "--host", "0.0.0.0"], "use distrikvd --listen"),

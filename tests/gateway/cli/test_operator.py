@@ -19,6 +19,7 @@ class OperatorTest(ScriptedTest):
         shown = json.loads(self.distrikv("status", "--json").stdout)
         self.assertEqual(shown["shards"], [{"name": "city", "served": True, "primary": "alpha", "epoch": 5,
                                             "in_sync": ["beta"], "weight": 1, "slot_count": 16384, "writable": True,
+                                            "can_lose": {"writes": 1, "data": 1},
                                             "leases": {"count": 0, "attached_keys": 0, "expired": 0},
                                             "transactions": {"commits": 0, "restarts": 0, "pending": 0, "locked": []},
                                             "replicas": [{"node": "beta", "sync": "in_sync", "lag_events": 0},
@@ -58,7 +59,12 @@ class OperatorTest(ScriptedTest):
     def test_status_says_who_takes_over_from_a_dead_primary(self):
         self.cluster.down = {"alpha"}
         self.expect(self.distrikv("status", timeout="1"), 3, "alpha is unreachable", "city is unavailable",
-                    "until an in-sync replica (beta) takes over", "keeper alpha is unreachable", "2 of 3 remain, and a majority is 2")
+                    "until an in-sync replica (beta) takes over", "It is a keeper: 2 of 3 remain, and a majority is 2")
+
+    def test_a_dead_node_is_one_problem(self):
+        self.cluster.in_sync, self.cluster.down = ["beta"], {"gamma"}
+        [problem] = json.loads(self.distrikv("status", "--json", timeout="1").stdout)["problems"]
+        self.assertRegex(problem, "^gamma is unreachable .* It is a keeper.* cannot heal: .* run: distrikv node remove gamma$")
 
     def test_status_says_how_to_go_on_without_any_in_sync_member(self):
         self.cluster.down = {"alpha", "beta"}

@@ -52,6 +52,17 @@ class TerminalTest(OneNodeTest):
         self.assertEqual(columns(self.on_terminal("status", "--wide")), wide)
         self.assertEqual(columns(self.distrikv("status").stdout.decode()), wide)
 
+    def test_findings_are_wrapped_only_on_a_terminal_and_commands_stay_whole(self):
+        name = "a-node-that-never-starts"
+        self.distrikv("node", "add", name, "--host", self.node.partition(":")[0],
+                      "--http=7011", "--rpc=7012", "--events=7013", "--peer=7014", "--watch=7015")
+        self.addCleanup(self.distrikv, "node", "remove", name)
+        shown = re.sub("\x1b\\[\\d+m", "", self.on_terminal("status", "--timeout=2"))
+        self.assertLessEqual(max(map(len, shown.splitlines())), 100)
+        self.assertIn(f"distrikv node remove {name}", shown)
+        piped = self.distrikv("status", "--timeout=2").stdout.decode()
+        self.assertEqual(shown.partition("\n! ")[2].replace("\n  ", " "), piped.partition("\n! ")[2])
+
     def test_errors_are_escaped(self):
         batch = json.dumps({"operations": [{"op": "get", "key": "k", HOSTILE + "\nforged": 1}]})
         for command in (["batch"], ["batch", "--json"], [HOSTILE], ["get", "k", HOSTILE], ["get", "k", f"--{HOSTILE}"],

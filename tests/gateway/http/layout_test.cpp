@@ -39,6 +39,18 @@ TEST_F(LayoutPaths, NameNodesCopiesAndKeepers) {
   expect("PUT", "/v1/min-in-sync?copies=2", {ControlAction::set_min_in_sync, "", "", {}, 2});
 }
 
+TEST_F(LayoutPaths, ControlHealing) {
+  expect("PUT", "/v1/heal?after=10m", {ControlAction::set_healing, "", "", {}, 600'000});
+  expect("DELETE", "/v1/heal", {ControlAction::set_healing, "", ""});
+  expect("PUT", "/v1/heal/pause?for=2s", {ControlAction::pause_healing, "", "", {}, 2000});
+  expect("DELETE", "/v1/heal/pause", {ControlAction::pause_healing, "", ""});
+  expect("PUT", "/v1/drains/pune", {ControlAction::drain_node, "", "pune"});
+  expect("DELETE", "/v1/drains/pune", {ControlAction::undrain_node, "", "pune"});
+  expect("POST", "/v1/rebalance?copies=true", {ControlAction::rebalance_copies, "", ""});
+  for (const char* target : {"/v1/heal", "/v1/heal?after=0s", "/v1/heal?after=10", "/v1/heal/pause?for=31d"})
+    EXPECT_EQ(ask("PUT", target).status, 400) << target;
+}
+
 TEST_F(LayoutPaths, TakePortsThatAreNotTheUsualOnes) {
   expect("PUT", "/v1/nodes/pune?host=::1&http=80&watch=5",
          {ControlAction::add_node,

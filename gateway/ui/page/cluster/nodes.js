@@ -17,7 +17,9 @@ function nodeState(report, { name, status }) {
   if (!status) return badge("bad", "Unreachable");
   if (status.disk?.failing) return badge("bad", "Failing disk");
   if (status.isolated) return badge("warning", "Isolated");
+  if (report.sick.includes(name)) return badge("warning", "Sick");
   if (report.leaving.includes(name)) return badge("info", "Leaving");
+  if (report.drained.includes(name)) return badge("info", "Drained");
   return status.ready ? badge("good", "Ready") : badge("warning", "Not ready");
 }
 

@@ -80,6 +80,7 @@ export function diagnosis(report) {
     group("bad", counted(report.problems.length, "problem"), report.problems),
     group("warning", counted(report.warnings.length, "warning"), report.warnings),
     group("info", counted(report.notices.length, "notice"), report.notices),
+    report.nodes.length > 1 && h("p", { class: "muted", id: "healing" }, ...withCommands(report.healing.summary.join(" "))),
   ];
 }
 

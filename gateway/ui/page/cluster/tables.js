@@ -9,7 +9,7 @@ import { colorOf } from "./ring.js";
 /** @typedef {import("../dom.js").Child} Child */
 
 export const NEARLY_FULL = 0.9;
-const NUMERIC = new Set(["Slots", "Keys", "Size", "Uptime", "Took", "Reads/s", "Writes/s", "Read/s", "Written/s", "Largest value", "Refused writes", "Evicted keys",
+const NUMERIC = new Set(["Can lose", "Slots", "Keys", "Size", "Uptime", "Took", "Reads/s", "Writes/s", "Read/s", "Written/s", "Largest value", "Refused writes", "Evicted keys",
   "Requests/s", "Queued", "Shards", "Primaries"]);
 
 /**
@@ -40,15 +40,23 @@ export function isDamaged(report, shard, name) {
 }
 
 /** @param {ClusterReport} report @param {ShardReport} shard */
+function healingBadge(report, shard) {
+  const states = report.healing.tasks.filter((task) => task.subject === "copy" && task.shard === shard.name).map((task) => task.state);
+  if (states.includes("blocked") || states.includes("stopped")) return badge("bad", "Cannot heal");
+  return states.includes("working") && badge("info", "Healing");
+}
+
+/** @param {ClusterReport} report @param {ShardReport} shard */
 function shardState(report, shard) {
   if (!shard.served) return badge("bad", "Unavailable");
   if (isDamaged(report, shard, shard.primary)) return badge("bad", "Damaged");
   const locks = shard.transactions.locked.map(({ home, keys }) => badge("warning", `${counted(keys, "key")} locked by ${home}`));
-  return chips([shard.writable ? badge("good", "Serving") : badge("warning", "Read-only"), ...locks]);
+  return chips([shard.writable ? badge("good", "Serving") : badge("warning", "Read-only"), healingBadge(report, shard), ...locks]);
 }
 
 /** @param {ShardReport["replicas"][number]} replica @param {boolean} hasDamage */
-function replicaBadge({ node, sync, lag_events: lag }, hasDamage) {
+function replicaBadge({ node: name, sync, lag_events: lag, stands_in_for: original }, hasDamage) {
+  const node = original ? `${name} for ${original}` : name;
   if (lag === undefined) return badge("bad", `${node}: down`);
   if (hasDamage) return badge("bad", `${node}: damaged`);
   if (sync === "in_sync") return badge("good", `${node}: in sync`);
@@ -74,6 +82,7 @@ export function shardsCard(report, isAdmin) {
     State: shardState(report, shard),
     Primary: shard.primary,
     Replicas: chips(shard.replicas.map((replica) => replicaBadge(replica, isDamaged(report, shard, replica.node)))),
+    "Can lose": counted(shard.can_lose.writes, "node"),
     Slots: number(shard.slot_count),
     Keys: shard.usage ? number(shard.usage.keys) : "–",
     Size: shard.usage ? size(shard.usage.bytes) : "–",

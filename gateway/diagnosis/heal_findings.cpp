@@ -1,0 +1,175 @@
+#include "gateway/diagnosis/heal_findings.hpp"
+
+#include <algorithm>
+#include <map>
+#include <nlohmann/json.hpp>
+#include <tuple>
+
+#include "gateway/diagnosis/damage_findings.hpp"
+#include "gateway/diagnosis/tolerance.hpp"
+#include "topology/stand_ins.hpp"
+
+namespace dkv {
+
+namespace {
+
+/// Rounds up to a second, so that a countdown never shows 0.
+std::string format_time_left(std::uint64_t ms) { return format_age(std::min(ms, kMaxHealMs) + 999); }
+
+std::uint64_t pause_left_ms(const ClusterView& view) {
+  std::uint64_t left = view.topology->healing.pause_ms;
+  for (const Answer& answer : view.answers) {
+    if (!answer.status || !answer.status->healing || answer.status->healing->pause_left_ms == 0) continue;
+    left = std::min(left, answer.status->healing->pause_left_ms);
+  }
+  return left;
+}
+
+/// Null if the healer on the shard's primary is in charge.
+const char* why_unattended(const ClusterView& view, const ShardInfo& shard) {
+  if (!view.topology->format_8) return "the upgrade is not complete";
+  if (shard.store == StoreKind::memory) return "volatile shards are left out";
+  return view.server_of(shard.id) == nullptr ? "there is no serving primary to copy from" : nullptr;
+}
+
+/// " (1200 of about 5000 records)", while the task's target receives a snapshot.
+std::string fill_progress(const ClusterView& view, const HealTask& task) {
+  const ShardInfo* shard = view.topology->find_shard(task.shard);
+  const NodeInfo* target = view.topology->find_node(task.target);
+  const MemberStatus* copy =
+      shard != nullptr && target != nullptr ? view.member(target->id, shard->id) : nullptr;
+  if (copy == nullptr || copy->primary || copy->copied_records == 0) return {};
+  const MemberStatus* source = view.member(shard->primary, shard->id);
+  const std::uint64_t total = source != nullptr ? source->usage.keys : 0;
+  return " (" + std::to_string(copy->copied_records) +
+         (total > copy->copied_records ? " of about " + std::to_string(total) : "") + " records)";
+}
+
+std::string describe_copy_task(const HealTask& task, const std::vector<std::string>& names,
+                               const std::string& when) {
+  const std::string shards = list_shards(names);
+  const std::string stand_in = task.target.empty() ? "stand-in" : "stand-in on " + task.target;
+  switch (task.state) {
+    case HealState::waiting:
+      return "Healing of " + shards + (when.empty() ? " is waiting" : " is due" + when);
+    case HealState::working:
+      return "A " + stand_in + " is filling for " + shards;
+    case HealState::covered:
+      return shards + (names.size() == 1 ? " has a " : " have a ") + stand_in;
+    case HealState::retiring:
+      return "The " + stand_in + " for " + shards + " will be removed" + when;
+    default:
+      return shards + " cannot heal";
+  }
+}
+
+std::string describe_task(const HealTask& task, const std::vector<std::string>& shards) {
+  const std::string when = task.due_ms == 0 ? "" : " in " + format_time_left(task.due_ms);
+  if (task.subject == HealSubject::copy) return describe_copy_task(task, shards, when);
+  const std::string what = task.subject == HealSubject::keeper    ? "Its seat as a keeper"
+                           : task.subject == HealSubject::primary ? "The primary of " + list_shards(shards)
+                                                                  : "Its copy of " + list_shards(shards);
+  const std::string to = task.target.empty() ? "" : " to " + task.target;
+  if (task.state == HealState::stopped || task.state == HealState::blocked) return what + " cannot move" + to;
+  return what + (task.state == HealState::working ? " is moving" + to : " will move" + to + when);
+}
+
+/// Those that already have a copy on every node that could take a stand-in.
+std::vector<std::string> shards_without_spare_node(const ClusterView& view) {
+  const std::vector<NodeId> nodes = view.willing_nodes();
+  std::vector<std::string> names;
+  for (const ShardInfo& shard : view.topology->shards) {
+    if (std::ranges::all_of(nodes, [&](NodeId node) { return is_member(shard, node); }))
+      names.push_back(shard.name);
+  }
+  return names;
+}
+
+std::string describe_heal_settings(const ClusterView& view) {
+  const HealSettings& settings = view.topology->healing;
+  if (!view.topology->format_8) return "Healing is off until the upgrade is complete.";
+  if (settings.after_ms == 0) return "Healing is off. To turn it on, run: distrikv heal after 10m";
+  if (settings.pause_ms != 0) {
+    return "Healing is paused for another " + format_time_left(pause_left_ms(view)) +
+           ". To resume it now, run: distrikv heal pause 0";
+  }
+  const std::string text = "Healing starts after " + format_age(settings.after_ms);
+  const std::vector<std::string> crowded = shards_without_spare_node(view);
+  if (crowded.empty()) return text + ".";
+  return text + ", but there is no spare node" +
+         (crowded.size() == view.topology->shards.size() ? "" : " for " + list_shards(crowded)) + ".";
+}
+
+}  // namespace
+
+std::vector<HealTask> heal_tasks(const ClusterView& view) {
+  const Topology& topology = *view.topology;
+  std::vector<HealTask> tasks;
+  for (const Answer& answer : view.answers) {
+    if (!answer.status || !answer.status->healing) continue;
+    for (const HealTask& task : answer.status->healing->tasks) {
+      // A node that was cut off may still report on what others have taken over.
+      const ShardInfo* shard = topology.find_shard(task.shard);
+      const bool leads =
+          shard != nullptr && shard->primary == answer.node->id && why_unattended(view, *shard) == nullptr;
+      if (task.subject == HealSubject::keeper ? !answer.status->isolated : leads) tasks.push_back(task);
+    }
+  }
+  for (const ShardInfo& shard : topology.shards) {
+    const char* reason = why_unattended(view, shard);
+    for (const Answer& answer : view.answers) {
+      if (reason == nullptr || answer.status || !is_member(shard, answer.node->id)) continue;
+      tasks.push_back(
+          {.state = HealState::blocked, .shard = shard.name, .node = answer.node->name, .reason = reason});
+    }
+  }
+  return tasks;
+}
+
+std::string describe_heal_tasks(const ClusterView& view, const std::vector<HealTask>& tasks,
+                                const std::string& node) {
+  struct Group {
+    HealTask latest;
+    std::vector<std::string> shards;
+  };
+  std::map<std::tuple<HealSubject, HealState, std::string, std::string>, Group> groups;
+  for (const HealTask& task : tasks) {
+    if (task.node != node) continue;
+    Group& group = groups[{task.subject, task.state, task.target, task.reason}];
+    if (task.due_ms >= group.latest.due_ms) group.latest = task;
+    group.shards.push_back(task.shard + fill_progress(view, task));
+  }
+  std::string text;
+  for (auto& [key, group] : groups) {
+    std::ranges::sort(group.shards);
+    const std::string& reason = group.latest.reason;
+    append_sentence(text,
+                    describe_task(group.latest, group.shards) + (reason.empty() ? "" : ": " + reason) + ".");
+  }
+  return as_sentence(text);
+}
+
+std::vector<std::string> healing_summary(const ClusterView& view) {
+  std::vector<std::string> lines = describe_tolerance(view);
+  lines.push_back(describe_heal_settings(view));
+  return lines;
+}
+
+nlohmann::ordered_json healing_json(const ClusterView& view) {
+  auto tasks = nlohmann::ordered_json::array();
+  for (const HealTask& task : heal_tasks(view)) {
+    tasks.push_back({{"subject", name_of(task.subject)},
+                     {"state", name_of(task.state)},
+                     {"shard", task.shard},
+                     {"node", task.node},
+                     {"target", task.target},
+                     {"due_ms", task.due_ms},
+                     {"reason", task.reason}});
+  }
+  return {{"after_ms", view.topology->format_8 ? view.topology->healing.after_ms : 0},
+          {"pause_left_ms", pause_left_ms(view)},
+          {"summary", healing_summary(view)},
+          {"tasks", std::move(tasks)}};
+}
+
+}  // namespace dkv

@@ -1,0 +1,25 @@
+// What healing does or waits for, in words and as JSON, for `status`, `heal` and the dashboard. Does no I/O.
+#pragma once
+
+#include <nlohmann/json_fwd.hpp>
+#include <string>
+#include <vector>
+
+#include "gateway/diagnosis/cluster_view.hpp"
+
+namespace dkv {
+
+/// The tasks of all healers, and one for each unreachable copy that no healer can attend to.
+std::vector<HealTask> heal_tasks(const ClusterView& view);
+
+/// The sentences about the tasks that concern this node. Empty if there is none.
+std::string describe_heal_tasks(const ClusterView& view, const std::vector<HealTask>& tasks,
+                                const std::string& node);
+
+/// A few lines: how many nodes the shards can lose, and whether and when they would heal.
+std::vector<std::string> healing_summary(const ClusterView& view);
+
+/// The output of `distrikv heal --json`.
+nlohmann::ordered_json healing_json(const ClusterView& view);
+
+}  // namespace dkv

@@ -1,0 +1,17 @@
+// Combines the nodes' verdicts about each other, which may disagree, and names the sick ones. Does no I/O.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "gateway/diagnosis/cluster_view.hpp"
+
+namespace dkv {
+
+/// What is wrong with one node, each with what to check.
+using Ailments = std::map<Ailment, std::string>;
+
+/// Has only the nodes that answer and are sick. A bad link counts against the end that has more of them.
+std::map<NodeId, Ailments> find_sick_nodes(const ClusterView& view);
+
+}  // namespace dkv

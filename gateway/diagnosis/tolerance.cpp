@@ -1,0 +1,100 @@
+#include "gateway/diagnosis/tolerance.hpp"
+
+#include <algorithm>
+#include <map>
+
+#include "gateway/diagnosis/cluster_view.hpp"
+#include "topology/min_in_sync.hpp"
+#include "topology/stand_ins.hpp"
+#include "topology/zones.hpp"
+
+namespace dkv {
+
+namespace {
+
+std::size_t surplus(std::size_t present, std::size_t needed) { return present - std::min(present, needed); }
+
+/// `copies` are the nodes with a sound copy in sync, and `keepers` those that vote.
+Tolerance count_tolerance(const Topology& topology, const ShardInfo& shard,
+                          const std::vector<std::string>& copies, const std::vector<std::string>& keepers) {
+  // A shard needs the keepers only once it loses a copy. If no keeper has one, that takes a further failure.
+  const bool is_apart = std::ranges::find_first_of(copies, keepers) == copies.end();
+  return {std::min(surplus(copies.size(), copies_for_write(topology, shard)),
+                   surplus(keepers.size() + (is_apart ? 1 : 0), topology.keepers.size() / 2 + 1)),
+          surplus(copies.size(), 1)};
+}
+
+}  // namespace
+
+Tolerance tolerance_of(const ClusterView& view, const ShardInfo& shard) {
+  std::vector<std::string> copies;
+  std::vector<std::string> keepers;
+  for (const NodeInfo& node : view.topology->nodes) {
+    const MemberStatus* copy = view.member(node.id, shard.id);
+    if (copy != nullptr && !is_damaged(*copy) && !waits_for_operator(*copy) &&
+        has_current_copy(shard, node.id))
+      copies.push_back(node.name);
+  }
+  for (const Answer& answer : view.answers) {
+    if (answer.status && !answer.status->isolated && view.reached_by(answer.node->name) > 0)
+      keepers.push_back(answer.node->name);
+  }
+  Tolerance tolerance = count_tolerance(*view.topology, shard, copies, keepers);
+  if (!view.takes_writes(shard.id)) tolerance.writes = 0;
+  return tolerance;
+}
+
+Tolerance tolerance_of(const Topology& topology, const NodeStatus& node, const MemberStatus& primary) {
+  const ShardInfo* shard = topology.find_shard(primary.shard);
+  if (shard == nullptr) return {};
+  std::vector<std::string> copies;
+  std::vector<std::string> keepers;
+  if (!is_damaged(primary)) copies.push_back(node.node);
+  for (const ReplicaStatus& replica : primary.replicas) {
+    if (replica.in_sync) copies.push_back(replica.node);
+  }
+  for (const KeeperStatus& keeper : node.keepers) {
+    if (keeper.reached) keepers.push_back(keeper.node);
+  }
+  Tolerance tolerance = count_tolerance(topology, *shard, copies, keepers);
+  if (!primary.ready || is_read_only(primary)) tolerance.writes = 0;
+  return tolerance;
+}
+
+std::vector<std::string> describe_tolerance(const ClusterView& view) {
+  std::map<std::pair<std::size_t, std::size_t>, std::vector<std::string>> groups;
+  for (const ShardInfo& shard : view.topology->shards) {
+    const auto [writes, data] = tolerance_of(view, shard);
+    if (view.server_of(shard.id) != nullptr) groups[{writes, data}].push_back(shard.name);
+  }
+  std::vector<std::string> lines;
+  for (const auto& [counts, shards] : groups) {
+    const auto [writes, data] = counts;
+    const bool is_all = shards.size() > 1 && shards.size() == view.topology->shards.size();
+    std::string line = (is_all ? "Every shard" : as_sentence(list_shards(shards))) + " can lose " +
+                       (writes == 0 ? "no" : std::to_string(writes)) + " more node" +
+                       (writes == 1 ? "" : "s");
+    if (data > writes) line += " and still accept writes, or " + std::to_string(data) + " and keep the data";
+    lines.push_back(line + ".");
+  }
+  return lines;
+}
+
+std::string single_copy_warning(const ClusterView& view) {
+  const Topology& topology = *view.topology;
+  std::vector<std::string> shards;
+  std::string command;
+  for (const ShardInfo& shard : topology.shards) {
+    const bool is_lasting = shard.store != StoreKind::memory && shard.weight > 0;
+    if (!shard.replicas.empty() || !is_lasting || view.server_of(shard.id) == nullptr) continue;
+    const auto node = pick_apart(topology, {shard.primary}, view.willing_nodes(), copies_by_node(topology));
+    if (!node) continue;
+    if (shards.empty()) command = "distrikv shard add-copy " + shard.name + " " + view.name_of(*node);
+    shards.push_back(shard.name);
+  }
+  if (shards.empty()) return {};
+  return list_shards(shards) + (shards.size() == 1 ? " has" : " have") +
+         " only one copy, so the loss of one disk loses data. To add a copy, run: " + command;
+}
+
+}  // namespace dkv
