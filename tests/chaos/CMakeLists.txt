@@ -14,5 +14,6 @@ set_tests_properties(chaos.isolation PROPERTIES LABELS e2e
 add_test(NAME chaos.short COMMAND ${PROJECT_SOURCE_DIR}/scripts/chaos --seed 1 --seconds 15)
 add_test(NAME chaos.secure COMMAND ${PROJECT_SOURCE_DIR}/scripts/chaos --seed 2 --seconds 15 --secure)
 add_test(NAME chaos.cities COMMAND ${PROJECT_SOURCE_DIR}/scripts/chaos --seed 1 --cities)
-set_tests_properties(chaos.short chaos.secure chaos.cities PROPERTIES LABELS e2e TIMEOUT 700 COST 500 SKIP_RETURN_CODE 3
+add_test(NAME chaos.unattended COMMAND ${PROJECT_SOURCE_DIR}/scripts/chaos --seed 1 --seconds 10 --unattended)
+set_tests_properties(chaos.short chaos.secure chaos.cities chaos.unattended PROPERTIES LABELS e2e TIMEOUT 700 COST 500 SKIP_RETURN_CODE 3
   ENVIRONMENT DISTRIKV_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY})

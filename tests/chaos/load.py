@@ -28,6 +28,14 @@ def has_command(name: str) -> bool:
     return f" {name} " in subprocess.run([PROGRAMS / "distrikv", "--help"], capture_output=True, text=True, check=False).stdout
 
 
+def read_all_keys(reader: Worker) -> list[bytes]:
+    """Adds a last read of each key to the history, so that a lost write shows. Returns the keys."""
+    keys = sorted({call.operation["key"] for call in reader.history.linear()})
+    for first in range(0, len(keys), BATCH):
+        eventually(lambda: reader.attempt(lambda: reader.send(*map(get, keys[first:first + BATCH]))), "all keys are read")
+    return keys
+
+
 class Load:
     def __init__(self, hosts: clients.Hosts, tools: pathlib.Path, seed: int, journal: Journal,
                  admin: pathlib.Path | None = None) -> None:
@@ -85,10 +93,7 @@ class Load:
         for worker in self.workers:
             for step in worker.steps:
                 eventually(lambda: worker.attempt(step), f"{step.__name__} works with the {worker.client.name} client", 20)
-        reader = self.workers[0]
-        keys = sorted({call.operation["key"] for call in self.history.linear()})
-        for first in range(0, len(keys), BATCH):
-            eventually(lambda: reader.attempt(lambda: reader.send(*map(get, keys[first:first + BATCH]))), "all keys are read")
+        keys = read_all_keys(self.workers[0])
         self.history.check(self.tools / "chaos_judge", folder, self.journal)
         if self.transactions:
             self.transactions.finish(folder)

@@ -26,7 +26,7 @@ class Progress:
         if not self.cluster.becomes_healthy():
             return []
         topology = self.cluster.look(timeout_s=5)
-        if topology["moves"] or topology["leaving"] or topology["keepers"] == [node]:
+        if topology["moves"] or topology["leaving"] or topology.get("drained") or topology["keepers"] == [node]:
             return []
         return [shard for shard in topology["shards"] if shard["slots"] and (len(shard["in_sync"]) >= 2 or node not in members(shard))]
 

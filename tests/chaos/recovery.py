@@ -18,7 +18,18 @@ ADVICE = re.compile(r"distrikv ((?:rebalance|failover|promote|(?:node|shard) [a-
 
 def is_settled(cluster: Machines) -> bool:
     status = cluster.status()
-    return not (status["problems"] or status["moves"] or status["leaving"]) and all(shard["weight"] for shard in status["shards"])
+    has_stand_ins = any("stands_in_for" in replica for shard in status["shards"] for replica in shard.get("replicas", []))
+    is_changing = status["problems"] or status["moves"] or status["leaving"] or status.get("drained") or has_stand_ins
+    return not is_changing and all(shard["weight"] for shard in status["shards"])
+
+
+def retire_stand_ins(cluster: Machines, commands: Commands) -> None:
+    """The operators may have turned healing off, or made a stand-in the primary."""
+    for shard in cluster.topology["shards"]:
+        for pair in shard.get("stand_ins", []):
+            commands.run("heal after 1s", 5)
+            if shard.get("home", shard["primary"]) == pair["node"]:
+                commands.run(f"failover {shard['name']} --to {pair['for']}", 5)
 
 
 def attend_to_lost_folders(cluster: Machines, commands: Commands) -> None:
@@ -43,6 +54,7 @@ def heal(cluster: Machines, commands: Commands) -> None:
         if waited_s < SELF_HEAL_S:
             continue
         attend_to_lost_folders(cluster, commands)
+        retire_stand_ins(cluster, commands)
         report = cluster.cli("status", "--timeout", "2").stdout
         assert waited_s < HEAL_S, f"the cluster does not heal, and no command that status names helps:\n{report}"
         for line in dict.fromkeys(ADVICE.findall(report)):
@@ -51,6 +63,7 @@ def heal(cluster: Machines, commands: Commands) -> None:
                     break  # the next advice is its alternative, which would add the shard again
             elif waited_s > LAST_RESORT_S:
                 commands.run(line.replace(" --force", "") + " --force --yes", 30)
+    commands.run("heal after 10m", HEAL_S)  # the later checks stop nodes, and expect their copies to stay as they are
     cluster.look()
     cluster.journal.note("healed")
     cluster.wait_ready(*cluster.nodes())

@@ -25,6 +25,7 @@ OVERTIME_S = 600  # for progress checks, healing and the final checks
 MAX_SECONDS = 300  # the data of a longer run outgrows the nodes' small disks
 SHAPES = {"cities": "no faults: grow and shrink the cluster of scripts/run-multi",
           "chart": "the Helm chart's options: --initial-hosts, three copies, --memory 1GiB",
+          "unattended": "seven nodes, of which some die for good; no operator helps",
           "soak": "no faults: memory, descriptors and threads must stop growing; use --seconds 1800 or more"}
 
 
@@ -52,8 +53,10 @@ def parse_arguments() -> argparse.Namespace:
         for folder in filter(None, (arguments.programs, arguments.upgrade_from)):
             if not os.access(folder / name, os.X_OK):
                 parser.error(f"there is no program {folder / name}")
-    if arguments.upgrade_from and arguments.shape in ("cities", "soak"):
+    if arguments.upgrade_from and arguments.shape in ("cities", "soak", "unattended"):
         parser.error(f"--{arguments.shape} does not upgrade; leave out --upgrade-from")
+    if arguments.secure and arguments.shape == "unattended":
+        parser.error("--unattended has no operator who could change credentials; leave out --secure")
     return arguments
 
 

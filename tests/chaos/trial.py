@@ -1,6 +1,6 @@
 """One seed of the chaos test, in namespaces that run.py makes.
 
-trial.py FOLDER TOOLS SEED SECONDS random|chart|cities|soak open|secure [RELEASE]"""
+trial.py FOLDER TOOLS SEED SECONDS random|chart|cities|soak|unattended open|secure [RELEASE]"""
 
 import functools
 import os
@@ -26,6 +26,7 @@ from nodes import PROGRAMS, ROOT, eventually
 from quota_load import QuotaLoad
 from soak import soak
 from strangers import Strangers
+from unattended import unattended
 from users import Users, add_client_user, add_flooding_user
 
 UPGRADE_S = 120
@@ -156,7 +157,8 @@ def main() -> None:
     shape, security = sys.argv[5:7]
     journal = Journal(folder)
     release = pathlib.Path(sys.argv[7]) if sys.argv[7:] else None
-    run = {"cities": cities, "soak": functools.partial(soak, seconds=seconds)}.get(
+    run = {"cities": cities, "soak": functools.partial(soak, seconds=seconds),
+           "unattended": functools.partial(unattended, seconds=seconds)}.get(
         shape, functools.partial(chaos, seconds=seconds, release=release, chart=shape == "chart"))
     journal.guard(lambda: run(folder, tools, seed, journal, security == "secure"))
     print(journal.summary(), *filter(None, [typescript_door.ABSENCE, sickness.absence()]), sep="\n  note: ", flush=True)
