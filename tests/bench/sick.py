@@ -17,6 +17,7 @@ from pathlib import Path
 
 sys.path[:0] = [str(Path(__file__).resolve().parents[2] / folder) for folder in ("tests/system", "gateway/python")]
 
+import healing
 import sickness
 from chart_machines import NODES, ChartMachines, key_of_each
 from engine_servers import Etcd, version_of
@@ -240,7 +241,7 @@ def measure_calm(cluster: Ours, seconds: float) -> Figures:
 
 
 def measure(options: argparse.Namespace, folder: Path) -> Figures:
-    if reason := sickness.absence():
+    if set(options.only) - set(healing.ROWS) and (reason := sickness.absence()):
         raise Failed(reason)
     systems = list(SYSTEMS) if Etcd.is_installed() and not options.no_etcd else ["ours"]
     report = {"bench": "sick", "quick": options.quick, "rounds": options.rounds, "seconds": options.seconds, "machine": machine(),
@@ -258,6 +259,7 @@ def measure(options: argparse.Namespace, folder: Path) -> Figures:
         say(f"full load on healthy nodes for {options.calm_seconds:g} s")
         with machines("ours", options, folder) as cluster:
             report[CALM] = measure_calm(cluster, options.calm_seconds)
+    report["healing"] = healing.measure(options, folder)
     return report
 
 
@@ -276,12 +278,12 @@ def table(report: Figures) -> str:
         text += [f"Full load on healthy nodes for {calm['seconds']:g} s, {calm['writes_per_second']:,.0f} writes/s: "
                  f"{calm['failovers']} failovers, {calm['in_sync_changes']} in-sync changes, {calm['topology_changes']} topology changes.",
                  *(f"The client failed: {error}" for error in calm["errors"])]
-    return "\n".join(text)
+    return "\n".join(text + healing.lines(report["healing"]))
 
 
 def main(arguments: list[str]) -> int:
     parser = parser_of("scripts/bench sick", arguments, rounds=(1, 1), seconds=(15, 1.5))
-    add_only(parser, [*ROWS, CALM], [*ROWS, CALM])
+    add_only(parser, [*ROWS, CALM, *healing.ROWS], [*ROWS, CALM, *healing.ROWS])
     parser.add_argument("--calm-seconds", type=positive(float), default=1 if is_quick(arguments) else 60, help="duration of the row calm")
     parser.add_argument("--no-etcd", action="store_true", help="measure only distri-kv")
     options = parser.parse_args(arguments)

@@ -316,6 +316,12 @@ TEST_F(Bench, SickMeasuresTheSelectedRows) {
   EXPECT_GT(report["calm"]["writes_per_second"].get<double>(), 0);
 }
 
+TEST_F(Bench, SickMeasuresARebuild) {
+  const Finished done = quick({"bench", "sick", "--only", "rebuild"});
+  ASSERT_EQ(done.code, 0) << done.out << done.err;
+  EXPECT_GT(found()["healing"]["rebuild"]["before"].get<double>(), 0);
+}
+
 TEST_F(Bench, IdempotentComparesWithPlainWritesBeforeAndAfter) {
   const Finished done = quick({"bench", "idempotent"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
