@@ -121,7 +121,7 @@ const char* BackupSource::objection_to(const backup::Query& query, const Reveale
       (rules_.nothing_answered &&
        revealed.answered_locally > std::max(check.mark.seq, revealed.committed.seq)))
     return state_.topology->format_8
-               ? "the cut took longer than 100 ms; the primaries are too slow, or too far apart"
+               ? "the cut took longer than 100 ms; from another region, use distrikv 0.4.0 or later"
                : "the cut took longer than 100 ms; run distrikv enable, or back up closer to the cluster";
   return nullptr;
 }
