@@ -67,6 +67,7 @@ void ActorThread::set_doors(std::unique_ptr<Doors> doors) {
 void ActorThread::add(const Address& address, std::unique_ptr<Actor> actor) {
   const auto place = std::ranges::lower_bound(residents_, address, {}, &Resident::address);
   residents_.insert(place, Resident{address, std::move(actor)});
+  agenda_ = Agenda(residents_.size());
   places_ = {};
 }
 
@@ -114,6 +115,7 @@ void ActorThread::dismiss(const std::vector<Address>& leaving) {
     if (std::erase_if(residents_, [&](const Resident& one) { return one.address == address; }) > 0)
       with_ports([address](Ports& ports) { ports.end_subscriptions(address); });
   }
+  agenda_ = Agenda(residents_.size());
   places_ = {};
 }
 
@@ -184,8 +186,6 @@ bool ActorThread::wait() {
   awaited_.clear();
   const bool reads_all_ports = ports_ == nullptr || ports_->add_awaited(awaited_);
   if (watch_port_ != nullptr) awaited_.push_back(&watch_port_->awaited());
-  first_wake_ = kNever;
-  for (const Resident& one : residents_) first_wake_ = std::min(first_wake_, one.actor->wake_at());
   const std::chrono::nanoseconds own = patience(!reads_all_ports);
   is_polling_ = false;
   if (hosted_ == nullptr) return wait_for(inbox_, awaited_, -1, own);
@@ -200,7 +200,8 @@ std::chrono::milliseconds ActorThread::patience(bool is_held_back) const {
   if (!queue_.empty() || stop_ == Stop::last_turn || (doors_ != nullptr && doors_->has_calls())) return 0ms;
   if (is_held_back || stop_ != Stop::no || (doors_ != nullptr && doors_->rpc().has_requests()))
     return kHeldBackWait;
-  TimePoint wake = ports_ == nullptr ? first_wake_ : std::min(first_wake_, ports_->tidy_at());
+  TimePoint wake = agenda_.first_wake();
+  if (ports_ != nullptr) wake = std::min(wake, ports_->tidy_at());
   if (watch_port_ != nullptr) wake = std::min(wake, watch_port_->tidy_at());
   if (wake == kNever) return -1ms;
   const TimePoint now = boot_now();
@@ -209,8 +210,9 @@ std::chrono::milliseconds ActorThread::patience(bool is_held_back) const {
 }
 
 void ActorThread::run_timers() {
-  if (now_ < first_wake_) return;
-  for (Resident& one : residents_) {
+  agenda_.activate_due(now_);
+  for (const std::size_t index : agenda_.active()) {
+    Resident& one = residents_[index];
     if (one.actor->wake_at() <= now_) {
       handle(one, [&](Actor& actor) { actor.on_wake(now_, effects_); });
     }
@@ -252,10 +254,13 @@ void ActorThread::announce_requests(std::span<const Envelope> envelopes) {
   if (doors_ == nullptr || !doors_->scheduler().empty()) return;  // they will not run next
   for (const Envelope& envelope : envelopes) {
     if (!is_call_for_shard(envelope)) continue;
-    if (Resident* here = find(envelope.to))
+    if (Resident* here = find(envelope.to)) {
+      if (here->upcoming.empty()) activate(*here);
       here->upcoming.push_back(&std::get<ClientRequest>(envelope.message).call->request);
+    }
   }
-  for (Resident& one : residents_) {
+  for (const std::size_t index : agenda_.active()) {
+    Resident& one = residents_[index];
     if (one.upcoming.size() > 1) handle(one, [&](Actor& actor) { actor.prefetch(one.upcoming); });
     one.upcoming.clear();
   }
@@ -306,11 +311,14 @@ void ActorThread::run_waiting_calls() {
 bool ActorThread::end_turn() {
   bool had_work = false;
   now_ = boot_now();
-  for (Resident& one : residents_) {
-    if (!one.busy) continue;
-    handle(one, [&](Actor& actor) { actor.on_turn_end(now_, effects_); });
-    had_work = std::exchange(one.busy, false);
-  }
+  agenda_.end_turn([&](std::size_t index) {
+    Resident& one = residents_[index];
+    if (one.busy) {
+      handle(one, [&](Actor& actor) { actor.on_turn_end(now_, effects_); });
+      had_work = std::exchange(one.busy, false);
+    }
+    return one.actor->wake_at();
+  });
   outboxes_.flush();
   if (ports_ != nullptr) ports_->end_turn();
   if (doors_ != nullptr) doors_->rpc().flush();
@@ -319,7 +327,7 @@ bool ActorThread::end_turn() {
 
 template <class Handler>
 void ActorThread::handle(Resident& resident, Handler&& handler) {
-  resident.busy = true;
+  if (!std::exchange(resident.busy, true)) activate(resident);
   try {
     handler(*resident.actor);
   } catch (const std::exception& error) {

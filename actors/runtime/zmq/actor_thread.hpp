@@ -18,6 +18,7 @@
 
 #include "actors/runtime/actor.hpp"
 #include "actors/runtime/hosted_loop.hpp"
+#include "actors/runtime/zmq/agenda.hpp"
 #include "actors/runtime/zmq/doors.hpp"
 #include "actors/runtime/zmq/inbox.hpp"
 #include "actors/runtime/zmq/outboxes.hpp"
@@ -107,6 +108,7 @@ class ActorThread {
   bool end_turn();
   bool may_end();
 
+  void activate(const Resident& one) { agenda_.activate(static_cast<std::size_t>(&one - residents_.data())); }
   template <class Handler>
   void handle(Resident& resident, Handler&& handler);
   void carry_out(const Address& from);
@@ -127,6 +129,7 @@ class ActorThread {
   Shared& shared_;
   const std::size_t number_;
   std::vector<Resident> residents_;  // ordered by address
+  Agenda agenda_;                    // by index in residents_
   std::array<Place, 256> places_{};  // a cache, cleared whenever residents_ or everyone_ changes
   std::shared_ptr<const Residents> everyone_;
   std::vector<ActorThread*> request_threads_;
@@ -141,7 +144,6 @@ class ActorThread {
   std::vector<Envelope> queue_;       // for actors of this thread
   std::vector<Envelope> delivering_;  // the older ones, while hand_over() runs
   Outboxes outboxes_;
-  TimePoint first_wake_{};            // of the residents, when this turn began
   bool is_polling_ = false;  // this turn began only because the hosted loop polls for its next request
   Effects effects_;
   TimePoint now_{};

@@ -220,6 +220,30 @@ TEST(ZmqWorld, WakesAnActorWhileOthersKeepItsThreadBusy) {
   EXPECT_EQ(woken->wait_for(1).size(), 1U);
 }
 
+TEST(ZmqWorld, ATurnDoesNotVisitAnIdleActor) {
+  TestWorld test(make_topology());
+  auto visits = std::make_shared<std::atomic<int>>(0);
+  auto counts = std::make_shared<Seen<int>>();
+  Script idle;
+  idle.on_turn_end = [visits](TimePoint, Effects&) { ++*visits; };
+  idle.wake_at = [visits] {
+    ++*visits;
+    return kNever;
+  };
+  auto turns = std::make_shared<int>(0);
+  Script busy;
+  busy.wake_at = [turns] { return *turns < 100 ? TimePoint{} : kNever; };
+  busy.on_wake = [=](TimePoint, Effects&) {
+    if (++*turns % 50 == 0) counts->add(visits->load());
+  };
+  test.spawn(kMainThread, kMember, std::move(idle));
+  test.spawn(kMainThread, kRouter, std::move(busy));
+  test.start();
+  const auto seen = counts->wait_for(2);
+  ASSERT_EQ(seen.size(), 2U);
+  EXPECT_EQ(seen[0], seen[1]);
+}
+
 TEST(ZmqWorld, DestroysEachActorOnItsOwnThread) {
   auto wrong = std::make_shared<std::atomic<int>>(0);
   auto ended = std::make_shared<std::atomic<int>>(0);
