@@ -46,6 +46,11 @@ class BackupSource {
   /// After the commit: sets marks and reads one chunk. Requires that the head ends a frame.
   void tick(TimePoint now, Effects& out);
   TimePoint wake_at() const { return has_chunk_to_read() ? TimePoint{} : pauses_.wake_at(); }
+  /// check_cuts() and tick() have nothing to do.
+  bool is_idle() const {
+    return runs_.empty() && marks_.empty() && checks_.empty() && unread_.empty() &&
+           pauses_.wake_at() == kNever;
+  }
   /// The next tick() names the head in a mark or a chunk.
   bool reads_head() const { return !marks_.empty() || has_chunk_to_read(); }
 

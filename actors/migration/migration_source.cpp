@@ -70,7 +70,7 @@ void MigrationSource::refuse(NodeId node, const peer::SlotsRequest& request, Eff
 }
 
 void MigrationSource::tick(Position committed, TimePoint now, std::uint64_t& next_token, Effects& out) {
-  if (fetches_.empty() && log_pins_.empty()) return;
+  if (is_idle()) return;
   committed = sendable(committed);
   std::erase_if(log_pins_, [&](const auto& pin) { return now - pin.second.renewed_at > kLogPinLifetime; });
   bool has_read = false;  // one chunk per turn, since clients wait meanwhile

@@ -33,6 +33,8 @@ class MigrationSource {
   /// ends a frame. `next_token` numbers all of the primary's log reads.
   void tick(Position committed, TimePoint now, std::uint64_t& next_token, Effects& out);
   bool has_chunk_to_read() const;
+  /// tick() has nothing to do.
+  bool is_idle() const { return fetches_.empty() && log_pins_.empty(); }
   /// Both return false if the read was not started here.
   bool on_log_read(const LogRead& read, Position committed, TimePoint now, Effects& out);
   bool on_log_read_failed(const LogReadFailed& failure, Effects& out);

@@ -36,7 +36,8 @@ void BackgroundWriters::write(TimePoint now, Effects& out) {
   const auto is_locked = [this](std::string_view key) {
     return locks_.defer_expiry(key) || lease_grace_.defers_expiry(key);
   };
-  if (authority.may_write()) sweeper_.tick(now, authority.may_expire(now), out, is_locked);
+  if (authority.may_write() && sweeper_.wake_at() <= now)
+    sweeper_.tick(now, authority.may_expire(now), out, is_locked);
   if (state.quotas != nullptr) core_.quotas.tick(now, authority.may_expire(now), is_locked, out);
   core_.executor.outcome_space().expire(now);
   migrator_.tick(now, authority.may_migrate(now), out);

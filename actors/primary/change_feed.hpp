@@ -36,6 +36,8 @@ class ChangeFeed {
   void refuse_all(Effects& out);
   /// When a question has waited long enough.
   TimePoint wake_at() const;
+  /// Nobody has asked recently, so answer() has nothing to do.
+  bool is_idle() const { return !wanted_; }
 
  private:
   struct Question {

@@ -83,6 +83,7 @@ class CommitQueue final : public Journal, public Outbox {
   void fail(Topic topic, const std::string& reason, Effects& out) override;
   /// Sends the topic's messages that may leave, oldest first.
   void send_committed(Topic topic, bool has_lease, TimePoint now, Effects& out);
+  bool has_messages() const { return !messages_.empty(); }
   /// The size of the unsent replies and messages.
   std::size_t unsent_bytes() const { return replies_.bytes() + message_bytes_; }
 

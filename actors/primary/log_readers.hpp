@@ -28,6 +28,11 @@ class LogReaders {
   void on_log_read(LogRead& message, TimePoint now, Effects& out);
   void on_log_read_failed(const LogReadFailed& message, Effects& out);
 
+  /// No reader needs the next three, except that feed() also sends their messages from the CommitQueue.
+  bool is_idle() const {
+    return core_.changes.is_idle() && backups_.is_idle() && core_.migration.is_idle() &&
+           !snapshots_.has_chunk_to_read();
+  }
   /// Call before the turn's commit. Returns the last event that may be committed or answered.
   Seq prepare_commit(TimePoint now, Effects& out);
   /// Call after the commit, on a serving primary. While it `is_overloaded`, no snapshot chunk is read.

@@ -154,7 +154,7 @@ void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
   writers_.write(now, out);
   if (!core_.options.moves.no_timeout && is_hold_overdue(now)) requests_.release_hold(now, out);
   if (authority.may_replicate()) commit(now, out);
-  if (authority.may_serve()) {
+  if (authority.may_serve() && (core_.commits.has_messages() || !readers_.is_idle())) {
     core_.commits.send_committed(Topic::transaction, authority.may_reply(now), now, out);
     core_.commits.send_committed(Topic::key_lease, authority.may_reply(now), now, out);
     readers_.feed(requests_.is_overloaded(), now, out);
@@ -166,7 +166,7 @@ void PrimaryActor::on_turn_end(TimePoint now, Effects& out) {
 
 void PrimaryActor::commit(TimePoint now, Effects& out) {
   CommitQueue& commits = core_.commits;
-  const Seq limit = readers_.prepare_commit(now, out);
+  const Seq limit = readers_.is_idle() ? Seq{UINT64_MAX} : readers_.prepare_commit(now, out);
   if (!core_.authority.may_hold_frame()) commits.end_hold();
   if (commits.has_frames()) commits.set_awaited(replica_waits_.tick(commits.durable().seq, now));
   commits.advance(core_.replicas.replicated(), limit, now, out);
@@ -196,8 +196,8 @@ TimePoint PrimaryActor::wake_at() const {
   if (core_.authority.may_replicate())
     wake = std::min({wake, heartbeats_.wake_at(), core_.commits.wake_at()});
   if (!core_.authority.may_serve()) return wake;
-  return std::min(
-      {wake, requests_.wake_at(), writers_.wake_at(), readers_.wake_at(requests_.is_overloaded())});
+  if (!readers_.is_idle()) wake = std::min(wake, readers_.wake_at(requests_.is_overloaded()));
+  return std::min({wake, requests_.wake_at(), writers_.wake_at()});
 }
 
 // ---- status

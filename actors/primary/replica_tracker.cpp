@@ -72,6 +72,7 @@ std::uint64_t ReplicaTracker::least_room_in_sync() const {
 
 std::vector<LowReplica> ReplicaTracker::low_replicas() const {
   std::vector<LowReplica> low;
+  if (rooms_.empty()) return low;
   for (const NodeId node : state_.shard->in_sync) {
     if (room_of(node) == UINT64_MAX) continue;
     std::vector<NodeId> primaries;

@@ -186,7 +186,7 @@ bool RequestRunner::is_held(std::optional<SlotId> slot) const {
 void RequestRunner::resume(TimePoint now, Effects& out) {
   while (admits_waiting_transaction() && admission_.run_oldest(WaitReason::transaction_room, now, out))
     continue;
-  waits_.tick(now);
+  if (waits_.wake_at() <= now) waits_.tick(now);
   if (admission_.wake_at() <= now) {
     if (core_.authority.is_handing_over())
       admission_.refuse_blocking("the shard is changing its primary; retry", out);
