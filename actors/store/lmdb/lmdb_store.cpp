@@ -83,6 +83,7 @@ Result<void> write_some(lmdb::WriteTransaction& txn, Memtable::Cursor& at, const
       return txn.failure("cannot write a record", code);
     dirty += page_bytes + record.value.size() + (record.expires_ms != 0 ? page_bytes : 0);
   }
+  if (const int code = writer.flush(); code != 0) return txn.failure("cannot write a record", code);
   if (const int code = lmdb::put_outcomes(txn, outcomes); code != 0)
     return txn.failure("cannot write a record", code);
   return {};
@@ -95,6 +96,7 @@ Result<void> write_all(lmdb::WriteTransaction& txn, const std::vector<RecordView
   for (const RecordView& record : all) {
     if (const int code = writer.put(record); code != 0) return txn.failure("cannot write a record", code);
   }
+  if (const int code = writer.flush(); code != 0) return txn.failure("cannot write a record", code);
   return {};
 }
 

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "actors/store/lmdb/leaf_plan.hpp"
 #include "actors/store/lmdb/store_format.hpp"
 #include "actors/store/lmdb/write_transaction.hpp"
 
@@ -86,6 +87,11 @@ int insert_again(WriteTransaction& txn, const RepackedRecords& records) {
   for (const auto& record : records) {
     if (code == 0) code = cursor.erase(record.first);
   }
+  LeafPlan plan(txn.page_bytes());
+  for (const auto& [key, stored] : records) plan.add(key, stored.size());
+  // The plan loses up to a page at its start. Plain inserts lose the space of one record in each leaf.
+  const bool pays = plan.leaves() >= 2 && plan.leaves() * plan.leaves() >= records.size();
+  if (code == 0 && pays) code = plan.create_leaves(cursor);
   for (const auto& [key, stored] : records) {
     MDB_val value = to_val(stored);
     if (code == 0) code = cursor.put(key, value, 0);

@@ -1,8 +1,8 @@
 // Merges the pages that scattered deletes have left partly empty, when the disk has no room for a compaction.
 // LMDB merges a page only once it is three quarters empty.
 //
-// A step deletes the records of some adjacent leaves and inserts them again, in one transaction. LMDB fills
-// pages when keys ascend. The records do not change, so a crash loses nothing.
+// A step deletes the records of some adjacent leaves and inserts them again, in one transaction.
+// The records do not change, so a crash loses nothing.
 #pragma once
 
 #include <cstdint>

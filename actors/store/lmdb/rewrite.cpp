@@ -169,6 +169,7 @@ Result<void> Rewrite::follow_some(WriteTransaction& txn, Memtable::Cursor& at) {
     if (code != 0) return txn.failure("cannot write the new file", code);
     dirty += record.value.size() + env_.page_bytes() * (record.expires_ms != 0 ? 2 : 1);
   }
+  if (const int code = writer.flush(); code != 0) return txn.failure("cannot write the new file", code);
   return {};
 }
 

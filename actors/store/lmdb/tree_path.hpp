@@ -12,6 +12,12 @@
 
 namespace dkv::lmdb {
 
+/// A range without keys, within one leaf's range. Its views point into the tree.
+struct TreeGap {
+  std::optional<std::string_view> end{};  // exclusive; nothing at the end of the tree
+  std::string_view ended_leaf{};          // the leaf, if none of its keys follows
+};
+
 /// After Reach::uncached the path ends above the page that it was to enter. After Reach::damaged it must not
 /// be used again.
 class TreePath {
@@ -41,6 +47,12 @@ class TreePath {
   Reach find(std::string_view key);
   /// After find(): `key` compared with node()'s; only the sign counts.
   int order() const { return order_; }
+  /// After find(): the gap that `key` is in. Nothing if the key exists.
+  std::optional<TreeGap> gap() const {
+    if (!is_at_leaf()) return TreeGap{};  // the tree is empty
+    if (order_ == 0) return std::nullopt;
+    return order_ < 0 ? TreeGap{lmdb_layout::key_of(node())} : TreeGap{leaf_high_, page()};
+  }
   /// After find(): checks the key's record, or else those on both sides of it. Damage that hides a key makes
   /// one of them fail, or lie outside its page's range. The path is unchanged.
   Reach check_neighbors() const;

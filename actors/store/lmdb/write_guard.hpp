@@ -6,6 +6,7 @@
 
 #include <compare>
 #include <cstddef>
+#include <memory_resource>
 #include <optional>
 #include <string_view>
 #include <unordered_map>
@@ -57,7 +58,8 @@ class WriteGuard {
 
   CheckMemo memo_;
   TreeChecker checker_;
-  std::unordered_map<const char*, Changes> changes_;
+  std::pmr::monotonic_buffer_resource arena_;  // random writes add an entry each
+  std::pmr::unordered_map<const char*, Changes> changes_{&arena_};
   const char* changed_page_ = nullptr;  // the last one looked up
   Changes* page_changes_ = nullptr;
   std::optional<Place> checked_place_;  // the last one whose neighbors were checked

@@ -58,6 +58,9 @@ class WriteCursor {
   int get(std::string_view key, MDB_val& value);
   /// `value` and `flags` are those of mdb_cursor_put().
   int put(std::string_view key, MDB_val& value, unsigned flags);
+  /// After a successful put(): where the last commit lacks that key. Nothing if it has the key, or if its
+  /// page format is unknown.
+  std::optional<TreeGap> gap() const { return path_ ? path_->gap() : std::nullopt; }
   int erase(std::string_view key);
   /// Replaces `key` by the first one at or after it.
   int seek(std::string_view& key);

@@ -196,6 +196,17 @@ TEST_F(LowDisk, RepackingReturnsTheSpaceOfScatteredDeletes) {
   expect_model();
 }
 
+TEST_F(LowDisk, RepackingMergesLeavesThatHoldOneRecordOfTwo) {
+  ASSERT_TRUE(write(2000, 1, 1400).has_value());
+  const std::int64_t before = blocks();
+  free_mib = kReserveMib;
+  ASSERT_TRUE(write(2000, 2, 0).has_value());
+  for (int steps = 0; *store_->space()->repack(); ++steps) ASSERT_LT(steps, 100);
+  ASSERT_TRUE(store_->space()->release_free_pages().has_value());
+  EXPECT_LT(blocks(), before * 6 / 10);
+  expect_model();
+}
+
 TEST_F(LowDisk, RepackingCopiesNoRecordThatItHasMisread) {
   ASSERT_TRUE(write(2000, 1, 100).has_value());
   ASSERT_TRUE(write(2000, 1002, 20'000).has_value());
