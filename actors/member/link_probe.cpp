@@ -41,8 +41,9 @@ bool LinkProbe::begin(TimePoint now) {
 }
 
 void LinkProbe::on_answer(bool was_resent, TimePoint now) {
-  if (was_resent) loses_packets_until_ = now + kPacketLossMemory;
   if (is_late(now)) {
+    // TCP may repeat the end of a large probe only because the receiver is slow to read it.
+    if (was_resent && !is_large_) loses_packets_until_ = now + kPacketLossMemory;
     verdicts_.note_doubt(node_, now);
     if (now < loses_packets_until_)
       verdicts_.note_wait(node_, NodeVerdicts::Wait::lost_packet, now - sent_at_, now);

@@ -238,6 +238,8 @@ bool MemberActor::handle(peer::Heartbeat& message, const Address& from, TimePoin
   election_.restart_timer(now);
   const bool is_stalled = condition_.is_stalled(*replica_, now) && view_.rules.quiet;  // R18
   repair_.on_heartbeat(from, now, out);
+  // The disk may have recovered since the last turn.
+  if (condition_.get().is_slow) condition_.tick(copy(), replica_.get(), now);
   condition_.report(from, out);
   if (repair_.is_leaving()) {
     grantor_.revoke_last(out);

@@ -63,6 +63,10 @@ void NodeVerdicts::note_wait(NodeId node, Wait kind, Duration wait, TimePoint no
   // A busy machine is not a sick one, and a busy link loses packets.
   const auto scaled = [](Duration limit) { return kWaitForVerdict * (limit / 1ms) / (kLeastStall / 1ms); };
   const Duration link_limit = std::min(kLeastStall + time_to_store(recent_bytes_), kLongestStall);
+  if (kind == Wait::lost_packet &&
+      now >= known.link.bad_until) {  // the other links show which end is at fault
+    for (auto& [other, record] : nodes_) record.doubted_until = now + kVerdictLifetime;
+  }
   if (kind == Wait::disk) known.disk_blamed_until = now + kVerdictLifetime;
   if (kind == Wait::copy || kind == Wait::disk || kind == Wait::lost_packet)
     charge(known.writes, wait, scaled(stall_limit()), now);
