@@ -45,6 +45,7 @@ class Diagnose : public ::testing::Test {
 
   NodeStatus status_of(const NodeInfo& info, const std::string& dead) const {
     NodeStatus status{info.name, "0.4.0", topology_.version, 0, true, false, {}, {}};
+    status.disk = DiskHealth{};
     status.healing = HealStatus{};
     status.health = NodeHealth{};
     for (const Keeper& keeper : topology_.keepers) {
