@@ -11,7 +11,7 @@ constexpr std::size_t kLeastLeavesAtEnd = 3;
 constexpr std::size_t kLeastLeavesWithin = 6;
 }  // namespace
 
-[[gnu::flatten]] int RecordWriter::put(const RecordView& record) {
+int RecordWriter::put(const RecordView& record) {
   if (const int code = prepare(record.key); code != 0) return code;
   if (!gap_) {
     // Most runs have one record. Its put finds the gap, so random writes need no further search.
@@ -65,7 +65,7 @@ int RecordWriter::forget_expiry(std::string_view key) {
   return code == MDB_NOTFOUND ? 0 : code;
 }
 
-[[gnu::noinline]] int RecordWriter::create_leaves() {
+int RecordWriter::create_leaves() {
   LeafPlan plan(page_bytes_);
   plan.start_after(gap_->ended_leaf, run_.front().key, record_bytes(run_.front(), with_head_checksums_));
   for (std::size_t i = 1; i < run_.size(); ++i)
