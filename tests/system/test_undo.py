@@ -341,6 +341,19 @@ class Rollback(UndoTest):
         self.assertEqual((process.returncode, result["kept"], result["restored"], result["deleted"]), (1, 5, 1, 2))
         self.assertEqual(self.contents(), meanwhile | {"undone": "old", "leased": "held"})
 
+    def test_it_fails_if_a_key_gets_a_lease_after_the_preview(self):
+        self.start()
+        self.client.put_many(dict.fromkeys(["early", "late"], "old"))
+        self.back_up()
+        self.attach("early")
+        self.client.put("late", "mistake")
+        process = self.spawn(self.nodes.command("restore", str(self.folder), "--everything", "--exact", "--json"))
+        self.assertTrue(any("DELETED" in line for line in process.stderr))
+        self.attach("late")
+        result = json.loads(process.communicate("test\n")[0])
+        self.assertEqual(self.contents(), {"early": "held", "late": "held"})
+        self.assertEqual((process.returncode, result["kept"], result["leased"], result["restored"]), (1, 1, 2, 0))
+
     def test_it_undoes_a_touch(self):
         self.start()
         self.client.put_many(dict.fromkeys(["k/shorter", "k/longer", "k/same"], "1"), ttl=86400)

@@ -25,6 +25,9 @@ constexpr const char* kSalvageFirst =
     ". A restore cannot overwrite a damaged record. If the shard has no sound replica, stop its node and run "
     "distrikv salvage first";
 
+/// No key has this version. A rollback plans with it for a leased key, to notice which leases are new.
+constexpr Position kVersionOfLeasedKey{Epoch{0}, Seq{1}};
+
 struct KeyComparison {
   KeyGroup missing;
   KeyGroup differing;
@@ -48,13 +51,14 @@ bool has_only_run_down(std::uint64_t ttl_ms, std::uint64_t ttl_at_point_ms, back
 }
 
 /// Reads the batch's keys. Leaves the puts of missing and differing keys, each with the condition that its
-/// key has not changed since. So a key that gets a lease meanwhile is kept too.
+/// key has not changed since. So a key that gets a lease meanwhile is kept too. The puts of keys that
+/// have a lease only in the cluster replace `batch.leased`.
 Result<void> compare_batch(const RestoreJob& job, const Topology& target, backup::PointInfo point,
                            RecordBatch& batch, KeyComparison& comparison) {
   const auto is_left_out = [&](const Operation& put) { return !job.settings.selects(target, put.key); };
   std::erase_if(batch.puts, is_left_out);
   std::erase_if(batch.leased, is_left_out);
-  for (const Operation& put : batch.leased) comparison.leased.add(put.key);
+  for (const Operation& put : std::exchange(batch.leased, {})) comparison.leased.add(put.key);
   std::vector<Operation> puts = std::exchange(batch.puts, {});
   std::vector<std::string_view> keys(puts.size());
   std::ranges::transform(puts, keys.begin(), &Operation::key);
@@ -67,6 +71,8 @@ Result<void> compare_batch(const RestoreJob& job, const Topology& target, backup
         }
         if (!found.lease().empty()) {
           comparison.leased.add(put.key);
+          put.condition = {Condition::Kind::version, kVersionOfLeasedKey};
+          batch.leased.push_back(put);
         } else if (found.code == Errc::ok && holds_record(found, put) &&
                    (!job.settings.is_exact || has_only_run_down(found.ttl_ms, put.ttl.ms, point))) {
           ++comparison.equal;
@@ -171,8 +177,10 @@ class PrefixRestore {
       }
     }
     auto done = compare_batch(job_, *target_, point_->info(), batch, found_);
-    for (const Operation& put : batch.puts) {
-      if (done && settings_.is_exact) done = plan_.add_put(put);
+    for (const auto* puts : {&batch.puts, &batch.leased}) {
+      for (const Operation& put : *puts) {
+        if (done && settings_.is_exact) done = plan_.add_put(put);
+      }
     }
     return done;
   }
@@ -249,6 +257,7 @@ class PrefixRestore {
     WriteHooks hooks;
     hooks.before = [&](RecordBatch& batch) {
       auto compared = compare_batch(job_, *target_, point_->info(), batch, current);
+      if (compared && settings_.is_exact) compared = plan_.drop_unplanned(batch.leased, changed_);
       if (compared && settings_.is_exact) return plan_.drop_unplanned(batch.puts, changed_);
       if (!settings_.overwrites)
         std::erase_if(batch.puts,
