@@ -112,6 +112,8 @@ void Handover::on_topology(const ShardInfo* before) {
     if (lender_ == NodeId{} || from != before->primary) lender_ = from;
     return_attempts_ = 0;
     return_retry_at_ = {};
+  } else if (before != nullptr && shard.home == NodeId{} && contains(shard.replicas, before->home)) {
+    lender_ = {};  // an operator has made the primary the shard's home
   }
   if (!contains(shard.replicas, lender_)) lender_ = {};
 }

@@ -46,9 +46,13 @@ Result<std::string> ClientPool::hand_over(const rpc::Control& command) {
       return Error{Errc::bad_request, "shard " + shard->name + " has no replica to fail over to"};
     const NodeInfo& primary = *(*topology)->find_node(shard->primary);
     // Asked of the primary itself, because this node's topology may be behind.
-    if (primary.name == command.node && is_primary_at(client, primary.rpc, shard->id))
-      return primary.name + " is already the primary of shard " + shard->name;
-    return client.control(primary.rpc, command);
+    if (primary.name != command.node || !is_primary_at(client, primary.rpc, shard->id))
+      return client.control(primary.rpc, command);
+    if (shard->home != NodeId{}) {  // or healing would move the primary away
+      const auto settled = client.control(primary.rpc, {rpc::ControlAction::set_homes, shard->name, ""});
+      if (!settled) return settled.error();
+    }
+    return primary.name + " is already the primary of shard " + shard->name;
   });
 }
 

@@ -147,6 +147,17 @@ class Commands(HealingTest):
         self.order("rebalance")
         self.assertEqual({shard["primary"] for shard in self.shards()}, set("abc"))
 
+    def test_a_failover_to_the_current_primary_keeps_it_there(self):
+        self.start({"s1": "abc"}, "abc")
+        self.nodes.stop("a")
+        heir = self.until(lambda: (primary := self.shards()[0]["primary"]) != "a" and primary, "another node leads")
+        self.until(lambda: self.nodes.http(heir, "POST", f"/v1/failover/s1?to={heir}").status == 200, "the failover succeeds")
+        self.until(lambda: "home" not in self.shards()[0], "the primary is at home")
+        self.nodes.start("a")
+        self.await_text("All is well")
+        self.check_records()
+        self.assertEqual(self.shards()[0]["primary"], heir)
+
     def test_the_copies_of_a_dead_keeper_move_although_its_seat_cannot(self):
         self.start({"s1": "abc"}, "abcde", after="1h")
         self.nodes.kill("c")
