@@ -60,7 +60,8 @@ Planned set_homes(const Topology& topology, const std::string& only) {
     return refusal("there is no shard \"" + only + '"');
   TopologyChange change;
   for (const ShardInfo& shard : topology.shards) {
-    const bool is_meant = only.empty() ? !is_stand_in(shard, shard.primary) : shard.name == only;
+    const bool is_temporary = is_stand_in(shard, shard.primary) || is_drained(topology, shard.home);
+    const bool is_meant = only.empty() ? !is_temporary : shard.name == only;
     if (!is_meant || shard.home == NodeId{}) continue;
     change.shards.push_back({shard.change, shard});
     change.shards.back().next.home = shard.primary;

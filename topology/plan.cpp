@@ -4,6 +4,7 @@
 #include "topology/check.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/heal_commands.hpp"
+#include "topology/heal_step.hpp"
 #include "topology/members.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/plan_step.hpp"
@@ -340,6 +341,15 @@ Planned add_copy(const Topology& topology, const rpc::Control& command) {
   return with_copy(topology, *shard, (*node)->id);
 }
 
+/// Whether `node` has a working stand-in that is still needed, so that healing would undo its removal.
+bool would_be_rebuilt(const Topology& topology, const ShardInfo& shard, NodeId node) {
+  if (held_by_operator(topology) || is_drained(topology, node) || contains(topology.leaving, node))
+    return false;
+  const StandIn* pair = pair_of(shard, node);
+  return pair != nullptr && !pair->is_move && has_current_copy(shard, node) &&
+         !has_current_copy(shard, pair->original);
+}
+
 Planned remove_copy(const Topology& topology, const rpc::Control& command) {
   const auto node = node_of(topology, command.node);
   if (!node) return node.error();
@@ -350,6 +360,11 @@ Planned remove_copy(const Topology& topology, const rpc::Control& command) {
   if (shard->primary == id)
     return refusal(command.node + " is the primary of shard " + shard->name +
                    ": run distrikv failover first");
+  if (would_be_rebuilt(topology, *shard, id))
+    return refusal(command.node + " stands in for " +
+                   topology.find_node(pair_of(*shard, id)->original)->name +
+                   ", and healing would add the copy again. First run distrikv node drain " + command.node +
+                   ", or pause healing");
   TopologyChange change = layout_of(topology);
   change.shards.push_back(without_copy(*shard, id));
   const std::size_t others = wanted_copies(change.shards.back().next);
@@ -527,6 +542,10 @@ Result<void> CommandProgress::observe(const Topology& topology, const rpc::Contr
     steps_ = steps;
   }
   if (!overtaken_) return {};
+  if (command.action == rpc::ControlAction::rebalance_copies)
+    return refusal(
+        "a move was cancelled: its new node has failed or is full, or another command has changed the "
+        "copies. Check the status before you repeat this one");
   return refusal(
       "another command has stopped or reversed this one before it finished. Check the status before you "
       "repeat it");

@@ -97,8 +97,9 @@ Result<std::vector<NodeId>> chosen_nodes(const Topology& topology, const KeeperF
   while (nodes.size() < wanted) {
     const auto next = pick_apart(topology, nodes, usable, load, unfit);
     if (!next)
-      return refusal("too few nodes are reachable for " + counted_copies(wanted) +
-                     ", as other shards have: start or add a node, or name the shard's nodes");
+      return refusal("too few nodes are available for " + counted_copies(wanted) +
+                     ", as other shards have: " + (topology.drained.empty() ? "start" : "undrain, start") +
+                     " or add a node, or name the shard's nodes");
     nodes.push_back(*next);
   }
   return nodes;

@@ -236,6 +236,43 @@ TEST_F(Healing, APrimaryGoesHomeUnlessAnOperatorKeepsIt) {
   EXPECT_FALSE(now_.is_changed());
 }
 
+TEST_F(Healing, ARebalanceLeavesADrainedNodeItsHomes) {
+  step({Action::drain_node, "", "a"});
+  heal_all();
+  step({Action::set_homes, "", ""});
+  step({Action::undrain_node, "", "a"});
+  heal_all();
+  for (const ShardInfo& shard : now_.shards) EXPECT_EQ(shard.primary, id('a'));
+}
+
+TEST_F(Healing, AStandInIsRemovedOnlyIfItStaysAway) {
+  kill(id('c'));
+  heal_all();
+  EXPECT_TRUE(step({Action::remove_copy, "s", "d"}).starts_with("refused: d stands in for c"));
+  step({Action::drain_node, "", "d"});
+  step({Action::remove_copy, "s", "d"});
+  heal_all();
+  EXPECT_FALSE(is_member(now_.shards[0], id('d')));
+  EXPECT_TRUE(has_all_copies(now_.shards[0]));
+}
+
+TEST_F(Healing, ARefusedShardPointsToDrainedNodes) {
+  for (const NodeInfo& node : now_.nodes) now_.drained.push_back(node.id);
+  EXPECT_NE(step({Action::add_shard, "u", ""}).find("undrain"), std::string::npos);
+}
+
+TEST_F(Healing, ARebalanceReportsACancelledMove) {
+  const rpc::Control command{Action::rebalance_copies, "", ""};
+  step(command);
+  CommandProgress progress;
+  ASSERT_TRUE(progress.observe(now_, command));
+  kill(now_.shards[0].stand_ins.at(0).node);
+  heal_all();
+  const auto observed = progress.observe(now_, command);
+  ASSERT_FALSE(observed);
+  EXPECT_TRUE(observed.error().message.starts_with("a move was cancelled"));
+}
+
 TEST_F(Healing, ADrainedNodeGetsNothing) {
   step({Action::drain_node, "", "a"});
   EXPECT_EQ(step({Action::drain_node, "", "a"}), "shard t is waiting for a new primary");
