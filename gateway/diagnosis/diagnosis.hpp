@@ -21,10 +21,10 @@ struct NodeProblem {
 
 /// Each text is one line for an operator. Commands in it can be run as written.
 struct Diagnosis {
-  std::vector<std::string> problems;    // empty if the cluster is healthy
-  std::vector<std::string> notices;     // changes in progress and risky settings
-  bool is_writable = false;             // every shard that owns slots accepts writes
-  std::vector<std::string> warnings{};  // about zones and scrubs; the cluster is healthy nevertheless
+  std::vector<std::string> problems;           // empty if the cluster is healthy
+  std::vector<std::string> notices;            // changes in progress and risky settings
+  bool is_writable = false;                    // every shard that owns slots accepts writes
+  std::vector<std::string> warnings{};         // about zones and scrubs; the cluster is healthy nevertheless
   std::map<std::string, NodeProblem> nodes{};  // by name
 };
 
