@@ -318,9 +318,10 @@ void add_redundancy(const NodeStatus& status, const TopologyPtr& topology, Page&
          });
   page.family("distrikv_node_sick", "gauge", "1 for each node that this one finds sick, itself included.");
   if (!status.health) return;
-  for (const NodeVerdict& verdict : status.health->verdicts) {
-    if (const NodeInfo* node = topology->find_node(verdict.node))
-      page.sample("suspect=\"" + node->name + '"', std::uint64_t{1});
+  for (const NodeInfo& node : topology->nodes) {
+    const bool is_sick = std::ranges::count(status.health->verdicts, node.id, &NodeVerdict::node) != 0;
+    if (is_sick || node.name == status.node)
+      page.sample("suspect=\"" + node.name + '"', std::uint64_t{is_sick});
   }
 }
 
