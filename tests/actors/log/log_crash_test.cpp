@@ -36,7 +36,7 @@ struct Model {
 class Life {
  public:
   Life(sim::Platter& platter, Model& model, std::uint64_t epoch)
-      : platter_(platter), model_(model), epoch_(epoch), log_(open_disk(), options()) {}
+      : platter_(platter), model_(model), epoch_(epoch), log_(std::in_place, open_disk(), options()) {}
 
   const std::string& violation() const { return violation_; }
 
@@ -46,13 +46,13 @@ class Life {
     const auto replay = [&](std::string_view bytes, const FrameView& frame) {
       found.emplace_back(frame.last(), bytes);
     };
-    auto opened = log_.open(model_.applied, replay);
+    auto opened = log_->open(model_.applied, replay);
     if (!opened && model_.resetting) {
       // The reset was through: it is the new log, and empty.
       begin_at(*model_.resetting);
       found.clear();
-      log_ = Log(open_disk(), options());
-      opened = log_.open(model_.applied, replay);
+      log_.emplace(open_disk(), options());
+      opened = log_->open(model_.applied, replay);
     }
     model_.resetting.reset();
     if (!opened) return violated("it does not open: " + opened.error().message);
@@ -65,7 +65,7 @@ class Life {
         return violated("what it holds at " + to_string(last) + " was never written there");
       }
     }
-    const Position head = log_.head();
+    const Position head = log_->head();
     if (head != model_.head && !model_.writing.contains(head) && head != model_.cutting) {
       return violated("it ends at " + to_string(head) + ", acknowledged was " + to_string(model_.head));
     }
@@ -91,7 +91,7 @@ class Life {
       model_.frames[last.seq] = frames.back();
     }
     model_.writing.insert(last);
-    const auto appended = log_.append(frames, last);
+    const auto appended = log_->append(frames, last);
     if (!appended && appended.error().code == Errc::disk_full) return false;
     if (!appended) violated("a turn failed: " + appended.error().message);
     model_.head = last;
@@ -101,13 +101,13 @@ class Life {
 
   void checkpoint_and_trim(Position upto, bool make_room = false, std::uint64_t tail_bytes = 0) {
     model_.applied = upto;
-    if (auto trimmed = log_.trim(upto.seq, make_room, tail_bytes); !trimmed)
+    if (auto trimmed = log_->trim(upto.seq, make_room, tail_bytes); !trimmed)
       violated(trimmed.error().message);
   }
 
   void reset(Position at) {
     model_.resetting = at;
-    if (auto reset = log_.reset(at); !reset) violated(reset.error().message);
+    if (auto reset = log_->reset(at); !reset) violated(reset.error().message);
     begin_at(at);
   }
 
@@ -116,7 +116,7 @@ class Life {
     const Position at =
         seq == model_.applied.seq ? model_.applied : decode_frame(*model_.frames.at(seq))->last();
     model_.cutting = at;
-    const auto cut = log_.cut(at);
+    const auto cut = log_->cut(at);
     const bool full = !cut && cut.error().code == Errc::disk_full;
     if (!cut && !full) violated("a cut failed: " + cut.error().message);
     model_.cutting.reset();
@@ -131,7 +131,7 @@ class Life {
   bool cut_last(std::uint64_t count) { return cut(Seq{model_.head.seq.value - count}); }
 
   void check_reading() {
-    auto read = log_.read_after(model_.applied, 1 << 20);
+    auto read = log_->read_after(model_.applied, 1 << 20);
     if (!read || read->reach != LogReach::found) return violated("it cannot be read from the checkpoint on");
     std::string expected;
     for (auto at = model_.frames.upper_bound(model_.applied.seq); at != model_.frames.end(); ++at) {
@@ -163,7 +163,7 @@ class Life {
   std::uint64_t epoch_;
   sim::Stopwatch watch_;
   sim::Random random_{1};
-  Log log_;
+  std::optional<Log> log_;
   std::string violation_;
 };
 
