@@ -20,8 +20,8 @@
 #include "topology/toml.hpp"
 
 // Two syncs for each file would take minutes. The benchmark syncs once afterwards.
-extern "C" int fsync(int /*file*/) { return 0; }
-extern "C" int fdatasync(int /*file*/) { return 0; }
+// The linker puts this in the place of fsync() and fdatasync().
+extern "C" int skip_sync(int /*file*/) { return 0; }
 
 namespace dkv::backup {
 namespace {
