@@ -48,7 +48,10 @@ Result<std::string> ClientPool::hand_over(const rpc::Control& command) {
     // Asked of the primary itself, because this node's topology may be behind.
     if (primary.name != command.node || !is_primary_at(client, primary.rpc, shard->id))
       return client.control(primary.rpc, command);
-    if (shard->home != NodeId{}) {  // or healing would move the primary away
+    const auto whole = client.whole_topology_of(primary.rpc);  // a client's topology has no homes
+    if (!whole) return whole.error();
+    const ShardInfo* stored = whole->find_shard(shard->id);
+    if (stored != nullptr && stored->home != NodeId{}) {  // or healing would move the primary away
       const auto settled = client.control(primary.rpc, {rpc::ControlAction::set_homes, shard->name, ""});
       if (!settled) return settled.error();
     }
