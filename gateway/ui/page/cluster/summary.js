@@ -80,7 +80,8 @@ export function diagnosis(report) {
     group("bad", counted(report.problems.length, "problem"), report.problems),
     group("warning", counted(report.warnings.length, "warning"), report.warnings),
     group("info", counted(report.notices.length, "notice"), report.notices),
-    report.nodes.length > 1 && h("p", { class: "muted", id: "healing" }, ...withCommands(report.healing.summary.join(" "))),
+    report.nodes.length > 1 && report.problems.length > 0 &&
+      h("p", { class: "muted", id: "healing" }, ...withCommands(report.healing.summary.join(" "))),
   ];
 }
 
