@@ -26,6 +26,9 @@ class Effects {
 
   /// A message to an actor or client. Between nodes it may be lost, delayed, doubled or overtaken.
   void send(const Address& to, Message&& message) { sends.emplace_back(to, std::move(message)); }
+  /// The same without a temporary Message, for the path of requests.
+  void send(const Address& to, ClientRequest&& request) { sends.emplace_back(to, std::move(request)); }
+  void send(const Address& to, ClientReply&& reply) { sends.emplace_back(to, std::move(reply)); }
   /// A frame to all who subscribed to its topic on this node. May be lost.
   void publish(FrameBytes frame) { publications.push_back(std::move(frame)); }
   /// From now on, and until the process ends, deliver `node`'s frames of the asking member's shard to it.

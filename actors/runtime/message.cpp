@@ -45,6 +45,10 @@ const char* name_of(const Message& message) { return name_of_alternative(message
 
 // Each of a variant's own ways to fill it takes seconds to compile for so many kinds: one is enough.
 Message::Message() = default;
+Message::Message(ClientRequest&& request) noexcept
+    : AnyMessage(std::in_place_type<ClientRequest>, std::move(request)) {}
+Message::Message(ClientReply&& reply) noexcept
+    : AnyMessage(std::in_place_type<ClientReply>, std::move(reply)) {}
 Message::Message(const Message& other) : Message() {
   const auto copy = [this]<class Kind>(const Kind& kind) {
     DKV_ASSERT(std::is_copy_constructible_v<Kind>);

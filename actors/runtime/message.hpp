@@ -2,6 +2,7 @@
 // what crosses the network has its format in messages/.
 #pragma once
 
+#include <concepts>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -415,6 +416,9 @@ class Message : public AnyMessage {
   }
   template <class Kind>
   requires kIsAlternative<Kind, AnyMessage> Message(const Kind& message) : Message(Kind(message)) {}
+  // Every request makes these two, so they are constructed in place.
+  Message(ClientRequest&& request) noexcept;
+  Message(ClientReply&& reply) noexcept;
   /// Requires a message without a call.
   Message(const Message&);
   Message(Message&&) noexcept;
@@ -432,7 +436,13 @@ class Message : public AnyMessage {
 /// The message's name, for traces and logs.
 const char* name_of(const Message& message);
 
+/// It has constructors, because GCC fills an aggregate with zeros first.
 struct Envelope {
+  Envelope() = default;
+  template <std::convertible_to<Message> Kind = Message>
+  Envelope(const Address& sender, const Address& receiver, Kind&& content)
+      : from(sender), to(receiver), message(std::forward<Kind>(content)) {}
+
   Address from;
   Address to;
   Message message;

@@ -355,8 +355,11 @@ void ActorThread::route(const Address& from, const Address& to, Message&& messag
     if (!replied_at_) replied_at_ = boot_now();
     return doors_->reply(std::move(reply->call), *replied_at_);
   }
-  if (find(to) != nullptr) return append_envelope(queue_, from, to, std::move(message));
-  if (to.role != Role::client || !tell_watchers(message)) send_away(from, to, std::move(message));
+  if (find(to) != nullptr) {
+    queue_.emplace_back(from, to, std::move(message));
+  } else if (to.role != Role::client || !tell_watchers(message)) {
+    send_away(from, to, std::move(message));
+  }
 }
 
 /// To another thread or node. The sender may not have heard yet that its receiver has left, or may have heard
@@ -408,13 +411,6 @@ bool ActorThread::tell_watchers(const Message& message) {
   if (broadcast == nullptr || watch_port_ == nullptr) return false;
   watch_port_->publish(*broadcast);
   return true;
-}
-
-const ActorThread::Place& ActorThread::place_of(const Address& address) {
-  const std::size_t hash = address.shard.value * 13 + static_cast<std::size_t>(address.role) + address.node.value * 101;
-  Place& place = places_[hash % places_.size()];
-  if (place.address != address) place = look_up(address);
-  return place;
 }
 
 [[gnu::noinline]] ActorThread::Place ActorThread::look_up(const Address& address) {

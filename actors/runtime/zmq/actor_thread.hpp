@@ -120,9 +120,15 @@ class ActorThread {
   /// Runs `work(ports)` on the main thread.
   template <class Work>
   void with_ports(Work work);
-  Resident* find(const Address& address) { return place_of(address).here; }
+  [[gnu::always_inline]] Resident* find(const Address& address) { return place_of(address).here; }
   /// Valid until the next call.
-  const Place& place_of(const Address& address);
+  [[gnu::always_inline]] const Place& place_of(const Address& address) {
+    const std::size_t hash =
+        address.shard.value * 13 + static_cast<std::size_t>(address.role) + address.node.value * 101;
+    Place& place = places_[hash % places_.size()];
+    if (place.address != address) place = look_up(address);
+    return place;
+  }
   Place look_up(const Address& address);
 
   const std::string name_;

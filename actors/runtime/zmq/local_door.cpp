@@ -67,7 +67,7 @@ void LocalDoor::submit(CallPtr call) {
               {0, Error{Errc::unavailable, "this node is not running; retry on another node"}});
 }
 
-void LocalDoor::drain(std::size_t thread, std::vector<Envelope>& arrived, TimePoint now) {
+[[gnu::flatten]] void LocalDoor::drain(std::size_t thread, std::vector<Envelope>& arrived, TimePoint now) {
   std::vector<CallPtr>& own = lanes_[thread].own;
   for (CallPtr& call : own) arrived.push_back(envelope_of(std::move(call), now));
   own.clear();

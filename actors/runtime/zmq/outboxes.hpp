@@ -9,15 +9,6 @@
 
 namespace dkv::runtime {
 
-/// In place: a message is slow to move.
-inline void append_envelope(std::vector<Envelope>& queue, const Address& from, const Address& to,
-                            Message&& message) {
-  Envelope& envelope = queue.emplace_back();
-  envelope.from = from;
-  envelope.to = to;
-  envelope.message = std::move(message);
-}
-
 class Outboxes {
  public:
   /// Messages gather for the threads whose number is below `threads`.
@@ -30,7 +21,8 @@ class Outboxes {
       if (std::holds_alternative<ClientRequest>(message) || std::holds_alternative<ClientReply>(message)) {
         has_gathered_ = true;
         outbox.inbox = &inbox;
-        return append_envelope(outbox.envelopes, from, to, std::move(message));
+        outbox.envelopes.emplace_back(from, to, std::move(message));
+        return;
       }
       outbox.flush();
     }
