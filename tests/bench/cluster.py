@@ -14,10 +14,16 @@ NAMES = ("node-1", "node-2", "node-3")
 RING = {"shard-1": ("node-1", "node-2"), "shard-2": ("node-2", "node-3"), "shard-3": ("node-3", "node-1")}
 # Of scripts/bench replication: the third node is a keeper and nothing else.
 PAIR = {"shard-1": ("node-1", "node-2")}
-# Of the comparisons with three etcd members: three shards with a copy on every node.
-THREE_COPIES = {f"shard-{i + 1}": NAMES[i:] + NAMES[:i] for i in range(len(NAMES))}
 # Log lines of actors/member, for a failover and for the removal of a replica.
 TAKING_OVER, DROPPING = ": taking over", "dropping it from the in-sync set"
+
+
+def three_copies(shards: int) -> dict[str, tuple[str, ...]]:
+    """Every node has a copy of every shard, and the primaries are spread evenly."""
+    return {f"shard-{i + 1}": NAMES[i % len(NAMES):] + NAMES[:i % len(NAMES)] for i in range(shards)}
+
+
+THREE_COPIES = three_copies(len(NAMES))  # of the comparisons with three etcd members
 
 
 class Member(Node):
@@ -76,7 +82,7 @@ class Cluster(Group):
     def wait_until_in_sync(self) -> float:
         """Until every replica is. Returns how long that took."""
         begin = time.monotonic()
-        if not poll(lambda: all(shard["in_sync"] or not shard["replicas"] for shard in self.topology()["shards"]),
+        if not poll(lambda: all(len(shard["in_sync"]) == len(shard["replicas"]) for shard in self.topology()["shards"]),
                     IN_SYNC_SECONDS, interval_s=0.02):
             raise Failed(f"a replica is not in sync after {IN_SYNC_SECONDS} s: {self.last_words()}")
         return time.monotonic() - begin

@@ -90,15 +90,21 @@ class Contest:
         return found
 
     def compare(self, row: Row) -> Figures:
-        """For each system the summary of every form, and the name of the fastest. A peer's form has the ratio of our fastest to it."""
-        systems: Figures = {}
-        for system in (OURS, *row.peers):
-            forms = {form: summarize(rounds) for form, rounds in self.found.get((system, row.work_of(system)), {}).items()}
-            systems[system] = {"fastest": max(forms, key=lambda form: forms[form][RATE]), "forms": forms} if forms else NOT_INSTALLED
-            if system != OURS:
-                for summary in forms.values():
-                    summary["ratio"] = ratio(fastest(systems[OURS]), summary)
-        return {"name": row.name, "title": row.title, "systems": systems}
+        found = {system: self.found.get((system, row.work_of(system)), {}) for system in (OURS, *row.peers)}
+        return {"name": row.name, "title": row.title, "systems": compared(found)}
+
+
+def compared(found: dict[str, dict[str, list[Figures]]]) -> Figures:
+    """For each system the summary of every form, and the name of the fastest. A peer's form has the ratio of our fastest to it.
+    `found` has the rounds by system and form, with ours first."""
+    systems: Figures = {}
+    for system, each in found.items():
+        forms = {form: summarize(rounds) for form, rounds in each.items()}
+        systems[system] = {"fastest": max(forms, key=lambda form: forms[form][RATE]), "forms": forms} if forms else NOT_INSTALLED
+        if system != OURS:
+            for summary in forms.values():
+                summary["ratio"] = ratio(fastest(systems[OURS]), summary)
+    return systems
 
 
 def fastest(system: Figures) -> Figures:

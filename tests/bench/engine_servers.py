@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from cluster import DROPPING, NAMES, TAKING_OVER, THREE_COPIES, Cluster
+from cluster import DROPPING, NAMES, TAKING_OVER, Cluster, three_copies
 from rounds import Figures
 from servers import PORTS, Failed, Group, Meter, Node, Server, fetch, poll, run
 from session import say
@@ -102,10 +102,10 @@ class Ours(Node):
 
 
 class OurCluster(Cluster):
-    """Three nodes, each the primary of one shard and a replica of the other two."""
+    """Three nodes, each with a copy of every shard."""
 
-    def __init__(self, folder: Path, programs: Path):
-        super().__init__(folder, programs, THREE_COPIES)
+    def __init__(self, folder: Path, programs: Path, shards: int = len(NAMES)):
+        super().__init__(folder, programs, three_copies(shards))
 
     def __exit__(self, *_: object) -> None:
         if changes := self.log_lines(DROPPING) + self.log_lines(TAKING_OVER):
@@ -199,6 +199,50 @@ class Valkey(Redis):
     name, cli, benchmark = "valkey-server", "valkey-cli", "valkey-benchmark"
 
 
+class Kvrocks(Peer):
+    """Syncs every write before it replies. Its package has no client program."""
+
+    name, subcommand = "kvrocks", "redis"
+    settings: dict[str, object] = {
+        "rocksdb.write_options.sync": "yes",
+        "workers": 16,  # each blocks in a sync or a disk read
+        "rocksdb.compression": "lz4",
+        "rocksdb.enable_blob_files": "yes",  # compactions do not copy large values
+        "rocksdb.wal_ttl_seconds": 0, "rocksdb.wal_size_limit_mb": 0}  # keeps no old logs for replicas
+
+    def command(self) -> list[str]:
+        settings = {"bind": HOST, "port": self.port, "dir": ".", "log-dir": "stdout"} | self.settings
+        (self.folder / "kvrocks.conf").write_text("".join(f"{name} {value}\n" for name, value in settings.items()))
+        return [self.name, "-c", "kvrocks.conf"]
+
+    def ask(self, *command: str) -> str:
+        """For commands of ASCII words that return a status or a string."""
+        with socket.create_connection((HOST, self.port), REWRITE_SECONDS) as connection, connection.makefile("rb") as reply:
+            connection.sendall("".join([f"*{len(command)}\r\n", *(f"${len(word)}\r\n{word}\r\n" for word in command)]).encode())
+            line = reply.readline().decode().strip()
+            if not line.startswith(("+", "$")):
+                raise Failed(f"{self.name} failed at {command[0]}: {line or self.last_words()}")
+            return reply.read(int(line[1:])).decode() if line[0] == "$" else line[1:]
+
+    def is_ready(self) -> bool:
+        try:
+            return self.ask("PING") == "PONG"
+        except (Failed, OSError):
+            return False
+
+    def settle(self) -> None:
+        """Empties the memtables, and waits for the compactions that are due."""
+        self.ask("FLUSHMEMTABLE")
+        done = {"compaction_pending:0", "num_running_compactions:0", "is_compacting:no"}
+        if not poll(lambda: done <= set(self.ask("INFO", "rocksdb").split()), REWRITE_SECONDS, interval_s=0.1):
+            raise Failed(f"{self.name} did not finish its compactions in {REWRITE_SECONDS} s")
+
+    @staticmethod
+    def forms(work: Work) -> Forms:
+        """No pipeline of writes, because it syncs each of them."""
+        return {form: options for form, options in Redis.forms(work).items() if form != PIPELINE or work.operation == "get"}
+
+
 class Etcd(Peer):
     """One member, which syncs every write before it replies. Only the size quota differs from the defaults."""
 
@@ -262,4 +306,4 @@ class EtcdCluster(Group):
         run(self.load("--fill", "--keys", keys))
 
 
-PEERS = {"redis": Redis, "valkey": Valkey, "etcd": Etcd}
+PEERS = {"redis": Redis, "valkey": Valkey, "kvrocks": Kvrocks, "etcd": Etcd}

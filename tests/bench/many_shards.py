@@ -1,70 +1,134 @@
-"""scripts/bench many-shards: durable writes to one node with 16 shards, compared with the same writes to one shard."""
+"""scripts/bench many-shards: the same work with one shard and with more, on one node and with three copies.
+
+With --baseline, another build takes turns with this one, under this one's load program. Each turn has new nodes, so that
+no idle cluster's heartbeats or checkpoints fall into a measurement."""
 
 import argparse
+import itertools
 import sys
 import time
+from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
-from engine_servers import APIS, Ours, Work, version_of
+from engine_servers import APIS, HTTP, ZEROMQ, OurCluster, Ours, Work, our_commands, version_of
 from page import Part, add_write, conditions, markdown
-from rounds import RATE, Figures, ratio, ratio_text, spread_text, summarize, turns
+from rounds import RATE, Figures, number_text, ratio, ratio_text, summarize, turns
 from servers import machine, measure_command
-from session import add_keys, conduct, parser_of, say
+from session import add_baseline, add_keys, add_only, conduct, parser_of, say
 from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
 from threads import thread_lines, with_threads
 
 FOLDER = "many-shards"
 PART = Part("scripts/bench many-shards --write")
-SIZES = {"1 shard": 1, "16 shards": 16}
-BATCHES = {"32 clients": 1, "32 clients, batches of 64": 64}
+CURRENT, BASELINE = "this build", "baseline"
+ONE = "1 shard"
+# By the number of nodes.
+GROUPS = {1: "One node", 3: "Three copies"}
+SIZES = {1: {ONE: 1, "16 shards": 16}, 3: {ONE: 1, "3 shards": 3, "12 shards": 12}}
+
+Lines = list[tuple[str, ...]]
 
 
-def measure_node(node: Ours, options: argparse.Namespace) -> dict[str, Figures]:
-    node.fill(options.keys)
+@dataclass(frozen=True)
+class Row:
+    nodes: int
+    api: str
+    operation: str = "set"
+    clients: int = 32
+    batch: int = 1
+
+    def title(self) -> str:
+        return ", ".join(["GET" if self.operation == "get" else "Durable SET", f"{self.clients} clients" if self.clients > 1 else "1 client",
+                          *([f"batches of {self.batch}"] if self.batch > 1 else []), APIS[self.api]])
+
+
+# Light loads come first, so that they do not meet the background work of heavy ones.
+ROWS = {"get": Row(1, HTTP, "get"), "set": Row(1, HTTP), "set-zeromq": Row(1, ZEROMQ),
+        "batch": Row(1, HTTP, batch=64), "batch-zeromq": Row(1, ZEROMQ, batch=64),
+        "copies-lone": Row(3, HTTP, clients=1), "copies": Row(3, HTTP), "copies-zeromq": Row(3, ZEROMQ)}
+
+
+def measure_turn(servers: Ours | OurCluster, names: list[str], options: argparse.Namespace) -> dict[str, Figures]:
     found = {}
-    for title, batch in BATCHES.items():
-        for api, command in node.commands(Work("set", 32, batch, options.keys, separate=True), options.seconds).items():
-            found[f"{title}, {APIS[api]}"] = with_threads(node, lambda: measure_command(node, command))
-    node.kill()
+    with servers:
+        node = servers if isinstance(servers, Ours) else next(iter(servers.nodes.values()))
+        node.programs = options.programs
+        node.fill(options.keys)
+        for name in names:
+            row = ROWS[name]
+            work = Work(row.operation, row.clients, row.batch, options.keys, separate=True)
+            load = partial(measure_command, servers, our_commands(node, work, options.seconds)[row.api])
+            found[name] = with_threads(node, load) if node is servers else load()
+        if node is servers:
+            node.kill()
     return found
+
+
+def measure_group(nodes: int, options: argparse.Namespace, folder: Path) -> list[Figures]:
+    """Each row has a summary per size. That has its ratio to one shard, and the baseline's summary with the ratio to it."""
+    if not (names := [name for name, row in ROWS.items() if row.nodes == nodes and name in options.only]):
+        return []
+    builds = {CURRENT: options.programs} | ({BASELINE: options.baseline} if options.baseline else {})
+    rounds: dict[tuple[str, str, str], list[Figures]] = {}
+    for label, (size, build) in turns(itertools.product(SIZES[nodes], builds), options.rounds):
+        servers = (Ours if nodes == 1 else OurCluster)(folder, builds[build], SIZES[nodes][size])
+        for name, figures in measure_turn(servers, names, options).items():
+            rounds.setdefault((name, size, build), []).append(figures)
+            say(f"{label} {GROUPS[nodes]}, {size}, {build}, {ROWS[name].title()}: {figures[RATE]:,.0f}/s")
+    rows = []
+    for name in names:
+        sizes = {size: summarize(rounds[name, size, CURRENT]) for size in SIZES[nodes]}
+        for size, summary in sizes.items():
+            summary["ratio"] = ratio(summary, sizes[ONE])
+            if options.baseline:
+                baseline = summarize(rounds[name, size, BASELINE])
+                summary[BASELINE] = baseline | {"ratio": ratio(summary, baseline)}
+        rows.append({"name": name, "title": ROWS[name].title(), "nodes": nodes, "sizes": sizes})
+    return rows
 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
     PART.check(options.write)
-    found: dict[str, dict[str, list[Figures]]] = {}
-    for label, size in turns(SIZES, options.rounds):
-        with Ours(run_dir / FOLDER, options.programs, SIZES[size]) as node:
-            for title, figures in measure_node(node, options).items():
-                found.setdefault(title, {}).setdefault(size, []).append(figures)
-                say(f"{label} {size}, {title}: {figures[RATE]:,.0f}/s")
-    rows = []
-    for title, sizes in found.items():
-        few, many = (summarize(sizes[size]) for size in SIZES)
-        rows.append({"title": title, **dict(zip(SIZES, (few, many))), "ratio": ratio(many, few)})
+    rows = [row for nodes in GROUPS for row in measure_group(nodes, options, run_dir / FOLDER)]
     report = {"bench": "many-shards", "date": time.strftime("%Y-%m-%d"), "rounds": options.rounds, "seconds": options.seconds,
               "machine": machine(), "rows": rows}
     if options.write:
         subject = f"distri-kv {version_of(str(options.programs / 'distrikvd'))}; {options.keys:,} keys"
-        # Only ratios: the page has the rates of one shard from scripts/race.
-        lines = [("Durable writes", "16 shards, relative to 1 shard"), *((row["title"], ratio_text(row["ratio"])) for row in rows)]
-        PART.write(options.write, markdown(lines), conditions(report, subject, (row[size] for row in rows for size in SIZES)))
+        # Only ratios: the page has rates from scripts/race.
+        PART.write(options.write, *map(markdown, ratio_tables(rows)),
+                   conditions(report, subject, (summary for row in rows for summary in row["sizes"].values())))
     return report
 
 
-def ratio_lines(report: Figures) -> list[tuple[str, ...]]:
-    return [("Durable writes/s", *SIZES, "Ratio"),
-            *((row["title"], *(spread_text(row[size]) for size in SIZES), ratio_text(row["ratio"])) for row in report["rows"])]
+def ratio_tables(rows: list[Figures]) -> list[Lines]:
+    tables: dict[int, Lines] = {}
+    for row in rows:
+        _, *many = row["sizes"]
+        lines = tables.setdefault(row["nodes"], [(f"{GROUPS[row['nodes']]}, relative to {ONE}", *many)])
+        lines.append((row["title"], *(ratio_text(row["sizes"][size]["ratio"]) for size in many)))
+    return list(tables.values())
 
 
 def table(report: Figures) -> str:
-    each = [(f"{row['title']}, {size}", row[size], True) for row in report["rows"] for size in SIZES]
-    loads = [("", *LOAD_HEADINGS), *((title, *load_cells(summary)) for title, summary, _ in each)]
-    return "\n".join([*aligned(loads), "", *aligned(thread_lines(each)), "", *aligned(ratio_lines(report)), "", LOAD_NOTES])
+    each = {f"{GROUPS[row['nodes']]}, {size}, {row['title']}": summary for row in report["rows"] for size, summary in row["sizes"].items()}
+    loads: Lines = [("", *LOAD_HEADINGS, "server µs/op")]
+    gains: Lines = [("", f"{CURRENT} / {BASELINE}")]
+    for title, summary in each.items():
+        loads.append((title, *load_cells(summary), number_text(summary["server_cpu_us"])))
+        if baseline := summary.get(BASELINE):
+            loads.append((f"  {BASELINE}", *load_cells(baseline), number_text(baseline["server_cpu_us"])))
+            gains.append((title, ratio_text(baseline["ratio"])))
+    threads = thread_lines([(title, summary, True) for title, summary in each.items() if "thread_us" in summary])
+    tables = ["\n".join(aligned(lines)) for lines in (loads, threads, *ratio_tables(report["rows"]), gains) if lines[1:]]
+    return "\n\n".join([*tables, LOAD_NOTES])
 
 
 def main(arguments: list[str]) -> int:
     parser = parser_of("scripts/bench many-shards", arguments, rounds=(3, 1), seconds=(5, 0.1))
     add_keys(parser, arguments)
+    add_only(parser, list(ROWS), list(ROWS))
+    add_baseline(parser)
     add_write(parser)
     options = parser.parse_args(arguments)
     return conduct(options, (FOLDER,), lambda run_dir: measure(options, run_dir), table)

@@ -1,4 +1,4 @@
-"""scripts/race: distri-kv, Valkey or Redis, and etcd at the same work on this machine."""
+"""scripts/race: distri-kv, Valkey or Redis, Kvrocks and etcd at the same work on this machine."""
 
 import argparse
 import json
@@ -9,7 +9,7 @@ from pathlib import Path
 import race_latency
 import race_report as report
 from contest import CLUSTER_FOLDER, OURS, Contest, Row, Schedule
-from engine_servers import APIS, PEERS, VALUE_BYTES, Valkey, Work, version_of
+from engine_servers import APIS, PEERS, VALUE_BYTES, Kvrocks, Valkey, Work, version_of
 from page import add_write
 from rounds import Figures
 from servers import append_command, machine, run
@@ -34,7 +34,8 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
     for part in report.PARTS:
         part.check(options.write)
     redis = "valkey" if Valkey.is_installed() else "redis"
-    wanted = [row for row in rows(options.keys, (redis, "etcd")) if not options.only or row.name in options.only]
+    stores = (redis, "kvrocks", "etcd") if Kvrocks.is_installed() else (redis, "etcd")
+    wanted = [row for row in rows(options.keys, stores) if not options.only or row.name in options.only]
     has_latency = not options.only or race_latency.NAME in options.only
     peers = dict.fromkeys([*([redis] if has_latency else []), *(name for row in wanted for name in row.peers)])
     schedule = Schedule(options.rounds, options.seconds, min(options.seconds, MOST_READ_SECONDS), cross_check=True, apis=tuple(APIS))

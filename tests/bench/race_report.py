@@ -10,7 +10,7 @@ from rounds import RATE, Figures, number_text, ratio, ratio_text, spread_text
 from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
 from threads import thread_lines
 
-SYSTEMS = {OURS: "distri-kv", "redis": "Redis", "valkey": "Valkey", "etcd": "etcd"}
+SYSTEMS = {OURS: "distri-kv", "redis": "Redis", "valkey": "Valkey", "kvrocks": "Kvrocks", "etcd": "etcd"}
 API_NAMES = tuple(APIS.values())
 CLUSTER = "cluster"
 GROUPS = {"set": "Durable SET", "get": "GET", CLUSTER: "Three nodes, durable SET"}
@@ -115,13 +115,13 @@ text { font: 12px sans-serif; fill: #1f2328 }
 .quiet { fill: #59636e }
 .range { stroke: #1f2328 }
 .paper { fill: #ffffff; stroke: #d1d9e0 }
-.HTTP { fill: #0969da } .ZeroMQ { fill: #54aeff } .redis, .valkey { fill: #a0a8b0 } .etcd { fill: #c4cad0 }
+.HTTP { fill: #0969da } .ZeroMQ { fill: #54aeff } .redis, .valkey { fill: #a0a8b0 } .kvrocks, .etcd { fill: #c4cad0 }
 @media (prefers-color-scheme: dark) {
   text { fill: #f0f6fc }
   .quiet { fill: #9198a1 }
   .range { stroke: #f0f6fc }
   .paper { fill: #0d1117; stroke: #3d444d }
-  .HTTP { fill: #1f6feb } .ZeroMQ { fill: #79c0ff } .redis, .valkey { fill: #6e7681 } .etcd { fill: #4f565e }
+  .HTTP { fill: #1f6feb } .ZeroMQ { fill: #79c0ff } .redis, .valkey { fill: #6e7681 } .kvrocks, .etcd { fill: #4f565e }
 }"""
 
 

@@ -1,6 +1,6 @@
 """scripts/bench shared: overload, a light user beside a flood, and the longest turn of the main thread.
 
-Each row starts three new nodes. tests/bench/README.md has the method."""
+Each round of a row starts three new nodes. tests/bench/README.md has the method."""
 
 import argparse
 import shutil
@@ -20,7 +20,7 @@ from cluster import NAMES, THREE_COPIES
 from engine_servers import version_of
 from nodes import Cluster, eventually
 from page import Part, add_write, conditions, markdown
-from rounds import Figures, number_text
+from rounds import Figures, number_text, range_text, turns
 from servers import Failed, Load, Meter, machine, raise_file_limit, run
 from session import add_only, conduct, parser_of, say
 from tables import aligned
@@ -173,15 +173,15 @@ def measure_row(name: str, folder: Path, options: argparse.Namespace) -> Figures
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
     PART.check(options.write)
     raise_file_limit()
-    rows = {}
-    for name in options.only:
+    rows: dict[str, list[Figures]] = {name: [] for name in options.only}
+    for label, name in turns(rows, options.rounds):
         began, busy_s, own_s = time.monotonic(), Meter.busy_seconds(), Meter.client_seconds()
-        rows[name] = measure_row(name, run_dir / FOLDER, options)
+        found = measure_row(name, run_dir / FOLDER, options)
         seconds = time.monotonic() - began
         others_s = Meter.busy_seconds() - busy_s - (Meter.client_seconds() - own_s)
-        rows[name]["others_share"] = max(0, others_s / seconds / machine()["processors"])
-        say(f"{name}: measured in {seconds:.0f} s")
-    report = {"bench": "shared", "date": time.strftime("%Y-%m-%d"), "rounds": 1, "seconds": options.seconds, "machine": machine(),
+        rows[name].append(found | {"others_share": max(0, others_s / seconds / machine()["processors"])})
+        say(f"{label} {name}: measured in {seconds:.0f} s")
+    report = {"bench": "shared", "date": time.strftime("%Y-%m-%d"), "rounds": options.rounds, "seconds": options.seconds, "machine": machine(),
               "rows": rows, "version": version_of(str(options.programs / "distrikvd"))}
     if options.write:
         PART.write(options.write, *map(markdown, tables(rows)), conditions_of(report))
@@ -189,28 +189,30 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
 
 
 def conditions_of(report: Figures) -> str:
-    return conditions(report, f"distri-kv {report['version']}", report["rows"].values())
+    return conditions(report, f"distri-kv {report['version']}", (one for rounds in report["rows"].values() for one in rounds))
 
 
-def tables(rows: dict[str, Figures]) -> list[Lines]:
+def tables(rows: dict[str, list[Figures]]) -> list[Lines]:
+    """Errors, lost locks and failovers are totals, because a median would hide one."""
     overloads: Lines = [("Overload", "Successes, relative to the peak", "2 s later, relative to before", "Failovers")]
     floods: Lines = [("A light user beside", "p99, HTTP, ms", "p99, ZeroMQ, ms", "Errors", "Lost locks", "Failovers")]
-    turns: Lines = [("Requests", "Longest turn, ms of CPU", "Failovers")]
-    for name, row in rows.items():
-        failovers = str(row["failovers"])
+    longest: Lines = [("Requests", "Longest turn, ms of CPU", "Failovers")]
+    for name, rounds in rows.items():
+        failovers = str(sum(one["failovers"] for one in rounds))
         if name in OVERLOADS:
-            overloads.append((OVERLOADS[name].title, f"{row['relative_to_peak']:.2f}", f"{row['relative_to_before']:.2f}", failovers))
+            ratios = (range_text([round(one[figure], 2) for one in rounds]) for figure in ("relative_to_peak", "relative_to_before"))
+            overloads.append((OVERLOADS[name].title, *ratios, failovers))
         elif name in FLOODS:
-            floods.append((FLOODS[name][0], *(number_text(row[api]["p99_ms"]) for api in ("http", "zeromq")),
-                           str(len(row["errors"])), str(row["lost_locks"]), failovers))
+            floods.append((FLOODS[name][0], *(range_text([one[api]["p99_ms"] for one in rounds]) for api in ("http", "zeromq")),
+                           str(sum(len(one["errors"]) for one in rounds)), str(sum(one["lost_locks"] for one in rounds)), failovers))
         else:
-            turns.append((worst_requests.ROWS[name][0], number_text(row["longest_turn_ms"]), failovers))
-    return [lines for lines in (overloads, floods, turns) if lines[1:]]
+            longest.append((worst_requests.ROWS[name][0], range_text([one["longest_turn_ms"] for one in rounds]), failovers))
+    return [lines for lines in (overloads, floods, longest) if lines[1:]]
 
 
 def table(report: Figures) -> str:
     notes = []
-    for name, row in report["rows"].items():
+    for name, row in ((name, one) for name, rounds in report["rows"].items() for one in rounds):
         if load := row.get("overload") or row.get("flood"):
             failures = "".join(f"; {count} x {failure}" for failure, count in load["failures"].items())
             sent = f" of {number_text(load['sent'] / load['seconds'])} requests/s" if "sent" in load else ""
@@ -220,7 +222,7 @@ def table(report: Figures) -> str:
 
 
 def main(arguments: list[str]) -> int:
-    parser = parser_of("scripts/bench shared", arguments, seconds=(6, 1.5))
+    parser = parser_of("scripts/bench shared", arguments, rounds=(1, 1), seconds=(6, 1.5))
     names = [*OVERLOADS, *FLOODS, *worst_requests.ROWS]
     add_only(parser, names, names)
     add_write(parser)

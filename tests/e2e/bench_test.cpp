@@ -446,14 +446,33 @@ TEST_F(Bench, NodesMeasuresIdleClusters) {
     EXPECT_GT(rows[0].at(figure).get<double>(), 0.0) << figure;
 }
 
-TEST_F(Bench, ManyShardsComparesBothApisWithOneShard) {
-  const std::string written = written_by("many_shards.py", {});
+TEST_F(Bench, ManyShardsComparesWithOneShardAndABaseline) {
+  const std::string written =
+      written_by("many_shards.py", {"--keys", "1000", "--baseline", test::programs_folder()});
   const Json rows = found()["rows"];
-  ASSERT_EQ(rows.size(), 4U);
+  ASSERT_EQ(rows.size(), 8U);
+  EXPECT_EQ(keys_of(rows.front().at("sizes")), (Names{"1 shard", "16 shards"}));
+  EXPECT_EQ(keys_of(rows.back().at("sizes")), (Names{"1 shard", "3 shards", "12 shards"}));
   for (const Json& row : rows) {
-    expect_ratio(row["ratio"], row["16 shards"], row["1 shard"]);
+    for (const Json& summary : row.at("sizes")) {
+      expect_ratio(summary.at("ratio"), summary, row.at("sizes").at("1 shard"));
+      expect_ratio(summary.at("baseline").at("ratio"), summary, summary.at("baseline"));
+    }
     EXPECT_NE(written.find("| " + row["title"].get<std::string>() + " |"), std::string::npos) << written;
   }
+}
+
+TEST_F(Bench, KvrocksGetsTheSameDataAndWork) {
+  if (run({"/bin/sh", "-c", "command -v kvrocks"}).code != 0) GTEST_SKIP() << "needs kvrocks";
+  const std::string written = written_by("kvrocks.py", {});
+  const auto rows = checked_rows(found());
+  ASSERT_EQ(rows.size(), 7U);
+  expect_forms(rows.at("cold-get-64"), "kvrocks", {"pipeline", "MGET"});
+  expect_forms(rows.at("cold-set-64"), "kvrocks", {"MSET"});
+  const Json disk = found()["json"];
+  EXPECT_GT(disk.at("ours"), disk.at("data_bytes")) << "all records are in the store";
+  EXPECT_LT(disk.at("kvrocks"), disk.at("data_bytes")) << "its compression is on";
+  EXPECT_NE(written.find("MB of JSON records"), std::string::npos) << written;
 }
 
 TEST_F(Bench, GatewayComparesForwardedAndHttpsGetsWithABaseline) {
@@ -488,7 +507,8 @@ TEST_F(Bench, SharedMeasuresOverloadFloodsAndTurns) {
   const std::string written = written_by("shared.py", {});
   const Json rows = found()["rows"];
   ASSERT_EQ(rows.size(), 15U);
-  for (const auto& [name, row] : rows.items()) {
+  for (const auto& [name, rounds] : rows.items()) {
+    const Json& row = rounds.at(0);
     SCOPED_TRACE(name + " " + row.dump());
     EXPECT_GT(row.at("longest_turn_ms").get<double>(), 0.0);
     if (name.starts_with("overload")) {
@@ -586,6 +606,7 @@ TEST_F(Bench, RefusesWrongUsageAndNamesTheCause) {
       {"--write cannot be combined with --quick", {"race", "--quick", "--write"}},
       {"--write cannot be combined with --only", {"race", "--only", "get-1", "--write"}},
       {"cannot be combined with --quick", {"bench", "many-shards", "--quick", "--write"}},
+      {"cannot be combined with --only", {"bench", "kvrocks", "--only", "json", "--write"}},
       {"--baseline is required", {"bench", "checks"}},
       {"unknown row set-33", {"bench", "engine", "--only", "set-33"}},
       {"engine has no option --fast", {"bench", "engine", "--fast"}},
