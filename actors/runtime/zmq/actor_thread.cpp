@@ -319,10 +319,19 @@ bool ActorThread::end_turn() {
     }
     return one.actor->wake_at();
   });
+  if (!unpublished_.empty()) publish_frames();
   outboxes_.flush();
   if (ports_ != nullptr) ports_->end_turn();
   if (doors_ != nullptr) doors_->rpc().flush();
   return had_work;
+}
+
+/// The logs come second: their threads may take this one's processor, and the replicas would start late.
+void ActorThread::publish_frames() {
+  for (const FrameBytes& frame : unpublished_) request_threads_.front()->ports_->publish(frame);
+  unpublished_.clear();
+  for (Envelope& one : for_logs_) send_away(one.from, one.to, std::move(one.message));
+  for_logs_.clear();
 }
 
 template <class Handler>
@@ -344,7 +353,7 @@ void ActorThread::carry_out(const Address& from) {
   DKV_ASSERT(doors_ != nullptr || (effects_.subscriptions.empty() && effects_.publications.empty()));
   for (const NodeId node : effects_.subscriptions)
     with_ports([from, node](Ports& ports) { ports.subscribe(from, node); });
-  for (const FrameBytes& frame : effects_.publications) request_threads_.front()->ports_->publish(frame);
+  for (FrameBytes& frame : effects_.publications) unpublished_.push_back(std::move(frame));
   for (auto& [to, message] : effects_.sends) route(from, to, std::move(message));
   effects_.clear();
   replied_at_.reset();
@@ -357,6 +366,8 @@ void ActorThread::route(const Address& from, const Address& to, Message&& messag
   }
   if (find(to) != nullptr) {
     queue_.emplace_back(from, to, std::move(message));
+  } else if (to.role == Role::log && !unpublished_.empty()) {
+    for_logs_.emplace_back(from, to, std::move(message));
   } else if (to.role != Role::client || !tell_watchers(message)) {
     send_away(from, to, std::move(message));
   }

@@ -7,6 +7,7 @@
 // While an actor blocks in on_turn_end (a log that syncs) messages gather: they are its next batch.
 // Clients' calls for shards get a few milliseconds of a turn. The others wait in the CallScheduler.
 // Calls and replies for other request threads gather, and leave a few times in a turn.
+// Frames are published together when the turn ends.
 #pragma once
 
 #include <array>
@@ -106,6 +107,7 @@ class ActorThread {
   void run_call(Envelope& envelope);
   void run_waiting_calls();
   bool end_turn();
+  void publish_frames();
   bool may_end();
 
   void activate(const Resident& one) { agenda_.activate(static_cast<std::size_t>(&one - residents_.data())); }
@@ -149,6 +151,8 @@ class ActorThread {
 
   std::vector<Envelope> queue_;       // for actors of this thread
   std::vector<Envelope> delivering_;  // the older ones, while hand_over() runs
+  std::vector<FrameBytes> unpublished_;
+  std::vector<Envelope> for_logs_;  // sent after the first of those frames
   Outboxes outboxes_;
   bool is_polling_ = false;  // this turn began only because the hosted loop polls for its next request
   Effects effects_;

@@ -36,7 +36,7 @@ class Ports {
   void send(const Address& to, Message&& message);
   /// Sends the messages that have gathered.
   void end_turn() { peer_.flush(); }
-  /// Any thread. At once: the thread of the log, which is told next, may take this one's processor.
+  /// Any thread.
   void publish(const FrameBytes& frame) { events_.publish(frame); }
   void subscribe(const Address& member, NodeId node) { events_.subscribe(member, node); }
   void end_subscriptions(const Address& member) { events_.end_subscriptions(member); }

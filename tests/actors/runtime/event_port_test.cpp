@@ -82,6 +82,86 @@ TEST_P(EventPortFrames, ReachEachFollowerOfTheirShardInOrder) {
 // Copied into messages, and shared with them.
 INSTANTIATE_TEST_SUITE_P(SmallAndLarge, EventPortFrames, ::testing::Values(10, 100'000));
 
+/// Node 1 publishes two shards. Node 2 follows the first.
+class SharedSubscription : public ::testing::Test {
+ protected:
+  static constexpr ShardId kOther{8};
+
+  SharedSubscription() {
+    one_.spawn(kMainThread, member_of(kOne), publisher(kWorldShard, 10));
+    one_.spawn(kMainThread, member_of(kOne, kOther), publisher(kOther, 400'000));
+    two_.spawn(kMainThread, member_of(kTwo), follower(kOne, frames_));
+    one_.start();
+    two_.start();
+  }
+  static bool keep_coming(const Frames& frames) {
+    const std::size_t wanted = frames->now().size() + 5;
+    return frames->wait_for(wanted).size() >= wanted;
+  }
+  std::size_t connections() const { return unread_limits_ms(one_.node().events).size(); }
+
+  Frames frames_ = std::make_shared<Seen<std::string>>();
+  TestWorld one_{make_topology(2), kOne};
+  TestWorld two_{one_.topology, kTwo, 500ms, nullptr, 2};
+};
+
+TEST_F(SharedSubscription, MembersJoinAndLeaveOneConnection) {
+  ASSERT_TRUE(keep_coming(frames_));
+  for (int i = 0; i < 2; ++i) {
+    const auto others = std::make_shared<Seen<std::string>>();
+    two_.spawn(request_thread_name(1), member_of(kTwo, kOther), follower(kOne, others));
+    ASSERT_TRUE(keep_coming(others));
+    EXPECT_EQ(connections(), 1U);
+    two_.world.retire({member_of(kTwo, kOther)});
+    expect_growing_frames_of(kOther, others->now());
+    EXPECT_TRUE(keep_coming(frames_));
+  }
+  two_.world.retire({member_of(kTwo)});
+  EXPECT_TRUE(eventually([&] { return connections() == 0; }));
+  expect_growing_frames_of(kWorldShard, frames_->now());
+}
+
+TEST_F(SharedSubscription, AStuckMemberHoldsNoOtherShard) {
+  const auto is_stuck = std::make_shared<std::atomic<bool>>(true);
+  Script stuck = follower(kOne, nullptr);
+  stuck.on_message = [is_stuck](Envelope, TimePoint, Effects&) { is_stuck->wait(true); };
+  two_.spawn(request_thread_name(1), member_of(kTwo, kOther), std::move(stuck));
+  EXPECT_TRUE(eventually([&] { return two_.world.counters().undeliverable > 10; }));  // its inbox is full
+  EXPECT_TRUE(keep_coming(frames_));
+  *is_stuck = false;
+  is_stuck->notify_all();
+}
+
+TEST(EventPort, AnnouncesTheFramesThatAStalledSubscriberLeavesNoMemoryFor) {
+  TestWorld test(make_topology(), kOne);
+  const ShardId other{8};
+  const auto burst = std::make_shared<std::atomic<bool>>(false);
+  Script script = publisher(kWorldShard, 10);
+  script.on_turn_end = [=, large = frame(kWorldShard, 1, 500'000)](TimePoint, Effects& out) {
+    out.publish(frame(other, 1));
+    if (!burst->exchange(false)) return;
+    for (int i = 0; i < 200; ++i) out.publish(large);
+    out.publish(frame(other, 2, 500'000));
+  };
+  test.spawn(kMainThread, member_of(kOne), std::move(script));
+  test.start();
+  RawSocket healthy(zmq::socket_type::sub, test.node().events);
+  healthy.socket().set(zmq::sockopt::subscribe, topic_of(other));
+  ASSERT_FALSE(healthy.receive().empty());
+  RawSocket stalled(zmq::socket_type::sub, test.node().events, 1);
+  stalled.socket().set(zmq::sockopt::subscribe, topic_of(kWorldShard));
+  ASSERT_FALSE(stalled.receive().empty());
+  *burst = true;
+  // The frame itself comes only if the kernel has taken enough of the others.
+  EXPECT_TRUE(eventually([&] {
+    for (int i = 0; i < 100; ++i) {
+      const auto parts = healthy.receive();
+      if (parts.empty() || decode_frame(parts[0])->last().seq == Seq{3}) return !parts.empty();
+    }
+    return false;
+  }));
+}
+
 TEST(EventPort, IgnoresTheFramesOfAnotherClusterAtThePrimarysAddress) {
   const auto kept_by = [addresses = make_topology(2)](std::uint64_t incarnation) {
     const auto topology = std::make_shared<Topology>(*addresses);

@@ -13,8 +13,10 @@ namespace {
 /// Subscribers are told of it, and pull it: that goes in pieces. Only a frame with a large event in it can be
 /// larger.
 constexpr std::size_t kMaxPublishedBytes = 2 * kTargetFrameBytes;
-/// Frames queued for one subscriber. One that is further behind pulls from the log.
-constexpr int kFrameQueue = 256;
+/// Frames queued for one subscriber, for each shard. One that is further behind pulls from the log.
+constexpr std::size_t kFramesPerShard = 256;
+/// The frames of more shards do not come any faster.
+constexpr std::size_t kMaxQueuedShards = 16;
 /// A connection that ends sooner is not replaced at once, so a publisher cannot make a subscriber spin.
 constexpr Duration kStableAfter = 1s;
 /// A primary of this cluster has called the peer port by then.
@@ -27,15 +29,28 @@ constexpr ShardId kWelcomeShard{0};
 constexpr SocketOptions kPublisherSocket{
     .type = zmq::socket_type::pub,
     .max_part_bytes = 1'024,  // subscribers send only topics
-    .send_queue = kFrameQueue,
     .stall_timeout = 4s,
 };
 constexpr SocketOptions kSubscriberSocket{
     .type = zmq::socket_type::sub,
     .max_part_bytes = kMaxMessageBytes,
+    .send_queue = 0,  // no limit: a topic that did not fit would be lost
     .stall_timeout = 4s,
     .keepalive = 2s,
 };
+
+/// For a node's even share of the primaries. libzmq gives each connection the limit from before the bind.
+int frame_queue_for(const Topology& topology) {
+  const std::size_t shards = (topology.shards.size() + topology.nodes.size() - 1) / topology.nodes.size();
+  return static_cast<int>(kFramesPerShard * std::clamp<std::size_t>(shards, 1, kMaxQueuedShards));
+}
+
+/// A heartbeat that makes subscribers pull the frame.
+FrameBytes announcement_of(const FrameBytes& bytes) {
+  const auto frame = decode_frame(*bytes);
+  DKV_ASSERT(frame.has_value());
+  return FramePacker().finish(frame->shard, frame->epoch, frame->last(), frame->commit);
+}
 
 }  // namespace
 
@@ -46,6 +61,7 @@ EventPort::EventPort(zmq::context_t& context, Shared& shared, const PeerAdmissio
       topology_(shared.options.topology),
       publisher_(make_socket(context, kPublisherSocket)),
       guard_(guard_port(shared, publisher_, "events", PortGuard::Admits::nodes)) {
+  publisher_.set(zmq::sockopt::sndhwm, frame_queue_for(*topology_));
   // libzmq's PUB is an XPUB that cannot receive, so it has this option too.
   publisher_.set(zmq::sockopt::xpub_welcome_msg,
                  *FramePacker().finish(kWelcomeShard, Epoch{admission.process()}, {}, {}));
@@ -54,11 +70,7 @@ EventPort::EventPort(zmq::context_t& context, Shared& shared, const PeerAdmissio
 Result<void> EventPort::bind() { return bind_socket(publisher_, shared_.self().events, "events"); }
 
 void EventPort::publish(const FrameBytes& frame) {
-  if (frame->size() > kMaxPublishedBytes) {
-    const auto large = decode_frame(*frame);
-    DKV_ASSERT(large.has_value());
-    return publish(FramePacker().finish(large->shard, large->epoch, large->last(), large->commit));
-  }
+  if (frame->size() > kMaxPublishedBytes) return publish(announcement_of(frame));
   const std::lock_guard lock(publishing_);
   // PUB never reports a full queue: it drops the frame for that subscriber.
   if (frame->size() < kMinCountedBytes) {
@@ -66,22 +78,35 @@ void EventPort::publish(const FrameBytes& frame) {
   } else if (frame->size() <= unread_->available()) {
     send_part(publisher_, counted_message(frame, unread_));
   } else {
+    // One slow subscriber can fill the queue. The others must not wait for the next heartbeat.
+    send_part(publisher_, copied_message(*announcement_of(frame)));
     ++shared_.counters.frames_unsent;
     unsent_.say(shared_, "replication queue is full; replicas will fetch the skipped frames from the log");
   }
 }
 
 void EventPort::subscribe(const Address& member, NodeId node) {
-  const bool known = std::any_of(subscriptions_.begin(), subscriptions_.end(), [&](const Subscription& one) {
-    return one.member == member && one.node == node;
-  });
-  if (known) return;
-  connect(
-      subscriptions_.emplace_back(Subscription{member, node, Dialer(context_, shared_, cannot_connect_)}));
+  auto found = std::ranges::find(subscriptions_, node, &Subscription::node);
+  if (found == subscriptions_.end())
+    found = subscriptions_.insert(found, Subscription{node, Dialer(context_, shared_, cannot_connect_)});
+  const std::string topic = topic_of(member.shard);
+  if (!found->members.emplace(topic, member).second) return;
+  if (found->reader) {
+    found->connection->socket().set(zmq::sockopt::subscribe, topic);
+    found->reader->awaited().touched();
+  }
+  connect(*found);
 }
 
 void EventPort::end_subscriptions(const Address& member) {
-  std::erase_if(subscriptions_, [&](const Subscription& one) { return one.member == member; });
+  if (member.role != Role::member) return;
+  const std::string topic = topic_of(member.shard);
+  for (Subscription& one : subscriptions_) {
+    if (one.members.erase(topic) == 0 || !one.reader) continue;
+    one.connection->socket().set(zmq::sockopt::unsubscribe, topic);
+    one.reader->awaited().touched();
+  }
+  std::erase_if(subscriptions_, [](const Subscription& one) { return one.members.empty(); });
 }
 
 void EventPort::learn(TopologyPtr topology) {
@@ -107,8 +132,9 @@ void EventPort::connect(Subscription& subscription) {
   options.receive_queue = static_cast<int>(shared_.options.received_messages);
   connection = endpoint.empty() ? nullptr : subscription.dialer.dial(options, endpoint, now);
   if (!connection) return;
-  for (const ShardId shard : {kWelcomeShard, subscription.member.shard})
-    connection->socket().set(zmq::sockopt::subscribe, topic_of(shard));
+  connection->socket().set(zmq::sockopt::subscribe, topic_of(kWelcomeShard));
+  for (const auto& [topic, member] : subscription.members)
+    connection->socket().set(zmq::sockopt::subscribe, topic);
   subscription.reader.emplace(connection->socket(), std::size_t{1});
 }
 
@@ -163,8 +189,11 @@ void EventPort::take(Subscription& subscription, MessageParts parts, std::vector
   } else if (bytes.starts_with(topic_of(kWelcomeShard))) {
     if (const auto welcome = decode_frame(bytes)) subscription.process = welcome->epoch.value;
   } else if (admission_.admits_frames(subscription.node, subscription.process)) {
-    arrived.push_back({Address{subscription.node, Role::member, subscription.member.shard},
-                       subscription.member, EventFrame{std::make_shared<const std::string>(bytes)}});
+    const auto found = subscription.members.find(bytes.substr(0, kTopicBytes));
+    if (found == subscription.members.end()) return;  // it has just left
+    const Address& member = found->second;
+    arrived.push_back({Address{subscription.node, Role::member, member.shard}, member,
+                       EventFrame{std::make_shared<const std::string>(bytes)}});
   } else {
     ++shared_.counters.frames_refused;
     if (boot_now() < subscription.dialed_at + kAdmittedWithin) return;

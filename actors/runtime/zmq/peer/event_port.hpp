@@ -1,11 +1,13 @@
 // The `events` port: frames of this node's primaries for whoever subscribes (a PUB), and a subscription (a
-// SUB) to each primary that a replica here follows. A subscriber that is behind loses frames; those who
-// follow notice by `prev`.
+// SUB) to each node with a primary that a replica here follows. The shards share that connection, so libzmq
+// can send several frames in one write. A subscriber that is behind loses frames, and notices by `prev`.
 //
 // Another cluster may publish at a primary's address. So each connection starts with a welcome frame that has
 // the publisher's process number, and frames count only if the peer port has admitted that process.
 #pragma once
 
+#include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -46,11 +48,10 @@ class EventPort {
   void drain(std::vector<Envelope>& arrived);
 
  private:
-  /// Of a member here.
   struct Subscription {
-    Address member;
     NodeId node;
     Dialer dialer;
+    std::map<std::string, Address, std::less<>> members{};  // by topic
     std::string endpoint{};  // of its publisher; empty while the node is not in the topology
     std::unique_ptr<OutgoingSocket> connection{};
     std::optional<MessageReader> reader{};  // of the connection
