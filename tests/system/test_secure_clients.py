@@ -2,6 +2,7 @@
 
 import asyncio
 import concurrent.futures
+import fcntl
 import json
 import os
 import queue
@@ -182,3 +183,18 @@ class SecureClients(SystemTest):
         self.succeeds(cluster.cli("user", "remove", "admin", credentials=cluster.folder / "other.json"))
         self.assertEqual(follower.next(skipped=["open"]), ["unauthenticated"] * 3)
         self.assertRaisesRegex(distrikv.Unauthenticated, "refused the token", client.get, "shop/token")
+
+    def test_a_new_token_is_in_its_file_before_the_nodes_confirm_it(self):
+        cluster = self.cluster(secure=True)
+        cluster.wait_healthy()
+        cluster.kill("c")
+        old = cluster.credentials.read_text()
+        # A full pipe holds the command at its warning about c.
+        read_end, write_end = os.pipe()
+        os.write(write_end, b" " * fcntl.fcntl(write_end, fcntl.F_GETPIPE_SZ))
+        command = cluster.command("user", "rotate", "admin", "--timeout=60", "--out", str(cluster.credentials))
+        with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=write_end) as rotation, open(read_end) as warnings:
+            os.close(write_end)
+            eventually(lambda: cluster.credentials.read_text() != old, "the file has the new token")
+            self.assertRegex(warnings.read().strip(), "c ha(s|ve) not confirmed")
+        self.assertEqual(rotation.returncode, 0)

@@ -69,13 +69,13 @@ class TokenFile {
   /// Returns a message for the operator.
   Result<std::string> issue() {
     if (auto prepared = prepare(); !prepared) return prepared.error();
-    Result<void> changed = change_as(options_);
+    Result<UserRegistry> changed = change_as(options_);
     // An admin that has replaced its own token is refused with the old one.
     if (!changed && is_staged_ && is_rotation(command_) &&
         (changed.error().code == Errc::unknown_outcome || changed.error().code == Errc::unauthenticated)) {
       GlobalOptions with_new_token = options_;
       with_new_token.credentials = pending_.string();
-      if (change_as(with_new_token)) changed = {};
+      if (auto repeated = change_as(with_new_token)) changed = std::move(repeated);
     }
     if (!changed) return give_up(changed.error());
     if (const auto moved = move_into_place(pending_, path_); !moved)
@@ -85,10 +85,13 @@ class TokenFile {
       warn(path_.string() + " also accepts open nodes: remove allow_open once the cluster is secure");
     std::string message =
         done_message(command_) + "; its credentials are in " + path_.string() + expiry_note_;
-    if (!is_rotation(command_)) return message;
-    const ReplacedToken replaced{command_.user.name, old_hash_, credentials_.token};
-    for (const Path& copy : update_copies(replaced, path_)) message += "\nalso updated " + copy.string();
-    warn_of_stale_copies(replaced, {path_, credentials_path(options_)});
+    if (is_rotation(command_)) {
+      const ReplacedToken replaced{command_.user.name, old_hash_, credentials_.token};
+      for (const Path& copy : update_copies(replaced, path_)) message += "\nalso updated " + copy.string();
+      warn_of_stale_copies(replaced, {path_, credentials_path(options_)});
+    }
+    // This can take seconds, and running clients wait only one for the new file.
+    changed->confirm(command_);
     return message;
   }
 
@@ -146,10 +149,10 @@ class TokenFile {
     return {};
   }
 
-  Result<void> change_as(const GlobalOptions& caller) {
+  Result<UserRegistry> change_as(const GlobalOptions& caller) {
     auto registry = UserRegistry::open(caller);
     if (!registry) return registry.error();
-    if (auto allowed = registry->rehearse(command_); !allowed) return allowed;
+    if (auto allowed = registry->rehearse(command_); !allowed) return allowed.error();
     for (const User& user : registry->users()) {
       if (user.token_hash.empty() || user.token_hash == command_.user.token_hash) continue;
       if (user.name == command_.user.name) {
@@ -166,11 +169,12 @@ class TokenFile {
                           "it has neither this cluster's node keys nor a valid token, so it is outdated or "
                           "another cluster's. Delete it, or choose another --out");
       if (auto staged = create_private_file(pending_, format_client_credentials(credentials_)); !staged)
-        return staged;
+        return staged.error();
       is_staged_ = true;
     }
     expiry_note_ = expiry_note(*registry, command_);
-    return registry->change(command_);
+    if (const auto sent = registry->send(command_); !sent) return sent.error();
+    return registry;
   }
 
   Error give_up(const Error& error) const {

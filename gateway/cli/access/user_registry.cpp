@@ -38,9 +38,7 @@ Result<UserRegistry> UserRegistry::open(const GlobalOptions& options) {
   const auto made = client_options(options);
   if (!made) return made.error();
   UserRegistry registry(*made);
-  const std::string path = credentials_path(options);
-  if (const auto caller = read_client_credentials(path); caller && !caller->token.empty())
-    registry.own_hash_ = hash_token(caller->token);
+  registry.credentials_path_ = credentials_path(options);
   const auto until = Steady::now() + made->deadline;
   Result<void> read = registry.read_users();
   while (!read && is_transient(read.error()) && Steady::now() < until) {
@@ -58,11 +56,16 @@ Result<UserRegistry> UserRegistry::open(const GlobalOptions& options) {
     probe.user.name = kFirstAdminName;
     if (const auto allowed = registry.rehearse(probe); !allowed) return allowed.error();
     // As it is the only user, the caller is that user or holds a node's folder.
-    const auto node = read_node_credentials(path);
+    const auto node = read_node_credentials(registry.credentials_path_);
     registry.users_.push_back(node ? node->first_admin
-                                   : User{kFirstAdminName, UserRole::admin, {}, registry.own_hash_});
+                                   : User{kFirstAdminName, UserRole::admin, {}, registry.own_hash()});
   }
   return registry;
+}
+
+std::string UserRegistry::own_hash() const {
+  const auto caller = read_client_credentials(credentials_path_);
+  return caller && !caller->token.empty() ? hash_token(caller->token) : "";
 }
 
 Result<void> UserRegistry::read_users() {
@@ -116,9 +119,14 @@ Result<void> UserRegistry::rehearse(rpc::Control command) {
 }
 
 Result<void> UserRegistry::change(const rpc::Control& command) {
-  if (auto sent = send(command); !sent) return sent;
+  auto sent = send(command);
+  if (sent) confirm(command);
+  return sent;
+}
+
+void UserRegistry::confirm(const rpc::Control& command) {
   const auto subject = find(command.user.name);
-  const bool ends_own_token = subject && !own_hash_.empty() && subject->token_hash == own_hash_ &&
+  const bool ends_own_token = subject && !subject->token_hash.empty() && subject->token_hash == own_hash() &&
                               (command.action == rpc::ControlAction::rotate_token ||
                                command.action == rpc::ControlAction::remove_user);
   if (const auto behind = await_nodes(ends_own_token); !behind.empty()) warn(unconfirmed_user_change(behind));
@@ -126,7 +134,6 @@ Result<void> UserRegistry::change(const rpc::Control& command) {
     warn("the read grant on " + (prefix.empty() ? "all keys" : printable(prefix)) +
          " restricts nothing: user " + command.user.name + " may also write there. Grants only add rights");
   }
-  return {};
 }
 
 /// User commands are idempotent, so each node is tried in turn.

@@ -24,21 +24,26 @@ class UserRegistry {
   /// Returns the refusal that the command would get, and changes nothing.
   Result<void> rehearse(rpc::Control command);
 
-  /// Carries out the command, then waits briefly until the reachable nodes know of it. Warns of nodes that
-  /// may not, and of read grants that restrict nothing. Errors: unknown_outcome if any attempt may have taken
-  /// effect; otherwise the refusal.
+  /// Carries out the command. Errors: unknown_outcome if any attempt may have taken effect; otherwise the
+  /// refusal.
+  Result<void> send(const rpc::Control& command);
+  /// Waits briefly until the reachable nodes know of a sent command. Warns of nodes that may not, and of read
+  /// grants that restrict nothing.
+  void confirm(const rpc::Control& command);
+  /// send(), then confirm().
   Result<void> change(const rpc::Control& command);
 
  private:
   explicit UserRegistry(const ClientOptions& options);
   Result<void> read_users();
-  Result<void> send(const rpc::Control& command);
+  /// The hash of the token that the caller's credentials file holds now. Empty: none.
+  std::string own_hash() const;
   /// Returns the nodes that have not shown the change. `ends_own_token`: those that have it refuse the
   /// caller.
   std::vector<std::string> await_nodes(bool ends_own_token);
 
   ClientOptions options_;
-  std::string own_hash_;  // of the caller's token, if it has one
+  std::string credentials_path_;
   Client observer_;
   Client commander_;
   std::vector<std::string> endpoints_;        // of the nodes that answered, best first
