@@ -1,7 +1,6 @@
 // `distrikv backup`, and its commands that need no cluster: `list` and `verify`.
 #include <algorithm>
 #include <cstdio>
-#include <ctime>
 
 #include "gateway/backup/folder/folder_check.hpp"
 #include "gateway/backup/folder/layout.hpp"
@@ -13,6 +12,7 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
+#include "gateway/cli/wall_clock.hpp"
 #include "gateway/program/open_file_limit.hpp"
 
 namespace dkv::cli {
@@ -169,8 +169,7 @@ class BackupListCommand final : public Command {
   }
 
   static void warn_about_times(const std::vector<backup::PointInfo>& points) {
-    const auto misdated =
-        backup::find_misdated(points, static_cast<std::uint64_t>(std::time(nullptr)) * 1000);
+    const auto misdated = backup::find_misdated(points, unix_time_ms());
     const auto first = std::find(misdated.begin(), misdated.end(), true);
     if (first == misdated.end()) return;
     warn("points whose time is too late, because of a wrong clock: " +

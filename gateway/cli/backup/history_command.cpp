@@ -1,7 +1,6 @@
 // `distrikv history`. It holds no lock on the folder while it prints.
 #include <algorithm>
 #include <cstdio>
-#include <ctime>
 #include <unistd.h>
 
 #include "gateway/backup/folder/layout.hpp"
@@ -13,6 +12,7 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/long_task.hpp"
+#include "gateway/cli/wall_clock.hpp"
 
 namespace dkv::cli {
 
@@ -91,7 +91,7 @@ class HistoryCommand final : public Command {
     if (all->empty())
       return Error{Errc::not_found, folder_ + " has no restore point: no backup into it has finished"};
     if (auto single = backup::check_not_merged(folder_, *all); !single) return single;
-    const auto now_ms = static_cast<std::uint64_t>(std::time(nullptr)) * 1000;
+    const auto now_ms = unix_time_ms();
     const auto find = [&](const RestoreTime& time) {
       return std::ranges::find(*all, backup::point_at(folder_, *all, time.unix_ms, now_ms));
     };

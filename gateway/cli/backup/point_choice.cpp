@@ -1,11 +1,11 @@
 #include "gateway/cli/backup/point_choice.hpp"
 
-#include <ctime>
 #include <filesystem>
 #include <vector>
 
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
+#include "gateway/cli/wall_clock.hpp"
 
 namespace dkv::cli {
 
@@ -54,7 +54,7 @@ Result<void> PointChoice::check_source() const {
 Result<std::unique_ptr<backup::StoredPoint>> open_chosen_point(const PointChoice& choice) {
   if (choice.point != 0) return backup::open_numbered_point(choice.folder, choice.point);
   return backup::open_point(choice.folder, choice.at ? std::optional(choice.at->unix_ms) : std::nullopt,
-                            static_cast<std::uint64_t>(std::time(nullptr)) * 1000);
+                            unix_time_ms());
 }
 
 std::string describe_chosen_point(const PointChoice& choice, backup::PointInfo info) {

@@ -6,7 +6,7 @@
 #include "gateway/backup/replay.hpp"
 #include "gateway/cli/long_task.hpp"
 #include "gateway/cli/restore/lmdb_scratch.hpp"
-#include "messages/reserved/keys.hpp"
+#include "messages/operation.hpp"
 
 namespace dkv::cli {
 
@@ -74,9 +74,9 @@ Result<std::unique_ptr<backup::Scratch>> sort_point_records(backup::StoredPoint&
 }
 
 Result<void> check_user_key(std::string_view key) {
-  if (key.empty() || key.size() > kMaxKeyBytes) return Error{Errc::bad_request, "a key has 1 to 480 bytes"};
-  if (is_reserved(key)) return Error{Errc::bad_request, "the key has a reserved prefix"};
-  return {};
+  Operation get;
+  get.key = key;
+  return check(get, 0);
 }
 
 }  // namespace dkv::cli

@@ -28,7 +28,7 @@ Result<std::unique_ptr<backup::Scratch>> sort_point_records(backup::StoredPoint&
                                                             const FormatRecord& format,
                                                             const std::vector<ShardId>& shards = {});
 
-/// Errors: bad_request if no record can have this key.
+/// Errors: bad_request or too_large if no record can have this key.
 Result<void> check_user_key(std::string_view key);
 
 }  // namespace dkv::cli

@@ -13,6 +13,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/long_task.hpp"
+#include "gateway/cli/wall_clock.hpp"
 #include "gateway/node/folder/copy_markers.hpp"
 #include "gateway/node/folder/saved_state.hpp"
 #include "gateway/salvage/other_copies.hpp"
@@ -50,7 +51,7 @@ std::string restore_options(const LostRange& range) {
   return options;
 }
 
-std::string utc_now() { return backup::utc_text(in_ms(std::chrono::system_clock::now().time_since_epoch())); }
+std::string utc_now() { return backup::utc_text(unix_time_ms()); }
 
 /// Words the result. Its commands name the present time, because later backups lack the lost keys.
 class SalvageReport {

@@ -1,12 +1,12 @@
 // `distrikv slow`: prints the slow and large requests that the nodes have recorded.
 #include <algorithm>
 #include <cstdio>
-#include <ctime>
 
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/printable.hpp"
+#include "gateway/cli/wall_clock.hpp"
 #include "gateway/diagnosis/damage_findings.hpp"
 #include "gateway/diagnosis/slow_findings.hpp"
 #include "messages/size_text.hpp"
@@ -40,7 +40,7 @@ void print_slow_requests(const ClusterSlowness& nodes) {
   const auto requests = recorded_requests(nodes);
   Table table({"AGE", "NODE", "SHARD", "OPERATION", "OUTCOME", "USER", "CLIENT", "REQUEST", "REPLY", "TOOK",
                "WHERE", "KEY"});
-  const auto now_ms = static_cast<std::uint64_t>(std::time(nullptr)) * 1000;
+  const auto now_ms = unix_time_ms();
   for (auto at = requests.rbegin(); at != requests.rend(); ++at)
     table.add(slow_row(*at->node, *at->request, now_ms));
   requests.empty() ? print_escaped("No slow or large requests were recorded.") : table.print();

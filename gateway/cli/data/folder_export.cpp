@@ -12,6 +12,7 @@
 #include "actors/runtime/time.hpp"
 #include "gateway/cli/data/key_range.hpp"
 #include "gateway/cli/restore/lmdb_scratch.hpp"
+#include "gateway/cli/wall_clock.hpp"
 #include "gateway/node/folder/data_folder.hpp"
 #include "gateway/node/folder/saved_state.hpp"
 #include "gateway/salvage/copy_remains.hpp"
@@ -90,7 +91,7 @@ class FolderExporter {
   const ScanOptions& range_;
   std::filesystem::path scratch_folder_;
   const backup::VisitRecord& take_;
-  std::uint64_t now_ms_ = dkv::in_ms(std::chrono::system_clock::now().time_since_epoch());
+  std::uint64_t now_ms_ = unix_time_ms();
 };
 
 /// False for a copy that was set aside.

@@ -12,6 +12,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/leased_keys.hpp"
 #include "gateway/cli/data/record_format.hpp"
+#include "gateway/cli/wall_clock.hpp"
 #include "gateway/text/escaping.hpp"
 
 namespace dkv::cli {
@@ -91,7 +92,7 @@ class ExportSetAsideCommand final : public Command {
   backup::RecordMap last_{memory_};  // the last write of each key, without the users' values
   KeyGroup leased_;
   std::uint64_t deleted_ = 0;
-  std::uint64_t now_ms_ = in_ms(std::chrono::system_clock::now().time_since_epoch());
+  std::uint64_t now_ms_ = unix_time_ms();
 };
 
 }  // namespace

@@ -1,7 +1,6 @@
 // `distrikv restore --prefix`. It keeps no state: a second run finds the keys that the first has restored.
 #include <algorithm>
 #include <cstdio>
-#include <ctime>
 #include <memory>
 #include <utility>
 
@@ -15,6 +14,7 @@
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/cli/restore/restore_marker.hpp"
 #include "gateway/cli/restore/rollback_plan.hpp"
+#include "gateway/cli/wall_clock.hpp"
 #include "topology/raise.hpp"
 
 namespace dkv::cli {
@@ -45,7 +45,7 @@ bool holds_record(const OperationResult& found, const Operation& put) {
 /// Whether a TTL is what the point has, less at most the time since then. Otherwise a client has changed it.
 bool has_only_run_down(std::uint64_t ttl_ms, std::uint64_t ttl_at_point_ms, backup::PointInfo point) {
   constexpr auto kSlackMs = static_cast<std::uint64_t>(backup::kClockToleranceMs);
-  const auto now_ms = static_cast<std::uint64_t>(std::time(nullptr)) * 1000;
+  const auto now_ms = unix_time_ms();
   const std::uint64_t age_ms = now_ms - std::min(now_ms, point.time_ms);
   return ttl_ms <= ttl_at_point_ms + kSlackMs && ttl_ms + age_ms + kSlackMs >= ttl_at_point_ms;
 }
