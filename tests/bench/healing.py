@@ -20,6 +20,7 @@ VALUE_BYTES = 1000
 CALLERS = 32
 HEAL_S = 120  # for small shards
 REBUILD_S = 3600
+REBUILD_BYTES = 13e9  # of four copies
 LOOK_S = 0.25
 
 
@@ -72,6 +73,9 @@ def measure_rebuild(options: argparse.Namespace, folder: Path) -> Figures:
         return began, time.monotonic()
 
     keys = 20_000 if options.quick else 2_000_000
+    disk = shutil.disk_usage(folder.parent)
+    if not options.quick and disk.free - REBUILD_BYTES < disk.total / 4:
+        raise Failed("healing would wait for space: choose a --run-dir that has a quarter of its disk free, and 13 GB more")
     with filled_cluster(options, folder, 1, keys) as cluster, \
             Load([*bench(cluster, "load", keys), "--callers", str(CALLERS), "--until-input-ends"]) as load:
         phases = {"healthy": steady()}
@@ -80,6 +84,7 @@ def measure_rebuild(options: argparse.Namespace, folder: Path) -> Figures:
         heal_soon(cluster)
         eventually(lambda: "stand_ins" in newest_topology(cluster)["shards"][0], "the shard gets a stand-in", HEAL_S)
         start = time.monotonic()
+        run(cluster.command("heal", "after", "10m", "--timeout", "1m"))  # or a brief stall would restart the copy
         eventually(lambda: is_whole(cluster), "the stand-in is in sync", REBUILD_S, LOOK_S)
         phases["during"] = start, time.monotonic()
         found = load.finish()

@@ -109,7 +109,7 @@ class SnapshotTaking : public testing::Test {
 };
 
 TEST(SnapshotPace, RestsAfterEachChunkOnlyIfClientsNeedTheCapacity) {
-  const auto rest = [](FillPace pace, std::uint64_t written) {
+  const auto rest = [](FillPace pace, std::uint64_t written, Duration took = 5ms) {
     SnapshotDestination destination({kReplicaNode, Role::member, kShard}, 1, 100, std::nullopt);
     Effects out;
     TimePoint now{1s};
@@ -120,12 +120,14 @@ TEST(SnapshotPace, RestsAfterEachChunkOnlyIfClientsNeedTheCapacity) {
       destination.take({kShard, 1, request, peer::SnapshotOutcome::ok, Epoch{4}, at(9 + request * written), "k", {}},
                        {}, now, out);
       destination.log_was_reset(out);
-      destination.handle(RecordsImported{Import{}}, pace, now += 10ms);
+      destination.handle(RecordsImported{Import{}}, pace, now += took);
     }
     return destination.wake_at() - now;
   };
-  EXPECT_EQ(rest(FillPace::always, 0), 70ms);
-  EXPECT_EQ(rest(FillPace::during_writes, 1), 70ms);
+  EXPECT_EQ(rest(FillPace::always, 0), 35ms);
+  EXPECT_EQ(rest(FillPace::always, 0, 40ms), 24ms);
+  EXPECT_EQ(rest(FillPace::always, 0, 3s), 0ms);
+  EXPECT_EQ(rest(FillPace::during_writes, 1), 35ms);
   EXPECT_EQ(rest(FillPace::during_writes, 0), 0ms);
   EXPECT_EQ(rest(FillPace::never, 1), 0ms);
 }
