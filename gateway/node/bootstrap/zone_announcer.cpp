@@ -1,11 +1,10 @@
 #include "gateway/node/bootstrap/zone_announcer.hpp"
 
 #include <chrono>
-#include <condition_variable>
-#include <mutex>
 #include <stop_token>
 #include <utility>
 
+#include "gateway/node/probes/interruptible_sleep.hpp"
 #include "messages/compat.hpp"
 
 namespace dkv {
@@ -17,12 +16,6 @@ constexpr std::chrono::milliseconds kZoneAnswerWithin{2'000};
 constexpr std::chrono::milliseconds kZoneRetryPause{500};
 /// A starting cluster refuses the first attempts, which is not worth a warning.
 constexpr int kQuietZoneAttempts = 10;
-
-void pause_announcing(const std::stop_token& stop) {
-  std::mutex mutex;
-  std::unique_lock lock(mutex);
-  std::condition_variable_any().wait_for(lock, stop, kZoneRetryPause, [] { return false; });
-}
 
 }  // namespace
 
@@ -41,7 +34,7 @@ std::jthread announce_zone(Node& node, const NodeInfo& self, const std::string& 
       if (error == nullptr) return say(LogLevel::info, "this node is now in zone " + zone);
       if (attempt == kQuietZoneAttempts)
         say(LogLevel::warning, "--zone " + zone + " is not registered yet; retrying: " + error->message);
-      pause_announcing(stop);
+      sleep_unless_stopped(kZoneRetryPause, stop);
     }
   });
 }
