@@ -57,6 +57,29 @@ TopologyPtr newest_of(Client& client, const TopologyPtr& known, const std::vecto
   return told ? *told : known;
 }
 
+/// Asks all nodes but those in `silent`, whose timeout has been waited for already. Adds to `silent`, which
+/// is keyed by rpc address. `endpoints` gets the address at which each node was asked last.
+std::vector<Result<NodeStatus>> ask_for_statuses(Observer& client, const std::vector<NodeInfo>& nodes,
+                                                 StatusDetail detail, std::map<std::string, Error>& silent,
+                                                 std::vector<std::string>& endpoints) {
+  std::vector<NodeInfo> asked = nodes;
+  std::erase_if(asked, [&](const NodeInfo& node) { return silent.contains(node.rpc); });
+  endpoints.resize(asked.size());
+  std::ranges::transform(asked, endpoints.begin(), &NodeInfo::rpc);
+  auto statuses = detail == StatusDetail::usage ? client.status_with_usage(endpoints)
+                                                : client.status_with_disk(endpoints);
+  client.try_detours(asked, endpoints, statuses);
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    if (!silent.contains(nodes[i].rpc)) continue;
+    endpoints.insert(endpoints.begin() + static_cast<std::ptrdiff_t>(i), nodes[i].rpc);
+    statuses.emplace(statuses.begin() + static_cast<std::ptrdiff_t>(i), silent.at(nodes[i].rpc));
+  }
+  for (std::size_t i = 0; i < nodes.size(); ++i) {
+    if (!statuses[i]) silent.emplace(nodes[i].rpc, statuses[i].error());
+  }
+  return statuses;
+}
+
 }  // namespace
 
 Client Observer::client_of(const std::string& endpoint) const {
@@ -287,13 +310,11 @@ Result<void> check_admitted(const std::vector<Result<NodeStatus>>& statuses) {
 Result<ClusterView> look_at_cluster(Observer& client, StatusDetail detail) {
   auto known = client.topology();
   if (!known) return known.error();
+  std::map<std::string, Error> silent;
   while (true) {
     std::vector<std::string> endpoints;
     const std::vector<NodeInfo> nodes = client.nodes_of(**known);
-    for (const NodeInfo& node : nodes) endpoints.push_back(node.rpc);
-    auto statuses = detail == StatusDetail::usage ? client.status_with_usage(endpoints)
-                                                  : client.status_with_disk(endpoints);
-    client.try_detours(nodes, endpoints, statuses);
+    auto statuses = ask_for_statuses(client, nodes, detail, silent, endpoints);
     if (const auto admitted = check_admitted(statuses); !admitted) return admitted.error();
     reject_foreign_nodes(client, **known, endpoints, statuses);
     TopologyPtr newest = newest_of(client, *known, endpoints, statuses);
