@@ -71,7 +71,8 @@ class StandInPlanner {
 
   /// H3
   HealProgress retire(const StandIn& pair) {
-    if (auto held = held_by_operator(topology_)) return *held;
+    if (auto held = held_by_operator(topology_))
+      return {HealState::retiring, "it stays while " + held->reason};
     const HealTime left = heal_delay(topology_) - known_.copies.at(pair.original).well;
     if (left > HealTime{}) return {HealState::retiring, "", left};
     if (!has_current_copy(shard_, pair.node)) return drop(pair.node, false);

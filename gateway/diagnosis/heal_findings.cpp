@@ -63,6 +63,10 @@ std::string describe_copy_task(const HealTask& task, const std::vector<std::stri
   }
 }
 
+bool is_held_up(const HealTask& task) {
+  return task.state == HealState::stopped || task.state == HealState::blocked;
+}
+
 std::string describe_task(const HealTask& task, const std::vector<std::string>& shards) {
   const std::string when = task.due_ms == 0 ? "" : " in " + format_time_left(task.due_ms);
   if (task.subject == HealSubject::copy) return describe_copy_task(task, shards, when);
@@ -70,7 +74,7 @@ std::string describe_task(const HealTask& task, const std::vector<std::string>& 
                            : task.subject == HealSubject::primary ? "The primary of " + list_shards(shards)
                                                                   : "Its copy of " + list_shards(shards);
   const std::string to = task.target.empty() ? "" : " to " + task.target;
-  if (task.state == HealState::stopped || task.state == HealState::blocked) return what + " cannot move" + to;
+  if (is_held_up(task)) return what + " cannot move" + to;
   return what + (task.state == HealState::working ? " is moving" + to : " will move" + to + when);
 }
 
@@ -126,6 +130,12 @@ std::vector<HealTask> heal_tasks(const ClusterView& view) {
   return tasks;
 }
 
+bool cannot_heal(const std::vector<HealTask>& tasks, const std::string& shard) {
+  return std::ranges::any_of(tasks, [&](const HealTask& task) {
+    return task.subject == HealSubject::copy && task.shard == shard && is_held_up(task);
+  });
+}
+
 std::string describe_heal_tasks(const ClusterView& view, const std::vector<HealTask>& tasks,
                                 const std::string& node) {
   struct Group {
@@ -156,8 +166,13 @@ std::vector<std::string> healing_summary(const ClusterView& view) {
 }
 
 nlohmann::ordered_json healing_json(const ClusterView& view) {
+  const std::vector<HealTask> all = heal_tasks(view);
+  std::vector<std::string> blocked;
+  for (const ShardInfo& shard : view.topology->shards) {
+    if (cannot_heal(all, shard.name)) blocked.push_back(shard.name);
+  }
   auto tasks = nlohmann::ordered_json::array();
-  for (const HealTask& task : heal_tasks(view)) {
+  for (const HealTask& task : all) {
     tasks.push_back({{"subject", name_of(task.subject)},
                      {"state", name_of(task.state)},
                      {"shard", task.shard},
@@ -169,6 +184,7 @@ nlohmann::ordered_json healing_json(const ClusterView& view) {
   return {{"after_ms", view.topology->format_8 ? view.topology->healing.after_ms : 0},
           {"pause_left_ms", pause_left_ms(view)},
           {"summary", healing_summary(view)},
+          {"blocked_shards", blocked},
           {"tasks", std::move(tasks)}};
 }
 

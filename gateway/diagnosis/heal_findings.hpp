@@ -12,6 +12,9 @@ namespace dkv {
 /// The tasks of all healers, and one for each unreachable copy that no healer can attend to.
 std::vector<HealTask> heal_tasks(const ClusterView& view);
 
+/// Whether the shard lacks a copy, and its healing is blocked, paused or off.
+bool cannot_heal(const std::vector<HealTask>& tasks, const std::string& shard);
+
 /// The sentences about the tasks that concern this node. Empty if there is none.
 std::string describe_heal_tasks(const ClusterView& view, const std::vector<HealTask>& tasks,
                                 const std::string& node);

@@ -15,12 +15,12 @@
 #include "actors/runtime/copy_latency.hpp"
 #include "actors/runtime/node_usage.hpp"
 #include "actors/runtime/request_thread.hpp"
+#include "gateway/diagnosis/heal_findings.hpp"
 #include "gateway/diagnosis/tolerance.hpp"
 #include "gateway/http/server/target.hpp"
 #include "gateway/node/threads/thread_advisor.hpp"
 #include "gateway/text/escaping.hpp"
 #include "messages/compat.hpp"
-#include "topology/stand_ins.hpp"
 
 namespace dkv {
 
@@ -310,11 +310,7 @@ void add_redundancy(const NodeStatus& status, const TopologyPtr& topology, Page&
   family("distrikv_healing_blocked",
          "1 if the shard lacks a copy and cannot heal, or healing is off or paused.",
          [&](const ShardInfo& shard, const MemberStatus&) {
-           return !has_all_copies(shard) && status.healing &&
-                  std::ranges::any_of(status.healing->tasks, [&](const HealTask& task) {
-                    return task.subject == HealSubject::copy && task.shard == shard.name &&
-                           (task.state == HealState::blocked || task.state == HealState::stopped);
-                  });
+           return status.healing && cannot_heal(status.healing->tasks, shard.name);
          });
   page.family("distrikv_node_sick", "gauge", "1 for each node that this one finds sick, itself included.");
   if (!status.health) return;

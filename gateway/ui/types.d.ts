@@ -111,7 +111,7 @@ interface ClusterReport {
   leaving: string[];
   drained: string[];
   sick: string[];
-  healing: { summary: string[]; tasks: { subject: string; state: string; shard: string }[] };
+  healing: { summary: string[]; blocked_shards: string[]; tasks: { subject: string; state: string; shard: string }[] };
   writable: boolean;
   problems: string[];
   warnings: string[];

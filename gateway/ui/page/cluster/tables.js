@@ -41,9 +41,8 @@ export function isDamaged(report, shard, name) {
 
 /** @param {ClusterReport} report @param {ShardReport} shard */
 function healingBadge(report, shard) {
-  const states = report.healing.tasks.filter((task) => task.subject === "copy" && task.shard === shard.name).map((task) => task.state);
-  if (states.includes("blocked") || states.includes("stopped")) return badge("bad", "Cannot heal");
-  return states.includes("working") && badge("info", "Healing");
+  if (report.healing.blocked_shards.includes(shard.name)) return badge("bad", "Cannot heal");
+  return report.healing.tasks.some((task) => task.subject === "copy" && task.shard === shard.name && task.state === "working") && badge("info", "Healing");
 }
 
 /** @param {ClusterReport} report @param {ShardReport} shard */
