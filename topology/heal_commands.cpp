@@ -55,13 +55,16 @@ Planned drain_node(const Topology& topology, const NodeInfo& node) {
 }
 
 /// It leaves the layout alone, so that a cluster still takes its addresses from the topology file.
-Planned set_homes(const Topology& topology, const std::string& only) {
+Planned set_homes(const Topology& topology, const rpc::Control& command) {
+  const std::string& only = command.shard;
   if (!only.empty() && topology.find_shard(only) == nullptr)
     return refusal("there is no shard \"" + only + '"');
   TopologyChange change;
   for (const ShardInfo& shard : topology.shards) {
     const bool is_temporary = is_stand_in(shard, shard.primary) || is_drained(topology, shard.home);
     const bool is_meant = only.empty() ? !is_temporary : shard.name == only;
+    if (is_meant && !command.node.empty() && topology.find_node(shard.primary)->name != command.node)
+      return Error{Errc::unavailable, command.node + " is no longer the primary of shard " + shard.name};
     if (!is_meant || shard.home == NodeId{}) continue;
     change.shards.push_back({shard.change, shard});
     change.shards.back().next.home = shard.primary;
@@ -161,7 +164,7 @@ std::string describe_settings(const HealSettings& settings) {
 Planned next_healing_step(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders,
                           const UnfitNodes& unfit) {
   using Action = rpc::ControlAction;
-  if (command.action == Action::set_homes) return set_homes(topology, command.shard);
+  if (command.action == Action::set_homes) return set_homes(topology, command);
   if (!topology.format_8)
     return refusal("this needs the features of 0.4.0. Upgrade every node, and first run: distrikv enable");
   if (command.action == Action::rebalance_copies) return rebalance_copies(topology, folders, unfit);

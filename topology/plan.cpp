@@ -298,8 +298,10 @@ Planned remove_copies(const Topology& topology, const NodeInfo& leaving, const K
   return Step{std::nullopt, std::move(awaits)};
 }
 
-Planned give_seat_away(const Topology& topology, const NodeInfo& leaving, const KeeperFolders& folders) {
-  const auto taker = pick_apart(topology, staying_keepers(topology), seat_takers(topology, folders));
+Planned give_seat_away(const Topology& topology, const NodeInfo& leaving, const KeeperFolders& folders,
+                       const UnfitNodes& unfit) {
+  const auto taker =
+      pick_apart(topology, staying_keepers(topology), seat_takers(topology, folders), {}, unfit);
   if (!taker)
     return refusal(leaving.name + " has no copies left, but stays a keeper, because no reachable node can " +
                    "replace it: add one, and repeat this command");
@@ -315,7 +317,7 @@ Planned remove_node(const Topology& topology, const rpc::Control& command, const
   if (!contains(topology.leaving, node->id)) return begin_removal(topology, *node, command, folders, unfit);
   auto step = remove_copies(topology, *node, folders, unfit);
   if (!step || step->change || !step->awaits.empty()) return step;
-  if (is_keeper(topology, node->id)) return give_seat_away(topology, *node, folders);
+  if (is_keeper(topology, node->id)) return give_seat_away(topology, *node, folders, unfit);
   TopologyChange change = layout_of(topology);
   std::erase_if(change.layout->nodes, [&](const NodeInfo& one) { return one.id == node->id; });
   std::erase(change.layout->leaving, node->id);

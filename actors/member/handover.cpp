@@ -23,6 +23,8 @@ void Handover::request(const Requester& requester, NodeId to, const InSyncSet& i
   if (to == NodeId{}) {
     const auto best = in_sync.best_successor(now);
     if (!best) return refuse("the shard has no reachable in-sync replica to take over, or only damaged ones");
+    if (is_drained(*view_.topology, *best))  // the healer would undo it
+      return refuse("the only replicas that could take over are on drained nodes");
     to = *best;
   }
   if (in_sync.is_damaged(to, now)) return refuse("the target node's replica is waiting for repair");

@@ -1,19 +1,8 @@
 #include "gateway/coordinator/client_pool.hpp"
 
-#include <algorithm>
-
 #include "gateway/coordinator/errors.hpp"
 
 namespace dkv {
-
-namespace {
-bool is_primary_at(Client& client, const std::string& endpoint, ShardId shard) {
-  const auto status = client.status(endpoint);
-  return status &&
-         std::any_of(status->members.begin(), status->members.end(),
-                     [&](const MemberStatus& member) { return member.shard == shard && member.primary; });
-}
-}  // namespace
 
 template <class Call>
 auto ClientPool::with_client(const Call& call, std::uint64_t sender) -> decltype(call(std::declval<Client&>())) {
@@ -45,16 +34,8 @@ Result<std::string> ClientPool::hand_over(const rpc::Control& command) {
     if (shard->replicas.empty())
       return Error{Errc::bad_request, "shard " + shard->name + " has no replica to fail over to"};
     const NodeInfo& primary = *(*topology)->find_node(shard->primary);
-    // Asked of the primary itself, because this node's topology may be behind.
-    if (primary.name != command.node || !is_primary_at(client, primary.rpc, shard->id))
-      return client.control(primary.rpc, command);
-    const auto whole = client.whole_topology_of(primary.rpc);  // a client's topology has no homes
-    if (!whole) return whole.error();
-    const ShardInfo* stored = whole->find_shard(shard->id);
-    if (stored != nullptr && stored->home != NodeId{}) {  // or healing would move the primary away
-      const auto settled = client.control(primary.rpc, {rpc::ControlAction::set_homes, shard->name, ""});
-      if (!settled) return settled.error();
-    }
+    auto done = client.control(primary.rpc, command);
+    if (!done || primary.name != command.node) return done;
     return primary.name + " is already the primary of shard " + shard->name;
   });
 }

@@ -123,7 +123,9 @@ class Healing(HealingTest):
         for line, reason in ("heal off", "healing is off"), ("heal after 1s", "already has a copy"), ("heal pause 1h", "healing is paused"):
             self.order(line)
             self.await_text(reason, "heal")
-            self.assertIn(reason, self.await_problems("c")["problems"][0])
+            report = self.await_problems("c")
+            self.assertIn(reason, report["problems"][0])
+            self.assertEqual(report["healing"]["blocked_shards"], ["s1"])
             self.await_metric("distrikv_healing_blocked", 1)
         self.nodes.join("d", "a")
         self.nodes.wait_ready("d")
@@ -146,6 +148,12 @@ class Commands(HealingTest):
         self.await_text("All is well")
         self.order("rebalance")
         self.assertEqual({shard["primary"] for shard in self.shards()}, set("abc"))
+
+    def test_a_failover_does_not_choose_a_drained_node(self):
+        self.start({"s1": "ab"}, "abc")
+        self.order("node drain b")
+        self.until(lambda: "drained" in self.nodes.cli("failover", "s1", "--timeout=2").stderr, "the failover is refused")
+        self.assertEqual(self.shards()[0]["primary"], "a")
 
     def test_a_failover_to_the_current_primary_keeps_it_there(self):
         self.start({"s1": "abc"}, "abc")

@@ -201,6 +201,23 @@ TEST_F(Healing, AStandInThatIsNoLongerNeededCoversTheNextLoss) {
   EXPECT_EQ(copies_in_sync(now_.shards[0]), 3U);
 }
 
+TEST_F(Healing, AShardWithAllItsCopiesIsNotReportedAsStopped) {
+  kill(id('c'));
+  heal_all();
+  start(id('c'));
+  catch_up();
+  step({Action::set_healing, "", ""});
+  EXPECT_EQ(heal(), "retiring: it stays while healing is off");
+}
+
+TEST_F(Healing, TheSeatOfARemovedKeeperAvoidsASickNode) {
+  for (int i = 0; i < 10; ++i) {
+    step({Action::remove_node, "", "c"}, {id('d')});
+    catch_up();
+  }
+  EXPECT_TRUE(is_keeper(now_, id('e')));
+}
+
 TEST_F(Healing, CommandsMakeAStandInPermanent) {
   kill(id('c'));
   heal_all();
@@ -227,7 +244,8 @@ TEST_F(Healing, TheNodeOfAStandInCanBeRemoved) {
 
 TEST_F(Healing, APrimaryGoesHomeUnlessAnOperatorKeepsIt) {
   for (const std::size_t i : {0U, 1U}) lead(now_.shards[i].id, id('b'));
-  step({Action::set_homes, "t", ""});
+  EXPECT_EQ(step({Action::set_homes, "s", "c"}), "refused: c is no longer the primary of shard s");
+  step({Action::set_homes, "t", "b"});
   age_ = std::chrono::minutes(4);
   EXPECT_EQ(heal(id('b')), "waiting: ");
   age_ = std::chrono::minutes(5);

@@ -253,16 +253,8 @@ std::optional<Result<int>> try_failover(const GlobalOptions& options, const Atte
   if (!found) return found.error();
   const ShardInfo& shard = **found;
   const NodeInfo& primary = *view->topology->find_node(shard.primary);
-  if (primary.name == to && shard.home != NodeId{}) {  // or healing would move the primary away
-    if (const auto settled = attempt.ask(primary, {rpc::ControlAction::set_homes, shard_name, ""});
-        !settled) {
-      why = settled.error();
-      if (exit_code_of(why.code) == kUsage) return why;
-      return std::nullopt;
-    }
-  }
-  if (primary.name == to) return report_leader(options, attempt, shard, to, to, "it already had that role");
-  if (shard.replicas.empty())
+  const bool stays = primary.name == to;
+  if (shard.replicas.empty() && !stays)
     return Error{Errc::bad_request, "shard " + shard_name + " has no replica to fail over to"};
   if (!view->answers_at(primary.id)) {
     why = {Errc::unavailable, "the primary " + primary.name +
@@ -270,11 +262,12 @@ std::optional<Result<int>> try_failover(const GlobalOptions& options, const Atte
                                   "seconds; if there is none, see distrikv promote --help"};
     return std::nullopt;
   }
-  if (shard.in_sync.empty()) {
+  if (shard.in_sync.empty() && !stays) {
     why = {Errc::unavailable, "the shard has no in-sync replica to take over: see distrikv status"};
     return std::nullopt;
   }
   const auto done = attempt.ask(primary, {rpc::ControlAction::hand_over, shard_name, to});
+  if (done && stays) return report_leader(options, attempt, shard, to, to, "it already had that role");
   if (done) return report_new_primary(options, attempt, shard, primary.name, *done);
   why = done.error();
   if (why.code == Errc::unavailable || why.code == Errc::overloaded) return std::nullopt;

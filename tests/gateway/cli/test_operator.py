@@ -3,7 +3,7 @@
 import json
 import unittest
 
-from scripted_cluster import CONTROL, ERROR, NAMES, UNAVAILABLE, ScriptedTest, Town
+from scripted_cluster import CONTROL, ERROR, NAMES, STATUS, UNAVAILABLE, ScriptedTest, Town
 
 HAND_OVER, PROMOTE, PROMOTE_WITHOUT_MISSING = 1, 2, 3
 
@@ -26,6 +26,17 @@ class OperatorTest(ScriptedTest):
                                                          {"node": "gamma", "sync": "behind", "lag_events": 0}]}])
         self.assertEqual(shown["keepers"][0], {"node": "alpha", "reached_by": 3})
         self.assertEqual(shown["nodes"][0]["status"]["members"][0]["lease_ms"], 800)
+
+    def test_status_asks_a_silent_node_once_although_the_whole_topology_has_other_details(self):
+        answer, topology, asked = self.cluster.answer, self.cluster.topology, []
+
+        def count(name, type_, body):
+            asked.append((name, type_))
+            return answer(name, type_, body)
+        self.cluster.answer, self.cluster.down = count, {"gamma"}
+        self.cluster.topology = lambda name, is_whole: topology(name, is_whole).replace(b":8080", b":8081" if is_whole else b":8080")
+        self.expect(self.distrikv("status", ask=["alpha"], timeout="2"), 0, "gamma is unreachable")
+        self.assertEqual(asked.count(("gamma", STATUS)), 1)
 
     def test_all_is_well_only_when_every_replica_is_in_sync_and_every_keeper_counts(self):
         self.assertNotIn("All is well", self.distrikv("status").stdout.decode())
@@ -194,8 +205,14 @@ class OperatorTest(ScriptedTest):
         self.expect(self.distrikv("failover", "town"), 2, '"town"', "city")
         self.expect(self.distrikv("failover", "city", "--to", "delta"), 2, '"delta"', "alpha, beta, gamma")
         self.expect(self.distrikv("failover"), 2, "SHARD")
-        self.expect(self.distrikv("failover", "city", "--to", "alpha"), 0, "already")
         self.assertEqual(self.cluster.controls, [])
+
+    def test_failover_to_the_current_primary_needs_its_answer(self):
+        self.cluster.in_sync = []
+        self.expect(self.distrikv("failover", "city", "--to", "alpha"), 0, "already")
+        self.assertEqual(self.cluster.controls, [("alpha", HAND_OVER, "city", "alpha")])
+        self.cluster.down = {"alpha"}
+        self.expect(self.distrikv("failover", "city", "--to", "alpha", timeout="1"), 3)
 
     def test_failover_from_a_dead_primary_says_what_happens_by_itself(self):
         self.cluster.down = {"alpha"}
