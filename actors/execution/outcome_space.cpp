@@ -13,9 +13,8 @@
 namespace dkv {
 
 namespace {
-// About what an outcome takes in the store and its expiry index, whose pages are partly empty.
-constexpr std::uint64_t kStoredOutcomeBytes = 192;
-constexpr std::uint64_t kStoredResultBytes = 32;
+constexpr Duration kOutcomeUpdateInterval = 100ms;
+constexpr Duration kOutcomeCountPause = 5ms;
 constexpr int kPeriodsPerRetention = 10;
 constexpr std::uint64_t kKeyGroups = 64;  // of each level
 constexpr std::size_t kKeyLevels = 3;
@@ -50,23 +49,51 @@ void OutcomeSpace::add(SenderId sender, OnceId id, std::span<const Operation> op
     periods_.push_back({now + retention_ / kPeriodsPerRetention});
   Period& period = periods_.back();
   period.senders.try_emplace(sender, budgets_.senders, sender).first->second.add(bytes);
-  if (budgets_.senders->held_by(sender) < reserve / 2) return;
+  if (budgets_.senders->held_by(sender) + budgets_.inherited->used() < reserve / 2) return;
   for (const SenderId group : key_groups_of(sender, operations.front().key))
     period.groups.try_emplace(group, budgets_.groups, group).first->second.add(bytes);
 }
 
-/// A sender may hold as much as is still free. A full disk refuses by itself, and must accept deletes.
+/// There may be millions of inherited outcomes, so they are counted only when they could soon stop a sender.
+void OutcomeSpace::update(TimePoint now) {
+  while (!periods_.empty() && now >= periods_.front().ends_at + retention_) periods_.pop_front();
+  if (inherited_until_ == kNever) {
+    inherited_until_ = now + retention_;
+    const bool is_new_shard = state_.epoch_start <= Seq{1};
+    if (!is_new_shard) inherited_.emplace(state_, budgets_.inherited);
+  }
+  if (now >= inherited_until_) inherited_.reset();
+  is_counting_ = false;
+  if (inherited_ && state_.copy.room().disk().reserve() != 0) {
+    inherited_->expire(now);
+    is_counting_ = !inherited_->is_counted() && budgets_.senders->used() > sender_limit() / kKeyGroups / 2;
+    if (is_counting_) inherited_->count_next(now);
+  }
+  updates_at_ = now + (is_counting_ ? kOutcomeCountPause : kOutcomeUpdateInterval);
+}
+
+/// A sender may hold as much as is still free.
+std::uint64_t OutcomeSpace::sender_limit() const {
+  const CopyRoom& room = state_.copy.room();
+  return std::max(room.least_free_space(), room.disk().reserve());
+}
+
+/// A full disk refuses by itself, and must accept deletes.
 bool OutcomeSpace::lacks_space(SenderId sender, const rpc::Request& request, TimePoint now) const {
   const CopyRoom& room = state_.copy.room();
   if (room.disk().reserve() == 0 || room.is_full() || !rpc::has_writes(request)) return false;
-  const std::uint64_t limit = std::max(room.least_free_space(), room.disk().reserve());
-  if (budgets_.senders->used() < limit || budgets_.senders->held_by(sender) < limit) return false;
+  const std::uint64_t limit = sender_limit();
+  const std::uint64_t inherited = budgets_.inherited->used();
+  if (budgets_.senders->used() + inherited < limit) return false;
+  const std::uint64_t held = budgets_.senders->held_by(sender);
+  if (held + inherited < limit) return false;
   const auto is_in_large_group = [&](const Operation& operation) {
     return std::ranges::all_of(key_groups_of(sender, operation.key), [&](SenderId group) {
       return budgets_.groups->held_by(group) >= limit / kKeyGroups;
     });
   };
   if (std::ranges::none_of(request.operations, is_in_large_group) || is_exempt(request, now)) return false;
+  if (held < limit && budgets_.senders->largest_holder().sender != sender) return false;
   budgets_.senders->note_refusal();
   return true;
 }

@@ -4,8 +4,10 @@
 
 #include <deque>
 #include <map>
+#include <optional>
 #include <span>
 
+#include "actors/execution/inherited_outcomes.hpp"
 #include "actors/execution/primary_state.hpp"
 #include "actors/flow/budget.hpp"
 #include "messages/once.hpp"
@@ -17,6 +19,8 @@ namespace dkv {
 struct OutcomeBudgets {
   BudgetPtr senders = make_budget();
   BudgetPtr groups = make_budget();  // of a large holder's keys
+  BudgetPtr inherited =
+      make_budget();  // from before a restart or a failover; they count for the largest holder
 };
 
 class OutcomeSpace {
@@ -36,10 +40,11 @@ class OutcomeSpace {
   bool refuses(SenderId sender, const rpc::Request& request, TimePoint now) const {
     return request.client_id != 0 && budgets_.groups->used() != 0 && lacks_space(sender, request, now);
   }
-  /// Forgets the outcomes that have expired.
-  void expire(TimePoint now) {
-    while (!periods_.empty() && now >= periods_.front().ends_at + retention_) periods_.pop_front();
+  /// Counts inherited outcomes, and forgets expired ones. Call it each turn while the primary serves.
+  void tick(TimePoint now) {
+    if (now >= updates_at_) update(now);
   }
+  TimePoint wake_at() const { return is_counting_ ? updates_at_ : kNever; }
 
  private:
   /// The outcomes that were written in one part of the retention time.
@@ -49,6 +54,8 @@ class OutcomeSpace {
     std::map<SenderId, Reservation> groups{};
   };
 
+  void update(TimePoint now);
+  std::uint64_t sender_limit() const;
   bool lacks_space(SenderId sender, const rpc::Request& request, TimePoint now) const;
   bool is_exempt(const rpc::Request& request, TimePoint now) const;
 
@@ -56,6 +63,10 @@ class OutcomeSpace {
   OutcomeBudgets budgets_;
   Duration retention_;
   std::deque<Period> periods_;
+  std::optional<InheritedOutcomes> inherited_;
+  TimePoint inherited_until_ = kNever;  // until the first tick
+  TimePoint updates_at_{};
+  bool is_counting_ = false;
 };
 
 }  // namespace dkv

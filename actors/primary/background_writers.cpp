@@ -39,13 +39,14 @@ void BackgroundWriters::write(TimePoint now, Effects& out) {
   if (authority.may_write() && sweeper_.wake_at() <= now)
     sweeper_.tick(now, authority.may_expire(now), out, is_locked);
   if (state.quotas != nullptr) core_.quotas.tick(now, authority.may_expire(now), is_locked, out);
-  core_.executor.outcome_space().expire(now);
+  core_.executor.outcome_space().tick(now);
   migrator_.tick(now, authority.may_migrate(now), out);
 }
 
 TimePoint BackgroundWriters::wake_at() const {
   TimePoint wake = migrator_.wake_at();
   if (core_.authority.may_schedule_expiry()) wake = std::min(wake, sweeper_.wake_at());
+  if (core_.authority.may_serve()) wake = std::min(wake, core_.executor.outcome_space().wake_at());
   if (core_.state.quotas != nullptr) wake = std::min(wake, core_.quotas.wake_at());
   if (core_.authority.may_write()) wake = std::min({wake, key_leases_.wake_at(), lease_grace_.wake_at()});
   return wake;

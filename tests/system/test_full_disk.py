@@ -184,8 +184,8 @@ class FullDisk(SystemTest):
         def statuses(reply):
             return {result["status"] for result in reply.json().get("results", [{"status": reply.status}])}
 
-        def is_refused():
-            reply = count("busy", next(self.numbers))
+        def is_refused(counters=4000):
+            reply = count("busy", next(self.numbers), counters)
             self.assertNotIn(507, statuses(reply))
             return 429 in statuses(reply) and b"idempotent writes are filling the disk" in reply.body
 
@@ -195,6 +195,17 @@ class FullDisk(SystemTest):
         self.assertEqual(count("busy", "first", 10).json(), first.json())
         self.assertLessEqual(statuses(count("quiet", 0, 10)), {200, 201})
         self.assertEqual(cluster.http("a", "PUT", "/v1/kv/busy/plain", VALUE[:MIB]).status, 201)
+
+        batches = []
+        for restart in 1, 2:  # the first may free some log
+            cluster.kill("a")
+            cluster.start("a")
+            cluster.wait_ready("a")
+            before = next(self.numbers)
+            eventually(lambda: is_refused(400), "the largest holder is refused again", interval_s=0.1)
+            batches.append(next(self.numbers) - before)
+            self.assertLessEqual(statuses(count("quiet", restart, 10)), {200, 201})
+        self.assertLess(min(batches), 20, "a new primary gave the sender half of the remaining space")
 
     def test_deletes_end_a_full_tmpfs(self):
         self.fill_and_free("tmpfs")
