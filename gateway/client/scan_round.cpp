@@ -42,7 +42,11 @@ Result<std::vector<rpc::ScanReply>> ScanRound::run(Session& session) {
     if (!asked && asked.error().code == Errc::unauthenticated && grace.is_over(Clock::now()))
       return asked.error();
     fetch_topologies();
-    if (missing_shards().empty()) break;
+    if (missing_shards().empty()) {
+      if (!drop_deferring_page()) break;
+      missing = missing_shards();
+      continue;
+    }
     if (dispatcher_.topology() == before) {
       dispatcher_.want_topology();
       if (!asked && fails_fast(asked.error())) {
@@ -114,6 +118,24 @@ std::vector<ShardId> ScanRound::missing_shards() {
   return missing;
 }
 
+/// The first page of a session is a single round, and should not be empty. So if the first record of all was
+/// deferred, its shard is asked again, from the same start. Returns whether there is such a shard.
+bool ScanRound::drop_deferring_page() {
+  const bool defers = options_.saves_memory && !options_.keys_only && !options_.count_only;
+  if (!defers || !options_.session || !options_.cursor.empty() || undeferred_) return false;
+  const std::string* first = nullptr;
+  for (const auto& [shard, page] : pages_) {
+    const rpc::ScanReply& reply = page.reply;
+    if (reply.items.empty() && reply.ended) continue;
+    const std::string& key = reply.items.empty() ? reply.next : reply.items.front().key;
+    if (first != nullptr && (options_.reverse ? key <= *first : key >= *first)) continue;
+    first = &key;
+    undeferred_ = reply.items.empty() ? std::optional(shard) : std::nullopt;
+  }
+  if (undeferred_) pages_.erase(*undeferred_);
+  return undeferred_.has_value();
+}
+
 /// Asks all at once. Keeps the pages despite an error.
 Result<void> ScanRound::ask(const std::vector<ShardId>& shards, std::size_t attempt) {
   const TopologyPtr known = dispatcher_.topology();
@@ -159,9 +181,7 @@ rpc::Request ScanRound::request_for(ShardId shard) const {
   scan->with_types = !scan->keys_only;
   scan->with_sizes = options_.with_sizes && options_.keys_only;
   scan->packs_keys = options_.count_only && options_.delimiter.empty() && !scan->with_sizes;
-  // The first page of a session is a single round, and should not be empty.
-  scan->defers_large =
-      options_.saves_memory && !scan->keys_only && !(options_.session && options_.cursor.empty());
+  scan->defers_large = options_.saves_memory && !scan->keys_only && shard != undeferred_;
   rpc::Request request;
   request.type = rpc::Type::scan;
   request.read = options_.read;

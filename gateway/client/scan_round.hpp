@@ -43,6 +43,7 @@ class ScanRound {
 
   bool fails_fast(const Error& error) const;
   std::vector<ShardId> missing_shards();
+  bool drop_deferring_page();
   Result<void> ask(const std::vector<ShardId>& shards, std::size_t attempt);
   rpc::Request request_for(ShardId shard) const;
   void fetch_topologies();
@@ -57,6 +58,7 @@ class ScanRound {
   const Time until_;
   const std::optional<SlotId> slot_;
   std::map<ShardId, Page> pages_;
+  std::optional<ShardId> undeferred_;                // it may send a large value
   TopologyPtr covered_;                              // whose slots the pages cover
   std::map<std::uint64_t, TopologyPtr> topologies_;  // by version
 };

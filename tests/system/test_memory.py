@@ -4,6 +4,7 @@ import collections
 import concurrent.futures
 import contextlib
 import http.client
+import itertools
 import json
 import pathlib
 import re
@@ -15,6 +16,7 @@ from collections.abc import Iterator
 import distrikv
 from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
 from system_test import SystemTest
+from teams import Team
 
 MIB = 1 << 20
 VALUE = b"v" * 20_000
@@ -169,6 +171,25 @@ class Memory(SystemTest):
             results = cluster.http("a", "POST", "/v1/batch", batch).json().get("results", [])
             return [len(one["value"]) for one in results if "value" in one]
         self.assertEqual(eventually(sizes_for_a_lone_batch, "a lone batch gets a value"), [16 * MIB])
+
+    def test_a_session_and_an_initial_watch_read_one_large_value_at_a_time(self) -> None:
+        cluster = self.cluster({f"s{number}": ["a"] for number in range(16)}, keepers=["a"], start=False)
+        self.start(cluster, "--memory", "256MiB", "--idle-after", "1s")
+        keys = sorted({cluster.http("a", "GET", f"/v1/kv/k{number}").headers["X-Shard"]: f"k{number}" for number in range(99)}.values())
+        for key in keys:
+            eventually(lambda: cluster.http("a", "PUT", f"/v1/kv/{key}", b"v" * 6 * MIB).status < 300, f"{key} is stored")
+        eventually(lambda: anonymous_bytes(cluster, "a") < 32 * MIB, "the values are only on disk")
+
+        def first_page(query: str) -> list[str]:
+            reply = cluster.http("a", "GET", f"/v1/kv?{query}", None, {"X-Session": "new"})
+            return [item["key"] for item in reply.json().get("items", [])]
+
+        with sampling(cluster) as samples, Team(cluster, 1) as team:
+            self.assertEqual(eventually(lambda: first_page("prefix=k"), "a page arrives"), keys[:1])
+            self.assertEqual(eventually(lambda: first_page("prefix=k&reverse=true"), "a page arrives"), keys[-1:])
+            events = list(itertools.takewhile(lambda event: event != "synced", team.watch("prefix=k&initial=true")))
+        self.assertEqual(events.count("put"), len(keys))
+        self.assertLess(max(samples), len(keys) * 6 * MIB)
 
     def test_a_budget_that_cannot_be_kept_is_refused(self) -> None:
         data = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())) / "data"
