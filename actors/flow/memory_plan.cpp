@@ -35,6 +35,7 @@ std::span<const PlanRow> memory_plan() {
       {read_values,         "read_values",         borrowed,  32, one_request, none,       "values that shards have read for HTTP batches"},
       {large_writes,        "large_writes",        borrowed,  32, one_request, none,       "values that are larger than their shard's memtables"},
       {shard_backlog,       "shard_backlog",       borrowed,  16, one_request, none,       "transactions and waits beyond their shard's queue"},
+      {replica_work,        "replica_work",        borrowed,   8, 0,           40 * mib,   "verify, read-ahead on a full disk, and excess uncommitted writes"},
       {eviction_queues,     "eviction_queues",     borrowed,  64, 0,           64 * mib,   "keys that evicting quotas will delete next"},
       {watch_subscriptions, "watch_subscriptions", borrowed,   4, 0,           4096 * mib, "subscriptions to the watch port"},
   });

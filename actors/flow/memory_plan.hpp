@@ -34,6 +34,7 @@ enum class MemoryUse : std::uint8_t {
   read_values,
   large_writes,
   shard_backlog,
+  replica_work,
   eviction_queues,
   watch_subscriptions,
 };

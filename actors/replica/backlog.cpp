@@ -9,8 +9,9 @@ constexpr Duration kBacklogInterval = 1s;
 constexpr Duration kBacklogDiskPause = 100ms;
 // A smaller gain does not justify a snapshot, and may be lost to partly filled pages.
 constexpr std::int64_t kLeastGainBytes = std::int64_t{4} << 20;
-// About 40 MiB of memory. Each event of a further key counts as if it were that key's first.
-constexpr std::size_t kMostTrackedKeys = 1'000'000;
+constexpr std::size_t kBacklogKeyBytes = 40;
+// A pause may last for days, so it leaves memory for one range of `verify`.
+constexpr std::size_t kBytesLeftForVerify = std::size_t{4} << 20;
 }  // namespace
 
 peer::PullRequest Backlog::ask(ShardId shard, std::uint64_t process, std::uint64_t& next_request,
@@ -60,9 +61,13 @@ void Backlog::count(const Event& event, ShardCopy& copy) {
   if (const auto held = copy.records().get(event.key, 0); held && *held)
     growth -= key_bytes + static_cast<std::int64_t>((*held)->size);
   const std::size_t hash = std::hash<std::string_view>{}(event.key);
-  if (const auto earlier = growth_by_key_.extract(hash)) growth_bytes_ -= earlier.mapped();
+  const auto earlier = growth_by_key_.extract(hash);
+  if (earlier) growth_bytes_ -= earlier.mapped();
   growth_bytes_ += growth;
-  if (growth != 0 && growth_by_key_.size() < kMostTrackedKeys) growth_by_key_.emplace(hash, growth);
+  // Each event of a key that does not fit counts as if it were that key's first.
+  const bool fits = earlier || memory_.budget()->available() > kBytesLeftForVerify;
+  if (growth != 0 && fits) growth_by_key_.emplace(hash, growth);
+  memory_.set(growth_by_key_.size() * kBacklogKeyBytes);
 }
 
 bool Backlog::shrinks_copy() const { return is_complete_ && growth_bytes_ <= -kLeastGainBytes; }

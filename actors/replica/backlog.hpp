@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <optional>
 #include <unordered_map>
+#include <utility>
 
 #include "actors/store/shard_copy.hpp"
 
@@ -12,8 +13,9 @@ namespace dkv {
 
 class Backlog {
  public:
-  /// Starts after the event `head`, at the time `start`.
-  Backlog(Position head, TimePoint start) : read_upto_(head), due_at_(start) {}
+  /// Starts after the event `head`, at the time `start`. Its table of keys stays within `memory`.
+  Backlog(Position head, TimePoint start, BudgetPtr memory)
+      : read_upto_(head), due_at_(start), memory_(std::move(memory)) {}
 
   TimePoint due_at() const { return due_at_; }
   /// The next request, or the unanswered one again. A new one takes its number from `next_request`.
@@ -35,6 +37,7 @@ class Backlog {
 
   Position read_upto_;
   TimePoint due_at_;
+  Reservation memory_;
   DiskWait disk_;
   std::uint64_t request_ = 0;  // the unanswered one, or 0
   bool is_complete_ = false;

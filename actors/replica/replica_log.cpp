@@ -28,7 +28,8 @@ bool ReplicaLog::has_room() const {
 }
 
 void ReplicaLog::append(FrameBytes bytes, const FrameView& frame, Effects& out) {
-  if (!has_room()) return;  // it is pulled later
+  if (!has_room() && !small_frames_.take(state_.copy, price_of(frame.events.size(), bytes->size())))
+    return;  // it is pulled later
   head_ = frame.last();
   out.send(state_.log_address(), AppendFrame{bytes, head_});
   unapplied_bytes_ += bytes->size();
@@ -104,6 +105,7 @@ Inheritance ReplicaLog::hand_over() {
 }
 
 void ReplicaLog::end_turn(TimePoint now) {
+  excess_.set(unapplied_bytes_ - state_.copy.share().uncommitted.cap(unapplied_bytes_));
   if (durable_ == head_ || std::exchange(has_moved_, false)) moved_at_ = now;
 }
 

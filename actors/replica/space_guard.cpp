@@ -53,7 +53,7 @@ bool SpaceGuard::pauses_for(const peer::PullReply& reply, TimePoint now) {
   const std::size_t bytes = pulled.has_puts ? reply.frames.size() : 0;
   if (is_last_step || events_fit(bytes)) return false;
   log_pause_ = Pause{bytes, now};
-  backlog_.emplace(log_.head(), now + kLastingPause);
+  backlog_.emplace(log_.head(), now + kLastingPause, state_.copy.share().replica_work);
   return true;
 }
 

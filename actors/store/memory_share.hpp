@@ -32,6 +32,9 @@ struct MemoryShare {
   BudgetPtr overdraft = make_budget();
   /// For all primaries together: waiting requests beyond `waiting`. See AdmissionQueue::is_full().
   BudgetPtr backlog = make_budget();
+  /// For all replicas together: the ranges of `verify`, read-ahead, and unapplied frames beyond
+  /// `uncommitted`.
+  BudgetPtr replica_work = make_budget();
   /// For all volatile copies together: their stores and logs.
   BudgetPtr volatile_data = make_budget();
   /// Counts how often a copy has released memory, so that the node can return it to the system.

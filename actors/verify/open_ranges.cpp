@@ -10,7 +10,9 @@
 namespace dkv::verify {
 
 namespace {
-// Each one may take about 20 MiB.
+// A node of the map, and the allocation of its key.
+constexpr std::size_t kRangeKeyBytes = 112;
+// Each one slows the replica's writes.
 constexpr std::size_t kMaxOpenRanges = 4;
 // Writes to a range while the primary is asked: half a second of a shard's peak rate.
 constexpr std::size_t kMaxTrackedChanges = std::size_t{1} << 18;
@@ -28,8 +30,15 @@ Result<Answer> OpenRanges::open(ShardCopy& copy, Query query, TimePoint now, Dis
   Range& range = ranges_[query.run];
   range.from = std::move(query.from);
   range.to = answer->end;
-  for (KeyHash& record : std::exchange(answer->keys, {}))
+  for (KeyHash& record : std::exchange(answer->keys, {})) {
+    range.key_bytes += kRangeKeyBytes + record.key.size();
     range.hashes.emplace_hint(range.hashes.end(), std::move(record.key), record.hash);
+  }
+  range.memory = Reservation(copy.share().replica_work);
+  if (!range.charge()) {
+    ranges_.erase(query.run);
+    return Error{Errc::overloaded, "the replica has no memory for the comparison; retry later"};
+  }
   range.damaged = answer->damaged;
   range.base = answer->at.seq;
   range.epoch_ends = {answer->at};
@@ -92,12 +101,21 @@ bool OpenRanges::Range::track(const FrameView& frame) {
       hash = hash_record(
           {event.key, event.is_of_move() ? event.version : position, event.value, event.expires_ms});
     auto record = hashes.find(event.key);
-    if (record == hashes.end()) record = hashes.emplace(event.key, Hash{}).first;
+    if (record == hashes.end()) {
+      record = hashes.emplace(event.key, Hash{}).first;
+      key_bytes += kRangeKeyBytes + event.key.size();
+    }
     changes.push_back({position.seq, &record->second, hash});
     if (hashes.size() > kMaxTrackedKeys || changes.size() > kMaxTrackedChanges) return false;
   }
   if (wanted) advance();
-  return true;
+  return charge();
+}
+
+/// Returns false if the range has outgrown the budget.
+bool OpenRanges::Range::charge() {
+  const std::size_t bytes = key_bytes + changes.capacity() * sizeof(Change);
+  return bytes <= memory.budget()->limit() && memory.try_grow_to(bytes);
 }
 
 /// Applies the changes up to the wanted position, and discards the later ones.

@@ -16,7 +16,8 @@ namespace dkv::verify {
 
 class OpenRanges {
  public:
-  /// Replaces the run's earlier range. Errors: those of hash_range(); overloaded if too many runs are active.
+  /// Replaces the run's earlier range. Errors: those of hash_range(); overloaded if too many runs are active,
+  /// or MemoryShare::replica_work is used up.
   Result<Answer> open(ShardCopy& copy, Query query, TimePoint now, DiskWait* wait = nullptr);
   /// Closes the range, unless the copy has not reached query.at yet. Errors: unavailable if the range must be
   /// opened again.
@@ -46,8 +47,11 @@ class OpenRanges {
     std::vector<Position> epoch_ends;  // the last applied event of each epoch since it was opened
     std::optional<Seq> wanted;         // known after the first call of finish()
     TimePoint asked_at;
+    std::size_t key_bytes = 0;  // the memory of `hashes`
+    Reservation memory;
 
     bool track(const FrameView& frame);
+    bool charge();
     void advance();
     bool has_applied(Position position) const;
   };

@@ -12,7 +12,8 @@ constexpr std::uint64_t kProcess = 77;
 class Replica : public testing::Test {
  protected:
   Replica()
-      : replica_({kReplicaNode, Role::member, kShard}, std::make_shared<MemoryStore>(), {}, {kProcess, {}}),
+      : replica_({kReplicaNode, Role::member, kShard}, std::make_shared<MemoryStore>(), {.share = share_},
+                 {kProcess, {}}),
         world_(replica_) {}
 
   static FrameBytes frame_of(Epoch epoch, Position prev, Seq commit,
@@ -45,6 +46,7 @@ class Replica : public testing::Test {
     return result_of(world_.said<ClientReply>()).code;
   }
 
+  std::shared_ptr<MemoryShare> share_ = std::make_shared<MemoryShare>();
   ReplicaActor replica_;
   Conversation world_;
 };
@@ -280,6 +282,37 @@ TEST_F(Replica, TakesNoMoreThanItsDiskCanFollow) {
   world_.tell(EventFrame{frame_of(Epoch{1}, {Epoch{1}, Seq{100}}, Seq{100}, {})});
   world_.pass(60ms);
   EXPECT_EQ(world_.said<peer::PullRequest>().from, prev);
+}
+
+TEST_F(Replica, BorrowsMemoryForUncommittedWritesBeyondItsShare) {
+  share_->uncommitted.set(1000);
+  align();
+  const FrameBytes frame = frame_of(Epoch{1}, {}, Seq{0}, {{"k", std::string(5000, 'x')}});
+  world_.tell(EventFrame{frame});
+  world_.tell(Durable{replica_.head()});
+  EXPECT_EQ(share_->replica_work->used(), frame->size() - 1000);
+  world_.tell(EventFrame{frame_of(Epoch{1}, replica_.head(), Seq{1}, {})});
+  EXPECT_EQ(share_->replica_work->used(), 0U);
+}
+
+TEST_F(Replica, TakesAFewSmallFramesWhileLargeValuesFillItsMemtables) {
+  constexpr std::size_t kLarge = 1 << 20;
+  share_->memtable.set(kLarge / 2);
+  share_->unwritten.set(kLarge);
+  align();
+  const auto takes = [&](std::size_t bytes) {
+    const Position prev = replica_.head();
+    world_.tell(EventFrame{frame_of(Epoch{1}, prev, prev.seq, {{"k", std::string(bytes, 'x')}})});
+    world_.tell(Durable{replica_.head()});
+    return replica_.head() != prev;
+  };
+  ASSERT_TRUE(takes(kLarge));
+  world_.tell(EventFrame{frame_of(Epoch{1}, replica_.head(), Seq{1}, {})});
+  EXPECT_FALSE(takes(kLarge));
+  int taken = 0;
+  while (taken < 100 && takes(100)) ++taken;
+  EXPECT_GT(taken, 5);
+  EXPECT_LT(taken, 100);
 }
 
 TEST_F(Replica, AnAnswerToAnEarlierProcessDoesNotCount) {  // R5

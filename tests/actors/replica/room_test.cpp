@@ -67,7 +67,9 @@ class ReplicaWithoutRoom : public testing::Test {
   }
 
   std::shared_ptr<TightStore> store_ = filled_store();
-  ReplicaActor replica_{{kReplicaNode, Role::member, kShard}, store_, {}, {7, {}, kSnapshotChunkBytes, 5}};
+  CopyOptions options_;
+  ReplicaActor replica_{
+      {kReplicaNode, Role::member, kShard}, store_, options_, {7, {}, kSnapshotChunkBytes, 5}};
   Conversation world_{replica_};
 };
 
@@ -84,6 +86,16 @@ TEST_F(ReplicaWithoutRoom, PausesTheLogUntilThereIsRoom) {
   EXPECT_FALSE(reports_pause());
   answer_pull({kPut});
   EXPECT_EQ(replica_.head(), event(2));
+}
+
+TEST_F(ReplicaWithoutRoom, ReadsAheadWithinTheMemoryBudget) {
+  Budget& budget = *options_.share->replica_work;
+  pause_log();
+  answer_pull({kPut});
+  EXPECT_GT(budget.used(), 0U);
+  budget.set_limit(budget.used());
+  answer_pull({{EventType::put, "other", "v"}});
+  EXPECT_EQ(budget.used(), budget.limit());
 }
 
 TEST_F(ReplicaWithoutRoom, NeverPausesWhileInSync) {

@@ -114,6 +114,19 @@ TEST_F(VerifiedCopies, BoundTheirWorkAndMemory) {
   EXPECT_TRUE(ranges_.open(replica_, query, {}));
 }
 
+TEST_F(VerifiedCopies, StayWithinTheNodesBudget) {
+  Budget& budget = *replica_.share().replica_work;
+  write({EventType::put, "a", "1"});
+  replicate_all();
+  ASSERT_TRUE(ranges_.open(replica_, {}, {}));
+  budget.set_limit(budget.used());
+  EXPECT_EQ(ranges_.open(replica_, {.run = 1}, {}).error().code, Errc::overloaded);
+  write({EventType::put, "b", "2"});
+  replicate_all();
+  EXPECT_FALSE(ranges_.finish({.at = primary_.last()}, {}));
+  EXPECT_EQ(budget.used(), 0U);
+}
+
 TEST(VerifyHash, CoversEveryField) {
   const Position version{Epoch{1}, Seq{2}};
   const std::vector<RecordView> others{{"K", version, "v", 3},
