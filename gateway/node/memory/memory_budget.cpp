@@ -6,7 +6,6 @@
 #include <utility>
 
 #include "actors/runtime/node_usage.hpp"
-#include "gateway/node/memory/block_cache.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv {
@@ -34,6 +33,7 @@ MemoryBudget::MemoryBudget(const MemoryOptions& memory, NodeOptions& limits)
   limits_.copy.share = std::make_shared<MemoryShare>();
   limits_.copy.share->overdraft = budgets_[MemoryUse::large_writes];
   limits_.copy.share->backlog = budgets_[MemoryUse::shard_backlog];
+  limits_.copy.share->replica_work = budgets_[MemoryUse::replica_work];
   limits_.primary.quotas.memory = budgets_[MemoryUse::eviction_queues];
   limits_.measures->memory_budget.set(memory.budget);
   divide();
@@ -103,9 +103,7 @@ void MemoryBudget::tend() {
   const bool has_released = std::exchange(releases_, releases) != releases;
   // Another thread frees what a copy releases, and may not have finished yet.
   const bool is_repeat = std::exchange(trims_again_, has_released);
-  const bool is_tight = memory_in_use() > memory_.budget / 4 * 3;
-  large_block_cache().reset(is_tight ? 0 : budgets_[MemoryUse::overhead]->limit() / 2);
-  if (has_released || is_repeat || is_tight) ::malloc_trim(0);
+  if (has_released || is_repeat || memory_in_use() > memory_.budget / 4 * 3) ::malloc_trim(0);
 }
 
 }  // namespace dkv
