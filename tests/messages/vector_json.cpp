@@ -474,7 +474,9 @@ rpc::Request request_of(const json& meaning, std::deque<std::string>& storage) {
                   {scan.value("group_from", std::uint64_t{0}), from_hex(scan.value("delimiter_hex", ""))},
                   scan.contains("with_types"),
                   scan.value("with_types", false),
-                  scan.value("with_sizes", false)});
+                  scan.value("with_sizes", false),
+                  scan.value("packs_keys", false),
+                  scan.value("defers_large", false)});
     return request;
   }
   if (type == "slow") {

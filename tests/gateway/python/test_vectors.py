@@ -27,6 +27,8 @@ VECTORS = load("messages", "vectors.json")
 for section in "rpc_requests", "rpc_replies":
     VECTORS[section] = [vector for vector in VECTORS[section]
                         if vector["name"] not in ("slow requests", "a probe of the network", "top", "scan with sizes")]
+# This client neither packs keys nor defers large values.
+VECTORS["rpc_requests"] = [one for one in VECTORS["rpc_requests"] if "packs_keys" not in one["request"].get("scan", ())]
 # This client never asks for the disk's health.
 VECTORS["rpc_requests"] = [one for one in VECTORS["rpc_requests"] if "with_disk" not in one["request"]]
 VECTORS["rpc_replies"] = [one for one in VECTORS["rpc_replies"] if "disk" not in one["reply"].get("status", ())]
