@@ -61,6 +61,20 @@ class Eviction(SystemTest):
         self.write({f"c/new{number}": 20 * DAY_S for number in range(2000)}, batch=20)
         self.assertGreater(len(self.survivors()), 450)
 
+    def test_an_unused_quota_takes_no_memory_and_eviction_forces_no_checkpoint(self) -> None:
+        nodes = self.cluster({"s1": ["a"]}, ["a"], start=False)
+        nodes.options = ["--idle-after", "3600"]
+        nodes.start("a")
+        nodes.wait_ready("a")
+        self.connect(nodes)
+        self.limit(900)
+        self.write({f"other/{number}": DAY_S for number in range(2000)})
+        self.assertLess(nodes.metric("a", "distrikv_budget_used"), 16 * 1024)
+        checkpoints = nodes.metric("a", "distrikv_checkpoints_total")
+        self.write({f"c/{number}": DAY_S for number in range(3000)}, batch=100)
+        self.assertEqual(len(self.survivors()), 900)
+        self.assertEqual(nodes.metric("a", "distrikv_checkpoints_total"), checkpoints)
+
     def test_new_entries_that_are_evicted_at_once_are_reported(self) -> None:
         self.connect(self.cluster({"s1": ["a"]}, ["a"]))
         self.limit(200)
