@@ -43,6 +43,10 @@ class InSyncSet {
   TimePoint lease_ends_at(TimePoint now) const;
   /// The primary has a lease, and its writes are committing.
   bool is_serving(TimePoint now) const;
+  /// G10: the last replica is being dropped, and a write that is logged now could keep it from returning.
+  bool refuses_requests() const {
+    return proposer_.is_pending(Proposal::Kind::drop) && policy_.may_strand_writes();
+  }
   /// G6: the primary has a lease, and the next commit waits for a disk that is slow but works.
   bool awaits_slow_disk(TimePoint now) const;
   TimePoint grant_ends_at(NodeId node) const { return lease_.until(node); }

@@ -67,6 +67,7 @@ void NodeVerdicts::note_wait(NodeId node, Wait kind, Duration wait, TimePoint no
       now >= known.link.bad_until) {  // the other links show which end is at fault
     for (auto& [other, record] : nodes_) record.doubted_until = now + kVerdictLifetime;
   }
+  if (kind == Wait::large_packet) known.failing_since = std::min(known.failing_since, now);
   if (kind == Wait::disk) known.disk_blamed_until = now + kVerdictLifetime;
   if (kind == Wait::copy || kind == Wait::disk || kind == Wait::lost_packet)
     charge(known.writes, wait, scaled(stall_limit()), now);
@@ -101,6 +102,7 @@ void NodeVerdicts::note_heard(NodeId node, TimePoint now) {
 void NodeVerdicts::note_large_probe_passed(NodeId node, TimePoint now) {
   const std::lock_guard lock(mutex_);
   nodes_[node].passed_at = now;
+  nodes_[node].failing_since = kNever;
 }
 
 void NodeVerdicts::note_doubt(NodeId node, TimePoint now) {
@@ -173,6 +175,19 @@ bool NodeVerdicts::is_own_network_bad(TimePoint now) const {
   if (!may_hold_verdict(now)) return false;
   const std::lock_guard lock(mutex_);
   return own_network_share(now).has_value();
+}
+
+NodeVerdicts::Blame NodeVerdicts::blame_for_link(NodeId node) const {
+  const TimePoint failing_since = record_of(node).failing_since;
+  const std::lock_guard lock(mutex_);
+  TimePoint cleared_at{};  // this end was sound then
+  for (const auto& [other, known] : nodes_) cleared_at = std::max(cleared_at, known.passed_at);
+  if (failing_since < cleared_at) return Blame::other_end;
+  const auto failing = std::ranges::count_if(nodes_, [&](const auto& one) {
+    return one.second.failing_since != kNever && one.second.failing_since >= cleared_at;
+  });
+  if (failing == 0) return Blame::neither;
+  return failing == 1 ? Blame::either : Blame::this_end;
 }
 
 bool NodeVerdicts::is_read_late(TimePoint now) const { return now - kLateRead >= reading_since_.load(); }

@@ -27,6 +27,9 @@ class NodeVerdicts {
     connection,    ///< in vain for a connection to the rpc port
   };
 
+  /// Which end of a link loses large packets.
+  enum class Blame : std::uint8_t { neither, either, this_end, other_end };
+
   /// A primary has logged so many more bytes.
   void note_load(std::uint64_t bytes, TimePoint now);
   /// The faster copies of a shard took this long for an event.
@@ -64,6 +67,9 @@ class NodeVerdicts {
   bool had_bad_link(NodeId node, TimePoint now) const;
   /// G8: at least two of this node's links are bad, and more than are good.
   bool is_own_network_bad(TimePoint now) const;
+  /// G10: by the last large probe of each link. Unlike a verdict, this needs only one lost probe, and lasts
+  /// while the other nodes are down.
+  Blame blame_for_link(NodeId node) const;
   /// G9: the test read is late, or so late that the disk counts as hung.
   bool is_read_late(TimePoint now) const;
   bool is_read_hung(TimePoint now) const;
@@ -86,7 +92,8 @@ class NodeVerdicts {
     TimePoint stalled_until{};
     TimePoint doubted_until{};
     TimePoint runs_until{};
-    TimePoint passed_at{};  // a large probe
+    TimePoint passed_at{};             // a large probe
+    TimePoint failing_since = kNever;  // the first large probe that was lost after that
 
     bool had_bad_link(TimePoint now) const;
   };

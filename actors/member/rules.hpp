@@ -36,6 +36,9 @@ struct MemberRules {
   SafetyRule rank_successors{};   // G7: the fittest replica gets the shard
   SafetyRule blame_common_end{};  // G8: a primary with two bad links gives way
   SafetyRule keep_last_replica{};  // G8: it does so instead of dropping its last in-sync replica, despite G5
+  SafetyRule suspect_early{};      // G10: a primary that nobody can vouch for gives way to its last replica
+  SafetyRule await_last_replica{};  // G10: one that loses large packets waits for that replica to restart
+  SafetyRule rest_alone{};          // G10: two nodes do not pass a shard back and forth over one bad link
   SafetyRule test_reads{};        // G9: a disk that answers no read counts as hung
   SafetyRule needs_keepers{};     // C5: an isolated primary starts no handover
   SafetyRule handover_expires{};  // C5: a handover that no keeper was asked to accept expires

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "actors/member/in_sync_set.hpp"
+#include "actors/primary/primary_actor.hpp"
 #include "topology/min_in_sync.hpp"
 
 namespace dkv {
@@ -15,6 +16,10 @@ constexpr Duration kWitnessLifetime = 5s;
 constexpr Duration kSuspicionPause = 10s;
 // If nobody takes over, a bad network is better than repeated pauses.
 constexpr Duration kNetworkReviewPause = 10min;
+// Enough for a machine to restart. The shard serves no reads meanwhile.
+constexpr Duration kLongestTakeoverWait = 5min;
+
+using Blame = NodeVerdicts::Blame;
 }  // namespace
 
 void SickPolicy::on_condition(NodeId node, const peer::CopyCondition& condition, TimePoint now) {
@@ -32,6 +37,11 @@ void SickPolicy::on_ack(NodeId node, std::uint64_t process) {
   if (before == 0 || before == process) return;
   replica.probation = {};
   pace_.on_restart(node);
+}
+
+void SickPolicy::on_admitted(NodeId node, TimePoint now) {
+  replicas_[node].probation.on_admitted(now);
+  if (needs_a_replica()) suspects_again_at_ = {};  // this one has had no chance to take over
 }
 
 void SickPolicy::tick(TimePoint now, Effects& out) {
@@ -122,6 +132,7 @@ const char* SickPolicy::reason_to_leave(NodeId node, TimePoint now) const {
 
 bool SickPolicy::holds_back(NodeId node, TimePoint now) const {
   if (!view_.avoids_sick_nodes() || !view_.rules.probation) return false;
+  if (rests_alone(node, now)) return true;
   const peer::CopyCondition condition = condition_of(node, now);
   // A restart or a checkpoint frees a little space on a full disk, and the next writes would fill it again.
   if (condition.is_low && view_.rules.admit_with_room && may_spare(node, true, now)) return true;
@@ -145,6 +156,12 @@ bool SickPolicy::is_worth_waiting_for(NodeId node, TimePoint now) const {
 }
 
 void SickPolicy::explain(TimePoint now, std::string& problem) const {
+  if (suspected_at_ && awaits_takeover(now)) {
+    problem = "it cannot send large packets, and waits for node " +
+              view_.node_name(view_.shard->in_sync.front()) +
+              " to take over. Start that node, or fix the MTU";
+    return;
+  }
   for (const auto& [node, replica] : replicas_) {
     if (!contains(view_.shard->replicas, node) || view_.is_in_sync(node) || in_sync_.is_stopping(node) ||
         now - replica.heard_at >= view_.timing.lease || !holds_back(node, now))
@@ -220,30 +237,82 @@ void SickPolicy::review_own_network(TimePoint now, Effects& out) {
   view_.log(LogLevel::warning, "this node's links to the other nodes lose packets: pausing heartbeats", out);
 }
 
+bool SickPolicy::has_own_cause(NodeId node, TimePoint now) const {
+  const peer::CopyCondition condition = condition_of(node, now);
+  return ((condition.is_busy || condition.is_slow) && view_.rules.blame_slow_disks) ||
+         in_sync_.is_stopping(node) || in_sync_.is_damaged(node, now);
+}
+
+bool SickPolicy::was_heard_lately(NodeId node, TimePoint now) const {
+  const auto found = replicas_.find(node);
+  return found != replicas_.end() && now - found->second.heard_at < kWitnessLifetime;
+}
+
 /// At least two replicas lag, are silent or have a bad link, none keeps up, and no in-sync one has a cause of
 /// its own. A fault that stops all writes shows here several seconds before it does in the probes.
 bool SickPolicy::do_all_replicas_fail(TimePoint now) const {
   unsigned witnesses = 0;
   for (const NodeId node : view_.shard->replicas) {
-    const peer::CopyCondition condition = condition_of(node, now);
-    const bool has_cause = ((condition.is_busy || condition.is_slow) && view_.rules.blame_slow_disks) ||
-                           in_sync_.is_stopping(node) || in_sync_.is_damaged(node, now);
-    if (!view_.is_in_sync(node)) {
-      const auto found = replicas_.find(node);
-      if (has_cause || found == replicas_.end() || now - found->second.heard_at >= kWitnessLifetime) continue;
-    }
+    const bool has_cause = has_own_cause(node, now);
+    if (!view_.is_in_sync(node) && (has_cause || !was_heard_lately(node, now))) continue;
     if (has_cause || (is_responsive(node, now) && !view_.verdicts->had_bad_link(node, now))) return false;
     ++witnesses;
   }
   return witnesses >= 2;
 }
 
+/// G10 applies: this primary cannot write alone, and the others could write without it.
+bool SickPolicy::needs_a_replica() const {
+  const std::size_t needed = copies_for_write(*view_.topology, *view_.shard);
+  return view_.topology->format_8 && needed > 1 && view_.shard->replicas.size() >= needed;
+}
+
+/// A dropped replica returns only with the whole log. If this node cannot send it, none ever does.
+bool SickPolicy::risks_dead_end() const {
+  return needs_a_replica() && std::ranges::all_of(view_.shard->replicas, [&](NodeId node) {
+           return primary_.durable_on(node) < primary_.published().seq;
+         });
+}
+
+bool SickPolicy::may_strand_writes() const {
+  if (view_.shard->in_sync.size() != 1 || !needs_a_replica()) return false;
+  const Blame blame = view_.verdicts->blame_for_link(view_.shard->in_sync.front());
+  return blame == Blame::either || blame == Blame::this_end;
+}
+
+/// Without an in-sync replica, nobody could ever replace this primary.
+bool SickPolicy::is_last_chance(TimePoint now) const {
+  if (view_.shard->in_sync.size() != 1 || !view_.rules.keep_last_replica) return false;
+  if (view_.verdicts->is_own_network_bad(now)) return true;
+  if (!risks_dead_end() || !view_.rules.suspect_early) return false;
+  const NodeId last = view_.shard->in_sync.front();
+  if (view_.verdicts->blame_for_link(last) != Blame::neither) return may_strand_writes();
+  if (!has_fresh_grant(last, now)) return false;  // a plain death must not pause reads
+  // The fault may be too new for the probes. With a second witness, G2 decides.
+  const auto is_witness = [&](NodeId node) { return node != last && was_heard_lately(node, now); };
+  return !has_own_cause(last, now) && !condition_of(last, now).is_full && backoff_.allows_move(now) &&
+         std::ranges::none_of(view_.shard->replicas, is_witness);
+}
+
+/// The last in-sync replica must stay, even if it is down.
+bool SickPolicy::awaits_takeover(TimePoint now) const {
+  if (view_.shard->in_sync.size() != 1 || now < awaits_again_at_ || !risks_dead_end()) return false;
+  const NodeId last = view_.shard->in_sync.front();
+  return view_.verdicts->blame_for_link(last) == Blame::this_end && !primary_.went_back(last) &&
+         !in_sync_.is_damaged(last, now) && view_.rules.keep_last_replica && view_.rules.await_last_replica;
+}
+
+/// With `node` in sync, the next large write would move the shard again. Alone, the primary serves reads and
+/// refuses writes, so `node` can still return when a third node shows which end is at fault.
+bool SickPolicy::rests_alone(NodeId node, TimePoint now) const {
+  return view_.shard->in_sync.empty() && needs_a_replica() && !backoff_.allows_move(now) &&
+         view_.verdicts->blame_for_link(node) == Blame::either && view_.rules.rest_alone;
+}
+
 bool SickPolicy::give_way(TimePoint now, Effects& out) {
-  if (!view_.avoids_sick_nodes() || !view_.rules.two_against_one || now < suspects_again_at_) return false;
-  // Without an in-sync replica, nobody could ever replace this primary.
-  const bool is_last_chance = view_.shard->in_sync.size() == 1 && view_.verdicts->is_own_network_bad(now) &&
-                              view_.rules.keep_last_replica;
-  if (!is_last_chance && !(backoff_.allows_move(now) && do_all_replicas_fail(now))) return false;
+  if (!view_.avoids_sick_nodes() || !view_.rules.two_against_one) return false;
+  const bool is_suspect = is_last_chance(now) || (backoff_.allows_move(now) && do_all_replicas_fail(now));
+  if (!(is_suspect && now >= suspects_again_at_) && !awaits_takeover(now)) return false;
   suspected_at_ = now;
   view_.log(LogLevel::warning,
             "all replicas lag or are silent, so this node's network may be at fault: pausing heartbeats",
@@ -257,6 +326,10 @@ void SickPolicy::review_suspicion(TimePoint now, Effects& out) {
   for (const NodeId node : view_.shard->in_sync)
     silent_since = std::max(silent_since, replicas_[node].heard_at);
   if (now - silent_since < 2 * view_.timing.grace) return;
+  if (awaits_takeover(now)) {
+    if (now - *suspected_at_ < kLongestTakeoverWait) return;
+    awaits_again_at_ = now + kSuspicionPause;
+  }
   suspected_at_.reset();
   suspects_again_at_ = now + kSuspicionPause;
   reviews_network_at_ = std::max(reviews_network_at_, suspects_again_at_);

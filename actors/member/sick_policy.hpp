@@ -1,4 +1,4 @@
-// G2 to G9: which copy a primary should do without, and when it should give way itself. It only advises the
+// G2 to G10: which copy a primary should do without, and when it should give way itself. It only advises the
 // InSyncSet, the Handover and the Term, which keep the safety rules. See "Sick machines" in README.md.
 #pragma once
 
@@ -26,20 +26,29 @@ class SickPolicy {
   /// Lives for one term. Without ShardView::avoids_sick_nodes() it advises nothing.
   SickPolicy(const ShardView& view, const Term& term, const InSyncSet& in_sync, const PrimaryActor& primary,
              const OwnCondition& own, const MoveBackoff& backoff)
-      : view_(view), term_(term), in_sync_(in_sync), own_(own), backoff_(backoff), pace_(view, primary) {}
+      : view_(view),
+        term_(term),
+        in_sync_(in_sync),
+        primary_(primary),
+        own_(own),
+        backoff_(backoff),
+        pace_(view, primary) {}
 
   void on_condition(NodeId node, const peer::CopyCondition& condition, TimePoint now);
   void on_grant(NodeId node, TimePoint now) { replicas_[node].heard_at = now; }
   /// A restart ends a probation: it is how operators fix a node.
   void on_ack(NodeId node, std::uint64_t process);
   void on_dropped(NodeId node, TimePoint now) { replicas_[node].probation.begin(now); }
-  void on_admitted(NodeId node, TimePoint now) { replicas_[node].probation.on_admitted(now); }
+  void on_admitted(NodeId node, TimePoint now);
   /// Call in each turn, before the questions below.
   void tick(TimePoint now, Effects& out);
   TimePoint wake_at() const { return view_.avoids_sick_nodes() ? pace_.wake_at() : kNever; }
 
-  /// G2, G8: call before a silent or blocking replica is dropped. True if the primary goes quiet instead.
+  /// G2, G8, G10: call before a silent or blocking replica is dropped. True if the primary goes quiet
+  /// instead.
   bool give_way(TimePoint now, Effects& out);
+  /// G10: one replica is in sync, and the probes say that this node may be unable to send it a large write.
+  bool may_strand_writes() const;
   /// The primary must send no heartbeats and propose nothing, so that a replica takes over.
   bool is_quiet() const { return suspected_at_ || is_hung_; }
 
@@ -75,6 +84,13 @@ class SickPolicy {
   bool is_sound(NodeId node, bool needs_room, TimePoint now) const;
   bool may_spare(NodeId node, bool needs_room, TimePoint now) const;
   bool is_slow_but_needed(NodeId node, TimePoint now) const;
+  bool has_own_cause(NodeId node, TimePoint now) const;
+  bool was_heard_lately(NodeId node, TimePoint now) const;
+  bool needs_a_replica() const;
+  bool risks_dead_end() const;
+  bool is_last_chance(TimePoint now) const;
+  bool awaits_takeover(TimePoint now) const;
+  bool rests_alone(NodeId node, TimePoint now) const;
   bool do_all_replicas_fail(TimePoint now) const;
   void review_own_network(TimePoint now, Effects& out);
   void review_suspicion(TimePoint now, Effects& out);
@@ -83,12 +99,14 @@ class SickPolicy {
   const ShardView& view_;
   const Term& term_;
   const InSyncSet& in_sync_;
+  const PrimaryActor& primary_;
   const OwnCondition& own_;
   const MoveBackoff& backoff_;
   Pace pace_;
   std::map<NodeId, Replica> replicas_;
   std::optional<TimePoint> suspected_at_;  // G2
   TimePoint suspects_again_at_{};
+  TimePoint awaits_again_at_{};  // G10
   TimePoint reviews_network_at_{};
   bool is_hung_ = false;
 };

@@ -1,4 +1,4 @@
-// Scripted runs of the rules G1 to G9 and C5. A leads three shards, and B and C follow. All times are
+// Scripted runs of the rules G1 to G10 and C5. A leads three shards, and B and C follow. All times are
 // virtual.
 #include <algorithm>
 #include <array>
@@ -519,6 +519,75 @@ void wrong_mtu_gets_the_shard_back(Trio& trio) {
   trio.expect_out(kA);
 }
 
+/// B and C restart in turn, and C does not wait for B. So A leads, and logs a write that it cannot send.
+void strand_a_write_on_a_wrong_mtu(Trio& trio) {
+  trio.enable_probes();
+  trio.stop(kB);
+  trio.writer.write_for(1s);
+  trio.world.set_sickness(kA, kWrongMtu);
+  trio.world.start(kB);  // it cannot catch up
+  trio.cluster.run_for(4s);
+  trio.writer.set_timeout(20ms);
+  for (const ShardInfo& shard : trio.world.topology().shards) trio.writer.write(shard.id);
+  trio.writer.set_timeout(3s);
+  trio.stop(kC);
+  trio.writer.write_for(20s);
+}
+
+void expect_recovery_without(Trio& trio, NodeId sick) {
+  trio.writer.write_for(25s);
+  trio.expect_full_speed();
+  trio.expect_out(sick);
+  trio.writer.expect_no_loss();
+}
+
+void last_replica_of_a_wrong_mtu_restarts(Trio& trio) {
+  strand_a_write_on_a_wrong_mtu(trio);
+  trio.world.start(kC);
+  expect_recovery_without(trio, kA);
+}
+
+void last_replica_of_a_wrong_mtu_stays_down(Trio& trio) {
+  strand_a_write_on_a_wrong_mtu(trio);
+  trio.cluster.run_for(5min);
+  trio.writer.expect_no_loss();
+}
+
+/// Until C returns, nothing shows which end of the link is at fault.
+template <std::uint32_t kNode>
+void mtu_breaks_while_a_node_is_down(Trio& trio) {
+  trio.enable_probes();
+  trio.stop(kC);
+  trio.writer.write_for(6s);
+  trio.world.set_sickness(NodeId{kNode}, kWrongMtu);
+  trio.writer.write_for(50s);
+  const std::uint64_t version = trio.cluster.newest()->version;
+  trio.writer.write_for(15s);
+  trio.expect(trio.cluster.newest()->version == version, "the shards come to rest");
+  trio.writer.expect_no_loss();
+  trio.world.start(kC);
+  expect_recovery_without(trio, NodeId{kNode});
+}
+
+void any_restarts_beside_a_wrong_mtu(Trio& trio) {
+  trio.enable_probes();
+  Random& random = trio.cluster.random();
+  trio.world.set_sickness(kA, kWrongMtu);
+  trio.cluster.run_for(random.between(Duration{4s}, Duration{15s}));
+  const auto pass_time = [&](Duration most) {
+    const Duration time = random.between(Duration{10ms}, most);
+    if (random.chance(500'000)) return trio.cluster.run_for(time);
+    trio.writer.write_for(time);
+  };
+  for (const NodeId node : {kB, kC, kB}) {
+    random.chance(700'000) ? trio.stop(node) : trio.cluster.crash(node);
+    pass_time(12s);
+    trio.world.start(node);
+    pass_time(random.chance(500'000) ? 200ms : 4000ms);
+  }
+  expect_recovery_without(trio, kA);
+}
+
 void idle_primary_hangs(Trio& trio) {
   trio.cluster.run_for(1s);
   trio.world.set_sickness(kA, {.hangs_until = trio.world.now() + 10s});
@@ -675,6 +744,11 @@ const std::vector<Scenario>& sick_scenarios() {
       on_trio<all_nodes_lose_packets>("all-nodes-lose-packets"),
       on_trio<restarts_beside_a_wrong_mtu>("restarts-beside-a-wrong-mtu"),
       on_trio<wrong_mtu_gets_the_shard_back>("wrong-mtu-gets-the-shard-back"),
+      on_trio<last_replica_of_a_wrong_mtu_restarts>("last-replica-of-a-wrong-mtu-restarts"),
+      on_trio<last_replica_of_a_wrong_mtu_stays_down>("last-replica-of-a-wrong-mtu-stays-down"),
+      on_trio<mtu_breaks_while_a_node_is_down<1>>("primary-mtu-breaks-beside-a-dead-node"),
+      on_trio<mtu_breaks_while_a_node_is_down<2>>("replica-mtu-breaks-beside-a-dead-node"),
+      on_trio<any_restarts_beside_a_wrong_mtu>("any-restarts-beside-a-wrong-mtu"),
       on_trio<idle_primary_hangs>("idle-primary-hangs"),
       on_trio<shared_disk_hangs>("shared-disk-hangs"),
       on_trio<rpc_port_is_closed>("rpc-port-is-closed"),
