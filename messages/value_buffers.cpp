@@ -14,13 +14,19 @@ std::vector<std::string>& spare_values() {
 bool is_worth_reusing(std::size_t bytes) {
   return bytes > std::string().capacity() && bytes <= kMaxSpareValueBytes;
 }
+
+/// An empty string, with a spare buffer if one is worth using for so many bytes.
+std::string take_spare_value(std::size_t bytes) {
+  std::vector<std::string>& spares = spare_values();
+  const bool reuses = !spares.empty() && is_worth_reusing(bytes);
+  std::string spare = reuses ? std::move(spares.back()) : std::string();
+  if (reuses) spares.pop_back();
+  return spare;
+}
 }  // namespace
 
 [[gnu::flatten]] std::string copy_value(std::string_view value) {
-  std::vector<std::string>& spares = spare_values();
-  if (spares.empty() || !is_worth_reusing(value.size())) return std::string(value);
-  std::string copy = std::move(spares.back());
-  spares.pop_back();
+  std::string copy = take_spare_value(value.size());
   copy.append(value);
   return copy;
 }

@@ -51,7 +51,7 @@ bool is_member(const ShardInfo& shard, NodeId node) {
   return shard.primary == node || contains(shard.replicas, node);
 }
 
-SlotId slot_of(std::string_view key) {
+[[gnu::flatten]] SlotId slot_of(std::string_view key) {
   if (const auto lease = is_reserved(key) ? lease_in(key) : std::nullopt) return lease->slot;
   const std::string_view part = hash_part(key);
   return SlotId{static_cast<std::uint16_t>(XXH3_64bits(part.data(), part.size()) % kSlotCount)};

@@ -38,6 +38,14 @@ OperationResult condition_failed(const CopyRecords::Presence& current, WorkingSe
   return result;
 }
 
+/// A function with one return statement builds its result in place.
+OperationResult written_result(Position version, bool created = false) {
+  OperationResult result;
+  result.created = created;
+  result.version = version;
+  return result;
+}
+
 OperationResult key_missing(const CopyRecords::Presence& current, WorkingSet& records) {
   records.depend_on(current.changed);
   return no_such_key();
@@ -107,10 +115,7 @@ OperationResult run_put(const Operation& operation, WorkingSet& records, bool is
   }
   if (const auto error = records.quota_refusal(operation, record.value.size(), is_part))
     return failed_result(*error);
-  OperationResult result;
-  result.created = created;
-  result.version = records.put(record);
-  return result;
+  return written_result(records.put(record), created);
 }
 
 OperationResult run_remove(const Operation& operation, WorkingSet& records) {
@@ -118,9 +123,7 @@ OperationResult run_remove(const Operation& operation, WorkingSet& records) {
   if (!current) return failed_result(current.error());
   if (auto failure = test_condition(operation, *current, records)) return std::move(*failure);
   if (!current->version) return key_missing(*current, records);
-  OperationResult result;
-  result.version = records.remove(operation.key);
-  return result;
+  return written_result(records.remove(operation.key));
 }
 
 /// The bound that a sum violates, as a message; else empty. A sum beyond 64 bits violates any on its side.
@@ -182,16 +185,15 @@ OperationResult run_touch(const Operation& operation, WorkingSet& records) {
   }
   if (const auto error = records.refusal(true, current->size)) return failed_result(*error);
   const auto type = current->content_type ? *current->content_type : std::string_view();
-  OperationResult result;
-  result.version = records.put({operation.key, records.keep(std::move(current->value)),
-                                records.expiry_of(operation.ttl), type, new_lease_of(operation)});
-  return result;
+  return written_result(records.put({operation.key, records.keep(std::move(current->value)),
+                                     records.expiry_of(operation.ttl), type, new_lease_of(operation)}));
 }
 
 }  // namespace
 
-OperationResult run_operation(const Operation& operation, WorkingSet& records, std::size_t max_value_bytes,
-                              std::size_t& room, bool is_part) {
+[[gnu::noinline]] OperationResult run_operation(const Operation& operation, WorkingSet& records,
+                                                std::size_t max_value_bytes, std::size_t& room,
+                                                bool is_part) {
   if (const auto valid = check_alone(operation, max_value_bytes); !valid) return failed_result(valid.error());
   if (writes(operation)) {
     if (const auto error = records.refusal(adds_data(operation), operation.value.size()))

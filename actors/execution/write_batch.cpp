@@ -15,7 +15,7 @@ void WriteBatch::update_index() {
   for (; indexed_ < events_.size(); ++indexed_) index_[events_[indexed_].key] = indexed_;
 }
 
-std::optional<std::size_t> WriteBatch::find(std::string_view key) const {
+std::optional<std::size_t> WriteBatch::search(std::string_view key) const {
   if (indexed_ != 0) {
     const auto found = index_.find(key);
     return found == index_.end() ? std::nullopt : std::optional(found->second);

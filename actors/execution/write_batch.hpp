@@ -35,7 +35,7 @@ class WriteBatch {
   std::string_view copy(std::string_view bytes);
 
   /// The index in events() of the key's last event.
-  std::optional<std::size_t> find(std::string_view key) const;
+  std::optional<std::size_t> find(std::string_view key) const { return empty() ? std::nullopt : search(key); }
   std::span<const Event> events() const { return events_; }
   bool empty() const { return events_.empty(); }
   /// The size of the keys and values.
@@ -52,6 +52,7 @@ class WriteBatch {
   static constexpr std::size_t kMaxUnindexed = 8;   // up to here a linear search is faster
   static constexpr std::size_t kInlineBytes = 256;  // enough for a counter or a content type
 
+  std::optional<std::size_t> search(std::string_view key) const;
   void update_index();
 
   std::vector<Event> events_;

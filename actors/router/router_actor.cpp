@@ -108,7 +108,7 @@ bool RouterActor::serves(const Place& place, const Operation& operation, ReadMod
   return place.local == Place::Local::replica && read == ReadMode::replica && operation.code == OpCode::get;
 }
 
-void RouterActor::reply(CallPtr&& call, decltype(rpc::Reply::body) body, Effects& out) {
+[[gnu::noinline]] void RouterActor::reply(CallPtr&& call, decltype(rpc::Reply::body) body, Effects& out) {
   send_answer(self_.node, std::move(call), std::move(body), out);
 }
 
@@ -196,7 +196,7 @@ Result<void> RouterActor::admit(const rpc::Request& request, const Operation& op
 }
 
 /// Whole to one member when that serves every operation; otherwise in parts.
-void RouterActor::route(CallPtr&& call, Effects& out) {
+[[gnu::flatten]] void RouterActor::route(CallPtr&& call, Effects& out) {
   const rpc::Request& request = call->request;
   const Place* only = nullptr;
   for (const Operation& operation : request.operations) {
@@ -258,7 +258,7 @@ void RouterActor::route_to(ShardId shard, CallPtr&& call, Effects& out) {
 /// A write with a lease may become a transaction, so it is a part of its own. A transaction keeps no order
 /// with other requests, so if its key is used twice, the operations on that key take turns. All others are
 /// sent at once, or the connection's next request could pass them.
-void RouterActor::split(CallPtr&& call, Effects& out) {
+[[gnu::noinline]] void RouterActor::split(CallPtr&& call, Effects& out) {
   // Each part copies the request, but only its own operations.
   std::vector<Operation> operations = std::exchange(call->request.operations, {});
   const auto ordered_keys = repeated_attached_keys(operations);
@@ -441,7 +441,13 @@ void RouterActor::control(CallPtr&& call, Effects& out) {
     return out.send({self_.node, Role::registrar, {}}, ChangeLayout{token, asked});
   if (rpc::concerns_layout(asked.action))
     return out.send({self_.node, Role::steward, {}}, ChangeLayout{token, asked});
-  const Address to = member(topology_->find_shard(asked.shard)->id);
+  const ShardInfo& shard = *topology_->find_shard(asked.shard);
+  // H7: after a failover to the current primary, healing must not move it.
+  if (asked.action == rpc::ControlAction::hand_over && shard.home != NodeId{} &&
+      asked.node == topology_->find_node(shard.primary)->name)
+    return out.send({self_.node, Role::steward, {}},
+                    ChangeLayout{token, {rpc::ControlAction::set_homes, asked.shard, asked.node}});
+  const Address to = member(shard.id);
   if (asked.action == rpc::ControlAction::hand_over)
     return out.send(to,
                     HandOver{token, asked.node.empty() ? NodeId{} : topology_->find_node(asked.node)->id});

@@ -16,7 +16,7 @@ bool is_small_request(const rpc::Request& request) {
 }
 }  // namespace
 
-bool Prefetcher::prepare(const rpc::Request& request, DiskWait& wait) {
+[[gnu::flatten]] bool Prefetcher::prepare(const rpc::Request& request, DiskWait& wait) {
   memtables_.bypass_cache(wait.has_waited());
   if (!ready_.empty() && is_small_request(request)) {
     const auto found = std::find(ready_.rbegin(), ready_.rend(), request.operations.front().key.data());
@@ -68,7 +68,7 @@ bool Prefetcher::fetch(Keys records, Keys heads, Store::Check check, Uncached* m
   return true;
 }
 
-bool Prefetcher::await(Uncached&& missing, DiskWait& wait) {
+[[gnu::noinline]] bool Prefetcher::await(Uncached&& missing, DiskWait& wait) {
   if (missing.empty()) {
     disk_.read_ahead(std::move(missing));
     return false;

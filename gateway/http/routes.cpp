@@ -114,7 +114,7 @@ Route key_route(std::string_view path, std::vector<std::string_view> methods, Ac
   return nullptr;
 }
 
-const Route* route_of(const Request& request, std::string_view path) {
+[[gnu::flatten]] const Route* route_of(const Request& request, std::string_view path) {
   const bool is_terraform = request.terraform != TerraformAction::none ||
                             (has_terraform_headers(request) && path.starts_with(kFilePrefix));
   return is_terraform ? find_route("POST", kFilePrefix) : find_route(request.method, path);

@@ -17,9 +17,9 @@ constexpr std::string_view kFormType = "application/x-www-form-urlencoded";
 constexpr std::string_view kMultipartType = "multipart/form-data";
 
 bool is_of_type(std::string_view content_type, std::string_view wanted) {
-  const auto type = content_type.substr(0, content_type.find_first_of("; \t"));
-  return std::equal(type.begin(), type.end(), wanted.begin(), wanted.end(),
-                    [](char a, char b) { return (a >= 'A' && a <= 'Z' ? a + 32 : a) == b; });
+  if (!same_name(content_type.substr(0, wanted.size()), wanted)) return false;
+  const std::string_view rest = content_type.substr(wanted.size());
+  return rest.empty() || rest.front() == ';' || rest.front() == ' ' || rest.front() == '\t';
 }
 
 /// The type that a body is stored with. A form's is what curl says where nobody has told it anything; and
@@ -284,6 +284,11 @@ Result<void> read_new_lease(KeyRequest& asked, const Target& target) {
 
 Operation KeyRequest::operation() const {
   Operation made;
+  describe(made);
+  return made;
+}
+
+void KeyRequest::describe(Operation& made) const {
   made.code = code;
   made.key = owned->key;
   made.value = owned->value;
@@ -298,14 +303,13 @@ Operation KeyRequest::operation() const {
   made.bounds = bounds;
   if (lease) made.attach(lease);
   made.set_lease_owner(lease_owner);
-  return made;
 }
 
 [[gnu::flatten]] void KeyRequest::fill(rpc::Request& request) const {
   request.read = read;
   request.ack = ack;
   request.client_id = once.client_id;
-  request.operations.push_back(operation());
+  describe(request.operations.emplace_back());
   request.session = session;
   if (waiting) request.wait = waiting->for_primary();
   request.owner = owned;

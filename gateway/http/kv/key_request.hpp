@@ -79,6 +79,10 @@ struct KeyRequest {
   virtual bool prepare_next_attempt(rpc::Reply& reply);
   /// The answer to the last reply.
   virtual Answer finish(KeyApi& keys, rpc::Reply& reply) const;
+
+ private:
+  /// Fills in a new operation, which is too large to copy.
+  void describe(Operation& made) const;
 };
 
 /// Fills in a new `asked`. Errors: bad_request.

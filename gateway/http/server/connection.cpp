@@ -285,7 +285,8 @@ bool Connection::has_upload_room(Responder& responder, Upload& upload) {
 }
 
 /// False: the request has been refused.
-bool Connection::admit(Responder& responder, Request& request, bool awaits_body) {
+[[gnu::always_inline]] inline bool Connection::admit(Responder& responder, Request& request,
+                                                     bool awaits_body) {
   request.is_tls = transport_.is_tls();
   peer_.describe(request);
   if (shared_.access == nullptr) return true;
@@ -296,7 +297,7 @@ bool Connection::admit(Responder& responder, Request& request, bool awaits_body)
 }
 
 /// True: it has been answered.
-bool Connection::respond(Responder& responder, Head& head) {
+[[gnu::always_inline]] inline bool Connection::respond(Responder& responder, Head& head) {
   persistence_ = !head.keep_alive ? Persistence::close
                  : head.http_1_0  ? Persistence::keep_http_1_0
                                   : Persistence::keep;
@@ -326,7 +327,7 @@ bool Connection::respond(Responder& responder, Head& head) {
 }
 
 /// Answers the request whose reply has come.
-void Connection::finish(Responder& responder) {
+[[gnu::always_inline]] inline void Connection::finish(Responder& responder) {
   if (exchange_.resumes_wait()) return;
   if (const std::size_t bytes = exchange_.missing_room(shared_.answers); bytes != 0) {
     need_ = {&shared_.answers, bytes};
@@ -339,7 +340,7 @@ void Connection::finish(Responder& responder) {
   need_ ? repeat_request() : end_request();
 }
 
-std::string_view Connection::connection_header() const {
+[[gnu::always_inline]] inline std::string_view Connection::connection_header() const {
   if (persistence_ == Persistence::close || shared_.stopping) return "close";
   return persistence_ == Persistence::keep_http_1_0 ? "keep-alive" : "";
 }

@@ -126,10 +126,10 @@ class Connection {
   bool take_body(Responder& responder);
   bool take_upload(Responder& responder, Upload& upload);
   bool has_upload_room(Responder& responder, Upload& upload);
-  bool admit(Responder& responder, Request& request, bool awaits_body);
-  bool respond(Responder& responder, Head& head);
-  void finish(Responder& responder);
-  std::string_view connection_header() const;
+  inline bool admit(Responder& responder, Request& request, bool awaits_body);
+  inline bool respond(Responder& responder, Head& head);
+  inline void finish(Responder& responder);
+  inline std::string_view connection_header() const;
 
   void repeat_request();
   void end_request();

@@ -308,7 +308,7 @@ void EventLoop::displace(Held& held, ConnectionSlot* heir) {
   return connections_.remove(held);
 }
 
-void EventLoop::on_events(Held& held, std::uint32_t events) {
+[[gnu::always_inline]] inline void EventLoop::on_events(Held& held, std::uint32_t events) {
   // A connection that returns from a worker reports all that is ready. Sending it back for what it does not
   // wait for would spin.
   if (events == EPOLLOUT && held.awaits == Wait::For::input) return;
@@ -421,7 +421,7 @@ void EventLoop::ask(Held& held) {
   return true;
 }
 
-void EventLoop::on_reply(CallPtr call) {
+[[gnu::always_inline]] inline void EventLoop::on_reply(CallPtr call) {
   const std::uint64_t id = call->reply.request_id;
   if (id == CallQueue::kNoSender) {
     shard_names_.learn(call->reply);

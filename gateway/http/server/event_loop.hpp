@@ -79,7 +79,7 @@ class EventLoop final : private HostedLoop {
   bool find_slot(ConnectionSlot& slot);
   void displace(Held& held, ConnectionSlot* heir);
   ConnectionPtr let_go(Held& held);
-  void on_events(Held& held, std::uint32_t events);
+  inline void on_events(Held& held, std::uint32_t events);
   void on_hang_up(Held& held, std::uint32_t events);
   void serve(Held& held, bool timed_out);
   void settle(Held& held, const Wait& wait);
@@ -90,7 +90,7 @@ class EventLoop final : private HostedLoop {
   void ask(Held& held);
   void begin_wait(Held& held);
   bool returns_home(Held& held);
-  void on_reply(CallPtr call);
+  inline void on_reply(CallPtr call);
   void answer(Held& held, CallPtr call);
   void give_up(Held& held);
   void resume(Held& held);

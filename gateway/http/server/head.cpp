@@ -271,11 +271,9 @@ std::optional<Refusal> HeadParser::once(std::string_view name, std::string_view 
 std::optional<Refusal> HeadParser::content_length(std::string_view value) {
   if (has_length_) return bad_head("there are two Content-Length headers");
   has_length_ = true;
-  const auto is_digit = [](char c) { return c >= '0' && c <= '9'; };
-  if (value.empty() || !std::all_of(value.begin(), value.end(), is_digit)) {
-    return bad_head("Content-Length must be a decimal number");
-  }
-  const auto parsed = std::from_chars(value.data(), value.data() + value.size(), head_.content_length);
+  const char* const end = value.data() + value.size();
+  const auto parsed = std::from_chars(value.data(), end, head_.content_length);
+  if (value.empty() || parsed.ptr != end) return bad_head("Content-Length must be a decimal number");
   if (parsed.ec != std::errc() || head_.content_length > limits_.body_bytes) {
     return too_large_body(limits_, head_.content_length);
   }

@@ -69,8 +69,11 @@ Need Responder::take_turn(Exchange& exchange, std::size_t cost) {
   return {&shared_.running, cost};
 }
 
-Responder::Outcome Responder::begin_key(const Request& request, const Target& target, Exchange& exchange,
-                                        std::string_view connection, std::string& output) {
+[[gnu::always_inline]] inline Responder::Outcome Responder::begin_key(const Request& request,
+                                                                      const Target& target,
+                                                                      Exchange& exchange,
+                                                                      std::string_view connection,
+                                                                      std::string& output) {
   std::unique_ptr<Answer> refusal;
   try {
     KeyApi::Begun begun = api_.begin(request, target, may_wait(), std::move(exchange.key));
