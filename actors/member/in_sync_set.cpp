@@ -107,8 +107,14 @@ void InSyncSet::drop(NodeId node, const char* reason, TimePoint now, Effects& ou
 
 /// R15: a replica is counted first, and proposed once it has every event that was published before.
 void InSyncSet::review_candidate(TimePoint now, Effects& out) {
-  if (candidate_ && (now >= lease_.until(*candidate_) || blocks_commits(*candidate_, now) ||
-                     policy_.holds_back(*candidate_, now))) {
+  // Without writes, a candidate that cannot catch up blocks no commit, and would keep the others out for
+  // ever.
+  const auto is_kept_waiting = [&](NodeId node) {
+    return node != candidate_ && now - candidate_since_ >= view_.timing.patience && is_admissible(node, now);
+  };
+  if (candidate_ &&
+      (now >= lease_.until(*candidate_) || blocks_commits(*candidate_, now) ||
+       policy_.holds_back(*candidate_, now) || std::ranges::any_of(view_.shard->replicas, is_kept_waiting))) {
     replicas_[*candidate_].readmit_from = primary_.published().seq;
     candidate_.reset();  // safe, because it has not been proposed
     update_counted();

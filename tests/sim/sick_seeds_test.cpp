@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/sim/runs/sick_run.hpp"
+#include "tests/sim/scenarios/failover_scenarios.hpp"
 #include "tests/sim/seeds.hpp"
 
 namespace dkv::sim {
@@ -29,6 +30,13 @@ TEST(SickSeeds, ShardsServeDespiteTwoFaults) {
   for (std::uint64_t seed = 1; seed <= std::max<std::uint64_t>(seed_count() / 8, 2); ++seed)
     ASSERT_EQ(all_of(run_two_sick({.seed = seed}).violations), "")
         << "distrikv-sim --scenario any-two-faults-at-once --seed " << seed;
+}
+
+TEST(SickSeeds, WritesResumeAfterRestartsBesideAWrongMtu) {
+  Scenario scenario = *find_scenario("any-restarts-beside-a-wrong-mtu");
+  for (scenario.seed = 1; scenario.seed <= std::max<std::uint64_t>(seed_count() / 8, 2); ++scenario.seed)
+    ASSERT_EQ(all_of(run_scenario(scenario, {}).violations), "")
+        << "distrikv-sim --scenario " << scenario.name << " --seed " << scenario.seed;
 }
 
 }  // namespace
