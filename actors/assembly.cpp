@@ -107,6 +107,8 @@ Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId no
   }
   NodeOptions limits = options;
   limits.primary.history = storage->history;
+  // A volatile shard must not wait for the disks of others.
+  if (options.rounds && !is_volatile) limits.primary.round = {options.rounds, &options.rounds->at(place)};
   limits.copy.measures = options.measures->of(shard.name);
   // Here, because the search may read from the disk, and a request thread must not.
   limits.copy.has_types = std::make_shared<bool>(may_hold_types(*storage->store));

@@ -48,6 +48,8 @@ struct NodeOptions {
   LeaseTiming timing;
   MemberRules member_rules;
   std::shared_ptr<NodeVerdicts> verdicts = std::make_shared<NodeVerdicts>();
+  /// One for each request thread. Null: each shard commits on its own.
+  std::shared_ptr<std::vector<CommitRound>> rounds{};
   /// This process comes after kCrashLoop others that have crashed.
   bool crash_loop = false;
   /// At its start: what the clocks of volatile shards begin with.

@@ -110,8 +110,20 @@ void CommitQueue::allow_hold(Seq after) {
 bool CommitQueue::should_hold(Seq synced, TimePoint now) const {
   const bool is_plain =
       holdable_events_ != 0 && holdable_events_ == open_frame_.count() && open_waiters_.for_durable.empty();
-  return is_plain && synced < sealed_.seq && uncommitted_writes_ >= kMinWritesToHold &&
-         open_frame_.size() < kMaxHeldBytes && now < held_until_;
+  if (!is_plain || open_frame_.size() >= kMaxHeldBytes || now >= held_until_) return false;
+  if (synced < sealed_.seq && uncommitted_writes_ >= CommitRound::kMinWritesToHold) return true;
+  return joins_rounds() && options_.round->holds(round_report(), now);
+}
+
+/// A shard without replicas shares no packets.
+bool CommitQueue::joins_rounds() const { return options_.round && !state_.shard->in_sync.empty(); }
+
+CommitRound::Report CommitQueue::round_report() const {
+  return {.member = state_.self,
+          .sent_at = frames_.empty() ? kNever : frames_.front().sealed_at,
+          .held_at = is_holding() ? held_until_ - kMaxHoldTime : kNever,
+          .writes = uncommitted_writes_,
+          .commit_time = commit_time_};
 }
 
 void CommitQueue::flush(TimePoint now, Effects& out) {
@@ -147,10 +159,11 @@ void CommitQueue::advance(Seq replicated, Seq limit, TimePoint now, Effects& out
   }
   const Seq local = std::min(durable_.seq, limit);
   commit_ = std::max(commit_, std::min(local, replicated));
-  if (!frames_.empty()) {
+  if (!frames_.empty() || is_holding()) {
     publish(now, out);
     release_durable(local, now);
     release_committed(now);
+    if (joins_rounds()) options_.round->report(round_report(), now, out);
   }
   answered_locally_ = std::max(answered_locally_, local);
   if (frames_.empty() || commit_ > before) progressed_at_ = now;
@@ -184,6 +197,7 @@ void CommitQueue::release_committed(TimePoint now) {
     replies_.push_all(frame.waiters.for_commit);
     in_flight_bytes_ -= frame.bytes->size();
     uncommitted_writes_ -= frame.writes;
+    commit_time_ += (now - frame.sealed_at - commit_time_) / 4;
     state_.copy.measures().committed.add(now - frame.sealed_at);
     if (options_.committed_only) changes_.committed(frame.bytes, frame.last);
   }

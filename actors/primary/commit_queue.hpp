@@ -6,7 +6,8 @@
 // to the ChangeFeed.
 //
 // Group commit: while several plain writes wait and an earlier frame is not synced everywhere, the open frame
-// is held over several turns, so that its writes share one sync on each copy.
+// is held over several turns, so that its writes share one sync on each copy. It may also be held for the
+// frames of other shards: see CommitRound.
 #pragma once
 
 #include <algorithm>
@@ -30,10 +31,7 @@ namespace dkv {
 
 class CommitQueue final : public Journal, public Outbox {
  public:
-  /// With fewer uncommitted writes, a second frame in flight saves more time than a shared sync.
-  static constexpr std::size_t kMinWritesToHold = 4;
-  /// What a slow disk or replica can add to a write's latency.
-  static constexpr Duration kMaxHoldTime = 4ms;
+  static constexpr Duration kMaxHoldTime = CommitRound::kMaxHoldTime;
   /// A frame of this size is worth a sync of its own.
   static constexpr std::size_t kMaxHeldBytes = std::size_t{64} << 10;
 
@@ -61,6 +59,7 @@ class CommitQueue final : public Journal, public Outbox {
   void end_hold() { holdable_events_ = 0; }
   /// Seals and publishes the open frame, even if it is held. For use after advance().
   void flush(TimePoint now, Effects& out);
+  bool is_holding() const { return held_until_ != kNever; }
   /// When a held frame is due.
   TimePoint wake_at() const { return held_until_; }
 
@@ -137,6 +136,8 @@ class CommitQueue final : public Journal, public Outbox {
 
   void add(const Event& event);
   bool should_hold(Seq synced, TimePoint now) const;
+  bool joins_rounds() const;
+  CommitRound::Report round_report() const;
   void publish(TimePoint now, Effects& out);
   void release_durable(Seq upto, TimePoint now);
   void release_committed(TimePoint now);
@@ -158,6 +159,7 @@ class CommitQueue final : public Journal, public Outbox {
   std::uint64_t holdable_events_ = 0;   // their events
   std::size_t uncommitted_writes_ = 0;  // plain requests in all frames
   TimePoint held_until_ = kNever;
+  Duration commit_time_{};  // a moving average
   std::deque<Frame> frames_;
   std::size_t in_flight_bytes_ = 0;
   std::uint64_t logged_bytes_ = 0;

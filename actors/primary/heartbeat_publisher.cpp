@@ -10,7 +10,8 @@ constexpr Duration kIdleHeartbeatInterval = 400ms;
 }  // namespace
 
 void HeartbeatPublisher::tick(TimePoint now, Effects& out) {
-  const bool has_unannounced_commit = !commits_.has_frames() && commits_.commit() > commit_;
+  const bool has_unannounced_commit =
+      !commits_.has_frames() && !commits_.is_holding() && commits_.commit() > commit_;
   if (!has_unannounced_commit && now < wake_at()) return;
   repeats_ = has_news() ? 0 : repeats_ + 1;
   head_ = commits_.published();

@@ -89,6 +89,7 @@ void PrimaryActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) 
       [&](QuotaChanged&) { requests_.on_quota_changed(now, out); },
       [&](PagesLoaded& pages) { requests_.on_pages_loaded(pages); },
       [&](Durable& synced) { core_.commits.on_durable(synced.last); },
+      [&](RoundEnded&) { core_.commits.end_hold(); },
       [&](LogBlocked& blocked) { core_.commits.on_log_blocked(blocked.error); },
       [&](LogFailed& failure) { fail(failure.error.message, out); },
       [&](LogRead& read) { readers_.on_log_read(read, now, out); },

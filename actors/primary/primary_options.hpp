@@ -10,6 +10,7 @@
 #include "actors/execution/key_lease_rules.hpp"
 #include "actors/execution/outcome_space.hpp"
 #include "actors/migration/move_rules.hpp"
+#include "actors/primary/commit_round.hpp"
 #include "actors/primary/wait_rules.hpp"
 #include "actors/quota/quota_options.hpp"
 #include "actors/runtime/request_trace.hpp"
@@ -37,6 +38,8 @@ struct PrimaryOptions {
   std::uint64_t slots_chunk_bytes = kSnapshotChunkBytes;
   /// Its member adds to it, also while it is a replica.
   std::shared_ptr<ShardHistory> history = std::make_shared<ShardHistory>();
+  /// Shared by the primaries of its thread. Null: it takes no part.
+  std::shared_ptr<CommitRound> round{};
 
   SafetyRule sync_first{};        // R2: a commit waits for the local disk
   SafetyRule whole_batches{};     // an atomic batch is in one frame

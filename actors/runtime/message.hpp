@@ -49,6 +49,9 @@ struct MemberStarted {
 /// world -> member: this node is about to be stopped, as planned.
 struct Stopping {};
 
+/// primary -> the primaries of its thread that hold a frame: see CommitRound.
+struct RoundEnded {};
+
 /// port -> router -> member.
 struct ClientRequest {
   ClientRequest() = default;
@@ -398,7 +401,7 @@ using AnyMessage = std::variant<
     peer::SlotsReply, peer::ReplicaRoom, peer::RegisterCastingVote, LoadPages, PagesLoaded, CompactStore,
     CompactionEnded, ShardIdle, ScrubStore, StoreScrubbed, StoreDamaged, peer::DamageReport,
     peer::SourceChecked, peer::TransactionStep, peer::KeyLeaseNews, peer::CopyCondition,
-    peer::QuotaReport, QuotaChanged, peer::CutRequest, peer::CutReply>;
+    peer::QuotaReport, QuotaChanged, peer::CutRequest, peer::CutReply, RoundEnded>;
 
 template <class Kind, class Variant>
 inline constexpr bool kIsAlternative = false;

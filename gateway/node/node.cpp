@@ -575,6 +575,7 @@ class RunningNode final : public Node {
     options.timing = timing_of(setup_.first.topology->failover);
     options.machine = machine_time();
     options.verdicts = std::make_shared<NodeVerdicts>();
+    options.rounds = std::make_shared<std::vector<CommitRound>>(options.threads);
     options.copy.has_readers = true;
     options.starts_with_transactions = true;
     options.user_policy = setup_.security.user_policy();

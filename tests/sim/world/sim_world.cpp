@@ -80,6 +80,7 @@ void SimWorld::start(NodeId id) {
   options.threads = 1 + scheduler_.below(most_threads_);
   options.place_copy = [this, count = options.threads](const ShardInfo&) { return scheduler_.below(count); };
   options.verdicts = std::make_shared<NodeVerdicts>();
+  options.rounds = std::make_shared<std::vector<CommitRound>>(options.threads);
   options.primary.quotas.ledger = make_quota_ledger();
   options.machine = machine_time(node);
   options.copy.ledger = std::make_shared<DiskLedger>();

@@ -1,0 +1,41 @@
+// Group commit across the primaries of one request thread. Under load they hold their open frames until the
+// frames that were in flight are synced everywhere. Then all send in one turn, so that their frames share
+// packets and wake-ups.
+//
+// A round only advises: each CommitQueue limits its own hold. What a primary has reported expires after
+// kMaxHoldTime, so one that is stuck or gone holds nobody. Nor does one that commits much more slowly.
+// Not thread-safe.
+#pragma once
+
+#include <cstddef>
+#include <vector>
+
+#include "actors/runtime/actor.hpp"
+
+namespace dkv {
+
+class CommitRound {
+ public:
+  /// With fewer uncommitted writes, a second frame in flight saves more time than a shared sync.
+  static constexpr std::size_t kMinWritesToHold = 4;
+  /// What a slow disk or replica can add to a write's latency.
+  static constexpr Duration kMaxHoldTime = 4ms;
+
+  struct Report {
+    Address member;
+    TimePoint sent_at = kNever;  // of its oldest uncommitted frame
+    TimePoint held_at = kNever;  // of its open frame
+    std::size_t writes = 0;      // uncommitted
+    Duration commit_time{};      // of its recent frames
+  };
+
+  /// Whether the member should hold its open frame for the others. Its own time points are not used.
+  bool holds(const Report& own, TimePoint now) const;
+  /// Replaces the member's last report. If that ends the round, all that hold a frame get RoundEnded.
+  void report(const Report& latest, TimePoint now, Effects& out);
+
+ private:
+  std::vector<Report> reports_;  // none for an idle primary
+};
+
+}  // namespace dkv
