@@ -14,6 +14,16 @@
 
 namespace dkv {
 
+namespace {
+// How late a busy member may notice what no message or timer announces, such as another shard's verdict.
+constexpr Duration kSteadyReviewInterval = 10ms;
+
+/// The messages of ordinary reads and writes.
+template <class Kind>
+constexpr bool kIsTraffic =
+    kIsAlternative<Kind, std::variant<ClientRequest, EventFrame, Durable, peer::ReplicaAck, RoundEnded>>;
+}  // namespace
+
 MemberActor::MemberActor(Address self, std::shared_ptr<Store> store, MemberOptions options)
     : store_(std::move(store)),
       options_(std::move(options)),
@@ -35,9 +45,11 @@ Actor* MemberActor::role() const {
 }
 
 void MemberActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
-  const bool consumed =
-      std::visit([&](auto& message) { return handle(message, envelope.from, now, out); }, envelope.message);
-  if (consumed || role() == nullptr) return;
+  const auto consumes = [&]<class Kind>(Kind& message) {
+    if constexpr (!kIsTraffic<Kind>) steady_until_ = {};
+    return handle(message, envelope.from, now, out);
+  };
+  if (std::visit(consumes, envelope.message) || role() == nullptr) return;
   role()->on_message(std::move(envelope), now, out);
 }
 
@@ -53,6 +65,7 @@ bool MemberActor::handle(Other&, const Address&, TimePoint, Effects&) {
 }
 
 void MemberActor::on_wake(TimePoint now, Effects& out) {
+  steady_until_ = {};
   if (role() != nullptr && role()->wake_at() <= now) role()->on_wake(now, out);
 }
 
@@ -65,23 +78,55 @@ TimePoint MemberActor::wake_at() const {
 }
 
 void MemberActor::on_turn_end(TimePoint now, Effects& out) {
+  if (is_review_due(now)) {
+    review(now, out);
+    if (role() == nullptr) return;
+  } else {
+    time_sync(now);
+    if (is_leading()) in_sync_->policy().tick(now, out);  // it times each copy's syncs
+  }
+  compactions_.tick(copy(), now, out);
+  role()->on_turn_end(now, out);
+  if (is_leading()) propose_migration_step(now, out);
+  if (replica_ && replica_->is_level()) surveyor_.mark_complete();
+  if (is_stepping_down() && !primary_->copy().checkpoints().is_writing()) become_replica(now, out);
+}
+
+void MemberActor::review(TimePoint now, Effects& out) {
+  steady_until_ = {};
   if (tick_disk_faults(now, out)) return;
   if (view_.shard != nullptr) tick_repair(now, out);
   if (role() == nullptr) return;
   if (is_leading() && term_.is_deposed()) step_down(now, out);
-  if (replica_) condition_.time_sync(replica_->log().durable().seq, replica_->head().seq, now);
-  if (primary_) condition_.time_sync(primary_->durable(), primary_->published().seq, now);
+  time_sync(now);
   condition_.tick(copy(), replica_.get(), now);
   view_.fitness = view_.fitness_of(view_.self.node, condition_.get(), now);
   if (replica_ && !repair_.is_released()) {
     if (const auto mandate = election_.tick(*replica_, now, out)) become_primary(*mandate, now, out);
   }
   if (is_leading()) tick_primary(now, out);
-  compactions_.tick(copy(), now, out);
-  role()->on_turn_end(now, out);
-  if (is_leading()) propose_migration_step(now, out);
-  if (replica_ && replica_->is_level()) surveyor_.mark_complete();
-  if (is_stepping_down() && !primary_->copy().checkpoints().is_writing()) become_replica(now, out);
+  if (is_steady(now)) steady_until_ = now + kSteadyReviewInterval;
+}
+
+bool MemberActor::is_steady(TimePoint now) const {
+  if (proposer_.pending() || stop_.is_active() || handover_.is_active() || surveyor_.is_active() ||
+      repair_.is_wanted() || view_.fitness != Fitness::sound)
+    return false;
+  if (replica_) return replica_->is_level() && view_.is_in_sync(view_.self.node);
+  return is_leading() && in_sync_->is_serving(now) &&
+         view_.shard->in_sync.size() == view_.shard->replicas.size();
+}
+
+/// Even ordinary traffic can reveal damage, or a copy that has lost writes (R24).
+bool MemberActor::is_review_due(TimePoint now) const {
+  if (now >= steady_until_ || view_.health->is_damaged()) return true;
+  if (replica_) return replica_->is_contradicted();
+  return std::ranges::any_of(view_.shard->in_sync, [&](NodeId node) { return primary_->went_back(node); });
+}
+
+void MemberActor::time_sync(TimePoint now) {
+  if (replica_) condition_.time_sync(replica_->log().durable().seq, replica_->head().seq, now);
+  if (primary_) condition_.time_sync(primary_->durable(), primary_->published().seq, now);
 }
 
 // ---- roles
@@ -498,11 +543,14 @@ std::optional<Error> MemberActor::refusal_of(const rpc::Request& request, TimePo
                                         : is_leading() && !term_.is_deposed();
   if (!role_can_answer || (handover_.is_active() && view_.rules.stop_first))
     return Error{Errc::unavailable, "the shard is changing its primary: try again in a moment"};
+  if (is_leading() && in_sync_->refuses_requests())
+    return Error{Errc::unavailable, "the shard is losing its last in-sync replica: try again in a moment"};
   return std::nullopt;
 }
 
 std::optional<Result<std::string>> MemberActor::maintain(const rpc::Maintenance& request, TimePoint now,
                                                          Effects& out) {
+  steady_until_ = {};
   if (request.service == rpc::Service::compact && role() != nullptr)
     return compactions_.answer(request.query, copy(), now);
   if (request.service != rpc::Service::verify || view_.shard == nullptr) return std::nullopt;

@@ -111,6 +111,12 @@ class MemberActor final : public Actor {
 
   void learn(const TopologyPtr& newer, TimePoint now, Effects& out);
   void become_primary(const Election::Mandate& mandate, TimePoint now, Effects& out);
+  /// Runs the failover protocol and the repair. It may change or remove the role.
+  void review(TimePoint now, Effects& out);
+  /// Nothing is under way that a request, a frame or an acknowledgement could advance.
+  bool is_steady(TimePoint now) const;
+  bool is_review_due(TimePoint now) const;
+  void time_sync(TimePoint now);
   void tick_primary(TimePoint now, Effects& out);
   void tick_repair(TimePoint now, Effects& out);
   void propose_migration_step(TimePoint now, Effects& out);
@@ -142,6 +148,7 @@ class MemberActor final : public Actor {
   std::unique_ptr<ReplicaActor> replica_;
   std::unique_ptr<PrimaryActor> primary_;
   std::unique_ptr<InSyncSet> in_sync_;  // only while primary_ leads
+  TimePoint steady_until_{};            // no review is needed before
   std::uint64_t demotions_ = 0;
   bool has_io_error_ = false;  // of the log or a checkpoint
 };

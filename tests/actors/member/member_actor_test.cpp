@@ -237,6 +237,28 @@ TEST_F(InSync, AReplicaThatIsBackAtOnceIsNotDropped) {
   EXPECT_FALSE(world_.has_said<ProposeChange>());
 }
 
+TEST_F(InSync, ALeaseEndsBetweenTwoReviews) {  // R7
+  Duration left{};
+  while (member_.holds_lease(world_.now() + left)) left += 1ms;
+  world_.pass(left - 1ms);
+  world_.tell(ClientRequest{{0, "reader"}, get("k")});
+  EXPECT_EQ(error_of(world_.said<ClientReply>()), Errc::ok);
+  world_.pass(1ms);
+  world_.tell(ClientRequest{{0, "reader"}, get("k")});
+  EXPECT_TRUE(!world_.has_said<ClientReply>() || error_of(world_.said<ClientReply>()) != Errc::ok);
+}
+
+TEST_F(InSync, AReplicaThatWentBackIsDroppedWithoutWaitingForAReview) {  // R24
+  const auto report = [&](Position durable, std::uint64_t process) {
+    world_.tell(peer::ReplicaAck{kShard, member_.epoch(), durable, process | peer::kProcessBit, kOtherFolder},
+                kOther);
+  };
+  report(head(), 1);
+  EXPECT_FALSE(world_.has_said<ProposeChange>());
+  report({}, 2);
+  EXPECT_TRUE(world_.said<ProposeChange>().change.shards.at(0).next.in_sync.empty());
+}
+
 TEST_F(InSync, AFarewellProlongsNoLease) {
   pass_silently(9);
   hear_farewell();
