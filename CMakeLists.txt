@@ -57,6 +57,9 @@ endfunction()
 # GLOBAL: what the client is linked with must be known where a project links the client.
 find_package(Threads REQUIRED GLOBAL)
 pkg_check_modules(zmq REQUIRED IMPORTED_TARGET GLOBAL libzmq)
+# CMake rewrites libzmq's -isystem flag only in its first run. Without this, the second run would recompile its users.
+set_target_properties(PkgConfig::zmq PROPERTIES
+  INTERFACE_INCLUDE_DIRECTORIES "$CACHE{zmq_INCLUDE_DIRS}" INTERFACE_COMPILE_OPTIONS "$CACHE{zmq_CFLAGS_OTHER}")
 pkg_check_modules(xxhash REQUIRED IMPORTED_TARGET GLOBAL libxxhash)
 pkg_check_modules(openssl REQUIRED IMPORTED_TARGET GLOBAL openssl>=3)
 dkv_find(tomlplusplus tomlplusplus PACKAGE tomlplusplus)
