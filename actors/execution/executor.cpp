@@ -113,32 +113,22 @@ ReplyTerms Executor::scan(const rpc::Request& request, rpc::Reply& reply, TimePo
   Results& executed = std::get<Results>(reply.body);  // a call that is used again has their memory
   executed.clear();
   executed.reserve(request.operations.size());
-  const bool is_unthrottled = state_.copy.checkpoints().is_frozen() && passes_throttle(request.operations);
   if (request.atomic) {
     // Checks alone leave no outcome.
     const OnceId id = rpc::has_writes(request) ? batch_id(request) : OnceId{};
     run_atomically(request.operations, id, now, executed, out, wait);
     if (awaits_disk(wait)) return {};
   } else {
-    records_.set_unthrottled(is_unthrottled);
     run_each(request, now, executed, out);
-    records_.set_unthrottled(false);
   }
   ReplyTerms terms = conclude(request, reply);
   terms.accepts_one_copy = accepts_one_copy;
   if (records_.lacks_copies()) terms.has_writes = false;  // none was executed or recalled
   // A paced renewal would use up its holder's trust in the lease.
   const auto renews = [](const Operation& operation) { return operation.code == OpCode::lease_renew; };
-  if (state_.head.seq != head_before && !is_unthrottled && !std::ranges::all_of(request.operations, renews))
+  if (state_.head.seq != head_before && !std::ranges::all_of(request.operations, renews))
     terms.not_before = paced_until(state_, now);
   return terms;
-}
-
-/// A touch logs a value again, so its price says nothing about its size.
-[[gnu::noinline]] bool Executor::passes_throttle(Operations operations) {
-  const bool is_plain_write =
-      operations.size() == 1 && writes(operations.front()) && operations.front().code != OpCode::touch;
-  return is_plain_write && small_writes_.take(state_.copy, price_of(operations));
 }
 
 WorkingSet& Executor::begin(TimePoint now) {

@@ -16,7 +16,6 @@
 #include "actors/execution/primary_state.hpp"
 #include "actors/execution/working_set.hpp"
 #include "actors/safety_rule.hpp"
-#include "actors/store/small_write_allowance.hpp"
 #include "messages/once.hpp"
 #include "messages/rpc.hpp"
 
@@ -119,7 +118,6 @@ class Executor {
   OperationResult run_prefix(const Operation& operation, const Run& run, Seq head_before, std::size_t& room,
                              Effects& out);
 
-  bool passes_throttle(Operations operations);
   bool has_used_turn(std::uint64_t fetched_bytes = 0) const;
   void remove_expired(Operations operations, TimePoint now, Effects& out);
   std::shared_ptr<const Session> session_at(Seq depends_on) const;
@@ -129,7 +127,6 @@ class Executor {
   ExecutorOptions options_;
   WorkingSet records_;
   OutcomeSpace outcome_space_{state_, options_.outcome_budgets, options_.keep_outcomes};
-  SmallWriteAllowance small_writes_;
   SenderId sender_ = 0;
   std::uint64_t verified_before_ = 0;  // CopyRecords::once_verified_bytes() at begin()
   std::string outcome_;                // of the write that is being executed; kept for its memory

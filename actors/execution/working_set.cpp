@@ -126,8 +126,7 @@ std::optional<Error> WorkingSet::refusal(bool adds_data, std::size_t value_bytes
     return Error{Errc::unavailable, describe_shortage(*state_.topology, *state_.shard) +
                                         "; writes are refused until a replica is back in sync"};
   }
-  if (auto error = journal_.backpressure(); error && !(is_unthrottled_ && error->code == Errc::overloaded))
-    return error;
+  if (auto error = journal_.backpressure()) return error;
   return adds_data ? state_.copy.room().refusal(value_bytes) : std::nullopt;
 }
 

@@ -46,8 +46,6 @@ class WorkingSet {
   }
   /// G1: this request's writes need no replica.
   void accept_one_copy() { accepts_one_copy_ = true; }
-  /// While set, writes are accepted although the shard is overloaded. See SmallWriteAllowance.
-  void set_unthrottled(bool is_unthrottled) { is_unthrottled_ = is_unthrottled; }
   /// R25, G1: this request must not write.
   bool lacks_copies() const { return !accepts_one_copy_ && state_.lacks_copies(); }
 
@@ -136,7 +134,6 @@ class WorkingSet {
   PrimaryState& state_;
   Journal& journal_;
   bool accepts_one_copy_ = false;
-  bool is_unthrottled_ = false;
   WriteBatch batch_;
   bool has_pending_markers_ = false;  // puts or deletes
   TimePoint now_{};

@@ -28,8 +28,7 @@ bool ReplicaLog::has_room() const {
 }
 
 void ReplicaLog::append(FrameBytes bytes, const FrameView& frame, Effects& out) {
-  if (!has_room() && !small_frames_.take(state_.copy, price_of(frame.events.size(), bytes->size())))
-    return;  // it is pulled later
+  if (!has_room()) return;  // it is pulled later
   head_ = frame.last();
   out.send(state_.log_address(), AppendFrame{bytes, head_});
   unapplied_bytes_ += bytes->size();

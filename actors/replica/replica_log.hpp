@@ -12,7 +12,6 @@
 
 #include "actors/replica/replica_state.hpp"
 #include "actors/store/inheritance.hpp"
-#include "actors/store/small_write_allowance.hpp"
 
 namespace dkv {
 
@@ -30,8 +29,7 @@ class ReplicaLog {
 
   /// Memory can take another frame.
   bool has_room() const;
-  /// Drops the frame unless has_room(), or it fits the SmallWriteAllowance.
-  /// `frame` is the decoded `bytes`, and must follow head().
+  /// Drops the frame unless has_room(). `frame` is the decoded `bytes`, and must follow head().
   void append(FrameBytes bytes, const FrameView& frame, Effects& out);
   /// Appends the frames that follow head(), up to the first gap, damage or epoch after `newest`.
   void append_pulled(std::string_view frames, Epoch newest, Effects& out);
@@ -76,7 +74,6 @@ class ReplicaLog {
   std::deque<Unapplied> unapplied_;
   std::size_t unapplied_bytes_ = 0;
   Reservation excess_{state_.copy.share().replica_work};  // of those bytes, beyond the share
-  SmallWriteAllowance small_frames_;
   std::string problem_;
   bool has_moved_ = false;
   TimePoint moved_at_{};

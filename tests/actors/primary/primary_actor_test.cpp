@@ -563,39 +563,6 @@ TEST_F(CheckpointingShard, DoesNotKnowWhatBecomesOfALateAnswerWhenItStepsDown) {
   EXPECT_EQ(error_of(std::get<ClientReply>(out.sends[0].second)), Errc::unknown_outcome);
 }
 
-class ShardWithLargeValues : public Shard {
- protected:
-  static constexpr std::size_t kLarge = 1 << 20;
-  ShardWithLargeValues() : Shard({kLarge, 64 * kLarge, 2 * kLarge}, {}) {}
-
-  void write(std::size_t bytes) {
-    ask(put("key-" + std::to_string(++writes_), std::string(bytes, 'x')));
-    while (world_.has_said<AppendFrame>()) world_.tell(Durable{world_.said<AppendFrame>().last});
-  }
-  Errc answer_to_write(std::size_t bytes) {
-    world_.forget();
-    write(bytes);
-    return result_of(world_.said<ClientReply>()).code;
-  }
-
-  int writes_ = 0;
-};
-
-TEST_F(ShardWithLargeValues, AnswersAFewSmallWritesAtOnceInEachCheckpoint) {
-  serve();
-  write(kLarge);
-  for (int round = 0; round < 2; ++round) {
-    const auto checkpoint = world_.said<WriteCheckpoint>();
-    write(kLarge);
-    EXPECT_EQ(answer_to_write(kLarge), Errc::overloaded);
-    int passed = 0;
-    while (passed < 100 && answer_to_write(100) == Errc::ok) ++passed;
-    EXPECT_GT(passed, 10);
-    EXPECT_LT(passed, 100);
-    world_.tell(CheckpointWritten{checkpoint.applied});
-  }
-}
-
 TEST_F(SmallShard, RetriesACheckpointThatFailed) {
   serve();
   for (int i = 0; i < 8; ++i) {

@@ -295,26 +295,6 @@ TEST_F(Replica, BorrowsMemoryForUncommittedWritesBeyondItsShare) {
   EXPECT_EQ(share_->replica_work->used(), 0U);
 }
 
-TEST_F(Replica, TakesAFewSmallFramesWhileLargeValuesFillItsMemtables) {
-  constexpr std::size_t kLarge = 1 << 20;
-  share_->memtable.set(kLarge / 2);
-  share_->unwritten.set(kLarge);
-  align();
-  const auto takes = [&](std::size_t bytes) {
-    const Position prev = replica_.head();
-    world_.tell(EventFrame{frame_of(Epoch{1}, prev, prev.seq, {{"k", std::string(bytes, 'x')}})});
-    world_.tell(Durable{replica_.head()});
-    return replica_.head() != prev;
-  };
-  ASSERT_TRUE(takes(kLarge));
-  world_.tell(EventFrame{frame_of(Epoch{1}, replica_.head(), Seq{1}, {})});
-  EXPECT_FALSE(takes(kLarge));
-  int taken = 0;
-  while (taken < 100 && takes(100)) ++taken;
-  EXPECT_GT(taken, 5);
-  EXPECT_LT(taken, 100);
-}
-
 TEST_F(Replica, AnAnswerToAnEarlierProcessDoesNotCount) {  // R5
   auto pull = start();
   pull.process = kProcess - 1;
