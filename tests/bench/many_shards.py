@@ -39,7 +39,7 @@ class Row:
     batch: int = 1
 
     def title(self) -> str:
-        return ", ".join(["GET" if self.operation == "get" else "Durable SET", f"{self.clients} clients" if self.clients > 1 else "1 client",
+        return ", ".join([*(["GET"] if self.operation == "get" else []), f"{self.clients} clients" if self.clients > 1 else "1 client",
                           *([f"batches of {self.batch}"] if self.batch > 1 else []), APIS[self.api]])
 
 
@@ -84,8 +84,12 @@ def measure_group(nodes: int, options: argparse.Namespace, folder: Path) -> list
             if options.baseline:
                 baseline = summarize(rounds[name, size, BASELINE])
                 summary[BASELINE] = baseline | {"ratio": ratio(summary, baseline)}
-        rows.append({"name": name, "title": ROWS[name].title(), "nodes": nodes, "sizes": sizes})
+        rows.append({"name": name, "title": ROWS[name].title(), "nodes": nodes, **sizes, "ratio": list(sizes.values())[-1]["ratio"]})
     return rows
+
+
+def sizes_of(row: Figures) -> Figures:
+    return {size: row[size] for size in SIZES[row["nodes"]]}
 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
@@ -97,21 +101,21 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
         subject = f"distri-kv {version_of(str(options.programs / 'distrikvd'))}; {options.keys:,} keys"
         # Only ratios: the page has rates from scripts/race.
         PART.write(options.write, *map(markdown, ratio_tables(rows)),
-                   conditions(report, subject, (summary for row in rows for summary in row["sizes"].values())))
+                   conditions(report, subject, (summary for row in rows for summary in sizes_of(row).values())))
     return report
 
 
 def ratio_tables(rows: list[Figures]) -> list[Lines]:
     tables: dict[int, Lines] = {}
     for row in rows:
-        _, *many = row["sizes"]
+        _, *many = sizes_of(row)
         lines = tables.setdefault(row["nodes"], [(f"{GROUPS[row['nodes']]}, relative to {ONE}", *many)])
-        lines.append((row["title"], *(ratio_text(row["sizes"][size]["ratio"]) for size in many)))
+        lines.append((row["title"], *(ratio_text(row[size]["ratio"]) for size in many)))
     return list(tables.values())
 
 
 def table(report: Figures) -> str:
-    each = {f"{GROUPS[row['nodes']]}, {size}, {row['title']}": summary for row in report["rows"] for size, summary in row["sizes"].items()}
+    each = {f"{GROUPS[row['nodes']]}, {size}, {row['title']}": summary for row in report["rows"] for size, summary in sizes_of(row).items()}
     loads: Lines = [("", *LOAD_HEADINGS, "server µs/op")]
     gains: Lines = [("", f"{CURRENT} / {BASELINE}")]
     for title, summary in each.items():

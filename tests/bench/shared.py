@@ -182,14 +182,15 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
         rows[name].append(found | {"others_share": max(0, others_s / seconds / machine()["processors"])})
         say(f"{label} {name}: measured in {seconds:.0f} s")
     report = {"bench": "shared", "date": time.strftime("%Y-%m-%d"), "rounds": options.rounds, "seconds": options.seconds, "machine": machine(),
-              "rows": rows, "version": version_of(str(options.programs / "distrikvd"))}
+              "rows": {name: rounds[0] for name, rounds in rows.items()}, "all_rounds": rows,
+              "version": version_of(str(options.programs / "distrikvd"))}
     if options.write:
         PART.write(options.write, *map(markdown, tables(rows)), conditions_of(report))
     return report
 
 
 def conditions_of(report: Figures) -> str:
-    return conditions(report, f"distri-kv {report['version']}", (one for rounds in report["rows"].values() for one in rounds))
+    return conditions(report, f"distri-kv {report['version']}", (one for rounds in report["all_rounds"].values() for one in rounds))
 
 
 def tables(rows: dict[str, list[Figures]]) -> list[Lines]:
@@ -212,13 +213,13 @@ def tables(rows: dict[str, list[Figures]]) -> list[Lines]:
 
 def table(report: Figures) -> str:
     notes = []
-    for name, row in ((name, one) for name, rounds in report["rows"].items() for one in rounds):
+    for name, row in ((name, one) for name, rounds in report["all_rounds"].items() for one in rounds):
         if load := row.get("overload") or row.get("flood"):
             failures = "".join(f"; {count} x {failure}" for failure, count in load["failures"].items())
             sent = f" of {number_text(load['sent'] / load['seconds'])} requests/s" if "sent" in load else ""
             notes.append(f"{name}: the load had {number_text(load['per_second'])} successes/s{sent}{failures}")
         notes += [f"{name}: {error}" for error in sorted({*row.get("errors", ()), *row.get("refusals", ())})[:3]]
-    return "\n\n".join("\n".join(lines) for lines in (*map(aligned, tables(report["rows"])), [*notes, conditions_of(report)]))
+    return "\n\n".join("\n".join(lines) for lines in (*map(aligned, tables(report["all_rounds"])), [*notes, conditions_of(report)]))
 
 
 def main(arguments: list[str]) -> int:

@@ -451,11 +451,12 @@ TEST_F(Bench, ManyShardsComparesWithOneShardAndABaseline) {
       written_by("many_shards.py", {"--keys", "1000", "--baseline", test::programs_folder()});
   const Json rows = found()["rows"];
   ASSERT_EQ(rows.size(), 8U);
-  EXPECT_EQ(keys_of(rows.front().at("sizes")), (Names{"1 shard", "16 shards"}));
-  EXPECT_EQ(keys_of(rows.back().at("sizes")), (Names{"1 shard", "3 shards", "12 shards"}));
   for (const Json& row : rows) {
-    for (const Json& summary : row.at("sizes")) {
-      expect_ratio(summary.at("ratio"), summary, row.at("sizes").at("1 shard"));
+    const bool is_alone = row.at("nodes") == 1;
+    expect_ratio(row["ratio"], row.at(is_alone ? "16 shards" : "12 shards"), row["1 shard"]);
+    for (const char* size : {"1 shard", is_alone ? "16 shards" : "3 shards"}) {
+      const Json& summary = row.at(size);
+      expect_ratio(summary.at("ratio"), summary, row.at("1 shard"));
       expect_ratio(summary.at("baseline").at("ratio"), summary, summary.at("baseline"));
     }
     EXPECT_NE(written.find("| " + row["title"].get<std::string>() + " |"), std::string::npos) << written;
@@ -507,8 +508,7 @@ TEST_F(Bench, SharedMeasuresOverloadFloodsAndTurns) {
   const std::string written = written_by("shared.py", {});
   const Json rows = found()["rows"];
   ASSERT_EQ(rows.size(), 15U);
-  for (const auto& [name, rounds] : rows.items()) {
-    const Json& row = rounds.at(0);
+  for (const auto& [name, row] : rows.items()) {
     SCOPED_TRACE(name + " " + row.dump());
     EXPECT_GT(row.at("longest_turn_ms").get<double>(), 0.0);
     if (name.starts_with("overload")) {
