@@ -22,6 +22,8 @@ using Clock = std::chrono::steady_clock;
 
 // For what a node that lives answers at once: one that is down must not use up the command's time.
 constexpr std::chrono::milliseconds kQuestionTime{500};
+// A command that is sent just before the timeout still gets this long, so that its outcome is known.
+constexpr std::chrono::milliseconds kLastCommandTime{2000};
 // Between asking a cluster that is changing and asking it again.
 constexpr std::chrono::milliseconds kPause{50};
 // What a register that begins anew may take before it is asked again, which begins that from the start; and
@@ -42,11 +44,11 @@ class Attempt {
   double seconds() const { return std::chrono::duration<double>(Clock::now() - began_).count(); }
   /// A question about the cluster.
   Result<ClusterView> look() const {
-    Observer client(with_deadline(options_, std::min(kQuestionTime, left())));
+    Observer client(with_deadline(options_, std::min(kQuestionTime, options_.deadline)));
     return look_at_cluster(client);
   }
   Result<std::string> ask(const NodeInfo& node, rpc::Control control) const {
-    Client client(with_deadline(options_, left()));
+    Client client(with_deadline(options_, std::max(std::min(kLastCommandTime, options_.deadline), left())));
     return client.control(node.rpc, std::move(control));
   }
   void pause() const { std::this_thread::sleep_for(std::min(kPause, left())); }

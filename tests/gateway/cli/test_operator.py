@@ -1,6 +1,7 @@
 """`distrikv status`, `failover` and `promote` among scripted nodes."""
 
 import json
+import time
 import unittest
 
 from scripted_cluster import CONTROL, ERROR, NAMES, STATUS, UNAVAILABLE, ScriptedTest, Town
@@ -195,6 +196,14 @@ class OperatorTest(ScriptedTest):
         self.cluster.on_control = hand_over
         self.expect(self.distrikv("failover", "city"), 0, "beta is the primary")
         self.assertEqual(len(self.cluster.controls), 4)
+
+    def test_a_failover_that_is_refused_until_its_timeout_gives_the_reason(self):
+        def refuse(*_):
+            time.sleep(0.15)
+            return ERROR, [UNAVAILABLE, "not just now"]
+        self.cluster.on_control = refuse
+        for timeout in "1", "1.07", "1.14":  # one of them ends during a request
+            self.expect(self.distrikv("failover", "city", timeout=timeout), 3, "not just now")
 
     def test_a_failover_without_an_answer_is_of_unknown_outcome_and_asked_once(self):
         self.cluster.on_control = lambda *_: None
