@@ -116,7 +116,7 @@ class BrokenRule : public testing::TestWithParam<Mutation> {};
 
 TEST_P(BrokenRule, IsNoticed) {
   if (seed_count() < kManySeeds) GTEST_SKIP() << "it needs many seeds: scripts/test --long runs it";
-  const auto noticed = notice(GetParam(), 3 * kManySeeds);
+  const auto noticed = notice(GetParam(), 1, 3 * kManySeeds);
   ASSERT_TRUE(noticed) << GetParam().rule << ": " << GetParam().what
                        << ": makes no difference. See actors/safety-rules.md";
   std::printf("%s: %s: %s: %s\n", GetParam().rule, GetParam().what, noticed->how.c_str(),

@@ -105,13 +105,13 @@ bool run_one_scenario(const Scenario& scenario) {
   return judge(result.violations);
 }
 
-bool print_mutations(const std::string& rule) {
+bool print_mutations(const std::string& rule, std::uint64_t first, std::uint64_t count) {
   bool all = true;
   std::puts("The rules are stated in actors/safety-rules.md.");
   std::printf("%-20s %-64s %-32s %s\n", "RULE", "MUTATION", "NOTICED BY", "AS");
   for (const Mutation& mutation : mutations()) {
     if (!std::string_view(mutation.rule).starts_with(rule)) continue;
-    const auto noticed = notice(mutation, 300);
+    const auto noticed = notice(mutation, first, count);
     all = all && noticed;
     const std::string what = noticed ? noticed->what.substr(0, noticed->what.find('\n')) : "NOT NOTICED";
     std::printf("%-20s %-64s %-32s %s\n", mutation.rule, mutation.what, noticed ? noticed->how.c_str() : "-",
@@ -170,7 +170,8 @@ int main(int argc, char** argv) {
   app.add_flag("--only-failures", options.only_failures, "say nothing of seeds that hold");
   bool mutations_wanted = false;
   app.add_flag("--mutations", mutations_wanted,
-               "break each rule of actors/safety-rules.md, and print which seed or scenario notices it");
+               "break each rule of actors/safety-rules.md, and print which seed or scenario notices it; "
+               "searches 300 seeds, or those of --seed and --count");
   std::string rule;
   app.add_option("--rule", rule, "of --mutations only those whose rule begins so: R7, or M");
   std::string scenario;
@@ -185,7 +186,8 @@ int main(int argc, char** argv) {
     print_traffic(traffic);
     return 0;
   }
-  if (mutations_wanted) return print_mutations(rule) ? 0 : 1;
+  if (mutations_wanted)
+    return print_mutations(rule, options.first, app.count("--count") > 0 ? options.count : 300) ? 0 : 1;
   if (!scenario.empty()) {
     bool held = true;
     for (const auto* all :

@@ -285,7 +285,7 @@ const std::vector<Mutation>& mutations() {
        [](NodeOptions& o) { o.primary.moves.same_placement = SafetyRule::disabled(); }, 0,
        "move-is-restarted"},
       {"M13 same-placement", "the same, in random runs",
-       [](NodeOptions& o) { o.primary.moves.same_placement = SafetyRule::disabled(); }, 220},
+       [](NodeOptions& o) { o.primary.moves.same_placement = SafetyRule::disabled(); }, 331},
       {"M14 owner-expires", "the destination expires records that it does not own yet",
        [](NodeOptions& o) { o.primary.moves.owner_expires = SafetyRule::disabled(); }, 0,
        "keys-expire-during-a-move"},
@@ -675,10 +675,10 @@ std::optional<Noticed> by_scenario(const Mutation& mutation) {
 }
 }  // namespace
 
-std::optional<Noticed> notice(const Mutation& mutation, std::uint64_t most_seeds) {
+std::optional<Noticed> notice(const Mutation& mutation, std::uint64_t first, std::uint64_t count) {
   if (mutation.scenario != nullptr) return by_scenario(mutation);
   if (auto noticed = by_seed(mutation, mutation.seed)) return noticed;
-  for (std::uint64_t seed = 1; seed <= most_seeds; ++seed) {
+  for (std::uint64_t seed = first; seed < first + count; ++seed) {
     if (auto noticed = by_seed(mutation, seed)) return noticed;
   }
   return std::nullopt;

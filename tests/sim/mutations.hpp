@@ -31,7 +31,7 @@ struct Noticed {
   std::string how;   // "seed 7", or a scenario's name
   std::string what;  // the first violation
 };
-/// The known seed is tried first, and then others, up to `most_seeds` of them.
-std::optional<Noticed> notice(const Mutation& mutation, std::uint64_t most_seeds);
+/// The known seed is tried first, and then `count` seeds from `first`.
+std::optional<Noticed> notice(const Mutation& mutation, std::uint64_t first, std::uint64_t count);
 
 }  // namespace dkv::sim
