@@ -97,6 +97,8 @@ run_ctest() {
   read -r good bad skipped < <(/usr/bin/python3 tests/report/count.py "$skips" "$report" "$programs" || echo 0 1 0)
   # Tests that time out or cannot be run are not always counted as failures there.
   if ((code != 0 && bad == 0)); then bad=1; fi
+  # ctest ignores a selection that it cannot compile.
+  if grep -aq '^RegularExpression::compile' -- "$log"; then bad=$((bad + 1)); fi
   if ((bad)); then show_failures "$log"; fi
   record "$name" $((SECONDS - begin)) "$good" "$bad" "$skipped"
 }

@@ -31,5 +31,13 @@ class Stages(unittest.TestCase):
         self.assertEqual(presets, {"release", "asan", "tsan"})
         self.assertLessEqual(FASTER_STAGES | {"tsan", "races", "fuzz", "asan", "clients"}, stages)
 
+    def test_ctest_accepts_the_lists_of_slow_tests(self) -> None:
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (folder / "CTestTestfile.cmake").write_text("add_test(chaos.cities true)\nadd_test(quick true)\n")
+        for name in "long.txt", "full.txt":
+            patterns = re.findall(r"(?m)^[^#\n].*", (ROOT / "tests" / name).read_text())
+            listed = subprocess.check_output(["ctest", "--show-only", "--exclude-regex", "|".join(patterns)], cwd=folder, text=True)
+            self.assertEqual(re.findall(r"#\d+: (.*)", listed), ["quick"], name)
+
     def test_a_stage_of_ci_can_be_named_alone(self) -> None:
         self.assertEqual(self.plan("--stage", "fuzz"), ({"asan"}, {"fuzz"}))
