@@ -20,6 +20,7 @@ from transaction_load import TransactionLoad
 from workload import CONTENT_TYPE, EXPIRING, FIXED, LONG_TTL_S, Worker, get
 
 BATCH = 1000
+MAX_LAG_S = 1  # a watch that is further behind may get a gap when a shard is removed
 CATCH_UP_S = 40  # a watch leaves a silent node of an older release after 25 s
 
 
@@ -114,7 +115,7 @@ class Load:
                 time.sleep(1)
             if missing:
                 self.journal.violation("watch", f"{watcher.name}: {len(missing)} changes were not reported: {missing[:3]}")
-            if watcher.gaps and not allows_gaps and not watcher.falls_behind:
+            if watcher.gaps and not allows_gaps and not watcher.falls_behind and watcher.lag_before_gap(self.history) < MAX_LAG_S:
                 self.journal.violation("watch", f"{watcher.name}: a gap without a cause")
 
     def _check_replicas(self, keys: list[bytes]) -> None:

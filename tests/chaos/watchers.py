@@ -163,6 +163,14 @@ class Watcher:
     def _has_gap(self, after: float, before: float = math.inf) -> bool:
         return any(after <= gap <= before for gap in self.gaps)
 
+    def lag_before_gap(self, history: History) -> float:
+        """How many seconds after its acknowledgement the last put before the first gap was reported."""
+        reported = [(event.arrived, call.returned) for call in history if call.operation["op"] == "put" and call.answer.code == "ok"
+                    for event in self.events.get(call.operation["key"], [])
+                    if event.version == call.answer.version and event.arrived < self.gaps[0]]
+        arrived, acknowledged = max(reported, default=(0.0, 0.0))
+        return arrived - acknowledged
+
     def missing(self, history: History) -> list[str]:
         """The acknowledged changes for which it has reported neither an event nor a gap."""
         missing = []
