@@ -5,6 +5,7 @@ logs=build/test-logs
 results=$logs/results.txt # a line for each step that has ended
 skips=$logs/skipped.txt   # a line for each skipped test: its name, a tab, the reason
 state=$logs/state         # of this run
+failed_logs=$state/failed # a line for each log that has a failed test
 rm -rf -- "$state"
 mkdir -p "$state"
 : >"$results"
@@ -99,7 +100,10 @@ run_ctest() {
   if ((code != 0 && bad == 0)); then bad=1; fi
   # ctest ignores a selection that it cannot compile.
   if grep -aq '^RegularExpression::compile' -- "$log"; then bad=$((bad + 1)); fi
-  if ((bad)); then show_failures "$log"; fi
+  if ((bad)); then
+    show_failures "$log"
+    echo "$log" >>"$failed_logs"
+  fi
   record "$name" $((SECONDS - begin)) "$good" "$bad" "$skipped"
 }
 
@@ -121,7 +125,10 @@ run_unittest() {
   if ((code != 0 && SECONDS - begin >= limit)); then printf '\nThe %s tests did not end within %d s.\n' "$1" "$limit" >>"$log"; fi
   read -r good bad skipped < <(/usr/bin/python3 tests/report/count.py "$skips" "$log" || echo 0 1 0)
   if ((bad == 0 && (code != 0 || good + skipped == 0))); then bad=1; fi
-  if ((bad)); then cat -- "$log" >&2; fi
+  if ((bad)); then
+    cat -- "$log" >&2
+    echo "$log" >>"$failed_logs"
+  fi
   record "$1" $((SECONDS - begin)) "$good" "$bad" "$skipped"
 }
 
