@@ -29,6 +29,18 @@ class Spread(SystemTest):
             self.restart(cluster, node)
         eventually(lambda: primaries(cluster) == "bbc", "every shard has returned")
 
+    def test_status_advises_no_rebalance_while_a_primary_is_due_to_return(self) -> None:
+        cluster = self.cluster(THREE_COPIES)
+        cluster.wait_healthy()
+        cluster.kill("a")
+        eventually(lambda: primaries(cluster)[0] in "bc", "s1 has failed over")
+        cluster.start("a")
+
+        def announcement() -> str:
+            text = cluster.cli("status").stdout
+            return text if "will move to a" in text and "All is well" in text else ""
+        self.assertNotIn("rebalance", eventually(announcement, "healing announces the return"))
+
     def test_status_notes_an_uneven_spread_and_rebalance_corrects_it(self) -> None:
         cluster = self.cluster(RING)
         cluster.wait_healthy()
