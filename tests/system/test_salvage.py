@@ -38,11 +38,11 @@ class Salvage(test_damaged_files.DamageTest):
         self.assertIn(value, path.read_bytes())
         path.write_bytes(path.read_bytes().replace(value, value.upper()))
 
-    def salvage(self, cluster: Cluster, *options: str) -> dict[str, Any]:
-        before = contents(cluster.data("a") / "shard-s1")
-        report = json.loads(self.succeeds(cluster.cli("salvage", str(cluster.data("a")), "--json", *options)))["shards"][0]
+    def salvage(self, cluster: Cluster, *options: str, node: str = "a") -> dict[str, Any]:
+        before = contents(cluster.data(node) / "shard-s1")
+        report = json.loads(self.succeeds(cluster.cli("salvage", str(cluster.data(node)), "--json", *options)))["shards"][0]
         self.assertEqual(contents(pathlib.Path(report["originals"])), before)
-        self.assertIn("All is well", self.succeeds(cluster.cli("check", str(cluster.data("a")))))
+        self.assertIn("All is well", self.succeeds(cluster.cli("check", str(cluster.data(node)))))
         return dict(report)
 
     def paste(self, cluster: Cluster, line: str) -> None:
@@ -153,30 +153,39 @@ class Salvage(test_damaged_files.DamageTest):
             with self.subTest(lets_nodes_find_it=lets_nodes_find_it):
                 self.salvage_one_of_two(lets_nodes_find_it)
 
+    def stop_primary_last(self, cluster: Cluster) -> tuple[str, str]:
+        """Returns the replica and the primary. A primary that finds its damage first hands over."""
+        shard = json.loads(cluster.cli("status", "--json").stdout)["shards"][0]
+        order = ("b", "a") if shard["primary"] == "a" else ("a", "b")
+        for node in order:
+            cluster.stop(node)
+        return order
+
     def salvage_one_of_two(self, lets_nodes_find_it: bool) -> None:
         cluster, records = self.filled({"s1": ["a", "b"]}, NO_OLD_LOG)
-        for node, value in (("b", b"value-1500"), ("a", b"value-0503")):
-            cluster.stop(node)
-            self.damage_value(cluster, node, value)
+        cluster.wait_healthy()
+        replica, primary = self.stop_primary_last(cluster)
+        damaged = {"a": "0503", "b": "1500"}
+        for node, number in damaged.items():
+            self.damage_value(cluster, node, f"value-{number}".encode())
         if lets_nodes_find_it:
-            self.start(cluster, "a")
-            cluster.start("b")
+            cluster.start("a", "b")
             eventually(lambda: cluster.cli("verify") and all((cluster.data(node) / "shard-s1/damaged").exists() for node in "ab"),
                        "both replicas are marked")
-            for node in "ba":
-                cluster.stop(node)
-        before = contents(cluster.data("a") / "shard-s1")
-        refused = cluster.cli("salvage", str(cluster.data("a")))
+            replica, primary = self.stop_primary_last(cluster)
+        before = contents(cluster.data(primary) / "shard-s1")
+        refused = cluster.cli("salvage", str(cluster.data(primary)))
         self.assertEqual(refused.returncode, 2)
         self.assertIn("--force", refused.stderr)
-        self.assertEqual(contents(cluster.data("a") / "shard-s1"), before)
-        report = self.salvage(cluster, "--force", "--shard", "s1")
+        self.assertEqual(contents(cluster.data(primary) / "shard-s1"), before)
+        report = self.salvage(cluster, "--force", "--shard", "s1", node=primary)
         self.start(cluster, "a", "b")
         cluster.wait_healthy()
         self.paste(cluster, report["lost_ranges"][0]["restore"])
         self.succeeds(cluster.cli("verify"))
-        eventually(lambda: cluster.http("b", "GET", "/v1/kv/it's/1500?read=replica").body == b"value-1500", "b is refilled")
-        eventually(lambda: not (cluster.data("a") / "shard-s1/salvaged").exists(), "a counts as an ordinary copy")
+        key = f"it's/{damaged[replica]}"
+        eventually(lambda: cluster.http(replica, "GET", f"/v1/kv/{key}?read=replica").body.decode() == records[key], "the replica is refilled")
+        eventually(lambda: not (cluster.data(primary) / "shard-s1/salvaged").exists(), "the primary counts as an ordinary copy")
         self.expect_whole(cluster, records)
 
     def test_a_replica_that_was_salvaged_out_of_sync_replaces_nothing(self) -> None:
