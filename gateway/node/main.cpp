@@ -121,7 +121,7 @@ std::optional<int> wait_for_end(Node& node, const sigset_t& taken) {
                                    "credentials whenever they change");
       continue;
     }
-    if (number < 0 && errno != EAGAIN) continue;
+    // Also after EINTR: a CPU limiter that sends SIGSTOP and SIGCONT may interrupt every wait.
     switch (node.tend()) {
       case Node::State::serves:
         break;

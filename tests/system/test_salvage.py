@@ -5,6 +5,7 @@ import os
 import pathlib
 import shutil
 import subprocess
+import time
 from typing import Any
 
 import test_damaged_files
@@ -187,6 +188,20 @@ class Salvage(test_damaged_files.DamageTest):
         eventually(lambda: cluster.http(replica, "GET", f"/v1/kv/{key}?read=replica").body.decode() == records[key], "the replica is refilled")
         eventually(lambda: not (cluster.data(primary) / "shard-s1/salvaged").exists(), "the primary counts as an ordinary copy")
         self.expect_whole(cluster, records)
+
+    def test_a_node_that_is_throttled_by_signals_removes_its_marker(self) -> None:
+        cluster = self.started(ONE_NODE, "a", [])
+        cluster.stop("a")
+        marker = cluster.data("a") / "shard-s1/salvaged"
+        marker.touch()
+        cluster.start("a")
+
+        def is_removed() -> bool:
+            cluster.freeze("a")
+            time.sleep(0.02)
+            cluster.thaw("a")
+            return not marker.exists()
+        eventually(is_removed, "the marker is removed", interval_s=0.05)
 
     def test_a_replica_that_was_salvaged_out_of_sync_replaces_nothing(self) -> None:
         for stops_primary in (False, True):
