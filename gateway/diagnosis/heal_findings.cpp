@@ -136,6 +136,11 @@ bool cannot_heal(const std::vector<HealTask>& tasks, const std::string& shard) {
   });
 }
 
+bool will_move_a_primary(const std::vector<HealTask>& tasks) {
+  return std::ranges::any_of(
+      tasks, [](const HealTask& task) { return task.subject == HealSubject::primary && !is_held_up(task); });
+}
+
 std::string describe_heal_tasks(const ClusterView& view, const std::vector<HealTask>& tasks,
                                 const std::string& node) {
   struct Group {

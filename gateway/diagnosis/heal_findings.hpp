@@ -15,6 +15,8 @@ std::vector<HealTask> heal_tasks(const ClusterView& view);
 /// Whether the shard lacks a copy, and its healing is blocked, paused or off.
 bool cannot_heal(const std::vector<HealTask>& tasks, const std::string& shard);
 
+bool will_move_a_primary(const std::vector<HealTask>& tasks);
+
 /// The sentences about the tasks that concern this node. Empty if there is none.
 std::string describe_heal_tasks(const ClusterView& view, const std::vector<HealTask>& tasks,
                                 const std::string& node);

@@ -113,11 +113,7 @@ std::string describe(const ClusterView& view, const std::vector<PrimaryMove>& mo
 }
 
 void add_spread_notice(const ClusterView& view, Diagnosis& diagnosis) {
-  const auto moves_primary = [](const HealTask& task) {
-    return task.subject == HealSubject::primary &&
-           (task.state == HealState::waiting || task.state == HealState::working);
-  };
-  if (!diagnosis.problems.empty() || std::ranges::any_of(heal_tasks(view), moves_primary)) return;
+  if (!diagnosis.problems.empty() || will_move_a_primary(heal_tasks(view))) return;
   if (const auto moves = primary_moves(view); !moves.empty()) {
     diagnosis.notices.push_back("The primaries are spread unevenly. To hand over " + describe(view, moves) +
                                 ", run: distrikv rebalance");
