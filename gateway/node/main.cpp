@@ -1,6 +1,5 @@
 // distrikvd: runs one node of a cluster. gateway/docs/configuration.md has the options and the
 // exit codes.
-#include <cerrno>
 #include <cstddef>
 #include <cstdio>
 #include <cstdlib>
