@@ -170,7 +170,9 @@ class Salvage(test_damaged_files.DamageTest):
         for node, number in damaged.items():
             self.damage_value(cluster, node, f"value-{number}".encode())
         if lets_nodes_find_it:
-            cluster.start("a", "b")
+            self.start(cluster, *{primary, "a"})  # a is the keeper
+            if replica == "b":
+                cluster.start("b")
             eventually(lambda: cluster.cli("verify") and all((cluster.data(node) / "shard-s1/damaged").exists() for node in "ab"),
                        "both replicas are marked")
             replica, primary = self.stop_primary_last(cluster)
