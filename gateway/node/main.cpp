@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "actors/runtime/descriptor.hpp"
+#include "actors/runtime/zmq/shared.hpp"
 #include "gateway/node/bootstrap/first_topology.hpp"
 #include "gateway/node/bootstrap/one_node_store.hpp"
 #include "gateway/node/bootstrap/own_host.hpp"
@@ -40,7 +41,7 @@ constexpr int kUsage = 2;
 constexpr int kNotOurs = 3;  // a port or data folder in use, of another node, not writable
 
 /// How often a node looks whether it still has something to serve.
-constexpr timespec kHealthInterval{1, 0};
+constexpr Duration kHealthInterval = 1s;
 /// Other threads send this to end that interval early.
 constexpr int kWakeSignal = SIGURG;
 /// The other signals that the node takes. glibc can name them only since 2.32.
@@ -103,10 +104,19 @@ int end_as_removed() {
   return kClean;
 }
 
+/// Returns 0 at the deadline. A CPU limiter that sends SIGSTOP and SIGCONT interrupts the wait many times.
+int wait_for_signal(const sigset_t& taken, TimePoint deadline) {
+  for (Duration left; (left = deadline - runtime::boot_now()) > Duration{};) {
+    const timespec limit{left / 1s, left % 1s / 1ns};
+    if (const int number = sigtimedwait(&taken, nullptr, &limit); number > 0) return number;
+  }
+  return 0;
+}
+
 /// Until a signal to stop, or until nothing is left to serve. No exit code: the node must restart.
 std::optional<int> wait_for_end(Node& node, const sigset_t& taken) {
   for (;;) {
-    const int number = sigtimedwait(&taken, nullptr, &kHealthInterval);
+    const int number = wait_for_signal(taken, runtime::boot_now() + kHealthInterval);
     if (number > 0 && number != kWakeSignal) {
       const std::string& name = kSignalNames.at(number);
       if (number == SIGTERM || number == SIGINT) {
@@ -120,7 +130,6 @@ std::optional<int> wait_for_end(Node& node, const sigset_t& taken) {
                                    "credentials whenever they change");
       continue;
     }
-    // Also after EINTR: a CPU limiter that sends SIGSTOP and SIGCONT may interrupt every wait.
     switch (node.tend()) {
       case Node::State::serves:
         break;
