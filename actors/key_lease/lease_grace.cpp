@@ -17,8 +17,7 @@ void LeaseGrace::tick(bool accepts_renewals, TimePoint now) {
   ticked_at_ = now;
   may_expire_ = false;
   if (state_.copy.reserved().leases().leases() == 0) {
-    accepted_at_ = kNever;
-    arrivals_.clear();
+    if (std::exchange(accepted_at_, kNever) != kNever) arrivals_.clear();
     if (!state_.copy.reserved().leases().error() && topology_ != state_.topology) topology_ = state_.topology;
     return;
   }

@@ -35,6 +35,7 @@ void DiskReads::read_ahead(Uncached pages) {
 }
 
 void DiskReads::end_turn(Effects& out) {
+  if (unsent_.empty() && unsent_ahead_.empty()) return;
   for (LoadPages& load : unsent_) {
     const auto reader = static_cast<std::uint32_t>(1 + load.token % (kReaders - 1));
     out.send(reader_address(node_, reader), std::move(load));
