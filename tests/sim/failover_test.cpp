@@ -60,6 +60,8 @@ INSTANTIATE_TEST_SUITE_P(Outcomes, FailoverScenario, testing::ValuesIn(outcome_s
                          [](const auto& one) { return test_name_of(one.param.name); });
 INSTANTIATE_TEST_SUITE_P(Healing, FailoverScenario, testing::ValuesIn(heal_scenarios()),
                          [](const auto& one) { return test_name_of(one.param.name); });
+INSTANTIATE_TEST_SUITE_P(Stops, FailoverScenario, testing::ValuesIn(stop_scenarios()),
+                         [](const auto& one) { return test_name_of(one.param.name); });
 INSTANTIATE_TEST_SUITE_P(Moves, FailoverScenario, testing::ValuesIn(move_scenarios()),
                          [](const auto& one) { return test_name_of(one.param.name); });
 INSTANTIATE_TEST_SUITE_P(Backups, FailoverScenario, testing::ValuesIn(backup_scenarios()),

@@ -194,7 +194,7 @@ int main(int argc, char** argv) {
          {&scenarios(), &sick_scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(),
           &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios(), &damage_scenarios(),
           &read_error_scenarios(), &transaction_scenarios(), &lease_scenarios(), &full_disk_scenarios(),
-          &volume_scenarios(), &quota_scenarios(), &heal_scenarios()}) {
+          &volume_scenarios(), &quota_scenarios(), &heal_scenarios(), &stop_scenarios()}) {
       for (Scenario one : *all) {
         one.seed = options.first;
         if (scenario == "all" || scenario == one.name) held = run_one_scenario(one) && held;
