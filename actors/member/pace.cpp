@@ -142,6 +142,11 @@ bool Pace::is_delayed(NodeId node, TimePoint now) const {
          (now < copy->delayed_until || awake_ - copy->sent_at.value_or(awake_) >= kDelayedSample);
 }
 
+bool Pace::keeps_writes_waiting(NodeId node, TimePoint now) const {
+  const Copy* copy = find(node);
+  return copy != nullptr && (copy->was_slow || is_delayed(node, now));
+}
+
 bool Pace::is_syncing_slowly(NodeId node, TimePoint now) const {
   const Copy* copy = find(node);
   return copy != nullptr && copy->sent_at && now < copy->began_at + copy->patience;

@@ -32,6 +32,8 @@ class Pace {
   bool lags(NodeId node) const;
   /// Events take the copy a long time, whatever the others need.
   bool is_delayed(NodeId node, TimePoint now) const;
+  /// It is delayed, or its latest sync was much later than the others'.
+  bool keeps_writes_waiting(NodeId node, TimePoint now) const;
   /// G6: the copy is slow, and the event that it is syncing is not late by that standard.
   bool is_syncing_slowly(NodeId node, TimePoint now) const;
 

@@ -176,7 +176,8 @@ void SickPolicy::explain(TimePoint now, std::string& problem) const {
   }
   if (has_all_copies(*view_.shard)) return;
   for (const NodeId node : view_.shard->in_sync) {
-    if (!is_slow_but_needed(node, now)) continue;
+    // A replica is also busy when one large write has filled its share of the memory.
+    if (!is_slow_but_needed(node, now) || !pace_.keeps_writes_waiting(node, now)) continue;
     problem += (problem.empty() ? "node " : "; node ") + view_.node_name(node);
     problem += " has a slow disk, and writes wait for it until a faster copy is in sync";
   }

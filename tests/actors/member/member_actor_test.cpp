@@ -273,6 +273,27 @@ TEST_F(InSync, APrimaryThatIsStoppedDropsNobody) {
   EXPECT_FALSE(world_.has_said<ProposeChange>()) << "or one copy alone could begin again";
 }
 
+TEST_F(InSync, ABusyReplicaHasASlowDiskOnlyIfWritesWaitForIt) {
+  auto three = std::make_shared<Topology>(*topology_);
+  three->resilience = true;
+  three->min_in_sync = 2;
+  three->nodes.emplace_back().id = NodeId{9};
+  three->shards[0].replicas.push_back(NodeId{9});
+  topology_ = three;
+  chosen(shard(), 999);
+  learn();
+  const auto problem_after = [&](int heartbeats) {
+    for (int i = 0; i < heartbeats; ++i) grant(kOtherFolder);
+    world_.tell(peer::CopyCondition{.shard = kShard, .is_busy = true}, kOther);
+    world_.tell(StatusQuery{});
+    return world_.said<StatusReport>().status.problem;
+  };
+  EXPECT_EQ(problem_after(12), "");
+  put_now("key");
+  const std::string problem = problem_after(8);
+  EXPECT_NE(problem.find("node beta has a slow disk"), std::string::npos) << problem;
+}
+
 // ---- hand-over
 
 /// Whose machine was booted since the shard's time was kept.
