@@ -182,8 +182,18 @@ bool InSyncSet::has_sound_replica(TimePoint now) const {
   });
 }
 
+bool InSyncSet::is_available(NodeId node, TimePoint now) const {
+  return now < lease_.until(node) && !is_stopping(node) && !is_damaged(node, now);
+}
+
 bool InSyncSet::can_succeed(NodeId node, TimePoint now) const {
-  return view_.is_in_sync(node) && now < lease_.until(node) && !is_stopping(node) && !is_damaged(node, now);
+  return view_.is_in_sync(node) && is_available(node, now);
+}
+
+bool InSyncSet::expects_successor(TimePoint now) const {
+  const ShardInfo& shard = *view_.shard;
+  return std::ranges::any_of(shard.in_sync.empty() ? shard.replicas : shard.in_sync,
+                             [&](NodeId node) { return is_available(node, now); });
 }
 
 std::optional<NodeId> InSyncSet::best_successor(TimePoint now,

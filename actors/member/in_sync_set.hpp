@@ -65,6 +65,8 @@ class InSyncSet {
   bool knows_replicas(TimePoint now) const { return now >= term_.began_at() + view_.timing.reconnect_time(); }
   /// `node` is in sync, is neither stopping nor damaged, and its grant is valid.
   bool can_succeed(NodeId node, TimePoint now) const;
+  /// A replica can_succeed(). If none is in sync, one that could after its admission is enough.
+  bool expects_successor(TimePoint now) const;
   /// G7: the fittest replica that can_succeed() and `qualifies`. Of equally fit ones, a stand-in comes last,
   /// and the longest log first.
   std::optional<NodeId> best_successor(TimePoint now,
@@ -84,6 +86,7 @@ class InSyncSet {
   const char* reason_to_drop(NodeId node, TimePoint now) const;
   void drop(NodeId node, const char* reason, TimePoint now, Effects& out);
   void review_candidate(TimePoint now, Effects& out);
+  bool is_available(NodeId node, TimePoint now) const;
   bool is_admissible(NodeId node, TimePoint now) const;
 
   const ShardView& view_;

@@ -159,8 +159,9 @@ void MemberActor::tick_primary(TimePoint now, Effects& out) {
   if (in_sync_->is_serving(now) || in_sync_->awaits_slow_disk(now)) term_.note_progress(now);
   term_.set_quiet(in_sync_->policy().is_quiet(), now);
   term_.tick(now, out);
-  // A stopping primary must not become the only copy that can lead.
-  if (!stop_.is_active() || stop_.live_successor(*in_sync_, now)) in_sync_->review(now, out);
+  // A stopping primary must not become the only copy that can lead. If it is, it still admits one.
+  if (!stop_.is_active() || view_.shard->in_sync.empty() || stop_.live_successor(*in_sync_, now))
+    in_sync_->review(now, out);
   handover_.tick(*in_sync_, now, out);
   primary_->set_lease(in_sync_->lease_ends_at(now));
   primary_->set_handing_over(handover_.is_active());
@@ -476,9 +477,10 @@ bool MemberActor::has_stopped(TimePoint now) const {
   if (now >= stop_.handover_deadline()) return true;
   if (proposer_.pending()) return false;
   if (!is_leading() || term_.is_deposed()) return !election_.is_successor();
-  // A primary that has only just begun has no grants yet.
-  const bool awaits_grants = !view_.shard->in_sync.empty() && now < term_.began_at() + view_.timing.heartbeat;
-  return !handover_.is_active() && !awaits_grants && !in_sync_->best_successor(now);
+  // A primary that has only just begun has no grants yet. A dropped replica may have only just returned.
+  const TimePoint asked_at = view_.shard->in_sync.empty() ? stop_.probe_at() : term_.began_at();
+  const bool awaits_grants = !view_.shard->replicas.empty() && now < asked_at + view_.timing.heartbeat;
+  return !handover_.is_active() && !awaits_grants && !in_sync_->expects_successor(now);
 }
 
 bool MemberActor::handle(StatusQuery& message, const Address& from, TimePoint now, Effects& out) {

@@ -186,6 +186,62 @@ void planned_stops(FailoverCluster& cluster) {
   wait_for_leader(cluster, kB, 8s);
 }
 
+/// A is stopped under load. B grants leases again, but is not in sync yet.
+void stop_before_the_replica_is_back(FailoverCluster& cluster, Duration catch_up) {
+  settle(cluster);
+  cluster.start_clients(2, 10, cluster.world().now() + 6s);
+  cluster.world().cut(kA, kB, true);
+  cluster.run_until("B is dropped", 3s, [&] { return !in_sync(cluster, kB); });
+  cluster.put(kA, "key-0", "only on A");
+  cluster.world().stall_disk(kB, kShard, 500ms + catch_up);
+  cluster.world().cut(kA, kB, false);
+  cluster.run_for(500ms);
+  cluster.world().stall_disk(kB, kShard, 0s);  // for later syncs
+  if (in_sync(cluster, kB)) cluster.violated("B is in sync before the stop");
+  announce_stop(cluster, kA);
+}
+
+void lone_primary_admits_a_successor(FailoverCluster& cluster) {
+  stop_before_the_replica_is_back(cluster, 300ms);
+  if (end_when_stopped(cluster, {kA}) != kB) cluster.violated("the shard waits for a stopped node");
+  wait_for_leader(cluster, kB);
+}
+
+void replica_returns_at_the_stop(FailoverCluster& cluster) {
+  settle(cluster);
+  cluster.world().cut(kA, kB, true);
+  cluster.run_until("B is dropped", 3s, [&] { return !in_sync(cluster, kB); });
+  cluster.run_for(100ms);
+  cluster.world().cut(kA, kB, false);
+  announce_stop(cluster, kA);
+  if (end_when_stopped(cluster, {kA}) != kB) cluster.violated("the shard waits for a stopped node");
+}
+
+void lone_primary_keeps_its_shard_from_a_lagging_replica(FailoverCluster& cluster) {
+  stop_before_the_replica_is_back(cluster, 4s);
+  end_when_stopped(cluster, {kA});
+  cluster.run_for(6s);
+  if (cluster.leader(kShard) != NodeId{}) cluster.violated("a replica that lacks writes took over");
+  cluster.crash(kB);
+  cluster.world().start(kA);
+  wait_for_leader(cluster, kA);
+}
+
+/// At any moment of its admission and the handover. The registered primary can then restart alone.
+void late_successor_dies(FailoverCluster& cluster) {
+  for (int step = 0; step < 20; ++step) {
+    stop_before_the_replica_is_back(cluster, 300ms);
+    cluster.run_for(295ms + step * 3ms);
+    cluster.crash(kB);
+    const NodeId last = end_when_stopped(cluster, {kA});
+    cluster.world().start(last);
+    wait_for_leader(cluster, last, 8s);
+    rejoin(cluster, last == kA ? kB : kA);
+    cluster.run_for(6s);
+    if (cluster.leader(kShard) != kA) cluster.hand_over(kShard, kB, kA);
+  }
+}
+
 }  // namespace
 
 const std::vector<Scenario>& stop_scenarios() {
@@ -200,6 +256,10 @@ const std::vector<Scenario>& stop_scenarios() {
       {"rolling-restart-of-three", rolling_restart, 3},
       {"stop-beside-a-dead-replica", stop_beside_a_dead_replica},
       {"heir-ends-during-a-stop", heir_ends_during_a_stop},
+      {"lone-primary-admits-a-successor", lone_primary_admits_a_successor},
+      {"lone-primary-beside-a-lagging-replica", lone_primary_keeps_its_shard_from_a_lagging_replica},
+      {"replica-returns-at-the-stop", replica_returns_at_the_stop},
+      {"late-successor-dies", late_successor_dies},
   };
   return kAll;
 }
