@@ -190,15 +190,10 @@ int main(int argc, char** argv) {
     return print_mutations(rule, options.first, app.count("--count") > 0 ? options.count : 300) ? 0 : 1;
   if (!scenario.empty()) {
     bool held = true;
-    for (const auto* all :
-         {&scenarios(), &sick_scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(),
-          &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios(), &damage_scenarios(),
-          &read_error_scenarios(), &transaction_scenarios(), &lease_scenarios(), &full_disk_scenarios(),
-          &volume_scenarios(), &quota_scenarios(), &heal_scenarios(), &stop_scenarios()}) {
-      for (Scenario one : *all) {
-        one.seed = options.first;
-        if (scenario == "all" || scenario == one.name) held = run_one_scenario(one) && held;
-      }
+    for (const Scenario* listed : all_scenarios()) {
+      Scenario one = *listed;
+      one.seed = options.first;
+      if (scenario == "all" || scenario == one.name) held = run_one_scenario(one) && held;
     }
     return held ? 0 : 1;
   }

@@ -486,15 +486,21 @@ const std::vector<Scenario>& scenarios() {
   return kAll;
 }
 
-const Scenario* find_scenario(const std::string& name) {
-  for (const auto* all :
+std::vector<const Scenario*> all_scenarios() {
+  std::vector<const Scenario*> all;
+  for (const auto* group :
        {&scenarios(), &sick_scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(),
         &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios(), &damage_scenarios(),
         &read_error_scenarios(), &transaction_scenarios(), &lease_scenarios(), &full_disk_scenarios(),
         &volume_scenarios(), &quota_scenarios(), &heal_scenarios(), &stop_scenarios()}) {
-    for (const Scenario& one : *all) {
-      if (one.name == name) return &one;
-    }
+    for (const Scenario& one : *group) all.push_back(&one);
+  }
+  return all;
+}
+
+const Scenario* find_scenario(const std::string& name) {
+  for (const Scenario* one : all_scenarios()) {
+    if (one->name == name) return one;
   }
   return nullptr;
 }

@@ -48,6 +48,7 @@ const std::vector<Scenario>& lease_scenarios();
 const std::vector<Scenario>& quota_scenarios();
 const std::vector<Scenario>& heal_scenarios();
 const std::vector<Scenario>& stop_scenarios();
+std::vector<const Scenario*> all_scenarios();
 /// Of any. nullptr when there is none of that name.
 const Scenario* find_scenario(const std::string& name);
 
