@@ -17,7 +17,8 @@ void LeaseGrace::tick(bool accepts_renewals, TimePoint now) {
   ticked_at_ = now;
   may_expire_ = false;
   if (state_.copy.reserved().leases().leases() == 0) {
-    if (std::exchange(accepted_at_, kNever) != kNever) arrivals_.clear();
+    accepted_at_ = kNever;
+    if (!arrivals_.empty()) arrivals_.clear();  // clearing an empty deque is not free
     if (!state_.copy.reserved().leases().error() && topology_ != state_.topology) topology_ = state_.topology;
     return;
   }
