@@ -33,7 +33,7 @@ class Networks(SystemTest):
         cluster = self.machines("node-1", named=False)
         cluster.start("node-1", source=["--listen", "0.0.0.0"])
         cluster.wait_ready("node-1")
-        self.assertIn("http://127.0.0.1:8080", cluster.log("node-1"))
+        self.wait_for_line(cluster, "node-1", "ready: http://127.0.0.1:8080")
         self.succeeds(cluster.cli("set", "city", "Delhi"))
         self.assertIn("All is well", self.succeeds(cluster.cli("status")))
         self.assertIn("city", self.succeeds(cluster.cli("scan")))
