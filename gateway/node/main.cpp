@@ -15,6 +15,7 @@
 #include <unistd.h>
 
 #include "actors/runtime/descriptor.hpp"
+#include "actors/runtime/timespec.hpp"
 #include "actors/runtime/zmq/shared.hpp"
 #include "gateway/node/bootstrap/first_topology.hpp"
 #include "gateway/node/bootstrap/one_node_store.hpp"
@@ -107,7 +108,7 @@ int end_as_removed() {
 /// Returns 0 at the deadline. A CPU limiter that sends SIGSTOP and SIGCONT interrupts the wait many times.
 int wait_for_signal(const sigset_t& taken, TimePoint deadline) {
   for (Duration left; (left = deadline - runtime::boot_now()) > Duration{};) {
-    const timespec limit{left / 1s, left % 1s / 1ns};
+    const timespec limit = to_timespec(left);
     if (const int number = sigtimedwait(&taken, nullptr, &limit); number > 0) return number;
   }
   return 0;

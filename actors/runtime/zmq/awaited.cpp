@@ -2,6 +2,7 @@
 
 #include <poll.h>
 
+#include "actors/runtime/timespec.hpp"
 #include "actors/runtime/zmq/socket/sockets.hpp"
 
 namespace dkv::runtime {
@@ -29,7 +30,7 @@ bool wait_for(Inbox& inbox, const std::vector<Awaited*>& all, int other, std::ch
   descriptors.push_back({other, POLLIN, 0});
   const bool sleeps = timeout != 0ns && inbox.rings();
   if (!sleeps && all.empty() && other < 0) return false;  // a busy thread without sockets
-  const timespec limit = sleeps ? timespec{timeout / 1s, (timeout % 1s).count()} : timespec{};
+  const timespec limit = sleeps ? to_timespec(timeout) : timespec{};
   const int count =
       ::ppoll(descriptors.data(), descriptors.size(), sleeps && timeout < 0ns ? nullptr : &limit, nullptr);
   if (sleeps) inbox.awake();

@@ -1,10 +1,10 @@
 // Lets a command finish its step when it gets SIGINT or SIGTERM.
 #pragma once
 
-#include <algorithm>
 #include <chrono>
 #include <csignal>
-#include <ctime>
+
+#include "actors/runtime/timespec.hpp"
 
 namespace dkv::cli {
 
@@ -20,8 +20,7 @@ class StopSignals {
 
   /// Sleeps until a signal arrives, at most for `time`. With 0 it only looks for one.
   void sleep(std::chrono::nanoseconds time) {
-    const auto ns = std::max<std::chrono::nanoseconds::rep>(time.count(), 0);
-    const timespec limit{ns / 1'000'000'000, ns % 1'000'000'000};
+    const timespec limit = to_timespec(time);
     if (sigtimedwait(&signals_, nullptr, &limit) > 0) ++received_;
   }
 

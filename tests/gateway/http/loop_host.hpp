@@ -8,6 +8,7 @@
 
 #include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/hosted_loop.hpp"
+#include "actors/runtime/timespec.hpp"
 
 namespace dkv::testing {
 
@@ -26,10 +27,9 @@ class LoopHost {
 
  private:
   void run(HostedLoop& loop) const {
-    constexpr std::chrono::seconds kSecond{1};
     for (;;) {
       const std::chrono::nanoseconds time = loop.patience();
-      const timespec limit{time / kSecond, (time % kSecond).count()};
+      const timespec limit = to_timespec(time);
       std::array<pollfd, 2> inputs{{{loop.descriptor(), POLLIN, 0}, {stop_.get(), POLLIN, 0}}};
       ::ppoll(inputs.data(), inputs.size(), time.count() < 0 ? nullptr : &limit, nullptr);
       if (inputs[1].revents != 0) return;
