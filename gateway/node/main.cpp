@@ -20,7 +20,6 @@
 #include "gateway/node/bootstrap/first_topology.hpp"
 #include "gateway/node/bootstrap/one_node_store.hpp"
 #include "gateway/node/bootstrap/own_host.hpp"
-#include "gateway/node/bootstrap/registered_host.hpp"
 #include "gateway/node/bootstrap/zone_announcer.hpp"
 #include "gateway/node/folder/data_folder.hpp"
 #include "gateway/node/folder/saved_state.hpp"
@@ -253,7 +252,6 @@ int run(DaemonOptions& options) {
         Node::start({*security, options, *first, log_line, [] { kill(getpid(), kWakeSignal); }}, failure);
     if (node == nullptr)
       return fail(with_port_option(failure.error, options, *first->topology), exit_code(failure));
-    note_own_host(options, *first->topology);
     log_line(LogLevel::info, "ready: " + node->description());
     notify_systemd("READY=1\n", node->description());
     const auto announcer =

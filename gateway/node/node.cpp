@@ -20,6 +20,7 @@
 #include "gateway/node/bootstrap/addresses.hpp"
 #include "gateway/node/bootstrap/discovery.hpp"
 #include "gateway/node/bootstrap/foreign_nodes.hpp"
+#include "gateway/node/bootstrap/registered_host.hpp"
 #include "gateway/node/copy_placement.hpp"
 #include "gateway/node/folder/clock_files.hpp"
 #include "gateway/node/folder/data_folder.hpp"
@@ -169,6 +170,7 @@ class RunningNode final : public Node {
     save_identity();
     layout_.save(*setup_.first.topology);
     save_addresses();
+    note_own_host(setup_.options, *setup_.first.topology);
     set_aside_.collect();
     if (auto spawned = spawn(); !spawned) return spawned;
     if (auto started = world_.start(); !started) return started;

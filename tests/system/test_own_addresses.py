@@ -1,9 +1,11 @@
 """Machines with ip_nonlocal_bind, as for keepalived: a node can listen on any address there, but knows which are its own."""
 
+import os
 import pathlib
 import shutil
 import subprocess
 import tempfile
+import unittest.mock
 from collections.abc import Sequence
 
 from named_machines import NamedMachines, isolate, system
@@ -41,6 +43,15 @@ class OwnAddresses(SystemTest):
         self.addCleanup(cluster.close)
         return cluster
 
+    def assert_copy_does_not_serve(self, cluster: NonlocalMachines, options: Sequence[str]) -> None:
+        cluster.run("x", options)
+        try:
+            eventually(lambda: MAY_BE_A_COPY in cluster.log("x") or "ready:" in cluster.log("x"), "the copy decides")
+            self.assertEqual(cluster.cli("del-all", "--everything", "--timeout", "0.5", through=["x"]).returncode, 3)
+            self.assertNotIn("ready:", cluster.log("x"))
+        finally:
+            cluster.kill("x")
+
     def test_initial_hosts_form_a_cluster_and_a_drill_never_reaches_it(self) -> None:
         cluster = self.machines(*"abc")
         production = ["--initial-hosts", ",".join(cluster.hosts.values())]
@@ -53,14 +64,37 @@ class OwnAddresses(SystemTest):
         cluster.stop("a")  # so that the copy finds no twin
         for options in [*drill, *ANY], [*production, *ANY], [*production, "--host", cluster.hosts["x"], *ANY], drill, production:
             with self.subTest(options):
-                cluster.run("x", options)
-                try:
-                    eventually(lambda: MAY_BE_A_COPY in cluster.log("x") or "ready:" in cluster.log("x"), "the copy decides")
-                    self.assertEqual(cluster.cli("del-all", "--everything", "--timeout", "0.5", through=["x"]).returncode, 3)
-                    self.assertNotIn("ready:", cluster.log("x"))
-                finally:
-                    cluster.kill("x")
+                self.assert_copy_does_not_serve(cluster, options)
         self.assertEqual(self.succeeds(cluster.cli("get", "city", "--timeout", "1m")), "Delhi")
+
+    def test_a_folder_knows_its_host_before_its_first_write(self) -> None:
+        strace = ["strace", "-D", "-o", os.devnull]
+        if subprocess.run([*strace, "true"], check=False).returncode != 0:
+            self.skipTest("needs the right to trace")
+        cluster = self.machines("a")
+        options = ["--topology", str(cluster.topology_file), "--node", "a", *ANY]
+        slow_host_file = [*strace, "-P", str(cluster.data("a") / "host.new"), "-e", "inject=fsync:delay_enter=3s"]
+        with unittest.mock.patch.object(cluster, "launcher", return_value=[*cluster.launcher("a"), *slow_host_file]):
+            cluster.run("a", options)
+        cluster.wait_ready("a")
+        self.succeeds(cluster.cli("set", "city", "Delhi", "--timeout", "1m"))
+        cluster.kill("a")
+        cluster.copy_folder("a", "x")
+        self.assert_copy_does_not_serve(cluster, options)
+
+    def test_a_drill_that_restarts_without_its_new_hosts_never_reaches_the_original(self) -> None:
+        cluster = self.machines("a", "b")
+        cluster.start("a", "b")
+        cluster.wait_healthy()
+        cluster.stop("b")  # so that the copy finds no twin
+        cluster.copy_folder("b", "x")
+        options = ["--topology", str(cluster.topology_file), "--node", "b"]
+        new_hosts = ["--new-hosts", f"a={cluster.new_host('y')},b={cluster.hosts['x']}"]
+        for listen in ANY, []:
+            cluster.run("x", [*options, *listen, *new_hosts])
+            self.wait_for_line(cluster, "x", "ready:")
+            cluster.stop("x")
+            self.assert_copy_does_not_serve(cluster, [*options, *listen])
 
     def test_a_copy_that_knows_no_host_exits_while_its_original_runs(self) -> None:
         cluster = self.machines("a")

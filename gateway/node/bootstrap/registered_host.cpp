@@ -25,14 +25,21 @@ constexpr std::chrono::seconds kDisplacedPause{1};
 constexpr std::chrono::seconds kHostLookupTimeout{2};
 /// Every start behind NAT waits this long for its twin.
 constexpr std::chrono::milliseconds kTwinTimeout{500};
+/// A node that moves often forgets its oldest hosts.
+constexpr std::size_t kMaxHostFileBytes = 4096;
 
 std::string registered_host_of(const NodeInfo& node) { return parse_endpoint(node.peer)->host; }
 
 std::string host_file_of(const DaemonOptions& options) { return options.data + "/host"; }
 
-bool has_run_at(const DaemonOptions& options, const std::string& host) {
+/// One per line, newest first.
+std::string recorded_hosts(const DaemonOptions& options) {
   const auto text = read_small_file(host_file_of(options));
-  return text && *text == host + "\n";
+  return text && *text ? **text : "";
+}
+
+bool has_run_at(const DaemonOptions& options, const std::string& host) {
+  return ("\n" + recorded_hosts(options)).find("\n" + host + "\n") != std::string::npos;
 }
 
 /// Whether the folder has run on the machine at `registered`, and is now on another. A name that does not
@@ -213,8 +220,10 @@ Result<void> check_no_twin(const TopologySources& sources, const Topology& topol
 
 void note_own_host(const DaemonOptions& options, const Topology& topology) {
   const std::string registered = registered_host_of(*topology.find_node(options.node));
-  if (!has_run_at(options, registered) && leads_here(registered))
-    (void)write_small_file(host_file_of(options), registered + "\n");
+  if (has_run_at(options, registered) || !leads_here(registered)) return;
+  const std::string hosts = registered + "\n" + recorded_hosts(options);
+  (void)write_small_file(host_file_of(options),
+                         hosts.substr(0, hosts.rfind('\n', kMaxHostFileBytes - 1) + 1));
 }
 
 }  // namespace dkv

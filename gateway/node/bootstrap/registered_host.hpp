@@ -24,7 +24,8 @@ Result<void> check_no_twin(const TopologySources& sources, const Topology& topol
                            const std::string& address, const ClusterIdentity& own);
 
 /// Records in the data folder that the registered host leads to this machine, if it does. Behind NAT it never
-/// does. Requires the folder's lock. A failure only weakens the next start's check.
+/// does. Earlier hosts stay recorded: a copy that restarts without its --new-hosts may be registered at one.
+/// Call it with the folder's lock, before the node serves. A failure only weakens the next start's check.
 void note_own_host(const DaemonOptions& options, const Topology& topology);
 
 }  // namespace dkv
