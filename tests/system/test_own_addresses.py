@@ -95,6 +95,13 @@ class OwnAddresses(SystemTest):
             self.wait_for_line(cluster, "x", "ready:")
             cluster.stop("x")
             self.assert_copy_does_not_serve(cluster, [*options, *listen])
+        self.assertEqual((cluster.data("x") / "host").read_text(), f"{cluster.hosts['x']}\n", "0.3.0 expects one line")
+
+        (cluster.data("x") / "host").unlink()  # as advised for a node behind NAT
+        for hosts in [], new_hosts, []:
+            cluster.run("x", [*options, *ANY, *hosts])
+            self.wait_for_line(cluster, "x", "ready:")
+            cluster.stop("x")
 
     def test_a_copy_that_knows_no_host_exits_while_its_original_runs(self) -> None:
         cluster = self.machines("a")

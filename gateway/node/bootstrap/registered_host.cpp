@@ -26,16 +26,24 @@ constexpr std::chrono::seconds kHostLookupTimeout{2};
 /// Every start behind NAT waits this long for its twin.
 constexpr std::chrono::milliseconds kTwinTimeout{500};
 /// A node that moves often forgets its oldest hosts.
-constexpr std::size_t kMaxHostFileBytes = 4096;
+constexpr std::size_t kMaxFormerHostsBytes = 4096;
 
 std::string registered_host_of(const NodeInfo& node) { return parse_endpoint(node.peer)->host; }
 
 std::string host_file_of(const DaemonOptions& options) { return options.data + "/host"; }
 
-/// One per line, newest first.
-std::string recorded_hosts(const DaemonOptions& options) {
-  const auto text = read_small_file(host_file_of(options));
+/// A second file, because 0.3.0 expects a single line in the first.
+std::string former_hosts_file_of(const DaemonOptions& options) { return options.data + "/former-hosts"; }
+
+std::string text_or_empty(const std::string& path) {
+  const auto text = read_small_file(path);
   return text && *text ? **text : "";
+}
+
+/// One per line, newest first. An operator who deletes the host file clears them all.
+std::string recorded_hosts(const DaemonOptions& options) {
+  const std::string latest = text_or_empty(host_file_of(options));
+  return latest.empty() ? "" : latest + text_or_empty(former_hosts_file_of(options));
 }
 
 bool has_run_at(const DaemonOptions& options, const std::string& host) {
@@ -220,10 +228,12 @@ Result<void> check_no_twin(const TopologySources& sources, const Topology& topol
 
 void note_own_host(const DaemonOptions& options, const Topology& topology) {
   const std::string registered = registered_host_of(*topology.find_node(options.node));
-  if (has_run_at(options, registered) || !leads_here(registered)) return;
-  const std::string hosts = registered + "\n" + recorded_hosts(options);
-  (void)write_small_file(host_file_of(options),
-                         hosts.substr(0, hosts.rfind('\n', kMaxHostFileBytes - 1) + 1));
+  const std::string hosts = recorded_hosts(options);
+  if (hosts.starts_with(registered + "\n") || !leads_here(registered)) return;
+  const std::string former = hosts.substr(0, hosts.rfind('\n', kMaxFormerHostsBytes - 1) + 1);
+  const std::string path = former_hosts_file_of(options);
+  if (former == text_or_empty(path) || write_small_file(path, former))
+    (void)write_small_file(host_file_of(options), registered + "\n");
 }
 
 }  // namespace dkv
