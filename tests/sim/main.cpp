@@ -1,5 +1,6 @@
 // distrikv-sim: runs simulated clusters, and replays the seed of one that failed.
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <chrono>
 #include <cstdio>
 
@@ -132,6 +133,17 @@ void print_traffic(const std::vector<std::size_t>& sizes) {
   }
 }
 
+/// A mistyped name would run nothing, and look like a success. These return the error, or an empty string.
+std::string check_rule(const std::string& prefix) {
+  const auto matches = [&](const Mutation& one) { return std::string_view(one.rule).starts_with(prefix); };
+  return std::ranges::any_of(mutations(), matches) ? "" : "no rule begins with " + prefix;
+}
+
+std::string check_scenario(const std::string& name) {
+  const auto matches = [&](const Scenario* one) { return name == "all" || name == one->name; };
+  return std::ranges::any_of(all_scenarios(), matches) ? "" : "no scenario is named " + name;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -173,9 +185,11 @@ int main(int argc, char** argv) {
                "break each rule of actors/safety-rules.md, and print which seed or scenario notices it; "
                "searches 300 seeds, or those of --seed and --count");
   std::string rule;
-  app.add_option("--rule", rule, "of --mutations only those whose rule begins so: R7, or M");
+  app.add_option("--rule", rule, "of --mutations only those whose rule begins so: R7, or M")
+      ->check(check_rule);
   std::string scenario;
-  app.add_option("--scenario", scenario, "run this scripted life instead, or 'all' of them");
+  app.add_option("--scenario", scenario, "run this scripted life instead, or 'all' of them")
+      ->check(check_scenario);
   std::vector<std::size_t> traffic;
   app.add_option("--traffic", traffic, "instead: what clusters of so many nodes say to each other")
       ->delimiter(',')

@@ -22,6 +22,12 @@ class SafetyRules(unittest.TestCase):
                 self.assertTrue("dkv::" in listed, "the program has no symbol table")
                 self.assertEqual(SWITCH in listed, can_disable)
 
+    def test_the_simulator_refuses_a_name_that_selects_nothing(self) -> None:
+        for options in ["--scenario"], ["--mutations", "--rule"]:
+            done = subprocess.run([PROGRAMS / "distrikv-sim", *options, "mistyped"], check=False, capture_output=True, text=True)
+            self.assertNotEqual(done.returncode, 0)
+            self.assertIn("mistyped", done.stderr)
+
     def test_the_page_states_every_rule_that_the_simulator_breaks(self) -> None:
         page = (ROOT / "actors/safety-rules.md").read_text(encoding="utf-8")
         rows = re.findall(r"(?m)^\| ([A-Z]\d+ )?([^|]+) \|", page)
