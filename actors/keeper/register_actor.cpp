@@ -229,6 +229,7 @@ void RegisterActor::finish_round(Effects& out) {
   seeks_all_ = false;
   recalled_.clear();
   promised_.reset();
+  stuck_ = {};
   may_rebuild_until_.reset();
   refuses_bootstrap_ = false;
   given_up_.clear();
@@ -251,9 +252,11 @@ void RegisterActor::finish_round(Effects& out) {
 }
 
 void RegisterActor::give_up_round(TimePoint now, Effects& out) {
+  const bool is_stuck = round_->may_begin_anew(true) && is_remembered_by_all();
+  if (is_stuck) stuck_ = {round_->newest(), stuck_rounds() + 1};
   if (round_->newest()) promised_ = round_->newest();
-  refuses_bootstrap_ = options_.expects_cluster && remembered().change == 0 &&
-                       (refuses_bootstrap_ || (round_->may_begin_anew(true) && is_remembered_by_all()));
+  refuses_bootstrap_ =
+      options_.expects_cluster && remembered().change == 0 && (refuses_bootstrap_ || is_stuck);
   if (round_->may_begin_anew(true) || !round_->newest()) seeks_all_ = true;
   if (seeks_all_ && !round_->accepting() && failures_ > 2 && !said_waiting_ && problem(now).empty()) {
     const std::string nodes = awaited();  // none, if the round lost to another node's

@@ -113,6 +113,7 @@ class RegisterActor final : public Actor {
   bool is_remembered_by_all() const { return !options_.rules.ask_all_nodes || unasked(recalled_).empty(); }
   std::vector<NodeId> unasked(const std::set<NodeId>& told) const;
   std::vector<NodeId> of_unknown_release() const;
+  unsigned stuck_rounds() const;
   bool may_begin_anew() const;
   Topology begun_anew(Effects& out) const;
   const Topology& remembered() const;
@@ -148,6 +149,10 @@ class RegisterActor final : public Actor {
   TopologyPtr promised_;                        // the newest that the last round found, if it failed
   std::optional<TimePoint> may_rebuild_until_;  // R28 is waived
   bool refuses_bootstrap_ = false;              // the last round found all nodes empty
+  struct {
+    TopologyPtr topology;
+    unsigned rounds = 0;
+  } stuck_;  // see stuck_rounds()
   bool ready_ = false;
   bool isolated_ = true;
   struct Heard {

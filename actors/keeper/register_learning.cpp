@@ -33,6 +33,7 @@ void RegisterActor::learn(const Balloted& chosen, Effects& out) {
   known_ = chosen;
   seats_ = chosen.topology;
   if (!is_newer) return;
+  stuck_ = {};  // this node can now tell the new keepers itself
   // Consent ends with the loss. A restarted node may only be learning what preceded it.
   if (lost_majority(started_).empty()) may_rebuild_until_.reset();
   settle(changes_.learn(known_.topology), out);

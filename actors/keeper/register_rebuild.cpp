@@ -12,8 +12,8 @@ namespace {
 
 /// How long an operator's consent lasts. It must not cover a later loss.
 constexpr Duration kRebuildsWithin = 30s;
-/// Rounds that fail in a row until nobody is left who could tell a keeper of its seat: whoever knows does so
-/// each second.
+/// After this many rounds that all keepers answered, nobody is left who could tell a keeper of its seat:
+/// whoever knows does so each second.
 constexpr unsigned kUntoldRounds = 8;
 /// Who is to be given up has so long to answer.
 constexpr Duration kAnswersWithin = 1s;
@@ -202,9 +202,16 @@ std::vector<NodeId> RegisterActor::of_unknown_release() const {
   return nodes;
 }
 
+/// The earlier rounds that all keepers answered, and in which too few counted for this round's topology.
+unsigned RegisterActor::stuck_rounds() const {
+  const TopologyPtr& newest = round_->newest();
+  return newest && stuck_.topology && newest->change == stuck_.topology->change ? stuck_.rounds : 0;
+}
+
 /// Keepers that this node has only heard of since the round began are asked by the next one.
 bool RegisterActor::may_begin_anew() const {
-  if (!round_ || !round_->may_begin_anew(failures_ >= kUntoldRounds) || !is_remembered_by_all()) return false;
+  if (!round_ || !round_->may_begin_anew(stuck_rounds() >= kUntoldRounds) || !is_remembered_by_all())
+    return false;
   if (!of_unknown_release().empty() || needs_operator()) return false;
   return std::all_of(seats_->keepers.begin(), seats_->keepers.end(),
                      [&](const Keeper& keeper) { return round_->folders().contains(keeper.node); });

@@ -133,6 +133,29 @@ TEST_F(Registrar, BeginsAnewOnceNobodyHasToldKeepersOfTheirSeatsForLong) {
   EXPECT_EQ(anew.keepers, (std::vector<Keeper>{{NodeId{1}, 101, 1}, {NodeId{2}, 102, 1}, {NodeId{3}, 103, 1}}));
 }
 
+TEST_F(Registrar, GivesANewKeeperTimeToLearnOfItsSeatAfterRoundsThatFailedForOtherReasons) {
+  const TopologyPtr moved = version(8, {{NodeId{1}, 101, 8}});
+  talk_.tell(peer::RegisterChosen{ballot(1, 1), encode(*moved)}, {NodeId{3}, Role::registrar, {}});
+  for (int step = 0; step < 300; ++step) talk_.pass(100ms);  // nobody answers
+  ASSERT_GT(registrar_.rounds_begun(), 10U);
+  talk_.forget();
+  for (std::uint32_t node = 2; node <= moved->nodes.size(); ++node)
+    talk_.tell(peer::RegisterState{99, 0, folder(node), ballot(1, 1), ""}, keeper(node));
+  promise(1, begun());
+  EXPECT_FALSE(talk_.has_said<peer::RegisterAccept>());
+}
+
+TEST_F(Registrar, GivesTheNewKeepersOfEachTopologyTimeToLearnOfTheirSeats) {
+  for (std::uint64_t since = 8; since < 28; ++since) {
+    const Ballot own = begun();
+    promise(3, own, ballot(1, 1),
+            version(since, {{NodeId{1}, 101, since}, {NodeId{2}, 102, since}, {NodeId{3}, 103, 1}}));
+    promise(1, own);
+    promise(2, own);
+    ASSERT_FALSE(talk_.has_said<peer::RegisterAccept>());
+  }
+}
+
 /// Nodes 1 and 3 have come back empty, and an operator has agreed to a rebuild.
 class ConsentingRegistrar : public Registrar {
  protected:
