@@ -16,6 +16,9 @@ constexpr Duration kRoundTimeout = 600ms;
 constexpr Duration kLeastBackoff = 20ms;
 constexpr Duration kMostBackoff = 1s;
 constexpr std::size_t kMaxReads = 1024;
+/// Registrars without consent to rebuild keep starting rounds that cannot succeed. The one that has it skips
+/// more ballots than they use during its longest pause. Otherwise each of its ballots could be outdated.
+constexpr std::uint64_t kRebuildBallotStep = 1024;
 
 bool introduces_keeper(const Topology& topology) {
   return topology.version > 1 &&
@@ -102,7 +105,8 @@ TimePoint RegisterActor::round_ends_at() const {
 void RegisterActor::begin_round(TimePoint now, Effects& out) {
   ++rounds_begun_;
   repair_at_ = kNever;
-  const Ballot ballot{++highest_counter_, self_.node, options_.rules.fresh_ballots ? options_.process : 0};
+  highest_counter_ += may_rebuild_until_ ? kRebuildBallotStep : 1;
+  const Ballot ballot{highest_counter_, self_.node, options_.rules.fresh_ballots ? options_.process : 0};
   round_.emplace(ballot, known_, *seats_, given_up_, options_.rules);
   round_began_at_ = now;
   rival_ = {};

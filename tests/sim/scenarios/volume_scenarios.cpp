@@ -102,6 +102,22 @@ void late_volumes_keep_their_writes(FailoverCluster& cluster) {
   for (const NodeId node : {kA, kB}) expect_late_key_set_aside(cluster, node);
 }
 
+/// A has seen slow answers from B, so it pauses longer than its rivals, whose rounds cannot succeed.
+void patient_node_rebuilds_the_keepers(FailoverCluster& cluster) {
+  settle(cluster);
+  Volumes volumes(cluster);
+  for (const NodeId node : {kA, kB, kC}) cluster.crash(node);
+  for (const NodeId node : {kA, kB}) volumes.unmount(node);
+  expect_no_leader(cluster, "a copy leads without the keepers");
+  for (int pause = 0; pause < 10; ++pause) {
+    cluster.world().freeze(kB, cluster.world().now() + 700ms);
+    cluster.run_for(701ms);
+  }
+  rebuild_keepers(cluster.world(), kA);
+  cluster.run_until("the register is rebuilt", 30s,
+                    [&] { return has_register_restarted(*cluster.newest()); });
+}
+
 /// The old register wins, and still names C's folder. To its primary, C merely looks far behind.
 void raised_volumes_overrule_a_rebuild(FailoverCluster& cluster) {
   constexpr const char* kRebuiltKey = "key-0";
@@ -225,6 +241,7 @@ const std::vector<Scenario>& volume_scenarios() {
       {"empty-volumes-form-no-cluster", empty_volumes_form_no_cluster, 3, StoreKind::lmdb, 3, 1},
       {"late-volumes-keep-their-writes", in_a_new_cluster<late_volumes_keep_their_writes>, 3, StoreKind::lmdb,
        3, 1},
+      {"patient-node-rebuilds-the-keepers", patient_node_rebuilds_the_keepers, 3, StoreKind::lmdb, 3, 1},
       {"raised-volumes-overrule-a-rebuild", in_a_new_cluster<raised_volumes_overrule_a_rebuild>, 3,
        StoreKind::lmdb, 3, 1},
       {"forced-promotion-sets-the-tail-aside", in_a_new_cluster<forced_promotion_sets_the_tail_aside>, 3},
