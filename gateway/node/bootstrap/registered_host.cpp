@@ -35,11 +35,6 @@ std::string host_file_of(const DaemonOptions& options) { return options.data + "
 /// A second file, because 0.3.0 expects a single line in the first.
 std::string former_hosts_file_of(const DaemonOptions& options) { return options.data + "/former-hosts"; }
 
-std::string text_or_empty(const std::string& path) {
-  const auto text = read_small_file(path);
-  return text && *text ? **text : "";
-}
-
 /// One per line, newest first. An operator who deletes the host file clears them all.
 std::string recorded_hosts(const DaemonOptions& options) {
   const std::string latest = text_or_empty(host_file_of(options));

@@ -39,8 +39,8 @@ std::optional<KeptTime> decode(const std::string& text) {
 }
 
 std::string boot_id() {
-  const auto text = read_small_file("/proc/sys/kernel/random/boot_id");
-  return text && *text ? (*text)->substr(0, (*text)->find('\n')) : "";
+  const std::string text = text_or_empty("/proc/sys/kernel/random/boot_id");
+  return text.substr(0, text.find('\n'));
 }
 
 }  // namespace

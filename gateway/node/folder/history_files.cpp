@@ -13,8 +13,7 @@ constexpr const char* kShardHistoryFile = "/history";
 
 std::shared_ptr<ShardHistory> HistoryFiles::open(const std::string& folder) {
   auto history = std::make_shared<ShardHistory>();
-  const auto text = read_small_file(folder + kShardHistoryFile);
-  std::istringstream lines(text ? text->value_or("") : "");
+  std::istringstream lines(text_or_empty(folder + kShardHistoryFile));
   for (ShardHistory::State state; lines >> state.epoch.value >> state.id;) history->add(state);
   return all_[folder] = history;
 }

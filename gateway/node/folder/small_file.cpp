@@ -24,6 +24,11 @@ Result<std::optional<std::string>> read_small_file(const std::string& path) {
   return std::optional<std::string>(std::move(text));
 }
 
+std::string text_or_empty(const std::string& path) {
+  const auto text = read_small_file(path);
+  return text && *text ? **text : "";
+}
+
 std::string new_name(const std::string& path) { return path + ".new"; }
 
 Result<void> write_small_file(const std::string& path, const std::string& text) {
