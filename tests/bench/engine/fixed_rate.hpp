@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include "actors/runtime/descriptor.hpp"
+#include "actors/runtime/timespec.hpp"
 #include "tests/bench/engine/input.hpp"
 #include "tests/bench/engine/outcome.hpp"
 #include "tests/bench/engine/poller.hpp"
@@ -24,7 +25,7 @@ Result<void> call_at_rate(Poller& poller, std::size_t callers, std::size_t rate,
   constexpr std::uint64_t kTimerId = UINT64_MAX;
   constexpr auto kInputInterval = std::chrono::milliseconds(50);
   const std::chrono::nanoseconds interval(1'000'000'000 / rate);
-  const timespec period{0, interval.count()};
+  const timespec period = to_timespec(interval);
   const itimerspec ticks{period, period};
   const Descriptor timer(::timerfd_create(CLOCK_MONOTONIC, TFD_CLOEXEC));
   if (auto watched = poller.watch(timer.get(), kTimerId); !watched) return watched;
