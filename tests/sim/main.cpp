@@ -140,8 +140,7 @@ std::string check_rule(const std::string& prefix) {
 }
 
 std::string check_scenario(const std::string& name) {
-  const auto matches = [&](const Scenario* one) { return name == "all" || name == one->name; };
-  return std::ranges::any_of(all_scenarios(), matches) ? "" : "no scenario is named " + name;
+  return name == "all" || find_scenario(name) != nullptr ? "" : "no scenario is named " + name;
 }
 
 }  // namespace

@@ -2,7 +2,9 @@
 
 import http.client
 import importlib.util
+import os
 import pathlib
+import subprocess
 import sys
 import tempfile
 import unittest
@@ -40,6 +42,10 @@ class SystemTest(unittest.TestCase):
     def print_logs(self, cluster):
         for node in cluster.processes:
             print(f"---- {node}", *cluster.log(node).splitlines()[-15:], sep="\n", file=sys.stderr)
+
+    def require_strace(self) -> None:
+        if subprocess.run(["strace", "-o", os.devnull, "true"], check=False).returncode != 0:
+            self.skipTest("needs the right to trace")
 
     def wait_for_line(self, cluster: Cluster, node: str, text: str, count: int = 1) -> None:
         eventually(lambda: cluster.log(node).count(text) >= count, f"{node} logs {text!r}")

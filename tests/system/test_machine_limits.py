@@ -96,8 +96,7 @@ class MachineLimitsTest(SystemTest):
         self.assertNotRegex(cluster.http("a", "GET", "/metrics").body.decode(), r"(?m)^distrikv_disk_free_bytes")
 
     def test_a_node_warns_if_it_may_not_ask_for_cached_pages(self) -> None:
-        if subprocess.run(["strace", "-o", os.devnull, "true"], check=False).returncode != 0:
-            self.skipTest("needs the right to trace")
+        self.require_strace()
         cluster = self.one_node("strace", "-D", "-o", os.devnull, "-e", "trace=mincore", "-e", "inject=mincore:error=EPERM")
         self.assertIn("mincore fails (Operation not permitted)", cluster.log("a"))
 

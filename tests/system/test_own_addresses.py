@@ -68,12 +68,10 @@ class OwnAddresses(SystemTest):
         self.assertEqual(self.succeeds(cluster.cli("get", "city", "--timeout", "1m")), "Delhi")
 
     def test_a_folder_knows_its_host_before_its_first_write(self) -> None:
-        strace = ["strace", "-D", "-o", os.devnull]
-        if subprocess.run([*strace, "true"], check=False).returncode != 0:
-            self.skipTest("needs the right to trace")
+        self.require_strace()
         cluster = self.machines("a")
         options = ["--topology", str(cluster.topology_file), "--node", "a", *ANY]
-        slow_host_file = [*strace, "-P", str(cluster.data("a") / "host.new"), "-e", "inject=fsync:delay_enter=3s"]
+        slow_host_file = ["strace", "-D", "-o", os.devnull, "-P", str(cluster.data("a") / "host.new"), "-e", "inject=fsync:delay_enter=3s"]
         with unittest.mock.patch.object(cluster, "launcher", return_value=[*cluster.launcher("a"), *slow_host_file]):
             cluster.run("a", options)
         cluster.wait_ready("a")

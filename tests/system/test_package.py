@@ -166,8 +166,7 @@ class Sandbox(SystemTest):
         self.assertEqual((imported & self.system_calls(["@known"])) - only_in_libc - self.allowed, set())
 
     def test_the_unit_allows_the_system_calls_files_and_sockets_of_a_secure_node(self) -> None:
-        if subprocess.run(["strace", "-o", os.devnull, "true"], check=False).returncode != 0:
-            self.skipTest("needs the right to trace")
+        self.require_strace()
         cluster = self.cluster({"s": ["a", "b"]}, ["a"], start=False, secure=True)
         cluster.options = ["--idle-after", "0.1", "--scrub-interval", "1s"]
         cluster.launcher = lambda node: ["strace", "-D", "-f", "-o", str(cluster.folder / "trace")] if node == "a" else []

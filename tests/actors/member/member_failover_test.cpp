@@ -130,11 +130,11 @@ TEST_F(InACrashLoop, IsLikeAnyOtherOnceItHasLasted) {
 class Restarted : public Following {
  protected:
   void SetUp() override {}
-  void is_registered(std::vector<NodeId> in_sync = {kReplicaNode}) {
+  void is_registered(std::vector<NodeId> in_sync = {kReplicaNode}, Epoch epoch = Epoch{2}) {
     ShardInfo now = shard();
     now.in_sync = std::move(in_sync);
     now.folders = {{kPrimaryNode, kFolder}, {kReplicaNode, kOtherFolder}};
-    now.epoch = Epoch{2};
+    now.epoch = epoch;
     chosen(now, 100);
     world_.tell(RegisterReach{false}, kRegistrar);
     learn();
@@ -207,15 +207,7 @@ TEST_F(Restarted, PassesOverThoseWhoStayAwayAfterAWhile) {
 }
 
 TEST_F(Restarted, WaitsForAllWhenItHasNothingOfTheNewestEpoch) {  // files of it were lost
-  ShardInfo now = shard();
-  now.in_sync = {kReplicaNode};
-  now.folders = {{kPrimaryNode, kFolder}, {kReplicaNode, kOtherFolder}};
-  now.epoch = Epoch{3};
-  chosen(now, 100);
-  world_.tell(RegisterReach{false}, kRegistrar);
-  learn();
-  world_.said<OpenLog>();
-  world_.tell(LogOpened{kHead});
+  is_registered({kReplicaNode}, Epoch{3});
   world_.tell(LogEpochs{world_.said<ReadEpochs>().token, {{Epoch{2}, {}, Seq{5}}}});
   world_.pass(60s);
   EXPECT_FALSE(wants_to_lead());
