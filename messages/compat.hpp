@@ -106,12 +106,6 @@ inline constexpr std::uint64_t kFormatQuestions =
 /// As peer::LeaseGrant::sent_ns: the replica is stopping. Older primaries see only an expired lease.
 inline constexpr std::uint64_t kRevokedLease = 0;
 
-/// Whether the node reads topology format 7. 0.2.0 is the only older release that reports its disk.
-inline bool knows_resilience(const NodeStatus& node) { return node.disk && node.version != "0.2.0"; }
-inline bool knows_format_8(const NodeStatus& node) {
-  return knows_resilience(node) && node.version != "0.3.0";
-}
-
 // The two meanings of MemberStatus::lag_events.
 
 /// How many events a replica is behind its primary. 0 for a primary.

@@ -23,8 +23,4 @@ bool drop_newest_detail(rpc::Request& request);
 std::optional<std::vector<Operation>> without_types(const rpc::Request& request,
                                                     std::span<const OperationResult> results);
 
-/// Whether the node runs at least 0.2.0, the first release to report its disk. It has transactions, and
-/// checks the source of a repair. Requires a status that was asked for with its disk.
-inline bool knows_transactions(const NodeStatus& node) { return node.disk.has_value(); }
-
 }  // namespace dkv::compat

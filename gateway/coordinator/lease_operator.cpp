@@ -9,6 +9,7 @@
 #include "gateway/coordinator/errors.hpp"
 #include "messages/compat.hpp"
 #include "messages/compat_requests.hpp"
+#include "messages/release_number.hpp"
 #include "topology/access/credentials.hpp"
 
 namespace dkv {
@@ -24,7 +25,7 @@ constexpr std::size_t kKeysOfOneLease = 1'000;
 /// A current node refuses a revocation in the same way, until resilience is enabled.
 bool is_too_old_for_leases(Client& client, const std::string& endpoint) {
   const auto status = client.status_with_disk({&endpoint, 1}).front();
-  return status && !compat::knows_resilience(*status);
+  return status && !runs_at_least(*status, kReleaseWithResilience);
 }
 
 std::uint64_t full_coverage(const Topology& topology) {

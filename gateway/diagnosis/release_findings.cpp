@@ -1,25 +1,25 @@
 #include "gateway/diagnosis/release_findings.hpp"
 
 #include <algorithm>
+#include <optional>
 #include <string>
 
-#include "messages/compat.hpp"
-#include "messages/compat_requests.hpp"
+#include "messages/release_number.hpp"
 #include "topology/min_in_sync.hpp"
 
 namespace dkv {
 
 namespace {
 
-/// The oldest release that reads the topology, if the node runs an earlier one. Otherwise null.
-const char* missing_release(const Topology& topology, const NodeStatus& node) {
-  if (topology.format_8) return compat::knows_format_8(node) ? nullptr : "0.4.0";
-  if (topology.resilience) return compat::knows_resilience(node) ? nullptr : "0.3.0";
-  return topology.transactions && !compat::knows_transactions(node) ? "0.2.0" : nullptr;
+/// The oldest release that reads the topology, if it has any feature that must be enabled.
+std::optional<ReleaseNumber> required_release(const Topology& topology) {
+  if (topology.format_8) return kReleaseWithHealing;
+  if (topology.resilience) return kReleaseWithResilience;
+  return topology.transactions ? std::optional(kReleaseWithTransactions) : std::nullopt;
 }
 
-std::string outdated_node_problem(const std::string& node, const char* release) {
-  return "node " + node + " runs a release before " + release +
+std::string outdated_node_problem(const std::string& node, const ReleaseNumber& release) {
+  return "node " + node + " runs a release before " + to_string(release) +
          ", whose features this cluster uses, so it cannot serve. Upgrade it, or run: distrikv node remove " +
          node;
 }
@@ -28,7 +28,7 @@ std::string outdated_node_problem(const std::string& node, const char* release) 
 std::string enable_advice(const ClusterView& view) {
   const Topology& topology = *view.topology;
   const auto is_upgraded = [](const Answer& answer) {
-    return answer.status && compat::knows_format_8(*answer.status);
+    return answer.status && runs_at_least(*answer.status, kReleaseWithHealing);
   };
   if (!topology.format_8 && std::ranges::all_of(view.answers, is_upgraded)) {
     return std::string("All nodes are upgraded, but the new features are off. ") +
@@ -47,9 +47,10 @@ std::string enable_advice(const ClusterView& view) {
 
 void add_release_findings(const ClusterView& view, Diagnosis& diagnosis) {
   // An older node can still register itself with --join, like a released `distrikv node add`.
+  const std::optional<ReleaseNumber> required = required_release(*view.topology);
   for (const Answer& answer : view.answers) {
-    if (const char* release = answer.status ? missing_release(*view.topology, *answer.status) : nullptr)
-      diagnosis.problems.push_back(outdated_node_problem(answer.node->name, release));
+    if (required && answer.status && !runs_at_least(*answer.status, *required))
+      diagnosis.problems.push_back(outdated_node_problem(answer.node->name, *required));
   }
   if (!diagnosis.problems.empty()) return;
   if (std::string advice = enable_advice(view); !advice.empty())

@@ -10,7 +10,7 @@
 #include "gateway/cli/cluster/comparison_report.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/long_task.hpp"
-#include "messages/compat_requests.hpp"
+#include "messages/release_number.hpp"
 #include "messages/repair.hpp"
 #include "topology/members.hpp"
 
@@ -166,7 +166,7 @@ class VerifyReplicasCommand final : public Command {
       return refusal(Errc::unavailable, "a majority of the keepers is unreachable: start them first");
     for (const Answer& answer : view->answers) {
       const bool takes_part = answer.node->id == primary.id || answer.node->id == copy.id;
-      if (takes_part && answer.status && !compat::knows_transactions(*answer.status)) {
+      if (takes_part && answer.status && !runs_at_least(*answer.status, kReleaseWithTransactions)) {
         return refusal(Errc::bad_request, "the release on " + answer.node->name +
                                               " cannot check the source of a repair: upgrade the node");
       }
