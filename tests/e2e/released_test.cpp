@@ -16,7 +16,7 @@ namespace {
 namespace fs = std::filesystem;
 
 const std::vector<std::string> kReleasedNodes = {"node-1", "node-2", "node-3"};
-const std::vector<std::string> kReleases = {"b7c07b5", "670e94f", "1bbb26c", "2bd0112", "04e6016"};
+const std::vector<std::string> kReleases = {"b7c07b5", "670e94f", "1bbb26c", "2bd0112", "04e6016", "5e72d85"};
 // Their data.tar.xz records no addresses.
 const std::vector<std::string> kRelocatableReleases = {"b7c07b5", "670e94f"};
 const fs::path kReleasedData = test::source_folder() + "/tests/e2e/released";
@@ -173,6 +173,10 @@ TEST(ReleasedData, OpensWholeAfterTransactions) {
 
 TEST(ReleasedData, OpensWholeAfterQuotas) {
   in_own_network([] { ReleasedCluster("04e6016", "data.tar.xz", recorded_layout()).expect_opens_whole(); });
+}
+
+TEST(ReleasedData, OpensWholeAfterALoadInKeyOrder) {
+  in_own_network([] { ReleasedCluster("5e72d85", "data.tar.xz", recorded_layout()).expect_opens_whole(); });
 }
 
 TEST_F(Released, TheLayoutChangesOnceEveryNodeKnowsHow) {

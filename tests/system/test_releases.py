@@ -94,6 +94,10 @@ class ReleasedBackupWithQuotas(ReleasedBackup):
     commit, older_point, newer_point = "04e6016", "2026-12-29T22:55:11.549Z", "2026-12-29T22:55:12.401Z"
 
 
+class ReleasedBackupWithHealing(ReleasedBackup):
+    commit, older_point, newer_point = "5e72d85", "2026-12-31T10:16:07.064Z", "2026-12-31T10:16:12.275Z"
+
+
 class ReleasedBackupTool(SystemTest):
     def test_it_works_until_transactions_are_enabled_and_is_refused_afterwards(self) -> None:
         release = self.release("1bbb26c")
@@ -170,3 +174,7 @@ class ReleasedSecureClusterWithTransactions(ReleasedSecureCluster):
 
 class ReleasedSecureClusterWithResilience(ReleasedSecureCluster):
     commit = "04e6016"
+
+
+class ReleasedSecureClusterWithHealing(ReleasedSecureCluster):
+    commit = "5e72d85"
