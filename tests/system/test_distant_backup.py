@@ -1,7 +1,6 @@
 """A backup over a link whose round trip is twice the longest pause of a cut."""
 
 import concurrent.futures
-import contextlib
 import itertools
 import pathlib
 import threading
@@ -10,11 +9,10 @@ from typing import Any
 import distrikv
 import msgpack
 import zmq
-from delaying_proxy import DelayingProxy
 from nodes import PATIENCE_S, Cluster, log_in
+from slow_link import RPC_PORT, SlowLink
 from system_test import SystemTest
 
-RPC_PORT, NEAR_PORTS = 7001, (7002, 7003, 8080)
 ROUND_TRIP_S = 0.2
 MAINTENANCE, CUT = 6, 5
 
@@ -23,13 +21,8 @@ class DistantBackup(SystemTest):
     def distant_cluster(self, secure: bool, round_trip_s: float = ROUND_TRIP_S) -> Cluster:
         """Only its rpc ports are far away."""
         cluster: Cluster = self.cluster({"s1": ["a"], "s2": ["b"], "s3": ["a"], "s4": ["b"]}, ["a"], start=False, secure=secure)
-        for number, (node, host) in enumerate(cluster.hosts.items(), 100):
-            hidden = f"{cluster.network}{number}"
-            for port in RPC_PORT, *NEAR_PORTS:
-                self.enterContext(contextlib.closing(DelayingProxy(host, hidden, port, round_trip_s if port == RPC_PORT else 0)))
-            cluster.options = ["--listen", hidden, "--threads", "2"]
-            cluster.start(node)
-        cluster.wait_ready(*cluster.hosts)
+        cluster.options = ["--threads", "2"]
+        self.enterContext(SlowLink(round_trip_s=round_trip_s)).start_nodes(cluster, ports=[RPC_PORT])
         return cluster
 
     @staticmethod
