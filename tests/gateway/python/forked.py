@@ -1,5 +1,6 @@
 """Work in a forked process."""
 
+import ctypes
 import gc
 import os
 import select
@@ -7,10 +8,15 @@ import signal
 from typing import Callable
 
 
-def in_child(work: Callable[[], object]) -> str:
+def fork_in_c() -> int:
+    """As uWSGI does, without Python's hooks. No other Python thread may be running."""
+    return int(ctypes.PyDLL(None).fork())
+
+
+def in_child(work: Callable[[], object], fork: Callable[[], int] = os.fork) -> str:
     """What `work` returns or raises there, as text."""
     outcome, told = os.pipe()
-    child = os.fork()
+    child = fork()
     if child == 0:
         try:
             text = str(work())

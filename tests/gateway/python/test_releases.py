@@ -63,7 +63,7 @@ class BlockingReleases(ReleaseTest):
         self.assertEqual(len({client_id for client_id, _ in self.fake.names if client_id}), 1)
         self.assertEqual(len(set(self.fake.senders)), 1)
         self.assertEqual(self.writer._cluster.network.askers, {})
-        self.assertEqual(self.writer._calls._releases._open, {})
+        self.assertEqual(self.writer._calls._releases.get()._open, {})
 
     def test_counts_each_shard_separately(self):
         nodes = [self.node(), self.node()]
