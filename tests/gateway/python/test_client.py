@@ -879,6 +879,7 @@ class ClientTest(FakeNodeTest):
         root = pathlib.Path(__file__).resolve().parents[3]
         version = re.search(r"project\(distrikv VERSION ([0-9.]+)", (root / "CMakeLists.txt").read_text()).group(1)
         self.assertIn(f'version = "{version}"', (root / "gateway/python/pyproject.toml").read_text())
+        self.assertEqual(distrikv.__version__, version)
         self.assertTrue((root / "gateway/python/distrikv/py.typed").exists())
 
     def test_a_read_without_an_answer_is_tried_again(self):
