@@ -7,6 +7,7 @@
 #include "gateway/backup/folder/point_times.hpp"
 #include "gateway/cli/allocator.hpp"
 #include "gateway/cli/backup/history_format.hpp"
+#include "gateway/cli/backup/history_summary.hpp"
 #include "gateway/cli/backup/point_choice.hpp"
 #include "gateway/cli/backup/point_reads.hpp"
 #include "gateway/cli/commands.hpp"
@@ -37,7 +38,8 @@ class HistoryCommand final : public Command {
             "values after the gap. On a terminal, long values are shortened.",
         .examples =
             "distrikv history city --from /backups/shop\n"
-            "distrikv history --prefix users/ --from /backups/shop --since '1h ago'\n",
+            "distrikv history --prefix users/ --from /backups/shop --since '1h ago'\n"
+            "distrikv history --prefix users/ --from /backups/shop --summary\n",
         .exit_codes =
             "0 success, 2 usage error or no such backup, 3 a file is damaged and the list is incomplete",
         .globals = Globals::json};
@@ -51,6 +53,8 @@ class HistoryCommand final : public Command {
                  "Only changes after this time, which is local unless it has a zone");
     usage.parsed("--until", "TIME", until_, parse_history_time, "Only changes up to this time");
     usage.flag("--keys-only", format_.keys_only, "Omit values");
+    usage.flag("--summary", wants_summary_,
+               "Chart puts and deletes over time, and name the point before the largest burst of deletes");
     usage.option("--scratch", "DIR", scratch_, "Folder for temporary files (default: $TMPDIR or /var/tmp)");
   }
 
@@ -62,6 +66,7 @@ class HistoryCommand final : public Command {
     if (done) done = choose_points();
     if (done) done = list();
     meter_.reset();
+    if (done && summary_) options.json ? print(summary_->json()) : summary_->print_text();
     if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) return kUnavailable;
     if (!done) {
       const Error error = source_error(folder_, done.error());
@@ -111,22 +116,24 @@ class HistoryCommand final : public Command {
   Result<void> list() {
     meter_.emplace("Reading", ProgressMeter::Unit::points);
     meter_->set_total(points_.size());
-    auto done = starts_with_values_ ? print_values({.point = points_.front()}, {}) : Result<void>();
+    if (wants_summary_) summary_.emplace(points_);
+    auto done =
+        starts_with_values_ && !summary_ ? print_values({.point = points_.front()}, {}) : Result<void>();
     while (true) {
-      if (done) done = print_changes();
+      if (done) done = take_changes();
       if (done || std::ferror(stdout) != 0) return done;
       // If retention has overtaken the command, it continues at the oldest point that is left.
-      const backup::PointInfo reached = points_[reached_];
+      const std::size_t overtaken = reached_;
       const auto left = backup::list_points(folder_);
-      if (!left || left->empty() || left->front().number <= reached.number) return done;
+      if (!left || left->empty() || left->front().number <= points_[overtaken].number) return done;
       reached_ = static_cast<std::size_t>(std::ranges::find(points_, left->front()) - points_.begin());
       if (reached_ == points_.size())
         return Error{Errc::unavailable, "the restore points expired while they were being read"};
-      done = print_values({reached, points_[reached_]}, {});
+      done = take_gap({overtaken, reached_}, {});
     }
   }
 
-  Result<void> print_changes() {
+  Result<void> take_changes() {
     backup::ChangeReader reader(folder_, backup::Points(points_).subspan(reached_),
                                 {key_, key_option_.is_given()});
     if (auto started = reader.start(); !started) return started;
@@ -134,12 +141,21 @@ class HistoryCommand final : public Command {
       const HistoryFormat::Interval interval{points_[reached_], points_[reached_ + 1]};
       const auto gaps = reader.advance([&](const backup::LoggedChange& change) {
         ++changes_;
-        return write(format_.change(interval, change));
+        if (!summary_) return write(format_.change(interval, change));
+        summary_->add_change(reached_, change.kind);
+        return Result<void>();
       });
       if (!gaps) return gaps.error();
       if (gaps->empty()) continue;
-      if (auto printed = print_values(interval, *gaps); !printed) return printed;
+      if (auto taken = take_gap({reached_, reached_ + 1}, *gaps); !taken) return taken;
     }
+    return {};
+  }
+
+  Result<void> take_gap(backup::IntervalRange gap, const std::vector<ShardId>& shards) {
+    if (!summary_) return print_values({points_[gap.first], points_[gap.end]}, shards);
+    ++gaps_;
+    summary_->add_gap(gap);
     return {};
   }
 
@@ -191,6 +207,7 @@ class HistoryCommand final : public Command {
   std::optional<RestoreTime> since_;
   std::optional<RestoreTime> until_;
   HistoryFormat format_;
+  bool wants_summary_ = false;
   bool is_terminal_ = isatty(STDOUT_FILENO) != 0;
 
   std::vector<backup::PointInfo> points_;
@@ -200,6 +217,7 @@ class HistoryCommand final : public Command {
   bool has_printed_ = false;
   std::uint64_t changes_ = 0;
   std::uint64_t gaps_ = 0;
+  std::optional<HistorySummary> summary_;
   std::optional<ProgressMeter> meter_;
 };
 

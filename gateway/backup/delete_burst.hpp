@@ -1,0 +1,29 @@
+// Finds the deletes that stand out in a backup's history. reading.md describes the rule.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+
+namespace dkv::backup {
+
+/// The changes between two restore points.
+struct ChangeCounts {
+  std::uint64_t duration_ms = 0;
+  std::uint64_t puts = 0;
+  std::uint64_t deletes = 0;  // without expiries
+  std::uint64_t expired = 0;
+  bool has_gap = false;  // there may have been more
+};
+
+/// The intervals from index `first` up to, but not including, `end`.
+struct IntervalRange {
+  std::size_t first = 0;
+  std::size_t end = 0;
+};
+
+/// `intervals` are consecutive. Returns the latest of equally large bursts, and nothing without any delete.
+std::optional<IntervalRange> largest_delete_burst(std::span<const ChangeCounts> intervals);
+
+}  // namespace dkv::backup
