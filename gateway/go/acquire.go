@@ -1,0 +1,105 @@
+package distrikv
+
+import (
+	"context"
+	"time"
+)
+
+const (
+	defaultLockTTL = 15 * time.Second
+	// Nodes accept a wait of up to an hour, including the time already waited.
+	longestWaited = time.Hour - longestWait
+)
+
+// LockValue sets what others read at a lock's key, such as the leader's name.
+func LockValue(value []byte) Option {
+	text := string(value)
+	return newOption("LockValue", kindLockValue, func(o *options) { o.lockValue = text })
+}
+
+// Lock waits for the lock, in order of arrival and through outages, as [Client.Wait] does. The context applies only to
+// the wait: the caller must call [Lock.Unlock]. It takes [LockValue], and the [TTL] of its lease, by default 15 seconds.
+func (c *Client) Lock(ctx context.Context, key string, opts ...Option) (*Lock, error) {
+	for {
+		lock, err := c.acquire(ctx, key, longestWait, opts)
+		// A waiter whose lease has ended, as after a pause, queues again with a new one.
+		if !isAny(err, ErrLeaseEnded) && !c.outlasts(ctx, err) {
+			return lock, err
+		}
+		if !sleep(ctx, retryPause) {
+			return nil, interrupted(ctx.Err(), err)
+		}
+	}
+}
+
+// TryLock is like [Client.Lock], but returns ErrConditionFailed if the lock is taken.
+func (c *Client) TryLock(ctx context.Context, key string, opts ...Option) (*Lock, error) {
+	return c.acquire(ctx, key, 0, opts)
+}
+
+// WithLock waits for the lock, runs fn, and releases the lock. The context of fn ends with ctx, or when the lock is lost.
+// It returns the error of fn, which is wrapped in ErrLockLost if the lock was lost before fn returned, even if it is nil.
+func (c *Client) WithLock(ctx context.Context, key string, fn func(context.Context, *Lock) error, opts ...Option) error {
+	lock, err := c.Lock(ctx, key, opts...)
+	if err != nil {
+		return err
+	}
+	defer lock.Unlock(ctx) // after a failure the lock expires
+	guarded, cancel := withEither(ctx, lock.ctx)
+	defer cancel()
+	err = fn(guarded, lock)
+	switch loss := lock.Err(); {
+	case loss == nil || loss == errReleased:
+		return err
+	case err == nil:
+		return loss
+	default:
+		return interrupted(err, loss)
+	}
+}
+
+// acquire tries to take the lock with one new lease. Each request waits for slice; zero sends only one.
+func (c *Client) acquire(ctx context.Context, key string, slice time.Duration, opts []Option) (*Lock, error) {
+	o, err := parseOptions("Lock", kindTTL|kindLockValue, opts)
+	if err != nil {
+		return nil, err
+	}
+	lease, err := c.grant(ctx, o.durationOr(defaultLockTTL), key)
+	if err != nil {
+		return nil, err
+	}
+	waiting, cancel := withEither(ctx, lease.ctx)
+	defer cancel()
+	token, err := c.putInOrder(waiting, OpPut(key, []byte(o.lockValue), IfMissing(), WithLease(lease.id)), slice)
+	// After a stall the lease may have ended since the put. The next renewal shows that.
+	for started := time.Now(); err == nil && !lease.Alive(); {
+		if !sleep(waiting, retryPause) || time.Since(started) > c.config.Timeout {
+			err = notRenewed()
+		}
+	}
+	if err == nil {
+		return newLock(key, token, lease), nil
+	}
+	if lease.ctx.Err() != nil {
+		err = notRenewed()
+	}
+	_ = lease.Revoke(ctx) // The put may still succeed (rule K2). If this fails too, the lease expires.
+	return nil, err
+}
+
+// putInOrder returns the put's version. Each request is idempotent (rule K2), and keeps the position in the queue (K3).
+func (c *Client) putInOrder(ctx context.Context, put Op, slice time.Duration) (Version, error) {
+	started, r := time.Now(), put.toRequest()
+	r.waits, r.wait = true, slice
+	for {
+		if err := r.markWrite("", true); err != nil {
+			return Version{}, err
+		}
+		r.effect = harmless // the caller revokes the lease after any failure
+		result, err := c.sendOp(ctx, &put, r)
+		if slice == 0 || !isAny(err, ErrConditionFailed) {
+			return result.Version, err
+		}
+		r.waited = smaller(time.Since(started), longestWaited)
+	}
+}

@@ -1,0 +1,59 @@
+package distrikv
+
+import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"sync/atomic"
+)
+
+// slowestUpload is in bytes per second. A node ends an upload that is slower.
+const slowestUpload = 64 << 10
+
+// An attempt is one HTTP request, up to the headers of its reply.
+type attempt struct {
+	reply
+	err         error
+	uploadBytes int64 // the most that the client was sending at once meanwhile
+	uploadMoved atomic.Bool
+	isTraced    atomic.Bool
+	connections atomic.Int32
+}
+
+// send delivers the attempt to done when the headers arrive, or when it fails or is cancelled.
+// It bypasses http.Client, because a redirect would lose the token or turn a write into a GET.
+func (a *attempt) send(ctx context.Context, transport http.RoundTripper, out *http.Request, isWrite bool, done chan<- *attempt) {
+	ctx, a.cancel = context.WithCancel(ctx)
+	if isWrite {
+		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+			GetConn: func(string) { a.isTraced.Store(true) },
+			GotConn: func(httptrace.GotConnInfo) { a.connections.Add(1) },
+		})
+	}
+	if out.ContentLength >= slowestUpload {
+		out.Body = trackedBody{out.Body, &a.uploadMoved}
+	}
+	bound := out.WithContext(ctx)
+	go func() {
+		a.Response, a.err = transport.RoundTrip(bound)
+		done <- a
+	}()
+}
+
+// mayHaveArrived is false only if the transport is known to have had no connection for the request.
+func (a *attempt) mayHaveArrived() bool { return !a.isTraced.Load() || a.connections.Load() > 0 }
+
+// wasResent reports whether net/http has resent the request by itself, as it does with any that has an Idempotency-Key.
+// A refusal then says nothing about the first one.
+func (a *attempt) wasResent() bool { return a.connections.Load() > 1 }
+
+type trackedBody struct {
+	io.ReadCloser
+	moved *atomic.Bool
+}
+
+func (b trackedBody) Read(p []byte) (int, error) {
+	b.moved.Store(true)
+	return b.ReadCloser.Read(p)
+}

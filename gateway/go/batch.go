@@ -1,0 +1,161 @@
+package distrikv
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"strings"
+)
+
+const keysPerRequest = 1000
+
+// Batch runs operations that succeed or fail independently. It always returns one result for each, and also the first
+// failure among them. It takes [FromReplica], [InSession] and [IdempotencyKey].
+func (c *Client) Batch(ctx context.Context, ops []Op, opts ...Option) ([]Result, error) {
+	o, err := parseOptions("Batch", readKinds|writeKinds, opts)
+	if err != nil || len(ops) == 0 {
+		return newBatchProgress(ops).finish(false, err), err
+	}
+	results := c.batch(ctx, ops, o)
+	for i := range results {
+		if results[i].Err != nil {
+			return results, results[i].Err
+		}
+	}
+	return results, nil
+}
+
+// Atomic runs all operations or none, on any keys. If one fails, [Error.Index] names it. It takes the options of
+// [Client.Batch]. A batch with both gets and writes cannot be idempotent, so it is not resent once it may have arrived.
+func (c *Client) Atomic(ctx context.Context, ops []Op, opts ...Option) ([]Result, error) {
+	o, err := parseOptions("Atomic", readKinds|writeKinds, opts)
+	if err != nil {
+		return nil, err
+	}
+	return c.atomic(ctx, ops, o, !c.config.AtMostOnce)
+}
+
+// GetMany reads any number of keys, not atomically. The map lacks the missing ones. It takes the options of [Client.Get].
+func (c *Client) GetMany(ctx context.Context, keys []string, opts ...Option) (map[string]Entry, error) {
+	o, err := parseOptions("GetMany", readKinds, opts)
+	if err != nil {
+		return nil, err
+	}
+	entries, queue := make(map[string]Entry, len(keys)), make([]Op, len(keys))
+	for i, key := range keys {
+		queue[i] = OpGet(key)
+	}
+	for len(queue) > 0 {
+		round, postponed := queue[:smaller(len(queue), keysPerRequest)], 0
+		queue = queue[len(round):]
+		for i, result := range c.batch(ctx, round, o) {
+			switch {
+			case isAny(result.Err, ErrTooLarge) && postponed < len(round)-1: // the reply was full
+				queue = append(queue, round[i])
+				postponed++
+			case result.Err != nil:
+				return nil, result.Err
+			case !result.Missing:
+				entries[result.Key] = result.Entry
+			}
+		}
+	}
+	return entries, nil
+}
+
+func (c *Client) batchRequest(ops []Op, o *options, isAtomic, exactlyOnce bool) (request, error) {
+	body := struct {
+		Atomic     bool     `json:"atomic"`
+		Ack        string   `json:"ack,omitempty"`
+		Read       string   `json:"read,omitempty"`
+		Operations []opJSON `json:"operations"`
+	}{isAtomic, c.ack(), o.read, make([]opJSON, len(ops))}
+	var writes, gets bool
+	for i := range ops {
+		if err := ops[i].validate(); err != nil {
+			return request{}, err
+		}
+		body.Operations[i] = ops[i].toJSON()
+		writes, gets = writes || ops[i].typ.isWrite, gets || ops[i].typ == getOp
+	}
+	var text strings.Builder
+	encoder := json.NewEncoder(&text)
+	encoder.SetEscapeHTML(false)
+	err := encoder.Encode(body)
+	r := request{method: http.MethodPost, path: "/v1/batch", body: text.String(), session: o.session}
+	r.setHeader("Content-Type", "application/json")
+	if err == nil && writes {
+		err = r.markWrite(o.idempotencyKey, exactlyOnce && !(isAtomic && gets))
+	}
+	return r, err
+}
+
+func readResults(r *reply, ops []Op) ([]Result, error) {
+	body := struct {
+		Results []resultJSON `json:"results"`
+	}{make([]resultJSON, 0, len(ops))}
+	if json.Unmarshal(r.content, &body) != nil || len(body.Results) != len(ops) {
+		return nil, r.failure()
+	}
+	results := make([]Result, len(ops))
+	for i := range ops {
+		results[i] = ops[i].toResult(&body.Results[i])
+	}
+	return results, nil
+}
+
+func (c *Client) atomic(ctx context.Context, ops []Op, o *options, exactlyOnce bool) ([]Result, error) {
+	r, err := c.batchRequest(ops, o, true, exactlyOnce)
+	if err != nil || len(ops) == 0 {
+		return nil, err
+	}
+	var results []Result
+	err = c.send(ctx, r, func(answer *reply) (err error) {
+		if results, err = readResults(answer, ops); err != nil {
+			return err
+		}
+		return atomicFailure(results)
+	})
+	if err != nil {
+		return nil, err
+	}
+	return results, nil
+}
+
+// atomicFailure finds the operation that has aborted the others. A batch that fails as a whole repeats its error in every result.
+func atomicFailure(results []Result) error {
+	var cause *Error
+	index, aborted := 0, false
+	for i := range results {
+		if failure, _ := results[i].Err.(*Error); failure != nil && failure.Code == ErrConflict {
+			aborted = true
+		} else if cause == nil {
+			cause, index = failure, i
+		}
+	}
+	switch {
+	case cause == nil && aborted:
+		return newError(ErrInternal, "the batch was aborted without a cause")
+	case cause == nil:
+		return nil
+	case aborted || len(results) == 1:
+		cause.Index = index
+	}
+	return cause
+}
+
+// batch resends all operations if one needs it, because the idempotency key identifies each by its position.
+func (c *Client) batch(ctx context.Context, ops []Op, o *options) []Result {
+	progress := newBatchProgress(ops)
+	r, err := c.batchRequest(ops, o, false, !c.config.AtMostOnce)
+	if err != nil {
+		return progress.finish(false, err)
+	}
+	return progress.finish(c.exchange(ctx, r, func(answer *reply) error {
+		results, err := readResults(answer, ops)
+		if err != nil {
+			return err
+		}
+		return progress.take(results, r.effect)
+	}))
+}

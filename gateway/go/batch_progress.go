@@ -1,0 +1,59 @@
+package distrikv
+
+import (
+	"context"
+	"errors"
+)
+
+// A batchProgress collects the results of a batch that is not atomic, over its attempts.
+type batchProgress struct {
+	ops     []Op
+	results []Result
+	settled []bool // no retry can change the result
+	inDoubt []bool
+}
+
+func newBatchProgress(ops []Op) batchProgress {
+	return batchProgress{ops, make([]Result, len(ops)), make([]bool, len(ops)), make([]bool, len(ops))}
+}
+
+// take records the results of one attempt. It returns a transient error if the batch should be resent.
+func (p batchProgress) take(results []Result, e effect) error {
+	var reason error
+	allRefused := true
+	for i := range results {
+		err := results[i].Err
+		allRefused = allRefused && isAny(err, ErrUnavailable, ErrOverloaded)
+		if p.settled[i] {
+			continue
+		}
+		p.results[i], p.settled[i], p.inDoubt[i] = results[i], err == nil || isOutcome(err), p.inDoubt[i] || leavesDoubt(err)
+		if isTransient(err) {
+			reason = err
+		}
+	}
+	if e == unrepeatable && !allRefused {
+		return nil
+	}
+	return finalError(reason, false) // each operation keeps its own doubt
+}
+
+// finish takes the outcome of the call.
+func (p batchProgress) finish(callInDoubt bool, callErr error) []Result {
+	for i := range p.ops {
+		if p.settled[i] {
+			continue
+		}
+		err := p.results[i].Err
+		if err == nil || isTransient(err) && isInterruption(callErr) {
+			err = callErr
+		}
+		mayHaveWritten := (callInDoubt || p.inDoubt[i]) && p.ops[i].typ.isWrite
+		p.results[i] = Result{Entry: Entry{Key: p.ops[i].key}, Err: finalError(err, mayHaveWritten)}
+	}
+	return p.results
+}
+
+func isInterruption(err error) bool {
+	return errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) || errors.Is(err, ErrClosed)
+}

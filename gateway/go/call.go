@@ -1,0 +1,222 @@
+package distrikv
+
+import (
+	"context"
+	"net/http"
+	"time"
+)
+
+const (
+	// A silent node gets this fraction of the timeout before the next one is asked too.
+	attemptsPerTimeout = 4
+	// A context that is about to expire must not make every node look silent.
+	minPatience = 50 * time.Millisecond
+	// A node closes the connection of a larger request, which would look like an unknown outcome.
+	maxRequestBytes = 17 << 20
+)
+
+// A call sends a request until it has an answer. An attempt whose node is silent stays open beside the next one,
+// so a late answer counts. Only the caller's goroutine uses a call.
+type call struct {
+	request
+	client    *Client
+	startedAt time.Time
+	patience  time.Duration
+	answers   chan *attempt
+	open      []*attempt
+	latest    *attempt // nil once it has failed or is overdue
+	failure   error    // the last one
+	inDoubt   bool     // an attempt has had an unknown outcome
+}
+
+// send runs a call. It passes each reply to read, and tries again if that returns a transient error.
+func (c *Client) send(ctx context.Context, r request, read func(*reply) error) error {
+	inDoubt, err := c.exchange(ctx, r, read)
+	return finalError(err, inDoubt && r.effect != harmless)
+}
+
+// exchange is like send, but returns the error of the last attempt, and whether any had an unknown outcome.
+func (c *Client) exchange(ctx context.Context, r request, read func(*reply) error) (inDoubt bool, err error) {
+	if len(r.body) > maxRequestBytes {
+		return false, newError(ErrTooLarge, "the request has %d bytes; the limit is %d", len(r.body), maxRequestBytes)
+	}
+	if r.timeout == 0 {
+		r.timeout = c.config.Timeout
+	}
+	if !r.skipsQueue && !r.waits {
+		if err := c.queue.enter(ctx, r.timeout); err != nil {
+			return false, err
+		}
+		defer func() { c.queue.leave(err == nil || isOutcome(err)) }()
+	}
+	if err := c.reasonToStop(ctx); err != nil {
+		return false, err
+	}
+	c.uploadBytes.Add(int64(len(r.body)))
+	defer c.uploadBytes.Add(-int64(len(r.body)))
+
+	one := call{request: r, client: c, startedAt: time.Now(), patience: r.timeout / attemptsPerTimeout, answers: make(chan *attempt)}
+	if deadline, ok := ctx.Deadline(); ok {
+		one.patience = smaller(one.patience, larger(deadline.Sub(one.startedAt)/attemptsPerTimeout, minPatience))
+	}
+	err = one.run(ctx, read)
+	one.abandonOpen()
+	return one.inDoubt, err
+}
+
+func (c *Client) reasonToStop(ctx context.Context) error {
+	if c.lifetime.Err() != nil {
+		return ErrClosed
+	}
+	return ctx.Err()
+}
+
+func (c *call) run(ctx context.Context, read func(*reply) error) error {
+	var pauses backoff
+	timer := time.NewTimer(c.patience)
+	defer timer.Stop()
+	c.startAttempt(ctx, c.startedAt)
+	for {
+		select {
+		case a := <-c.answers:
+			err := c.receive(a, read)
+			if !isTransient(err) {
+				return err
+			}
+			if ctx.Err() != nil {
+				return c.interrupt(ctx, a)
+			}
+			c.failure = err
+			c.client.nodes.avoid(a.node)
+			if c.inDoubt && c.effect == unrepeatable {
+				return err
+			}
+			if c.latest == nil {
+				resetTimer(timer, pauses.next())
+			}
+		case <-timer.C:
+			next := c.onTimer(ctx)
+			if next <= 0 {
+				return c.failure
+			}
+			timer.Reset(next)
+		case <-ctx.Done():
+			return c.interrupt(ctx, c.latest)
+		case <-c.client.lifetime.Done():
+			return ErrClosed
+		}
+	}
+}
+
+// interrupt handles the end of the context. Even callers with very short deadlines must learn to avoid a silent node.
+func (c *call) interrupt(ctx context.Context, unanswered *attempt) error {
+	if unanswered != nil && !c.waits && ctx.Err() == context.DeadlineExceeded {
+		c.client.nodes.avoid(unanswered.node)
+	}
+	return interrupted(ctx.Err(), c.failure)
+}
+
+// onTimer runs after a pause or a silence. It returns the time until it is due again, or none if the call has failed.
+func (c *call) onTimer(ctx context.Context) time.Duration {
+	if a := c.latest; a != nil {
+		if c.isInProgress(a) {
+			c.failure = nil
+			return c.patience / 2
+		}
+		c.client.nodes.avoid(a.node)
+		c.latest, c.failure = nil, newError(ErrUnavailable, "no reply from %v", a.node.url)
+	}
+	left := c.wait + c.timeout - time.Since(c.startedAt)
+	// An attempt that has no time for its reply would only turn a refusal into an unknown outcome.
+	if left > c.timeout/10 && (c.effect != unrepeatable || len(c.open) == 0) {
+		c.startAttempt(ctx, time.Now())
+		return smaller(c.patience, left)
+	}
+	if len(c.open) == 0 {
+		return 0
+	}
+	return left
+}
+
+// isInProgress reports whether a live node has a reason not to answer yet: it holds a wait, or still receives the body.
+// The kernel buffers megabytes, so the end of an upload cannot be observed.
+func (c *call) isInProgress(a *attempt) bool {
+	due := c.startedAt.Add(c.wait)
+	if c.body != "" {
+		a.uploadBytes = larger(a.uploadBytes, c.client.uploadBytes.Load())
+		if uploaded := a.sentAt.Add(time.Duration(a.uploadBytes/slowestUpload) * time.Second); uploaded.After(due) {
+			due = uploaded
+		}
+	}
+	moved := a.uploadMoved.Swap(false)
+	return time.Since(due) < c.patience && c.client.nodes.isAlive(a.node) || moved
+}
+
+func (c *call) startAttempt(ctx context.Context, now time.Time) {
+	n, token := c.client.nodes.next(now)
+	out := c.toHTTP(n, token, now.Sub(c.startedAt))
+	c.latest = &attempt{reply: reply{node: n, sentAt: now}}
+	c.open = append(c.open, c.latest)
+	c.latest.send(ctx, c.client.config.Transport, &out, c.effect != harmless, c.answers)
+}
+
+// receive finishes an attempt that has its headers, or has failed.
+func (c *call) receive(a *attempt, read func(*reply) error) error {
+	c.forget(a)
+	succeeded := a.err == nil && a.StatusCode < http.StatusMultipleChoices
+	if succeeded {
+		c.abandonOpen() // or a large value would cross the link twice
+	}
+	if a.err == nil && !(succeeded && c.isStream) {
+		a.err = a.readContent(c.timeout / 2)
+	}
+	err := c.interpret(a, read)
+	if err != nil || !c.isStream {
+		a.close()
+	}
+	c.inDoubt = c.inDoubt || leavesDoubt(err) || a.wasResent()
+	return err
+}
+
+func (c *call) interpret(a *attempt, read func(*reply) error) error {
+	if a.err != nil {
+		code := ErrUnavailable
+		if a.mayHaveArrived() {
+			code = ErrUnknownOutcome
+		}
+		return wrapError(code, "no reply from "+a.node.url.String(), a.err)
+	}
+	if a.StatusCode < http.StatusInternalServerError || a.reportedError().Code != "" {
+		c.client.nodes.hasAnswered.Store(true)
+	}
+	if c.session != nil {
+		if token := a.header("X-Session"); token != "" && c.session.Merge(token) != nil {
+			return newError(ErrInternal, "%v sent the invalid session token %q", a.node.url, token)
+		}
+	}
+	return read(&a.reply)
+}
+
+func (c *call) forget(a *attempt) {
+	if a == c.latest {
+		c.latest = nil
+	}
+	for i, other := range c.open {
+		if other == a {
+			c.open = append(c.open[:i], c.open[i+1:]...)
+			return
+		}
+	}
+}
+
+func (c *call) abandonOpen() {
+	for _, a := range c.open {
+		a.cancel()
+	}
+	for range c.open {
+		a := <-c.answers
+		a.close()
+		c.inDoubt = c.inDoubt || a.mayHaveArrived()
+	}
+	c.open, c.latest = nil, nil
+}

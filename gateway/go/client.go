@@ -1,0 +1,118 @@
+// Package distrikv is the client of distri-kv, a sharded, replicated key-value store.
+//
+// Create one [Client] with [New], and share it among all goroutines. It retries each call at other nodes, so it
+// follows failovers. A write takes effect once, however often it is sent.
+//
+// Keys are strings, and can hold any bytes. Test errors with [errors.Is] and a [Code], such as [ErrNotFound].
+package distrikv
+
+import (
+	"context"
+	"crypto/tls"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	defaultTimeout = 10 * time.Second
+	// Half the time for which nodes remember an idempotent write, so that no retry comes too late.
+	maxTimeout      = 5 * time.Minute
+	defaultMaxCalls = 256
+	idleTimeout     = 90 * time.Second
+)
+
+// Config holds the settings of a client. Only Nodes is required.
+type Config struct {
+	// Nodes are the URLs of some nodes or of a load balancer, such as "http://127.0.0.2:8080". The client uses no others.
+	Nodes []string
+	// Token is a user's token for a secure cluster. It needs https URLs, except for localhost.
+	Token string
+	// TLS usually holds the cluster's CA in RootCAs. Nil trusts the system's CAs.
+	TLS *tls.Config
+	// Timeout limits each call, including its retries: 10 seconds by default, and at most 5 minutes.
+	// A transfer may take longer while it progresses. A context's deadline always ends the call.
+	Timeout time.Duration
+	// MaxCalls is the number of calls that run at once, by default 256. The others queue.
+	// Waits, watches and renewals do not count.
+	MaxCalls int
+	// AtMostOnce sends writes without an idempotency key, which saves disk space on the nodes.
+	// A write that gets no reply is then not resent, and fails with ErrUnknownOutcome.
+	AtMostOnce bool
+	// LocalAck makes writes wait only for the primary's disk. A failover may lose them.
+	LocalAck bool
+	// Transport replaces the client's own, for example to add a proxy or tracing. It excludes TLS.
+	Transport http.RoundTripper
+}
+
+// A Client is safe for concurrent use. Concurrent calls have no defined order.
+type Client struct {
+	config       Config
+	nodes        *nodeSet
+	queue        callQueue
+	ownTransport *http.Transport // nil if the caller gave one
+	uploadBytes  atomic.Int64    // of all running calls, which share the machine's link
+	lifetime     context.Context
+	stop         context.CancelFunc
+}
+
+// New checks the settings and returns a client. It connects at the first call.
+func New(config Config) (*Client, error) {
+	if config.Timeout == 0 {
+		config.Timeout = defaultTimeout
+	}
+	if config.MaxCalls == 0 {
+		config.MaxCalls = defaultMaxCalls
+	}
+	switch {
+	case config.Timeout < time.Millisecond || config.Timeout > maxTimeout:
+		return nil, newError(ErrBadRequest, "Timeout must be from 1ms to %v, not %v", maxTimeout, config.Timeout)
+	case config.MaxCalls < 0:
+		return nil, newError(ErrBadRequest, "MaxCalls must not be negative")
+	case config.TLS != nil && config.Transport != nil:
+		return nil, newError(ErrBadRequest, "set either TLS or Transport, not both")
+	}
+	c := &Client{config: config, queue: callQueue{slots: make(chan struct{}, config.MaxCalls)}}
+	if config.Transport == nil {
+		c.ownTransport = newTransport(config)
+		c.config.Transport = c.ownTransport
+	}
+	c.lifetime, c.stop = context.WithCancel(context.Background())
+	c.nodes = newNodeSet(c.lifetime, c.config.Transport, config.Timeout/attemptsPerTimeout)
+	if err := c.SetNodes(config.Nodes...); err != nil {
+		return nil, err
+	}
+	if err := c.SetToken(config.Token); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+func newTransport(config Config) *http.Transport {
+	connectTimeout := config.Timeout / 2 // leaves time for another node, even to a write that cannot be resent
+	return &http.Transport{
+		DialContext:         (&net.Dialer{Timeout: connectTimeout}).DialContext,
+		TLSClientConfig:     config.TLS.Clone(),
+		TLSHandshakeTimeout: connectTimeout,
+		MaxIdleConnsPerHost: config.MaxCalls,
+		IdleConnTimeout:     idleTimeout,
+		DisableCompression:  true,
+	}
+}
+
+// SetNodes replaces the nodes' URLs for all later requests.
+func (c *Client) SetNodes(urls ...string) error { return c.nodes.setURLs(urls) }
+
+// SetToken replaces the token for all later requests. Call it when the token is rotated.
+func (c *Client) SetToken(token string) error { return c.nodes.setToken(token) }
+
+// Close ends all calls, watches and renewals, and closes the connections. It always returns nil.
+// Locks and leases that are still held expire after their TTL.
+func (c *Client) Close() error {
+	c.stop()
+	if c.ownTransport != nil {
+		c.ownTransport.CloseIdleConnections()
+	}
+	return nil
+}

@@ -1,0 +1,152 @@
+package distrikv
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+)
+
+// A Code is a kind of error, for use with [errors.Is]. A write that fails has had no effect, unless its error is
+// ErrUnknownOutcome.
+type Code string
+
+// The codes of the HTTP API, and two of the client's own.
+const (
+	ErrNotFound        Code = "not_found"        // the key does not exist
+	ErrConditionFailed Code = "condition_failed" // a condition does not hold, or a sum is out of bounds
+	ErrNotACounter     Code = "not_a_counter"    // the value or the sum is not a signed 64-bit integer
+	ErrConflict        Code = "aborted"          // a transaction's reads kept changing
+	ErrLeaseEnded      Code = "lease_ended"      // the lease has expired or was revoked
+	ErrReused          Code = "reused"           // another write has used this idempotency key
+	ErrBadRequest      Code = "bad_request"      // the request can never succeed as it is
+	ErrTooLarge        Code = "too_large"        // a key, value or batch exceeds a limit
+	ErrUnauthenticated Code = "unauthenticated"  // the token is missing, wrong, expired or revoked
+	ErrForbidden       Code = "forbidden"        // the user lacks a grant
+	ErrOverloaded      Code = "overloaded"       // the cluster was still too busy at the timeout
+	ErrUnavailable     Code = "unavailable"      // no node could answer before the timeout
+	ErrUnknownOutcome  Code = "unknown_outcome"  // the write may have happened, or may still happen
+	ErrDiskFull        Code = "disk_full"        // a disk or a quota is full
+	ErrIO              Code = "io_error"         // a node's disk failed
+	ErrCorrupt         Code = "corrupt"          // stored data failed its checksum
+	ErrInternal        Code = "internal"         // a defect in a node
+	ErrLockLost        Code = "lock_lost"        // the lock is no longer held
+	ErrClosed          Code = "closed"           // the client was closed
+)
+
+func (c Code) Error() string { return "distrikv: " + string(c) }
+
+// An Error has the details of a failure. Get it with [errors.As].
+type Error struct {
+	Code    Code
+	Message string
+	// Version is the record's current version after ErrConditionFailed, or zero if the key is missing.
+	Version Version
+	// Index is the position of the operation that failed an atomic batch, or -1.
+	Index int
+	cause error
+}
+
+func (e *Error) Error() string {
+	if e.cause != nil {
+		return "distrikv: " + e.Message + ": " + e.cause.Error()
+	}
+	return "distrikv: " + e.Message
+}
+
+// Is reports whether target is the error's code.
+func (e *Error) Is(target error) bool { return target == e.Code }
+
+// Unwrap returns the cause, such as a network error or the error of the call's context.
+func (e *Error) Unwrap() error { return e.cause }
+
+func newError(code Code, format string, args ...any) *Error {
+	return wrapError(code, fmt.Sprintf(format, args...), nil)
+}
+
+func wrapError(code Code, message string, cause error) *Error {
+	return &Error{Code: code, Message: message, Index: -1, cause: cause}
+}
+
+type errorJSON struct {
+	Code    Code
+	Message string
+}
+
+func (j errorJSON) toError(status int, version Version) *Error {
+	err := wrapError(j.Code, j.Message, nil)
+	switch j.Code {
+	case ErrConditionFailed:
+		err.Version = version
+	case ErrNotFound, ErrNotACounter, ErrConflict, ErrLeaseEnded, ErrReused, ErrUnavailable, ErrDiskFull, ErrIO, ErrCorrupt, ErrInternal:
+	default:
+		err.Code = codeOfStatus(status)
+	}
+	return err
+}
+
+func codeOfStatus(status int) Code {
+	switch status {
+	case http.StatusUnauthorized:
+		return ErrUnauthenticated
+	case http.StatusForbidden:
+		return ErrForbidden
+	case http.StatusRequestTimeout:
+		return ErrUnavailable
+	case http.StatusRequestEntityTooLarge, http.StatusRequestURITooLong:
+		return ErrTooLarge
+	case http.StatusTooManyRequests:
+		return ErrOverloaded
+	}
+	if status >= 300 && status < 500 {
+		return ErrBadRequest
+	}
+	return ErrUnknownOutcome // a proxy may have forwarded the request, or damaged its reply
+}
+
+func isAny(err error, codes ...Code) bool {
+	for i := 0; err != nil && i < len(codes); i++ {
+		if errors.Is(err, codes[i]) {
+			return true
+		}
+	}
+	return false
+}
+
+// isTransient reports whether another attempt may succeed.
+func isTransient(err error) bool { return isAny(err, ErrUnavailable, ErrOverloaded, ErrUnknownOutcome) }
+
+// isOutcome reports whether an idempotent write cannot have happened in an earlier attempt either.
+func isOutcome(err error) bool {
+	return isAny(err, ErrNotFound, ErrConditionFailed, ErrNotACounter, ErrLeaseEnded)
+}
+
+func leavesDoubt(err error) bool { return isAny(err, ErrUnknownOutcome, ErrInternal) }
+
+// finalError turns the error of the last attempt into that of the call. The result never matches both
+// ErrUnknownOutcome and a code that says that a node has refused the write.
+func finalError(err error, mayHaveWritten bool) error {
+	if err == nil || isOutcome(err) || errors.Is(err, ErrUnknownOutcome) == mayHaveWritten {
+		return err
+	}
+	var last *Error
+	switch {
+	case !errors.As(err, &last) || last.Code == ErrInternal:
+		return wrapError(ErrUnknownOutcome, "the write may have happened", err)
+	case mayHaveWritten:
+		return wrapError(ErrUnknownOutcome, "the write may have happened; last error: "+last.Message, last.cause)
+	}
+	return wrapError(ErrUnavailable, last.Message, last.cause)
+}
+
+// interrupted returns the error of a call that ends early for a reason, such as its context's error.
+// It includes the last failure, if there is one.
+func interrupted(reason, failure error) error {
+	var last *Error
+	if !errors.As(failure, &last) {
+		return reason
+	}
+	if last.cause != nil {
+		return wrapError(last.Code, last.Message+": "+last.cause.Error(), reason)
+	}
+	return wrapError(last.Code, last.Message, reason)
+}

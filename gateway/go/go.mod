@@ -1,0 +1,3 @@
+module distrikv
+
+go 1.19

@@ -1,0 +1,144 @@
+package distrikv
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"strconv"
+)
+
+// Get reads a key, or returns ErrNotFound. It takes [FromReplica] and [InSession].
+func (c *Client) Get(ctx context.Context, key string, opts ...Option) (Entry, error) {
+	op := Op{typ: getOp, key: key}.with(opts, readKinds)
+	return existing(c.do(ctx, op, op.options))
+}
+
+// Put stores a value, and returns its version. It takes [TTL], [KeepTTL] or [WithLease], and [ContentType].
+// Like every write, it also takes one condition such as [IfVersion], [IdempotencyKey] and [InSession].
+func (c *Client) Put(ctx context.Context, key string, value []byte, opts ...Option) (Version, error) {
+	op := Op{typ: putOp, key: key, value: string(value)}.with(opts, writeKinds)
+	result, err := c.do(ctx, op, op.options)
+	return result.Version, err
+}
+
+// Delete removes a key, and reports whether it existed.
+func (c *Client) Delete(ctx context.Context, key string, opts ...Option) (bool, error) {
+	op := Op{typ: deleteOp, key: key}.with(opts, writeKinds)
+	result, err := c.do(ctx, op, op.options)
+	return err == nil && !result.Missing, err
+}
+
+// Increment adds to a counter, and returns the sum, which is stored as decimal text. A missing key counts as 0.
+// It takes [Min], [Max], and a [TTL] for a new counter.
+func (c *Client) Increment(ctx context.Context, key string, by int64, opts ...Option) (int64, error) {
+	op := Op{typ: incrementOp, key: key, by: by}.with(opts, writeKinds)
+	result, err := c.do(ctx, op, op.options)
+	return result.Counter, err
+}
+
+// Touch changes a key's expiry, and returns its new version or ErrNotFound. It needs [TTL] or [WithLease].
+func (c *Client) Touch(ctx context.Context, key string, opts ...Option) (Version, error) {
+	op := Op{typ: touchOp, key: key}.with(opts, writeKinds)
+	entry, err := existing(c.do(ctx, op, op.options))
+	return entry.Version, err
+}
+
+// Do runs one operation, and returns its whole result. It takes the options of [Client.Batch].
+func (c *Client) Do(ctx context.Context, op Op, opts ...Option) (Result, error) {
+	o, err := parseOptions("Do", readKinds|writeKinds, opts)
+	if err != nil {
+		return Result{}, err
+	}
+	return c.do(ctx, op, o)
+}
+
+func existing(result Result, err error) (Entry, error) {
+	if err == nil && result.Missing {
+		err = ErrNotFound
+	}
+	if err != nil {
+		return Entry{}, err
+	}
+	return result.Entry, nil
+}
+
+func (c *Client) do(ctx context.Context, op Op, o *options) (Result, error) {
+	if err := op.validate(); err != nil {
+		return Result{}, err
+	}
+	if op.typ.method == "" || op.isPrefix || op.options.ifValue != nil { // only a batch can express these
+		result := c.batch(ctx, []Op{op}, o)[0]
+		return result, result.Err
+	}
+	r := op.toRequest()
+	r.session = o.session
+	if op.typ.isWrite {
+		r.query.addIfSet("ack", c.ack())
+		if err := r.markWrite(o.idempotencyKey, !c.config.AtMostOnce); err != nil {
+			return Result{}, err
+		}
+	} else {
+		r.query.addIfSet("read", o.read)
+	}
+	return c.sendOp(ctx, &op, r)
+}
+
+func (c *Client) ack() string {
+	if c.config.LocalAck {
+		return "local"
+	}
+	return ""
+}
+
+func (c *Client) sendOp(ctx context.Context, op *Op, r request) (result Result, err error) {
+	err = c.send(ctx, r, func(answer *reply) (err error) {
+		result, err = op.readReply(answer)
+		return err
+	})
+	return result, err
+}
+
+// toRequest returns the operation as a request of its own.
+func (op *Op) toRequest() request {
+	const route = "/v1/kv/"
+	o := op.options
+	r := request{method: op.typ.method, path: route + op.key + op.typ.suffix, query: "forward=true", body: op.value}
+	if escaped := url.PathEscape(op.key); escaped != op.key {
+		r.escapedPath = route + escaped + op.typ.suffix
+	}
+	if op.typ == incrementOp {
+		r.query.add("by", strconv.FormatInt(op.by, 10))
+	}
+	r.query.addIfSet("min", o.min)
+	r.query.addIfSet("max", o.max)
+	r.query.addIfSet("ttl", o.ttl)
+	r.query.addIfSet("lease", o.lease)
+	r.setHeader("If-Match", o.ifMatch)
+	r.setHeader("If-None-Match", o.ifNoneMatch)
+	r.setHeader("Content-Type", o.contentType)
+	return r
+}
+
+// readReply takes the reply to the request of toRequest.
+func (op *Op) readReply(r *reply) (Result, error) {
+	if r.StatusCode == http.StatusNotFound && r.reportedError().Code == ErrNotFound {
+		return Result{Entry: Entry{Key: op.key}, Missing: true}, nil
+	}
+	version, err := ParseVersion(r.header("Etag"))
+	if r.StatusCode >= http.StatusMultipleChoices || err != nil && r.StatusCode != http.StatusNoContent {
+		return Result{}, r.failure()
+	}
+	j := resultJSON{Status: r.StatusCode, entryJSON: entryJSON{Version: version, ValueBytes: r.content}}
+	if op.typ == getOp {
+		j.ContentType, j.Lease = r.header("Content-Type"), r.header("X-Lease")
+		if text := r.header("X-Ttl-Ms"); text != "" {
+			ms, err := strconv.ParseInt(text, 10, 64)
+			if err != nil {
+				return Result{}, r.failure()
+			}
+			j.TTLMs = &ms
+		}
+	}
+	result := op.toResult(&j)
+	return result, result.Err
+}

@@ -1,0 +1,186 @@
+package distrikv
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// Timers stop while the machine sleeps, so a holder also looks at the clock this often.
+const trustCheckInterval = time.Second
+
+var errReleased error = newError(ErrLockLost, "the lock was released")
+
+// A Lock is a key that is attached to a lease of its own. It is safe for concurrent use.
+//
+// A process can be paused at any time, and lose the lock meanwhile. So fence each write with [Lock.Check] or [Lock.Token].
+type Lock struct {
+	client *Client
+	key    string
+	token  Version
+	lease  *Lease
+	ctx    context.Context
+	cancel context.CancelFunc
+
+	release    sync.Once
+	releaseErr error
+
+	mu          sync.Mutex // guards the rest; never take the lease's mutex under it
+	version     Version
+	openUpdates int // running, or with an unknown outcome; a read can see them before their reply
+	loss        error
+}
+
+func newLock(key string, token Version, lease *Lease) *Lock {
+	l := &Lock{client: lease.client, key: key, token: token, version: token, lease: lease}
+	l.ctx, l.cancel = context.WithCancel(lease.ctx)
+	lease.mu.Lock()
+	lease.onDoubt = l.lose
+	lease.mu.Unlock()
+	go l.followKey()
+	go l.followLease()
+	return l
+}
+
+// Token returns the fencing token, which grows with each holder. Send it with writes to other systems, which must
+// refuse a token that is older than one they have seen.
+func (l *Lock) Token() Version { return l.token }
+
+// Check returns an operation that fails an atomic batch or a transaction unless the key is still this holder's.
+// In [Client.Batch] it protects nothing. After [Lock.Update], earlier checks fail.
+func (l *Lock) Check() Op { return OpCheck(l.key, IfVersion(l.currentVersion())) }
+
+// Context is cancelled when the lock is lost or released. Pass it to the work that the lock guards.
+func (l *Lock) Context() context.Context { return l.ctx }
+
+// Err returns nil while the lock is held. It returns ErrLockLost, with the cause, once the key has changed, a node has
+// refused the holder, or no renewal has succeeded for 60% of the TTL. A lost lock stays lost.
+func (l *Lock) Err() error {
+	if l.client.lifetime.Err() != nil {
+		l.lose(ErrClosed)
+	} else if !l.lease.Alive() {
+		l.lose(notRenewed())
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.loss
+}
+
+// Update replaces the key's value, and keeps the lock and its token.
+func (l *Lock) Update(ctx context.Context, value []byte) error {
+	for l.Err() == nil {
+		switch err := l.put(ctx, value); {
+		case isAny(err, ErrLeaseEnded, ErrForbidden):
+			l.lose(err)
+		case isAny(err, ErrConditionFailed): // another update may have come first
+			known := l.currentVersion()
+			result, err := l.client.Do(ctx, OpGet(l.key))
+			if err != nil {
+				return err
+			}
+			l.observe(result.Entry, known)
+		default:
+			return err
+		}
+	}
+	return l.Err()
+}
+
+// Unlock releases the lock, even if the context has ended. Call it for a lost lock too, which may still keep others
+// waiting. It returns ErrLockLost if the key was no longer this holder's. After any other error the lock expires with
+// its lease. Later calls return the same result.
+func (l *Lock) Unlock(ctx context.Context) error {
+	l.end(errReleased)
+	l.lease.stop()
+	return cleanUp(ctx, func() error {
+		l.release.Do(func() {
+			_, l.releaseErr = l.write(context.Background(), OpDelete(l.key, IfVersion(l.currentVersion())))
+			if isAny(l.releaseErr, ErrConditionFailed) {
+				l.releaseErr = newError(ErrLockLost, "the lock was lost before its release")
+			}
+			_ = l.lease.revoke() // otherwise it expires
+		})
+		return l.releaseErr
+	})
+}
+
+// write is idempotent and committed, whatever the client's settings are.
+func (l *Lock) write(ctx context.Context, op Op) (Result, error) {
+	r := op.toRequest()
+	if err := r.markWrite("", true); err != nil {
+		return Result{}, err
+	}
+	return l.client.sendOp(ctx, &op, r)
+}
+
+func (l *Lock) put(ctx context.Context, value []byte) error {
+	l.mu.Lock()
+	l.openUpdates++
+	l.mu.Unlock()
+	result, err := l.write(ctx, OpPut(l.key, value, IfVersion(l.currentVersion()), WithLease(l.lease.id)))
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.version.Before(result.Version) {
+		l.version = result.Version
+	}
+	if !leavesDoubt(err) {
+		l.openUpdates--
+	}
+	return err
+}
+
+func (l *Lock) currentVersion() Version {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.version
+}
+
+func (l *Lock) lose(cause error) { l.end(wrapError(ErrLockLost, "the lock is lost", cause)) }
+
+func (l *Lock) end(loss error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.loss == nil {
+		l.loss = loss
+		l.cancel()
+	}
+}
+
+// observe loses the lock unless the key still has the known version, or was changed by Update.
+func (l *Lock) observe(entry Entry, known Version) {
+	l.mu.Lock()
+	isNew := l.version.Before(entry.Version)
+	isOwn := entry.Lease == l.lease.id && known.Before(entry.Version) && (l.openUpdates > 0 || !isNew)
+	if isOwn && isNew {
+		l.version = entry.Version
+	}
+	l.mu.Unlock()
+	if !isOwn && entry.Version != known {
+		l.lose(newError(ErrConditionFailed, "the lock's key has changed"))
+	}
+}
+
+func (l *Lock) followKey() {
+	var refused refusals
+	for l.ctx.Err() == nil {
+		known, started := l.currentVersion(), time.Now()
+		entry, err := l.client.Wait(l.ctx, l.key, known)
+		if time.Since(started) > refusalGrace { // the wait was accepted, so an earlier refusal has not lasted
+			refused = refusals{}
+		}
+		switch {
+		case refused.isDefinite(err):
+			l.lose(err)
+		case err == nil || isAny(err, ErrNotFound):
+			l.observe(entry, known)
+		default:
+			sleep(l.ctx, retryPause)
+		}
+	}
+}
+
+func (l *Lock) followLease() {
+	for l.Err() == nil {
+		sleep(l.ctx, smaller(l.lease.timeUntil(trustPercent), trustCheckInterval))
+	}
+}

@@ -1,0 +1,120 @@
+package distrikv
+
+import (
+	"crypto/rand"
+	"encoding/hex"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+)
+
+// An effect says what happens if a request arrives twice.
+type effect int
+
+const (
+	harmless     effect = iota // nothing, and its failure needs no care
+	idempotent                 // it writes once
+	unrepeatable               // it may write twice
+)
+
+// A request is the same for all attempts of a call.
+type request struct {
+	method      string
+	path        string
+	escapedPath string // empty if path needs no escapes
+	query       query
+	header      http.Header
+	body        string
+	effect      effect
+	session     *Session
+	timeout     time.Duration // zero means the client's
+	skipsQueue  bool
+	isStream    bool // the body of a success is left unread
+
+	waits  bool // the node may hold the request for wait; the timeout starts afterwards
+	wait   time.Duration
+	waited time.Duration // by earlier calls of a put, which gives its position in the queue
+}
+
+// A query is an encoded query string.
+type query string
+
+func (q *query) add(name, value string) {
+	if *q != "" {
+		*q += "&"
+	}
+	*q += query(name + "=" + url.QueryEscape(value))
+}
+
+func (q *query) addIfSet(name, value string) {
+	if value != "" {
+		q.add(name, value)
+	}
+}
+
+// setHeader takes a name in its canonical form, and skips an empty value.
+func (r *request) setHeader(name, value string) {
+	if value == "" {
+		return
+	}
+	if r.header == nil {
+		r.header = http.Header{}
+	}
+	r.header[name] = []string{value}
+}
+
+// markWrite makes the request idempotent if the caller has given a key, or if it may get a random one.
+func (r *request) markWrite(key string, automatic bool) error {
+	if key == "" && automatic {
+		var id [16]byte
+		if _, err := rand.Read(id[:]); err != nil {
+			return wrapError(ErrUnavailable, "cannot create an idempotency key", err)
+		}
+		key = "fixed-order:" + hex.EncodeToString(id[:]) // this prefix saves a batch one commit
+	}
+	r.effect = unrepeatable
+	if key != "" {
+		r.effect = idempotent
+		r.setHeader("Idempotency-Key", key)
+	}
+	return nil
+}
+
+// toHTTP returns the request of an attempt that starts when the call has run for elapsed.
+func (r *request) toHTTP(n *node, token string, elapsed time.Duration) http.Request {
+	q := r.query
+	if passed := smaller(elapsed, r.wait).Truncate(time.Millisecond); r.waits && r.method == http.MethodPut {
+		q.add("wait", durationText(r.waited+r.wait))
+		if r.waited+passed > 0 {
+			q.add("waited", durationText(r.waited+passed))
+		}
+	} else if r.waits {
+		q.add("wait", durationText(r.wait-passed))
+	}
+	out := http.Request{Method: r.method, URL: n.resolve(r.path, r.escapedPath, string(q)), Header: http.Header{}}
+	for name, values := range r.header {
+		out.Header[name] = values
+	}
+	if token != "" {
+		out.Header.Set("Authorization", "Bearer "+token)
+	}
+	if r.session != nil {
+		out.Header.Set("X-Session", r.session.String())
+	}
+	if body := r.body; body != "" {
+		out.ContentLength = int64(len(body))
+		out.Body = io.NopCloser(strings.NewReader(body))
+		out.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(body)), nil }
+	}
+	return out
+}
+
+func isPrintableASCII(text string) bool {
+	return strings.IndexFunc(text, func(r rune) bool { return r < ' ' || r > '~' }) < 0
+}
+
+func hasControlBytes(text string) bool {
+	return strings.IndexFunc(text, func(r rune) bool { return r < ' ' || r == 0x7f }) >= 0
+}

@@ -1,0 +1,134 @@
+package distrikv
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+	"strconv"
+)
+
+// Start limits a range to this key and later ones.
+func Start(key string) Option { return queryOption("Start", kindStart, "start", key) }
+
+// End limits a range to the keys before this one.
+func End(key string) Option { return queryOption("End", kindEnd, "end", key) }
+
+// Reverse makes a scan descend.
+func Reverse() Option { return queryOption("Reverse", kindReverse, "reverse", "true") }
+
+// KeysOnly makes a scan or a watch omit the values.
+func KeysOnly() Option { return queryOption("KeysOnly", kindKeysOnly, "keys_only", "true") }
+
+// PageSize sets the entries in each request of a scan: 1 to 1,000, by default 100.
+func PageSize(entries int) Option {
+	return queryOption("PageSize", kindPageSize, "limit", strconv.Itoa(entries))
+}
+
+// Delimiter makes a scan list direct children. Keys that agree up to the next delimiter become one entry with IsPrefix.
+func Delimiter(delimiter string) Option {
+	return queryOption("Delimiter", kindDelimiter, "delimiter", delimiter)
+}
+
+// Everything allows [Client.DeleteAll] to delete every key.
+func Everything() Option { return queryOption("Everything", kindEverything, "all", "true") }
+
+// A Scanner reads a range page by page. It needs no closing, and is not safe for concurrent use.
+type Scanner struct {
+	ctx     context.Context
+	client  *Client
+	request request
+	page    pageJSON
+	isLast  bool
+	entry   Entry
+	err     error
+}
+
+type pageJSON struct {
+	Items   []entryJSON `json:"items"`
+	Count   *int64      `json:"count"`
+	Deleted *int64      `json:"deleted"`
+	Cursor  string      `json:"cursor"`
+}
+
+// Scan returns the records with a prefix, in key order. It is not a snapshot. The client's timeout applies to each page.
+// It takes [Start], [End], [Reverse], [KeysOnly], [PageSize], [Delimiter], [FromReplica] and [InSession].
+func (c *Client) Scan(ctx context.Context, prefix string, opts ...Option) *Scanner {
+	return c.newScanner(ctx, "Scan", prefix, readKinds|kindReverse|kindKeysOnly|kindPageSize|kindDelimiter, opts)
+}
+
+// Count returns the number of keys with a prefix. It takes [Start], [End], [FromReplica] and [InSession].
+func (c *Client) Count(ctx context.Context, prefix string, opts ...Option) (int64, error) {
+	s := c.newScanner(ctx, "Count", prefix, readKinds, opts)
+	s.request.query.add("count", "true")
+	return s.total()
+}
+
+// DeleteAll deletes the keys with a prefix, and returns their number, which omits deletes whose reply was lost.
+// It is not atomic: after any error some keys may be gone, so call it again. It takes [Start], [End] and [Everything].
+func (c *Client) DeleteAll(ctx context.Context, prefix string, opts ...Option) (int64, error) {
+	s := c.newScanner(ctx, "DeleteAll", prefix, kindEverything, opts)
+	if s.err == nil && s.request.query == "" {
+		return 0, newError(ErrBadRequest, "this would delete every key; confirm it with the option Everything")
+	}
+	s.request.method, s.request.effect = http.MethodDelete, idempotent
+	s.request.query.addIfSet("ack", c.ack())
+	return s.total()
+}
+
+func (c *Client) newScanner(ctx context.Context, call, prefix string, allowed optionKind, opts []Option) *Scanner {
+	o, err := parseOptions(call, allowed|rangeKinds, opts)
+	r := request{method: http.MethodGet, path: "/v1/kv", query: o.query, session: o.session}
+	r.query.addIfSet("prefix", prefix)
+	r.query.addIfSet("read", o.read)
+	return &Scanner{ctx: ctx, client: c, request: r, err: err}
+}
+
+// Next advances to the next entry. When it returns false, check Err.
+func (s *Scanner) Next() bool {
+	for len(s.page.Items) == 0 {
+		if !s.nextPage() {
+			return false
+		}
+	}
+	s.entry, s.page.Items = s.page.Items[0].toEntry(), s.page.Items[1:]
+	s.err = s.ctx.Err()
+	return s.err == nil
+}
+
+// Entry returns the current entry, which the caller may keep.
+func (s *Scanner) Entry() Entry { return s.entry }
+
+// Err returns the error that has ended the scan early, or nil.
+func (s *Scanner) Err() error { return s.err }
+
+func (s *Scanner) nextPage() bool {
+	if s.err != nil || s.isLast {
+		return false
+	}
+	r := s.request
+	r.query.addIfSet("cursor", s.page.Cursor)
+	s.err = s.client.send(s.ctx, r, func(answer *reply) (err error) {
+		s.page, err = readPage(answer)
+		return err
+	})
+	s.isLast = s.page.Cursor == ""
+	return s.err == nil
+}
+
+func (s *Scanner) total() (sum int64, err error) {
+	for s.nextPage() {
+		if s.page.Count != nil {
+			sum += *s.page.Count
+		} else if s.page.Deleted != nil {
+			sum += *s.page.Deleted
+		}
+	}
+	return sum, s.err
+}
+
+func readPage(r *reply) (page pageJSON, err error) {
+	if r.StatusCode != http.StatusOK || json.Unmarshal(r.content, &page) != nil || page.Items == nil && page.Count == nil && page.Deleted == nil {
+		return pageJSON{}, r.failure()
+	}
+	return page, nil
+}

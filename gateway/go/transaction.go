@@ -1,0 +1,235 @@
+package distrikv
+
+import (
+	"context"
+	"errors"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+// A Tx is one run of a transaction's function. Its reads see its writes, which are buffered until the commit.
+// It is safe for concurrent use, and valid only until the function returns.
+//
+// Each read is an atomic batch that also checks all earlier reads, so the function never sees half of another
+// transaction. A failed read fails the transaction, even if the function ignores the error.
+type Tx struct {
+	client  *Client
+	options *options
+
+	mu       sync.Mutex // guards the rest, and makes concurrent reads check each other
+	checks   []Op
+	buffered []Op
+	values   map[string][]byte // as read; nil for a missing key
+	listings map[string][]Entry
+	writes   map[string][]Op // from the key's last put or delete on
+	failure  error
+	isOver   bool
+}
+
+// A Pair is a record as a transaction sees it. It has no version, because buffered writes have none yet.
+type Pair struct {
+	Key   string
+	Value []byte
+}
+
+// Transact runs fn, and commits its writes if nothing that it has read has changed. Otherwise it runs fn again, so keep
+// other side effects out of it. It returns ErrConflict after the client's timeout, or after [RetryFor].
+// If fn returns an error, nothing is written and Transact returns that error. It also takes [InSession].
+func (c *Client) Transact(ctx context.Context, fn func(*Tx) error, opts ...Option) error {
+	o, err := parseOptions("Transact", kindSession|kindRetry, opts)
+	if err != nil {
+		return err
+	}
+	var pauses backoff
+	for started := time.Now(); ctx.Err() == nil; sleep(ctx, pauses.next()) {
+		tx := &Tx{client: c, options: o, values: map[string][]byte{}, listings: map[string][]Entry{}, writes: map[string][]Op{}}
+		err = tx.finish(ctx, fn(tx))
+		if !errors.Is(tx.failure, ErrConflict) || time.Since(started) >= o.durationOr(c.config.Timeout) {
+			return err
+		}
+	}
+	return interrupted(ctx.Err(), err)
+}
+
+// Get returns a key's value, or ErrNotFound, which does not fail the transaction.
+func (tx *Tx) Get(ctx context.Context, key string) ([]byte, error) {
+	values, err := tx.GetMany(ctx, []string{key})
+	if err == nil && len(values) == 0 {
+		err = ErrNotFound
+	}
+	return values[key], err
+}
+
+// GetMany reads keys in one request. The map lacks the missing ones.
+func (tx *Tx) GetMany(ctx context.Context, keys []string) (map[string][]byte, error) {
+	tx.mu.Lock()
+	defer tx.mu.Unlock()
+	var gets []Op
+	for _, key := range keys {
+		_, isKnown := tx.values[key]
+		if writes := tx.writes[key]; !isKnown && (len(writes) == 0 || !writes[0].replacesValue()) {
+			tx.values[key] = nil
+			gets = append(gets, OpGet(key))
+		}
+	}
+	results, err := tx.read(ctx, gets)
+	if err != nil {
+		return nil, err
+	}
+	for _, result := range results {
+		tx.values[result.Key] = result.Value
+		tx.checks = append(tx.checks, OpCheck(result.Key, IfVersion(result.Version)))
+	}
+	values := make(map[string][]byte, len(keys))
+	for _, key := range keys {
+		if value := tx.afterWrites(key, tx.values[key]); value != nil {
+			values[key] = value
+		}
+	}
+	return values, nil
+}
+
+// Scan returns all records with a prefix, in key order. At most 1,000 may be stored.
+func (tx *Tx) Scan(ctx context.Context, prefix string) ([]Pair, error) {
+	tx.mu.Lock()
+	defer tx.mu.Unlock()
+	var gets []Op
+	if _, isKnown := tx.listings[prefix]; !isKnown {
+		gets = append(gets, OpGetPrefix(prefix))
+	}
+	results, err := tx.read(ctx, gets)
+	if err != nil {
+		return nil, err
+	}
+	for _, result := range results {
+		tx.listings[prefix] = result.Entries
+		tx.checks = append(tx.checks, OpCheckPrefix(prefix, result.Version))
+	}
+	stored := map[string][]byte{}
+	for key := range tx.writes {
+		if strings.HasPrefix(key, prefix) {
+			stored[key] = nil
+		}
+	}
+	for _, entry := range tx.listings[prefix] {
+		stored[entry.Key] = entry.Value
+	}
+	var pairs []Pair
+	for _, key := range sortedKeys(stored) {
+		if value := tx.afterWrites(key, stored[key]); value != nil {
+			pairs = append(pairs, Pair{key, value})
+		}
+	}
+	return pairs, nil
+}
+
+// Put is short for Add(OpPut(...)).
+func (tx *Tx) Put(key string, value []byte, opts ...Option) { tx.Add(OpPut(key, value, opts...)) }
+
+// Delete is short for Add(OpDelete(...)).
+func (tx *Tx) Delete(key string, opts ...Option) { tx.Add(OpDelete(key, opts...)) }
+
+// Add buffers a write or a check. If it is invalid, or fails at the commit, Transact returns its error.
+// Add panics after the transaction's function has returned, because the write would be lost.
+func (tx *Tx) Add(op Op) {
+	tx.mu.Lock()
+	defer tx.mu.Unlock()
+	if tx.isOver {
+		panic(transactionEnded())
+	}
+	if tx.failure == nil {
+		tx.failure = op.validate()
+	}
+	if tx.failure == nil && op.typ == getOp {
+		tx.failure = newError(ErrBadRequest, "Add takes writes and checks; read with Get or Scan")
+	}
+	if tx.failure != nil {
+		return
+	}
+	tx.buffered = append(tx.buffered, op)
+	if op.replacesValue() {
+		tx.writes[op.key] = []Op{op}
+	} else if op.typ.isWrite {
+		tx.writes[op.key] = append(tx.writes[op.key], op)
+	}
+}
+
+func transactionEnded() error {
+	return newError(ErrBadRequest, "the transaction has ended; use it only inside its function")
+}
+
+func (op *Op) replacesValue() bool { return op.typ == putOp || op.typ == deleteOp }
+
+// afterWrites applies the key's buffered writes to a copy of its stored value. Nil stands for a missing key.
+func (tx *Tx) afterWrites(key string, value []byte) []byte {
+	for _, op := range tx.writes[key] {
+		switch op.typ {
+		case putOp:
+			value = []byte(op.value)
+		case deleteOp:
+			value = nil
+		case incrementOp:
+			if count, err := strconv.ParseInt(string(value), 10, 64); err == nil || value == nil { // otherwise the commit fails
+				value = strconv.AppendInt(nil, count+op.by, 10)
+			}
+		}
+	}
+	return append(value[:0:0], value...)
+}
+
+func (tx *Tx) read(ctx context.Context, gets []Op) (results []Result, err error) {
+	if tx.isOver {
+		return nil, transactionEnded()
+	}
+	if tx.failure == nil && len(gets) > 0 {
+		results, tx.failure = tx.execute(ctx, gets)
+	}
+	return results, tx.failure
+}
+
+// finish takes the function's error, and commits if there is none.
+func (tx *Tx) finish(ctx context.Context, err error) error {
+	tx.mu.Lock()
+	defer tx.mu.Unlock()
+	tx.isOver = true
+	if err != nil && !errors.Is(tx.failure, ErrConflict) {
+		return err
+	}
+	if tx.failure == nil && len(tx.buffered) > 0 {
+		tx.failure = tx.commit(ctx)
+	}
+	return tx.failure
+}
+
+func (tx *Tx) commit(ctx context.Context) error {
+	_, err := tx.execute(ctx, tx.buffered)
+	if isAny(err, ErrConditionFailed, ErrNotACounter) {
+		// A batch reports only one failure. This one may follow from a read that has changed as well.
+		if _, changed := tx.execute(ctx, nil); changed != nil {
+			return changed
+		}
+	}
+	if errors.Is(err, ErrUnknownOutcome) { // a node's message advises the idempotency key, which the caller does not have
+		return wrapError(ErrUnknownOutcome, "the commit may have been applied; read its keys before retrying", errors.Unwrap(err))
+	}
+	return err
+}
+
+// execute runs the operations if no earlier read has changed.
+func (tx *Tx) execute(ctx context.Context, ops []Op) ([]Result, error) {
+	checks := len(tx.checks)
+	results, err := tx.client.atomic(ctx, append(tx.checks[:checks:checks], ops...), tx.options, true)
+	if err == nil {
+		return results[checks:], nil
+	}
+	var failure *Error
+	if errors.As(err, &failure) && failure.Index >= 0 {
+		if failure.Index < checks && failure.Code == ErrConditionFailed {
+			return nil, newError(ErrConflict, "%q changed during the transaction; nothing was written", tx.checks[failure.Index].key)
+		}
+		failure.Index = larger(failure.Index-checks, -1)
+	}
+	return nil, err
+}

@@ -1,0 +1,137 @@
+// The Go client behind the lines of driver.mjs. Usage: driver TIMEOUT
+//
+// It rereads DISTRIKV_CREDENTIALS for each connection, because the chaos test rotates the CA.
+package main
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"time"
+
+	"distrikv"
+)
+
+type object = map[string]any
+
+// A line has one verb, and the nodes' HTTP endpoints.
+type line struct {
+	Nodes []string
+	batchLine
+	transactionLine
+	coordinationLine
+	Scan      *rangeJSON
+	RemoveAll *rangeJSON `json:"remove_all"`
+	NextEvent *string    `json:"next_event"`
+}
+
+var (
+	ctx             = context.Background()
+	credentialsFile = os.Getenv("DISTRIKV_CREDENTIALS")
+	input           = json.NewDecoder(os.Stdin)
+	output          = json.NewEncoder(os.Stdout)
+	client          *distrikv.Client
+)
+
+func main() { serve(nil) }
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
+
+func credentials() (file struct{ CA, Token string }) {
+	check(json.Unmarshal(must(os.ReadFile(credentialsFile)), &file))
+	return file
+}
+
+func dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM([]byte(credentials().CA))
+	return (&tls.Dialer{Config: &tls.Config{RootCAs: roots}}).DialContext(ctx, network, address)
+}
+
+func useNodes(endpoints []string) {
+	scheme, config := "http://", distrikv.Config{Timeout: must(time.ParseDuration(os.Args[1]))}
+	if credentialsFile != "" {
+		scheme, config.Transport, config.Token = "https://", &http.Transport{DialTLSContext: dialTLS}, credentials().Token
+	}
+	for _, endpoint := range endpoints {
+		config.Nodes = append(config.Nodes, scheme+endpoint)
+	}
+	if client == nil {
+		client = must(distrikv.New(config))
+	}
+	check(client.SetNodes(config.Nodes...))
+	check(client.SetToken(config.Token))
+}
+
+// serve answers lines until the input ends, or until the function of tx is to return. It reports whether that succeeds.
+func serve(tx *distrikv.Tx) bool {
+	for {
+		var l line
+		err := input.Decode(&l)
+		if err == io.EOF {
+			return false
+		}
+		check(err)
+		useNodes(l.Nodes)
+		if l.Return != nil {
+			return *l.Return
+		}
+		answer, err := l.answer(tx)
+		if err != nil {
+			answer = errorJSON(err)
+		}
+		check(output.Encode(answer))
+	}
+}
+
+func (l *line) answer(tx *distrikv.Tx) (object, error) {
+	switch {
+	case l.Operations != nil:
+		return l.runBatch(), nil
+	case l.Scan != nil:
+		return l.Scan.scan()
+	case l.RemoveAll != nil:
+		deleted, err := client.DeleteAll(ctx, l.RemoveAll.prefix(), l.RemoveAll.options()...)
+		return object{"deleted": deleted}, err
+	case l.NextEvent != nil:
+		return nextEvent(*l.NextEvent), nil
+	case l.coordinationLine != coordinationLine{}:
+		return l.coordinate()
+	}
+	return l.transact(tx)
+}
+
+func errorJSON(err error) object {
+	if cause := errors.Unwrap(err); errors.Is(err, distrikv.ErrLockLost) || errors.Is(cause, distrikv.ErrInternal) {
+		err = cause
+	}
+	failure := &distrikv.Error{}
+	if !errors.As(err, &failure) && !errors.As(err, &failure.Code) {
+		panic(err)
+	}
+	return withVersion(object{"error": object{"code": failure.Code, "message": failure.Message}}, failure.Version)
+}
+
+func withVersion(answer object, version distrikv.Version) object {
+	if !version.IsZero() {
+		answer["etag"] = version
+	}
+	return answer
+}
+
+func milliseconds(count int64) time.Duration { return time.Duration(count) * time.Millisecond }
