@@ -30,73 +30,35 @@ Operation guard_for(std::span<const Operation> operations, std::uint64_t number)
 
 }  // namespace
 
-std::unique_ptr<OrderGuard> OrderGuard::of(const rpc::Request& batch) {
-  if (batch.atomic || batch.client_id == 0 || batch.operations.empty()) return nullptr;
-  return of(batch.operations, batch.operations.front().number);
-}
-
-std::unique_ptr<OrderGuard> OrderGuard::of(std::span<const Operation> operations, std::uint64_t number) {
+OrderGuard OrderGuard::of(std::span<const Operation> operations, std::uint64_t number) {
   // OnceId::of() gives no larger number. It would leave none for the guards.
-  if (operations.size() < 2 || number > std::uint64_t{1} << 63) return nullptr;
-  std::map<std::string_view, std::size_t> guard_of_key;
+  if (operations.size() < 2 || number > std::uint64_t{1} << 63) return {};
+  std::map<std::string_view, std::uint32_t> guard_of_key;
   for (const Operation& operation : operations) {
     if (writes(operation) && check({OpCode::remove, operation.key, {}}, 0)) guard_of_key[operation.key] = 0;
   }
-  if (guard_of_key.empty()) return nullptr;
-  auto made = std::make_unique<OrderGuard>();
+  if (guard_of_key.empty()) return {};
+  OrderGuard made;
   Operation guard = guard_for(operations, number);
   for (auto& [key, index] : guard_of_key) {
-    index = made->guards_.size();
+    index = static_cast<std::uint32_t>(made.guards.size());
     guard.key = key;
-    made->guards_.push_back(guard);
+    made.guards.push_back(guard);
     ++guard.number;
   }
   for (const Operation& operation : operations) {
     const auto found = guard_of_key.find(operation.key);
-    made->guard_of_.push_back(found != guard_of_key.end() && writes(operation) ? found->second : kUnguarded);
+    const bool is_guarded = found != guard_of_key.end() && writes(operation);
+    made.guard_of.push_back(is_guarded ? std::optional(found->second) : std::nullopt);
   }
   return made;
 }
 
-void OrderGuard::adapt(rpc::Request& batch) const {
-  if (is_pending_) {
-    batch.operations = guards_;
-    return;
-  }
-  // An operation without a key is refused at once, and the others keep their positions.
-  for (std::size_t i = 0; i < guard_of_.size(); ++i) {
-    if (refusal(i) != nullptr) batch.operations[i].key = {};
-  }
-}
-
-bool OrderGuard::take(rpc::Reply& reply) {
-  auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
-  if (results == nullptr) return false;
-  if (is_pending_) {
-    take_guards(*results);
-    return true;
-  }
-  for (std::size_t i = 0; i < results->size(); ++i) {
-    if (const Error* error = refusal(i)) (*results)[i] = OperationResult::failed(error->code, error->message);
-  }
-  return false;
-}
-
-const Error* OrderGuard::refusal(std::size_t position) const {
-  const std::size_t guard = guard_of_[position];
-  return guard != kUnguarded && errors_[guard] ? &*errors_[guard] : nullptr;
-}
-
-void OrderGuard::take_guards(std::span<const OperationResult> results) {
-  for (const OperationResult& result : results) {
-    std::optional<Error>& error = errors_.emplace_back();
-    if (result.code == Errc::unknown_outcome) {
-      error = Error{Errc::unavailable, "the key's shard has not answered, and nothing was written; retry"};
-    } else if (result.code != Errc::condition_failed && !is_answer(result.code)) {
-      error = Error{result.code, result.message};
-    }
-  }
-  is_pending_ = false;
+std::optional<OperationResult> OrderGuard::refusal(const OperationResult& of_guard) {
+  if (of_guard.code == Errc::condition_failed || is_answer(of_guard.code)) return std::nullopt;
+  if (of_guard.code != Errc::unknown_outcome) return OperationResult::failed(of_guard.code, of_guard.message);
+  return OperationResult::failed(Errc::unavailable,
+                                 "the key's shard has not answered, and nothing was written; retry");
 }
 
 }  // namespace dkv

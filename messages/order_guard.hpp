@@ -7,7 +7,6 @@
 // all releases understand this.
 #pragma once
 
-#include <memory>
 #include <optional>
 #include <span>
 #include <string_view>
@@ -20,31 +19,16 @@ namespace dkv {
 /// The sender of an idempotency key with this prefix never changes the order, and needs no guard.
 inline constexpr std::string_view kFixedOrderPrefix = "fixed-order:";
 
-class OrderGuard {
- public:
-  /// Null if the batch needs no guard. The guard points into the batch's keys.
-  static std::unique_ptr<OrderGuard> of(const rpc::Request& batch);
-  /// For a batch that is not atomic, and whose first operation has `number`.
-  static std::unique_ptr<OrderGuard> of(std::span<const Operation> operations, std::uint64_t number);
+struct OrderGuard {
+  /// For a batch that is not atomic, and whose first operation has `number`. Empty if it needs no guard.
+  static OrderGuard of(std::span<const Operation> operations, std::uint64_t number);
+  /// The result of a write that must not run, given the result of its guard.
+  static std::optional<OperationResult> refusal(const OperationResult& of_guard);
 
-  /// Turns a copy of the batch into the next request: the guards, and then the operations that may run.
-  void adapt(rpc::Request& batch) const;
-  /// Takes the reply to that request. Returns true if another follows. Otherwise `reply` is the batch's.
-  bool take(rpc::Reply& reply);
-
-  /// The same steps for a client. The guards have consecutive numbers.
-  std::span<const Operation> guards() const { return guards_; }
-  void take_guards(std::span<const OperationResult> results);
-  /// Why the operation at this position must not run, or null. Call take_guards() first.
-  const Error* refusal(std::size_t position) const;
-
- private:
-  static constexpr std::size_t kUnguarded = SIZE_MAX;
-
-  std::vector<Operation> guards_;
-  std::vector<std::size_t> guard_of_;         // for each operation
-  std::vector<std::optional<Error>> errors_;  // for each guard; the operations of a failed one do not run
-  bool is_pending_ = true;
+  /// They point into the batch's keys.
+  std::vector<Operation> guards;
+  /// For each operation, the index of its guard, if it has one.
+  std::vector<std::optional<std::uint32_t>> guard_of;
 };
 
 }  // namespace dkv

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "messages/order_guard.hpp"
+
 namespace dkv::client {
 
 Share Batch::share_of(std::span<const std::uint32_t> places) {
@@ -13,6 +15,12 @@ Share Batch::share_of(std::span<const std::uint32_t> places) {
 
 bool Batch::writes_as_one() const {
   return atomic && std::any_of(operations.begin(), operations.end(), writes);
+}
+
+std::optional<OperationResult> Batch::refusal_by_guard(std::uint32_t place) const {
+  if (place >= guard_of.size() || !guard_of[place]) return std::nullopt;
+  const std::uint32_t guard = first_guard() + *guard_of[place];
+  return finished[guard] ? OrderGuard::refusal(results[guard]) : std::nullopt;
 }
 
 void Batch::mark_unanswered(std::uint32_t place) {
@@ -71,7 +79,9 @@ void Batch::finish_unanswered(const Share& share, const Error& why, bool unsent)
 }
 
 void Batch::finish_expired(const Error& never_sent) {
-  for (std::uint32_t place = 0; place < results.size(); ++place) {
+  // Backwards, so that a guard's problem becomes that of its writes.
+  for (auto place = static_cast<std::uint32_t>(results.size()); place-- > 0;) {
+    if (auto refusal = refusal_by_guard(place)) finish(place, std::move(*refusal));
     if (finished[place]) continue;
     OperationResult& last = results[place];
     const bool keeps_code = last.code == Errc::overloaded || last.code == Errc::unauthenticated;

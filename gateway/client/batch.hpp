@@ -68,6 +68,8 @@ struct Batch {
   std::size_t replies = 0;             // to those flights
   std::uint64_t next_number = 0;       // the client's next automatic number when it began
   std::unique_ptr<BatchWait> wait;     // null unless it waits
+  /// See OrderGuard. The guards follow the caller's operations. Empty if there are none.
+  std::vector<std::optional<std::uint32_t>> guard_of;
 
   // BatchTable's own.
   Ticket ticket;
@@ -82,6 +84,16 @@ struct Batch {
   Share share_of(std::span<const std::uint32_t> places);
   /// Whether it is atomic and writes. Its reads then share the outcome of its writes.
   bool writes_as_one() const;
+  /// Whether any copy of the shard may answer the operation.
+  bool reads_replica(std::uint32_t place) const {
+    return read == ReadMode::replica && !writes(operations[place]) && !atomic;
+  }
+  /// The place after the caller's operations.
+  std::uint32_t first_guard() const {
+    return static_cast<std::uint32_t>(guard_of.empty() ? operations.size() : guard_of.size());
+  }
+  /// The operation's result, if its guard has failed.
+  std::optional<OperationResult> refusal_by_guard(std::uint32_t place) const;
 
   /// Notes that the operation was sent and may have been done. An atomic batch's checks share that doubt.
   void mark_unanswered(std::uint32_t place);

@@ -170,7 +170,6 @@ std::vector<OperationResult> Client::execute_request(const rpc::Request& request
                                                      std::shared_ptr<Session> session,
                                                      std::size_t most_value_bytes) {
   CallOptions options = client::call_options_of(request);
-  options.fixed_order = false;
   options.most_value_bytes = most_value_bytes;
   options.session = std::move(session);
   auto results = dispatcher_->execute(request.operations, options, request.atomic);

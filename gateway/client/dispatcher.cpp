@@ -47,41 +47,26 @@ std::vector<OperationResult> Dispatcher::execute(std::span<const Operation> oper
 
 Ticket Dispatcher::start(std::span<const Operation> operations, CallOptions how, bool atomic,
                          PendingBatches::Storage storage) {
-  const auto guard = how.once && !how.fixed_order && !atomic ? run_guard(operations, how) : nullptr;
-  while (flights_.size() + sender_.unrouted() >= options_.max_in_flight || batches_.is_full())
+  while (flights_.size() + sender_.unrouted() + guarded_.size() >= options_.max_in_flight || batches_.is_full())
     turn(Clock::now() + std::chrono::hours(1));
   Batch& batch = batches_.open(operations, std::move(how), atomic, storage);
   const Ticket ticket = batch.ticket;
-  if (guard) {
-    for (const std::uint32_t place : batch.order) {
-      if (const Error* why = guard->refusal(place))
-        batch.finish(place, OperationResult::failed(why->code, why->message));
-    }
-    std::erase_if(batch.order, [&](std::uint32_t place) -> bool { return batch.finished[place]; });
-  }
   if (batch.wait) first_contact_.add(ticket);
   if (batch.order.empty()) {
     batches_.complete_if_done(batch);
+  } else if (guarded_.must_hold(batch)) {
+    guarded_.hold(batch);
   } else {
     sender_.dispatch(batch, {ticket, 0, static_cast<std::uint32_t>(batch.order.size()), {}});
   }
   return ticket;
 }
 
-/// Waits for the guards, so that a later batch does not overtake this one.
-std::unique_ptr<OrderGuard> Dispatcher::run_guard(std::span<const Operation> operations,
-                                                  const CallOptions& how) {
-  auto guard = OrderGuard::of(operations, how.once.number);
-  if (!guard) return nullptr;
-  CallOptions options;
-  options.ack = how.ack;
-  options.once = {how.once.client_id, guard->guards().front().number};
-  options.fixed_order = true;
-  guard->take_guards(execute(guard->guards(), std::move(options), false));
-  return guard;
+void Dispatcher::flush() {
+  // A node flushes for each batch, and turns right afterwards.
+  if (!options_.is_among_nodes) guarded_.release();
+  sender_.flush();
 }
-
-void Dispatcher::flush() { sender_.flush(); }
 
 void Dispatcher::cancel(Ticket ticket) {
   if (Batch* const batch = batches_.find(ticket)) recovery_.cancel(*batch);
@@ -124,6 +109,7 @@ void Dispatcher::turn(Time until) {
   if (sender_.unrouted() > 0 && cluster_.is_locked_out()) sender_.fail_unrouted(now);
   while (retries_.next_due() <= now) sender_.redispatch(retries_.take_next());
   ask_for_topology(now);
+  guarded_.release();
   sender_.send_due(now);
 
   // Somebody may be waiting for just what a deadline has ended.

@@ -11,13 +11,13 @@
 #include <vector>
 
 #include "gateway/client/first_contact.hpp"
+#include "gateway/client/guard_queue.hpp"
 #include "gateway/client/newest_topology.hpp"
 #include "gateway/client/questions.hpp"
 #include "gateway/client/received.hpp"
 #include "gateway/client/recovery.hpp"
 #include "gateway/client/reply_handler.hpp"
 #include "gateway/client/sender.hpp"
-#include "messages/order_guard.hpp"
 
 namespace dkv::client {
 
@@ -29,6 +29,7 @@ class Dispatcher {
   const std::shared_ptr<NewestTopology>& newest_topology() const { return newest_; }
   const ClientOptions& options() const { return options_; }
   FirstContact& first_contact() { return first_contact_; }
+  GuardQueue& guarded() { return guarded_; }
 
   /// Starts a batch; keys and values are copied. It leaves with the next flush() or turn(), or earlier.
   /// Waits while too many flights are on their way.
@@ -71,7 +72,6 @@ class Dispatcher {
  private:
   Ticket start(std::span<const Operation> operations, CallOptions how, bool atomic,
                PendingBatches::Storage storage);
-  std::unique_ptr<OrderGuard> run_guard(std::span<const Operation> operations, const CallOptions& how);
   Time next_expiry() const;
   void check_first_waits(Time now);
   void ask_for_topology(Time now);
@@ -91,6 +91,7 @@ class Dispatcher {
   FlightTable flights_{options_.deadline};
   RetryQueue retries_{batches_, random_};
   Sender sender_{options_, cluster_, batches_, flights_, retries_, random_};
+  GuardQueue guarded_{cluster_, batches_, sender_};
   ReplyHandler replies_{cluster_, batches_, retries_};
   Recovery recovery_{cluster_, batches_, flights_, retries_};
   Questions questions_{cluster_};

@@ -91,7 +91,7 @@ struct CallOptions {
   /// A get waits while the key has this version. Zero: while it is missing.
   Position known{};
   /// A plain batch with `once` that is sent again in another order gets `reused`. That check costs a commit
-  /// with a deadline of its own, which submit() waits for too. Set this if your retries keep the order.
+  /// on each shard, before the writes there. Set this if your retries keep the order.
   bool fixed_order = false;
 };
 

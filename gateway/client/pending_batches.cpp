@@ -4,6 +4,7 @@
 #include <random>
 
 #include "messages/limits.hpp"
+#include "messages/order_guard.hpp"
 #include "messages/own_bytes.hpp"
 #include "topology/atomic_batch.hpp"
 
@@ -36,7 +37,10 @@ PendingBatches::PendingBatches(const ClientOptions& options) : options_(options)
 
 Batch& PendingBatches::open(std::span<const Operation> operations, CallOptions how, bool atomic,
                             Storage storage) {
-  Batch& batch = new_batch(operations.size());
+  OrderGuard guard;
+  if (how.once && !how.fixed_order && !atomic && !how.wait)
+    guard = OrderGuard::of(operations, how.once.number);
+  Batch& batch = new_batch(operations.size() + guard.guards.size());
   batch.read = how.read;
   batch.ack = how.ack.value_or(options_.ack);
   batch.atomic = atomic;
@@ -44,6 +48,8 @@ Batch& PendingBatches::open(std::span<const Operation> operations, CallOptions h
   batch.last_retry = how.last_retry;
   batch.value_room = atomic ? SIZE_MAX : how.most_value_bytes;
   batch.operations.assign(operations.begin(), operations.end());
+  batch.operations.insert(batch.operations.end(), guard.guards.begin(), guard.guards.end());
+  batch.guard_of = std::move(guard.guard_of);
   batch.session = std::move(how.session);
   batch.reserve_value = std::move(how.reserve_value);
   number_writes(batch, how);
@@ -62,7 +68,7 @@ Batch& PendingBatches::open(std::span<const Operation> operations, CallOptions h
     for (std::uint32_t place = 0; place < refused.size(); ++place)
       batch.finish(place, std::move(refused[place]));
   }
-  for (std::uint32_t place = 0; place < operations.size(); ++place) {
+  for (std::uint32_t place = 0; place < batch.operations.size(); ++place) {
     if (batch.finished[place]) continue;
     Operation& operation = batch.operations[place];
     if (!kind_of(operation.code).takes_value) operation.value = {};
@@ -88,7 +94,7 @@ void PendingBatches::number_writes(Batch& batch, const CallOptions& how) {
     next_once_.number += batch.operations.size();
   }
   batch.unanswered.assign(batch.once ? batch.operations.size() : 0, false);
-  for (std::size_t i = 0; i < batch.operations.size(); ++i)
+  for (std::size_t i = 0; i < batch.first_guard(); ++i)
     batch.operations[i].number = batch.once && !batch.atomic ? batch.once.number + i : 0;
 }
 
@@ -136,6 +142,7 @@ Batch& PendingBatches::new_batch(std::size_t operations) {
 void PendingBatches::complete_if_done(Batch& batch) {
   if (batch.unfinished > 0) return;
   if (is_automatic(batch.once)) releaser_.on_end(batch);
+  batch.results.resize(batch.first_guard());
   completed_.push_back({batch.ticket, std::move(batch.results)});
   table_.end(batch);
 }

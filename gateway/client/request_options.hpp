@@ -11,7 +11,6 @@ inline CallOptions call_options_of(const rpc::Request& request) {
   CallOptions options(request.read);
   options.ack = request.ack;
   options.answers_early = request.answers_early;
-  options.fixed_order = true;  // whoever took the request has guarded it
   if (request.wait) {
     options.wait = std::chrono::milliseconds(request.wait->wait_ms);
     options.waited = std::chrono::milliseconds(request.wait->waited_ms);

@@ -86,10 +86,9 @@ void Sender::part(Batch& batch, const Share& share) {
 }
 
 Target Sender::target_of(const Batch& batch, std::uint32_t place) {
-  const Operation& operation = batch.operations[place];
   const RouteTable& routes = *cluster_.topology().routes();
   const Route& route = routes.route_of(batch.routing_key(place, *routes.topology()));
-  if (batch.read == ReadMode::replica && !writes(operation) && !batch.atomic) {
+  if (batch.reads_replica(place)) {
     for (std::size_t i = 0; i < route.members.size(); ++i) {
       const Peer member = route.members[(rotation_ + i) % route.members.size()];
       if (!cluster_.transport().was_unreachable(member)) return {member, route.shard};

@@ -33,6 +33,8 @@ struct ClusterRequest {
   std::function<bool(std::size_t)> reserve_value{};
   /// A read that waiting requests share. Backend::cancel_waits() can end it too.
   bool is_for_waits = false;
+  /// See CallOptions::fixed_order.
+  bool fixed_order = true;
 };
 
 /// All functions are thread-safe.

@@ -196,6 +196,10 @@ void RequestLoop::run() {
     try {
       if (!take_incoming()) return fail_all();
       client::Dispatcher client(options_.client);
+      client.guarded().on_ready([&](Ticket ticket, const std::function<void()>& send) {
+        const Call& call = *by_ticket_.at(ticket.value)->second.call;
+        call.origin.is_abandoned() ? client.cancel(ticket) : send_apart(client, call.origin.sender, send);
+      });
       do {
         turn(client);
       } while (take_incoming());
@@ -328,6 +332,7 @@ void RequestLoop::start(client::Dispatcher& client, PendingMap::iterator pending
     for (Operation& operation : request.operations) operation.max_value_bytes = UINT32_MAX;
   }
   CallOptions options = client::call_options_of(request);
+  options.fixed_order = entry.fixed_order;
   options.most_value_bytes = kMaxReplyValueBytes;
   if (request.atomic && rpc::has_writes(request) && spans_slots(request.operations))
     options.last_retry = entry.deadline - kTimeForTransaction;
@@ -339,20 +344,23 @@ void RequestLoop::start(client::Dispatcher& client, PendingMap::iterator pending
       return false;
     };
   }
-  // Single operations share messages. A batch does not, so that others' values cannot crowd out its own.
-  const bool is_batch = request.operations.size() > 1;
-  if (is_batch) {
-    client.flush();
-    router_->set_sender(entry.call->origin.sender);
-  }
-  entry.ticket =
-      std::exchange(entry.was_tried, false)
-          ? client.resume(request.operations, std::move(options),
-                          std::get<std::vector<OperationResult>>(std::move(entry.call->reply.body)))
-          : client.submit(request.operations, std::move(options), request.atomic);
+  const auto submit = [&] {
+    entry.ticket =
+        std::exchange(entry.was_tried, false)
+            ? client.resume(request.operations, std::move(options),
+                            std::get<std::vector<OperationResult>>(std::move(entry.call->reply.body)))
+            : client.submit(request.operations, std::move(options), request.atomic);
+  };
+  request.operations.size() > 1 ? send_apart(client, entry.call->origin.sender, std::cref(submit)) : submit();
   by_ticket_.emplace(entry.ticket.value, pending);
   if (request.wait || entry.is_for_waits) waits_[request.request_id] = entry.ticket;
-  if (!is_batch) return;
+}
+
+/// Single operations share messages. A batch does not, so that others' values cannot crowd out its own.
+void RequestLoop::send_apart(client::Dispatcher& client, SenderId sender, const std::function<void()>& send) {
+  client.flush();
+  router_->set_sender(sender);
+  send();
   client.flush();
   router_->flush();
   router_->set_sender(0);

@@ -88,6 +88,7 @@ class RequestLoop {
   void start_all(client::Dispatcher& client);
   void turn(client::Dispatcher& client);
   void start(client::Dispatcher& client, PendingMap::iterator pending);
+  void send_apart(client::Dispatcher& client, SenderId sender, const std::function<void()>& send);
   void finish(PendingMap::iterator pending, rpc::Reply reply);
 
   Options options_;

@@ -134,9 +134,6 @@ std::variant<std::unique_ptr<BatchRequest>, Answer> Api::begin_batch(const Reque
     if (batch && is_sampling())
       (*batch)->sample(std::make_shared<SampledRequest>(*sampler_, request.caller, request.address,
                                                         (*batch)->operations()));
-    if (const auto once = request.fields.idempotency_key;
-        batch && once && !once->starts_with(kFixedOrderPrefix))
-      (*batch)->guard_order();
     if (batch) return std::move(*batch);
     refusal = answer_to(batch.error());
   }

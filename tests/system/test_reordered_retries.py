@@ -1,8 +1,10 @@
 """An idempotent batch runs once, even if a retry has its operations in another order."""
 
 import concurrent.futures
+import http.client
 import itertools
 import json
+import signal
 
 import distrikv
 from nodes import PATIENCE_S, eventually
@@ -100,6 +102,23 @@ class ReorderedRetries(TransactionTest):
             self.assertEqual(self.statuses(*reversed(batch), once="mixed"), [422, 422, 200])
             self.assertEqual(self.statuses(*batch, once="mixed"), [422, 200, 200])
             self.assertEqual(self.values(x, y, z), ["1"] * 3)
+
+    def test_healthy_shards_do_not_wait_for_a_silent_one_and_a_hang_up_ends_the_rest(self) -> None:
+        self.start()
+        x, y, z = self.keys("silent/")
+        batch = [add(y, 1), add(x, 1), add(z, 1), get(x)]
+        self.statuses(get(x), get(y), put(z, "0"), once="connect")
+        self.nodes.processes["b"].send_signal(signal.SIGSTOP)
+        connection = http.client.HTTPConnection(self.nodes.hosts["a"], 8080, timeout=2)
+        connection.request("POST", "/v1/batch", json.dumps({"operations": batch}), {"Idempotency-Key": "silent"})
+        self.assertRaises(TimeoutError, connection.getresponse)
+        connection.close()
+        eventually(lambda: self.values(x, z) == ["1", "1"], "the healthy shards have their writes")
+        self.nodes.processes["b"].send_signal(signal.SIGCONT)
+        self.nodes.wait_healthy()
+        self.assertEqual(self.statuses(get(y), once="read"), [404])
+        self.assertEqual(self.statuses(*batch, once="silent"), [200] * 4)
+        self.assertEqual(self.values(x, y, z), ["1"] * 3)
 
     def test_a_retry_across_the_upgrade_runs_once(self) -> None:
         self.nodes = self.cluster(APART, ["a"], start=False)

@@ -11,6 +11,7 @@
 #include "gateway/json/json.hpp"
 #include "gateway/json/scan_page.hpp"
 #include "messages/no_reply.hpp"
+#include "messages/order_guard.hpp"
 #include "topology/atomic_batch.hpp"
 
 namespace dkv::http {
@@ -56,6 +57,7 @@ Result<void> BatchRequest::take_batch(const Request& request, const Target& targ
   if (!once) return once.error();
   request_ = std::move(*parsed);
   set_once(request_, *once);
+  if (const auto key = request.fields.idempotency_key) fixed_order_ = key->starts_with(kFixedOrderPrefix);
   return {};
 }
 
@@ -132,7 +134,7 @@ bool BatchRequest::may_pause(const rpc::Reply& reply) const {
 
 ClusterRequest BatchRequest::cluster_request() const {
   ClusterRequest call{make_call(request_)};
-  if (guard_) guard_->adapt(call.call->request);
+  call.fixed_order = fixed_order_;
   if (has_writes_ && answer_bytes_ == 0) return call;
   call.reserve_value = [room = room_, may_refuse = !has_writes_](std::size_t more) {
     const std::size_t bytes = room->value_bytes.load(std::memory_order_relaxed) + more;

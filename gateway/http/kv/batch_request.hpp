@@ -10,7 +10,6 @@
 #include "actors/flow/price.hpp"
 #include "gateway/http/context.hpp"
 #include "gateway/http/kv/waiting.hpp"
-#include "messages/order_guard.hpp"
 
 namespace dkv {
 class SampledRequest;
@@ -51,11 +50,6 @@ class BatchRequest {
   /// finish() will count it for `top`.
   void sample(std::shared_ptr<const SampledRequest> sampled) { sampled_ = std::move(sampled); }
 
-  /// Call it before the batch starts. See OrderGuard.
-  void guard_order() { guard_ = OrderGuard::of(request_); }
-  /// Takes each reply. Returns true if cluster_request() has another call.
-  bool prepare_next_attempt(rpc::Reply& reply) { return guard_ && guard_->take(reply); }
-
   /// What the backend executes, without id and deadline. Requires start().
   ClusterRequest cluster_request() const;
   /// Whether finish() would take too long for the event loop.
@@ -85,7 +79,7 @@ class BatchRequest {
   Answer listing_for(const OperationResult& result) const;
 
   rpc::Request request_;
-  std::unique_ptr<OrderGuard> guard_;
+  bool fixed_order_ = true;  // see CallOptions
   bool has_writes_ = false;
   std::shared_ptr<Waiting> waiting_;
   bool keys_only_ = false;

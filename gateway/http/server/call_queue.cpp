@@ -91,7 +91,7 @@ void CallQueue::hold(Held& held, Clock::time_point deadline) {
 }
 
 bool CallQueue::continues(Held& held) {
-  if (held.exchange().batch) return batch_continues(held);
+  if (held.exchange().batch) return held.exchange().batch->may_pause(held.exchange().reply()) && pauses(held);
   KeyRequest& asked = *held.exchange().key;
   rpc::Reply& reply = held.exchange().reply();
   if (asked.session && reply.session) asked.session->take(*reply.session);
@@ -110,15 +110,6 @@ bool CallQueue::continues(Held& held) {
   }
   if (kind_of(asked.code).writes && !asked.waiting) ++writes_.expected;
   return false;
-}
-
-[[gnu::noinline]] bool CallQueue::batch_continues(Held& held) {
-  BatchRequest& batch = *held.exchange().batch;
-  rpc::Reply& reply = held.exchange().reply();
-  if (batch.may_pause(reply)) return pauses(held);
-  if (!batch.prepare_next_attempt(reply) || ends_abandoned(held)) return false;
-  ask_cluster(held, slice_.now());
-  return true;
 }
 
 /// Returns false if there is no time for another attempt. The exchange keeps the refusal meanwhile.

@@ -52,7 +52,6 @@ class CallQueue {
  private:
   void number(Held& held);
   void add_forward(const Held& held);
-  bool batch_continues(Held& held);
   bool pauses(Held& held);
   void ask_again(Held& held);
   void submit_all(std::vector<CallPtr>& calls);

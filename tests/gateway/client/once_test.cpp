@@ -191,6 +191,30 @@ TEST_F(ClientOnce, TheCallersNameGoesForEachOperationByItsPlace) {
   EXPECT_EQ(names(), (std::vector<Name>{{id.client_id, id.number}, {id.client_id, id.number}}));
 }
 
+TEST_F(ClientOnce, ASilentShardHoldsOnlyItsOwnWritesAndNothingOvertakesAGuardedBatch) {
+  FakeNode silent;
+  silent.set_script([](const rpc::Request& request) {
+    for (const Operation& guard : request.operations) EXPECT_EQ(guard.code, OpCode::remove);
+    return std::vector<std::string>{};
+  });
+  for (FakeNode* node : {&node_, &silent}) node->set_topology(topology_of({&node_, &silent}));
+  Client one = client(false);
+  CallOptions options;
+  options.once = OnceId::of("order-17");
+  const std::string near = key_of_shard(0, 2);
+  const std::string far = key_of_shard(1, 2);
+  const std::vector<Operation> puts = {{OpCode::put, far, "1"}, {OpCode::put, near, "2"}};
+  const Ticket ticket = one.submit(puts, options);
+  const Operation get{OpCode::get, near, {}};
+  EXPECT_EQ(one.execute({&get, 1}).at(0).value, "2");
+  EXPECT_TRUE(one.poll(std::chrono::steady_clock::now()).empty());
+  one.cancel(ticket);
+  const auto results = one.wait(ticket)->results;
+  ASSERT_EQ(results.size(), 2U);
+  EXPECT_EQ(results[0].code, Errc::unavailable);
+  EXPECT_EQ(results[1].code, Errc::ok);
+}
+
 TEST_F(ClientOnce, ABatchWithGetsCannotHaveAName) {
   Client one = client(false);
   CallOptions options;
