@@ -35,6 +35,7 @@ TOO_LARGE = "head -c 17M /dev/urandom"
 STATE = "/v1/files/terraform/prod"
 GITLAB_METHODS = "export TF_HTTP_LOCK_METHOD=POST TF_HTTP_UNLOCK_METHOD=DELETE"
 GITLAB_ADDRESSES = """sed -i '/lock_address/s|prod"|prod/lock"|' backend.tf; tf init -reconfigure"""
+OTHER_AGENT = """sed -i '/retry_max/a headers = { "User-Agent" = "ci/1" }' backend.tf; tf init -reconfigure"""
 OTHER_SETTINGS = """export TF_HTTP_LOCK_METHOD=PATCH TF_HTTP_UPDATE_METHOD=PATCH
 sed -i '/lock_address/s|terraform/prod"|locks/other"|; / address/s|terraform/|ttl=7d/terraform/|' backend.tf; tf init -reconfigure"""
 REFUSED = """refused() { if tf apply -auto-approve -var 'command=touch created' >"$1" 2>&1; then exit 1; fi; }"""
@@ -264,6 +265,9 @@ class Secure(Tools):
 
     def test_opentofu_with_the_settings_of_gitlab(self):
         self.check_locking("tofu", GITLAB_METHODS, GITLAB_ADDRESSES)
+
+    def test_opentofu_with_another_agent(self):
+        self.check_locking("tofu", GITLAB_METHODS, OTHER_AGENT)
 
     def test_opentofu_with_other_addresses_and_methods(self):
         self.terraform("tofu", OTHER_SETTINGS, "tf apply -auto-approve -var 'command=echo saved'")

@@ -102,6 +102,29 @@ class Files(SystemTest):
                 self.assertEqual(cluster.http("a", "DELETE", target).status, 204)
         self.assertEqual(cluster.http("a", "GET", "/v1/kv").json()["items"], [])
 
+    def test_terraform_locks_under_another_agent(self) -> None:
+        cluster = self.cluster({"s": ["b"]}, ["a"])
+        ada, bob = (terraform_info(name, operation="OperationTypeApply") for name in ("ada", "bob"))
+
+        def send(method: str, target: str, body: bytes) -> int:
+            return int(cluster.http("a", method, target, body, {**with_md5(body), "User-Agent": "ci/1", "Accept-Encoding": "gzip"}).status)
+
+        settings = ("POST", "UNLOCK", ""), ("PUT", "DELETE", ""), ("POST", "DELETE", "/lock"), ("LOCK", "UNLOCK", "-lock"), ("PATCH", "DELETE", ".lock")
+        for state, (lock, unlock, suffix) in itertools.product((STATE, "/v1/files/ttl=1h/tf/test"), settings):
+            with self.subTest(state=state, lock=lock, suffix=suffix):
+                self.assertEqual([send(lock, state + suffix, body) for body in (ada, bob)], [200, 423])
+                self.assertIn(send("POST", f"{state}?ID=ada", STATE_JSON), (200, 201))
+                self.assertEqual(send(unlock, state + suffix, ada), 200)
+                self.assertEqual(send("POST", f"{state}?ID=ada", STATE_JSON), 412)
+                saved = cluster.http("a", "GET", state)
+                self.assertEqual((saved.body, saved.headers["X-TTL-Ms"]), (STATE_JSON, None))
+        with self.subTest("other uploads are stored"):
+            self.assertEqual([send("PUT", "/v1/files/info", ada), send("POST", "/v1/files/info", bob)], [201, 200])
+            self.assertEqual(cluster.http("a", "POST", "/v1/files/posted", bob, with_md5(bob)).status, 201)
+            self.assertEqual([cluster.http("a", "GET", f"/v1/files/{name}").body for name in ("info", "posted")], [bob, bob])
+        with self.subTest("a state that has no lock of its own is not replaced"):
+            self.assertEqual([send("POST", "/v1/files/a.lock", body) for body in (STATE_JSON, ada)], [201, 412])
+
     def test_a_download_that_extends_its_ttl_can_be_resumed(self) -> None:
         cluster = self.cluster({"s": ["b"]}, ["a"])
         for node, size, method in itertools.product("ab", (10, 100_000), ("GET", "HEAD")):

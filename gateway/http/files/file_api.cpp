@@ -33,10 +33,25 @@ std::string_view meant_method(const Request& request) {
     case TerraformAction::save:
       return "PUT";
     case TerraformAction::read_for_apply:
+    case TerraformAction::lock_or_upload:
     case TerraformAction::none:
       break;
   }
   return request.method;
+}
+
+KeyApi::Begun lock_or_upload(KeyRequest upload, const Request& request) {
+  const std::string& key = upload.owned->key;
+  // The lock of a name with such an ending is another key's, for which the caller may have no grant.
+  if (without_lock_suffix(key) != key || !FileLock::can_lock(key, request.body))
+    return {.question = std::make_unique<StateGuard>(std::move(upload))};
+  Request meant = request;
+  meant.terraform = action_of_lock(request);
+  meant.method = meant_method(meant);
+  auto lock = FileLock::parse(std::move(upload), meant, "");
+  if (!lock) return KeyApi::Begun::refused(answer_to(lock.error()));
+  (*lock)->upload_unless_state(is_posted_by_a_run(request));
+  return {.question = std::move(*lock)};
 }
 
 }  // namespace
@@ -99,6 +114,8 @@ void challenge_for_file(const Request& request, Answer& refusal) {
     return {.question = std::make_unique<FileRead>(std::move(asked), request, call->ttl)};
   if (asked.code == OpCode::put) asked.ttl = call->ttl;
   if (!call->lock_id && call->method != "LOCK" && call->method != "UNLOCK") {
+    if (request.terraform == TerraformAction::lock_or_upload)
+      return lock_or_upload(std::move(asked), request);
     if (!StateGuard::is_needed_for(request)) return begun;
     return {.question = std::make_unique<StateGuard>(std::move(asked))};
   }

@@ -40,7 +40,17 @@ OperationResult not_locked() {
   return OperationResult::failed(Errc::condition_failed, "the key is not locked, so the ID is void");
 }
 
+std::string lock_key_of(const std::string& key) { return key + std::string(kLockInfix) + key + '}'; }
+
+bool can_be_locked(const std::string& key) {
+  return key.size() <= kMaxLockedKeyBytes && slot_of(lock_key_of(key)) == slot_of(key);
+}
+
 }  // namespace
+
+bool FileLock::can_lock(const std::string& key, std::string_view description) {
+  return can_be_locked(key) && !id_of_lock(description).empty();
+}
 
 Result<std::unique_ptr<FileLock>> FileLock::parse(KeyRequest write, const Request& request, std::string id) {
   const Fields& fields = request.fields;
@@ -50,13 +60,13 @@ Result<std::unique_ptr<FileLock>> FileLock::parse(KeyRequest write, const Reques
   }
   const bool is_write = request.method != "LOCK" && request.method != "UNLOCK";
   const std::string key = write.owned->key;
-  std::string lock_key = key + std::string(kLockInfix) + key + '}';
-  const bool can_be_locked = key.size() <= kMaxLockedKeyBytes && slot_of(lock_key) == slot_of(key);
   auto asked = std::make_unique<FileLock>(std::move(write));
   asked->outlives_client = true;  // prepare_next_attempt() decides
   asked->link_prefix_ = link_prefix_of(request.caller);
   asked->is_terraform_ =
-      is_write ? request.terraform == TerraformAction::save : has_terraform_headers(request);
+      is_write ? request.terraform == TerraformAction::save
+               : has_terraform_headers(request) &&
+                     (has_terraform_agent(request) || request.terraform != TerraformAction::none);
   asked->is_holder_ = asked->is_terraform_ && request.terraform == TerraformAction::unlock;
   if (is_write) {
     asked->id_ = std::move(id);
@@ -69,8 +79,8 @@ Result<std::unique_ptr<FileLock>> FileLock::parse(KeyRequest write, const Reques
       return Error{Errc::bad_request,
                    R"(the body must be a JSON object of at most 8 KiB, with a string "ID")"};
   }
-  asked->set_keys(std::move(lock_key));
-  if (can_be_locked) return asked;
+  asked->set_keys(lock_key_of(key));
+  if (can_be_locked(key)) return asked;
   if (request.terraform != TerraformAction::save || asked->bytes_->link_key.empty()) {
     return Error{Errc::bad_request, "a key with a lock has at most " + std::to_string(kMaxLockedKeyBytes) +
                                         " bytes, and no braces except those of a {hash tag}"};
@@ -88,7 +98,7 @@ void FileLock::set_keys(std::string lock_key) {
 void FileLock::fill(rpc::Request& request) const {
   KeyRequest::fill(request);
   request.operations.front().uses_quota_reserve = uses_quota_reserve_;
-  if (step_ == Step::write && is_lock_elsewhere_) return;
+  if (step_ == Step::upload || (step_ == Step::write && is_lock_elsewhere_)) return;
   request.owner = bytes_;
   request.atomic = step_ == Step::write && action_ == Action::write;
   if (!request.atomic) request.operations.clear();
@@ -97,6 +107,8 @@ void FileLock::fill(rpc::Request& request) const {
 
 Operation FileLock::step_operation() const {
   switch (step_) {
+    case Step::read_file:
+      return {OpCode::get, owned->key, {}};
     case Step::read_lock:
       return {OpCode::get, bytes_->lock_key, {}};
     case Step::read_link:
@@ -113,6 +125,7 @@ Operation FileLock::step_operation() const {
       touch.ttl = kEndedLinkTtl;
       return touch;
     }
+    case Step::upload:
     case Step::write:
       break;
   }
@@ -129,7 +142,9 @@ bool FileLock::prepare_next_attempt(rpc::Reply& reply) {
   if (results == nullptr || results->empty()) return false;
   OperationResult& first = results->front();
   std::optional<Step> next;
-  if (step_ == Step::read_lock) {
+  if (step_ == Step::read_file) {
+    next = after_file_read(first);
+  } else if (step_ == Step::read_lock) {
     next = after_read(first);
   } else if (step_ == Step::read_link) {
     next = after_link_read(first);
@@ -148,9 +163,16 @@ bool FileLock::prepare_next_attempt(rpc::Reply& reply) {
   }
   if (!next) return false;
   step_ = *next;
-  if (!has_client_left || action_ == Action::unlock || step_ == Step::remove_link) return true;
+  if (!has_client_left || (action_ == Action::unlock && step_ != Step::upload) || step_ == Step::remove_link)
+    return true;
   reply.body = Error{Errc::unavailable, "the client has closed its connection, so nothing was changed"};
   return false;
+}
+
+std::optional<FileLock::Step> FileLock::after_file_read(const OperationResult& file) const {
+  if (file.code != Errc::ok && file.code != Errc::not_found) return std::nullopt;
+  const bool is_state = file.code == Errc::ok ? is_terraform_state(file.value) : missing_is_state_;
+  return is_state ? Step::read_lock : Step::upload;
 }
 
 /// A repeated LOCK or UNLOCK succeeds, because the answer to the first may have been lost.
@@ -208,7 +230,7 @@ std::optional<FileLock::Step> FileLock::after_write(std::vector<OperationResult>
 Answer FileLock::finish(KeyApi& keys, rpc::Reply& reply) const {
   if (holder_) return {423, "application/json", *holder_, {}};
   Answer answer = KeyRequest::finish(keys, reply);
-  if (action_ == Action::write || answer.status >= 300) return answer;
+  if (action_ == Action::write || step_ == Step::upload || answer.status >= 300) return answer;
   return {200, "", "", {}};  // Terraform accepts no other status
 }
 

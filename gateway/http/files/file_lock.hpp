@@ -29,8 +29,16 @@ class FileLock final : public KeyRequest {
   /// `write`: the authorized put or delete of the file. `id`: the parameter ID, which LOCK and UNLOCK ignore.
   /// Errors: bad_request.
   static Result<std::unique_ptr<FileLock>> parse(KeyRequest write, const Request& request, std::string id);
+  /// Whether the key can have a lock with this description.
+  static bool can_lock(const std::string& key, std::string_view description);
 
   explicit FileLock(KeyRequest write) : KeyRequest(std::move(write)) {}
+
+  /// Makes it read the file first, and store the body there unless the file is a state.
+  void upload_unless_state(bool missing_is_state) {
+    step_ = Step::read_file;
+    missing_is_state_ = missing_is_state;
+  }
 
   void fill(rpc::Request& request) const override;
   bool prepare_next_attempt(rpc::Reply& reply) override;
@@ -38,7 +46,16 @@ class FileLock final : public KeyRequest {
 
  private:
   enum class Action : std::uint8_t { lock, unlock, force_unlock, write };
-  enum class Step : std::uint8_t { read_lock, read_link, write_link, write, remove_link, expire_link };
+  enum class Step : std::uint8_t {
+    read_file,
+    upload,
+    read_lock,
+    read_link,
+    write_link,
+    write,
+    remove_link,
+    expire_link
+  };
   /// What the operations point into.
   struct Bytes {
     std::shared_ptr<const Owned> file;
@@ -49,6 +66,7 @@ class FileLock final : public KeyRequest {
   void set_keys(std::string lock_key);
   Operation step_operation() const;
   /// These return the next step. If there is none, they leave the final result in their argument.
+  std::optional<Step> after_file_read(const OperationResult& file) const;
   std::optional<Step> after_read(OperationResult& record);
   std::optional<Step> after_link_read(OperationResult& link);
   std::optional<Step> after_write(std::vector<OperationResult>& results);
@@ -59,6 +77,7 @@ class FileLock final : public KeyRequest {
   std::string link_prefix_;
   bool is_terraform_ = false;  // its lock writes a link, and its save follows one
   bool is_holder_ = false;     // Terraform unlocks, and not by force
+  bool missing_is_state_ = false;
   bool has_written_link_ = false;
   bool has_unlocked_ = false;
   bool uses_quota_reserve_ = false;  // a quota has refused the link, or the holder's save, once

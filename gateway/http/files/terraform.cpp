@@ -33,7 +33,7 @@ bool has_terraform_agent(const Request& request) {
 bool has_terraform_headers(const Request& request) {
   const Fields& fields = request.fields;
   return fields.content_md5.ends_with("==") && request.content_type == "application/json" &&
-         has_terraform_agent(request) && !fields.if_match && !fields.if_none_match && !fields.idempotency_key;
+         !fields.if_match && !fields.if_none_match && !fields.idempotency_key;
 }
 
 bool is_terraform_lock(std::string_view body) {
@@ -46,6 +46,19 @@ bool is_terraform_lock(std::string_view body) {
   return json.size() == kFields.size() && std::ranges::all_of(kFields, [&](std::string_view field) {
            return json.contains(std::string(field));
          });
+}
+
+TerraformAction action_of_lock(const Request& request) {
+  const std::string_view method = request.method;
+  // OpenTofu's force-unlock fills in only the ID.
+  if (method != "LOCK" && has_json_fields(request.body, {R"("Who":"")"}))
+    return TerraformAction::force_unlock;
+  return method == "UNLOCK" || method == "DELETE" ? TerraformAction::unlock : TerraformAction::lock;
+}
+
+bool is_posted_by_a_run(const Request& request) {
+  return request.method == "POST" && request.fields.accept_encoding == "gzip" &&
+         !has_json_fields(request.body, {R"("Operation":"")"});
 }
 
 std::string_view without_lock_suffix(std::string_view address) {

@@ -14,11 +14,10 @@ namespace dkv::http {
 inline constexpr std::size_t kMaxLockInfoBytes = std::size_t{8} << 10;
 inline constexpr JsonLimits kLockInfoLimits{.depth = 8, .elements = 256};
 
-/// What Terraform sends with every body: its agent, application/json, Content-MD5 in base64, and no
-/// condition.
+/// What Terraform sends with every body: application/json, Content-MD5 in base64, and no condition.
 bool has_terraform_headers(const Request& request);
 
-/// Also true for other Go programs.
+/// Also true for other Go programs. False if OpenTofu's `headers` or a proxy have changed it.
 bool has_terraform_agent(const Request& request);
 
 /// Whether the start of a JSON object contains all these texts. It parses nothing.
@@ -29,11 +28,18 @@ bool is_terraform_state(std::string_view value);
 /// Whether it is a JSON object with exactly the fields of Terraform's lock description.
 bool is_terraform_lock(std::string_view body);
 
+/// What Terraform means by a request whose body is a lock description.
+TerraformAction action_of_lock(const Request& request);
+
+/// Whether a lock description is that of a run, and is posted by Go's HTTP library. Nothing else tells the
+/// first lock of a new state from an upload.
+bool is_posted_by_a_run(const Request& request);
+
 /// Removes a final "/lock", ".lock", "/unlock" or ".unlock".
 std::string_view without_lock_suffix(std::string_view address);
 
-/// An empty write or a delete that fails with 412 if the file is a Terraform state. A force-unlock that has
-/// neither a body nor Content-MD5 cannot be told from such a request.
+/// A write or a delete that fails with 412 if the file is a Terraform state. A force-unlock that has
+/// neither a body nor Content-MD5 cannot be told from an empty write or a delete.
 class StateGuard final : public KeyRequest {
  public:
   static bool is_needed_for(const Request& request);

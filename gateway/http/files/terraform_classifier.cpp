@@ -19,10 +19,16 @@ TerraformAction action_of_content(const Request& request) {
   }
   if (!has_terraform_headers(request)) return TerraformAction::none;
   if (is_terraform_state(body)) return TerraformAction::save;
-  if (!is_terraform_lock(body)) return TerraformAction::none;
-  // OpenTofu's force-unlock fills in only the ID.
-  if (method != "LOCK" && has_json_fields(body, {R"("Who":"")"})) return TerraformAction::force_unlock;
-  return method == "UNLOCK" || method == "DELETE" ? TerraformAction::unlock : TerraformAction::lock;
+  return is_terraform_lock(body) ? action_of_lock(request) : TerraformAction::none;
+}
+
+/// Whether a request of another agent is more than a plain upload or delete.
+bool has_further_evidence(const Request& request, const Target& target, TerraformAction action) {
+  const std::string_view method = request.method;
+  if (method != "PUT" && method != "POST") return method != "DELETE" || !request.body.empty();
+  if (action == TerraformAction::save)
+    return target.query.starts_with("ID=") || target.query.find("&ID=") != std::string_view::npos;
+  return !request.body.empty() && target.path.starts_with(kFilePrefix) && target.path.ends_with("/lock");
 }
 
 /// Outside /v1/files, only requests that could lose a state count.
@@ -31,7 +37,12 @@ TerraformAction action_of_request(const Request& request) {
   if (action == TerraformAction::none) return action;
   const auto target = parse_target(request.target);
   if (!target) return TerraformAction::none;
-  if (target->path.starts_with(kFilePrefix)) return action;
+  const bool is_file = target->path.starts_with(kFilePrefix);
+  if (!has_terraform_agent(request) && !has_further_evidence(request, *target, action)) {
+    const bool may_lock = is_file && action != TerraformAction::save && !request.body.empty();
+    return may_lock ? TerraformAction::lock_or_upload : TerraformAction::none;
+  }
+  if (is_file) return action;
   const bool counts = action == TerraformAction::save
                           ? target->path.starts_with(kKeyPrefix) &&
                                 (request.method != "PUT" || target->query.starts_with("ID="))

@@ -71,7 +71,15 @@ struct Fields {
 };
 
 /// What Terraform means by a request, whichever method it has. See files/terraform_classifier.hpp.
-enum class TerraformAction : std::uint8_t { none, lock, unlock, force_unlock, read_for_apply, save };
+enum class TerraformAction : std::uint8_t {
+  none,
+  lock,
+  unlock,
+  force_unlock,
+  read_for_apply,
+  save,
+  lock_or_upload,  ///< another agent sends a lock description: the stored file decides
+};
 
 /// A request as the API sees it: views into the bytes that were read.
 struct Request {
