@@ -41,7 +41,7 @@ bool may_write(const Request& request, const Target& target) {
 }
 
 bool has_conditions_or_checksums(const Fields& fields) {
-  return fields.if_match || fields.if_none_match || fields.has_unmodified_since || fields.has_webdav_if ||
+  return fields.if_match || fields.if_none_match || fields.has_webdav_if ||
          !fields.checksum_lines.empty() || !fields.trailer_lines.empty();
 }
 

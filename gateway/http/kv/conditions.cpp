@@ -88,11 +88,9 @@ Result<void> expect_known_conditions(const Fields& fields, bool has_etag) {
                  "If-Match and If-None-Match apply only to a request for one key. In a batch, give an "
                  "operation 'if_match' or 'if_none_match'"};
   }
-  // If-Match replaces the date (RFC 9110, 13.1.4).
-  if (fields.has_webdav_if || (fields.has_unmodified_since && !fields.if_match)) {
-    return Error{Errc::bad_request,
-                 "the conditions If-Unmodified-Since and If are not supported; use If-Match with a key's ETag"};
-  }
+  // If-Unmodified-Since is ignored, because keys have no date (RFC 9110, 13.1.4).
+  if (fields.has_webdav_if)
+    return Error{Errc::bad_request, "the condition If is not supported; use If-Match with a key's ETag"};
   return {};
 }
 

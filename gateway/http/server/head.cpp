@@ -232,8 +232,6 @@ std::optional<Refusal> HeadParser::known_header(std::string_view name, std::stri
   } else if (is_checksum_field(name)) {
     if (same_name(name, "Content-MD5")) head_.fields.content_md5 = value;
     if (head_.fields.checksum_lines.empty()) head_.fields.checksum_lines = {name.data(), end_};
-  } else if (same_name(name, "If-Unmodified-Since")) {
-    head_.fields.has_unmodified_since = true;
   } else if (same_name(name, "If")) {
     head_.fields.has_webdav_if = true;
   } else if (same_name(name, "Range")) {

@@ -49,7 +49,6 @@ struct Fields {
   /// The head's lines from the first that has a checksum, and the lines that follow a chunked body.
   std::string_view checksum_lines;
   std::string_view trailer_lines;
-  bool has_unmodified_since = false;
   bool has_webdav_if = false;
   bool has_forwarded_for = false;
   // What browsers say of a page's request:

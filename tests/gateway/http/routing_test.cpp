@@ -80,8 +80,7 @@ TEST_F(Routing, NoWriteIgnoresAConditionOrAChecksum) {
     const bool is_short_write = path == "/set" || path == "/delete";
     const bool is_of_key = is_short_write || path == "/v1/kv/a" || path == "/v1/files/a";
     std::vector<std::string> headers = {"Content-MD5: 00",
-                                        "Content-Digest: sha-256=:AAAA:", "If: (<urn:lock>)",
-                                        "If-Unmodified-Since: Sun, 27 Dec 2026 09:00:00 GMT"};
+                                        "Content-Digest: sha-256=:AAAA:", "If: (<urn:lock>)"};
     if (!is_of_key) headers.insert(headers.end(), {"If-Match: \"1-1\"", "If-None-Match: *"});
     for (const std::string_view method : route.methods) {
       if ((method == "GET" || method == "HEAD") && !is_short_write) continue;
@@ -93,6 +92,12 @@ TEST_F(Routing, NoWriteIgnoresAConditionOrAChecksum) {
     }
   }
   EXPECT_EQ(backend.operations(), 0U);
+}
+
+TEST_F(Routing, AWriteIgnoresIfUnmodifiedSince) {
+  EXPECT_EQ(
+      ask("PUT", "/v1/kv/a", "v", "If-Unmodified-Since: Sun, 27 Dec 2026 09:00:00 GMT\r\n").status / 100, 2);
+  EXPECT_EQ(backend.operations(), 1U);
 }
 
 TEST_F(Routing, MonitoringAnswersWhileScansHoldEveryWorker) {
