@@ -1,4 +1,4 @@
-"""Scans, metrics and the dashboard come with gzip for a client that accepts it."""
+"""Scans, metrics and the dashboard come with gzip for a client that asks for it."""
 
 import gzip
 
@@ -11,7 +11,7 @@ class Compression(SystemTest):
         self.assertEqual(cluster.http("a", "PUT", "/v1/kv/k", b"text " * 1000).status, 201)
 
         def decoded(target: str) -> bytes:
-            return gzip.decompress(cluster.http("a", "GET", target, None, {"Accept-Encoding": "br, gzip"}).body)
+            return gzip.decompress(cluster.http("a", "GET", target, None, {"Accept-Encoding": "br, gzip, identity;q=0"}).body)
         for target in "/v1/kv", "/ui/chart.js", "/v1/openapi.json":
             self.assertTrue(decoded(target) == cluster.http("a", "GET", target).body, target)
         self.assertIn(b"distrikv_http_connections", decoded("/metrics"))

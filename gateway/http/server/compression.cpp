@@ -1,6 +1,7 @@
 #include "gateway/http/server/compression.hpp"
 
 #include <algorithm>
+#include <optional>
 #include <string>
 
 #include "gateway/http/admin/dashboard.hpp"
@@ -27,10 +28,9 @@ void replace_header(Headers& headers, std::string_view name, const std::string& 
   headers.add(name, value);
 }
 
-}  // namespace
-
-bool accepts_gzip(std::string_view header) {
-  bool accepts_any = false;
+/// Whether the coding, or else "*", has a weight above zero. Empty if the header has neither.
+std::optional<bool> accepts_coding(std::string_view header, std::string_view wanted) {
+  std::optional<bool> accepts_any;
   while (!header.empty()) {
     std::string_view item = header.substr(0, header.find(','));
     header.remove_prefix(std::min(item.size() + 1, header.size()));
@@ -38,11 +38,15 @@ bool accepts_gzip(std::string_view header) {
     const std::string_view coding = item.substr(0, item.find_first_of("; \t"));
     const std::size_t weight = item.find('=');
     const bool is_accepted = weight == item.npos || item.find_first_of("123456789", weight) != item.npos;
-    if (same_name(coding, "gzip")) return is_accepted;
+    if (same_name(coding, wanted)) return is_accepted;
     if (coding == "*") accepts_any = is_accepted;
   }
   return accepts_any;
 }
+
+}  // namespace
+
+bool accepts_gzip(std::string_view header) { return accepts_coding(header, "gzip").value_or(false); }
 
 bool prepare_for_gzip(const Route& route, const Request& request, Answer& answer) {
   const std::string tag(answer.headers.find("ETag"));
@@ -53,6 +57,10 @@ bool prepare_for_gzip(const Route& route, const Request& request, Answer& answer
   const std::string vary(answer.headers.find("Vary"));
   replace_header(answer.headers, "Vary", vary + (vary.empty() ? "" : ", ") + "Accept-Encoding");
   if (!accepts_gzip(request.fields.accept_encoding)) return false;
+  // Most HTTP libraries accept gzip unasked, and it takes several times the CPU time of the scan itself.
+  if (route.kind == Route::Kind::scan &&
+      accepts_coding(request.fields.accept_encoding, "identity").value_or(true))
+    return false;
   if (!tag.empty()) replace_header(answer.headers, "ETag", "W/" + tag);
   return is_worthwhile;
 }

@@ -9,6 +9,7 @@ namespace dkv::testing {
 namespace {
 
 const std::string kAcceptsGzip = "Accept-Encoding: br, gzip\r\n";
+const std::string kDemandsGzip = "Accept-Encoding: br, gzip, identity;q=0\r\n";
 
 TEST(AcceptEncoding, GzipNeedsItsNameOrAStarWithAWeightAboveZero) {
   for (const char* header : {"gzip", "br, GZIP", "gzip ; q=0.001", "*", "*;q=0,gzip;q=1.0", ",,\tgzip"})
@@ -38,14 +39,15 @@ TEST_F(Compression, ACompressedFileHasAWeakTagAndNoRanges) {
     EXPECT_EQ(response->header("vary"), "Accept-Encoding");
 }
 
-TEST_F(Compression, APageIsCompressedUnlessItIsTinyOrHugeOrForAnotherSite) {
+TEST_F(Compression, APageIsCompressedOnDemandUnlessItIsTinyOrHugeOrForAnotherSite) {
   const auto encoding_of = [this](std::size_t bytes, const std::string& headers = "") {
     backend.page.items = {{"a", {Epoch{1}, Seq{2}}, std::string(bytes, 'v')}};
-    const Response page = ask("GET", "/v1/kv", "", kAcceptsGzip + headers);
+    const Response page = ask("GET", "/v1/kv", "", kDemandsGzip + headers);
     EXPECT_EQ(page.status, 200);
     return page.header("content-encoding");
   };
   EXPECT_EQ(encoding_of(100'000), "gzip");
+  EXPECT_EQ(ask("GET", "/v1/kv", "", kAcceptsGzip).header("content-encoding"), "");
   EXPECT_EQ(encoding_of(1), "");
   EXPECT_EQ(encoding_of(2'200'000), "");
   EXPECT_EQ(encoding_of(5000, "Sec-Fetch-Site: same-origin\r\n"), "gzip");
@@ -58,7 +60,7 @@ TEST_F(SecureCompression, StoredDataIsNotCompressedUnderTls) {
   backend.page.items = {{"a", {Epoch{1}, Seq{2}}, std::string(5000, 'v')}};
   auto client = connect_tls();
   for (const char* target : {"/v1/kv", "/ui/style.css"})
-    client.send(request("GET", target, "", kAcceptsGzip + bearer("admin")));
+    client.send(request("GET", target, "", kDemandsGzip + bearer("admin")));
   EXPECT_GT(client.receive().body.size(), 5000U);
   EXPECT_EQ(client.receive().header("content-encoding"), "gzip");
 }
