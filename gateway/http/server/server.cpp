@@ -112,6 +112,7 @@ class HttpServer::Impl {
     try {
       streams_ = std::make_unique<http::Streams>(
           shared_, options_.budgets[MemoryUse::http_streams],
+          http::Streams::Timeouts{options_.watch_timeout, options_.initial_watch_timeout},
           [this](WatchCommand command) { backend_.tell_watcher(std::move(command)); },
           [this](const ScanOptions& page) { return backend_.scan(page); });
       group_ = std::make_unique<http::LoopGroup>(options_.loops);

@@ -60,6 +60,11 @@ struct HttpServerOptions {
   // In each such time a body, or an answer, must move what it moves at min_bytes_per_second.
   std::chrono::milliseconds transfer_timeout{10'000};
   std::size_t min_bytes_per_second = std::size_t{64} << 10;
+  /// A watch whose client takes nothing for so long is cut. The client can resume it.
+  std::chrono::milliseconds watch_timeout{30'000};
+  /// The same while it would have to start over. TCP reopens a full window only after thousands of small
+  /// records, so a client that works on each of them looks stuck for minutes.
+  std::chrono::milliseconds initial_watch_timeout = std::chrono::hours(1);
   std::chrono::milliseconds stop_grace{3'000};  // for requests in progress
   /// Enables TLS and bearer tokens, according to its mode. Null: the port is open.
   std::shared_ptr<AccessControl> access{};

@@ -3,10 +3,12 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <linux/sockios.h>
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/epoll.h>
 #include <sys/eventfd.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <system_error>
 #include <tuple>
@@ -21,9 +23,7 @@ namespace dkv::http {
 
 namespace {
 constexpr std::uint64_t kInterruptId = 0;  // no stream has this number
-/// A client that has taken nothing for so long is gone, or stuck.
-constexpr std::chrono::seconds kPatience{30};
-/// One that has taken nothing for so long is the first to lose its memory.
+/// A client that has taken nothing for so long is the first to lose its memory.
 constexpr std::chrono::seconds kStalledStreamTime{2};
 /// How often a secure node looks for changed users while its streams are quiet.
 constexpr int kRecheckMs = 250;
@@ -54,9 +54,11 @@ void watch_fd(int epoll, int operation, int fd, std::uint32_t events, std::uint6
 }
 }  // namespace
 
-Streams::Streams(Shared& shared, BudgetPtr unread, TellWatcher tell_watcher, InitialScan::Scan scan)
+Streams::Streams(Shared& shared, BudgetPtr unread, Timeouts timeouts, TellWatcher tell_watcher,
+                 InitialScan::Scan scan)
     : shared_(shared),
       unread_(std::move(unread)),
+      timeouts_(timeouts),
       tell_watcher_(std::move(tell_watcher)),
       scan_(std::move(scan)) {
   epoll_ = ::epoll_create1(EPOLL_CLOEXEC);
@@ -203,6 +205,7 @@ void Streams::run() {
 /// lives and is cut if it is stuck.
 OpenWatch Streams::begin_scan(Stream& stream) {
   stream.phase = Phase::probing;
+  stream.initial_bytes = UINT64_MAX;
   stream.scan = std::make_unique<InitialScan>(stream.connection->watch());
   append(stream, empty_event("reset"));
   return stream.scan->probe();
@@ -300,6 +303,7 @@ void Streams::tell(const WatchNews& news) {
     case WatchNews::Kind::opened:
       stream.phase = Phase::opened;
       append(stream, empty_event(asked.initial ? "synced" : asked.opening));
+      stream.initial_bytes = std::min<std::uint64_t>(stream.initial_bytes, stream.sent_bytes + stream.output.size());
       break;
     case WatchNews::Kind::events:
       append_events(stream, news);
@@ -431,6 +435,7 @@ bool Streams::flush(std::uint64_t number, Stream& stream) {
       return true;
     }
     stream.output.consume(sent.bytes);
+    stream.sent_bytes += sent.bytes;
     stream.moved = Clock::now();
   }
   want_output(number, stream, false);
@@ -455,7 +460,13 @@ void Streams::arm(std::uint64_t number, const Stream& stream) const {
 }
 
 bool Streams::is_stuck(const Stream& stream) const {
-  return stream.waits && Clock::now() - stream.moved > kPatience;
+  if (!stream.waits) return false;
+  const auto silence = Clock::now() - stream.moved;
+  if (silence <= timeouts_.resumable) return false;
+  int queued = 0;  // the kernel may drop these bytes after a close
+  ::ioctl(stream.connection->fd(), SIOCOUTQ, &queued);
+  const std::uint64_t received = stream.sent_bytes - std::min(stream.sent_bytes, static_cast<std::uint64_t>(queued));
+  return received >= stream.initial_bytes || silence > timeouts_.initial;
 }
 
 }  // namespace dkv::http

@@ -1,7 +1,7 @@
 // Event streams: connections that have been handed over for good to a watch. They hold no worker: what they
 // are told is written by whoever tells it, as far as the client takes it, and the rest by one thread (epoll)
 // when it does. Who takes nothing is told no more (see actors/watch/README.md: its output is bounded by
-// that), and who has taken nothing for half a minute is cut; it can go on from its last event's id.
+// that), and who has taken nothing for too long is cut; it can go on from its last event's id.
 // A stream also ends when its node is cut off, so that any client that reconnects can reach another node.
 // On a secure node, a stream ends with an error event as soon as its user loses the right to watch.
 // A second thread reads the present records for streams that begin with them, and senders take turns. A
@@ -32,10 +32,16 @@ class Streams {
  public:
   /// Takes what the node's watcher is to be told, from any thread.
   using TellWatcher = std::function<void(WatchCommand)>;
+  /// How long a client may take nothing.
+  struct Timeouts {
+    Clock::duration resumable;
+    Clock::duration initial;  ///< until it has received all initial records and a resume token
+  };
 
   /// `unread` limits the output that clients have not taken yet.
   /// Throws std::system_error when the system has no descriptors left.
-  Streams(Shared& shared, BudgetPtr unread, TellWatcher tell_watcher, InitialScan::Scan scan);
+  Streams(Shared& shared, BudgetPtr unread, Timeouts timeouts, TellWatcher tell_watcher,
+          InitialScan::Scan scan);
   /// Waits for a scan that is under way.
   ~Streams();
 
@@ -68,6 +74,8 @@ class Streams {
     Phase phase = Phase::opening;
     std::unique_ptr<InitialScan> scan;  // null while a page is being read
     ShardPositions at;  // what has been told, up to here
+    std::uint64_t sent_bytes = 0;
+    std::uint64_t initial_bytes = 0;  // up to the end of `synced`; UINT64_MAX before that
     StreamOutput output;
     Reservation unread;         // for the output that is not shared, while it waits
     std::uint64_t untaken = 0;  // as the watcher counts
@@ -108,6 +116,7 @@ class Streams {
 
   Shared& shared_;
   const BudgetPtr unread_;
+  const Timeouts timeouts_;
   const TellWatcher tell_watcher_;
   const InitialScan::Scan scan_;
   int epoll_ = -1;

@@ -254,6 +254,50 @@ TEST_F(WatchTest, TheInitialRecordsHaveNoPlaceUntilTheWatchHasPassedTheirScan) {
                    "event: synced", "data: {}", "id: 1:7-11"}));
 }
 
+class PausedCopy : public WatchTest {
+ protected:
+  /// The client reads nothing until after a heartbeat. Returns whether it then gets `synced`.
+  bool syncs() {
+    options.watch_timeout = -1ms;
+    backend.page.items.assign(1000, {"a", at(7, 3), std::string(1000, 'v')});
+    backend.shows = {9, {{kDelhi, at(7, 10)}}};
+    client_.emplace(watch("?initial=true", "", 4096));
+    say_opened(opened().watch, {});
+    number_ = reopened().watch;
+    beat();
+    say_opened(number_, backend.shows.seen);
+    beat();
+    while (const auto line = client_->line("\n")) {
+      if (*line == "event: synced") return true;
+    }
+    return false;
+  }
+  void beat() {
+    WatchNews news;
+    news.watch = number_;
+    news.kind = WatchNews::Kind::progress;
+    server().tell(news);
+  }
+
+  std::optional<RawClient> client_;
+  std::uint64_t number_ = 0;
+};
+
+TEST_F(PausedCopy, IsCutOnlyWhenItCanResume) {
+  ASSERT_TRUE(syncs());
+  const std::string value(1 << 20, 'v');
+  tell(number_, kDelhi, {{at(7, 11), EventType::put, "a", "1"}, {at(7, 12), EventType::put, "a", value},
+                         {at(7, 13), EventType::put, "a", value}});
+  ASSERT_EQ(lines(*client_, 7).size(), 7U);  // by now its kernel has acknowledged `synced`
+  beat();
+  EXPECT_TRUE(std::holds_alternative<CloseWatch>(backend.next_command()));
+}
+
+TEST_F(PausedCopy, IsCutAfterTheLongerTimeout) {
+  options.initial_watch_timeout = -1ms;
+  EXPECT_FALSE(syncs());
+}
+
 TEST_F(WatchTest, ACopyResumesWithoutRecordsAndIsResetInPlaceOfAGap) {
   backend.shows = {9, {{kDelhi, at(9, 99)}}};
   auto client = watch("?initial=true&after=1:7-10");
