@@ -95,8 +95,9 @@ Result<void> check_alone(const Operation& operation, std::size_t max_value_bytes
 }
 
 Error transaction_too_large() {
-  return {Errc::too_large, "an atomic batch over several slots may read 4 MiB and write 4 MiB, and a touch writes its key's whole "
- "value again; split it, or leave out 'atomic'"};
+  return {Errc::too_large,
+          "a write whose lease is on another shard, or an atomic batch over several slots, may read 4 MiB and "
+          "write 4 MiB, and a touch writes its key's whole value again; use a TTL instead of the lease, or split the batch"};
 }
 
 Result<void> check_enabled(const Topology& topology, const Operation& operation) {

@@ -55,6 +55,15 @@ class LeaseApi(unittest.TestCase):
         for method, target in ("POST", f"/v1/leases/{lease}"), ("DELETE", f"/v1/leases/{lease}"), ("PUT", f"/v1/kv/all/0?lease={lease}"):
             self.assertEqual(self.expect(410, method, target).json()["error"]["code"], "lease_ended")
 
+    def test_a_value_that_is_too_large_for_a_lease_names_the_lease(self):
+        lease = self.new_lease()
+        replies = (self.nodes.http("a", "PUT", f"/v1/kv/all/{i}?lease={lease}", bytes(5 << 20)) for i in range(12))
+        refused = next(reply for reply in replies if reply.status != 201)
+        self.expect(204, "DELETE", f"/v1/leases/{lease}")
+        self.expect_gone("all/")
+        self.assertEqual(refused.status, 413)
+        self.assertIn(b"lease is on another shard", refused.body)
+
     def test_batches_attach_keys_and_show_their_lease(self):
         lease = self.new_lease()
         puts = [{"op": "put", "key": f"batch/{i}", "value": "1", "lease": lease} for i in range(6)]
