@@ -1,9 +1,10 @@
 #include "gateway/json/json_writer.hpp"
 
-#include <algorithm>
 #include <array>
 #include <charconv>
+#include <cstring>
 #include <nlohmann/json.hpp>
+#include <utility>
 
 #include "gateway/text/utf8.hpp"
 #include "messages/codec/base64.hpp"
@@ -12,9 +13,7 @@ namespace dkv::http {
 
 namespace {
 
-constexpr bool needs_json_escape(char c) {
-  return static_cast<unsigned char>(c) < 0x20 || c == '"' || c == '\\';
-}
+constexpr std::size_t kBlockBytes = 16;  // at -O2, GCC vectorizes only loops of a fixed length
 
 /// 1 or 0. It has no branches, so that a loop over it can use vector instructions.
 constexpr std::uint8_t is_special_byte(char c) {
@@ -23,32 +22,55 @@ constexpr std::uint8_t is_special_byte(char c) {
                                    static_cast<int>(c == '"') | static_cast<int>(c == '\\'));
 }
 
-void append_json_escape(std::string& text, char c) {
+bool is_plain_block(const char* block) {
+  std::uint8_t special = 0;
+  for (std::size_t i = 0; i < kBlockBytes; ++i) special |= is_special_byte(block[i]);
+  return special == 0;
+}
+
+/// A byte as it stands in a JSON string. It is copied as one word, whatever its size.
+struct EscapedByte {
+  std::array<char, 7> text;
+  std::uint8_t size;
+};
+
+constexpr auto kEscapedBytes = [] {
   constexpr std::string_view kShort = "\"\\\b\f\n\r\t";
   constexpr std::string_view kLetters = "\"\\bfnrt";
   constexpr std::string_view kDigits = "0123456789abcdef";
-  text += '\\';
-  if (const std::size_t at = kShort.find(c); at != std::string_view::npos) {
-    text += kLetters[at];
-    return;
+  std::array<EscapedByte, 256> table{};
+  for (std::size_t byte = 0; byte < table.size(); ++byte) table[byte] = {{static_cast<char>(byte)}, 1};
+  for (std::size_t byte = 0; byte < 0x20; ++byte)
+    table[byte] = {{'\\', 'u', '0', '0', kDigits[byte / 16], kDigits[byte % 16]}, 6};
+  for (std::size_t i = 0; i < kShort.size(); ++i)
+    table[static_cast<std::uint8_t>(kShort[i])] = {{'\\', kLetters[i]}, 2};
+  return table;
+}();
+
+/// Returns the end of the output, which needs an EscapedByte of capacity for each byte. Adds the bits of the
+/// bytes to `bits`.
+char* escape_json(std::string_view text, char* out, unsigned& bits) {
+  unsigned seen = 0;
+#pragma GCC unroll 4
+  for (const char c : text) {
+    const auto byte = static_cast<std::uint8_t>(c);
+    std::memcpy(out, &kEscapedBytes[byte], sizeof(EscapedByte));
+    out += kEscapedBytes[byte].size;
+    seen |= byte;
   }
-  const auto byte = static_cast<unsigned char>(c);
-  text += "u00";
-  text += kDigits[byte / 16U];
-  text += kDigits[byte % 16U];
+  bits |= seen;
+  return out;
+}
+
+/// The length of a start of the text that is ASCII and needs no escapes.
+std::size_t plain_bytes(std::string_view text) {
+  std::size_t size = 0;
+  while (size + kBlockBytes <= text.size() && is_plain_block(text.data() + size)) size += kBlockBytes;
+  while (size < text.size() && is_special_byte(text[size]) == 0) ++size;
+  return size;
 }
 
 }  // namespace
-
-bool is_plain_text(std::string_view text) {
-  constexpr std::size_t kBlockBytes = 16;  // at -O2, GCC vectorizes only loops of a fixed length
-  for (; text.size() >= kBlockBytes; text.remove_prefix(kBlockBytes)) {
-    std::uint8_t special = 0;
-    for (std::size_t i = 0; i < kBlockBytes; ++i) special |= is_special_byte(text[i]);
-    if (special != 0) return false;
-  }
-  return std::ranges::none_of(text, [](char c) { return is_special_byte(c) != 0; });
-}
 
 JsonWriter::JsonWriter(std::size_t expected_bytes) {
   text_.reserve(expected_bytes);
@@ -87,18 +109,22 @@ void JsonWriter::plain_text(std::string_view name, std::string_view value) {
   text_ += '"';
 }
 
-void JsonWriter::text(std::string_view name, std::string_view value) {
-  if (is_plain_text(value)) return plain_text(name, value);
+bool JsonWriter::try_text(std::string_view name, std::string_view value, std::size_t max_escape_bytes) {
+  const std::size_t before = text_.size();
   begin_field(name);
-  if (is_utf8(value)) return append_escaped(value);
+  if (append_escaped(value, max_escape_bytes)) return true;
+  text_.resize(before);
+  return false;
+}
+
+void JsonWriter::text(std::string_view name, std::string_view value) {
+  if (try_text(name, value, SIZE_MAX)) return;
+  begin_field(name);
   text_ += nlohmann::json(value).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
 }
 
 void JsonWriter::bytes(std::string_view name, std::string_view value) {
-  if (is_plain_text(value)) return plain_text(name, value);
-  if (!is_utf8(value)) return base64(name, value);
-  begin_field(name);
-  append_escaped(value);
+  if (!try_text(name, value, SIZE_MAX)) base64(name, value);
 }
 
 void JsonWriter::base64(std::string_view name, std::string_view value) {
@@ -137,17 +163,29 @@ void JsonWriter::append_number(std::uint64_t value) {
   text_.append(digits.data(), static_cast<std::size_t>(end - digits.data()));
 }
 
-void JsonWriter::append_escaped(std::string_view utf8) {
+/// Escapes in steps, so that the text grows only by what it needs.
+bool JsonWriter::append_escaped(std::string_view value, std::size_t max_escape_bytes) {
+  constexpr std::size_t kStepBytes = 512;
+  std::array<char, kStepBytes * sizeof(EscapedByte)> buffer;
+  std::size_t escape_bytes = 0;
+  bool is_validated = false;
   text_ += '"';
-  std::size_t written = 0;
-  for (std::size_t at = 0; at < utf8.size(); ++at) {
-    if (!needs_json_escape(utf8[at])) continue;
-    text_ += utf8.substr(written, at - written);
-    append_json_escape(text_, utf8[at]);
-    written = at + 1;
+  while (true) {
+    const std::size_t plain = plain_bytes(value);
+    text_.append(value.data(), plain);
+    value.remove_prefix(plain);
+    if (value.empty()) break;
+    const std::string_view step = value.substr(0, kStepBytes);
+    unsigned bits = 0;
+    const auto size = static_cast<std::size_t>(escape_json(step, buffer.data(), bits) - buffer.data());
+    escape_bytes += size - step.size();
+    if (escape_bytes > max_escape_bytes) return false;
+    if (bits > 0x7F && !std::exchange(is_validated, true) && !is_utf8(value)) return false;
+    text_.append(buffer.data(), size);
+    value.remove_prefix(step.size());
   }
-  text_ += utf8.substr(written);
   text_ += '"';
+  return true;
 }
 
 }  // namespace dkv::http

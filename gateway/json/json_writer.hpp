@@ -11,9 +11,6 @@
 
 namespace dkv::http {
 
-/// Whether the text is ASCII that a JSON string holds without escapes.
-bool is_plain_text(std::string_view text);
-
 /// Each function that takes a name writes a field of the open object. Names must be plain text.
 class JsonWriter {
  public:
@@ -29,8 +26,10 @@ class JsonWriter {
 
   void boolean(std::string_view name, bool value);
   void number(std::string_view name, std::uint64_t value);
-  /// Requires is_plain_text().
+  /// Requires ASCII that needs no escapes.
   void plain_text(std::string_view name, std::string_view value);
+  /// Writes nothing, and returns false, unless the value is UTF-8 and escapes add at most so many bytes.
+  bool try_text(std::string_view name, std::string_view value, std::size_t max_escape_bytes);
   /// Bytes that are not UTF-8 become U+FFFD.
   void text(std::string_view name, std::string_view value);
   /// As text if they are UTF-8, and otherwise as base64(). Like set_bytes().
@@ -47,7 +46,7 @@ class JsonWriter {
   void separate();
   void begin_field(std::string_view name);
   void append_number(std::uint64_t value);
-  void append_escaped(std::string_view utf8);
+  bool append_escaped(std::string_view value, std::size_t max_escape_bytes);
 
   std::string text_;
 };

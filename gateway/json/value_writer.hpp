@@ -16,7 +16,7 @@ class ValueWriter {
   /// Sets "value" or "value_b64". A UTF-8 value is text, unless escapes would add more than half to its size
   /// and exceed the reply's allowance.
   void write(JsonWriter& json, std::string_view value) {
-    if (is_plain_text(value)) return json.plain_text("value", value);
+    if (json.try_text("value", value, value.size() / 2)) return;
     admits_escapes(value) ? json.bytes("value", value) : json.base64("value", value);
   }
 

@@ -54,6 +54,21 @@ TEST(BatchJson, WritesStringsAsAnotherWriterDoes) {
   }
 }
 
+TEST(BatchJson, WritesLongStringsWithAnyLetterAtAnyOffset) {
+  for (const std::string letter : {"\"", "\x01", "\xF0\x9F\x98\x80", "\xF0\x9F", "\x80"}) {
+    for (std::size_t offset = 0; offset < 1100; ++offset) {
+      const std::string text = '\n' + std::string(offset, 'a') + letter + std::string(offset % 20, 'b');
+      nlohmann::ordered_json tree = {{"first", true}};
+      set_bytes(tree, "key", text);
+      JsonWriter json(0);
+      json.boolean("first", true);
+      ASSERT_FALSE(json.try_text("key", text, 0));
+      json.bytes("key", text);
+      ASSERT_EQ(std::move(json).finish(), tree.dump() + "\n") << offset;
+    }
+  }
+}
+
 TEST(BatchJson, ARefusalNamesItsCause) {
   const std::string increment = R"("op":"increment","key":"k","by":)";
   const std::vector<std::pair<std::string, std::string>> cases = {
