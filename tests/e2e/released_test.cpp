@@ -281,6 +281,13 @@ TEST_P(RollingUpgrade, LosesNothingOfTheLastReleaseWithoutResilience) {
   });
 }
 
+TEST_P(RollingUpgrade, LosesNothingOfTheLastReleaseWithoutHealing) {
+  in_own_network([] {
+    ReleasedCluster cluster("04e6016", "data.tar.xz", recorded_layout());
+    upgrade(cluster);
+  });
+}
+
 TEST_P(RollingUpgrade, FromTheLatestRelease) {
   in_own_network([] {
     ReleasedCluster cluster(kReleases.back(), "data.tar.xz", recorded_layout());
