@@ -22,7 +22,7 @@ function idempotency(nodes: Nodes, operations: readonly Operation[], atomic: boo
   return nodes.exactlyOnce && isPossible ? ["idempotent", randomKey()] : ["unsafe"];
 }
 
-function batchRequest(nodes: Nodes, operations: readonly Operation[], atomic: boolean, options: ReadOptions, key?: string): HttpRequest {
+export function batchRequest(nodes: Nodes, operations: readonly Operation[], atomic: boolean, options: ReadOptions, key?: string): HttpRequest {
   const modes = JSON.stringify({ atomic, ack: nodes.ack, read: options.fromReplica ? "replica" : undefined });
   const body = `${modes.slice(0, -1)},"operations":[${operations.map(operationJson).join(",")}]}`;
   return { method: "POST", path: "/v1/batch", headers: { "Content-Type": "application/json", "Idempotency-Key": key }, body };
@@ -36,13 +36,13 @@ export function putRequest(nodes: Nodes, path: string, fields: Fields, key?: str
   return { method: "PUT", path, query, headers, body: toBytes(fields.value ?? "") };
 }
 
-function resultsOf(reply: Reply, operations: readonly Operation[]): ResultJson[] {
+export function resultsOf(reply: Reply, operations: readonly Operation[]): ResultJson[] {
   const { results } = reply.json() as { results?: ResultJson[] };
   if (results?.length !== operations.length) throw reply.error();
   return results;
 }
 
-function failureOf({ error, status, etag }: ResultJson): DistriKVError | undefined {
+export function failureOf({ error, status, etag }: ResultJson): DistriKVError | undefined {
   return error && error.code !== "not_found" ? errorOf(status, error, etag && fromEtag(etag)) : undefined;
 }
 

@@ -11,6 +11,14 @@ const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 /** A function takes only so many arguments. */
 const CHUNK_BYTES = 8192;
 
+interface BufferClass {
+  from(memory: ArrayBufferLike, offset: number, length: number): { toString(encoding: "base64"): string };
+  from(text: string, encoding: "base64"): Uint8Array;
+}
+
+/** Where the runtime has it, it converts base64 much faster than atob() and btoa(). */
+const { Buffer } = globalThis as { Buffer?: BufferClass };
+
 /** Throws TypeError for other types, and for text that UTF-8 cannot represent. */
 export function checkedBytes(what: string, given: unknown): Bytes {
   if (typeof given === "string") {
@@ -49,14 +57,29 @@ export function headerText(binary: string): string {
   return new TextDecoder().decode(Uint8Array.from(binary, (one) => one.charCodeAt(0)));
 }
 
-/** The field `name` for text, or `name_b64` for bytes. */
-export function jsonField(name: string, data: Bytes): Record<string, string> {
-  return typeof data === "string" ? { [name]: data } : { [`${name}_b64`]: btoa(toBinary(data)) };
+/** A copy of the pieces, one after another. */
+export function joined(pieces: readonly Uint8Array[]): Uint8Array {
+  const whole = new Uint8Array(pieces.reduce((bytes, { length }) => bytes + length, 0));
+  let at = 0;
+  for (const piece of pieces) {
+    whole.set(piece, at);
+    at += piece.length;
+  }
+  return whole;
+}
+
+/** The JSON of the field `name` for text, or of `name_b64` for bytes. */
+export function jsonField(name: string, data: Bytes): string {
+  if (typeof data === "string") return `"${name}":${JSON.stringify(data)}`;
+  const base64 = Buffer?.from(data.buffer, data.byteOffset, data.length).toString("base64") ?? btoa(toBinary(data));
+  return `"${name}_b64":"${base64}"`;
 }
 
 /** The reverse of jsonField(). */
 export function fromJsonField(text: string | undefined, base64: string | undefined): Bytes | undefined {
   if (base64 === undefined) return text;
+  // Buffer skips invalid characters, which atob() reports. The copy shares no memory with the application's Buffers.
+  if (Buffer && base64.length % 4 === 0 && !/[^A-Za-z\d+/=]|=[^=]/.test(base64)) return new Uint8Array(Buffer.from(base64, "base64"));
   const binary = atob(base64);
   const bytes = new Uint8Array(binary.length);
   for (let at = 0; at < bytes.length; at++) bytes[at] = binary.charCodeAt(at);

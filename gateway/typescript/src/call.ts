@@ -1,4 +1,5 @@
 // One call: its attempts, its timeout, and whether its write may have happened.
+import { Attempts } from "./attempts.js";
 import type { Query } from "./bytes.js";
 import { ConditionFailed, DistriKVError, InternalError, isTransient, LeaseEnded, NotACounter, Unavailable, UnknownOutcome } from "./errors.js";
 import { checkedTimeout, type HttpRequest, type Nodes, type Reply } from "./nodes.js";
@@ -35,7 +36,9 @@ export type Effect = "harmless" | "idempotent" | "unsafe";
  */
 export function randomKey(): string {
   const words = new Uint32Array(4);
-  const random = typeof crypto === "undefined" ? words.map(() => Math.random() * 2 ** 32) : crypto.getRandomValues(words);
+  // An application may have seeded Math.random(), with the same seed in each of its processes. The clocks tell those apart.
+  const random = typeof crypto === "undefined" ? [...words.map(() => Math.random() * 2 ** 32), performance.timeOrigin, performance.now()]
+    : crypto.getRandomValues(words);
   return `fixed-order:${random.join('-')}`;
 }
 
@@ -72,6 +75,7 @@ function waitQuery({ ms, waitedMs }: Wait, elapsedMs: number): Query {
 export class Call {
   /** Whether an attempt has ended with an unknown outcome. */
   isInDoubt = false;
+  readonly #open = new Attempts();
 
   constructor(private readonly nodes: Nodes, private readonly effect: Effect, private readonly options: CallOptions,
     private readonly wait?: Wait) {}
@@ -85,7 +89,16 @@ export class Call {
     const attempts = (started: Stopwatch): Promise<T> => this.#attempts(request, read, retryMs, timeoutMs, started);
     // Waits and watches would keep their turns for long, and a renewal that waited for one would come too late.
     const skipsQueue = this.wait !== undefined || request.isStream === true || request.path.startsWith("/v1/leases/");
-    return skipsQueue ? attempts(new Stopwatch()) : this.nodes.turns.run(timeoutMs, this.options.signal, attempts);
+    try {
+      return await (skipsQueue ? attempts(new Stopwatch()) : this.nodes.turns.run(timeoutMs, this.options.signal, attempts));
+    } finally {
+      this.#open.close();
+    }
+  }
+
+  /** Makes a single attempt, for a caller that already has a turn. */
+  once(request: HttpRequest, patienceMs: number): Promise<Reply> {
+    return this.#send(request, patienceMs, 0).finally(() => { this.#open.close(); });
   }
 
   async #attempts<T>(request: HttpRequest, read: (reply: Reply) => T, retryMs: number, timeoutMs: number, started: Stopwatch): Promise<T> {
@@ -117,7 +130,7 @@ export class Call {
     const query = { ...request.query, ...(this.wait && waitQuery(this.wait, elapsedMs)) };
     const waitMs = Math.max(0, (this.wait?.ms ?? 0) - elapsedMs);
     const headers = { ...request.headers, "X-Session": session?.toString() };
-    const reply = await this.nodes.exchange({ ...request, query, headers }, patienceMs, waitMs, signal);
+    const reply = await this.nodes.exchange({ ...request, query, headers }, this.#open, patienceMs, waitMs, signal);
     session?.merge(reply.header("X-Session") ?? "new");
     return reply;
   }

@@ -15,18 +15,34 @@ import { reserveRequest, withReservedRequest } from "./request_limit.js";
 import { deleteAll, type DeleteAllOptions, type Range, scan, type ScanOptions, total } from "./scan.js";
 import { onAbort } from "./time.js";
 import { transact, type Transaction } from "./transaction.js";
+import type { Transport } from "./transport.js";
 import type { Version } from "./versions.js";
 import { wait, type WaitOptions, waitPrefix } from "./wait.js";
 import { watch, type WatchEvent, type WatchOptions } from "./watch.js";
 
 const KEYS_PER_REQUEST = 1000;
 
+interface Reader {
+  get(operation: Operation<Entry | undefined>, options: ReadOptions): Promise<Entry | undefined>;
+}
+
+/** What `distrikv/node` replaces. */
+interface Runtime {
+  transport?: Transport | undefined;
+  reader?: (nodes: Nodes) => Reader;
+}
+
 /** Any number of concurrent calls can share a client. They have no defined order. */
 export class Client {
   readonly #nodes: Nodes;
+  readonly #reader: Reader;
 
-  constructor(options: ClientOptions) {
-    this.#nodes = new Nodes(checkedOptions("client", options));
+  constructor(options: ClientOptions);
+  /** @internal */
+  constructor(options: ClientOptions, runtime: Runtime); // eslint-disable-line @typescript-eslint/unified-signatures
+  constructor(options: ClientOptions, runtime: Runtime = {}) {
+    this.#nodes = new Nodes(checkedOptions("client", options), runtime.transport);
+    this.#reader = runtime.reader?.(this.#nodes) ?? { get: (operation, given) => executeOne(this.#nodes, operation, given) };
   }
 
   /** The value as text, or undefined for a missing key. Throws TypeError if it is not UTF-8. */
@@ -35,7 +51,7 @@ export class Client {
   }
 
   async getEntry(key: Bytes, options: ReadOptions = {}): Promise<Entry | undefined> {
-    return executeOne(this.#nodes, op.get(key), checkedOptions("read", options));
+    return this.#reader.get(op.get(key), checkedOptions("read", options));
   }
 
   /** Any number of keys, not atomically. The timeout applies to each request. */

@@ -32,7 +32,7 @@ export class Lease {
   static async grant(nodes: Nodes, ttlMs: number, key: Bytes | undefined, options: Abortable): Promise<Lease> {
     const query = { ttl: durationText(checkedMs("ttlMs", ttlMs, 1)), key };
     const reply = await new Call(nodes, "harmless", options).run({ method: "POST", path: "/v1/leases", query }, (one) => one.expect(201));
-    return new Lease(nodes, reply.text, ttlMs, reply.sent);
+    return new Lease(nodes, reply.text, ttlMs, reply.attempt.sent);
   }
 
   /** Aborted with LeaseEnded once the lease is revoked, or a node reports its end. */
@@ -76,7 +76,7 @@ export class Lease {
       let failure: unknown;
       try {
         const call = new Call(this.#nodes, "harmless", { signal, timeoutMs });
-        const sent = await call.run({ method: "POST", path: this.#path }, (reply) => reply.expect(204).sent);
+        const sent = await call.run({ method: "POST", path: this.#path }, (reply) => reply.expect(204).attempt.sent);
         if (!this.alive()) this.onDoubt?.();
         this.#renewed = sent;
       } catch (error) {

@@ -1,8 +1,12 @@
 // The nodes of a client: which to ask next, and one HTTP exchange with it. call.ts decides about retries.
-import { type Bytes, type Query, queryString } from "./bytes.js";
+import type { Attempt, Attempts } from "./attempts.js";
+import { type Bytes, joined, type Query, queryString } from "./bytes.js";
 import { type DistriKVError, type ErrorJson, errorOf, Unavailable, UnknownOutcome } from "./errors.js";
+import { hasRequestLimit } from "./request_limit.js";
+import { Rotation } from "./rotation.js";
 import { readBody, Silence } from "./silence.js";
-import { checkedMs, Stopwatch, withAnySignal } from "./time.js";
+import { checkedMs, onAbort, Stopwatch } from "./time.js";
+import { type Fetch, fetchTransport, type Incoming, type Transport } from "./transport.js";
 import { Turns } from "./turns.js";
 import { fromEtag } from "./versions.js";
 
@@ -23,7 +27,7 @@ export interface ClientOptions {
   /** How many calls run at once. Waits, locks, watches and renewals do not count. Default: 64. */
   maxConnections?: number | undefined;
   /** Replaces the global fetch, for example to trust a private CA. */
-  fetch?: ((url: string, init: RequestInit) => Promise<Response>) | undefined;
+  fetch?: Fetch | undefined;
 }
 
 export interface HttpRequest {
@@ -34,19 +38,25 @@ export interface HttpRequest {
   body?: Bytes;
   /** The body of a success is left unread. */
   isStream?: boolean;
+  /** Called when the response begins to arrive. */
+  onHeaders?: () => void;
 }
 
+const decoder = new TextDecoder();
+
 export class Reply {
-  /** `abort` ends a stream. Cancelling its body is not enough, because Bun then keeps the request open. */
-  constructor(readonly response: Response, readonly body: Uint8Array, readonly sent: Stopwatch, readonly abort: () => void,
-    readonly node: string) {}
+  constructor(readonly attempt: Attempt, readonly response: Incoming, private readonly pieces: Uint8Array[]) {}
 
   header(name: string): string | undefined {
-    return this.response.headers.get(name) ?? undefined;
+    return this.response.header(name);
+  }
+
+  get body(): Uint8Array {
+    return joined(this.pieces);
   }
 
   get text(): string {
-    return new TextDecoder().decode(this.body);
+    return decoder.decode(this.pieces.length === 1 ? this.pieces[0] : this.body);
   }
 
   /** Empty if the body is not a JSON object. */
@@ -60,8 +70,8 @@ export class Reply {
 
   /** For a reply that the caller did not expect. */
   error(): DistriKVError {
-    const { status, url } = this.response;
-    const { code = "", message = `unexpected reply from ${url}: HTTP status ${String(status)}` } = this.json().error ?? {};
+    const { status } = this.response;
+    const { code = "", message = `unexpected reply from ${this.attempt.url}: HTTP status ${String(status)}` } = this.json().error ?? {};
     const etag = code === "condition_failed" ? this.header("ETag") : undefined;
     return errorOf(status, { code, message }, etag && fromEtag(etag));
   }
@@ -76,8 +86,6 @@ const DEFAULT_TIMEOUT_MS = 10_000;
 const DEFAULT_CONNECTIONS = 64;
 /** Half the time for which nodes remember an idempotent write, so that no retry comes too late. */
 const LONGEST_TIMEOUT_MS = 300_000;
-/** A node that gave no reply is asked last for this long. */
-const AVOID_MS = 10_000;
 
 export function checkedTimeout(given: number): number {
   return checkedMs("timeoutMs", given, 1, LONGEST_TIMEOUT_MS);
@@ -88,20 +96,34 @@ function pageUrl(): Location | undefined {
   return (globalThis as { location?: Location }).location;
 }
 
-interface FetchError {
+interface TransportError {
   code?: string;
   syscall?: string;
   message?: string;
-  cause?: FetchError;
+  cause?: TransportError;
 }
 
-/** Node says why a request failed in `cause`, Bun in `code`, and Deno in `message`. In a browser, any failed request may have arrived. */
+/** Node's fetch gives the reason in `cause`, node:http and Bun in `code`, and Deno in `message`. In a browser, any request may have arrived. */
 function noReply(node: string, error: unknown): DistriKVError {
-  const { cause, code, message } = error as FetchError;
-  const why = [cause?.message, cause?.code, message].find(Boolean) ?? "";
-  const wasNotSent = /^(connect|getaddrinfo)$/.test(cause?.syscall ?? "") || why.includes("client error (Connect)") ||
+  const { cause, code, syscall, message } = error as TransportError;
+  const why = [cause?.message, cause?.code, message, code].find(Boolean) ?? "";
+  const wasNotSent = /^(connect|getaddrinfo)$/.test(cause?.syscall ?? syscall ?? "") || why.includes("client error (Connect)") ||
     /ECONNREFUSED|ConnectionRefused|CONNECT_TIMEOUT|CERT|UNABLE_TO_VERIFY/.test(cause?.code ?? code ?? "");
   return new (wasNotSent ? Unavailable : UnknownOutcome)(`no reply from ${node}: ${why}`, { cause: error });
+}
+
+function isSuccess(status: number | undefined): boolean {
+  return status !== undefined && status >= 200 && status < 300;
+}
+
+function headersOf(request: HttpRequest, node: string, token: string | undefined): Record<string, string> {
+  const headers: Record<string, string> = {};
+  for (const [name, value] of Object.entries(request.headers ?? {})) if (value !== undefined) headers[name] = value;
+  // Shows a node behind a proxy that the page is not of another site, which would need a preflight for this header.
+  const page = pageUrl();
+  if (page && page.origin === new URL(node).origin) headers["X-Same-Origin"] = "1";
+  if (token !== undefined) headers.Authorization = `Bearer ${token}`.trimEnd(); // a token from a file ends with a newline
+  return headers;
 }
 
 export class Nodes {
@@ -110,22 +132,25 @@ export class Nodes {
   readonly exactlyOnce: boolean;
   readonly turns: Turns;
   readonly #options: ClientOptions;
-  readonly #failures = new Map<string, Stopwatch>();
+  readonly #transport: Transport;
+  readonly #rotation = new Rotation(async (node, signal) => (await this.#health(node, signal)) !== undefined);
   /** By node. Ends its waiting requests, which cannot tell a silent node from a key that has not changed. */
   readonly #silences = new Map<string, AbortController>();
   /** Of all requests that await their reply. They share the client's link. */
   #uploadBytes = 0;
   #hasAnswer = false;
   #hasWarned = false;
-  #turn = Math.floor(Math.random() * 1024);
+  /** The last list of nodes, as given and as checked. */
+  #list: { given: readonly string[]; urls: string[] } = { given: [], urls: [] };
 
-  constructor(options: ClientOptions) {
+  constructor(options: ClientOptions, transport = fetchTransport(options.fetch)) {
     this.#options = { ...options };
+    this.#transport = transport;
     this.timeoutMs = checkedTimeout(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
     this.ack = options.ack;
     this.exactlyOnce = options.exactlyOnce ?? true;
     this.turns = new Turns(options.maxConnections ?? DEFAULT_CONNECTIONS);
-    if (typeof options.nodes !== "function") this.#next();
+    if (typeof options.nodes !== "function") this.#urls();
   }
 
   /** Whether a node has ever answered, also with a refusal. A proxy that reaches none does not count. */
@@ -147,65 +172,96 @@ export class Nodes {
 
   /**
    * Sends the request to the next node. If that is silent for `patienceMs`, after a wait of `waitMs`, it throws Unavailable
-   * if the request cannot have arrived, and otherwise UnknownOutcome.
+   * if the request cannot have arrived, and otherwise UnknownOutcome. The reply may be that of an earlier one of the call's `attempts`.
    */
-  async exchange(request: HttpRequest, patienceMs: number, waitMs: number, signal: AbortSignal | undefined): Promise<Reply> {
-    const node = this.#next();
-    const url = node + request.path + queryString(request.query ?? {});
-    // A redirect would lose the token, and turn some requests into a GET.
-    const init: RequestInit = { method: request.method, headers: await this.#headers(request, node),
-      body: (request.body ?? null) as BodyInit | null, cache: "no-store", redirect: "manual" };
-    const silence = this.#silences.get(node) ?? new AbortController();
-    if (waitMs > 0) this.#silences.set(node, silence);
-    const late = new Silence(patienceMs, waitMs);
+  async exchange(request: HttpRequest, attempts: Attempts, patienceMs: number, waitMs: number, signal: AbortSignal | undefined): Promise<Reply> {
+    const { method, body } = request;
+    const { token } = this.#options;
+    const node = this.#rotation.acquire(this.#urls());
+    try {
+      const target = request.path + queryString(request.query ?? {});
+      const headers = headersOf(request, node, typeof token === "function" ? await token() : token);
+      signal?.throwIfAborted();
+      const attempt = { node, url: node + target, sent: new Stopwatch(), transfer: this.#transport({ method, node, target, headers, body }) };
+      return await this.#receive(request, attempt, attempts, patienceMs, waitMs, signal);
+    } finally {
+      this.#rotation.release();
+    }
+  }
+
+  /** Asks the node last, until it answers a probe. */
+  avoid(node: string): void {
+    this.#rotation.avoid(node);
+  }
+
+  async #receive(request: HttpRequest, attempt: Attempt, attempts: Attempts, patienceMs: number, waitMs: number,
+    signal: AbortSignal | undefined): Promise<Reply> {
+    let { node } = attempt;
+    const answer = attempts.firstAnswer(attempt);
+    const silence = new Silence(patienceMs, () => { this.#onSilence(node, attempts, waitMs); }, waitMs);
+    const cancels = [signal, waitMs > 0 ? this.#silenceOf(node) : undefined].map((one) => one && onAbort(one, () => { attempts.abort(one.reason); }));
     const bytes = request.body?.length ?? 0;
     this.#uploadBytes += bytes;
-    if (bytes > 0 && waitMs === 0) void late.followUpload(() => this.#uploadBytes, (any) => this.#isAlive(node, any));
-    const sent = new Stopwatch();
+    if (bytes > 0 && waitMs === 0) void silence.followUpload(() => this.#uploadBytes, async (end) => isSuccess(await this.#health(node, end)));
     try {
-      return await withAnySignal([signal, late.signal, waitMs > 0 ? silence.signal : undefined], async (any, abort) => {
-        const response = await (this.#options.fetch ?? fetch)(url, { ...init, signal: any });
-        const body = request.isStream && response.ok ? new Uint8Array() : await readBody(response, late);
-        any.throwIfAborted(); // Bun ends the body of an aborted request without an error
-        this.#failures.delete(node);
-        const reply = new Reply(response, body, sent, abort, node);
-        this.#hasAnswer ||= response.status < 500 || reply.json().error?.code !== undefined;
-        return reply;
-      });
+      const [answered, response] = await answer;
+      node = answered.node;
+      request.onHeaders?.();
+      const reply = new Reply(answered, response, request.isStream && isSuccess(response.status) ? [] : await readBody(response, silence));
+      signal?.throwIfAborted();
+      if (answered === attempt) this.#rotation.restore(node);
+      this.#hasAnswer ||= response.status < 500 || reply.json().error?.code !== undefined;
+      return reply;
     } catch (error) {
       signal?.throwIfAborted();
       this.avoid(node);
-      if (late.signal.aborted) {
-        this.#silences.get(node)?.abort(late.signal.reason);
-        this.#silences.delete(node);
-      }
       throw noReply(node, error);
     } finally {
-      late.stop();
+      silence.stop();
+      for (const cancel of cancels) cancel?.();
       this.#uploadBytes -= bytes;
     }
   }
 
-  /** Asks the node last for a while. */
-  avoid(node: string): void {
-    this.#failures.set(node, new Stopwatch());
+  #silenceOf(node: string): AbortSignal {
+    const silence = this.#silences.get(node) ?? new AbortController();
+    this.#silences.set(node, silence);
+    return silence.signal;
   }
 
-  async #isAlive(node: string, signal: AbortSignal): Promise<boolean> {
-    const response = await (this.#options.fetch ?? fetch)(`${node}/healthz`, { cache: "no-store", redirect: "manual", signal });
-    await response.arrayBuffer();
-    return response.ok;
+  #onSilence(node: string, attempts: Attempts, waitMs: number): void {
+    const reason = new Error("timed out");
+    // Browsers and Bun run few requests at once, so one that stayed open could block its own retry.
+    if (waitMs > 0 || hasRequestLimit || pageUrl()) attempts.abort(reason);
+    else attempts.setAside(reason);
+    this.#silences.get(node)?.abort(reason);
+    this.#silences.delete(node);
   }
 
-  #next(): string {
+  /** The status of the node's health check, or undefined without an answer. */
+  async #health(node: string, signal: AbortSignal): Promise<number | undefined> {
+    let cancel: (() => void) | undefined;
+    try {
+      const transfer = this.#transport({ method: "GET", node, target: "/healthz", headers: {} });
+      cancel = onAbort(signal, () => { transfer.abort(); });
+      const response = await transfer.response;
+      await readBody(response);
+      return response.status;
+    } catch {
+      return undefined;
+    } finally {
+      cancel?.();
+    }
+  }
+
+  #urls(): string[] {
     const { nodes } = this.#options;
-    const all = [typeof nodes === "function" ? nodes() : nodes].flat().map((url) => this.#checked(url));
-    for (const [node, failed] of this.#failures) if (failed.elapsedMs > AVOID_MS) this.#failures.delete(node);
-    const sound = all.filter((node) => !this.#failures.has(node));
-    const choice = sound.length > 0 ? sound : all;
-    const node = choice[this.#turn++ % choice.length];
-    if (node === undefined) throw new TypeError("nodes must have at least one URL");
-    return node;
+    const given = ([] as string[]).concat(typeof nodes === "function" ? nodes() : nodes);
+    if (given.length === 0) throw new TypeError("nodes must have at least one URL");
+    const isKnown = given.length === this.#list.given.length && given.every((url, index) => url === this.#list.given[index]);
+    // A path is relative to the page, whose URL can change.
+    if (!isKnown || pageUrl()) this.#list = { given, urls: given.map((url) => this.#checked(url)) };
+    return this.#list.urls;
   }
 
   #checked(given: string): string {
@@ -217,15 +273,5 @@ export class Nodes {
       throw new TypeError(`a token needs an https URL, not ${url}`);
     }
     return href.replace(/\/$/, "");
-  }
-
-  async #headers(request: HttpRequest, node: string): Promise<Headers> {
-    const { token } = this.#options;
-    const headers = new Headers();
-    for (const [name, value] of Object.entries(request.headers ?? {})) if (value !== undefined) headers.set(name, value);
-    // Shows a node behind a proxy that the page is not of another site, which would need a preflight for this header.
-    if (pageUrl()?.origin === new URL(node).origin) headers.set("X-Same-Origin", "1");
-    if (token !== undefined) headers.set("Authorization", `Bearer ${typeof token === "function" ? await token() : token}`);
-    return headers;
   }
 }

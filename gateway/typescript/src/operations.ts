@@ -155,9 +155,10 @@ export function isWrite({ fields }: Operation): boolean {
 
 /** JSON.stringify() cannot write a bigint as a number. */
 export function operationJson({ fields }: Operation): string {
-  const members = Object.entries(fields).flatMap(([name, value]) => {
-    if (value === undefined) return [];
-    return typeof value === "bigint" ? `"${name}":${String(value)}` : JSON.stringify(jsonField(name, value)).slice(1, -1);
-  });
-  return `{${members.join(",")}}`;
+  let members = "";
+  for (const name of Object.keys(fields) as (keyof Fields)[]) {
+    const value = fields[name];
+    if (value !== undefined) members += (members && ",") + (typeof value === "bigint" ? `"${name}":${String(value)}` : jsonField(name, value));
+  }
+  return `{${members}}`;
 }

@@ -28,17 +28,21 @@ const OF_CALL = {
   wait: WAIT,
   lease: ["signal"],
   lock: [...WAIT, "value", "ttlMs"],
+  sessionStore: ["prefix", "ttlMs"],
   none: [],
 };
 
 /** Returns `given`, or throws TypeError. An option that is undefined counts as absent. */
 export function checkedOptions<T extends object>(call: keyof typeof OF_CALL, given: T, more: string[] = []): T {
-  const known = [...OF_CALL[call], ...more];
-  const takes = `this call takes ${known.length > 0 ? `{ ${known.join(", ")} }` : "none"}`;
-  const type = Object.prototype.toString.call(given).slice("[object ".length, -1);
-  if (type !== "Object") throw new TypeError(`the options must be an object, not ${type}; ${takes}`);
-  for (const [name, value] of Object.entries(given)) {
-    if (value !== undefined && !known.includes(name)) throw new TypeError(`unknown option "${name}"; ${takes}`);
+  const own: string[] = OF_CALL[call];
+  const refusal = (fault: string): TypeError => {
+    const known = [...own, ...more];
+    return new TypeError(`${fault}; this call takes ${known.length > 0 ? `{ ${known.join(", ")} }` : "none"}`);
+  };
+  const type = Object.prototype.toString.call(given);
+  if (type !== "[object Object]") throw refusal(`the options must be an object, not ${type.slice("[object ".length, -1)}`);
+  for (const name of Object.keys(given)) {
+    if (given[name as keyof T] !== undefined && !own.includes(name) && !more.includes(name)) throw refusal(`unknown option "${name}"`);
   }
   return given;
 }

@@ -9,6 +9,8 @@ const bun = (globalThis as { Bun?: { env: Record<string, string | undefined> } }
 const limit = bun ? Number(bun.env.BUN_CONFIG_MAX_HTTP_REQUESTS) || BUN_DEFAULT_LIMIT : Infinity;
 let reserved = 0;
 
+export const hasRequestLimit = limit < Infinity;
+
 /** For a wait, lock or watch, which keeps a request open. Call the result once, at its end. Throws RangeError at the limit. */
 export function reserveRequest(): () => void {
   if (reserved >= WAITING_SHARE * limit) {

@@ -1,64 +1,55 @@
-// Ends an attempt whose node shows no sign of life.
+// Notices that a node shows no sign of life.
 import { sleep, Stopwatch } from "./time.js";
+import type { Incoming } from "./transport.js";
 
 /** A node refuses an upload that is slower than 64 KiB/s. */
 const SLOWEST_BYTES_PER_S = 64 << 10;
 
 export class Silence {
-  readonly #late = new AbortController();
-  readonly #end = new AbortController();
   #timer: ReturnType<typeof setTimeout> | undefined;
+  #probes: AbortController | undefined;
+  #isStopped = false;
 
-  /** The node may first hold the request for `waitMs`. */
-  constructor(private readonly patienceMs: number, waitMs: number) {
+  /** Calls `react` after `patienceMs` without reset(). The node may first hold the request for `waitMs`. */
+  constructor(private readonly patienceMs: number, private readonly react: () => void, waitMs = 0) {
     this.reset(waitMs);
-  }
-
-  /** Aborted after `patienceMs` without reset(). */
-  get signal(): AbortSignal {
-    return this.#late.signal;
   }
 
   reset(waitMs = 0): void {
     clearTimeout(this.#timer);
-    if (!this.#end.signal.aborted) this.#timer = setTimeout(() => { this.#late.abort(new Error("timed out")); }, waitMs + this.patienceMs);
+    // If the application has blocked the event loop, the answer may be waiting in the socket. The second timer lets it be read first.
+    if (!this.#isStopped) this.#timer = setTimeout(() => { this.#timer = setTimeout(this.react, 0); }, waitMs + this.patienceMs);
   }
 
   /**
-   * fetch does not report an upload's progress, but a live node ends one that stalls. So a success of `probe` counts as
-   * progress, for as long as the slowest upload of `bytes()` takes.
+   * An upload's progress is hidden by fetch and by the kernel's buffers, but a live node ends one that stalls. So a success of
+   * `probe` counts as progress, for as long as the slowest upload of `bytes()` takes.
    */
   async followUpload(bytes: () => number, probe: (signal: AbortSignal) => Promise<boolean>): Promise<void> {
-    const { signal } = this.#end;
+    if (bytes() < SLOWEST_BYTES_PER_S) return;
+    const { signal } = (this.#probes = new AbortController());
     const started = new Stopwatch();
     for (let most = bytes(); started.elapsedMs < 1000 * Math.floor(most / SLOWEST_BYTES_PER_S); most = Math.max(most, bytes())) {
       await sleep(this.patienceMs / 4, signal);
       if (signal.aborted) return;
-      if (await probe(signal).catch(() => false)) this.reset();
+      if (await probe(signal)) this.reset();
     }
   }
 
   stop(): void {
-    this.#end.abort();
+    this.#isStopped = true;
+    this.#probes?.abort();
     clearTimeout(this.#timer);
   }
 }
 
 /** Reads the whole body. Each piece of it breaks the silence. */
-export async function readBody(response: Response, silence: Silence): Promise<Uint8Array> {
-  silence.reset();
-  const reader = response.body?.getReader();
-  if (!reader) return new Uint8Array(await response.arrayBuffer());
+export async function readBody(response: Incoming, silence?: Silence): Promise<Uint8Array[]> {
+  silence?.reset();
   const pieces: Uint8Array[] = [];
-  for (let piece = await reader.read(); !piece.done; piece = await reader.read()) {
-    pieces.push(piece.value);
-    silence.reset();
+  for (let piece = await response.read(); piece; piece = await response.read()) {
+    pieces.push(piece);
+    silence?.reset();
   }
-  const body = new Uint8Array(pieces.reduce((bytes, { length }) => bytes + length, 0));
-  let at = 0;
-  for (const piece of pieces) {
-    body.set(piece, at);
-    at += piece.length;
-  }
-  return body;
+  return pieces;
 }

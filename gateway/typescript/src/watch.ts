@@ -1,10 +1,11 @@
-// Watches: server-sent events, read with fetch because EventSource can neither send a token nor change nodes.
+// Watches: server-sent events, parsed here because EventSource can neither send a token nor change nodes.
 import { type Bytes, checkedBytes } from "./bytes.js";
 import { type Abortable, Call } from "./call.js";
 import { Entry, type EntryJson, Keyed, keyOf } from "./entry.js";
 import { DistriKVError, InternalError, isTransient, Unavailable } from "./errors.js";
-import type { HttpRequest, Nodes } from "./nodes.js";
+import type { HttpRequest, Nodes, Reply } from "./nodes.js";
 import { checkedOptions } from "./options.js";
+import { Silence } from "./silence.js";
 import { Backoff, checkedMs, onAbort, Stopwatch } from "./time.js";
 import { fromEtag, type Version } from "./versions.js";
 import { WatchMoves } from "./watch_moves.js";
@@ -57,31 +58,24 @@ const RECONNECT_TIMEOUT_MS = 30_000;
 const REFUSAL_GRACE_MS = 1000;
 
 interface Stream {
-  body: ReadableStream<Uint8Array>;
-  abort: () => void;
-  node: string;
+  reply: Reply;
   silenceMs: number;
 }
 
 /** Yields the fields of each event. Ends when the stream ends, fails or is silent, or the signal is aborted. */
-async function* fieldsOf({ body, abort, silenceMs }: Stream,
-  signal: AbortSignal | undefined): AsyncGenerator<Map<string, string>, void> {
-  const reader = body.getReader();
-  const close = (): void => {
-    reader.cancel().catch(() => undefined);
-    abort();
-  };
+async function* fieldsOf({ reply, silenceMs }: Stream, signal: AbortSignal | undefined): AsyncGenerator<Map<string, string>, void> {
+  const close = (): void => { reply.attempt.transfer.abort(); };
   const cancel = onAbort(signal, close);
   const decoder = new TextDecoder();
   let fields = new Map<string, string>();
   let partial = "";
   try {
     for (;;) {
-      const timer = setTimeout(close, silenceMs);
-      const chunk = await reader.read().catch(() => undefined);
-      clearTimeout(timer);
-      if (!chunk?.value) return;
-      const lines = decoder.decode(chunk.value, { stream: true }).split("\n");
+      const silence = new Silence(silenceMs, close);
+      const piece = await reply.response.read().catch(() => undefined);
+      silence.stop();
+      if (!piece) return;
+      const lines = decoder.decode(piece, { stream: true }).split("\n");
       lines[0] = partial + (lines[0] ?? "");
       partial = lines.pop() ?? "";
       for (const line of lines) {
@@ -122,10 +116,10 @@ function changeOf(kind: string | undefined, data = ""): MarkedChange | undefined
 
 function connect(nodes: Nodes, request: HttpRequest, retryMs: number, signal: AbortSignal | undefined): Promise<Stream> {
   return new Call(nodes, "harmless", { signal }).run(request, (reply) => {
-    const { body } = reply.expect(200).response;
+    reply.expect(200);
     const silenceMs = MISSED_HEARTBEATS * Number(reply.header("X-Heartbeat-Ms")) || OLD_NODE_SILENCE_MS;
-    if (body && reply.header("Content-Type")?.startsWith("text/event-stream")) return { body, abort: reply.abort, node: reply.node, silenceMs };
-    reply.abort();
+    if (reply.header("Content-Type")?.startsWith("text/event-stream")) return { reply, silenceMs };
+    reply.attempt.transfer.abort();
     throw reply.error();
   }, retryMs);
 }
@@ -192,7 +186,7 @@ export async function* watch(nodes: Nodes, prefixes: Bytes | readonly Bytes[], o
       const group: WatchEvent[] = [];
       for await (const fields of fieldsOf(stream, signal)) {
         signal?.throwIfAborted();
-        const events = follower.take(fields, stream.node, group);
+        const events = follower.take(fields, stream.reply.attempt.node, group);
         if (fields.get("event") !== "error") [lost, backoff] = [undefined, new Backoff()];
         for (const event of events) {
           signal?.throwIfAborted();
@@ -203,7 +197,7 @@ export async function* watch(nodes: Nodes, prefixes: Bytes | readonly Bytes[], o
     } catch (error) {
       signal?.throwIfAborted();
       if (stream && error instanceof InternalError) throw error;
-      if (stream) nodes.avoid(stream.node);
+      if (stream) nodes.avoid(stream.reply.attempt.node);
       lost ??= new Stopwatch();
       if (!(error instanceof DistriKVError) || lost.elapsedMs > (isTransient(error) ? timeoutMs : REFUSAL_GRACE_MS)) throw error;
     }

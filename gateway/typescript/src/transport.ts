@@ -1,0 +1,70 @@
+// What the client needs from an HTTP library, and how fetch provides it.
+import type { Bytes } from "./bytes.js";
+
+export interface Outgoing {
+  method: string;
+  /** The node's URL, without a final slash. */
+  node: string;
+  /** The path and the query, percent-encoded. */
+  target: string;
+  headers: Record<string, string>;
+  body?: Bytes | undefined;
+}
+
+export interface Incoming {
+  readonly status: number;
+  header(name: string): string | undefined;
+  /** The next piece of the body, or undefined at its end. Rejects if the body is cut short. One call at a time. */
+  read(): Promise<Uint8Array | undefined>;
+}
+
+export interface Transfer {
+  /** Resolves when the headers have arrived. */
+  readonly response: Promise<Incoming>;
+  /** Frees the connection, and makes a pending `response` or read() reject. */
+  abort(reason?: unknown): void;
+}
+
+/** Starts a request, or throws TypeError for an invalid header. It follows no redirect, which would lose the token or turn into a GET. */
+export type Transport = (request: Outgoing) => Transfer;
+
+export type Fetch = (url: string, init: RequestInit) => Promise<Response>;
+
+/** Without `given`, it looks up the global fetch for each request, because programs replace it. */
+export function fetchTransport(given: Fetch | undefined): Transport {
+  return ({ method, node, target, headers, body }) => {
+    const controller = new AbortController();
+    const { signal } = controller;
+    const init: RequestInit = { method, headers: new Headers(headers), body: (body ?? null) as BodyInit | null, cache: "no-store",
+      redirect: "manual", signal };
+    let reader: ReadableStreamDefaultReader<Uint8Array> | undefined;
+
+    async function read(response: Response): Promise<Uint8Array | undefined> {
+      const piece = reader ? (await reader.read()).value : await wholeBody(response);
+      signal.throwIfAborted(); // Bun ends the body of an aborted request without an error
+      return piece;
+    }
+
+    async function send(): Promise<Incoming> {
+      const response = await (given ?? fetch)(node + target, init);
+      reader = response.body?.getReader();
+      return { status: response.status, header: (name) => response.headers.get(name) ?? undefined, read: () => read(response) };
+    }
+
+    let isRead = false;
+    /** For a fetch without streams. */
+    async function wholeBody(response: Response): Promise<Uint8Array | undefined> {
+      if (isRead) return undefined;
+      isRead = true;
+      return new Uint8Array(await response.arrayBuffer());
+    }
+
+    return {
+      response: send(),
+      abort(reason) {
+        reader?.cancel().catch(() => undefined);
+        controller.abort(reason); // Bun keeps the request open if only its body is cancelled
+      },
+    };
+  };
+}
