@@ -1,0 +1,94 @@
+// The entry point `distrikv/express-session`. No other file imports express-session, so other users need not install it.
+import { type SessionData, Store } from "express-session";
+import type { Client } from "./client.js";
+import type { Entry } from "./entry.js";
+import { checkedOptions } from "./options.js";
+import { checkedMs } from "./time.js";
+
+export interface SessionStoreOptions {
+  /** Precedes each session's id. clear() deletes every key that begins with it. Default: "express-session/". */
+  prefix?: string | undefined;
+  /** How long an unused session lasts if its cookie has no expiry. Default: one day. */
+  ttlMs?: number | undefined;
+}
+
+type Callback<T = void> = (error: unknown, result?: T) => void;
+
+const DEFAULT_PREFIX = "express-session/";
+const DEFAULT_TTL_MS = 86_400_000;
+/** Nodes take no TTL above 100 years, but a cookie that should last for ever may ask for one. */
+const LONGEST_TTL_MS = 100 * 365 * 86_400_000;
+
+/** Without a callback an error is dropped, because an unhandled rejection would end the application. */
+function report<T>(callback: Callback<T> | undefined, work: () => Promise<T>): void {
+  work().then((result) => callback?.(null, result), (error: unknown) => callback?.(error));
+}
+
+/** A touch changes only the key's TTL. With the expiry that is stored in the cookie, a later save would end the session too early. */
+function sessionOf({ value, ttlMs }: Entry): SessionData {
+  const session = JSON.parse(value) as SessionData;
+  const { cookie } = session as Partial<SessionData>;
+  if (cookie?.expires && ttlMs !== undefined) cookie.expires = new Date(Date.now() + ttlMs);
+  return session;
+}
+
+/** Use it as `session({ store: new SessionStore(client), ... })`. Each session is a JSON value that expires with its cookie. */
+export class SessionStore extends Store {
+  readonly #client: Client;
+  readonly #prefix: string;
+  readonly #ttlMs: number;
+
+  constructor(client: Client, options: SessionStoreOptions = {}) {
+    super();
+    if (!(client as Partial<Client> | undefined)?.getEntry) throw new TypeError("the first argument of SessionStore must be a Client");
+    const { prefix = DEFAULT_PREFIX, ttlMs = DEFAULT_TTL_MS } = checkedOptions("sessionStore", options);
+    if (typeof prefix !== "string" || prefix === "") throw new TypeError('the prefix must be a string that is not empty, such as "sessions/"');
+    this.#client = client;
+    this.#prefix = prefix;
+    this.#ttlMs = checkedMs("ttlMs", ttlMs, 1);
+  }
+
+  get(id: string, callback: Callback<SessionData | null>): void {
+    report(callback, async () => {
+      const entry = await this.#client.getEntry(this.#prefix + id);
+      return entry ? sessionOf(entry) : null;
+    });
+  }
+
+  set(id: string, session: SessionData, callback?: Callback): void {
+    report(callback, () =>
+      this.#write(id, session, (key, ttlMs) => this.#client.put(key, JSON.stringify(session), { ttlMs, contentType: "application/json" })));
+  }
+
+  /** Changes only the expiry. A session that has expired or was destroyed stays missing. */
+  touch(id: string, session: SessionData, callback?: Callback): void {
+    report(callback, () => this.#write(id, session, (key, ttlMs) => this.#client.touch(key, { ttlMs })));
+  }
+
+  destroy(id: string, callback?: Callback): void {
+    report(callback, async () => { await this.#client.delete(this.#prefix + id); });
+  }
+
+  /** Every session, each with its `id`. */
+  all(callback: Callback<(SessionData & { id: string })[]>): void {
+    report(callback, async () => {
+      const sessions = [];
+      for await (const entry of this.#client.scan(this.#prefix)) sessions.push({ ...sessionOf(entry), id: entry.key.slice(this.#prefix.length) });
+      return sessions;
+    });
+  }
+
+  length(callback: Callback<number>): void {
+    report(callback, () => this.#client.count(this.#prefix));
+  }
+
+  clear(callback?: Callback): void {
+    report(callback, async () => { await this.#client.deleteAll(this.#prefix); });
+  }
+
+  /** Calls `keep` with the time that the session has left, or deletes it if there is none. */
+  async #write(id: string, { cookie }: Partial<SessionData>, keep: (key: string, ttlMs: number) => Promise<unknown>): Promise<void> {
+    const ttlMs = cookie?.expires ? new Date(cookie.expires).getTime() - Date.now() : this.#ttlMs;
+    await (ttlMs <= 0 ? this.#client.delete(this.#prefix + id) : keep(this.#prefix + id, Math.min(ttlMs, LONGEST_TTL_MS)));
+  }
+}

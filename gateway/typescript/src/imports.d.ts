@@ -1,0 +1,48 @@
+// The parts of other modules that the package uses, so that tsc alone can compile it. This file is not shipped: users have the real types.
+// `noResolve` in tsconfig.json keeps those out of this build, where they would clash.
+
+declare module "node:http" {
+  export interface Agent {
+    destroy(): void;
+  }
+  export const Agent: new (options: { keepAlive: boolean; timeout: number }) => Agent;
+
+  export interface IncomingMessage {
+    readonly statusCode: number;
+    readonly headers: Record<string, string | undefined>;
+    on(event: "data", listener: (piece: Uint8Array) => void): this;
+    on(event: "end", listener: () => void): this;
+    on(event: "error", listener: (error: Error) => void): this;
+    pause(): this;
+    resume(): this;
+  }
+
+  export interface ClientRequest {
+    on(event: "response", listener: (message: IncomingMessage) => void): this;
+    on(event: "error", listener: (error: Error) => void): this;
+    end(body?: string | Uint8Array): this;
+    destroy(): this;
+  }
+
+  export function request(options: {
+    method: string; hostname: string; port: string; path: string; headers: Record<string, string>; agent: Agent;
+  }): ClientRequest;
+}
+
+declare module "node:https" {
+  export { Agent, request } from "node:http";
+}
+
+declare module "node:timers" {
+  export function setImmediate(callback: () => void): unknown;
+}
+
+declare module "express-session" {
+  export interface SessionData {
+    cookie: { expires?: Date | null | undefined };
+  }
+
+  export abstract class Store {
+    abstract destroy(id: string): void;
+  }
+}
