@@ -111,13 +111,13 @@ class Cpp(doors.Cpp):
 
 
 class TypeScript(Cpp, typescript_door.TypeScript):
-    def __init__(self, hosts: Hosts) -> None:
-        super().__init__(lambda: [f"{host}:8080" for host in hosts()], 2 * TIMEOUT_S)  # an attempt gets only a quarter
+    def __init__(self, hosts: Hosts, name: str) -> None:
+        super().__init__(lambda: [f"{host}:8080" for host in hosts()], 2 * TIMEOUT_S, name)  # an attempt gets only a quarter
 
 
-def typescript(hosts: Hosts) -> list[TypeScript]:
-    """A new client, or none where Node is absent."""
-    return [] if typescript_door.ABSENCE else [TypeScript(hosts)]
+def typescript(hosts: Hosts, choice: int) -> list[TypeScript]:
+    """A new client, of `distrikv/node` if `choice` is odd. None where Node is absent."""
+    return [] if typescript_door.ABSENCE else [TypeScript(hosts, "ts-node" if choice % 2 else "ts")]
 
 
 class CommandLine(doors.CommandLine):

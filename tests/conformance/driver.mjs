@@ -1,11 +1,13 @@
-// The TypeScript client behind the lines of driver.cpp and coordination_driver.hpp: driver.mjs PACKAGE TIMEOUT_MS
+// The TypeScript client behind the lines of driver.cpp and coordination_driver.hpp: driver.mjs MODULE TIMEOUT_MS
 // Each line also has "nodes", the HTTP endpoints. {"next_event": PREFIX} returns an event of a watch, or {} after a moment.
 // It rereads DISTRIKV_CREDENTIALS for each request, because the chaos test rotates the CA.
 import { readFileSync } from "node:fs";
+import { Agent } from "node:https";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 
-const kv = await import(`${process.argv[2]}/dist/index.js`);
+const kv = await import(process.argv[2]);
+const isNodeEntry = process.argv[2].endsWith("/node/index.js");
 const credentialsFile = process.env.DISTRIKV_CREDENTIALS;
 const credentials = () => JSON.parse(readFileSync(credentialsFile, "utf8"));
 const agents = new Map();
@@ -13,17 +15,31 @@ const agents = new Map();
 /** Node does not export the class of fetch's connection pool, which takes a CA. */
 function secureFetch(url, init) {
   const { ca } = credentials();
-  const Agent = globalThis[Symbol.for("undici.globalDispatcher.1")].constructor;
-  if (!agents.has(ca)) agents.set(ca, new Agent({ connect: { ca } }));
+  const Pool = globalThis[Symbol.for("undici.globalDispatcher.1")].constructor;
+  if (!agents.has(ca)) agents.set(ca, new Pool({ connect: { ca } }));
   return fetch(url, { ...init, dispatcher: agents.get(ca) });
 }
 
+class SecureAgent extends Agent {
+  createConnection(options) {
+    return super.createConnection({ ...options, ca: credentials().ca });
+  }
+}
+
+/** The lines come one at a time, so a get needs company to be sent in a batch. */
+class BatchingClient extends kv.Client {
+  async getEntry(key, options) {
+    return (await Promise.all([super.getEntry(key, options), super.getEntry(key, options)]))[1];
+  }
+}
+
+const trust = isNodeEntry ? { agent: new SecureAgent({ keepAlive: true, timeout: 4000 }) } : { fetch: secureFetch };
 let endpoints = [];
 const session = new kv.Session();
-const client = new kv.Client({
+const client = new (isNodeEntry ? BatchingClient : kv.Client)({
   nodes: () => endpoints.map((endpoint) => `${credentialsFile ? "https" : "http"}://${endpoint}`),
   timeoutMs: Number(process.argv[3]),
-  ...(credentialsFile && { token: () => credentials().token, fetch: secureFetch }),
+  ...(credentialsFile && { token: () => credentials().token, ...trust }),
 });
 
 const decoded = (text) => Buffer.from(text, "base64");

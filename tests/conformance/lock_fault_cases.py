@@ -16,7 +16,7 @@ import distrikv
 import doors
 from keys import raises
 from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
-from typescript_door import ABSENCE, TypeScript
+from typescript_door import ABSENCE, MODULES, TypeScript
 
 LONG = 600  # seconds: no lease expires, and no renewal is due
 
@@ -26,7 +26,7 @@ def libraries(nodes: Cluster, timeout: float = PATIENCE_S) -> Iterator[list[Any]
     node = nodes.rpc("a")
     made = [doors.Python(node, timeout), doors.Asyncio(node, timeout), doors.Cpp(node, str(PROGRAMS / "conformance_driver"))]
     if not ABSENCE:
-        made.append(TypeScript(lambda: [f"{nodes.hosts['a']}:8080"], timeout))
+        made += [TypeScript(lambda: [f"{nodes.hosts['a']}:8080"], timeout, name) for name in MODULES]
     with contextlib.ExitStack() as stack:
         yield [stack.enter_context(contextlib.closing(door)) for door in made]
 

@@ -18,7 +18,7 @@ import distrikv
 from coordination_cases import COORDINATION_CASES
 from doors import Answer, Asyncio, CommandLine, Cpp, Door, Forward, Http, Python, Rpc, Unfit
 from keys import SPREAD, Keys, expect, raises
-from typescript_door import ABSENCE, TypeScript
+from typescript_door import ABSENCE, MODULES, TypeScript
 
 BINARY = bytes(range(256))
 
@@ -515,7 +515,7 @@ def main() -> int:
     if ABSENCE:
         print(f"Note: {ABSENCE}")
     else:
-        doors.append(TypeScript(lambda: [arguments.http]))
+        doors += [TypeScript(lambda: [arguments.http], name=name) for name in MODULES]
     failed = 0
     print(f"{'case':46}" + "".join(f"{door.name:>8}" for door in doors))
     for case in CASES:

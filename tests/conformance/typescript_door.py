@@ -12,6 +12,7 @@ from doors import Cpp
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SOURCES, PACKAGE = ROOT / "gateway/typescript", ROOT / "build/typescript"
+MODULES = {"ts": "dist/index.js", "ts-node": "dist/node/index.js"}  # of `distrikv` and `distrikv/node`, by the name in reports
 # A note for the report if the door cannot run here, else None.
 ABSENCE = next((f"the TypeScript client is left out: {tool} is not installed" for tool in ("node", "tsc") if not shutil.which(tool)), None)
 
@@ -30,14 +31,17 @@ def compiled() -> pathlib.Path:
     return PACKAGE
 
 
+def module(name: str) -> pathlib.Path:
+    return compiled() / MODULES[name]
+
+
 class TypeScript(Cpp):
     """driver.mjs speaks the protocol of driver.cpp. `endpoints` returns the HTTP endpoints, which may change."""
 
-    name = "ts"
-
-    def __init__(self, endpoints: Callable[[], list[str]], timeout: float = 20.0) -> None:
+    def __init__(self, endpoints: Callable[[], list[str]], timeout: float = 20.0, name: str = "ts") -> None:
+        self.name = name
         self._endpoints = endpoints
-        command = ["node", "--no-warnings", pathlib.Path(__file__).with_name("driver.mjs"), compiled(), str(timeout * 1000)]
+        command = ["node", "--no-warnings", pathlib.Path(__file__).with_name("driver.mjs"), module(name), str(timeout * 1000)]
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
 
     def _ask(self, line: str) -> str:

@@ -36,8 +36,8 @@ for event in distrikv.Client(endpoint, 60).watch(prefix, **json.loads(options)):
     show(event)
 """
 TYPESCRIPT = """
-const [folder, urls, prefix, options] = process.argv.slice(1);
-const { Client } = await import(`${folder}/dist/index.js`);
+const [module, urls, prefix, options] = process.argv.slice(1);
+const { Client } = await import(module);
 let known = JSON.parse(urls).slice(0, 1); // it begins at the first node, as the other clients do
 for await (const { kind, key, resumeToken, more } of new Client({ nodes: () => known }).watch(prefix, JSON.parse(options))) {
   known = JSON.parse(urls);
@@ -94,7 +94,8 @@ def followers(cluster: Cluster, release: pathlib.Path | None = None, after: str 
                        "--timeout=60", *(["--after", after] if after else []), *(["--progress"] if progress else [])]
     if not release and not typescript_door.ABSENCE:
         urls = json.dumps([f"http://{host}:8080" for host in cluster.hosts.values()])
-        commands["ts"] = ["node", "--input-type=module", "--eval", TYPESCRIPT, typescript_door.compiled(), urls, PREFIX, options]
+        for name in typescript_door.MODULES:
+            commands[name] = ["node", "--input-type=module", "--eval", TYPESCRIPT, typescript_door.module(name), urls, PREFIX, options]
     with contextlib.ExitStack() as stack:
         started = [stack.enter_context(contextlib.closing(Follower(*pair))) for pair in commands.items()]
         eventually(lambda: all(one.events or one.process.poll() for one in started), "all watches have begun")

@@ -3,8 +3,7 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
-import * as kv from "distrikv";
-import { connect, eventually, take, urls } from "./cluster.js";
+import { connect, eventually, kv, skipTime, take, urls } from "./cluster.js";
 
 const { op } = kv;
 const client = connect();
@@ -20,12 +19,6 @@ async function loseReply(url, init) {
 
 /** A fetch that uses each of `steps` once, and then the real one. */
 const inTurn = (...steps) => (url, init) => (steps.shift() ?? fetch)(url, init);
-
-/** Sets the wall clock forward, as after a suspended machine wakes. */
-function skipTime(t, ms) {
-  const { now } = Date;
-  t.mock.method(Date, "now", () => now() + ms);
-}
 
 // ---- data
 
@@ -199,9 +192,11 @@ test("a call waits for a connection as long as those ahead of it succeed", async
 
 test("behind a call without an answer, others fail unsent, but waits and leases go on", async () => {
   const controller = new AbortController();
-  const blocked = connect({ maxConnections: 1, fetch: inTurn(fetch, silence) });
+  let isSent = false;
+  const blocked = connect({ maxConnections: 1, fetch: inTurn(fetch, (url, init) => ((isSent = true), silence(url, init))) });
   const lease = await blocked.lease(600_000);
   const stuck = assert.rejects(blocked.get("k", { signal: controller.signal }), { name: "AbortError" });
+  await eventually(() => isSent);
   await assert.rejects(blocked.put("unsent", "v", { timeoutMs: 20 }), { name: "Unavailable", message: /not sent/ });
   const aborted = assert.rejects(blocked.put("unsent", "v", { signal: controller.signal }), { name: "AbortError" });
   assert.equal(await blocked.wait("unsent", undefined, { timeoutMs: 0 }), undefined);

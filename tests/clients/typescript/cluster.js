@@ -1,10 +1,20 @@
 // The cluster that run.py has started, and what the tests share.
 import { setTimeout as sleep } from "node:timers/promises";
-import { Client } from "distrikv";
 
+export const entryPoint = process.env.ENTRY_POINT ?? "distrikv";
+export const kv = await import(entryPoint);
 export const nodes = JSON.parse(process.env.NODES);
 export const urls = nodes.map(({ url }) => url);
-export const connect = (options) => new Client({ nodes: urls, timeoutMs: 60_000, ...options });
+export const connect = (options) => new kv.Client({ nodes: urls, timeoutMs: 60_000, ...options });
+
+const skips = new WeakMap();
+
+/** Sets the wall clock forward until the test ends, as after a suspended machine wakes. */
+export function skipTime(t, ms) {
+  const { now } = Date;
+  if (!skips.has(t)) t.mock.method(Date, "now", () => now() + skips.get(t));
+  skips.set(t, (skips.get(t) ?? 0) + ms);
+}
 
 export async function eventually(condition) {
   for (let tries = 0; !(await condition()); tries++) {

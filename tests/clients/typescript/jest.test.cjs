@@ -1,9 +1,8 @@
 // Jest loads only CommonJS, and runs it in a context whose Uint8Array, Object and Error differ from those of fetch.
-const { Client, ConditionFailed, ifMissing } = require("distrikv");
-
 const [{ url }] = JSON.parse(process.env.NODES);
 
-test("the client works in Jest", async () => {
+test.each(["distrikv", "distrikv/node"])("%s works in Jest", async (entryPoint) => {
+  const { Client, ConditionFailed, ifMissing } = require(entryPoint);
   let attempts = 0;
   const nodes = () => [attempts++ === 0 ? url.replace(/\d+:8080/, "99:8080") : url];
   const client = new Client({ nodes, timeoutMs: 60_000, exactlyOnce: false });

@@ -23,6 +23,7 @@ from system_test import RING, SystemTest  # noqa: E402
 
 MANUAL = Page(ROOT / "gateway/docs/typescript.md")
 PATH = f"{os.environ['PATH']}:{ROOT}/build/tools/bin"  # see scripts/install-dependencies
+ENTRY_POINTS = ("distrikv", "distrikv/node")
 COMMONJS = """
 import { Client } from "distrikv";
 declare const process: { argv: string[] };
@@ -95,7 +96,30 @@ class Package(SystemTest):
 
     def test_the_client(self) -> None:
         self.addCleanup(self.print_logs, self.shared)
-        self.output("node", "client.test.js", cluster=self.shared)
+        self.run_tests("client.test.js", "distrikv", self.shared)
+
+    def test_the_client_of_distrikv_node(self) -> None:
+        cluster = self.cluster()
+        for file in "client.test.js", "node.test.js":
+            self.run_tests(file, "distrikv/node", cluster)
+
+    def test_both_transports(self) -> None:
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(lambda entry_point: self.run_tests("transport.test.js", entry_point, self.shared), ENTRY_POINTS))
+
+    def test_express(self) -> None:
+        cluster = self.cluster()
+        cluster.wait_healthy()
+        self.run_tests("express.test.js", "distrikv/node", cluster)
+
+    def test_other_users_need_no_express(self) -> None:
+        project = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.output("npm", "install", "--offline", "--no-audit", "--no-fund", "--prefix", project, *self.folder.glob("distrikv-*.tgz"))
+        self.assertEqual([path.name for path in project.glob("node_modules/[!.]*")], ["distrikv"])
+        self.assertEqual(self.output("env", "--chdir", project, "node", "--print", "typeof require('distrikv/node').Client"), "function\n")
+
+    def run_tests(self, file: str, entry_point: str, cluster: Cluster) -> None:
+        self.output("env", f"ENTRY_POINT={entry_point}", "node", file, cluster=cluster)
 
     def require(self, program: str) -> None:
         if not shutil.which(program, path=PATH):
@@ -116,9 +140,10 @@ class Package(SystemTest):
         self.output("jest", "--runInBand", f"--config={json.dumps(settings)}", cluster=self.shared)
 
     def test_a_failover(self) -> None:
-        cluster = self.cluster()
-        cluster.wait_healthy()
-        self.output("node", "failover.test.js", cluster=cluster)
+        for entry_point in ENTRY_POINTS:
+            cluster = self.cluster()
+            cluster.wait_healthy()
+            self.run_tests("failover.test.js", entry_point, cluster)
 
     def test_keyv(self) -> None:
         # Unpacked by hand: it declares SQLite and 140 other packages that it never loads, and npm 9 cannot override them.

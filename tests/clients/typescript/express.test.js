@@ -1,0 +1,93 @@
+// The session store, alone and in an Express application. The last test kills a node.
+import assert from "node:assert/strict";
+import { fork } from "node:child_process";
+import { once } from "node:events";
+import { test } from "node:test";
+import { promisify } from "node:util";
+import { SessionStore } from "distrikv/express-session";
+import { connect, eventually, kv, nodes, urls } from "./cluster.js";
+
+const client = connect();
+const HOUR_MS = 3_600_000;
+const sessionFor = (ms, user = "ada") => ({ user, cookie: { expires: ms && new Date(Date.now() + ms) } });
+const hoursLeft = async (key) => Math.round((await client.getEntry(key)).ttlMs / HOUR_MS);
+
+/** A store whose methods return promises. */
+function storeOf(options, given = client) {
+  const store = new SessionStore(given, options);
+  return new Proxy({}, { get: (_, method) => promisify(store[method]).bind(store) });
+}
+
+test("a session expires with its cookie, or after ttlMs", async () => {
+  const store = storeOf();
+  await store.set("cookie", sessionFor(2 * HOUR_MS));
+  await store.set("default", sessionFor(null));
+  await store.set("forever", sessionFor(1e13));
+  await storeOf({ ttlMs: HOUR_MS }).set("option", sessionFor(null));
+  assert.deepEqual(await Promise.all(["cookie", "default", "option"].map((id) => hoursLeft(`express-session/${id}`))), [2, 24, 1]);
+  await store.set("cookie", sessionFor(-1));
+  assert.equal(await store.get("cookie"), null);
+});
+
+test("touch changes only the expiry, and never revives a session", async () => {
+  const store = storeOf({ prefix: "touch/" });
+  await store.set("a", sessionFor(HOUR_MS));
+  await store.touch("a", sessionFor(5 * HOUR_MS, "stale"));
+  await store.set("a", await store.get("a"));
+  assert.deepEqual([(await store.get("a")).user, await hoursLeft("touch/a")], ["ada", 5]);
+  await store.destroy("a");
+  await store.set("b", sessionFor(50));
+  await eventually(async () => (await store.get("b")) === null);
+  for (const id of ["a", "b"]) await store.touch(id, sessionFor(HOUR_MS));
+  assert.equal(await store.length(), 0);
+});
+
+test("all, length and clear see only the store's prefix", async () => {
+  const store = storeOf();
+  await client.put("express-sessions", "of another application");
+  await store.clear();
+  await store.set("a", sessionFor(null));
+  assert.deepEqual([await store.all(), await store.length()], [[{ ...sessionFor(null), id: "a" }], 1]);
+  assert.equal(await client.get("express-sessions"), "of another application");
+});
+
+test("an outage is an error and not a logout, and bad arguments are refused", async () => {
+  const offline = connect({ nodes: urls[0].replace(/\d+:8080/, "99:8080"), timeoutMs: 50 });
+  new SessionStore(offline).destroy("without a callback");
+  await assert.rejects(storeOf({}, offline).get("a"), kv.Unavailable);
+  await assert.rejects(storeOf().set("a", sessionFor(null, 1n)), TypeError);
+  assert.throws(() => new SessionStore({ client }), /must be a Client/);
+  assert.throws(() => storeOf({ prefix: "" }), /not empty/);
+  assert.throws(() => storeOf({ ttl: 60 }), /unknown option "ttl"/);
+});
+
+async function startApplication(t) {
+  const child = fork("express_app.cjs", urls);
+  t.after(() => child.kill());
+  const [port] = await once(child, "message");
+  async function visit(method, path, cookie = "") {
+    const response = await fetch(`http://127.0.0.1:${port}${path}`, { method, headers: { cookie } });
+    const text = await response.text();
+    assert.equal(response.status, 200, text);
+    return { text, cookie: response.headers.get("Set-Cookie")?.split(";")[0] };
+  }
+  return { child, visit };
+}
+
+test("every login outlives kill -9 of a node and of the application", async (t) => {
+  let app = await startApplication(t);
+  const cookies = new Map();
+  await Promise.all([..."abcdef"].map(async (name) => {
+    for (let number = 0; number < 10; number++) {
+      const user = name + number;
+      cookies.set(user, (await app.visit("POST", `/login/${user}`)).cookie);
+      if (cookies.size === 25) process.kill(nodes[0].pid, "SIGKILL");
+      assert.equal((await app.visit("GET", "/me", cookies.get(user))).text, user);
+    }
+  }));
+  app.child.kill("SIGKILL");
+  app = await startApplication(t);
+  await Promise.all([...cookies].map(async ([user, cookie]) => assert.equal((await app.visit("GET", "/me", cookie)).text, user)));
+  await app.visit("POST", "/logout", cookies.get("a0"));
+  assert.equal((await app.visit("GET", "/me", cookies.get("a0"))).text, "nobody");
+});

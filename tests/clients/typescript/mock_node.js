@@ -1,0 +1,23 @@
+// An HTTP server in place of a node, for faults on real connections.
+import { once } from "node:events";
+import { createServer } from "node:http";
+import { text } from "node:stream/consumers";
+
+export const found = (value) => ({ status: 200, value, etag: '"1-1"' });
+/** Answers each operation with its key as the value. */
+export const echo = ({ keys, response }) => response.end(JSON.stringify({ results: keys.map(found) }));
+export const ignore = () => undefined;
+
+/** Ends with the test. A test may replace `handle`. `calls` has the requests other than health checks, and `probes` those. */
+export async function mockNode(t, handle = echo) {
+  const node = { handle, calls: [], probes: [] };
+  const server = createServer(async (request, response) => {
+    const body = JSON.parse((await text(request).catch(ignore)) || "{}");
+    const call = { request, response, body, keys: (body.operations ?? []).map(({ key }) => key), closed: once(response, "close") };
+    (request.url === "/healthz" ? node.probes : node.calls).push(call);
+    node.handle(call);
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close().closeAllConnections());
+  return Object.assign(node, { url: `http://127.0.0.1:${server.address().port}` });
+}

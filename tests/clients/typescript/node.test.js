@@ -1,0 +1,98 @@
+// What only `distrikv/node` does.
+import assert from "node:assert/strict";
+import http from "node:http";
+import { createRequire } from "node:module";
+import { test } from "node:test";
+import * as plain from "distrikv";
+import { connect, eventually, kv } from "./cluster.js";
+import { echo, ignore, mockNode } from "./mock_node.js";
+
+const getAll = (client, keys, options) => Promise.all(keys.map((key) => client.get(key, options)));
+/** Stops the client's timers, so that a busy machine cannot make a batch look silent. */
+const stopTimers = (t) => t.mock.method(globalThis, "setTimeout", ignore);
+
+test("both entry points export the same objects, except for Client", () => {
+  const require = createRequire(import.meta.url);
+  for (const [one, other] of [[plain, kv], [require("distrikv"), require("distrikv/node")]]) {
+    assert.deepEqual(Object.keys({ ...one, ...other }).filter((name) => one[name] !== other[name]), ["Client"]);
+    assert.ok(other.Client.prototype instanceof one.Client);
+  }
+});
+
+test("clients share their connections, and use neither fetch nor the global agent", async (t) => {
+  t.mock.method(globalThis, "fetch", assert.fail);
+  t.mock.method(http.globalAgent, "addRequest", assert.fail);
+  const node = await mockNode(t);
+  for (let count = 0; count < 5; count++) await connect({ nodes: node.url }).get("k");
+  assert.equal(new Set(node.calls.map(({ request }) => request.socket)).size, 1);
+  const agent = new http.Agent();
+  const { mock } = t.mock.method(agent, "createConnection");
+  await connect({ nodes: node.url, agent }).get("k");
+  assert.equal(mock.callCount(), 1);
+  assert.throws(() => connect({ agent, fetch }), /either agent or fetch/);
+});
+
+test("concurrent gets with equal options share a request", async (t) => {
+  stopTimers(t);
+  const node = await mockNode(t);
+  const client = connect({ nodes: node.url });
+  const groups = { a: {}, b: { fromReplica: true }, c: { timeoutMs: 50_000 }, d: { session: new kv.Session("1;") }, e: { session: new kv.Session() } };
+  await Promise.all(Object.entries(groups).map(([name, options]) => getAll(client, [name, name], options)));
+  assert.deepEqual(node.calls.map(({ keys, body, request }) => [keys.join(""), body.read, request.headers["x-session"]].join()).sort(),
+    ["aa,,", "bb,replica,", "cc,,", "dd,,1;", "ee,,new"]);
+  const keys = Array.from({ length: 600 }, (_, number) => String(number));
+  assert.deepEqual(await getAll(client, keys), keys);
+  assert.equal(node.calls.length, 5 + 3);
+});
+
+test("each get has its own result, also beside an invalid key or in a full reply", async () => {
+  const client = connect();
+  const large = "x".repeat(9 << 20);
+  await Promise.all([client.put("own/large", large), client.put("own/small", "v")]);
+  const outcomes = await Promise.allSettled(["own/small", "", "own/none", "k".repeat(1000)].map((key) => client.get(key)));
+  const alone = (key) => client.get(key).then(assert.fail, ({ name }) => name);
+  assert.deepEqual(outcomes.map(({ value, reason }) => value ?? reason?.name), ["v", await alone(""), undefined, await alone("k".repeat(1000))]);
+  assert.deepEqual((await getAll(connect(), ["own/large", "own/large", "own/small"])).map(({ length }) => length), [large.length, large.length, 1]);
+  await client.delete("own/large");
+});
+
+test("gets go singly after a proxy's 413", async (t) => {
+  const node = await mockNode(t, (call) => (call.keys.length > 1 ? call.response.writeHead(413).end() : echo(call)));
+  assert.deepEqual(await getAll(connect({ nodes: node.url }), ["a", "b"]), ["a", "b"]);
+});
+
+test("a get from a dead shard holds no others", async (t) => {
+  const node = await mockNode(t, (call) => call.keys.includes("dead") || echo(call));
+  const client = connect({ nodes: node.url, timeoutMs: 300_000 });
+  const controller = new AbortController();
+  const dead = client.get("dead", { signal: controller.signal });
+  assert.deepEqual(await getAll(client, ["a", "b"]), ["a", "b"]);
+  controller.abort("enough");
+  await assert.rejects(dead, (reason) => reason === "enough");
+});
+
+test("a signal ends only its own get, and the last one ends the request", async (t) => {
+  stopTimers(t);
+  const [first, second] = [new AbortController(), new AbortController()];
+  const node = await mockNode(t, () => first.abort("first"));
+  const client = connect({ nodes: node.url });
+  const other = client.get("other");
+  await assert.rejects(client.get("k", { signal: first.signal }), (reason) => reason === "first");
+  echo(node.calls[0]);
+  assert.equal(await other, "other");
+  node.handle = () => second.abort("second");
+  await assert.rejects(getAll(client, ["a", "b"], { signal: second.signal }), (reason) => reason === "second");
+  await node.calls[1].closed;
+});
+
+test("batched gets time out, also while they wait for a connection", async (t) => {
+  const node = await mockNode(t, ignore);
+  await assert.rejects(getAll(connect({ nodes: node.url, timeoutMs: 100 }), ["a", "b"]), kv.Unavailable);
+  const client = connect({ nodes: node.url, maxConnections: 1 });
+  const put = client.put("put", "v");
+  await assert.rejects(getAll(client, ["a", "b"], { timeoutMs: 50 }), { name: "Unavailable", message: /not sent/ });
+  const held = () => node.calls.find(({ keys }) => keys.includes("put"));
+  await eventually(held);
+  echo(held());
+  await put;
+});
