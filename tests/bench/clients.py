@@ -49,6 +49,7 @@ RUNTIMES = {
     "asyncio": Runtime("asyncio", ("get", "32", "batch"), ("distrikv",), REDIS_PY, "rpc"),
     "node": Runtime("Node", ("get", "32", "batch"), ("distrikv/node", "distrikv"), ("ioredis", "ioredis, auto-pipelining"), "http",
                     warm_up_rounds=3),  # for the JIT compiler
+    "go": Runtime("Go", ("get",), ("distrikv",), ("net/http",), "http"),
 }
 ROWS = [f"{name}-{work}" for name, runtime in RUNTIMES.items() for work in runtime.works]
 
@@ -87,10 +88,17 @@ def prepare_node(folder: Path) -> tuple[list[str], str]:
     return ["node", shutil.copy(APPLICATIONS / "calls.mjs", folder)], f"Node {version_of('node')}, ioredis {IOREDIS}"
 
 
+def prepare_go(folder: Path) -> tuple[list[str], str]:
+    shutil.copy(APPLICATIONS / "calls.go", folder)
+    (folder / "go.mod").write_text(f'module calls\ngo 1.19\nrequire distrikv v0.0.0\nreplace distrikv => "{GATEWAY}/go"\n')
+    run(["env", f"--chdir={folder}", "go", "build", "-buildvcs=false"])
+    return [str(folder / "calls")], f"Go {run(['go', 'env', 'GOVERSION']).strip().removeprefix('go')}"
+
+
 def prepare(name: str, folder: Path) -> tuple[list[str], str]:
     """Returns the command of a runtime's program, and the versions that it uses."""
     folder.mkdir(parents=True)
-    return prepare_node(folder) if name == "node" else prepare_python(name)
+    return prepare_node(folder) if name == "node" else prepare_go(folder) if name == "go" else prepare_python(name)
 
 
 def fill(node: Ours, peer: Redis) -> None:

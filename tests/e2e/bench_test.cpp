@@ -246,6 +246,17 @@ TEST_F(Bench, LatencyComparesEachClientWithABareRoundTripInAlternatingTurns) {
   EXPECT_GT(position("2 of 2] C++, get"), position("2 of 2] C++, bare")) << done.err;
 }
 
+TEST_F(Bench, ClientsComparesEachCallWithItsPeer) {
+  const Finished done = quick({"bench", "clients"});
+  ASSERT_EQ(done.code, 0) << done.out << done.err;
+  const Json rows = found()["rows"];
+  ASSERT_EQ(rows.size(), 13U);
+  for (const Json& row : rows) {
+    expect_ratio(row["cpu_ratio"], row["ours"], row["peer"], "cpu_us");
+    expect_ratio(row["latency_ratio"], row["ours"], row["peer"], "p50_us");
+  }
+}
+
 TEST_F(Bench, ReplicationComparesWithAShardWithoutAReplica) {
   const Finished done = quick({"bench", "replication"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
