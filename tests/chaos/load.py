@@ -1,5 +1,6 @@
 """All clients of a run: starts them, and makes the final checks once the cluster has healed."""
 
+import copy
 import json
 import pathlib
 import random
@@ -60,6 +61,8 @@ class Load:
                  clients.Http(hosts, random.Random(f"{seed} http")), clients.Forward(hosts, random.Random(f"{seed} forward")),
                  clients.CommandLine(hosts, PROGRAMS), doors.Asyncio(first, clients.TIMEOUT_S, exactly_once=True),
                  *clients.typescript(hosts, seed)]
+        kinds.append(copy.copy(kinds[0]))  # a second thread on the same Python client
+        kinds[-1].session = distrikv.Session()
         self.workers = [Worker(number, client, random.Random(f"{seed} client {number}"), self.history, journal, self.fixed_at)
                         for number, client in enumerate(kinds, 1)]
         for worker in self.workers:

@@ -1,9 +1,12 @@
 """Calls of the Python client at real nodes."""
 
+import time
 from datetime import timedelta
+from unittest import mock
 
 import distrikv
-from nodes import PATIENCE_S
+from distrikv import watch_requests
+from nodes import PATIENCE_S, eventually
 from system_test import RELEASES, SystemTest
 
 
@@ -40,3 +43,61 @@ class Conveniences(SystemTest):
             self.assertRaises(distrikv.LockTimeout, client.lock, "lock", timeout=moment)
         nodes.kill("a")
         self.assertRaises(distrikv.Unavailable, next, client.watch(reconnect_timeout=moment))
+
+
+class UnreachableNodes(SystemTest):
+    def test_the_error_behind_a_tunnel_names_the_address_and_the_way_out(self) -> None:
+        nodes = self.cluster({"s1": ["a"]}, ["a"], start=False)
+        tunnel = f"{nodes.network}100"
+        nodes.options = ["--listen", tunnel]
+        nodes.start("a")
+        client = self.enterContext(distrikv.Client(f"{tunnel}:7001", 0.5))
+        self.wait_for_line(nodes, "a", "ready")
+        client._network.run(client._cluster.fetch_topology(time.monotonic() + PATIENCE_S))
+        for call in lambda: client.put("k", "v"), client.count, lambda: next(client.watch(reconnect_timeout=0)):
+            self.assertRaisesRegex(distrikv.Unavailable, rf"answered at {tunnel}.*\({nodes.rpc('a')}\).*tunnel.*HTTP", call)
+
+    def test_a_dead_shard_holds_up_only_its_own_idempotent_writes(self) -> None:
+        nodes = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"])
+        client, reader = (self.enterContext(distrikv.Client(nodes.rpc("a"), PATIENCE_S)) for _ in range(2))
+        topology, keys = client.topology(), [b"k%d" % number for number in range(30)]
+        healthy = [key for key in keys if topology.shards[topology.owners[distrikv.slot_of(key)]].name == "s1"]
+        batch = [*map(distrikv.increment, keys), distrikv.get(healthy[0])]
+        client.get_many(keys)
+        for total, fail, recover in (b"1", nodes.freeze, nodes.thaw), (b"2", nodes.kill, nodes.start):
+            fail("b")
+            pending = client.submit(batch, once=total)
+            eventually(lambda: not pending.done() and set(reader.get_many(healthy)) == {total}, "the healthy shard has its writes")
+            recover("b")
+            self.assertEqual({result.value for result in pending.result()}, {total})
+            self.assertEqual({result.code for result in client.execute(batch[::-1], once=total)[1:]}, {distrikv.Reused.code})
+            self.assertEqual(set(reader.get_many(keys)), {total})
+        nodes.freeze("b")
+        client._cluster.timeout = 2
+        self.assertEqual([result.code for result in client.execute(batch[:-1], once="3")],
+                         [0 if key in healthy else distrikv.Unavailable.code for key in keys])
+
+    def test_a_silent_node_costs_one_timeout_and_is_used_again_once_it_answers(self) -> None:
+        nodes = self.cluster({"s1": ["b", "a", "c"]}, ["b"])
+        client = self.enterContext(distrikv.Client(nodes.rpc("b"), PATIENCE_S))
+        nodes.wait_healthy()
+        ready = self.enterContext(mock.patch.object(client._cluster, "ready", wraps=client._cluster.ready))
+
+        def reads_at_a() -> int:
+            ready.reset_mock()
+            for _ in range(10):
+                client.get("k", from_replica=True)
+                client.count(from_replica=True)
+            return ready.call_args_list.count(mock.call(nodes.rpc("a")))
+        eventually(reads_at_a, "a gets reads")
+        nodes.freeze("a")
+        reads = 0
+        with mock.patch.object(watch_requests, "get", wraps=watch_requests.get) as get:
+            for _ in range(5):
+                reads += reads_at_a()
+                with client.watch() as events:
+                    next(events)
+                time.sleep(0.5)
+        self.assertEqual((reads, [call.args[1] for call in get.call_args_list].count(f"{nodes.hosts['a']}:8080")), (1, 1))
+        nodes.thaw("a")
+        eventually(reads_at_a, "a gets reads again")

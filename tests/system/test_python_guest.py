@@ -4,9 +4,12 @@ import fcntl
 import subprocess
 import sys
 import textwrap
+import threading
+from concurrent.futures import ThreadPoolExecutor
+from unittest import mock
 
 import distrikv
-from nodes import PATIENCE_S, ROOT
+from nodes import PATIENCE_S, ROOT, eventually
 from system_test import SystemTest
 
 
@@ -58,3 +61,118 @@ class Descriptors(GuestTest):
                 except BlockingIOError:
                     print("locked")
                 """), "locked")
+
+    def test_close_leaves_no_descriptor_open(self) -> None:
+        self.assertEqual(self.program("""
+            import os
+            before = os.listdir("/proc/self/fd")
+            with client, client.lock("lock"), client.watch() as events:
+                next(events)
+            print(os.listdir("/proc/self/fd") == before)
+            """), "True")
+
+
+class Threads(GuestTest):
+    def setUp(self) -> None:
+        self.pool = self.enterContext(ThreadPoolExecutor(8))
+        super().setUp()
+
+    def test_threads_share_a_client_for_every_kind_of_call(self) -> None:
+        client = self.client
+        # Without the periodic check of a slow call, a lost wakeup ends in a timeout.
+        self.enterContext(mock.patch.object(distrikv.call, "PATIENCE", PATIENCE_S))
+
+        def work(number: int) -> None:
+            own = f"own/{number}"
+            for turn in range(10):
+                client.increment("sum/counter")
+                client.transact(lambda txn: txn.put("sum/txn", str(int(txn.get("sum/txn") or 0) + 1)))
+                with client.lock("lock"):
+                    client.put("sum/locked", str(int(client.get("sum/locked") or 0) + 1))
+                pending = [client.submit([distrikv.increment(own)]) for _ in range(3)]
+                self.assertEqual([int(one.result()[0].value) - 3 * turn for one in pending], [1, 2, 3])
+                self.assertEqual(client.get_many(item.key for item in client.scan(own)), [b"%d" % (3 * turn + 3)])
+        list(self.pool.map(work, range(8)))
+        self.assertEqual([item.value for item in client.scan("sum/")], [b"80"] * 3)
+
+    def test_waits_and_the_applications_code_hold_up_no_other_thread(self) -> None:
+        client, barrier = self.client, threading.Barrier(4, timeout=PATIENCE_S)
+        waits = [self.pool.submit(wait, "k", timeout=PATIENCE_S) for wait in (client.wait, client.wait_prefix)]
+        calls = [self.pool.submit(client.transact, lambda _: barrier.wait()),
+                 self.pool.submit(client.get_many, (str(barrier.wait()) for _ in "1")),
+                 self.pool.submit(client.put_many, ((str(barrier.wait()), "v") for _ in "1"))]
+        eventually(lambda: barrier.n_waiting == 3, "all are in the application's code")
+        client.put("k", "v")
+        barrier.wait()
+        self.assertEqual([call.exception() for call in calls], [None] * 3)
+        self.assertEqual((waits[0].result().value, waits[1].result().items[0].value), (b"v", b"v"))
+
+    def test_close_ends_the_calls_of_other_threads(self) -> None:
+        client = self.client
+        client.put("k", "v")
+        self.nodes.freeze("a")
+        calls = [self.pool.submit(client.put, "k", "w"), self.pool.submit(client.get, "k"), self.pool.submit(client.wait_prefix, "p")]
+        eventually(lambda: len({one for one in list(client._network.askers.values()) if isinstance(one, distrikv.call.Call)}) == 2,
+                   "both are sent")
+        client.close()
+        self.assertEqual([type(call.exception(PATIENCE_S)) for call in calls],
+                         [distrikv.UnknownOutcome, distrikv.Unavailable, distrikv.ClientClosed])
+
+    def test_another_thread_closes_a_watch(self) -> None:
+        watches = [self.client.watch(reconnect_timeout=None) for _ in range(3)]
+        self.assertEqual([next(watch).kind for watch in watches], ["open"] * 3)
+        loops = [self.pool.submit(list, watch) for watch in watches]
+        for watch, loop, fault in zip(watches, loops, (self.nodes.wait_ready, self.nodes.freeze, self.nodes.kill)):
+            eventually(loop.running, "the loop waits")
+            fault("a")
+            watch.close()
+            self.assertEqual((loop.result(PATIENCE_S), list(watch)), ([], []))
+
+    def test_a_signal_handler_may_use_the_client_or_interrupt_it(self) -> None:
+        self.assertEqual(self.program("""
+            import signal
+            def soon(handler):
+                signal.signal(signal.SIGALRM, handler)
+                signal.setitimer(signal.ITIMER_REAL, 0.3)
+            client.get("k")
+            soon(lambda *_: client.put("k", "v"))
+            print(client.wait("k").value)
+            try:
+                soon(signal.default_int_handler)
+                client.wait("none")
+            except KeyboardInterrupt:
+                print(client.get("k"))
+            events = client.watch()
+            next(events)
+            soon(lambda *_: events.close())
+            print(list(events))
+            """).split(), ["b'v'", "b'v'", "[]"])
+
+
+class Gevent(GuestTest):
+    PATCH = "import gevent.monkey; gevent.monkey.patch_all()"
+
+    def test_waits_yield_and_no_event_loop_runs(self) -> None:
+        self.assertEqual(self.program("""
+            import asyncio
+            def hold():
+                with client.lock("lock", ttl=5) as lock:
+                    gevent.sleep(3.2)  # longer than it is trusted without a renewal
+                    print(lock.held(), asyncio._get_running_loop())
+            events = client.watch("none")
+            loop = gevent.spawn(list, events)
+            gevent.joinall([gevent.spawn(hold) for _ in range(2)], raise_error=True)
+            events.close()
+            print(loop.get()[0].kind)
+            """, self.PATCH).split(), ["True", "None", "True", "None", "open"])
+
+    def test_many_greenlets_need_few_descriptors_and_survive_a_killed_one(self) -> None:
+        self.assertEqual(self.program("""
+            import resource
+            resource.setrlimit(resource.RLIMIT_NOFILE, (64, 64))
+            first, second = (gevent.spawn(client.wait, "done") for _ in range(2))
+            counters = gevent.joinall([gevent.spawn(client.increment, "n") for _ in range(1500)], raise_error=True)
+            first.kill()
+            client.put("done", "yes")
+            print(sorted(one.value for one in counters) == list(range(1, 1501)), second.get().value)
+            """, self.PATCH), "True b'yes'")

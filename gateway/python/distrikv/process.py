@@ -2,7 +2,7 @@
 
 import os
 from collections.abc import Callable
-from typing import Generic, TypeVar
+from typing import Generic, Optional, TypeVar
 
 T = TypeVar("T")
 _generation = 0  # above the bits of a pid, which a process can inherit from an ancestor that has exited
@@ -27,6 +27,10 @@ class PerProcess(Generic[T]):
     def __init__(self, make: Callable[[], T]) -> None:
         self._make = make
         self._values: dict[int, T] = {}
+
+    def peek(self) -> Optional[T]:
+        """None before the first get() of this process."""
+        return self._values.get(process_id())
 
     def get(self) -> T:
         try:

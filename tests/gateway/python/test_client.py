@@ -860,19 +860,19 @@ class ClientTest(FakeNodeTest):
         self.assertEqual([item.key for item in client.scan(limit=1)], [b"k0"])
         self.assertEqual(first.result()[0].value, b"1")
         self.assertEqual(first.result()[0].value, b"1")
-        self.assertEqual((client._calls.submitted, client._cluster.network.askers), ({}, {}))
+        self.assertEqual((client._submitted.get(), client._cluster.network.askers), ({}, {}))
 
     def test_a_submitted_write_without_an_answer_is_unknown(self):
         client = self.client(self.node(lambda operations, request_id: []), timeout=0.4)
         pending = client.submit([distrikv.put("k", "v"), distrikv.get("k")])
         self.assertFalse(pending.done())
         self.assertEqual([result.code for result in pending.result()], [8, 7])
-        self.assertEqual((client._calls.submitted, client._cluster.network.askers), ({}, {}))
+        self.assertEqual((client._submitted.get(), client._cluster.network.askers), ({}, {}))
 
     def test_past_its_limit_the_oldest_is_waited_for(self):
         client = self.client(self.node())
         pending = [client.submit([distrikv.increment("n")]) for _ in range(1100)]
-        self.assertLessEqual(len(client._calls.submitted), 1000)
+        self.assertLessEqual(len(client._submitted.get()), 1000)
         self.assertEqual([int(one.result()[0].value) for one in pending], list(range(1, 1101)))
 
     def test_the_package_is_of_the_version_of_the_program(self):
