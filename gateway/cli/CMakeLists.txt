@@ -18,7 +18,7 @@ target_link_libraries(dkv_cli_control PRIVATE dkv_options ${libraries})
 dkv_cold(dkv_cli_control -Og)
 
 dkv_program(distrikv
-  SOURCES long_task.cpp
+  SOURCES long_task.cpp shell_command.cpp
     data/batch_command.cpp data/call_settings.cpp data/import_command.cpp data/json_records.cpp
     data/key_commands.cpp data/key_reads.cpp data/leased_keys.cpp
     data/printable.cpp data/range_commands.cpp data/record_format.cpp data/record_reader.cpp data/record_sink.cpp

@@ -8,6 +8,7 @@
 
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/long_task.hpp"
+#include "gateway/cli/shell_command.hpp"
 #include "gateway/text/json_bytes.hpp"
 #include "messages/repair.hpp"
 #include "messages/reserved/kinds.hpp"
@@ -31,23 +32,6 @@ std::span<const CopyFindings> replica_findings(const ShardFindings& shard) {
 }
 
 // ---- repairs
-
-std::string quoted_for_shell(const std::string& word) {
-  constexpr std::string_view kPlain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.,:/";
-  if (!word.empty() && word.find_first_not_of(kPlain) == std::string::npos) return word;
-  std::string quoted = "'";
-  for (const char letter : word) quoted += letter == '\'' ? std::string("'\\''") : std::string(1, letter);
-  return quoted + '\'';
-}
-
-std::string cluster_command(const std::string& words, const GlobalOptions& options) {
-  std::string line = "distrikv " + words;
-  for (const std::string& nodes : options.nodes) line += " --node " + quoted_for_shell(nodes);
-  if (!options.topology_file.empty()) line += " --topology " + quoted_for_shell(options.topology_file);
-  if (options.credentials) line += " --credentials " + quoted_for_shell(*options.credentials);
-  if (options.allow_open) line += " --allow-open";
-  return line;
-}
 
 struct RepairAdvice {
   std::string text{};  // empty: nothing needs repair
