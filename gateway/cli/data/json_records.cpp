@@ -195,6 +195,8 @@ class JsonDocument final : public nlohmann::json::json_sax_t {
       : text_(text), converter_(format, sink), sink_(sink) {}
 
   const Result<void>& result() const { return result_; }
+  bool is_undo_header() const { return is_undo_header_; }
+  bool has_syntax_error() const { return has_syntax_error_; }
 
   bool null() override { return add(nullptr); }
   bool boolean(bool value) override { return add(value); }
@@ -232,6 +234,7 @@ class JsonDocument final : public nlohmann::json::json_sax_t {
 
   /// Leaves out the library's preface, and the text at fault, which may be long.
   bool parse_error(std::size_t, const std::string&, const nlohmann::json::exception& error) override {
+    has_syntax_error_ = true;
     const std::string text = error.what();
     const std::size_t begins = text.find(" - ");
     if (begins == std::string::npos) return fail("invalid JSON");
@@ -279,7 +282,9 @@ class JsonDocument final : public nlohmann::json::json_sax_t {
     }
     if (!value.is_object()) return fail("a record must be a JSON object");
     const bool has_kvs = value.contains("kvs") && value["kvs"].is_array();
-    if (!levels_.empty()) {
+    if (value.size() == 1 && value.value(kUndoHeaderField, Value()) == 1) {
+      is_undo_header_ = true;
+    } else if (!levels_.empty()) {
       result_ = converter_.take(value, levels_.back().container, levels_.front().value);
     } else if (!has_key(value) && (has_kvs || JsonConverter::has_etcd_header(value))) {
       converter_.finish(value);
@@ -295,19 +300,39 @@ class JsonDocument final : public nlohmann::json::json_sax_t {
   std::vector<Level> levels_;
   std::size_t fields_ = 0;  // of the current record, at all levels
   Result<void> result_;
+  bool is_undo_header_ = false;
+  bool has_syntax_error_ = false;
 };
+
+/// Whether the text ends in this line, without a line break. Consumes the rest of the line.
+bool ends_within_line(TextInput& text, std::uint64_t line) {
+  while (text.line() == line) {
+    if (text.sbumpc() == TextInput::traits_type::eof()) return true;
+  }
+  return false;
+}
 
 }  // namespace
 
 Result<void> read_json_records(TextInput& text, Format format, RecordSink& sink) {
   BoundedJson bounded(text);
   std::istream in(&bounded);
+  bool is_undo_file = false;
   try {
     for (text.skip_space(); text.sgetc() != TextInput::traits_type::eof(); text.skip_space()) {
       bounded.begin_record();
       JsonDocument document(bounded, format, sink);
-      if (!nlohmann::json::sax_parse(in, &document, nlohmann::json::input_format_t::json, /*strict=*/false))
+      const std::uint64_t line = text.line();
+      if (nlohmann::json::sax_parse(in, &document, nlohmann::json::input_format_t::json, /*strict=*/false)) {
+        is_undo_file = is_undo_file || document.is_undo_header();
+        if (is_undo_file) text.allow_cut_character();
+      } else if (is_undo_file && document.has_syntax_error() && ends_within_line(text, line)) {
+        sink.warn(
+            "the undo file's last record is incomplete, and is ignored. If the restore was interrupted "
+            "there, it had not replaced that record");
+      } else {
         return document.result();
+      }
     }
   } catch (const std::length_error& error) {
     return sink.error(error.what());

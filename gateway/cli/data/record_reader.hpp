@@ -16,6 +16,9 @@ enum class Format { detect, json, csv, tsv, escaped_tsv, consul, etcd, msgpack }
 /// if the record has one, follows as a str.
 inline constexpr std::size_t kPackedFields = 5;
 
+/// The only field of the JSON object that starts an undo file: see restore/undo_file.hpp.
+inline constexpr const char* kUndoHeaderField = "distrikv_undo";
+
 struct Record {
   std::string key;
   std::string value;

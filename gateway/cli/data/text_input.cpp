@@ -215,7 +215,10 @@ std::size_t TextInput::convert() {
   // It may stop at a mistake or within a character, which the next round begins with. Without input it
   // releases the last letter, which some encodings hold back for an accent.
   (void)iconv(converter_, size == 0 ? nullptr : &from, &left, &to, &room);
-  if (size > 0 && left == size && room == text_.size()) {
+  const bool is_stuck = size > 0 && left == size && room == text_.size();
+  if (is_stuck && errno == EINVAL && size == raw.size() && allows_cut_character_) {
+    left = 0;
+  } else if (is_stuck) {
     const bool is_binary = encoding_ == "UTF-8" && raw.find('\0') != std::string_view::npos;
     problem_ = Error{Errc::bad_request, is_binary ? "the input is binary data in an unknown format"
                                                   : "the input is not " + encoding_ +

@@ -35,6 +35,8 @@ class TextInput : public std::streambuf {
   const std::string& false_backslash() const { return false_backslash_; }
   /// For a format with escapes: makes that character a mistake, unless one of `plain_before` follows it.
   void refuse_false_backslashes(std::string plain_before);
+  /// For a file that may be cut anywhere: drops an incomplete character at its end.
+  void allow_cut_character() { allows_cut_character_ = true; }
   /// What is there without reading on: something, unless all was taken.
   std::string_view ahead();
   /// Skips one byte-order mark. False if none is next.
@@ -67,6 +69,7 @@ class TextInput : public std::streambuf {
   std::string_view newline_;       // in that encoding
   const char* counted_ = nullptr;  // into text_: lines_ has what is before it
   std::uint64_t lines_ = 1;
+  bool allows_cut_character_ = false;
   bool is_after_cr_ = false;                 // of counted_
   std::string false_backslash_;              // in text_
   std::string next_false_backslash_;         // of converter_, which may already be that of a joined file
