@@ -24,6 +24,7 @@ dkv_program(distrikv
     data/printable.cpp data/range_commands.cpp data/record_format.cpp data/record_reader.cpp data/record_sink.cpp
     data/foreign_formats.cpp data/packed_records.cpp data/tsv_escapes.cpp data/folder_export.cpp data/export_command.cpp
     data/set_aside_command.cpp data/table_records.cpp data/text_input.cpp data/watch_command.cpp
+    restore/key_comparison.cpp restore/restore_check.cpp restore/undo_file.cpp
     restore/new_epochs.cpp restore/cluster_restore.cpp restore/gated_chain.cpp restore/lmdb_scratch.cpp
     restore/prefix_restore.cpp restore/record_stream.cpp restore/record_writer.cpp restore/restore_command.cpp
     restore/restore_job.cpp restore/restore_marker.cpp restore/restore_time.cpp restore/rollback_plan.cpp

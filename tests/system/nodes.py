@@ -160,6 +160,7 @@ class Cluster:
     def __init__(self, folder: pathlib.Path, shards: Mapping[str, Sequence[str]], keepers: Sequence[str],
                  name: str = "test", network: str = "", secure: bool = False) -> None:
         self.folder = folder
+        os.environ["XDG_STATE_HOME"] = str(folder.absolute() / "state")  # keeps undo files out of the real home folder
         self.programs = PROGRAMS
         self.options: list[str] = []  # for every node that starts from now on
         self.credentials: pathlib.Path | None = None  # the admin's file, which http() and cli() use

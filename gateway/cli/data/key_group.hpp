@@ -21,10 +21,13 @@ struct KeyGroup {
   }
 };
 
+inline std::string describe_skipped_leases(const KeyGroup& leased) {
+  return "skipped " + std::to_string(leased.count) + " keys that belong to a lease" + leased.examples;
+}
+
 /// Prints nothing for an empty group.
 inline void warn_of_skipped_leases(const KeyGroup& leased) {
-  if (leased.count == 0) return;
-  warn("skipped " + std::to_string(leased.count) + " keys that belong to a lease" + leased.examples);
+  if (leased.count != 0) warn(describe_skipped_leases(leased));
 }
 
 }  // namespace dkv::cli

@@ -12,6 +12,7 @@
 #include "gateway/cli/data/key_group.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
 #include "gateway/cli/restore/record_writer.hpp"
+#include "gateway/cli/restore/restore_check.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/cli/restore/restore_marker.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
@@ -49,7 +50,7 @@ void drop_existing_keys(Client& client, RecordBatch& batch) {
       others.push_back(batch.puts[i]);
   }
   batch.puts = std::move(others);
-  if (batch.puts.empty()) batch.bytes.clear();
+  if (batch.puts.empty()) batch.skipped_bytes = batch.bytes.size();
 }
 
 class ClusterRestore {
@@ -108,10 +109,36 @@ class ClusterRestore {
     const auto target = client_.topology();
     if (!target) return target.error();
     if (makes_keys_volatile(*point_->point().topology, **target))
-      warn("some keys of durable shards go to volatile shards of this cluster");
+      check_.add("volatile_shards", "some keys of durable shards go to volatile shards of this cluster");
     is_source_ = is_backup_source(**target, *point_);
     choose_users();
-    return verify_for_restore(job_.settings, *point_);
+    if (auto verified = verify_for_restore(job_.settings, *point_); !verified) return verified;
+    return check_records();
+  }
+
+  Result<void> check_records() {
+    ProgressMeter meter("Checking", ProgressMeter::Unit::records);
+    meter.set_total(point_->base_records());
+    RecordStream stream(*point_, "", job_.settings.scratch_folder);
+    auto read = stream.for_each([&](const RecordBatch& batch) {
+      const std::uint64_t age_ms = age_ms_of(point_->info());
+      for (const Operation& put : batch.puts) {
+        if (is_past_deadline(put, age_ms)) forecast_.expired.add(put.key);
+      }
+      for (const Operation& put : batch.leased) {
+        if (is_source_) forecast_.leased.add(put.key);
+      }
+      meter.add(batch.count);
+      return Result<void>();
+    });
+    if (!read) return read;
+    meter.clear();
+    forecast_.keys = meter.done();
+    forecast_.changes_keys = forecast_.keys != forecast_.leased.count;
+    forecast_.is_source = is_source_;
+    forecast_.is_incomplete = stream.has_met_marker();
+    check_.run(*point_, forecast_);
+    return {};
   }
 
   Result<void> check_empty() {
@@ -121,7 +148,7 @@ class ClusterRestore {
     return Error{
         Errc::bad_request,
         "the cluster is not empty, and nothing was written. To bring keys back into it, use --prefix "
-        "or --everything"};
+        "or --everything. Those restore no users or quotas: to get them too, empty the cluster first"};
   }
 
   Result<void> adopt_marker(const std::string& text) {
@@ -139,12 +166,7 @@ class ClusterRestore {
   void choose_users() {
     const std::vector<User>& users = point_->point().topology->users;
     if (users.empty() || job_.settings.skips_users || is_source_) return;
-    if (credentials_path(job_.options).empty()) {
-      return warn(
-          "the backup's " + std::to_string(users.size()) +
-          " users are not restored, because this cluster is open: anyone can read and write its keys");
-    }
-    users_ = users;
+    if (!credentials_path(job_.options).empty()) users_ = users;
   }
 
   Result<void> begin() {
@@ -163,14 +185,21 @@ class ClusterRestore {
     return Error{Errc::bad_request, "another restore is running"};
   }
 
+  void keep_deadlines(std::vector<Operation>& puts) {
+    const std::uint64_t age_ms = age_ms_of(point_->info());
+    expired_ += std::erase_if(puts, [&](const Operation& put) { return is_past_deadline(put, age_ms); });
+    for (Operation& put : puts) keep_deadline(put, age_ms);
+  }
+
   Result<void> write_keys() {
     ProgressMeter meter("Restoring", ProgressMeter::Unit::records);
     meter.set_total(point_->base_records());
     auto save_at = Steady::now() + kMarkerInterval;
     WriteHooks hooks;
     hooks.before = [&](RecordBatch& batch) {
+      if (job_.settings.keeps_deadlines) keep_deadlines(batch.puts);
       // The holders of another cluster's locks may still trust them, so those keys return for one TTL.
-      for (const Operation& put : batch.leased) is_source_ ? leased_.add(put.key) : batch.puts.push_back(put);
+      if (!is_source_) batch.puts.insert(batch.puts.end(), batch.leased.begin(), batch.leased.end());
       // Keys may have been deleted since an earlier run wrote them.
       if (batch.was_written) drop_existing_keys(client_, batch);
       return Result<void>();
@@ -219,7 +248,8 @@ class ClusterRestore {
                   [&](const Quota& one) { return find_quota(*view->topology, one.prefix) != nullptr; });
     const auto added = set_quotas(options, quotas);
     if (!added && added.error().code != Errc::bad_request) return added.error();
-    if (!added) warn("not all of the backup's quotas are restored: " + added.error().message);
+    if (!added)
+      check_.add("quotas_left_out", "not all of the backup's quotas are restored: " + added.error().message);
     if (added) quotas_added_ = quotas.size();
     return {};
   }
@@ -231,7 +261,7 @@ class ClusterRestore {
     auto registry = UserRegistry::open(job_.options);
     if (!registry && registry.error().code != Errc::bad_request) return registry.error();
     if (!registry) {
-      warn("the backup's users are not restored: " + registry.error().message);
+      check_.add("users_left_out", "the backup's users are not restored: " + registry.error().message);
       return {};
     }
     for (const User& user : users_) {
@@ -244,7 +274,8 @@ class ClusterRestore {
       command.user = user;
       auto added = patiently([&] { return registry->change(command); });
       if (!added && added.error().code != Errc::bad_request) return added;
-      if (!added) warn("user " + user.name + " is not restored: " + added.error().message);
+      if (!added)
+        check_.add("users_left_out", "user " + user.name + " is not restored: " + added.error().message);
       if (added) ++users_added_;
     }
     return {};
@@ -257,25 +288,29 @@ class ClusterRestore {
   }
 
   int print_dry_run() const {
-    return print_answer(job_.options.json, {{"point", restore_point_json(point_->info())}},
+    return print_answer(job_.options.json,
+                        {{"point", restore_point_json(point_->info())},
+                         {"expired", forecast_.expired.count},
+                         {"warnings", check_.warnings()}},
                         describe_point(point_->info()) + " can be restored; nothing was written");
   }
 
   int print_result() const {
     // After an interruption, the keys that exist already are the restore's own.
     const std::uint64_t kept = is_resumed_ ? 0 : counts_.kept;
-    const std::uint64_t restored = records_ - kept - leased_.count;
-    warn_of_skipped_leases(leased_);
+    const std::uint64_t restored = records_ - kept - forecast_.leased.count - expired_;
     if (kept != 0)
       warn(std::to_string(kept) + " keys were written by clients during the restore, and were kept");
     const Json result{{"point", restore_point_json(point_->info())},
                       {"restored", restored},
                       {"kept", kept},
-                      {"leased", leased_.count},
+                      {"leased", forecast_.leased.count},
                       {"resumed_after", earlier_},
                       {"quotas_restored", quotas_added_},
                       {"users_restored", users_added_},
-                      {"users_kept", users_kept_}};
+                      {"users_kept", users_kept_},
+                      {"expired", std::max(expired_, forecast_.expired.count)},
+                      {"warnings", check_.warnings()}};
     std::string text = "Restored " + std::to_string(restored) + " keys";
     if (quotas_added_ != 0)
       text += (users_added_ != 0 ? ", " : " and ") + std::to_string(quotas_added_) + " quotas";
@@ -292,14 +327,16 @@ class ClusterRestore {
   Steady::time_point started_ = Steady::now();
   std::unique_ptr<backup::StoredPoint> point_;
   std::optional<RestoreMarker> marker_;
+  RestoreForecast forecast_;
+  RestoreCheck check_{job_};
   std::vector<User> users_;  // to be added
-  KeyGroup leased_;          // skipped
   bool is_source_ = false;   // the backup is of this cluster
   bool is_resumed_ = false;
   bool has_begun_ = false;
   bool has_lost_marker_ = false;
   std::uint64_t earlier_ = 0;  // records that earlier runs are known to have written
   std::uint64_t records_ = 0;  // of the point, as far as this run has come
+  std::uint64_t expired_ = 0;  // of those, skipped by --original-expiry
   WriteCounts counts_;
   std::size_t quotas_added_ = 0;
   std::size_t users_added_ = 0;

@@ -1,5 +1,4 @@
 // `distrikv restore --prefix`. It keeps no state: a second run finds the keys that the first has restored.
-#include <algorithm>
 #include <cstdio>
 #include <memory>
 #include <utility>
@@ -7,83 +6,20 @@
 #include "gateway/backup/folder/point_times.hpp"
 #include "gateway/cli/backup/point_reads.hpp"
 #include "gateway/cli/data/key_group.hpp"
-#include "gateway/cli/data/key_reads.hpp"
 #include "gateway/cli/data/printable.hpp"
+#include "gateway/cli/restore/key_comparison.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
 #include "gateway/cli/restore/record_writer.hpp"
+#include "gateway/cli/restore/restore_check.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/cli/restore/restore_marker.hpp"
 #include "gateway/cli/restore/rollback_plan.hpp"
-#include "gateway/cli/wall_clock.hpp"
+#include "gateway/cli/restore/undo_file.hpp"
 #include "topology/raise.hpp"
 
 namespace dkv::cli {
 
 namespace {
-
-constexpr const char* kSalvageFirst =
-    ". A restore cannot overwrite a damaged record. If the shard has no sound replica, stop its node and run "
-    "distrikv salvage first";
-
-/// No key has this version. A rollback plans with it for a leased key, to notice which leases are new.
-constexpr Position kVersionOfLeasedKey{Epoch{0}, Seq{1}};
-
-struct KeyComparison {
-  KeyGroup missing;
-  KeyGroup differing;
-  KeyGroup leased;  // in the backup or in the cluster
-  std::uint64_t equal = 0;
-};
-
-/// TTLs run down, so only whether a key has one is compared.
-bool holds_record(const OperationResult& found, const Operation& put) {
-  const std::string_view type =
-      found.content_type ? std::string_view(*found.content_type) : std::string_view();
-  return found.value == put.value && type == put.content_type && (found.ttl_ms != 0) == (put.ttl.ms != 0);
-}
-
-/// Whether a TTL is what the point has, less at most the time since then. Otherwise a client has changed it.
-bool has_only_run_down(std::uint64_t ttl_ms, std::uint64_t ttl_at_point_ms, backup::PointInfo point) {
-  constexpr auto kSlackMs = static_cast<std::uint64_t>(backup::kClockToleranceMs);
-  const auto now_ms = unix_time_ms();
-  const std::uint64_t age_ms = now_ms - std::min(now_ms, point.time_ms);
-  return ttl_ms <= ttl_at_point_ms + kSlackMs && ttl_ms + age_ms + kSlackMs >= ttl_at_point_ms;
-}
-
-/// Reads the batch's keys. Leaves the puts of missing and differing keys, each with the condition that its
-/// key has not changed since. So a key that gets a lease meanwhile is kept too. The puts of keys that
-/// have a lease only in the cluster replace `batch.leased`.
-Result<void> compare_batch(const RestoreJob& job, const Topology& target, backup::PointInfo point,
-                           RecordBatch& batch, KeyComparison& comparison) {
-  const auto is_left_out = [&](const Operation& put) { return !job.settings.selects(target, put.key); };
-  std::erase_if(batch.puts, is_left_out);
-  std::erase_if(batch.leased, is_left_out);
-  for (const Operation& put : std::exchange(batch.leased, {})) comparison.leased.add(put.key);
-  std::vector<Operation> puts = std::exchange(batch.puts, {});
-  std::vector<std::string_view> keys(puts.size());
-  std::ranges::transform(puts, keys.begin(), &Operation::key);
-  return read_keys(
-      job.client, keys, job.patience, [&](std::size_t i, OperationResult& found) -> Result<void> {
-        Operation& put = puts[i];
-        if (!is_answer(found.code)) {
-          if (found.code == Errc::corrupt) found.message += kSalvageFirst;
-          return key_read_error(put.key, found);
-        }
-        if (!found.lease().empty()) {
-          comparison.leased.add(put.key);
-          put.condition = {Condition::Kind::version, kVersionOfLeasedKey};
-          batch.leased.push_back(put);
-        } else if (found.code == Errc::ok && holds_record(found, put) &&
-                   (!job.settings.is_exact || has_only_run_down(found.ttl_ms, put.ttl.ms, point))) {
-          ++comparison.equal;
-        } else {
-          (found.code == Errc::ok ? comparison.differing : comparison.missing).add(put.key);
-          if (found.code == Errc::ok) put.condition = {Condition::Kind::version, found.version};
-          batch.puts.push_back(put);
-        }
-        return {};
-      });
-}
 
 class PrefixRestore {
  public:
@@ -92,51 +28,49 @@ class PrefixRestore {
 
   Result<int> run() {
     if (auto compared = preview(); !compared) return compared.error();
-    const std::uint64_t planned = found_.missing.count + (settings_.overwrites ? found_.differing.count : 0) +
-                                  (settings_.is_exact ? extra_->count : 0);
     // A cluster that replaces one with nothing but locks must not repeat their fencing tokens either.
-    const bool has_work = planned != 0 || (covers_all_keys() && needs_new_epochs());
+    const bool has_work = forecast_.changes_keys || (settings_.covers_all_keys() && needs_new_epochs());
     print_preview(has_work);
-    if (planned == 0) explain_newest_point();
+    if (auto prepared = prepare_undo(); !prepared) return prepared.error();
+    check_.run(*point_, forecast_);
     if (settings_.is_dry_run) return print_result();
     if (!has_work) return finish();
     if (!settings_.is_confirmed && !is_confirmed("cluster", target_->name))
       return Error{Errc::bad_request, "not confirmed: nothing was written. Scripts can use --yes"};
     if (auto written = write_keys(); !written) {
       return Error{written.error().code,
-                   written.error().message + ". Run the command again to restore the remaining keys"};
+                   written.error().message + ". Run the command again to restore the remaining keys" +
+                       (settings_.undo_path.empty() ? "" : ", with a new name for --undo")};
     }
     return finish();
   }
 
  private:
-  bool covers_all_keys() const { return prefix_.empty() && !settings_.is_narrowed(); }
+  using State = ComparedKey::State;
+  /// Which keys a pass over the point writes.
+  enum class Pass : std::uint8_t { all, in_place, others };
 
   /// The keys of an unfinished full restore must not be mixed with those of another point.
   Result<void> join_unfinished_restore() {
     const auto found = job_.client.get(kRestoreMarkerKey);
     // Some keys can be restored without a grant on that one, and while its shard is down.
-    if (!found && found.error().code != Errc::not_found && covers_all_keys()) return found.error();
+    if (!found && found.error().code != Errc::not_found && settings_.covers_all_keys()) return found.error();
     const auto marker = found ? RestoreMarker::decode(found->value) : found.error();
     if (!marker) return {};
     auto same = continue_restore(settings_, *marker, point_);
     if (same || !settings_.is_dry_run) return same;
-    warn(same.error().message);
+    check_.add("unfinished_restore", same.error().message);
     return {};
   }
 
   /// Restoring all keys completes an interrupted full restore, which must not be resumed later.
   int finish() {
-    if (covers_all_keys()) {
+    if (settings_.covers_all_keys()) {
       const auto removed = job_.client.remove(kRestoreMarkerKey);
       if (!removed && removed.error().code != Errc::not_found)
         warn("cannot delete the key " + std::string(kRestoreMarkerKey) + ": " + removed.error().message);
     }
     return print_result();
-  }
-
-  std::uint64_t total() const {
-    return found_.missing.count + found_.differing.count + found_.leased.count + found_.equal;
   }
 
   /// B9. A cluster never repeats its own versions, and a later raise exceeds those of the backup's cluster.
@@ -160,8 +94,13 @@ class PrefixRestore {
     if (done) done = plan_.open();
     if (done) done = compare_keys();
     if (!done) return done;
-    extra_ = plan_.find_extra_keys(*target_, extra_leased_);
-    return extra_ || !settings_.is_exact ? Result<void>() : extra_.error();
+    extra_ = plan_.find_extra_keys(*target_, extra_leased_, forecast_.file_locks);
+    if (!extra_ && settings_.is_exact) return extra_.error();
+    forecast_.replaced =
+        (settings_.overwrites ? differing_.count : 0) + (settings_.is_exact ? extra_->count : 0);
+    forecast_.changes_keys = missing_.count + forecast_.replaced != 0;
+    forecast_.is_source = is_backup_source(*target_, *point_);
+    return {};
   }
 
   Result<void> check_point_is_complete() {
@@ -170,19 +109,41 @@ class PrefixRestore {
     });
   }
 
-  Result<void> plan_batch(RecordBatch& batch) {
-    for (const auto* puts : {&batch.puts, &batch.leased}) {
-      for (const Operation& put : *puts) {
-        if (auto added = plan_.add_key(put.key); !added) return added;
-      }
+  bool needs_put(State state) const {
+    return state == State::missing || (state == State::differing && settings_.overwrites);
+  }
+
+  void count_key(State state, std::string_view key) {
+    ++forecast_.keys;
+    switch (state) {
+      case State::missing:
+        return missing_.add(key);
+      case State::differing:
+        return differing_.add(key);
+      case State::equal:
+        return equal_.add(key);
+      case State::leased_at_point:
+      case State::leased_now:
+        return forecast_.leased.add(key);
+      case State::file_lock:
+        return forecast_.file_locks.add(key);
+      case State::expired:
+        return forecast_.expired.add(key);
     }
-    auto done = compare_batch(job_, *target_, point_->info(), batch, found_);
-    for (const auto* puts : {&batch.puts, &batch.leased}) {
-      for (const Operation& put : *puts) {
-        if (done && settings_.is_exact) done = plan_.add_put(put);
-      }
-    }
-    return done;
+  }
+
+  Result<void> plan_key(ComparedKey key) {
+    const Operation& put = key.put;
+    count_key(key.state, put.key);
+    if (key.state == State::leased_now) return plan_.add_put(put, /*fits_in_place=*/false);
+    if (!needs_put(key.state)) return plan_.add_key(put.key);
+    if (!settings_.keeps_deadlines && is_past_deadline(put, age_ms_of(point_->info())))
+      forecast_.expired.add(put.key);
+    const bool replaces = key.state == State::differing;
+    const bool fits_in_place = replaces && put.value.size() <= key.found.value.size();
+    (fits_in_place ? has_puts_in_place_ : has_growing_puts_) = true;
+    if (replaces && !settings_.skips_undo) undo_.expect(put.key, std::move(key.found));
+    return plan_.add_put(put, fits_in_place);
   }
 
   Result<void> compare_keys() {
@@ -190,22 +151,35 @@ class PrefixRestore {
     if (prefix_.empty()) meter.set_total(point_->base_records());
     RateLimit rate = settings_.rate;
     RecordStream stream(*point_, prefix_, settings_.scratch_folder);
-    while (!stream.is_finished()) {
-      const auto batch = stream.take(std::chrono::seconds(1));
-      if (!batch) return batch.error();
-      if (*batch == nullptr) continue;
-      if (auto compared = plan_batch(**batch); !compared) return compared;
-      meter.add((*batch)->count);
-      rate.wait((*batch)->bytes.size());
-    }
-    return {};
+    auto done = stream.for_each([&](RecordBatch& batch) {
+      auto compared = compare_batch(job_, *target_, point_->info(), batch,
+                                    [&](ComparedKey key) { return plan_key(std::move(key)); });
+      meter.add(batch.count);
+      rate.wait(batch.bytes.size());
+      return compared;
+    });
+    forecast_.is_incomplete = stream.has_met_marker();
+    leased_ = forecast_.leased;
+    return done;
   }
 
-  void explain_newest_point() const {
-    if (!settings_.is_newest() || point_->info().number == 1) return;
-    warn(
-        "nothing to restore from the newest point, which may already include the mistake. Add --at with a "
-        "time before it, such as --at '10m ago'. To find the time, run distrikv history");
+  /// Only a place that the user has chosen is required.
+  Result<void> prepare_undo() {
+    const bool is_required = !settings_.undo_path.empty();
+    // Unlike --exact, --overwrite also replaces keys that change after the preview.
+    const bool may_replace = settings_.is_exact ? forecast_.replaced != 0 : settings_.overwrites;
+    if (settings_.skips_undo || (!may_replace && !is_required)) return {};
+    if (const auto prepared = undo_.prepare(); !prepared) {
+      const std::string& why = prepared.error().message;
+      if (is_required)
+        return Error{Errc::bad_request, "cannot write the undo file: " + why + "; nothing was written"};
+      check_.add("no_undo_file", "there will be no undo file: " + why + ". Choose a place with --undo FILE");
+    } else if (forecast_.replaced != 0) {
+      print_escaped("Undo file: " + undo_.describe(), stderr);
+    } else if (is_required) {
+      print_escaped("Undo file: not needed, because no record is to be replaced", stderr);
+    }
+    return {};
   }
 
   /// The lines about the keys that the backup does not have.
@@ -224,16 +198,15 @@ class PrefixRestore {
     if (!settings_.after.empty()) which += ", after " + printable(settings_.after);
     if (!settings_.before.empty()) which += ", before " + printable(settings_.before);
     if (!settings_.shard.empty()) which += ", of shard " + settings_.shard;
-    std::string text = "Found " + std::to_string(total()) + " keys" + which + " in " +
+    std::string text = "Found " + std::to_string(forecast_.keys) + " keys" + which + " in " +
                        describe_chosen_point(settings_, point_->info());
-    text +=
-        "\n  missing: " + std::to_string(found_.missing.count) + ", to be restored" + found_.missing.examples;
-    text += "\n  differing: " + std::to_string(found_.differing.count) +
+    text += "\n  missing: " + std::to_string(missing_.count) + ", to be restored" + missing_.examples;
+    text += "\n  differing: " + std::to_string(differing_.count) +
             (settings_.overwrites ? ", to be OVERWRITTEN" : ", kept without --overwrite") +
-            found_.differing.examples;
-    if (found_.leased.count != 0)
-      text += "\n  leased: " + std::to_string(found_.leased.count) + ", skipped" + found_.leased.examples;
-    text += "\n  equal: " + std::to_string(found_.equal) + describe_extra_keys() + '\n';
+            differing_.examples;
+    if (leased_.count != 0)
+      text += "\n  leased: " + std::to_string(leased_.count) + ", skipped" + leased_.examples;
+    text += "\n  equal: " + std::to_string(equal_.count) + describe_extra_keys() + '\n';
     if (has_work && !is_backup_source(*target_, *point_)) {
       text += "The backup is from another cluster";
       text += needs_new_epochs() ? ", so the epochs will be raised. Each shard pauses briefly.\n" : ".\n";
@@ -247,48 +220,100 @@ class PrefixRestore {
           !raised)
         return raised;
     }
+    if (forecast_.replaced != 0) undo_.print_instructions();
     // The deletes come first, because the extra keys may have filled a quota or a disk.
     const auto deleted = settings_.is_exact ? plan_.delete_extra_keys(changed_) : Result<std::uint64_t>(0);
     if (!deleted) return deleted.error();
     deleted_ = *deleted;
+    leased_ = {};
+    // Likewise, values shrink before others grow. So no step needs more space than the start or the result.
+    const bool needs_two_passes = has_puts_in_place_ && has_growing_puts_;
     ProgressMeter meter("Restoring", ProgressMeter::Unit::records);
-    meter.set_total(total());
-    KeyComparison current;
+    meter.set_total(forecast_.keys);
+    auto done = write_pass(needs_two_passes ? Pass::in_place : Pass::all, meter);
+    if (done && needs_two_passes) done = write_pass(Pass::others, meter);
+    counts_.kept += changed_.count;
+    return done;
+  }
+
+  Result<void> write_pass(Pass pass, ProgressMeter& meter) {
     WriteHooks hooks;
     hooks.before = [&](RecordBatch& batch) {
-      auto compared = compare_batch(job_, *target_, point_->info(), batch, current);
-      if (compared && settings_.is_exact) compared = plan_.drop_unplanned(batch.leased, changed_);
-      if (compared && settings_.is_exact) return plan_.drop_unplanned(batch.puts, changed_);
-      if (!settings_.overwrites)
-        std::erase_if(batch.puts,
-                      [](const Operation& put) { return put.condition.kind != Condition::Kind::missing; });
-      return compared;
+      if (auto narrowed = narrow_to_pass(pass, batch); !narrowed) return narrowed;
+      std::uint64_t keys = 0;
+      const auto chosen = compare_batch(job_, *target_, point_->info(), batch, [&](ComparedKey key) {
+        ++keys;
+        return choose_put(std::move(key), batch.puts);
+      });
+      meter.add(keys);
+      return chosen ? undo_.sync() : chosen;
     };
-    hooks.after = [&](const RecordBatch& batch) { meter.add(batch.count); };
+    hooks.after = [](const RecordBatch& /*batch*/) {};
     RecordStream stream(*point_, prefix_, settings_.scratch_folder);
     const auto counts = write_records(job_, stream, hooks);
     if (!counts) return counts.error();
-    counts_ = *counts;
-    counts_.kept += changed_.count;
-    found_.leased = std::move(current.leased);
+    counts_.written += counts->written;
+    counts_.kept += counts->kept;
     return {};
   }
 
+  Result<void> narrow_to_pass(Pass pass, RecordBatch& batch) {
+    if (pass == Pass::all) return {};
+    if (pass == Pass::in_place) batch.leased.clear();
+    for (const Operation& put : std::exchange(batch.puts, {})) {
+      const auto fits = plan_.fits_in_place(put.key);
+      if (!fits) return fits.error();
+      if (*fits == (pass == Pass::in_place)) {
+        batch.puts.push_back(put);
+      } else {
+        batch.skipped_bytes += put.key.size() + put.value.size() + put.content_type.size();
+      }
+    }
+    return {};
+  }
+
+  /// Adds the key's put to `puts` if it is to be written, and the record that it replaces to the undo file.
+  Result<void> choose_put(ComparedKey key, std::vector<Operation>& puts) {
+    const Operation& put = key.put;
+    if (key.state == State::leased_at_point || key.state == State::leased_now) leased_.add(put.key);
+    if (settings_.is_exact && (needs_put(key.state) || key.state == State::leased_now)) {
+      const auto is_planned = plan_.has_put(put);
+      if (!is_planned) return is_planned.error();
+      if (!*is_planned) {
+        if (!has_just_expired(key)) changed_.add(put.key);
+        return {};
+      }
+    }
+    if (!needs_put(key.state)) return {};
+    puts.push_back(put);
+    return key.state == State::differing ? undo_.add(put.key, std::move(key.found)) : Result<void>();
+  }
+
+  /// A shard may reach a deadline slightly before this machine does. That is not a client's change.
+  bool has_just_expired(const ComparedKey& key) const {
+    return settings_.keeps_deadlines && key.state == State::missing &&
+           is_past_deadline(key.put, backup::kClockToleranceMs);
+  }
+
   int print_result() const {
-    warn_of_skipped_leases(found_.leased);
+    if (leased_.count != forecast_.leased.count) warn_of_skipped_leases(leased_);
     if (counts_.kept != 0)
       warn(std::to_string(counts_.kept) + " keys changed during the restore, and were kept" +
            changed_.examples);
     const Json result{{"point", restore_point_json(point_->info())},
-                      {"missing", found_.missing.count},
-                      {"differing", found_.differing.count},
-                      {"equal", found_.equal},
-                      {"leased", found_.leased.count},
+                      {"missing", missing_.count},
+                      {"differing", differing_.count},
+                      {"equal", equal_.count},
+                      {"leased", leased_.count},
                       {"restored", counts_.written},
                       {"kept", counts_.kept},
                       {"extra", extra_ ? Json(extra_->count) : Json()},
                       {"extra_leased", extra_leased_.count},
-                      {"deleted", deleted_}};
+                      {"deleted", deleted_},
+                      {"expired", forecast_.expired.count},
+                      {"locks", forecast_.file_locks.count},
+                      {"undo", undo_.to_json()},
+                      {"warnings", check_.warnings()}};
     std::string text = "Restored " + std::to_string(counts_.written) + " keys";
     if (deleted_ != 0) text += " and deleted " + std::to_string(deleted_);
     print_answer(job_.options.json, result, counts_.written + deleted_ == 0 ? "Nothing was written" : text);
@@ -300,8 +325,16 @@ class PrefixRestore {
   std::string prefix_;
   std::unique_ptr<backup::StoredPoint> point_;
   TopologyPtr target_;
-  KeyComparison found_;
-  RollbackPlan plan_{job_};
+  RestoreForecast forecast_;
+  RestoreCheck check_{job_};
+  UndoFile undo_{job_};
+  RollbackPlan plan_{job_, undo_};
+  bool has_puts_in_place_ = false;
+  bool has_growing_puts_ = false;
+  KeyGroup missing_;
+  KeyGroup differing_;
+  KeyGroup equal_;
+  KeyGroup leased_;                      // in the backup or in the cluster, when the keys were last compared
   Result<KeyGroup> extra_ = KeyGroup{};  // only the cluster has them
   KeyGroup extra_leased_;
   KeyGroup changed_;  // since the preview of a rollback

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "gateway/cli/console.hpp"
 #include "gateway/cli/restore/gated_chain.hpp"
 #include "gateway/cli/restore/lmdb_scratch.hpp"
 #include "gateway/cli/restore/restore_marker.hpp"
@@ -74,6 +73,16 @@ bool RecordStream::is_finished() const {
   return running_ == 0 && ready_.empty() && !failure_;
 }
 
+Result<void> RecordStream::for_each(const std::function<Result<void>(RecordBatch&)>& visit) {
+  while (!is_finished()) {
+    const auto batch = take(std::chrono::seconds(1));
+    if (!batch) return batch.error();
+    if (*batch == nullptr) continue;
+    if (auto visited = visit(**batch); !visited) return visited;
+  }
+  return {};
+}
+
 void RecordStream::read_chains() {
   Result<void> read;
   for (std::size_t chain = next_chain_++; chain < written_.size(); chain = next_chain_++) {
@@ -96,7 +105,7 @@ Result<void> RecordStream::read_chain(std::size_t chain) {
   const auto add = [&](const backup::RestoredRecord& record) -> Result<void> {
     if (is_closing_) return Error{Errc::aborted, {}};
     if (record.key == kRestoreMarkerKey) {
-      warn(kPointOfIncompleteRestore);
+      has_met_marker_ = true;
       return {};
     }
     const bool was_written = ++seen <= written_[chain];

@@ -11,6 +11,7 @@
 #include <cstdint>
 #include <deque>
 #include <filesystem>
+#include <functional>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -33,6 +34,7 @@ struct RecordBatch {
   std::vector<Operation> puts{};    // each requires that its key is missing
   std::vector<Operation> leased{};  // the puts of the keys that had a lease, with its TTL
   std::string bytes{};              // what they point into
+  std::size_t skipped_bytes = 0;    // the part of `bytes` that does not count towards the rate limit
 };
 
 class RecordStream {
@@ -51,6 +53,10 @@ class RecordStream {
   Result<BatchPtr> take(std::chrono::milliseconds wait);
   /// Whether every batch has been taken, and there was no error.
   bool is_finished() const;
+  /// Takes all batches, until `visit` fails. Errors: also those of take().
+  Result<void> for_each(const std::function<Result<void>(RecordBatch&)>& visit);
+  /// Whether it has met the marker of an incomplete restore, which it leaves out.
+  bool has_met_marker() const { return has_met_marker_; }
 
  private:
   void read_chains();
@@ -66,6 +72,7 @@ class RecordStream {
   backup::DecidedIntents decided_;
   std::atomic<std::size_t> next_chain_ = 0;
   std::atomic<bool> is_closing_ = false;
+  std::atomic<bool> has_met_marker_ = false;
   std::mutex block_gate_;
   mutable std::mutex mutex_;  // guards the fields below
   std::condition_variable has_room_;

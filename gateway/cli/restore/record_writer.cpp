@@ -9,6 +9,7 @@
 #include <utility>
 
 #include "gateway/cli/data/printable.hpp"
+#include "messages/quota_refusal.hpp"
 
 namespace dkv::cli {
 
@@ -38,6 +39,8 @@ class RecordWriter {
   using Steady = std::chrono::steady_clock;
   static constexpr std::chrono::milliseconds kPollTime{1};
   static constexpr std::chrono::milliseconds kRetryTime{100};
+  /// A node learns with a delay that the restore has freed a quota's space on other nodes.
+  static constexpr std::chrono::milliseconds kQuotaReportTime{3000};
 
   struct Attempt {
     RecordStream::BatchPtr batch;
@@ -55,7 +58,7 @@ class RecordWriter {
       if (hooks_.before) {
         if (auto prepared = hooks_.before(**batch); !prepared) return prepared;
       }
-      paused_until_ = Steady::now() + rate_.charge((*batch)->bytes.size());
+      paused_until_ = Steady::now() + rate_.charge((*batch)->bytes.size() - (*batch)->skipped_bytes);
       submit({std::move(*batch), Steady::now()});
     }
     return {};
@@ -77,6 +80,12 @@ class RecordWriter {
     return {};
   }
 
+  /// How long a put that fails in this way is repeated.
+  std::chrono::milliseconds patience_with(const OperationResult& result) const {
+    if (job_.settings.overwrites && is_quota_refusal(result.code, result.message)) return kQuotaReportTime;
+    return passes_with_time(result.code) ? job_.patience : std::chrono::milliseconds(0);
+  }
+
   /// Leaves in the batch only the puts that must be repeated.
   Result<void> settle(Attempt attempt) {
     std::vector<Operation>& puts = attempt.batch->puts;
@@ -86,7 +95,7 @@ class RecordWriter {
       const OperationResult& result = answer_.results[i];
       if (result.code == Errc::ok || result.code == Errc::condition_failed) {
         ++(result.code == Errc::ok || is_repeat ? counts_.written : counts_.kept);
-      } else if (!passes_with_time(result.code) || Steady::now() - attempt.first_sent >= job_.patience) {
+      } else if (Steady::now() - attempt.first_sent >= patience_with(result)) {
         return Error{result.code, "cannot write " + printable(puts[i].key) + ": " + result.message};
       } else {
         attempt.may_be_written = attempt.may_be_written || result.code == Errc::unknown_outcome;

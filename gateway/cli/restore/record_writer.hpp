@@ -18,8 +18,7 @@ struct WriteCounts {
 };
 
 struct WriteHooks {
-  /// Optional. May remove puts, and change their conditions. The batch's `bytes` then count towards the
-  /// rate limit.
+  /// Optional. May remove puts, change them, and set `skipped_bytes`.
   std::function<Result<void>(RecordBatch&)> before{};
   /// Called once all puts of a batch have an answer.
   std::function<void(const RecordBatch&)> after{};

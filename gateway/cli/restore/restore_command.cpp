@@ -24,16 +24,19 @@ class RestoreCommand final : public Command {
             "interrupted restore.\n\nWith --prefix the cluster may be serving. The command compares the "
             "keys, shows a "
             "preview and asks for confirmation. It skips keys that have a lease, in the backup or in the "
-            "cluster. To undo a mistake, give --at a time before it: the newest point may include it."
+            "cluster, and the locks of /v1/files. To undo a mistake, give --at a time before it: the newest "
+            "point may include it."
             "\n\n--exact rolls the prefix back. It is not atomic, and keeps any key that a client writes "
             "after the preview."
+            "\n\nRecords are saved to an undo file before they are deleted or overwritten, and distrikv "
+            "import brings them back."
             "\n\n--timeout limits how long a shard may be unavailable "
             "(default: 60s).",
         .examples =
             "distrikv restore /backups/kv\n"
             "distrikv restore /backups/kv --at '2026-03-01 14:30:00'\n"
-            "distrikv restore /backups/kv --at '10m ago' --prefix users/\n"
-            "distrikv restore /backups/kv --at '10m ago' --prefix shop/ --exact\n",
+            "distrikv restore /backups/kv --at '10m ago' --prefix users/ --original-expiry\n"
+            "distrikv restore /backups/kv --at '10m ago' --prefix shop/ --exact --original-expiry\n",
         .exit_codes =
             "0 success, 1 no such restore point, damaged backup, or --exact has kept a changed key, 2 usage "
             "error, access denied, cluster not empty or not confirmed, 3 cluster unavailable"};
@@ -56,8 +59,17 @@ class RestoreCommand final : public Command {
     usage.flag("--overwrite", settings_.overwrites, "With --prefix, also replace the keys that differ");
     usage.flag("--exact", settings_.is_exact,
                "Like --overwrite, but also delete the keys that the backup lacks");
+    usage.flag(
+        "--original-expiry", settings_.keeps_deadlines,
+        "Keep each key's deadline, and skip keys that are past it (default: TTLs resume from the point)");
+    Option::exclusive({usage
+                           .option("--undo", "FILE", settings_.undo_path,
+                                   "Save replaced records to this new file, or stop (default: a file in "
+                                   "$XDG_STATE_HOME/distrikv, if possible)")
+                           .not_empty(),
+                       usage.flag("--no-undo", settings_.skips_undo, "Do not save replaced records")});
     usage.flag("--yes", settings_.is_confirmed, "Do not ask for confirmation");
-    usage.flag("--dry-run", settings_.is_dry_run, "Verify and compare, but write nothing");
+    usage.flag("--dry-run", settings_.is_dry_run, "Show the preview and the warnings, but write nothing");
     usage.flag("--skip-users", settings_.skips_users, "Do not add the backup's users");
     usage
         .option("--scratch", "DIR", settings_.scratch_folder,
@@ -87,6 +99,9 @@ class RestoreCommand final : public Command {
     settings_.overwrites = settings_.overwrites || settings_.is_exact;
     if (!settings_.prefix) {
       if (settings_.overwrites) return Error{Errc::bad_request, "--overwrite needs --prefix or --everything"};
+      if (!settings_.undo_path.empty())
+        return Error{Errc::bad_request,
+                     "--undo needs --prefix or --everything; a full restore replaces nothing"};
       if (!settings_.is_narrowed()) return {};
       return Error{Errc::bad_request, "--after, --before and --shard need --prefix or --everything"};
     }

@@ -1,9 +1,11 @@
 #include "gateway/cli/restore/restore_job.hpp"
 
+#include <algorithm>
 #include <utility>
 
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/restore/lmdb_scratch.hpp"
+#include "gateway/cli/wall_clock.hpp"
 #include "messages/retry.hpp"
 #include "topology/lineage.hpp"
 
@@ -50,6 +52,19 @@ bool is_backup_source(const Topology& target, const backup::StoredPoint& point) 
 }
 
 bool passes_with_time(Errc code) { return judge(code, Repeatable::yes) == Verdict::send_again; }
+
+std::uint64_t age_ms_of(const backup::PointInfo& point) {
+  const std::uint64_t now_ms = unix_time_ms();
+  return now_ms - std::min(now_ms, point.time_ms);
+}
+
+bool is_past_deadline(const Operation& put, std::uint64_t age_ms) {
+  return put.ttl.ms != 0 && put.ttl.ms <= age_ms;
+}
+
+void keep_deadline(Operation& put, std::uint64_t age_ms) {
+  if (put.ttl.ms != 0) put.ttl.ms -= age_ms;
+}
 
 std::string describe_point(const backup::PointInfo& point) {
   return "restore point " + backup::utc_text(point.time_ms);

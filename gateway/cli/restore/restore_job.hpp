@@ -22,6 +22,9 @@ struct RestoreSettings : PointChoice {
   std::string before;  // and below this one, unless it is empty
   std::string shard;   // and of this shard of the cluster, unless it is empty
   std::string scratch_folder;
+  std::string undo_path;  // empty: the default
+  bool skips_undo = false;
+  bool keeps_deadlines = false;  // --original-expiry
   bool overwrites = false;
   bool is_exact = false;  // implies `overwrites`
   bool is_confirmed = false;
@@ -30,6 +33,7 @@ struct RestoreSettings : PointChoice {
   RateLimit rate;
 
   bool is_narrowed() const { return !after.empty() || !before.empty() || !shard.empty(); }
+  bool covers_all_keys() const { return (!prefix || prefix->empty()) && !is_narrowed(); }
   /// Whether `after`, `before` and `shard` admit the key.
   bool selects(const Topology& target, std::string_view key) const;
   /// How the point was asked for. It is the same when the command is repeated.
@@ -59,6 +63,13 @@ Result<void> verify_for_restore(const RestoreSettings& settings, backup::StoredP
 bool is_backup_source(const Topology& target, const backup::StoredPoint& point);
 /// Whether the same request may succeed later.
 bool passes_with_time(Errc code);
+
+/// By this machine's clock. 0 for a point that seems to be in the future.
+std::uint64_t age_ms_of(const backup::PointInfo& point);
+/// Whether the TTL that a key had at a point of this age has run out.
+bool is_past_deadline(const Operation& put, std::uint64_t age_ms);
+/// Takes the point's age off the TTL, if there is one. Requires that the deadline has not passed.
+void keep_deadline(Operation& put, std::uint64_t age_ms);
 
 /// "restore point 2026-03-01T09:00:00.250Z".
 std::string describe_point(const backup::PointInfo& point);

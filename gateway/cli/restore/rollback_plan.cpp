@@ -7,6 +7,7 @@
 #include "gateway/cli/data/key_reads.hpp"
 #include "gateway/cli/data/leased_keys.hpp"
 #include "gateway/cli/restore/lmdb_scratch.hpp"
+#include "gateway/text/file_lock_keys.hpp"
 
 namespace dkv::cli {
 
@@ -14,6 +15,8 @@ namespace {
 
 constexpr std::size_t kRollbackBatchKeys = 1000;
 constexpr std::chrono::milliseconds kRollbackRetry{100};
+constexpr char kPutFitsInPlace = '=';
+constexpr char kPutGrows = '+';
 
 }  // namespace
 
@@ -28,11 +31,13 @@ Result<void> RollbackPlan::open() {
 
 Result<void> RollbackPlan::add_key(std::string_view key) { return backed_up_->put(key, ""); }
 
-Result<void> RollbackPlan::add_put(const Operation& put) {
-  return backed_up_->put(put.key, to_string(put.condition.version));
+Result<void> RollbackPlan::add_put(const Operation& put, bool fits_in_place) {
+  return backed_up_->put(put.key,
+                         (fits_in_place ? kPutFitsInPlace : kPutGrows) + to_string(put.condition.version));
 }
 
-Result<KeyGroup> RollbackPlan::find_extra_keys(const Topology& target, KeyGroup& leased) {
+Result<KeyGroup> RollbackPlan::find_extra_keys(const Topology& target, KeyGroup& leased,
+                                               KeyGroup& file_locks) {
   const RestoreSettings& settings = job_.settings;
   ScanOptions range;
   range.prefix = *settings.prefix;
@@ -55,12 +60,38 @@ Result<KeyGroup> RollbackPlan::find_extra_keys(const Topology& target, KeyGroup&
         items.push_back(std::move(item));
     }
     if (auto read = drop_leased_items(job_.client, items, job_.patience, leased); !read) return read.error();
+    if (auto read = inspect_extra_keys(items, file_locks); !read) return read.error();
     for (const rpc::ScanItem& item : items) {
       extra.add(item.key);
       if (auto stored = extra_->put(item.key, to_string(item.version)); !stored) return stored.error();
     }
   } while (!range.cursor.empty());
   return extra;
+}
+
+/// Reads the values that are needed to recognize a lock record, or to size the undo file.
+Result<void> RollbackPlan::inspect_extra_keys(std::vector<rpc::ScanItem>& items, KeyGroup& file_locks) {
+  const bool will_save = job_.settings.is_exact && !job_.settings.skips_undo;
+  std::vector<rpc::ScanItem> unread;
+  for (rpc::ScanItem& item : std::exchange(items, {})) {
+    const bool needs_read = will_save || is_file_lock_key(item.key) || may_be_file_lock_link(item.key);
+    (needs_read ? unread : items).push_back(std::move(item));
+  }
+  std::vector<std::string_view> keys(unread.size());
+  std::ranges::transform(unread, keys.begin(), &rpc::ScanItem::key);
+  return read_keys(job_.client, keys, job_.patience,
+                   [&](std::size_t i, OperationResult& found) -> Result<void> {
+                     if (!is_answer(found.code) && found.code != Errc::corrupt)
+                       return key_read_error(keys[i], found);
+                     rate_.wait(found.value.size());
+                     if (is_file_lock_record(keys[i], found.value)) {
+                       file_locks.add(keys[i]);
+                     } else if (found.code != Errc::not_found) {
+                       if (will_save) undo_.expect(keys[i], std::move(found));
+                       items.push_back(unread[i]);
+                     }
+                     return {};
+                   });
 }
 
 /// Only a rollback waits for a shard. Any other restore can do without the scan.
@@ -76,7 +107,6 @@ Result<ScanResult> RollbackPlan::scan(const ScanOptions& range) const {
 
 Result<std::uint64_t> RollbackPlan::delete_extra_keys(KeyGroup& kept) {
   ProgressMeter meter("Deleting", ProgressMeter::Unit::records);
-  RateLimit rate = job_.settings.rate;
   const std::uint64_t kept_before = kept.count;
   std::vector<Operation> removes;
   auto done = extra_->for_each([&](std::string_view key, std::string_view version) {
@@ -85,7 +115,7 @@ Result<std::uint64_t> RollbackPlan::delete_extra_keys(KeyGroup& kept) {
     remove.key = key;
     remove.condition = {Condition::Kind::version, parse_position(version).value()};
     meter.add(1);
-    rate.wait(key.size());
+    rate_.wait(key.size());
     return removes.size() < kRollbackBatchKeys ? Result<void>()
                                                : delete_batch(std::exchange(removes, {}), kept);
   });
@@ -94,8 +124,28 @@ Result<std::uint64_t> RollbackPlan::delete_extra_keys(KeyGroup& kept) {
   return meter.done() - (kept.count - kept_before);
 }
 
+/// A record with another version need not be saved, because its delete will fail.
+Result<void> RollbackPlan::save_batch(const std::vector<Operation>& removes) {
+  if (!undo_.is_prepared()) return {};
+  std::vector<std::string_view> keys(removes.size());
+  std::ranges::transform(removes, keys.begin(), &Operation::key);
+  const auto save = [&](std::size_t i, OperationResult& found) -> Result<void> {
+    if (found.code == Errc::corrupt) {
+      warn(printable(keys[i]) + " is damaged, and cannot be saved to the undo file");
+      return {};
+    }
+    if (!is_answer(found.code)) return key_read_error(keys[i], found);
+    if (found.code != Errc::ok || found.version != removes[i].condition.version) return {};
+    rate_.wait(found.value.size());
+    return undo_.add(keys[i], std::move(found));
+  };
+  const auto saved = read_keys(job_.client, keys, job_.patience, save);
+  return saved ? undo_.sync() : saved;
+}
+
 /// A condition also fails if the key has expired, or an earlier attempt has deleted it. A read tells.
-Result<void> RollbackPlan::delete_batch(std::vector<Operation> removes, KeyGroup& kept) const {
+Result<void> RollbackPlan::delete_batch(std::vector<Operation> removes, KeyGroup& kept) {
+  if (auto saved = save_batch(removes); !saved) return saved;
   std::vector<std::string_view> refused;
   for (const auto until = std::chrono::steady_clock::now() + job_.patience; !removes.empty();) {
     const std::vector<Operation> sent = std::exchange(removes, {});
@@ -119,17 +169,17 @@ Result<void> RollbackPlan::delete_batch(std::vector<Operation> removes, KeyGroup
   });
 }
 
-Result<void> RollbackPlan::drop_unplanned(std::vector<Operation>& puts, KeyGroup& kept) {
-  for (const Operation& put : std::exchange(puts, {})) {
-    const auto planned = backed_up_->get(put.key);
-    if (!planned) return planned.error();
-    if (*planned == to_string(put.condition.version)) {
-      puts.push_back(put);
-    } else {
-      kept.add(put.key);
-    }
-  }
-  return {};
+Result<bool> RollbackPlan::has_put(const Operation& put) {
+  const auto planned = backed_up_->get(put.key);
+  if (!planned) return planned.error();
+  const std::string_view entry = planned->value_or("");
+  return !entry.empty() && entry.substr(1) == to_string(put.condition.version);
+}
+
+Result<bool> RollbackPlan::fits_in_place(std::string_view key) {
+  const auto planned = backed_up_->get(key);
+  if (!planned) return planned.error();
+  return planned->value_or("").starts_with(kPutFitsInPlace);
 }
 
 }  // namespace dkv::cli

@@ -1,0 +1,124 @@
+#include "gateway/cli/restore/restore_check.hpp"
+
+#include "gateway/backup/folder/layout.hpp"
+#include "gateway/cli/shell_command.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+/// A continuous backup adds a point every minute even if nothing changes.
+constexpr std::uint64_t kLongestPointDistanceMs = 65'000;
+
+std::string span_in_words(std::uint64_t ms) { return format_duration(std::chrono::milliseconds(ms)); }
+
+bool is_last_point(const std::string& folder, backup::PointInfo point) {
+  const auto points = backup::list_points(folder);
+  return points && !points->empty() && points->back() == point;
+}
+
+std::string not_restored(const KeyGroup& names, const char* kind) {
+  return "the backup's " + std::to_string(names.count) + ' ' + kind + " are not restored" + names.examples;
+}
+
+/// `command` adds a user or a quota.
+std::string how_to_add_missing(const std::string& command, bool is_source) {
+  if (is_source) return ". The cluster keeps its current ones; add any that is missing with " + command;
+  return ". To get them, restore into an empty cluster without --prefix and --everything, or use " + command;
+}
+
+}  // namespace
+
+void RestoreCheck::run(const backup::StoredPoint& point, const RestoreForecast& forecast) {
+  check_for_mistake(point.info(), forecast);
+  check_time(point.info(), forecast);
+  check_keys(forecast);
+  check_users(*point.point().topology, forecast.is_source);
+  check_quotas(*point.point().topology, forecast.is_source);
+}
+
+void RestoreCheck::add(const char* code, const std::string& message) {
+  warn(message);
+  warnings_.push_back({{"code", code}, {"message", message}});
+}
+
+/// The newest point is the right one for a cluster that replaces a lost one. Whoever restores into the
+/// backup's own cluster is more likely to be undoing something.
+void RestoreCheck::check_for_mistake(backup::PointInfo point, const RestoreForecast& forecast) {
+  if (forecast.keys == 0)
+    add("no_keys", settings_.covers_all_keys() ? "this restore point has no keys"
+                                               : "this restore point has none of the selected keys");
+  if (point.number == 1) return;  // there is no earlier one to suggest
+  const bool is_useless = forecast.keys == 0 || !forecast.changes_keys;
+  if (!is_useless && !(settings_.is_newest() && forecast.is_source)) return;
+  const std::string which = settings_.is_newest() ? "the newest point" : "this point";
+  add("point_may_have_mistake",
+      (is_useless ? "nothing to restore from " : "this is ") + which + ", which is " +
+          span_in_words(age_ms_of(point)) + " old and may already include the mistake. " +
+          (settings_.is_newest() ? "Add" : "Use") +
+          " --at with a time before the mistake. To find it, run: distrikv history --from " +
+          quoted_for_shell(settings_.folder) + " --prefix " +
+          quoted_for_shell(settings_.prefix.value_or("")) + " --summary");
+}
+
+void RestoreCheck::check_time(backup::PointInfo point, const RestoreForecast& forecast) {
+  const std::string time = backup::utc_text(point.time_ms);
+  const std::string risk = forecast.replaced == 0 ? "" : ", and this restore may delete or overwrite them";
+  const auto warn_of_end = [&](const std::string& distance) {
+    add("past_backup_end", "the backup ends at " + time + ", " + distance + ". It lacks all later writes" +
+                               risk + ". Check that the backup is still running");
+  };
+  if (settings_.is_newest() && forecast.replaced != 0 && age_ms_of(point) > kLongestPointDistanceMs)
+    warn_of_end(span_in_words(age_ms_of(point)) + " ago");
+  if (!settings_.at || settings_.at->unix_ms <= point.time_ms) return;
+  const std::uint64_t distance_ms = settings_.at->unix_ms - point.time_ms;
+  const std::string distance = span_in_words(distance_ms) + " before the requested time";
+  if (is_last_point(settings_.folder, point)) {
+    warn_of_end(distance);
+  } else if (distance_ms > kLongestPointDistanceMs) {
+    add("backup_gap", "the point at " + time + " is " + distance + ". It lacks the writes in between" + risk);
+  }
+}
+
+void RestoreCheck::check_keys(const RestoreForecast& forecast) {
+  const auto warn_of = [&](const char* code, const KeyGroup& keys, const char* text) {
+    if (keys.count != 0) add(code, std::to_string(keys.count) + text + keys.examples);
+  };
+  if (forecast.is_incomplete) add("incomplete_point", kPointOfIncompleteRestore);
+  if (settings_.keeps_deadlines) {
+    warn_of("expired_left_out", forecast.expired,
+            " keys are past their original deadline, and are left alone");
+  } else {
+    warn_of("expired_keys_return", forecast.expired,
+            " keys have expired since this point, and will be valid again unless you add --original-expiry");
+  }
+  if (forecast.leased.count != 0) add("leases_left_out", describe_skipped_leases(forecast.leased));
+  warn_of("locks_left_out", forecast.file_locks, " lock records of /v1/files are left alone");
+}
+
+void RestoreCheck::check_users(const Topology& saved, bool is_source) {
+  if (saved.users.empty() || settings_.skips_users || !settings_.covers_all_keys()) return;
+  KeyGroup users;
+  for (const User& user : saved.users) users.add(user.name);
+  const std::string text = not_restored(users, "users");
+  if (credentials_path(job_.options).empty()) {
+    add("users_left_out", text + ". This cluster is open: anyone can read and write its keys");
+  } else if (is_source || settings_.prefix) {
+    add("users_left_out", text + how_to_add_missing("distrikv user add", is_source));
+  }
+}
+
+void RestoreCheck::check_quotas(const Topology& saved, bool is_source) {
+  // A full restore adds them to another cluster, and nobody expects them with some keys of the same one.
+  if (is_source ? !settings_.covers_all_keys() : !settings_.prefix) return;
+  const std::string prefix = settings_.prefix.value_or("");
+  KeyGroup quotas;
+  for (const Quota& quota : saved.quotas) {
+    if (quota.prefix.starts_with(prefix) || prefix.starts_with(quota.prefix)) quotas.add(quota.prefix);
+  }
+  if (quotas.count == 0) return;
+  add("quotas_left_out",
+      not_restored(quotas, "quotas") + how_to_add_missing("distrikv quota set", is_source));
+}
+
+}  // namespace dkv::cli

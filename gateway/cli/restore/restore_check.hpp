@@ -1,0 +1,48 @@
+// The check before both kinds of restore. It warns of what the user probably does not intend, and never
+// changes what the restore does.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "gateway/cli/data/key_group.hpp"
+#include "gateway/cli/restore/restore_job.hpp"
+
+namespace dkv::cli {
+
+/// What a pass over the selected records has found.
+struct RestoreForecast {
+  std::uint64_t keys = 0;      // in the point
+  std::uint64_t replaced = 0;  // records of the cluster that will be deleted or overwritten
+  bool changes_keys = false;
+  bool is_source = false;      // the backup is of this cluster
+  bool is_incomplete = false;  // the point was taken during a restore
+  KeyGroup expired;            // past their deadline: written again, or left out with --original-expiry
+  KeyGroup leased;             // left out
+  KeyGroup file_locks;         // left out
+};
+
+class RestoreCheck {
+ public:
+  explicit RestoreCheck(const RestoreJob& job) : job_(job), settings_(job.settings) {}
+
+  /// Prints the warnings that apply.
+  void run(const backup::StoredPoint& point, const RestoreForecast& forecast);
+  /// Prints a further warning. Scripts rely on `code`, which json-output.md lists.
+  void add(const char* code, const std::string& message);
+  /// An array with the code and message of each warning so far.
+  const Json& warnings() const { return warnings_; }
+
+ private:
+  void check_for_mistake(backup::PointInfo point, const RestoreForecast& forecast);
+  void check_time(backup::PointInfo point, const RestoreForecast& forecast);
+  void check_keys(const RestoreForecast& forecast);
+  void check_users(const Topology& saved, bool is_source);
+  void check_quotas(const Topology& saved, bool is_source);
+
+  const RestoreJob& job_;
+  const RestoreSettings& settings_;
+  Json warnings_ = Json::array();
+};
+
+}  // namespace dkv::cli

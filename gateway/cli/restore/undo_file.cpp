@@ -1,0 +1,156 @@
+#include "gateway/cli/restore/undo_file.hpp"
+
+#include <cstdlib>
+#include <unistd.h>
+#include <utility>
+
+#include "actors/runtime/posix_disk.hpp"
+#include "gateway/backup/folder/layout.hpp"
+#include "gateway/cli/access/private_file.hpp"
+#include "gateway/cli/data/printable.hpp"
+#include "gateway/cli/data/record_format.hpp"
+#include "gateway/cli/data/record_reader.hpp"
+#include "gateway/cli/shell_command.hpp"
+#include "gateway/cli/wall_clock.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+/// A batch of small puts may replace many large values, so lines are written before the batch ends.
+constexpr std::size_t kUndoBufferBytes = std::size_t{1} << 20;
+
+std::string undo_header() { return Json{{kUndoHeaderField, 1}}.dump() + '\n'; }
+
+void append_undo_line(std::string& out, std::string_view key, OperationResult found) {
+  const rpc::ScanItem item{std::string(key), found.version, std::move(found.value), found.ttl_ms,
+                           found.content_type ? *found.content_type : ""};
+  append_json_line(out, item, /*keys_only=*/false);
+}
+
+/// Empty unless the variable holds an absolute path.
+Path folder_in_variable(const char* name) {
+  const char* const value = std::getenv(name);
+  return value != nullptr && *value == '/' ? value : "";
+}
+
+Result<Path> default_undo_path() {
+  Path state = folder_in_variable("XDG_STATE_HOME");
+  if (state.empty()) state = folder_in_variable("HOME") / ".local/state";
+  if (state.is_relative()) return Error{Errc::bad_request, "neither XDG_STATE_HOME nor HOME is set"};
+  std::string time = backup::utc_text(unix_time_ms());
+  std::erase(time, ':');  // scp and some file systems do not take it
+  return state / "distrikv" / ("undo-" + time + '-' + std::to_string(::getpid()) + ".jsonl");
+}
+
+Result<Path> given_undo_path(const std::string& text) {
+  std::error_code failure;
+  Path path = std::filesystem::absolute(text, failure);
+  if (failure) return file_error(text, failure.message());
+  if (text == "-" || is_present(path)) return file_error(text, "--undo needs the name of a new file");
+  return path;
+}
+
+/// Creates the file and removes it again, because permissions alone do not show whether that works.
+Result<void> probe_undo_path(const Path& path, std::uint64_t needed_bytes) {
+  if (auto created = create_private_file(path, undo_header()); !created) return created;
+  std::error_code failure;
+  std::filesystem::remove(path, failure);
+  const std::uint64_t free_bytes = std::filesystem::space(folder_of(path), failure).available;
+  if (failure || free_bytes >= needed_bytes) return {};
+  return file_error(folder_of(path), format_size(needed_bytes) + " of free space are needed, but it has " +
+                                         format_size(free_bytes));
+}
+
+/// Each new folder is synced, so that a power loss cannot take the file away with it.
+Result<void> create_undo_folders(const Path& folder) {
+  if (is_present(folder)) return {};
+  auto created = create_undo_folders(folder_of(folder));
+  if (created) created = create_private_folder(folder);
+  return is_present(folder) ? Result<void>() : created;  // another restore may have been faster
+}
+
+Result<void> with_undo_advice(const Result<void>& written) {
+  if (written) return {};
+  return Error{Errc::io_error, "cannot write the undo file: " + written.error().message +
+                                   ". Choose another place with --undo FILE, or pass --no-undo"};
+}
+
+}  // namespace
+
+void UndoFile::expect(std::string_view key, OperationResult found) {
+  append_undo_line(buffer_, key, std::move(found));
+  expected_bytes_ += buffer_.size();
+  buffer_.clear();
+}
+
+Result<void> UndoFile::prepare() {
+  const bool is_default = job_.settings.undo_path.empty();
+  const auto path = is_default ? default_undo_path() : given_undo_path(job_.settings.undo_path);
+  if (!path) return path.error();
+  Path folder = folder_of(*path);
+  while (is_default && !is_present(folder)) folder = folder_of(folder);
+  // A file that nobody asked for must not fill a disk, which a node may be using too.
+  auto probed = probe_undo_path(folder / path->filename(), expected_bytes_ * (is_default ? 2 : 1));
+  if (probed) path_ = *path;
+  return probed;
+}
+
+std::string UndoFile::describe() const {
+  return printable(path_.string()) + " (about " + format_size(expected_bytes_) + ')';
+}
+
+Result<void> UndoFile::add(std::string_view key, OperationResult found) {
+  if (!is_prepared()) return {};
+  append_undo_line(buffer_, key, std::move(found));
+  ++records_;
+  return buffer_.size() < kUndoBufferBytes ? Result<void>() : with_undo_advice(write_buffer());
+}
+
+Result<void> UndoFile::sync() {
+  if (synced_records_ == records_) return {};
+  auto done = write_buffer();
+  if (done) done = file_->sync();
+  if (done) synced_records_ = records_;
+  return with_undo_advice(done);
+}
+
+Json UndoFile::to_json() const {
+  if (!file_) return nullptr;
+  return {{"path", path_.string()}, {"records", synced_records_}, {"command", import_command()}};
+}
+
+Result<void> UndoFile::create() {
+  auto created = create_undo_folders(folder_of(path_));
+  if (created) created = create_private_file(path_, undo_header());
+  if (!created) return created;
+  auto file = PosixDisk(folder_of(path_)).open(path_.filename(), /*create=*/false);
+  if (!file) return file.error();
+  file_ = std::move(*file);
+  print_instructions();
+  return {};
+}
+
+Result<void> UndoFile::write_buffer() {
+  if (buffer_.empty()) return {};
+  if (!file_) {
+    if (auto created = create(); !created) return created;
+  }
+  auto written = file_->write(file_->size(), {buffer_});
+  buffer_.clear();
+  return written;
+}
+
+void UndoFile::print_instructions() {
+  if (!is_prepared() || std::exchange(has_printed_instructions_, true)) return;
+  print_escaped("To bring back the records that this restore deletes or overwrites:\n  " + import_command() +
+                    "\nThat does not delete the keys that the restore adds. It overwrites later changes, and "
+                    "restarts the saved TTLs.",
+                stderr);
+}
+
+std::string UndoFile::import_command() const {
+  return cluster_command("import " + quoted_for_shell(path_.string()), job_.options);
+}
+
+}  // namespace dkv::cli

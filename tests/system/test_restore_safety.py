@@ -1,0 +1,233 @@
+"""What protects someone who restores in a hurry: the undo file, the warnings, and leaving live state alone."""
+
+import base64
+import hashlib
+import json
+import os
+import pathlib
+import re
+import subprocess
+import time
+import unittest.mock
+from typing import Any
+
+import distrikv
+from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
+from system_test import SystemTest
+
+EXACT = ("--everything", "--exact")
+
+
+class RestoreTest(SystemTest):
+    def start(self, second_node: str = "a", secure: bool = False) -> None:
+        self.nodes: Cluster = self.cluster({"s1": ["a"], "s2": [second_node]}, ["a"], secure=secure)
+        self.client = self.enterContext(distrikv.Client([self.nodes.rpc("a")], timeout=PATIENCE_S, credentials=self.nodes.credentials))
+        self.state = pathlib.Path(os.environ["XDG_STATE_HOME"])
+
+    def back_up(self) -> None:
+        self.backup = str(self.nodes.folder / "my backup")
+        self.succeeds(self.nodes.cli("backup", self.backup))
+
+    def attempt(self, *options: str, launcher: tuple[str, ...] = ()) -> subprocess.CompletedProcess[str]:
+        command = [*launcher, *self.nodes.command("restore", self.backup, "--yes", "--json", *options)]
+        return subprocess.run(command, capture_output=True, text=True, check=False, timeout=2 * PATIENCE_S)
+
+    def restore(self, *options: str, launcher: tuple[str, ...] = ()) -> Any:
+        """Returns the result, with its warnings by code. Each must also have a line on stderr."""
+        done = self.attempt(*options, launcher=launcher)
+        result = json.loads(self.succeeds(done))
+        warnings = {one["code"]: one["message"] for one in result.get("warnings", [])}
+        for message in warnings.values():
+            self.assertEqual(done.stderr.splitlines().count(f"distrikv: warning: {message}"), 1, done.stderr)
+        return result | {"warnings": warnings, "stderr": done.stderr}
+
+    def paste(self, command: str) -> None:
+        self.succeeds(subprocess.run(["bash", "-c", f"{PROGRAMS}/{command}"], capture_output=True, text=True, check=False))
+
+    def contents(self) -> dict[bytes, bytes]:
+        return {item.key: item.value for item in self.client.scan()}
+
+    def ttl_ms(self, key: str) -> int:
+        return int(json.loads(self.succeeds(self.nodes.cli("get", key, "--json"))).get("ttl_ms", 0))
+
+
+class UndoFile(RestoreTest):
+    def make_mistake(self, value: bytes = b"new", secure: bool = False) -> dict[bytes, bytes]:
+        self.start(secure=secure)
+        self.client.put_many({"changed": "old", "same": "old"})
+        self.back_up()
+        self.client.put_many({"changed": value, "extra": value})
+        return self.contents()
+
+    def test_the_printed_command_brings_back_what_a_dead_backup_lacks(self) -> None:
+        self.make_mistake(secure=True)
+        self.client.put(b"\xff", b"\0\xfe")
+        self.client.put("typed", "{}", content_type="a/b", ttl=3600)
+        before, options = self.contents(), (*EXACT, "--at", f"@{time.time():.3f}")
+        preview = self.restore(*options, "--dry-run")
+        self.assertIn("may delete or overwrite", preview["warnings"]["past_backup_end"])
+        self.assertEqual((preview["undo"], self.state.exists(), self.contents()), (None, False, before))
+
+        result = self.restore(*options)
+        self.assertEqual(self.contents(), {b"changed": b"old", b"same": b"old"})
+        [file] = self.state.glob("distrikv/*")
+        self.assertEqual((result["undo"]["path"], result["undo"]["records"], file.stat().st_mode & 0o777), (str(file), 4, 0o600))
+        self.assertIn(f"{result['undo']['command']}\nThat does not delete", result["stderr"])
+        self.paste(result["undo"]["command"])
+        self.assertEqual(self.contents(), before)
+        self.assertEqual((self.client.get_record("typed").content_type, 0 < self.ttl_ms("typed") <= 3_600_000), ("a/b", True))
+
+    def test_a_chosen_place_must_work_and_the_default_need_not(self) -> None:
+        before = self.make_mistake()
+        file = self.nodes.folder / "it's mine"
+        self.paste(self.restore("--everything", "--overwrite", "--undo", str(file))["undo"]["command"])
+        saved = file.read_bytes()
+        for place in file, file / "below", self.nodes.folder / "missing/file", self.nodes.folder, "-":
+            done = self.attempt(*EXACT, "--undo", str(place))
+            self.assertEqual((done.returncode, self.contents(), file.read_bytes()), (2, before, saved), done.stderr)
+        self.assertEqual((self.restore(*EXACT, "--no-undo")["undo"], self.state.exists()), (None, False))
+
+        for state, home, is_saved in (str(file), "", False), ("", "", False), ("", str(self.nodes.folder), True):
+            self.client.put("extra", "new")
+            with unittest.mock.patch.dict(os.environ, XDG_STATE_HOME=state, HOME=home):
+                result = self.restore(*EXACT)
+            self.assertEqual((result["deleted"], "no_undo_file" in result["warnings"]), (1, not is_saved))
+        self.assertEqual(pathlib.Path(result["undo"]["path"]).parent, self.nodes.folder / ".local/state/distrikv")
+
+    def test_the_preview_notices_a_small_disk(self) -> None:
+        before = self.make_mistake(b"v" * 700_000)
+        self.state.mkdir()
+        small = ("unshare", "--mount", "sh", "-c", 'mount -n -t tmpfs -o size=1m none "$XDG_STATE_HOME" && exec "$@"', "sh")
+        if subprocess.run([*small, "true"], check=False).returncode != 0:
+            self.skipTest("mounting a small disk needs root")
+        done = self.attempt(*EXACT, "--undo", str(self.state / "file"), launcher=small)
+        self.assertEqual((done.returncode, self.contents() == before), (2, True), done.stderr)
+        result = self.restore(*EXACT, launcher=small)
+        self.assertIn("free space", result["warnings"]["no_undo_file"])
+        self.assertEqual((result["restored"], result["deleted"], result["undo"]), (1, 1, None))
+
+    def test_nothing_is_replaced_until_it_is_synced(self) -> None:
+        self.require_strace()
+        before = self.make_mistake()
+        for mode in "--exact", "--overwrite":
+            done = self.attempt("--everything", mode, launcher=("strace", "-o", os.devnull, "-e", "inject=fdatasync:error=EIO"))
+            self.assertIn("cannot write the undo file", done.stderr)
+            self.assertEqual((done.returncode, self.contents()), (3, before))
+
+    def test_only_an_undo_file_may_be_cut(self) -> None:
+        self.make_mistake("€\n".encode())
+        file = pathlib.Path(self.restore(*EXACT)["undo"]["path"])
+        header, first, last = file.read_bytes().splitlines(keepends=True)
+
+        def imported(text: bytes) -> Any:
+            file.write_bytes(text)
+            return json.loads(self.nodes.cli("import", str(file), "--json").stdout).get("imported")
+
+        for size in range(len(last) - 1):
+            self.assertEqual(imported(header + first + last[:size]), 1, last[:size])
+        self.assertEqual(imported(header + first + last[:9] + bytes(4096)), 1, "a power loss may leave zeros")
+        self.assertEqual(imported(b"[%s,%s]" % (header, first)), 1, "as after jq --slurp")
+        self.assertEqual(self.contents(), {b"changed": b"old", b"same": b"old", b"extra": "€\n".encode()})
+        for damaged in first + last[:9], header + first[:9] + b"\n" + last, header + first[:-2] + b"\n", header + b'{"key":"k"}':
+            self.assertIsNone(imported(damaged), damaged)
+
+
+class Warnings(RestoreTest):
+    def test_the_newest_point_may_have_the_mistake(self) -> None:
+        self.start()
+        self.client.put_many({"shop/order/1": "tea", "shop/job/1": "mail"})
+        self.back_up()
+        self.client.delete("shop/order/1")
+        self.back_up()
+        self.client.delete("shop/job/1")
+        result = self.restore("--prefix", "shop/")
+        self.assertEqual((result["restored"], list(result["warnings"])), (1, ["point_may_have_mistake"]))
+        [command] = re.findall("Add --at .* run: (.*)", result["stderr"])
+        self.paste(command)
+        self.assertEqual(self.restore("--prefix", "shop/", "--point", "1")["warnings"], {})
+
+        self.succeeds(self.nodes.cli("del-all", "--everything"))
+        self.back_up()
+        for options in ["--dry-run"], [], ["--point", "3"]:
+            self.assertEqual(list(self.restore(*options)["warnings"]), ["no_keys", "point_may_have_mistake"])
+
+    def test_everything_names_the_users_and_quotas_that_it_leaves_out(self) -> None:
+        self.start(secure=True)
+        self.back_up()
+        self.succeeds(self.nodes.cli("user", "add", "shop", "--write", "shop/"))
+        self.succeeds(self.nodes.cli("quota", "set", "shop/", "1MiB"))
+        self.client.put("shop/1", "tea")
+        self.back_up()
+        self.start(secure=True)
+        self.assertEqual(self.restore("--dry-run")["warnings"], {})
+        self.client.put("stray", "")
+        self.assertIn("no users or quotas", self.attempt().stderr)
+        warnings = self.restore("--everything")["warnings"]
+        self.assertRegex(warnings["users_left_out"], "shop.*empty cluster.*user add")
+        self.assertRegex(warnings["quotas_left_out"], "shop/.*empty cluster.*quota set")
+
+
+class LiveState(RestoreTest):
+    def test_original_expiry_keeps_deadlines(self) -> None:
+        self.start()
+        self.client.put("long", "old", ttl=3600)
+        self.client.put_many({"token": "old", "renewed": "old"}, ttl=10)
+        self.back_up()
+        self.client.put("renewed", "new", ttl=3600)
+        self.client.delete("long")
+        eventually(lambda: self.client.get("token") is None, "the token expires")
+        eventually(lambda: self.restore(*EXACT, "--dry-run")["expired"] == 2, "this machine's clock agrees")
+        self.assertRegex(self.restore(*EXACT, "--dry-run")["warnings"]["expired_keys_return"], "--original-expiry.*token")
+        for restored in 1, 0:
+            result = self.restore(*EXACT, "--original-expiry")
+            self.assertEqual((result["restored"], result["expired"], "expired_left_out" in result["warnings"]), (restored, 2, True))
+        self.assertEqual(self.contents(), {b"long": b"old", b"renewed": b"new"})
+        self.assertTrue(0 < self.ttl_ms("long") <= 3_590_000)
+        self.assertEqual(self.restore("--everything")["restored"], 1, "without the option, the token returns")
+
+        self.succeeds(self.nodes.cli("del-all", "--everything"))
+        self.assertIn("expired_keys_return", self.restore("--dry-run")["warnings"])
+        self.assertEqual((self.restore("--original-expiry")["restored"], self.contents()), (1, {b"long": b"old"}))
+        self.assertTrue(0 < self.ttl_ms("long") <= 3_590_000)
+
+    def terraform(self, method: str, target: str, lock: str = "") -> int:
+        """Sends the description of a lock, or else a state."""
+        fields = {"ID": lock, **dict.fromkeys(["Operation", "Info", "Who", "Version", "Created", "Path"], "")}
+        body = json.dumps(fields if lock else {"serial": 1, "lineage": "l"}, separators=(",", ":")).encode()
+        headers = {"User-Agent": "OpenTofu/1.8", "Content-Type": "application/json",
+                   "Content-MD5": base64.b64encode(hashlib.md5(body).digest()).decode()}
+        return self.nodes.http("a", method, f"/v1/files/tf/{target}", body, headers).status
+
+    def test_locks_are_neither_deleted_nor_brought_back(self) -> None:
+        self.start()
+        ordinary = [b"tf/yarn.lock", b"tf/a.lock{tf/b}", b"tf/.terraform-lock-notes"]
+        self.client.put_many(dict.fromkeys(ordinary, "old"))
+        for state in "released", "retaken":
+            self.assertEqual(self.terraform("LOCK", state, f"old-{state}"), 200)
+        self.back_up()
+        at_point = self.contents()
+        for state in "released", "retaken":
+            self.assertEqual(self.terraform("UNLOCK", state, f"old-{state}"), 200)
+        for state in "retaken", "new":
+            self.assertEqual(self.terraform("LOCK", state, state), 200)
+        expected = self.contents()
+        for selection, locks in (["--prefix", "tf/"], 3), (["--everything"], 7), (["--everything", "--no-undo"], 7):
+            self.client.put_many(dict.fromkeys([*ordinary, b"tf/Cargo.lock", b"tf/.terraform-lock-more"], "mistake"))
+            result = self.restore("--exact", *selection)
+            self.assertEqual(self.contents(), expected)
+            self.assertEqual((result["locks"], "locks_left_out" in result["warnings"]), (locks, True))
+        self.assertIn(self.terraform("POST", "new?ID=new"), range(200, 205))
+        self.succeeds(self.nodes.cli("del-all", "--everything"))
+        self.restore()
+        self.assertEqual(self.contents(), at_point, "a full restore includes the locks")
+
+    def test_a_rollback_finishes_at_a_full_quota(self) -> None:
+        self.start(second_node="b")
+        large = b"v" * 10_000
+        good = {f"q/{group}{number}".encode(): value for group, value in (("a", large), ("z", b"")) for number in range(100)}
+        self.client.put_many(good)
+        self.back_up()
+        self.client.put_many({key: b"" if value else large for key, value in good.items()})
+        self.succeeds(self.nodes.cli("quota", "set", "q/", "1MiB"))
+        result = self.restore("--prefix", "q/", "--exact")
+        self.assertEqual((result["restored"], result["undo"]["records"], self.contents() == good), (200, 200, True))
