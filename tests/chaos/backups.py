@@ -14,6 +14,7 @@ from typing import Any
 
 import isolation
 from history import LINEAR, Call
+from killed_rollback import KilledRollback, has_undo_files
 from load import Load, has_command
 from machines import Machines
 from nodes import PROGRAMS, Cluster, eventually
@@ -103,6 +104,8 @@ class Backups:
                 self._check_point(target, folder, point)
             if has_command("history"):
                 self._check_past(target, folder, points, choice)
+            if folder == self.followed and has_undo_files():
+                KilledRollback(target, folder, functools.partial(self._succeed, target)).check(choice, self.journal)
             if self.load.transactions:
                 self._check_point(target, folder, choice.choice(under_faults), "--prefix", isolation.KEYS, "--yes")
         target.close()
