@@ -4,6 +4,7 @@ import http.client
 import importlib.util
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import tempfile
@@ -49,6 +50,13 @@ class SystemTest(unittest.TestCase):
 
     def wait_for_line(self, cluster: Cluster, node: str, text: str, count: int = 1) -> None:
         eventually(lambda: cluster.log(node).count(text) >= count, f"{node} logs {text!r}")
+
+    def wait_for_match(self, cluster: Cluster, node: str, pattern: str) -> None:
+        eventually(lambda: re.search(pattern, cluster.log(node)), f"{node} logs {pattern!r}")
+
+    def assert_logged_times(self, cluster: Cluster, node: str, text: str, count: int) -> None:
+        self.wait_for_line(cluster, node, text, count)
+        self.assertEqual(cluster.log(node).count(text), count, text)
 
     def succeeds(self, result):
         """Returns the output of a command that must exit with 0."""

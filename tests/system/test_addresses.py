@@ -96,7 +96,7 @@ class AddressesTest(SystemTest):
         cluster.options = ["--host", cluster.hosts["c"]]
         cluster.start("c")
         self.assertEqual(cluster.processes["c"].wait(PATIENCE_S), 2)
-        self.assertIn("use --new-hosts", cluster.log("c"))
+        self.wait_for_line(cluster, "c", "use --new-hosts")
 
         cluster.options = ["--new-hosts", ",".join(f"{node}={host}" for node, host in cluster.hosts.items())]
         cluster.start("c")
@@ -132,7 +132,7 @@ class AddressesTest(SystemTest):
             self.wait_for_line(cluster, node, "cannot resolve lost.test")
         # A lookup takes longer than stop() waits.
         self.assertEqual([cluster.stop(node) for node in "ba"], [0, 0])
-        self.assertEqual(cluster.log("a").count("cannot resolve"), 1)
+        self.assert_logged_times(cluster, "a", "cannot resolve", 1)
 
     def test_a_missing_name_is_reported_and_retried(self):
         cluster = self.machines({"s1": ["a", "b"]}, ["a"])
@@ -185,7 +185,7 @@ class AddressesTest(SystemTest):
                                       'mount -n --bind "$0" /etc/hosts && exec "$@"', str(own_hosts)]
         cluster.start("a")
         self.assertEqual(cluster.processes["a"].wait(PATIENCE_S), 2)
-        self.assertIn("Specify --listen", cluster.log("a"))
+        self.wait_for_line(cluster, "a", "Specify --listen")
         cluster.options = ["--listen", cluster.addresses["a"]]
         cluster.start("a")
         cluster.wait_ready("a", "b")
@@ -209,7 +209,7 @@ class AddressesTest(SystemTest):
         cluster.options = ["--listen", "::" if has_ipv6 else "0.0.0.0"]
         cluster.start("a")
         cluster.wait_ready("a")
-        self.assertIn(OPEN_WARNING, cluster.log("a"))
+        self.wait_for_line(cluster, "a", OPEN_WARNING)
         exposed = "The cluster is open and listens beyond loopback on a (--listen)"
         eventually(lambda: exposed in cluster.cli("status").stdout, "status warns")
         eventually(lambda: exposed.encode() in cluster.http("a", "GET", "/v1/cluster").body, "the dashboard warns")
@@ -223,6 +223,6 @@ class AddressesTest(SystemTest):
             cluster.options = options
             cluster.start("a")
             self.assertEqual(cluster.processes["a"].wait(PATIENCE_S), 2)
-            self.assertIn(cause, cluster.log("a"))
+            self.wait_for_line(cluster, "a", cause)
         with self.assertRaisesRegex(ValueError, "localhost:7001"):
             distrikv.Client("localhost", 7001)

@@ -66,7 +66,7 @@ class Log(DamageTest):
         cluster.wait_healthy()
         self.succeeds(cluster.cli("verify"))
         self.assertEqual(self.exported(cluster), records)
-        self.assertEqual(cluster.log("a").count("No data is lost"), 1)
+        self.assert_logged_times(cluster, "a", "No data is lost", 1)
 
     def test_a_damaged_last_write_is_not_taken_for_a_torn_one(self) -> None:
         cluster = self.started(ONE_NODE, "a", [])
@@ -94,7 +94,7 @@ class Log(DamageTest):
         os.truncate(last, last.read_bytes().index(b"needle"))
         self.start(cluster, "a", "b")
         cluster.wait_healthy()
-        self.assertIn("the file is truncated", cluster.log("a"))
+        self.wait_for_line(cluster, "a", "the file is truncated")
         self.assertEqual(self.exported(cluster), {"key": "needle"})
         self.succeeds(cluster.cli("verify"))
 
@@ -132,7 +132,7 @@ class SmallFiles(DamageTest):
         cluster.stop("a")
         self.assertIn("All is well", self.succeeds(cluster.cli("check", str(cluster.data("a")))))
         for name in names:
-            self.assertEqual(cluster.log("a").count(f"{name} was damaged"), 2, name)
+            self.assert_logged_times(cluster, "a", f"{name} was damaged", 2)
 
     def test_a_copy_that_cannot_be_opened_still_saves_its_clock(self) -> None:
         cluster = self.started(ONE_NODE, "a", [])

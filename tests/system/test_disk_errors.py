@@ -69,9 +69,12 @@ class DiskErrors(SystemTest):
             for node in disks:
                 eventually(lambda: meets_error(node), f"{node} meets a read error")
             time.sleep(OUTAGE_S)
-            status = cluster.cli("status").stdout
-            self.assertIn("the disk cannot read", status)
-            self.assertNotIn("--force", status)
+
+            def reports_error() -> bool:
+                status = cluster.cli("status").stdout
+                self.assertNotIn("--force", status)
+                return "the disk cannot read" in status
+            eventually(reports_error, "status names the disk")
         self.assert_whole(cluster)
 
         with contextlib.ExitStack() as faults:

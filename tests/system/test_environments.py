@@ -81,7 +81,7 @@ class Networks(SystemTest):
             waits = cluster.log("b").count("no longer leads to it")
             cluster.start("b")
             eventually(lambda: cluster.log("b").count("no longer leads to it") > waits, "b waits")
-            self.assertEqual(cluster.log("b").count("ready:"), waits + 1)
+            self.assert_logged_times(cluster, "b", "ready:", waits + 1)
 
         start_b_on_another_machine()
         system(f"ip -n b address add {cluster.hosts['b']}/24 dev eth0")
@@ -104,7 +104,7 @@ class Networks(SystemTest):
         cluster.set_names({"shop_kv_2": ["fd00::b"]})
         status = [*cluster.launcher("a"), PROGRAMS / "distrikv", "--node", "shop_kv_1.:7001", "status", "--timeout", "1"]
         eventually(lambda: b"All is well" in subprocess.run(status, capture_output=True, check=False).stdout, "all is well")
-        self.assertIn("shop_kv_2 is reachable only over IPv6", cluster.log("b"))
+        self.wait_for_line(cluster, "b", "shop_kv_2 is reachable only over IPv6")
 
 
 class Operators(SystemTest):

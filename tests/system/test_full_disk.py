@@ -372,7 +372,7 @@ class FullDisk(SystemTest):
         self.expect_writes(cluster)
         self.expect_values(cluster)
         for node in "bc":
-            self.assertIn("two other copies have passed a scrub", cluster.log(node))
+            self.wait_for_line(cluster, node, "two other copies have passed a scrub")
 
     def test_a_full_replica_stops_growth_and_stays_in_sync(self):
         cluster = self.small_cluster({"s1": ["a", "b"], "s2": ["a", "b"]}, larger=["a"])

@@ -127,7 +127,7 @@ class InitialHostsTest(SystemTest):
             cluster.wipe("a")
             cluster.start("a")
             self.assertEqual(self.founders(cluster, "a"), founders)
-        self.assertEqual(cluster.log("a").count(FORMS), 1)
+        self.assert_logged_times(cluster, "a", FORMS, 1)
 
     def test_a_node_that_has_seen_a_cluster_never_forms_one_even_after_a_restart(self):
         cluster = self.listed("ab")
@@ -184,7 +184,7 @@ class InitialHostsTest(SystemTest):
                                                 "--host", cluster.hosts[node], *self.options.get(node, [])]
         cluster.start("a")
         self.assertEqual(cluster.processes["a"].wait(PATIENCE_S), 3)
-        self.assertIn("choose another port with --http-port", cluster.log("a"))
+        self.wait_for_line(cluster, "a", "choose another port with --http-port")
         self.options["a"] = ["--http-port", "9090"]
         cluster.start("a")
         eventually(lambda: request(f"{cluster.hosts['a']}:9090", "GET", "/v1/kv/k").status == 404, "the store serves")

@@ -156,7 +156,7 @@ class Damage(LastCopyTest):
         cluster.wait_healthy()
         self.assertNotIn("old files are kept", cluster.cli("status").stdout)
         self.succeeds(cluster.cli("shard", "remove-copy", "s1", "a"))
-        self.assertIn("so that another copy can be removed", cluster.log("b"))
+        self.wait_for_line(cluster, "b", "so that another copy can be removed")
         self.assertEqual(self.exported(cluster), records)
 
 

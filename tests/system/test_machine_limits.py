@@ -45,7 +45,7 @@ class MachineLimitsTest(SystemTest):
 
     def test_waiting_clients_leave_the_node_its_descriptors(self) -> None:
         cluster = self.one_node("prlimit", "--nofile=256")
-        self.assertIn("the limit of 256 open files allows only 128 HTTP connections", cluster.log("a"))
+        self.wait_for_line(cluster, "a", "the limit of 256 open files allows only 128 HTTP connections")
         for _ in range(300):
             waiter = self.enterContext(socket.create_connection((cluster.hosts["a"], 8080), PATIENCE_S))
             with contextlib.suppress(ConnectionError):
@@ -98,7 +98,7 @@ class MachineLimitsTest(SystemTest):
     def test_a_node_warns_if_it_may_not_ask_for_cached_pages(self) -> None:
         self.require_strace()
         cluster = self.one_node("strace", "-D", "-o", os.devnull, "-e", "trace=mincore", "-e", "inject=mincore:error=EPERM")
-        self.assertIn("mincore fails (Operation not permitted)", cluster.log("a"))
+        self.wait_for_line(cluster, "a", "mincore fails (Operation not permitted)")
 
     def test_idle_connections_release_their_buffers(self) -> None:
         cluster = self.one_node()

@@ -86,7 +86,7 @@ class Memory(SystemTest):
         self.assertLess(max(samples), 64 * MIB)
         self.assertEqual(cluster.metric("a", "distrikv_memory_budget_bytes"), 64 * MIB)
         self.assertGreater(cluster.metric("a", "distrikv_memory_used_bytes"), MIB)
-        self.assertIn("memory budget: 64 MiB (--memory)", cluster.log("a"))
+        self.wait_for_line(cluster, "a", "memory budget: 64 MiB (--memory)")
         largest = b"x" * (16 * MIB)
         self.assertEqual(cluster.http("a", "PUT", "/v1/kv/largest", largest).status, 201)
         self.assertTrue(cluster.http("a", "GET", "/v1/kv/largest").body == largest)
@@ -206,7 +206,7 @@ class Memory(SystemTest):
             self.assertIn(message, done.stderr)
         crowded = self.cluster({f"s{number}": ["a"] for number in range(10)}, keepers=["a"], start=False)
         self.start(crowded, "--memory", "64MiB")  # shards that were added later must not prevent a restart
-        self.assertIn("10 shards need 60 MiB; raise --memory", crowded.log("a"))
+        self.wait_for_line(crowded, "a", "10 shards need 60 MiB; raise --memory")
 
 
 class VolatileShards(SystemTest):

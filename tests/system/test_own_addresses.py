@@ -110,7 +110,7 @@ class OwnAddresses(SystemTest):
         (cluster.data("x") / "host").unlink(missing_ok=True)
         for listen in [], ANY:
             self.assertEqual(cluster.run("x", [*options, *listen]).wait(PATIENCE_S), 3)
-            self.assertIn("is already running at", cluster.log("x"))
+            self.wait_for_line(cluster, "x", "is already running at")
 
     def test_a_node_starts_without_its_floating_address_and_waits_for_it_once_it_has_held_it(self) -> None:
         cluster = self.machines("a", named=True)
@@ -118,7 +118,7 @@ class OwnAddresses(SystemTest):
         cluster.set_names({"a.test": [floating]})
         cluster.start("a")
         self.wait_for_line(cluster, "a", "ready:")
-        self.assertIn(f"does not hold {floating}", cluster.log("a"))
+        self.wait_for_line(cluster, "a", f"does not hold {floating}")
         system(f"ip -n a address add {floating}/24 dev eth0")
         cluster.wait_ready("a")
         cluster.stop("a")
@@ -129,7 +129,7 @@ class OwnAddresses(SystemTest):
         system(f"ip -n a address del {floating}/24 dev eth0")
         cluster.start("a")
         self.wait_for_line(cluster, "a", MAY_BE_A_COPY)
-        self.assertEqual(cluster.log("a").count("ready:"), 2)
+        self.assert_logged_times(cluster, "a", "ready:", 2)
         system(f"ip -n a address add {floating}/24 dev eth0")
         cluster.wait_ready("a")
 

@@ -143,7 +143,7 @@ class QuotaAdmin(SystemTest):
             for command in ["usage"], ["quota", "set", "app/", "2G"], ["quota", "remove", "app/"]:
                 self.refusal(*command, credentials=user)
         self.assertEqual(self.quotas()["app/"], (1 << 30, False))
-        self.assertIn('sent: quota set "app/" 1073741824', self.nodes.log("a"))
+        self.wait_for_line(self.nodes, "a", 'sent: quota set "app/" 1073741824')
 
     def test_a_restore_adds_the_quotas_after_the_keys(self) -> None:
         source = self.nodes = self.cluster(ONE_NODE, ["a"])

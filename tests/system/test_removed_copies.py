@@ -99,7 +99,7 @@ class ForcedPromotion(CopiesTest):
         self.assertIn("distrikv export --data", removed.stderr)
         cluster.start("a")
         self.assertEqual(cluster.processes["a"].wait(PATIENCE_S), 0)
-        self.assertIn("distrikv export --data", cluster.log("a"))
+        self.wait_for_line(cluster, "a", "distrikv export --data")
         exported = cluster.cli("export", "--data", str(cluster.data("a")))
         self.assertEqual(records_in(self.succeeds(exported)), {"early": "kept", **LOST})
 
@@ -172,7 +172,7 @@ class DeletedFiles(CopiesTest):
         cluster.thaw("a")
         self.assertNotEqual(cluster.cli("set", "late", "lost", "--timeout", "1").returncode, 0)
         self.assertEqual(cluster.processes["a"].wait(PATIENCE_S), 1)
-        self.assertIn("was deleted, moved or replaced while the node was running", cluster.log("a"))
+        self.wait_for_line(cluster, "a", "was deleted, moved or replaced while the node was running")
 
     def test_a_node_stops_when_its_folder_is_replaced_by_a_copy(self) -> None:
         cluster = self.cluster({"s1": ["a"]}, ["a"])

@@ -106,7 +106,7 @@ class Repair(SystemTest):
         writer.join()
         self.assertEqual(counts, list(range(1, len(counts) + 1)))
         self.assertIsNone(process.poll())
-        self.assertEqual(cluster.log("a").count("this copy is damaged"), 1)
+        self.assert_logged_times(cluster, "a", "this copy is damaged", 1)
 
     def test_each_kind_of_request_goes_on_at_the_next_primary(self) -> None:
         cluster = self.filled("a", "b")
@@ -134,7 +134,7 @@ class Repair(SystemTest):
             self.assertEqual(self.read_at(cluster, "b"), VALUE)
             self.await_repair(cluster, "b", times)
             self.checkpoint(cluster)
-        self.assertIn("its disk is probably failing", cluster.log("b"))
+        self.wait_for_line(cluster, "b", "its disk is probably failing")
         cluster.stop("b")
         damage_record(cluster, "b")
         cluster.start("b")

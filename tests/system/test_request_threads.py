@@ -61,7 +61,7 @@ class RequestThreads(SystemTest):
                 self.assertEqual({client.increment(key) for key in KEYS}, {count})
             cluster.kill("a") if count % 2 else self.assertEqual(cluster.stop("a"), 0)
             self.start(cluster, threads)
-            self.assertIn(f"request threads: {threads} (--threads)", cluster.log("a"))
+            self.wait_for_line(cluster, "a", f"request threads: {threads} (--threads)")
             self.assertEqual(len(per_thread(cluster, "shards")), threads)
         with self.client(cluster) as client:
             self.assertEqual(set(client.get_many(KEYS)), {b"3"})

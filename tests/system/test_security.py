@@ -98,14 +98,14 @@ class SecurityTest(SystemTest):
         cluster.credentials = None
         cluster.start("b")
         self.assertEqual(cluster.processes["b"].wait(PATIENCE_S), 2)
-        self.assertIn("start it with --credentials", cluster.log("b"))
+        self.wait_for_line(cluster, "b", "start it with --credentials")
 
     def test_a_node_of_another_key_cannot_join(self):
         cluster = self.cluster({"s1": ["a"]}, ["a"], secure=True)
         other = self.cluster({"s1": ["x"]}, ["x"], start=False, secure=True)
         other.start("x", source=["--join", cluster.rpc("a"), "--host", other.hosts["x"]])
         self.assertEqual(other.processes["x"].wait(PATIENCE_S), 2)
-        self.assertIn("key", other.log("x"))
+        self.wait_for_line(other, "x", "key")
         self.assertEqual(len(cluster.http("a", "GET", "/v1/topology").json()["nodes"]), 1)
 
     def test_a_wiped_first_node_finds_its_secure_cluster(self):
@@ -170,7 +170,7 @@ class SecurityTest(SystemTest):
         cluster.join("c", "a")
         for node, advice in ("b", "start it with --credentials"), ("c", "distrikv credentials issue"):
             self.assertEqual(cluster.processes[node].wait(PATIENCE_S), 2)
-            self.assertIn(advice, cluster.log(node))
+            self.wait_for_line(cluster, node, advice)
 
     def test_status_and_the_dashboard_name_a_node_that_missed_a_rotation(self):
         cluster = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"], start=False, secure=True)

@@ -53,7 +53,7 @@ class Slow(SystemTest):
         [forwarded] = [one for one in requests if one["node"] == "b"]
         self.assertEqual((forwarded["key"], list(forwarded["stages_ms"])), ("forwarded", ["forwarded"]))
         self.assertRegex(self.succeeds(cluster.cli("slow")), r"http put .* replica c \d+ ms.* k\d+")
-        self.assertRegex(cluster.log("a"), r"slow request: http put on shard s from 127\..*replica c \d+ ms")
+        self.wait_for_match(cluster, "a", r"slow request: http put on shard s from 127\..*replica c \d+ ms")
 
         self.assertGreater(cluster.metric("c", "distrikv_log_sync_duration_seconds_sum"), 2)
         waits = dict(re.findall(r'distrikv_replica_wait_duration_seconds_sum{shard="s",replica="(\w)"} (\S+)',

@@ -46,12 +46,12 @@ class Strangers(SystemTest):
         self.succeeds(first.cli("shard", "remove-copy", "s1", "b", "--copies", "1"))
         self.take_over_b(first, second)
         self.assert_serves(second, "second")
-        self.assertRegex(second.log("b"), r"ignoring node \d+ at [\d.]+:7003: it belongs to another cluster")
+        self.wait_for_match(second, "b", r"ignoring node \d+ at [\d.]+:7003: it belongs to another cluster")
 
         second.kill("a", "b")
         second.start("b", source=["--join", first.rpc("a")])
         self.assertEqual(second.processes["b"].wait(PATIENCE_S), 3)
-        self.assertIn("belongs to another cluster, not to that of the --join nodes", second.log("b"))
+        self.wait_for_line(second, "b", "belongs to another cluster, not to that of the --join nodes")
         self.assertEqual(sorted(path.name for path in second.data("b").glob("s*-*")), ["shard-s1", "shard-s2"])
 
     def test_a_command_refuses_the_nodes_of_two_clusters(self):

@@ -106,7 +106,7 @@ class Subscribers(SystemTest):
                     for topic in itertools.islice(topics, 1_500):
                         greedy.subscribe(topic)
                     self.assertTrue(ends.poll(PATIENCE_S * 1000))
-                self.assertIn(TOO_MANY, cluster.log("a"))
+                self.wait_for_line(cluster, "a", TOO_MANY)
                 self.assertFalse(modest_ends.poll(0))
                 with self.subscriber(cluster, *itertools.islice(topics, 1_000), b"klast") as next_one:
                     self.assert_gets_events(cluster, next_one, "last")

@@ -104,7 +104,7 @@ class TokenExpiry(SystemTest):
         for query, expected in ("", 4102444800), ("?expires=2100-01-02", 4102444800 + DAY_S), ("?expires=never", 0):
             self.assertEqual(nodes.http("a", "POST", f"/v1/users/web/rotate{query}").status, 200)
             self.assertEqual(self.expiry_of("web"), expected)
-        self.assertIn('user rotate "web" --expires 2100-01-02T00:00:00Z', nodes.log("a"))
+        self.wait_for_line(nodes, "a", 'user rotate "web" --expires 2100-01-02T00:00:00Z')
 
         self.expire(app)
         eventually(lambda: self.status_for(app) == 401, "the token expires")
