@@ -17,7 +17,10 @@ _distrikv_choices() {
       arguments=$((arguments + 1))
     fi
   done
-  if [[ -z $placeholder && $1 != -* ]]; then
+  if [[ $1 == --*=* ]]; then
+    placeholder=$(_distrikv_placeholder "${1%%=*}" <<<"$help")
+    [[ -n $placeholder ]] || return
+  elif [[ -z $placeholder && $1 != -* ]]; then
     placeholder=$(sed -n '/^Positionals:/I,/^$/p' <<<"$help" | grep '^  [A-Z]' |
       sed -nE "$((arguments + 1))s/^  [A-Z]+ (\{[^ ]+\}).*/\1/p")
   fi
@@ -42,12 +45,21 @@ _distrikv_commands() { sed -n '/^[A-Z][a-z ]*commands:$/,/^$/s/^  \([a-z][a-z-]*
 
 # shellcheck disable=SC2046,SC2154  # the choices are split into words; zsh sets words, CURRENT and funcstack
 if [[ -n ${ZSH_VERSION-} ]]; then
-  _distrikv() { compadd -- $(_distrikv_choices "${words[@]:0:$CURRENT}") || _files; }
+  _distrikv() {
+    compset -P 1 '--*='
+    compadd -- $(_distrikv_choices "${words[@]:0:$CURRENT}") || _files
+  }
   # From fpath, this file is the body of the first call.
   if [[ ${funcstack[1]} == _distrikv && -n ${CURRENT-} ]]; then _distrikv; else compdef _distrikv distrikv distrikvd; fi
 else
   _distrikv() {
-    mapfile -t COMPREPLY < <(compgen -W "$(_distrikv_choices "${COMP_WORDS[@]:0:COMP_CWORD+1}")" -- "${COMP_WORDS[COMP_CWORD]}")
+    local word last=''
+    local -a typed=()
+    for word in "${COMP_WORDS[@]:0:COMP_CWORD+1}"; do # bash splits words at ':' and '='
+      if [[ $word =~ ^[:=]+$ || ($last =~ ^[:=]+$ && $word != -*) ]]; then typed[-1]+=$word; else typed+=("$word"); fi
+      last=$word
+    done
+    mapfile -t COMPREPLY < <(compgen -W "$(_distrikv_choices "${typed[@]}")" -- "${last##*=}")
   }
   complete -o default -F _distrikv distrikv distrikvd
 fi

@@ -34,6 +34,12 @@ class CompletionTest(unittest.TestCase):
         self.assertEqual(complete("shard", "w"), ["weigh"])
         self.assertIn("--shards", complete("topology", "new", "--"))
 
+    def test_joins_the_words_that_bash_has_split(self):
+        for node in ("--node", "h", ":", "7001"), ("--node", "=", "h", ":", "7001"):
+            self.assertEqual(complete(*node, "enable", "t"), ["transactions"])
+        self.assertEqual(complete("set", "--ack", "="), ["committed", "local"])
+        self.assertEqual(complete("set", "--ack", "=", "l"), ["local"])
+
     def test_offers_the_words_that_an_option_takes(self):
         self.assertEqual(complete("set", "city", "Delhi", "--ack", ""), ["committed", "local"])
         self.assertEqual(complete("import", "--format", "m"), ["msgpack"])
