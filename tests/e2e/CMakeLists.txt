@@ -9,7 +9,7 @@ add_library(dkv_recording_client STATIC load.cpp recording_client.cpp)
 target_link_libraries(dkv_recording_client PUBLIC dkv_client dkv_e2e dkv_linearizability)
 dkv_plain(dkv_recording_client)
 
-# One program: they all include the same, which is parsed once for many of them (137 s of compiling became 30).
+# One program: they all include the same, which is parsed once for many of them.
 dkv_test(e2e_test LABEL e2e TIMEOUT 400
   SOURCES clock_test.cpp conformance_test.cpp once_test.cpp four_city_test.cpp replication_test.cpp follow_test.cpp snapshot_test.cpp
           volatile_shard_test.cpp watch_test.cpp durability_test.cpp linearizability_test.cpp operator_test.cpp faults_test.cpp
