@@ -8,7 +8,7 @@ import shutil
 import subprocess
 from collections.abc import Callable
 
-from typescript_door import TypeScript
+from http_driver import HttpDriver
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SOURCES, BUILD = ROOT / "tests/conformance/go", ROOT / "build/go"
@@ -36,7 +36,7 @@ def compiled(race: bool) -> pathlib.Path:
     return driver
 
 
-class Go(TypeScript):
+class Go(HttpDriver):
     """With `race`, a data race ends the driver."""
 
     name = "go"

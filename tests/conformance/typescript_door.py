@@ -2,13 +2,12 @@
 
 import fcntl
 import functools
-import json
 import pathlib
 import shutil
 import subprocess
 from collections.abc import Callable
 
-from doors import Cpp
+from http_driver import HttpDriver
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 SOURCES, PACKAGE = ROOT / "gateway/typescript", ROOT / "build/typescript"
@@ -35,7 +34,7 @@ def module(name: str) -> pathlib.Path:
     return compiled() / MODULES[name]
 
 
-class TypeScript(Cpp):
+class TypeScript(HttpDriver):
     """driver.mjs speaks the protocol of driver.cpp. `endpoints` returns the HTTP endpoints, which may change."""
 
     def __init__(self, endpoints: Callable[[], list[str]], timeout: float = 20.0, name: str = "ts") -> None:
@@ -43,10 +42,3 @@ class TypeScript(Cpp):
         self._endpoints = endpoints
         command = ["node", "--no-warnings", pathlib.Path(__file__).with_name("driver.mjs"), module(name), str(timeout * 1000)]
         self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE)
-
-    def _ask(self, line: str) -> str:
-        return super()._ask(f'{{"nodes": {json.dumps(self._endpoints())}, {line[1:]}')
-
-    def next_event(self, prefix: str) -> dict[str, str]:
-        """Of a watch that the first call opens. Empty if none arrives for a moment."""
-        return json.loads(self._ask(json.dumps({"next_event": prefix})))

@@ -1,0 +1,137 @@
+package distrikv_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"testing"
+	"time"
+
+	"distrikv"
+)
+
+func TestAWriteWhoseReplyIsLostCountsOnce(t *testing.T) {
+	key := ownPrefix(t)
+	ops := []distrikv.Op{distrikv.OpIncrement(key, 1)}
+	for i, write := range []func(*distrikv.Client) error{
+		func(c *distrikv.Client) error { return errorOf(c.Increment(ctx, key, 1)) },
+		func(c *distrikv.Client) error { return errorOf(c.Batch(ctx, ops)) },
+		func(c *distrikv.Client) error { return errorOf(c.Atomic(ctx, ops)) },
+		func(c *distrikv.Client) error {
+			return c.Transact(ctx, func(tx *distrikv.Tx) error { tx.Add(ops[0]); return nil })
+		},
+	} {
+		node := newFakeNode(t, loseReply, answer(502, "a proxy's page"), loseReply, forward)
+		is(t, write(newClient(t, distrikv.Config{}, node.URL)), nil)
+		equal(t, string(must(client.Get(ctx, key)).Value), fmt.Sprint(i+1))
+	}
+}
+
+func TestAWriteWithoutAnIdempotencyKeyIsResentOnlyAfterARefusal(t *testing.T) {
+	key := ownPrefix(t)
+	node := newFakeNode(t, refuse(503, "unavailable"), loseReply)
+	is(t, errorOf(newClient(t, distrikv.Config{AtMostOnce: true}, node.URL).Increment(ctx, key, 1)), distrikv.ErrUnknownOutcome)
+	mixed := []distrikv.Op{distrikv.OpGet(key), distrikv.OpIncrement(key, 1)}
+	is(t, errorOf(newClient(t, distrikv.Config{}, node.URL).Atomic(ctx, mixed)), distrikv.ErrUnknownOutcome)
+	equal(t, string(must(client.Get(ctx, key)).Value), "2")
+}
+
+// On a reused connection, net/http resends the write without telling its caller.
+func TestARefusalAfterALostReplyIsAnUnknownOutcome(t *testing.T) {
+	key := ownPrefix(t)
+	c := newClient(t, distrikv.Config{}, newFakeNode(t, forward, loseReply, refuse(507, "disk_full")).URL)
+	must(c.Increment(ctx, key, 1))
+	_, err := c.Increment(ctx, key, 1)
+	is(t, err, distrikv.ErrUnknownOutcome)
+	equal(t, errors.Is(err, distrikv.ErrDiskFull), false)
+	is(t, errorOf(c.Increment(ctx, key, 1)), distrikv.ErrDiskFull)
+}
+
+func TestEachOperationOfABatchKeepsItsOwnOutcome(t *testing.T) {
+	failed := func(status int, code string) string {
+		return fmt.Sprintf(`{"status":%d,"error":{"code":%q}}`, status, code)
+	}
+	full := failed(507, "disk_full")
+	node := newFakeNode(t, answer(200, `{"results":[{"status":201},`+failed(504, "unknown_outcome")+","+failed(503, "unavailable")+"]}"),
+		answer(200, `{"results":[`+full+","+full+","+full+"]}"))
+	put := distrikv.OpPut("k", nil)
+	results, _ := newClient(t, distrikv.Config{}, node.URL).Batch(ctx, []distrikv.Op{put, put, put})
+	for i, want := range []error{nil, distrikv.ErrUnknownOutcome, distrikv.ErrDiskFull} {
+		is(t, results[i].Err, want)
+	}
+}
+
+func TestACancelledWriteIsInDoubtOnlyIfItWasSent(t *testing.T) {
+	cancelled, cancel := context.WithCancel(ctx)
+	c := newClient(t, distrikv.Config{}, newFakeNode(t, func(w http.ResponseWriter, r *http.Request) { cancel(); hang(w, r) }).URL)
+	is(t, errorOf(c.Put(cancelled, "k", nil)), context.Canceled, distrikv.ErrUnknownOutcome)
+	equal(t, errorOf(c.Put(cancelled, "k", nil)), context.Canceled)
+}
+
+func TestAWrongAddressFailsEveryCallAsUnavailable(t *testing.T) {
+	t.Parallel()
+	host, reservation := reserveHost()
+	defer reservation.Close()
+	c := newClient(t, distrikv.Config{Timeout: 100 * time.Millisecond}, "http://"+host+":8080")
+	is(t, errorOf(c.Put(ctx, "k", nil)), distrikv.ErrUnavailable)
+	is(t, errorOf(c.Wait(ctx, "k", distrikv.Version{})), distrikv.ErrUnavailable)
+	is(t, errorOf(c.Lock(ctx, "k")), distrikv.ErrUnavailable)
+	is(t, errorOf(c.Watch(ctx, "k", distrikv.RetryFor(0))), distrikv.ErrUnavailable)
+}
+
+func TestAProxys404IsNotAMissingKey(t *testing.T) {
+	c := newClient(t, distrikv.Config{}, newFakeNode(t, http.NotFound).URL)
+	is(t, errorOf(c.Get(ctx, "k")), distrikv.ErrBadRequest)
+}
+
+func TestALateAnswerCounts(t *testing.T) {
+	t.Parallel()
+	repeated := make(chan struct{})
+	node := newFakeNode(t, func(w http.ResponseWriter, r *http.Request) { <-repeated; answer(200, "late")(w, r) },
+		func(w http.ResponseWriter, r *http.Request) { close(repeated); hang(w, r) }, hang)
+	equal(t, string(must(newClient(t, distrikv.Config{Timeout: 10 * time.Second}, node.URL).Get(ctx, "k")).Value), "late")
+}
+
+func TestOnlyTheContextEndsAnAnswerThatKeepsArriving(t *testing.T) {
+	t.Parallel()
+	const pieces = 90
+	node := newFakeNode(t, func(w http.ResponseWriter, r *http.Request) {
+		answer(200, "")(w, r)
+		for i := 0; i < pieces && r.Context().Err() == nil; i++ {
+			fmt.Fprint(w, "x")
+			w.(http.Flusher).Flush()
+			time.Sleep(100 * time.Millisecond)
+		}
+	})
+	c := newClient(t, distrikv.Config{Timeout: 8 * time.Second}, node.URL)
+	equal(t, len(must(c.Get(ctx, "k")).Value), pieces)
+	equal(t, node.requests.Load(), 1)
+	is(t, errorOf(c.Get(within(t, 300*time.Millisecond), "k")), context.DeadlineExceeded)
+}
+
+func TestASilentNodeGetsOnlyProbesUntilItAnswersOne(t *testing.T) {
+	t.Parallel()
+	silent, sound := newFakeNode(t, answer(200, "back")), newFakeNode(t, answer(200, ""))
+	silent.isFrozen.Store(true)
+	c := newClient(t, distrikv.Config{Timeout: 8 * time.Second}, silent.URL, sound.URL)
+	// Five probes take longer than a node is avoided after a failed request.
+	eventually(t, "the node was probed five times", func() bool { must(c.Get(ctx, "k")); return silent.probes.Load() >= 5 })
+	equal(t, silent.requests.Load(), 1)
+	silent.isFrozen.Store(false)
+	eventually(t, "the node is used again", func() bool { return string(must(c.Get(ctx, "k")).Value) == "back" })
+}
+
+func TestADeadlineLeavesTimeForAnotherAttempt(t *testing.T) {
+	t.Parallel()
+	c := newClient(t, distrikv.Config{}, newFakeNode(t, hang, answer(200, "")).URL)
+	is(t, errorOf(c.Get(within(t, patience/6), "k")), nil)
+}
+
+func TestAQueuedCallEndsWithItsContextAndIsNotSent(t *testing.T) {
+	node := newFakeNode(t, hang)
+	c := newClient(t, distrikv.Config{MaxCalls: 1}, node.URL)
+	go c.Get(ctx, "k")
+	eventually(t, "the first call is sent", func() bool { return node.requests.Load() > 0 })
+	equal(t, errorOf(c.Put(within(t, 50*time.Millisecond), "k", nil)), context.DeadlineExceeded)
+}

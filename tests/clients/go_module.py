@@ -1,0 +1,148 @@
+#!/usr/bin/python3
+"""The Go client, in a network of its own: go_module.py PROGRAMS [OPTION of unittest]...
+
+It uses the Go in PATH, and conda-forge's in build/tools."""
+
+import contextlib
+import os
+import pathlib
+import re
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+from collections.abc import Callable
+
+TESTS = pathlib.Path(__file__).resolve().parents[1]
+sys.path[:0] = [str(TESTS / "conformance"), str(TESTS / "system"), str(TESTS.parent / "gateway/python")]
+
+import distrikv  # noqa: E402
+import go_door  # noqa: E402
+import nodes  # noqa: E402
+import run as conformance  # noqa: E402
+from keys import SPREAD, expect  # noqa: E402
+from manual import Page  # noqa: E402
+from nodes import PATIENCE_S, ROOT, Cluster, eventually  # noqa: E402
+from own_network import enter_own_network  # noqa: E402
+from slow_link import SlowLink  # noqa: E402
+from system_test import SystemTest  # noqa: E402
+
+MODULE, MANUAL = ROOT / "gateway/go", Page(ROOT / "gateway/docs/go.md")
+ONE_NODE = {"shards": {"s1": ["a"]}, "keepers": ["a"]}
+GIT_CONFIG = """[user]
+name = test
+email = test@example.org
+[protocol]
+allow = never
+[protocol "file"]
+allow = always
+[url "file://{server}/"]
+insteadOf = https://git.example.com/you/
+"""
+SECURE_PROGRAM = """package main
+import ("context"; "crypto/tls"; "crypto/x509"; "errors"; "fmt"; "os"; "distrikv")
+func main() {
+    client, err := connect([]byte(os.Getenv("CA")), os.Getenv("TOKEN"))
+    if err != nil { panic(err) }
+    fmt.Println(client.Increment(context.Background(), "n", 7))
+}
+"""
+
+
+class SystemGo(SystemTest):
+    settings: dict[str, str] = {}
+    test_flags = "-race"
+
+    def shell(self, script: str, folder: pathlib.Path, **variables: str) -> str:
+        environment = {**os.environ, **go_door.GO_SETTINGS, "DKV_PROGRAMS": str(nodes.PROGRAMS), **self.settings, **variables}
+        return self.succeeds(subprocess.run(["sh", "-ec", script], cwd=folder, env=environment, capture_output=True, text=True,
+                                            timeout=10 * PATIENCE_S, check=False))
+
+    def folder(self) -> pathlib.Path:
+        return pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+
+    def run_program(self, program: str, script: str, cluster: Cluster, **variables: str) -> list[str]:
+        """Outside the checkout, with the manual's commands."""
+        project = self.folder()
+        (project / "main.go").write_text(program.replace("127.0.0.", cluster.network), encoding="utf-8")
+        return self.shell(script.replace("/path/to/distri-kv", '"$CHECKOUT"'), project, CHECKOUT=str(ROOT), **variables).splitlines()
+
+    def test_gofmt_and_vet_find_nothing(self) -> None:
+        for folder in MODULE, go_door.SOURCES:
+            self.assertEqual(self.shell("gofmt -l .; go vet .", folder), "")
+
+    def test_the_modules_tests_and_examples(self) -> None:
+        self.shell(f"go test -count=1 -parallel=32 {self.test_flags}", MODULE)
+
+    def test_the_manuals_examples_run_from_a_git_url(self) -> None:
+        """The later examples continue the first one. A comment after Println() is its output."""
+        first, *later, _ = MANUAL.blocks("go")
+        program, server = first.removesuffix("}\n") + "".join(later) + "}\n", self.folder()
+        shutil.copytree(MODULE, server / "distri-kv.git/gateway/go")
+        (server / "config").write_text(GIT_CONFIG.format(server=server), encoding="utf-8")
+        git = {"GIT_CONFIG_GLOBAL": str(server / "config")}
+        self.shell("git init --initial-branch=main; git add .; git commit -m module", server / "distri-kv.git", **git)
+        printed = self.run_program(program, MANUAL.blocks("sh")[1], self.cluster(), GOMODCACHE=str(server / "cache"),
+                                   GOFLAGS="-modcacherw", GOPROXY="direct", **git)
+        self.assertEqual(printed, re.findall(r"fmt\.Println.* // (.*)", program))
+
+    def test_the_manuals_secure_example_runs_from_a_checkout(self) -> None:
+        cluster = self.cluster(**ONE_NODE, secure=True)
+        ca, token = ((cluster.credentials_folder / name).read_text() for name in ("ca.pem", "admin.token"))
+        printed = self.run_program(SECURE_PROGRAM + MANUAL.blocks("go")[-1], MANUAL.blocks("sh")[0], cluster, CA=ca, TOKEN=token)
+        self.assertEqual(printed, ["7 <nil>"])
+
+
+@unittest.skipUnless((ROOT / "build/tools/bin/go").exists(), "Go is not in build/tools")
+class CurrentGo(SystemGo):
+    settings = {"PATH": f"{ROOT}/build/tools/bin:{os.environ['PATH']}", "CGO_ENABLED": "0"}
+    test_flags = ""  # the race detector would compile the standard library again
+
+
+class RealNodes(SystemTest):
+    """Under the race detector."""
+
+    def door(self, cluster: Cluster, timeout: float, names: Callable[[], str] = lambda: "abc") -> go_door.Go:
+        door = go_door.Go(lambda: [f"{cluster.hosts[name]}:8080" for name in names()], timeout, race=True)
+        self.addCleanup(lambda: self.assertEqual(door.process.returncode, 0))
+        return self.enterContext(contextlib.closing(door))
+
+    def test_the_conformance_cases(self) -> None:
+        cluster = self.cluster()
+        door, other = self.door(cluster, PATIENCE_S), self.enterContext(distrikv.Client(cluster.rpc("a"), PATIENCE_S))
+        outcomes = {case: conformance.run(case, door, other) for case in conformance.CASES}
+        self.assertEqual([case.__name__ for case, outcome in outcomes.items() if outcome == "FAILED"], [])
+
+    def test_counters_a_watch_and_a_lock_survive_a_frozen_node(self) -> None:
+        cluster, known = self.cluster(), "a"  # the watch and the lock begin there
+        cluster.wait_healthy()
+        door = self.door(cluster, 20, lambda: known)
+        self.assertEqual(eventually(lambda: door.next_event("n/"), "the watch is open"), {"event": "open"})
+        lock, known = door.lock(b"lock", b"", 600), "abc"
+        writes = [(b"n/" + name, b"%d" % count) for count in (1, 2, 3) for name in SPREAD]
+        for number, (key, value) in enumerate(writes):
+            if number == len(SPREAD):
+                cluster.freeze("a")
+            expect(door.one({"op": "increment", "key": key, "by": 1}), "ok", value)
+        events = [eventually(lambda: door.next_event("n/"), "the watch reports a write") for _ in writes]
+        self.assertCountEqual([(event["key"].encode(), event["value"].encode()) for event in events], writes)
+        self.assertTrue(lock.held())
+        expect(door.one({"op": "delete", "key": b"lock"}), "ok")
+        eventually(door.notice_of_loss(lock), "the holder notices its loss")
+
+    def test_a_transfer_that_outlasts_the_timeout_crosses_the_link_once(self) -> None:
+        cluster, link = self.cluster(**ONE_NODE, start=False), self.enterContext(SlowLink(mbit_per_s=5))
+        link.start_nodes(cluster)
+        door, value = self.door(cluster, 6, lambda: "a"), b"v" * (4 << 20)
+        expect(door.one({"op": "put", "key": b"large", "value": value}), "ok")
+        self.assertTrue(door.one({"op": "get", "key": b"large"}).value == value)
+        self.assertLess(max(link.to_nodes.bytes, link.from_nodes.bytes), 1.1 * len(value))
+
+
+if __name__ == "__main__":
+    if len(sys.argv) < 2:
+        sys.exit(__doc__)
+    enter_own_network()
+    nodes.PROGRAMS = pathlib.Path(sys.argv.pop(1)).resolve()
+    unittest.main(verbosity=2)
