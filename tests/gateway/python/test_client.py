@@ -9,6 +9,7 @@ import socket
 import threading
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import msgpack
@@ -905,6 +906,27 @@ class ClientTest(FakeNodeTest):
         answer_late(refuse(10), node.serve)
         self.assertEqual((client.get("k"), node.requests), (b"v", 2))
         self.assertEqual(client._cluster.network.askers, {})
+
+    def test_a_late_page_counts(self):
+        node, held = self.node(), []
+        client = self.client(node, timeout=4.0)
+        client.put("k", "v")
+        node.scan_script = self.after(1, lambda *request: held.extend(node.serve_scan(*request)) or [], lambda *_: held)
+        self.assertEqual(([item.key for item in client.scan()], len(node.scans)), ([b"k"], 2))
+        self.assertEqual(client._cluster.network.askers, {})
+
+    def test_other_traffic_does_not_prolong_the_default_timeout(self):
+        node = self.node()
+        client = self.client(node, timeout=None)
+        client.put("large", bytes(100_000))
+        node.script = self.after(1, lambda *_: [], node.serve)
+        with ThreadPoolExecutor() as pool, client:
+            lost = pool.submit(client.submit([distrikv.put("k", "v")]).result)
+            for _ in range(1200):
+                if not lost.done():
+                    client.get("large")
+                    time.sleep(0.05)
+            self.assertEqual(lost.result(0)[0].code, distrikv.UnknownOutcome.code)
 
     def test_large_values_pass_a_slow_link_both_ways(self):
         """Each takes longer than a try, and than a node may be silent."""
