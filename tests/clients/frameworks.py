@@ -1,0 +1,52 @@
+#!/usr/bin/python3
+"""Runs the applications of gateway/docs/frameworks.md through a failover: frameworks.py [OPTION of unittest]...
+
+DKV_PROGRAMS names the folder of distrikvd. tests/system/test_django.py runs the lines for Django."""
+
+import json
+import pathlib
+import subprocess
+import sys
+import unittest
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.append(str(HERE.parent / "system"))
+
+from manual import Page  # noqa: E402
+from nodes import PATIENCE_S, ROOT  # noqa: E402
+from web_server import WebServerTest  # noqa: E402
+
+
+class Frameworks(WebServerTest):
+    def setUp(self) -> None:
+        """Saves the page's files. Only their addresses change."""
+        super().setUp()
+        self.project = self.nodes.folder / "project"
+        self.project.mkdir()
+        for name, text in Page(ROOT / "gateway/docs/frameworks.md").files().items():
+            (self.project / name).write_text(text.replace("127.0.0.", self.nodes.network).replace("localhost", self.host))
+
+    def prepare(self, *command: str | pathlib.Path) -> None:
+        self.succeeds(subprocess.run(command, cwd=self.project, capture_output=True, text=True, timeout=3 * PATIENCE_S, check=False))
+
+    def test_fastapi_counts_every_visit_once(self) -> None:
+        self.serve([sys.executable, "-B", "-m", "uvicorn", "main:app", "--host", self.host], self.project, PYTHONPATH=str(ROOT / "gateway/python"))
+        self.check_counter()
+
+    def test_express_keeps_every_login(self) -> None:
+        locked = json.loads((HERE / "typescript/package-lock.json").read_text())["packages"]
+        self.prepare(ROOT / "scripts/package", "--npm", "--out", self.project)
+        self.prepare("npm", "install", "--prefix", ".", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline", *self.project.glob("*.tgz"),
+                     *(f"{name}@{locked[f'node_modules/{name}']['version']}" for name in ("express", "express-session")))
+        self.check_logins(lambda: self.serve(["node", "app.mjs"], self.project, SESSION_SECRET="test"))
+
+    def test_go_counts_every_visit_once(self) -> None:
+        self.prepare("go", "mod", "init", "site")
+        self.prepare("go", "mod", "edit", "-require=distrikv@v0.0.0", f"-replace=distrikv={ROOT}/gateway/go")
+        self.prepare("go", "build")
+        self.serve(["./site"], self.project)
+        self.check_counter()
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)

@@ -1,0 +1,61 @@
+"""distrikv.django, installed outside the checkout, with Debian's Django and with the current one."""
+
+import copy
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import unittest
+
+from manual import Page
+from nodes import PATIENCE_S, ROOT
+from web_server import APPLICATIONS, WebServerTest
+
+TOOLS = ROOT / "build/tools"
+installed = ""  # the folder of the package
+
+
+def setUpModule() -> None:
+    global installed
+    folder = pathlib.Path(unittest.enterModuleContext(tempfile.TemporaryDirectory()))
+    installed = str(folder / "installed")
+    subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--no-index", "--no-deps", "--no-build-isolation", "--target", installed,
+                    shutil.copytree(ROOT / "gateway/python", folder / "source")], check=True)
+
+
+class WithoutDjango(unittest.TestCase):
+    def test_the_client_neither_imports_nor_requires_it(self) -> None:
+        program = "import distrikv, importlib.metadata, sys; print(*sys.modules, *importlib.metadata.requires('distrikv'))"
+        names = subprocess.check_output([sys.executable, "-c", program], env={"PYTHONPATH": installed}, text=True)
+        self.assertIn("pyzmq", names)
+        self.assertNotRegex(names, "(?i)django|asgiref")
+
+
+class DebianDjango(WebServerTest):
+    python = sys.executable
+
+    def test_the_cache_and_the_sessions(self) -> None:
+        environment = {**os.environ, "PYTHONPATH": installed, "DISTRIKV_NODES": self.endpoints, "UNUSED_ADDRESS": self.address}
+        self.succeeds(subprocess.run([self.python, APPLICATIONS / "django_cases.py"], env=environment, capture_output=True, text=True,
+                                     timeout=3 * PATIENCE_S, check=False))
+
+    def test_the_site_of_the_manual_keeps_every_login_and_count(self) -> None:
+        folder = self.nodes.folder
+        settings, views, session_settings, *_ = Page(ROOT / "gateway/docs/frameworks.md").blocks("python")
+        (folder / "page_settings.py").write_text((settings + session_settings).replace("127.0.0.", self.nodes.network))
+        (folder / "page_views.py").write_text(views)
+        site = shutil.copy(APPLICATIONS / "django_site.py", folder)
+        visitor, *_ = self.check_logins(lambda: self.serve([self.python, site, self.address], folder, PYTHONPATH=installed))
+        self.check_counter()
+
+        visitor.text("POST", "/clear")
+        self.assertEqual((visitor.text("POST", "/visits"), visitor.text("GET", "/me")), ("1", visitor.name))
+        copy.deepcopy(visitor).text("POST", "/logout")
+        self.assertEqual(visitor.text("GET", "/me"), "")
+
+
+@unittest.skipUnless((TOOLS / "bin/django-admin").exists(), "needs scripts/install-dependencies --clients, with micromamba")
+class CurrentDjango(DebianDjango):
+    python = str(TOOLS / "bin/python")
