@@ -9,8 +9,11 @@ import sys
 import tempfile
 import unittest
 
+from distrikv import Forbidden
+from distrikv.django import Cache
 from manual import Page
 from nodes import PATIENCE_S, ROOT
+from system_test import SystemTest
 from web_server import APPLICATIONS, WebServerTest
 
 TOOLS = ROOT / "build/tools"
@@ -31,6 +34,20 @@ class WithoutDjango(unittest.TestCase):
         names = subprocess.check_output([sys.executable, "-c", program], env={"PYTHONPATH": installed}, text=True)
         self.assertIn("pyzmq", names)
         self.assertNotRegex(names, "(?i)django|asgiref")
+
+
+class SecureCluster(SystemTest):
+    def test_a_grant_on_the_prefix_is_enough(self) -> None:
+        cluster = self.cluster({"s1": ["a"]}, ["a"], secure=True)
+        options = {"credentials": cluster.folder / "site.json", "timeout": PATIENCE_S}
+        self.succeeds(cluster.cli("user", "add", "site", "--write", "django/", "--out", str(options["credentials"])))
+        cache = Cache(cluster.rpc("a"), {"OPTIONS": options})
+        self.addCleanup(cache.client.close)
+        cache.set_many({"a": 1, "b": 1.5})
+        self.assertEqual((cache.incr("a"), cache.incr("b"), "a" in cache), (2, 2.5, True))
+        cache.clear()
+        self.assertEqual(cache.get_many(["a", "b"]), {})
+        self.assertRaises(Forbidden, Cache(cluster.rpc("a"), {"OPTIONS": {**options, "prefix": "other/"}}).set, "a", 1)
 
 
 class DebianDjango(WebServerTest):
