@@ -193,6 +193,15 @@ class LeaseTest(LeaseNodeTest):
             gc.collect()
             self.assertEqual(set(threading.enumerate()), before)
 
+    def test_the_thread_exists_only_while_a_lease_is_held(self):
+        client, before = self.client(self.fake), set(threading.enumerate())
+        for _ in range(2):
+            with client.lease(2):
+                client.lock("k", ttl=LONG).release()
+                renewals = len(self.seen[LEASE_RENEW])
+                asyncio.run(until(lambda: len(self.seen[LEASE_RENEW]) > renewals))
+            self.assertEqual(set(threading.enumerate()) - before, set())
+
     def test_bad_arguments_raise_before_anything_is_sent(self):
         client = self.client(self.fake)
         for error, call in ((ValueError, lambda: client.put("k", "v", ttl=5, lease="id")), (TypeError, lambda: client.touch("k")),
