@@ -11,6 +11,7 @@ from typing import Any
 import cpp_transaction
 import distrikv
 import doors
+import go_door
 import typescript_door
 import zmq
 from doors import Answer
@@ -118,6 +119,16 @@ class TypeScript(Cpp, typescript_door.TypeScript):
 def typescript(hosts: Hosts, choice: int) -> list[TypeScript]:
     """A new client, of `distrikv/node` if `choice` is odd. None where Node is absent."""
     return [] if typescript_door.ABSENCE else [TypeScript(hosts, "ts-node" if choice % 2 else "ts")]
+
+
+class Go(Cpp, go_door.Go):
+    def __init__(self, hosts: Hosts) -> None:
+        super().__init__(lambda: [f"{host}:8080" for host in hosts()], 2 * TIMEOUT_S)
+
+
+def go(hosts: Hosts) -> list[Go]:
+    """A new client, or none where Go is absent."""
+    return [] if go_door.ABSENCE else [Go(hosts)]
 
 
 class CommandLine(doors.CommandLine):

@@ -11,6 +11,7 @@ import sys
 import threading
 import time
 
+import go_door
 from clients import TIMEOUT_S, Hosts
 from doors import Version, version_of
 from journal import Journal
@@ -18,10 +19,10 @@ from nodes import PROGRAMS, eventually
 
 LOCK = "live/coordination/lock"
 LOCK_TTL_S, LOCK_WAIT_S = 2, 10
-WORK_S, REST_S = 0.2, 0.3  # with five holders, some always wait
+WORK_S, REST_S = 0.2, 0.3  # with five or six holders, some always wait
 CALM_S = 2.0  # between two pauses or kills
 LONGEST_PAUSE_S = 10
-KINDS = ("curl", "python", "asyncio", "c++", "cli")
+KINDS = ("curl", "python", "asyncio", "c++", "cli", *(() if go_door.ABSENCE else ("go",)))
 COMMAND = 'echo "read $DISTRIKV_LOCK_TOKEN"; read -r n; [ "$n" = refused ] || { echo "write $DISTRIKV_LOCK_TOKEN $((n + 1))"; read -r n; }'
 CLI_EXITS = (0, 3, 124, 125)  # done, unavailable, timed out, lost
 

@@ -78,7 +78,9 @@ def connected(connect: Callable[[str], doors.Door]) -> doors.Door:
 
 def main(kind: str, driver: str) -> None:
     lock = curl_lock
-    if kind != "curl":
+    if kind == "go":
+        lock = functools.partial(library_lock, clients.Go(lambda: ask_parent("hosts").split()))
+    elif kind != "curl":
         connect = {"python": lambda node: doors.Python(node, TIMEOUT_S), "asyncio": lambda node: doors.Asyncio(node, TIMEOUT_S),
                    "c++": lambda node: clients.Cpp(node, driver)}[kind]
         lock = functools.partial(library_lock, connected(connect))

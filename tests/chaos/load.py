@@ -51,8 +51,8 @@ class Load:
             ("cli", watchers.cli_events(hosts, PROGRAMS)), ("relay", watchers.relay_events(hosts, random.Random(f"{seed} relay"))))]
         self.watchers.append(watchers.Watcher("http", watchers.http_events(hosts, random.Random(f"{seed} watch"), self._stop), journal,
                                               falls_behind=True))
-        self.watchers += [watchers.Watcher(client.name, watchers.typescript_events(client), journal)
-                          for client in clients.typescript(hosts, seed)]
+        self.watchers += [watchers.Watcher(client.name, watchers.driver_events(client), journal)
+                          for client in (*clients.typescript(hosts, seed), *clients.go(hosts))]
         eventually(lambda: all(watcher.is_open for watcher in self.watchers), "all watches are open")
         self.watchers.append(watchers.Watcher("session", watchers.session_events(hosts, random.Random(f"{seed} session"), self._stop),
                                               journal, falls_behind=True))
@@ -60,7 +60,7 @@ class Load:
         kinds = [doors.Python(first, clients.TIMEOUT_S), clients.Cpp(first, str(tools / "conformance_driver")),
                  clients.Http(hosts, random.Random(f"{seed} http")), clients.Forward(hosts, random.Random(f"{seed} forward")),
                  clients.CommandLine(hosts, PROGRAMS), doors.Asyncio(first, clients.TIMEOUT_S, exactly_once=True),
-                 *clients.typescript(hosts, seed)]
+                 *clients.typescript(hosts, seed), *clients.go(hosts)]
         kinds.append(copy.copy(kinds[0]))  # a second thread on the same Python client
         kinds[-1].session = distrikv.Session()
         self.workers = [Worker(number, client, random.Random(f"{seed} client {number}"), self.history, journal, self.fixed_at)

@@ -37,7 +37,7 @@ class TransactionLoad:
         first = f"{hosts()[0]}:7001"
         kinds = [doors.Python(first, clients.TIMEOUT_S), doors.Asyncio(first, clients.TIMEOUT_S),
                  clients.Cpp(first, str(tools / "conformance_driver")), clients.Http(hosts, random.Random(f"{seed} http transactions")),
-                 *clients.typescript(hosts, seed + 1)]
+                 *clients.typescript(hosts, seed + 1), *clients.go(hosts)]
         self.tellers = [Teller(Transactor(door), random.Random(f"{seed} {door.name} teller"), self.history, journal) for door in kinds]
         self._threads: list[threading.Thread] = []
         self._is_overtime = False

@@ -11,6 +11,7 @@ import sys
 import threading
 import time
 
+import go_door
 import recovery
 import sickness
 import typescript_door
@@ -161,7 +162,7 @@ def main() -> None:
            "unattended": functools.partial(unattended, seconds=seconds)}.get(
         shape, functools.partial(chaos, seconds=seconds, release=release, chart=shape == "chart"))
     journal.guard(lambda: run(folder, tools, seed, journal, security == "secure"))
-    print(journal.summary(), *filter(None, [typescript_door.ABSENCE, sickness.absence()]), sep="\n  note: ", flush=True)
+    print(journal.summary(), *filter(None, [typescript_door.ABSENCE, go_door.ABSENCE, sickness.absence()]), sep="\n  note: ", flush=True)
     os._exit(1 if journal.violations else 0)  # as process 1, this ends every node and client
 
 

@@ -12,9 +12,10 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 import distrikv
-from clients import Hosts, TypeScript
+from clients import Hosts
 from doors import Version, version_of
 from history import Call, History
+from http_driver import HttpDriver
 from journal import Journal
 from nodes import NO_ANSWER, PATIENCE_S, connect, eventually, request
 from workload import EXPIRING
@@ -60,10 +61,10 @@ def cli_events(hosts: Hosts, programs: pathlib.Path) -> Iterator[Event]:
     raise AssertionError(f"distrikv watch exited with {process.wait()}")
 
 
-def typescript_events(client: TypeScript) -> Iterator[Event]:
+def driver_events(client: HttpDriver) -> Iterator[Event]:
     while True:
         if data := client.next_event(PREFIX):
-            assert "event" in data, f"the TypeScript watch failed: {data}"
+            assert "event" in data, f"the {client.name} watch failed: {data}"
             yield event_of(data["event"], data)
 
 

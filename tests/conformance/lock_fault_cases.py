@@ -14,6 +14,7 @@ from typing import Any
 
 import distrikv
 import doors
+import go_door
 from keys import raises
 from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
 from typescript_door import ABSENCE, MODULES, TypeScript
@@ -27,6 +28,8 @@ def libraries(nodes: Cluster, timeout: float = PATIENCE_S) -> Iterator[list[Any]
     made = [doors.Python(node, timeout), doors.Asyncio(node, timeout), doors.Cpp(node, str(PROGRAMS / "conformance_driver"))]
     if not ABSENCE:
         made += [TypeScript(lambda: [f"{nodes.hosts['a']}:8080"], timeout, name) for name in MODULES]
+    if not go_door.ABSENCE:
+        made.append(go_door.Go(lambda: [f"{nodes.hosts['a']}:8080"], timeout))
     with contextlib.ExitStack() as stack:
         yield [stack.enter_context(contextlib.closing(door)) for door in made]
 
