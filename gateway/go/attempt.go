@@ -14,6 +14,7 @@ const slowestUpload = 64 << 10
 // An attempt is one HTTP request, up to the headers of its reply.
 type attempt struct {
 	reply
+	out         *http.Request
 	err         error
 	uploadBytes int64 // the most that the client was sending at once meanwhile
 	uploadMoved atomic.Bool
@@ -21,9 +22,7 @@ type attempt struct {
 	connections atomic.Int32
 }
 
-// send delivers the attempt to done when the headers arrive, or when it fails or is cancelled.
-// It bypasses http.Client, because a redirect would lose the token or turn a write into a GET.
-func (a *attempt) send(ctx context.Context, transport http.RoundTripper, out *http.Request, isWrite bool, done chan<- *attempt) {
+func (a *attempt) prepare(ctx context.Context, out *http.Request, isWrite bool) {
 	ctx, a.cancel = context.WithCancel(ctx)
 	if isWrite {
 		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
@@ -34,12 +33,12 @@ func (a *attempt) send(ctx context.Context, transport http.RoundTripper, out *ht
 	if out.ContentLength >= slowestUpload {
 		out.Body = trackedBody{out.Body, &a.uploadMoved}
 	}
-	bound := out.WithContext(ctx)
-	go func() {
-		a.Response, a.err = transport.RoundTrip(bound)
-		done <- a
-	}()
+	a.out = out.WithContext(ctx)
 }
+
+// send returns when the headers arrive, or when the attempt fails or is cancelled.
+// It bypasses http.Client, because a redirect would lose the token or turn a write into a GET.
+func (a *attempt) send(transport http.RoundTripper) { a.Response, a.err = transport.RoundTrip(a.out) }
 
 // mayHaveArrived is false only if the transport is known to have had no connection for the request.
 func (a *attempt) mayHaveArrived() bool { return !a.isTraced.Load() || a.connections.Load() > 0 }

@@ -3,6 +3,7 @@ package distrikv
 import (
 	"context"
 	"net/http"
+	"sync"
 	"time"
 )
 
@@ -16,12 +17,14 @@ const (
 )
 
 // A call sends a request until it has an answer. An attempt whose node is silent stays open beside the next one,
-// so a late answer counts. Only the caller's goroutine uses a call.
+// so a late answer counts. Only one goroutine at a time changes a call.
 type call struct {
 	request
 	client    *Client
 	startedAt time.Time
 	patience  time.Duration
+	pauses    backoff
+	takeOver  sync.WaitGroup
 	answers   chan *attempt
 	open      []*attempt
 	latest    *attempt // nil once it has failed or is overdue
@@ -60,7 +63,6 @@ func (c *Client) exchange(ctx context.Context, r request, read func(*reply) erro
 		one.patience = smaller(one.patience, larger(deadline.Sub(one.startedAt)/attemptsPerTimeout, minPatience))
 	}
 	err = one.run(ctx, read)
-	one.abandonOpen()
 	return one.inDoubt, err
 }
 
@@ -71,28 +73,44 @@ func (c *Client) reasonToStop(ctx context.Context) error {
 	return ctx.Err()
 }
 
+// run makes the first attempt on the caller's goroutine, which is much cheaper than on a new one.
+// If that attempt is overdue, the timer's goroutine takes over the call.
 func (c *call) run(ctx context.Context, read func(*reply) error) error {
-	var pauses backoff
-	timer := time.NewTimer(c.patience)
+	if c.waits { // Close must end these at once
+		c.startAttempt(ctx)
+		return c.retry(ctx, read, c.patience)
+	}
+	first := c.newAttempt(ctx, c.startedAt)
+	c.takeOver.Add(1)
+	overdue := time.AfterFunc(c.patience, func() {
+		defer c.takeOver.Done()
+		c.failure = c.retry(ctx, read, 0)
+	})
+	first.send(c.client.config.Transport)
+	if !overdue.Stop() {
+		c.answers <- first
+		c.takeOver.Wait()
+		return c.failure
+	}
+	if isFinal, err := c.onAnswer(ctx, first, read); isFinal {
+		return err
+	}
+	return c.retry(ctx, read, c.pauses.next())
+}
+
+// retry runs the call to its end. Its timer is first due after delay.
+func (c *call) retry(ctx context.Context, read func(*reply) error, delay time.Duration) error {
+	defer c.abandonOpen()
+	timer := time.NewTimer(delay)
 	defer timer.Stop()
-	c.startAttempt(ctx, c.startedAt)
 	for {
 		select {
 		case a := <-c.answers:
-			err := c.receive(a, read)
-			if !isTransient(err) {
-				return err
-			}
-			if ctx.Err() != nil {
-				return c.interrupt(ctx, a)
-			}
-			c.failure = err
-			c.client.nodes.avoid(a.node)
-			if c.inDoubt && c.effect == unrepeatable {
+			if isFinal, err := c.onAnswer(ctx, a, read); isFinal {
 				return err
 			}
 			if c.latest == nil {
-				resetTimer(timer, pauses.next())
+				resetTimer(timer, c.pauses.next())
 			}
 		case <-timer.C:
 			next := c.onTimer(ctx)
@@ -106,6 +124,18 @@ func (c *call) run(ctx context.Context, read func(*reply) error) error {
 			return ErrClosed
 		}
 	}
+}
+
+func (c *call) onAnswer(ctx context.Context, a *attempt, read func(*reply) error) (isFinal bool, err error) {
+	if err = c.receive(a, read); !isTransient(err) {
+		return true, err
+	}
+	if ctx.Err() != nil {
+		return true, c.interrupt(ctx, a)
+	}
+	c.failure = err
+	c.client.nodes.avoid(a.node)
+	return c.inDoubt && c.effect == unrepeatable, err
 }
 
 // interrupt handles the end of the context. Even callers with very short deadlines must learn to avoid a silent node.
@@ -129,7 +159,7 @@ func (c *call) onTimer(ctx context.Context) time.Duration {
 	left := c.wait + c.timeout - time.Since(c.startedAt)
 	// An attempt that has no time for its reply would only turn a refusal into an unknown outcome.
 	if left > c.timeout/10 && (c.effect != unrepeatable || len(c.open) == 0) {
-		c.startAttempt(ctx, time.Now())
+		c.startAttempt(ctx)
 		return smaller(c.patience, left)
 	}
 	if len(c.open) == 0 {
@@ -152,12 +182,21 @@ func (c *call) isInProgress(a *attempt) bool {
 	return time.Since(due) < c.patience && c.client.nodes.isAlive(a.node) || moved
 }
 
-func (c *call) startAttempt(ctx context.Context, now time.Time) {
+func (c *call) startAttempt(ctx context.Context) {
+	a := c.newAttempt(ctx, time.Now())
+	go func() {
+		a.send(c.client.config.Transport)
+		c.answers <- a
+	}()
+}
+
+func (c *call) newAttempt(ctx context.Context, now time.Time) *attempt {
 	n, token := c.client.nodes.next(now)
 	out := c.toHTTP(n, token, now.Sub(c.startedAt))
 	c.latest = &attempt{reply: reply{node: n, sentAt: now}}
 	c.open = append(c.open, c.latest)
-	c.latest.send(ctx, c.client.config.Transport, &out, c.effect != harmless, c.answers)
+	c.latest.prepare(ctx, &out, c.effect != harmless)
+	return c.latest
 }
 
 // receive finishes an attempt that has its headers, or has failed.

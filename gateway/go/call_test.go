@@ -131,7 +131,7 @@ func TestADeadlineLeavesTimeForAnotherAttempt(t *testing.T) {
 func TestAQueuedCallEndsWithItsContextAndIsNotSent(t *testing.T) {
 	node := newFakeNode(t, hang)
 	c := newClient(t, distrikv.Config{MaxCalls: 1}, node.URL)
-	go c.Get(ctx, "k")
+	go c.Get(within(t, patience), "k")
 	eventually(t, "the first call is sent", func() bool { return node.requests.Load() > 0 })
 	equal(t, errorOf(c.Put(within(t, 50*time.Millisecond), "k", nil)), context.DeadlineExceeded)
 }

@@ -107,7 +107,8 @@ func (c *Client) SetNodes(urls ...string) error { return c.nodes.setURLs(urls) }
 // SetToken replaces the token for all later requests. Call it when the token is rotated.
 func (c *Client) SetToken(token string) error { return c.nodes.setToken(token) }
 
-// Close ends all calls, watches and renewals, and closes the connections. It always returns nil.
+// Close ends all waits, watches and renewals, and closes the connections. It always returns nil. A request that is
+// already on its way may still get its answer.
 // Locks and leases that are still held expire after their TTL.
 func (c *Client) Close() error {
 	c.stop()

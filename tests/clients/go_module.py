@@ -132,9 +132,9 @@ class RealNodes(SystemTest):
         eventually(door.notice_of_loss(lock), "the holder notices its loss")
 
     def test_a_transfer_that_outlasts_the_timeout_crosses_the_link_once(self) -> None:
-        cluster, link = self.cluster(**ONE_NODE, start=False), self.enterContext(SlowLink(mbit_per_s=5))
+        cluster, link = self.cluster(**ONE_NODE, start=False), self.enterContext(SlowLink(mbit_per_s=2))
         link.start_nodes(cluster)
-        door, value = self.door(cluster, 6, lambda: "a"), b"v" * (4 << 20)
+        door, value = self.door(cluster, 8, lambda: "a"), b"v" * (2 << 20)
         expect(door.one({"op": "put", "key": b"large", "value": value}), "ok")
         self.assertTrue(door.one({"op": "get", "key": b"large"}).value == value)
         self.assertLess(max(link.to_nodes.bytes, link.from_nodes.bytes), 1.1 * len(value))
