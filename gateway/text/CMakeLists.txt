@@ -1,3 +1,3 @@
 dkv_library(dkv_text
-  SOURCES escaping.cpp operation_text.cpp quota_warnings.cpp utf8.cpp
+  SOURCES escaping.cpp operation_text.cpp quota_warnings.cpp time_text.cpp utf8.cpp
   USES dkv_messages dkv_topology PkgConfig::unistring)

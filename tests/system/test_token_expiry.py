@@ -5,6 +5,7 @@ import json
 import pathlib
 import subprocess
 import time
+import urllib.parse
 
 import distrikv
 import zmq
@@ -112,6 +113,12 @@ class TokenExpiry(SystemTest):
         self.assertEqual(nodes.http("a", "POST", "/v1/users/app/rotate").status, 400)
         self.succeeds(nodes.cli("user", "rotate", "app", "--expires=1d", f"--out={app}"))
         self.succeeds(nodes.cli("set", "app/k", "v", credentials=app))
+
+    def test_the_command_and_http_read_times_as_programs_print_them(self) -> None:
+        for second, text in enumerate(["2100-01-01T00:00:00.000Z", "Fri Jan  1 01:00:01 CET 2100", "2100-01-01 05:30:02 +0530 IST"]):
+            self.add(f"cli{second}", f"--expires={text}")
+            self.assertEqual(self.nodes.http("a", "POST", f"/v1/users/web{second}?expires={urllib.parse.quote(text)}").status, 201)
+            self.assertEqual([self.expiry_of(f"{name}{second}") for name in ("cli", "web")], [4102444800 + second] * 2)
 
     def test_wrong_times_and_a_lockout_are_refused(self) -> None:
         for text in "", "90", "0s", "-1d", "1M", "2020-01-01", "2100-02-30", "2100-01-01T00:00:00", "2100-01-01x", "999999w":

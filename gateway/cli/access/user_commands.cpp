@@ -57,7 +57,7 @@ void declare_role(Usage& usage, UserInput& input, const char* help) {
 void declare_token(Usage& usage, UserInput& input) {
   usage.parsed(
       "--expires", "WHEN", input.expires_at_s,
-      [](const std::string& text) { return read_expiry(text, unix_seconds()); },
+      [](const std::string& text) { return read_expiry(text, unix_seconds(), /*knows_local_zone=*/true); },
       "When the token stops working: a duration such as 90d, a date such as 2030-03-01 (UTC), or never");
   usage.option("--out", "FILE", input.out, "Write a credentials file instead of printing the token")
       .not_empty();

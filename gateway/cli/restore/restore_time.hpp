@@ -14,10 +14,8 @@ struct RestoreTime {
   std::optional<std::int64_t> age_ms{};  // if it was given as one: the same text means another time later
 };
 
-/// Accepts RFC 3339 with `T` or a space, where seconds, time, date or zone may be missing; "yesterday
-/// 2:30pm"; the dates of HTTP and `date`; Unix time; and ages such as "1 hour 30 minutes ago". "yesterday"
-/// alone is 24 hours ago. A time without a zone is local. Errors: bad_request, also for a time in the future
-/// and for a local time that daylight saving skips or repeats.
+/// Accepts what parse_time() does, and ages such as "1 hour 30 minutes ago". "yesterday" alone is 24 hours
+/// ago. A time without a zone is local. Errors: bad_request, also for a time in the future.
 Result<RestoreTime> parse_restore_time(const std::string& text);
 
 }  // namespace dkv::cli
