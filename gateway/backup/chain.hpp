@@ -36,12 +36,19 @@ struct RestorePoint {
   const ShardCut& cut_of(ShardId shard) const { return *std::ranges::find(shards, shard, &ShardCut::shard); }
 };
 
-/// The keys with a prefix, or a single key.
+/// The keys with a prefix that lie in a range, or a single key.
 struct KeySelection {
   std::string_view prefix{};
   bool is_single = false;
+  std::string_view start{};  // inclusive
+  std::string_view end{};    // exclusive; empty: none
 
-  bool contains(std::string_view key) const { return is_single ? key == prefix : key.starts_with(prefix); }
+  /// No selected key is lower.
+  std::string_view lowest() const { return std::max(prefix, start); }
+  bool is_everything() const { return lowest().empty() && end.empty(); }
+  bool contains(std::string_view key) const {
+    return is_single ? key == prefix : key.starts_with(prefix) && key >= start && (end.empty() || key < end);
+  }
 };
 
 inline Error log_gap_after(Position position) {

@@ -27,8 +27,17 @@ class Scratch {
 /// For small amounts. It has no errors of its own, and allows a put after a read.
 class MemoryScratch final : public Scratch {
  public:
+  /// About what an entry takes beside its key and value.
+  static constexpr std::size_t kEntryBytes = 128;
+
+  /// An estimate of its memory.
+  std::size_t bytes() const { return bytes_; }
+
   Result<void> put(std::string_view key, std::string_view value) override {
-    entries_[std::string(key)] = value;
+    const auto [entry, is_new] = entries_.try_emplace(std::string(key));
+    const std::size_t capacity = entry->second.capacity();
+    entry->second = value;
+    bytes_ += entry->second.capacity() - capacity + (is_new ? key.size() + kEntryBytes : 0);
     return {};
   }
   Result<std::optional<std::string_view>> get(std::string_view key) override {
@@ -44,6 +53,7 @@ class MemoryScratch final : public Scratch {
 
  private:
   std::map<std::string, std::string, std::less<>> entries_;
+  std::size_t bytes_ = 0;
 };
 
 }  // namespace dkv::backup

@@ -1,6 +1,15 @@
 """`history --summary`, and what it costs to store and read a backup."""
 
+import contextlib
 import json
+import os
+import pathlib
+import pty
+import random
+import re
+import subprocess
+import tempfile
+import time
 from typing import Any
 
 import distrikv
@@ -9,8 +18,11 @@ from system_test import SystemTest
 
 
 class BackupReads(SystemTest):
-    def start(self, *shards: str, **options: Any) -> None:
-        self.nodes = self.cluster({shard: ["a"] for shard in shards}, ["a"], **options)
+    def start(self, *shards: str, options: tuple[str, ...] = ()) -> None:
+        self.nodes = self.cluster({shard: ["a"] for shard in shards}, ["a"], start=False)
+        self.nodes.options += options
+        self.nodes.start("a")
+        self.nodes.wait_ready("a")
         self.client = self.enterContext(distrikv.Client([self.nodes.rpc("a")], timeout=PATIENCE_S))
         self.folder = str(self.nodes.folder / "backup")
 
@@ -53,3 +65,61 @@ class BackupReads(SystemTest):
         self.succeeds(self.nodes.cli("shard", "add", "s2", "a"))
         self.back_up()
         self.assertRegex(self.summary(), r"(?s)EXPIRED +GAP\n.* no\n.* yes\nThe backup lacks changes.*\nNo deletes found\n")
+
+    def put_typed(self, keys: list[str], value: str) -> None:
+        for first in range(0, len(keys), 1000):
+            self.client.execute([distrikv.put(key, value, content_type="application/json") for key in keys[first:first + 1000]])
+
+    def export_cost(self, *selection: str) -> tuple[int, int]:
+        """The bytes of the output, which must be the cluster's, and of all other writes."""
+        command = self.nodes.command("export", *selection, "--from", self.folder)
+        with tempfile.TemporaryFile("w+") as output, subprocess.Popen(command, stdout=output) as process:
+            os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)
+            written = int(re.findall(r"wchar: (\d+)", pathlib.Path(f"/proc/{process.pid}/io").read_text(encoding="ascii"))[0])
+            output.seek(0)
+            text = output.read()
+        self.assertTrue(text and text == self.succeeds(self.nodes.cli("export", *selection)))
+        return len(text), written - len(text)
+
+    def test_the_scratch_of_an_export_follows_its_output(self) -> None:
+        self.start("s1")
+        source = random.Random(1)
+        keys = [source.randbytes(8).hex() for _ in range(50_000)]
+        self.put_typed(keys[:20_000], "b" * 100)
+        self.back_up()
+        self.put_typed(keys[20_000:], "l" * 100)
+        self.back_up()
+        output, scratch = self.export_cost()
+        self.assertLess(scratch, 10 * output)
+        for selection in [keys[0]], [keys[-1]], ["--start", "7f", "--end", "81"]:
+            self.assertLess(self.export_cost(*selection)[1], 300_000, "more than two empty files")
+
+    def test_overwritten_and_deleted_values_take_no_scratch(self) -> None:
+        self.start("s1")
+        self.back_up()
+        keys = [f"job/{number}" for number in range(200)]
+        self.put_typed(keys, "v" * 100_000)
+        self.put_typed(keys[::2], "done")
+        self.client.execute([distrikv.delete(key) for key in keys[1::2]])
+        self.back_up()
+        self.assertLess(self.export_cost()[1], 300_000)
+
+    def test_the_meters_count_keys_and_not_their_content_types(self) -> None:
+        self.start("s1")
+        self.put_typed([f"k{number}" for number in range(2000)], "v" * 1000)
+        self.back_up()
+        self.succeeds(self.nodes.cli("del-all", "--everything"))
+        screen, terminal = pty.openpty()
+        self.addCleanup(os.close, screen)
+        with subprocess.Popen(self.nodes.command("export", "--from", self.folder), stdout=subprocess.PIPE, stderr=terminal) as process:
+            assert process.stdout
+            process.stdout.readline()
+            time.sleep(0.3)  # a meter appears after 250 ms
+            process.communicate()
+        subprocess.run(self.nodes.command("restore", self.folder, "--max-rate", "2MiB"), stderr=terminal, timeout=PATIENCE_S, check=True)
+        os.close(terminal)
+        shown = ""
+        with contextlib.suppress(OSError):
+            while part := os.read(screen, 4096):
+                shown += part.decode()
+        self.assertRegex(shown, r"(?s)Exporting: \d+ of about 2000 records.*Restoring: \d+ of about 2000 records")

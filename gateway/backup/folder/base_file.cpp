@@ -8,6 +8,7 @@
 
 #include "gateway/backup/folder/block_file.hpp"
 #include "messages/peer/records.hpp"
+#include "messages/reserved/keys.hpp"
 
 namespace dkv::backup {
 
@@ -78,6 +79,18 @@ std::uint64_t records_in_chunk(std::string_view chunk) {
   std::size_t offset = sizeof(std::uint64_t);  // after the checksum
   if (chunk.size() > offset) msgpack::parse(chunk.data(), chunk.size(), offset, visitor);
   return visitor.size;
+}
+
+std::uint64_t reserved_records_in_base(const std::filesystem::path& folder, const std::string& name) {
+  const auto base = open_base_file(folder, name, kReservedPrefix);
+  if (!base) return 0;
+  std::uint64_t count = 0;
+  for (auto chunk = (*base)->next(); chunk && !chunk->empty(); chunk = (*base)->next()) {
+    const auto records = decode_records(*chunk);
+    if (!records) break;
+    for (const RecordView& record : *records) count += is_reserved(record.key) ? 1U : 0U;
+  }
+  return count;
 }
 
 }  // namespace dkv::backup

@@ -18,4 +18,7 @@ Result<std::unique_ptr<BaseReader>> open_base_file(const std::filesystem::path& 
 /// The number of records in a result of RecordPacker::finish(). It reads only the chunk's first bytes.
 std::uint64_t records_in_chunk(std::string_view chunk);
 
+/// Counts content types and other reserved records, as far as the base can be read.
+std::uint64_t reserved_records_in_base(const std::filesystem::path& folder, const std::string& name);
+
 }  // namespace dkv::backup

@@ -95,7 +95,10 @@ class FolderChain final : public ChainSource {
 
 std::uint64_t FolderPoint::base_records() const {
   std::uint64_t records = 0;
-  for (const ShardEntry& entry : manifest_.shards) records += entry.base.records;
+  for (const ShardEntry& entry : manifest_.shards) {
+    const std::string name = base_file(entry.base.first_use, entry.cut.shard);
+    records += entry.base.records - reserved_records_in_base(folder_, name);
+  }
   return records;
 }
 

@@ -25,7 +25,7 @@ class StoredPoint {
   virtual ~StoredPoint() = default;
   virtual PointInfo info() const = 0;
   virtual const RestorePoint& point() const = 0;
-  /// The number of records in its bases, for estimates of the time left.
+  /// The number of user records in its bases, for estimates of the time left. It reads the end of each base.
   virtual std::uint64_t base_records() const = 0;
   /// Reads every file that the point needs, and reports progress in bytes. Errors: corrupt and io_error,
   /// which name the missing, truncated or damaged file.

@@ -183,7 +183,7 @@ class HistoryCommand final : public Command {
       out = format_.value(point.info(), record);
       return Result<void>();
     };
-    if (prefix_option_.is_given()) return sort_point_records(point, key_, scratch_, format, shards);
+    if (prefix_option_.is_given()) return sort_point_records(point, {key_}, scratch_, format, shards);
     std::string line = format_.missing(point.info(), key_);
     auto read =
         read_point_key(point, key_, [&](const backup::RestoredRecord& one) { return format(line, one); });

@@ -26,9 +26,10 @@ class MeteredPoint {
 
  private:
   std::unique_ptr<backup::ChainSource> chain(ShardId shard) {
-    meter_.emplace("Reading the log of shard " + point_.point().topology->find_shard(shard)->name,
-                   ProgressMeter::Unit::points);
-    return point_.chain(shard, [this](std::uint64_t done, std::uint64_t total) {
+    const std::string what = "Reading the log of shard " + point_.point().topology->find_shard(shard)->name;
+    meter_.emplace(what, ProgressMeter::Unit::points);
+    return point_.chain(shard, [this, what](std::uint64_t done, std::uint64_t total) {
+      if (done < meter_->done()) meter_.emplace(what + " again", ProgressMeter::Unit::points);
       meter_->set_total(total);
       meter_->set_done(done);
     });
@@ -39,6 +40,15 @@ class MeteredPoint {
   std::optional<ProgressMeter> meter_;
 };
 
+/// 0 if the logs may have changed the number by over a tenth.
+std::uint64_t expected_records(const backup::StoredPoint& point) {
+  std::uint64_t events = 0;
+  for (const backup::ShardCut& cut : point.point().shards)
+    events += cut.mark.seq.value - cut.base_start.seq.value;
+  const std::uint64_t records = point.base_records();
+  return events <= records / 10 ? records : 0;
+}
+
 }  // namespace
 
 Result<void> read_point_key(backup::StoredPoint& point, std::string_view key,
@@ -48,14 +58,14 @@ Result<void> read_point_key(backup::StoredPoint& point, std::string_view key,
 }
 
 Result<std::unique_ptr<backup::Scratch>> sort_point_records(backup::StoredPoint& point,
-                                                            std::string_view prefix,
+                                                            backup::KeySelection keys,
                                                             const std::string& scratch_folder,
                                                             const FormatRecord& format,
                                                             const std::vector<ShardId>& shards) {
   auto sorted = make_lmdb_scratch(scratch_folder);
   if (!sorted) return sorted;
   ProgressMeter meter("Sorting", ProgressMeter::Unit::records);
-  if (prefix.empty() && shards.empty()) meter.set_total(point.base_records());
+  if (keys.is_everything() && shards.empty()) meter.set_total(expected_records(point));
   std::string output;
   const auto add = [&](const backup::RestoredRecord& record) {
     meter.add(1);
@@ -68,7 +78,7 @@ Result<std::unique_ptr<backup::Scratch>> sort_point_records(backup::StoredPoint&
     if (!shards.empty() && std::ranges::find(shards, cut.shard) == shards.end()) continue;
     const auto scratch = make_lmdb_scratch(scratch_folder);
     if (!scratch) return scratch.error();
-    if (const auto read = chains.replay(cut.shard, {prefix}, **scratch, add); !read) return read.error();
+    if (const auto read = chains.replay(cut.shard, keys, **scratch, add); !read) return read.error();
   }
   return sorted;
 }

@@ -20,10 +20,10 @@ Result<void> read_point_key(backup::StoredPoint& point, std::string_view key,
 /// Appends the output for a record to an empty string. It may append nothing.
 using FormatRecord = std::function<Result<void>(std::string& out, const backup::RestoredRecord&)>;
 
-/// The output for each record with the prefix, by key. It reads only `shards`, unless that is empty. An empty
+/// The output for each selected record, by key. It reads only `shards`, unless that is empty. An empty
 /// `scratch_folder` selects the default. Errors: those of replay() and of the scratch map.
 Result<std::unique_ptr<backup::Scratch>> sort_point_records(backup::StoredPoint& point,
-                                                            std::string_view prefix,
+                                                            backup::KeySelection keys,
                                                             const std::string& scratch_folder,
                                                             const FormatRecord& format,
                                                             const std::vector<ShardId>& shards = {});

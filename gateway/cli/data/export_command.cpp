@@ -115,6 +115,7 @@ class ExportCommand final : public Command {
     const auto sorted = sort_point(options);
     if (!sorted) return sorted.error();
     ProgressMeter progress("Exporting", ProgressMeter::Unit::records);
+    progress.set_total(sorted_records_);
     const auto done = (*sorted)->for_each(
         [&](std::string_view /*key*/, std::string_view output) { return write(output, 1, progress); });
     return done ? Result<int>(kOk) : done.error();
@@ -129,12 +130,13 @@ class ExportCommand final : public Command {
       if (temporary && temporary->is_interrupted()) return Error{Errc::unavailable, "interrupted"};
       if (record.key == kRestoreMarkerKey) {
         warn(kPointOfIncompleteRestore);
-      } else if (is_in_range(range_, record.key)) {
-        if (const auto item = exported_item(record, leased_)) append(out, *item);
+      } else if (const auto item = exported_item(record, leased_)) {
+        append(out, *item);
+        ++sorted_records_;
       }
       return {};
     };
-    return sort_point_records(**point, range_.prefix, scratch_, format);
+    return sort_point_records(**point, {range_.prefix, false, range_.start, range_.end}, scratch_, format);
   }
 
   void append(std::string& out, const rpc::ScanItem& item) const {
@@ -156,6 +158,7 @@ class ExportCommand final : public Command {
   std::string scratch_;
   bool is_terminal_ = isatty(STDOUT_FILENO) != 0;
   KeyGroup leased_;
+  std::uint64_t sorted_records_ = 0;
 };
 
 }  // namespace

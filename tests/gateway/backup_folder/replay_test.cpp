@@ -4,6 +4,7 @@
 
 #include <gtest/gtest.h>
 #include <map>
+#include <random>
 
 #include "messages/frame.hpp"
 #include "messages/peer/records.hpp"
@@ -157,6 +158,52 @@ TEST_F(CutTransaction, FailsTheRestoreIfItsRecordsAreMalformed) {
   log_intent(intent_);
   log(kHomeShard, {.key = decision_key_, .value = "nonsense"});
   EXPECT_EQ(restore().error().code, Errc::corrupt);
+}
+
+TEST_F(CutTransaction, GivesItsContentTypeToANewKeyOfAPrefix) {
+  log_decision(log_intent({.writes = {{.key = "{a}3", .value = "new", .content_type = "a/b"}}}));
+  EXPECT_EQ(*restore("{a}3"), (Texts{{"{a}3", "new a/b"}}));
+}
+
+using SelectiveReplay = CutTransaction;
+
+TEST_F(SelectiveReplay, FindsAContentTypeThatMigratedBeforeItsKey) {
+  set_base(kWrittenShard, {{type_key(slot_.value, "{a}1"), "in/base"}});
+  log(kWrittenShard, {.key = type_key(slot_.value, "{a}2"), .value = "in/log", .version = kBaseVersion});
+  const Position next{kBaseVersion.epoch, Seq{kBaseVersion.seq.value + 1}};
+  for (const char* key : {"{a}1", "{a}2"}) log(kWrittenShard, {.key = key, .value = "v", .version = next});
+  EXPECT_EQ(*restore("{a}"), (Texts{{"{a}1", "v in/base"}, {"{a}2", "v in/log"}}));
+}
+
+TEST_F(SelectiveReplay, MatchesAModelWithShortAndLongLogs) {
+  Texts model;
+  for (int number = 0; number < 9000; number += 3) model["{a}" + std::to_string(number)] = "base";
+  set_base(kWrittenShard, model);
+  sim::MemoryChain& chain = chains_.at(kWrittenShard);
+  std::mt19937_64 random(1);
+  for (int write = 0; write < 20'000; ++write) {
+    const std::string key = "{a}" + std::to_string(random() % 9000);
+    const std::string value = std::to_string(write) + std::string(500, 'v');
+    const std::string type = "type/" + std::to_string(write);
+    if (write % 3 == 0) {
+      log(kWrittenShard, {EventType::remove, key, {}});
+      model.erase(key);
+    } else if (write % 3 == 1) {
+      log(kWrittenShard, {.key = key, .value = value});
+      model[key] = value;
+    } else {
+      FramePacker frame;
+      frame.add({.key = type_key(slot_.value, key), .value = type});
+      frame.add({.key = key, .value = value});
+      chain.frames += *frame.finish(kWrittenShard, Epoch{1}, chain.log_end, {});
+      chain.log_end.seq.value += 2;
+      model[key].assign(value).append(" ").append(type);
+    }
+  }
+  for (const char* prefix : {"", "{a}", "{a}1", "{a}123"}) {
+    std::erase_if(model, [&](const auto& entry) { return !entry.first.starts_with(prefix); });
+    EXPECT_TRUE(*restore(prefix) == model) << prefix;
+  }
 }
 
 class CutLease : public CutTransaction {
