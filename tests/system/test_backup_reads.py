@@ -123,3 +123,16 @@ class BackupReads(SystemTest):
             while part := os.read(screen, 4096):
                 shown += part.decode()
         self.assertRegex(shown, r"(?s)Exporting: \d+ of about 2000 records.*Restoring: \d+ of about 2000 records")
+
+    def test_a_run_says_when_it_stores_all_data_again(self) -> None:
+        self.start("s1", options=("--log-retain=0", "--log-segment=1MiB", "--memtable-log=1MiB"))
+        self.back_up()
+        self.client.put("hot", "1")
+        self.assertNotIn("stored all data", self.nodes.cli("backup", self.folder).stderr)
+        first_segment = min(self.nodes.data("a").glob("shard-*/log-0*"))
+        self.nodes.stop("a")  # a primary keeps its log for a while after a backup
+        self.nodes.start("a")
+        eventually(lambda: self.client.put("hot", "v" * 1_000_000) and not first_segment.exists(), "the log is trimmed")
+        done = self.nodes.cli("backup", self.folder, "--json")
+        self.assertRegex(done.stderr, "stored all data of shard s1 again.*--follow.*--log-retain")
+        self.assertEqual(json.loads(self.succeeds(done))["lost_logs"], ["s1"])

@@ -78,6 +78,7 @@ class BackupCommand final : public Command {
     const auto done = BackupRun(settings_, *client, [&](const BackupTotals& totals) {
                         totals_ = totals;
                         print_point(options.json);
+                        warn_of_lost_logs();
                       }).run();
     if (!done && settings_.follow && options.json) {
       print_line({{"error", {{"code", name_of(done.error().code)}, {"message", done.error().message}}}});
@@ -106,7 +107,8 @@ class BackupCommand final : public Command {
                         {"records", totals_.records},
                         {"received_bytes", totals_.received_bytes},
                         {"stored_bytes", totals_.stored_bytes},
-                        {"elapsed_ms", elapsed.count()}};
+                        {"elapsed_ms", elapsed.count()},
+                        {"lost_logs", totals_.lost_logs}};
       settings_.follow ? print_line(result) : print(result);
     } else if (totals_.points == 1) {
       std::printf("Added restore point %s to %s (%s)\nRead %s and stored %s in %s\n",
@@ -117,6 +119,17 @@ class BackupCommand final : public Command {
       if (settings_.follow) std::puts("Following the cluster. Press Ctrl-C to stop.");
     }
     std::fflush(stdout);
+  }
+
+  void warn_of_lost_logs() const {
+    if (totals_.lost_logs.empty()) return;
+    std::string names;
+    for (const std::string& name : totals_.lost_logs) names.append(names.empty() ? "" : ", ").append(name);
+    warn(std::string("stored all data of ") + (totals_.lost_logs.size() == 1 ? "shard " : "shards ") + names +
+         " again, because the log no longer reaches back to the last backup" +
+         (settings_.follow
+              ? ""
+              : ". To store only changes, use --follow, or give the nodes a larger --log-retain"));
   }
 
   BackupSettings settings_;

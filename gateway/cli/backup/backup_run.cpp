@@ -260,8 +260,10 @@ Result<void> BackupRun::note_restarts(const backup::Copier::Round& round) {
     }
     if (std::find(round.diverged.begin(), round.diverged.end(), shard) != round.diverged.end()) {
       say("shard " + name + " may have been put back to older data since the last point; reading it in full");
-    } else if (totals_.points > 0 || restarts_[shard] > 1) {  // between separate runs it is normal
+    } else if (totals_.points > 0 || restarts_[shard] > 1) {
       say("shard " + name + " no longer has the log that the backup needs; reading its records again");
+    } else if (totals_.is_incremental) {
+      totals_.lost_logs.insert(name);
     }
   }
   return {};
@@ -305,6 +307,7 @@ Result<BackupRun::Step> BackupRun::store(const backup::RestorePoint& point) {
     totals_.stored_bytes = writer_.stored_bytes();
     ++totals_.points;
     on_point_(totals_);
+    totals_.lost_logs.clear();
   }
   if (std::exchange(has_warned_, false) && settings_.follow)
     std::fprintf(stderr, "distrikv: the backup is current again at %s\n",

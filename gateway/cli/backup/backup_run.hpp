@@ -41,6 +41,8 @@ struct BackupTotals {
   std::uint64_t records = 0;  // of new bases
   std::uint64_t received_bytes = 0;
   std::uint64_t stored_bytes = 0;
+  /// The names of the shards whose log did not reach back to the previous run.
+  std::set<std::string> lost_logs;
 };
 
 class BackupRun {
