@@ -86,6 +86,8 @@ const DEFAULT_TIMEOUT_MS = 10_000;
 const DEFAULT_CONNECTIONS = 64;
 /** Half the time for which nodes remember an idempotent write, so that no retry comes too late. */
 const LONGEST_TIMEOUT_MS = 300_000;
+/** A larger request does not stay open beside its retry, because the two would share the link. */
+const LARGE_UPLOAD_BYTES = 1 << 20;
 
 export function checkedTimeout(given: number): number {
   return checkedMs("timeoutMs", given, 1, LONGEST_TIMEOUT_MS);
@@ -198,9 +200,9 @@ export class Nodes {
     signal: AbortSignal | undefined): Promise<Reply> {
     let { node } = attempt;
     const answer = attempts.firstAnswer(attempt);
-    const silence = new Silence(patienceMs, () => { this.#onSilence(node, attempts, waitMs); }, waitMs);
-    const cancels = [signal, waitMs > 0 ? this.#silenceOf(node) : undefined].map((one) => one && onAbort(one, () => { attempts.abort(one.reason); }));
     const bytes = request.body?.length ?? 0;
+    const silence = new Silence(patienceMs, () => { this.#onSilence(node, attempts, waitMs, bytes); }, waitMs);
+    const cancels = [signal, waitMs > 0 ? this.#silenceOf(node) : undefined].map((one) => one && onAbort(one, () => { attempts.abort(one.reason); }));
     this.#uploadBytes += bytes;
     if (bytes > 0 && waitMs === 0) void silence.followUpload(() => this.#uploadBytes, async (end) => isSuccess(await this.#health(node, end)));
     try {
@@ -229,10 +231,10 @@ export class Nodes {
     return silence.signal;
   }
 
-  #onSilence(node: string, attempts: Attempts, waitMs: number): void {
+  #onSilence(node: string, attempts: Attempts, waitMs: number, bytes: number): void {
     const reason = new Error("timed out");
     // Browsers and Bun run few requests at once, so one that stayed open could block its own retry.
-    if (waitMs > 0 || hasRequestLimit || pageUrl()) attempts.abort(reason);
+    if (waitMs > 0 || bytes > LARGE_UPLOAD_BYTES || hasRequestLimit || pageUrl()) attempts.abort(reason);
     else attempts.setAside(reason);
     this.#silences.get(node)?.abort(reason);
     this.#silences.delete(node);

@@ -17,8 +17,11 @@ export class Silence {
 
   reset(waitMs = 0): void {
     clearTimeout(this.#timer);
-    // If the application has blocked the event loop, the answer may be waiting in the socket. The second timer lets it be read first.
-    if (!this.#isStopped) this.#timer = setTimeout(() => { this.#timer = setTimeout(this.react, 0); }, waitMs + this.patienceMs);
+    if (this.#isStopped) return;
+    const due = performance.now() + waitMs + this.patienceMs;
+    // A timer is late if the application has blocked the event loop. That time is not the node's: its answer may be waiting in the socket.
+    const makeUp = (): void => { this.#timer = setTimeout(this.react, Math.min(Math.max(0, performance.now() - due), this.patienceMs / 2)); };
+    this.#timer = setTimeout(makeUp, waitMs + this.patienceMs);
   }
 
   /**
@@ -29,10 +32,14 @@ export class Silence {
     if (bytes() < SLOWEST_BYTES_PER_S) return;
     const { signal } = (this.#probes = new AbortController());
     const started = new Stopwatch();
+    const pauseMs = this.patienceMs / 4;
+    let isAlive = true;
     for (let most = bytes(); started.elapsedMs < 1000 * Math.floor(most / SLOWEST_BYTES_PER_S); most = Math.max(most, bytes())) {
-      await sleep(this.patienceMs / 4, signal);
+      await sleep(pauseMs, signal);
       if (signal.aborted) return;
-      if (await probe(signal)) this.reset();
+      if (isAlive) this.reset(-pauseMs); // the probe gets its time, however late the pause has ended
+      isAlive = await probe(signal);
+      if (isAlive) this.reset();
     }
   }
 

@@ -6,6 +6,8 @@ import { promisify } from "node:util";
 import { connect, entryPoint, eventually, kv, skipTime, urls } from "./cluster.js";
 import { echo, found, ignore, mockNode } from "./mock_node.js";
 
+const block = (ms) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
+
 /** Resolves to the output once the program has ended by itself. */
 async function outputOf(program) {
   const source = `import { Client } from "${entryPoint}"; ${program}`;
@@ -53,10 +55,20 @@ test("a late answer counts, and ends the retry", async (t) => {
 
 test("an answer that arrives while the application blocks the event loop counts", async (t) => {
   const node = await mockNode(t, (call) => {
-    call.response.on("finish", () => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 2100));
+    call.response.on("finish", () => block(2100));
     echo(call);
   });
   assert.equal((await connect({ nodes: node.url, timeoutMs: 2000, exactlyOnce: false }).put("k", "v")).version, "1-1");
+});
+
+test("an upload is not repeated because the application has blocked the event loop", async (t) => {
+  const node = await mockNode(t, ({ keys, response }) => {
+    if (keys.length > 0) return node.calls.length === 1 && block(2600);
+    setTimeout(() => response.end(), 50);
+    if (node.probes.length === 2) echo(node.calls[0]);
+  });
+  await connect({ nodes: node.url, timeoutMs: 10_000 }).put("k", "x".repeat(1_000_000));
+  assert.equal(node.calls.length, 1);
 });
 
 test("a body that is cut short or stalls is no value", async (t) => {
