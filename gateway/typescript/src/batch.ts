@@ -23,8 +23,8 @@ function idempotency(nodes: Nodes, operations: readonly Operation[], atomic: boo
 }
 
 export function batchRequest(nodes: Nodes, operations: readonly Operation[], atomic: boolean, options: ReadOptions, key?: string): HttpRequest {
-  const modes = JSON.stringify({ atomic, ack: nodes.ack, read: options.fromReplica ? "replica" : undefined });
-  const body = `${modes.slice(0, -1)},"operations":[${operations.map(operationJson).join(",")}]}`;
+  const modes = (nodes.ack === undefined ? "" : `,"ack":${JSON.stringify(nodes.ack)}`) + (options.fromReplica ? ',"read":"replica"' : "");
+  const body = `{"atomic":${String(atomic)}${modes},"operations":[${operations.map(operationJson).join(",")}]}`;
   return { method: "POST", path: "/v1/batch", headers: { "Content-Type": "application/json", "Idempotency-Key": key }, body };
 }
 

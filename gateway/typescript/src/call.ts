@@ -127,10 +127,10 @@ export class Call {
 
   async #send(request: HttpRequest, patienceMs: number, elapsedMs: number): Promise<Reply> {
     const { session, signal } = this.options;
-    const query = { ...request.query, ...(this.wait && waitQuery(this.wait, elapsedMs)) };
     const waitMs = Math.max(0, (this.wait?.ms ?? 0) - elapsedMs);
-    const headers = { ...request.headers, "X-Session": session?.toString() };
-    const reply = await this.nodes.exchange({ ...request, query, headers }, this.#open, patienceMs, waitMs, signal);
+    if (this.wait) request = { ...request, query: { ...request.query, ...waitQuery(this.wait, elapsedMs) } };
+    if (session) request = { ...request, headers: { ...request.headers, "X-Session": session.toString() } };
+    const reply = await this.nodes.exchange(request, this.#open, patienceMs, waitMs, signal);
     session?.merge(reply.header("X-Session") ?? "new");
     return reply;
   }

@@ -181,7 +181,7 @@ export class Nodes {
     const { token } = this.#options;
     const node = this.#rotation.acquire(this.#urls());
     try {
-      const target = request.path + queryString(request.query ?? {});
+      const target = request.query ? request.path + queryString(request.query) : request.path;
       const headers = headersOf(request, node, typeof token === "function" ? await token() : token);
       signal?.throwIfAborted();
       const attempt = { node, url: node + target, sent: new Stopwatch(), transfer: this.#transport({ method, node, target, headers, body }) };

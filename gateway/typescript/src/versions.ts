@@ -20,6 +20,7 @@ export function toEtag(version: Version): string {
 
 /** A proxy that compresses makes the ETag weak. */
 export function fromEtag(etag: string | null | undefined): Version {
+  if (etag && /^"\d+-\d+"$/.test(etag)) return etag.slice(1, -1);
   return checkedVersion(etag?.replace(/^W\/|"/g, ""));
 }
 

@@ -67,7 +67,7 @@ export class GetBatcher {
   }
 
   #sendAlone({ operation, signal, resolve }: Get, options: ReadOptions): void {
-    resolve(executeOne(this.nodes, operation, { ...options, signal }));
+    resolve(executeOne(this.nodes, operation, signal ? { ...options, signal } : options));
   }
 
   async #sendTogether(batch: Batch): Promise<void> {

@@ -9,6 +9,8 @@ const POOL = { keepAlive: true, timeout: 4000 };
 const [httpAgent, httpsAgent] = [new http.Agent(POOL), new https.Agent(POOL)];
 /** Beyond this, a slow reader of a watch slows its node down, and does not fill the memory. */
 const MOST_UNREAD_PIECES = 16;
+/** Of a cluster. A client that has seen more URLs remembers some that are gone. */
+const MOST_NODES = 1024;
 
 class HttpTransfer implements Transfer {
   readonly response: Promise<Incoming>;
@@ -57,12 +59,19 @@ class HttpTransfer implements Transfer {
   }
 }
 
+function endpointOf(node: string): { isSecure: boolean; hostname: string; port: string; prefix: string } {
+  const { protocol, hostname, port, pathname } = new URL(node);
+  return { isSecure: protocol === "https:", hostname: hostname.replace(/^\[|\]$/g, ""), port, prefix: pathname === "/" ? "" : pathname };
+}
+
 export function httpTransport(given: http.Agent | undefined): Transport {
+  const endpoints = new Map<string, ReturnType<typeof endpointOf>>();
   return ({ method, node, target, headers, body }) => {
-    const { protocol, hostname, port, pathname } = new URL(node);
-    const [library, agent] = protocol === "https:" ? [https, httpsAgent] : [http, httpAgent];
-    const request = library.request({ method, hostname: hostname.startsWith("[") ? hostname.slice(1, -1) : hostname, port,
-      path: pathname === "/" ? target : pathname + target, headers, agent: given ?? agent });
-    return new HttpTransfer(request.end(body));
+    if (endpoints.size > MOST_NODES) endpoints.clear();
+    const endpoint = endpoints.get(node) ?? endpointOf(node);
+    endpoints.set(node, endpoint);
+    const { isSecure, hostname, port, prefix } = endpoint;
+    const agent = given ?? (isSecure ? httpsAgent : httpAgent);
+    return new HttpTransfer((isSecure ? https : http).request({ method, hostname, port, path: prefix + target, headers, agent }).end(body));
   };
 }
