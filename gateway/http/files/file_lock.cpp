@@ -6,6 +6,7 @@
 
 #include "gateway/http/files/terraform.hpp"
 #include "gateway/http/kv/json_check.hpp"
+#include "gateway/text/file_lock_keys.hpp"
 #include "messages/quota_refusal.hpp"
 #include "topology/topology.hpp"
 
@@ -13,8 +14,7 @@ namespace dkv::http {
 
 namespace {
 
-constexpr std::string_view kLockInfix = ".lock{";
-constexpr std::size_t kMaxLockedKeyBytes = (kMaxKeyBytes - kLockInfix.size() - 1) / 2;
+constexpr std::size_t kMaxLockedKeyBytes = (kMaxKeyBytes - kFileLockInfix.size() - 1) / 2;
 /// Longer than Terraform repeats an unlock whose answer it has lost.
 constexpr Ttl kEndedLinkTtl{Ttl::Kind::limited, 600'000};
 
@@ -33,17 +33,15 @@ std::string link_prefix_of(const Caller& caller) {
     const auto grant = std::ranges::find(caller->grants, Access::write, &Grant::access);
     if (grant != caller->grants.end()) prefix = grant->prefix;
   }
-  return prefix + ".terraform-lock-";
+  return prefix.append(kFileLockLinkInfix);
 }
 
 OperationResult not_locked() {
   return OperationResult::failed(Errc::condition_failed, "the key is not locked, so the ID is void");
 }
 
-std::string lock_key_of(const std::string& key) { return key + std::string(kLockInfix) + key + '}'; }
-
 bool can_be_locked(const std::string& key) {
-  return key.size() <= kMaxLockedKeyBytes && slot_of(lock_key_of(key)) == slot_of(key);
+  return key.size() <= kMaxLockedKeyBytes && slot_of(file_lock_key(key)) == slot_of(key);
 }
 
 }  // namespace
@@ -79,7 +77,7 @@ Result<std::unique_ptr<FileLock>> FileLock::parse(KeyRequest write, const Reques
       return Error{Errc::bad_request,
                    R"(the body must be a JSON object of at most 8 KiB, with a string "ID")"};
   }
-  asked->set_keys(lock_key_of(key));
+  asked->set_keys(file_lock_key(key));
   if (can_be_locked(key)) return asked;
   if (request.terraform != TerraformAction::save || asked->bytes_->link_key.empty()) {
     return Error{Errc::bad_request, "a key with a lock has at most " + std::to_string(kMaxLockedKeyBytes) +
