@@ -22,6 +22,8 @@ constexpr Duration kFollowInterval = 100ms;
 // capped, because a slow network does not mean a busy node.
 constexpr int kPauseFactor = 9;
 constexpr Duration kMaxChunkPause = 250ms;
+// Even a slow link carries a smaller chunk quickly enough to compare clocks by.
+constexpr std::size_t kMinKeptChunkBytes = std::size_t{64} << 10;
 }  // namespace
 
 void MigrationDestination::begin(ShardId source, std::uint64_t placement, std::uint64_t process,
@@ -78,7 +80,7 @@ void MigrationDestination::tick(const Topology& topology, TimePoint now, Effects
   request.placement = placement_;
   request.wanted = wanted_;
   request.from = followed_;
-  request.from_key = next_key_;
+  request.from_key = kept_chunk_ ? std::string(kMaxKeyBytes, '\xff') : next_key_;
   request.max_bytes = is_probing_ ? 1 : chunk_bytes_;
   out.send({topology.find_shard(source_)->primary, Role::member, source_}, std::move(request));
 }
@@ -99,13 +101,27 @@ MigrationDestination::Action MigrationDestination::on_reply(const peer::SlotsRep
   const std::uint64_t round_trip_ms = rules_.same_expiry ? in_ms(now - requested_at_) : 0;  // M15
   offset_.observe(time_ms - round_trip_ms, reply.time_ms, time_ms);
   is_probing_ = !offset_.is_known();
-  if (is_probing_) return Action::ignore;
+  if (is_probing_) {
+    if (!kept_chunk_ && reply.events.size() >= kMinKeptChunkBytes) kept_chunk_ = reply;
+    return Action::ignore;
+  }
+  if (kept_chunk_) return Action::use_kept;
   if (wanted_ == peer::SlotsWanted::records) {
     on_chunk(reply, records, rate, now);
   } else {
     on_changes(reply, rate, now);
   }
   return Action::log_events;
+}
+
+/// It answers a new request, so that a duplicate of the empty probe cannot pass for the last chunk.
+peer::SlotsReply MigrationDestination::take_kept_chunk(const peer::SlotsReply& probe) {
+  peer::SlotsReply chunk = std::move(*kept_chunk_);
+  kept_chunk_.reset();
+  chunk.request = ++last_request_;
+  chunk.time_ms = probe.time_ms;
+  is_waiting_ = true;
+  return chunk;
 }
 
 void MigrationDestination::on_chunk(const peer::SlotsReply& reply, std::size_t records, std::uint64_t rate,

@@ -39,12 +39,15 @@ class MigrationDestination {
   enum class Action : std::uint8_t {
     ignore,      ///< the reply is stale, a refusal, or too slow to compare clocks by
     log_events,  ///< log them with expiry_of(), then call on_logged()
+    use_kept,    ///< the clocks are compared now: handle take_kept_chunk() as the next reply
     restart      ///< the source's log no longer has the changes to the copied records
   };
   /// `records`: how many events the reply has. `rate`: Topology::move_rate. `time_ms`: `now` on this shard's
   /// clock.
   Action on_reply(const peer::SlotsReply& reply, std::size_t records, std::uint64_t rate, TimePoint now,
                   std::uint64_t time_ms);
+  /// Requires that on_reply() has just returned use_kept for `probe`.
+  peer::SlotsReply take_kept_chunk(const peer::SlotsReply& probe);
   /// The expiry time of an event of the last reply, on this shard's clock. 0: never.
   std::uint64_t expiry_of(const Event& event) const;
   void on_logged(Seq last) { logged_ = last; }
@@ -90,6 +93,8 @@ class MigrationDestination {
 
   ClockOffset offset_;
   bool is_probing_ = false;  // the last reply was too slow to set offset_
+  /// A large first chunk that was too slow. Empty chunks are requested until offset_ is known.
+  std::optional<peer::SlotsReply> kept_chunk_;
 
   std::uint64_t last_request_ = 0;
   bool is_waiting_ = false;  // for the reply to last_request_

@@ -111,6 +111,8 @@ void Migrator::on_reply(const peer::SlotsReply& reply, TimePoint now, Effects& o
   switch (destination_.on_reply(reply, records, state_.topology->move_rate, now, state_.copy.wall_ms(now))) {
     case MigrationDestination::Action::ignore:
       return;
+    case MigrationDestination::Action::use_kept:
+      return on_reply(destination_.take_kept_chunk(reply), now, out);
     case MigrationDestination::Action::restart:
       state_.log(
           LogLevel::info,

@@ -387,6 +387,23 @@ TEST_F(Taker, ASlowLinkDoesNotStopAMove) {  // M15
   EXPECT_TRUE(has_copied());
 }
 
+TEST_F(Taker, FetchesALargeFirstChunkOnceAndKeepsItsTtl) {  // M15
+  const std::string value(100'000, 'v');
+  const auto asked = question();
+  world_.pass(8s);
+  world_.forget();
+  answer(asked, {{EventType::put, "moves", value, 31'000, {Epoch{5}, Seq{500}}}}, {Epoch{5}, Seq{501}});
+  EXPECT_FALSE(has_copied());
+  const auto probe = question();
+  EXPECT_GT(probe.from_key, "moves");
+  for (int i = 0; i < 2; ++i) answer(probe, {}, {Epoch{5}, Seq{600}});
+  ASSERT_TRUE(has_copied());
+  const std::uint64_t expires_ms = shard_.copy().records().get("moves")->value().expires_ms;
+  EXPECT_EQ(shard_.copy().clock().ttl_ms(expires_ms, world_.now()), 30'000U);
+  commit();
+  EXPECT_EQ(question().from, (Position{Epoch{5}, Seq{501}}));  // M8
+}
+
 TEST_F(Taker, ExpiresARecordOnlyWhenItOwnsIt) {  // M14
   answer(question(), {{EventType::put, "moves", "1", 1'100, {Epoch{5}, Seq{500}}}}, {Epoch{5}, Seq{501}});
   expect_removal_once_owned();
