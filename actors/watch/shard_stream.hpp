@@ -98,6 +98,10 @@ class ShardStream {
   TimePoint wake_at() const;
   /// The primary has not answered for a while, or has only refused.
   bool is_stalled(TimePoint now) const;
+  /// The primary's node is sending large messages, and the answer may be among them.
+  void note_arrival(TimePoint now) {
+    if (unanswered_since_ != kNever) unanswered_since_ = now;
+  }
 
   /// What an answer means to those who follow. All that is told of a watch goes up to position().
   struct Told {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/runtime/arrival_notice.hpp"
 #include "messages/watch_progress.hpp"
 #include "topology/raise.hpp"
 #include "topology/token_scope.hpp"
@@ -103,7 +104,15 @@ std::vector<ShardId> shards_without_slots(const Topology& topology) {
 }  // namespace
 
 void WatchActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
+  if (is_arrival_notice(envelope)) return note_arrival(envelope.from.node, now);
   std::visit([&](auto& message) { handle(std::move(message), now, out); }, envelope.message);
+}
+
+void WatchActor::note_arrival(NodeId from, TimePoint now) {
+  for (auto& [shard, stream] : streams_) {
+    const ShardInfo* info = topology_->find_shard(shard);
+    if (info != nullptr && info->primary == from) stream.note_arrival(now);
+  }
 }
 
 void WatchActor::handle(TopologyChanged message, TimePoint, Effects& out) {

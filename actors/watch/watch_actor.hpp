@@ -68,6 +68,7 @@ class WatchActor : public Actor {
   void open_if_begun(std::uint64_t number, Watch& watch, Effects& out);
   void tell(const ShardStream::News& news, ShardId shard, ShardStream::Told& told, Effects& out);
   void schedule_progress(TimePoint now);
+  void note_arrival(NodeId from, TimePoint now);
   void find_stalled_shards(TimePoint now);
   void name_unreachable(WatchNews& progress) const;
   void tell_progress(Effects& out);

@@ -113,6 +113,20 @@ TEST(Pieces, TakeOneAnswerToEachQuestion) {
   EXPECT_EQ(link.arrived.size(), 2U);
 }
 
+TEST(Pieces, DropAnAnswerWhoseQuestionWasRepeatedJustBeforeTheFirstArrived) {
+  PieceSender sender;
+  Link link{1e6, 1ms};
+  const auto answer = [&] {
+    EXPECT_TRUE(sender.add(message_of(1'000'000), {2, 7, 8, 9}, link.now));
+    link.carry(sender);
+    return link.arrived.size();
+  };
+  EXPECT_EQ(answer(), 1U);
+  EXPECT_EQ(answer(), 1U);
+  link.now += 2s;
+  EXPECT_EQ(answer(), 2U);
+}
+
 TEST(Pieces, WaitWithinABound) {
   PieceSender sender;
   int taken = 0;

@@ -1,5 +1,6 @@
 #include "actors/watch/watch_actor.hpp"
 
+#include "actors/runtime/arrival_notice.hpp"
 #include "messages/limits.hpp"
 #include "tests/actors/conversation.hpp"
 #include "topology/token_scope.hpp"
@@ -89,6 +90,19 @@ TEST_F(Watcher, ProgressNamesAShardThatDoesNotAnswer) {
   EXPECT_EQ(world_.said<WatchNews>().shard_name, "(keepers)");
   world_.pass(1s);
   EXPECT_EQ(world_.said<WatchNews>().shard_name, "(keepers) city");
+}
+
+TEST_F(Watcher, AShardWhoseAnswerIsArrivingIsNotUnreachable) {
+  world_.tell(RegisterReach{false});
+  begin(1, "a", at(3, 10));
+  const Envelope notice = arrival_notice(kPrimaryNode, {});
+  for (int i = 0; i < 10; ++i) {
+    world_.tell(std::get<peer::ChangesReply>(notice.message), notice.from);
+    world_.pass(1s);
+    EXPECT_EQ(world_.said<WatchNews>().shard_name, "");
+  }
+  world_.pass(3s);
+  EXPECT_EQ(world_.said<WatchNews>().shard_name, "city");
 }
 
 TEST_F(Watcher, TellsWhatBeginsWithThePrefixInOrderFromNowOn) {

@@ -5,6 +5,7 @@
 #include <random>
 #include <type_traits>
 
+#include "actors/runtime/arrival_notice.hpp"
 #include "actors/runtime/zmq/socket/authenticator.hpp"
 #include "messages/limits.hpp"
 #include "messages/peer/peer.hpp"
@@ -346,6 +347,7 @@ void PeerPort::take(std::string_view routing_id, std::string_view bytes, std::ve
     send_pieces(link, now);
   } else if (const auto* piece = std::get_if<peer::Piece>(&message->body)) {
     take(link, *piece, now, arrived);
+    if (link.arriving.is_notice_due(now)) arrived.push_back(arrival_notice(from, shared_.options.self));
   } else {
     deliver(std::move(*message), arrived);
   }

@@ -17,13 +17,21 @@ constexpr Duration kMostQueue = 50ms;
 constexpr Duration kIdle = 1s;
 /// A piece that is without a receipt for so long is lost.
 constexpr Duration kPatience = 2s;
+/// Questions are repeated after this time at the earliest.
+constexpr Duration kSlowAnswer = 300ms;
+/// Enough to read the largest answer again.
+constexpr Duration kAnswerMemory = 1s;
+constexpr Duration kArrivalNoticeInterval = 500ms;
 
 }  // namespace
 
 bool PieceSender::add(std::string message, const Question& question, TimePoint now) {
   give_up_lost(now);
   const auto answers_it = [&](const Message& one) { return one.question == question; };
-  if (question != Question{} && std::any_of(messages_.begin(), messages_.end(), answers_it)) return true;
+  std::erase_if(just_answered_, [&](const auto& one) { return now - one.second > kAnswerMemory; });
+  if (question != Question{} &&
+      (just_answered_.contains(question) || std::ranges::any_of(messages_, answers_it)))
+    return true;
   if (waiting_bytes_ + message.size() > kMaxWaitingBytes) return false;
   waiting_bytes_ += message.size();
   messages_.push_back({++last_number_, std::move(message), question});
@@ -45,6 +53,7 @@ std::optional<peer::Piece> PieceSender::next(TimePoint now) {
                                     message->bytes.size() - message->sent);
   peer::Piece piece{message->number, message->bytes.size(), message->sent,
                     message->bytes.substr(message->sent, size)};
+  message->began = std::min(message->began, now);
   message->sent += size;
   under_way_.push_back({{message->number, message->sent}, size, now, received_});
   under_way_bytes_ += size;
@@ -66,6 +75,7 @@ void PieceSender::got(const peer::PieceReceipt& receipt, TimePoint now) {
          (messages_.front().number < receipt.message ||
           (messages_.front().number == receipt.message && messages_.front().bytes.size() == receipt.upto))) {
     waiting_bytes_ -= messages_.front().bytes.size();
+    if (now - messages_.front().began >= kSlowAnswer) just_answered_[messages_.front().question] = now;
     messages_.pop_front();
   }
 }
@@ -105,6 +115,11 @@ std::optional<std::string> PieceReceiver::take(const peer::Piece& piece,
   receipt = {number_, bytes_.size()};
   if (bytes_.size() < piece.size) return std::nullopt;
   return std::exchange(bytes_, {});
+}
+
+bool PieceReceiver::is_notice_due(TimePoint now) {
+  if (now - noticed_at_ < kArrivalNoticeInterval) return false;
+  return now - std::exchange(noticed_at_, now) < kPatience;
 }
 
 }  // namespace dkv::runtime

@@ -8,6 +8,7 @@
 #include <array>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <optional>
 #include <string>
 
@@ -26,6 +27,7 @@ using Question = std::array<std::uint64_t, 4>;
 class PieceSender {
  public:
   /// False when too many bytes wait. A second answer to a question whose answer is here already is left out.
+  /// So is one that comes just after a slow answer has arrived: its question was repeated before that.
   bool add(std::string message, const Question& question, TimePoint now);
   /// The next piece that may leave now. It counts as sent.
   std::optional<peer::Piece> next(TimePoint now);
@@ -38,6 +40,7 @@ class PieceSender {
     std::uint64_t number;
     std::string bytes;
     Question question;
+    TimePoint began = kNever;  // when its first piece left
     std::size_t sent = 0;
   };
   struct Sent {
@@ -51,6 +54,7 @@ class PieceSender {
   void adapt(const Sent& piece, TimePoint now);
 
   std::deque<Message> messages_;  // until the receipt for the last piece
+  std::map<Question, TimePoint> just_answered_;  // slowly, and when
   std::size_t waiting_bytes_ = 0;
   std::uint64_t last_number_ = 0;
 
@@ -68,11 +72,14 @@ class PieceReceiver {
  public:
   /// The whole message with its last piece. `receipt` is what to answer, if anything.
   std::optional<std::string> take(const peer::Piece& piece, std::optional<peer::PieceReceipt>& receipt);
+  /// Call it for each piece. True about twice a second while pieces keep coming.
+  bool is_notice_due(TimePoint now);
   void clear() { std::string().swap(bytes_); }  // frees the memory too
 
  private:
   std::uint64_t number_ = 0;
   std::string bytes_;
+  TimePoint noticed_at_{};
 };
 
 }  // namespace dkv::runtime
