@@ -64,6 +64,9 @@ class NameTable {
   /// Never destroyed: a lookup may outlast main().
   static NameTable& instance() {
     static auto* const table = new NameTable;
+    // A child of fork() lacks the threads that would end the running lookups, or release the mutex.
+    [[maybe_unused]] static const int registered =
+        ::pthread_atfork(nullptr, nullptr, [] { std::construct_at(table); });
     return *table;
   }
 

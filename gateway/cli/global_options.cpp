@@ -104,6 +104,7 @@ Result<ClientOptions> client_options(const GlobalOptions& options,
                                      std::chrono::milliseconds default_timeout) {
   ClientOptions made;
   made.deadline = options.timeout.value_or(default_timeout);
+  made.waits_for_transfers = true;
   made.credentials = options.credentials;
   made.allow_open = options.allow_open;
   if (!options.nodes.empty()) {

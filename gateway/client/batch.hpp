@@ -11,6 +11,7 @@
 #include "gateway/client/batch_wait.hpp"
 #include "gateway/client/login_grace.hpp"
 #include "gateway/client/options.hpp"
+#include "gateway/client/overtime.hpp"
 #include "gateway/client/transport.hpp"
 #include "topology/atomic_batch.hpp"
 
@@ -50,7 +51,9 @@ struct Batch {
   bool atomic = false;                // all or nothing: always sent as a whole, in a frame of its own
   bool answers_early = false;         // see CallOptions
   std::size_t value_room = SIZE_MAX;  // for what gets find
+  Time began;
   Time deadline;
+  Overtime overtime;
   Time last_retry;               // see CallOptions
   OnceId once;                   // its writes may be sent again; an atomic batch's name
   bool has_callers_key = false;  // `once` is not automatic
@@ -66,6 +69,7 @@ struct Batch {
   LoginGrace login_grace;
   std::vector<std::uint64_t> flights;  // that it was sent in; the answered ones too
   std::size_t replies = 0;             // to those flights
+  Peer last_peer;                      // of the last of them
   std::uint64_t next_number = 0;       // the client's next automatic number when it began
   std::unique_ptr<BatchWait> wait;     // null unless it waits
   /// See OrderGuard. The guards follow the caller's operations. Empty if there are none.
@@ -75,6 +79,7 @@ struct Batch {
   Ticket ticket;
   Batch* older = nullptr;
   Batch* younger = nullptr;
+  bool has_own_deadline = false;
 
   /// Valid until the next share_of().
   std::span<const std::uint32_t> places_of(const Share& share) const {

@@ -1,6 +1,7 @@
 #include "gateway/client/batch_table.hpp"
 
 #include <memory>
+#include <utility>
 
 namespace dkv::client {
 
@@ -25,14 +26,24 @@ Batch& BatchTable::begin() {
   batch.younger = nullptr;
   (youngest_ == nullptr ? oldest_ : youngest_->younger) = &batch;
   youngest_ = &batch;
+  if (next_due_ == nullptr) next_due_ = &batch;
   return batch;
 }
 
+void BatchTable::drop_deadline(Batch& batch) {
+  if (next_due_ == &batch) next_due_ = batch.younger;
+  if (std::exchange(batch.has_own_deadline, false)) own_deadlines_.erase({batch.deadline, &batch});
+}
+
+void BatchTable::set_own_deadline(Batch& batch, Time deadline) {
+  batch.deadline = deadline;
+  batch.has_own_deadline = true;
+  own_deadlines_.emplace(deadline, &batch);
+}
+
 void BatchTable::unlink(Batch& batch) {
-  if (batch.wait) {
-    waits_.erase({batch.deadline, &batch});
-    return;
-  }
+  drop_deadline(batch);
+  if (batch.wait) return;
   (batch.older == nullptr ? oldest_ : batch.older->younger) = batch.younger;
   (batch.younger == nullptr ? youngest_ : batch.younger->older) = batch.older;
 }
@@ -40,8 +51,13 @@ void BatchTable::unlink(Batch& batch) {
 void BatchTable::set_wait(Batch& batch, const BatchWait& wait, Time deadline) {
   unlink(batch);
   batch.wait = std::make_unique<BatchWait>(wait);
-  batch.deadline = deadline;
-  waits_.emplace(deadline, &batch);
+  set_own_deadline(batch, deadline);
+}
+
+void BatchTable::extend_most_urgent(Time deadline) {
+  Batch& batch = *most_urgent();
+  drop_deadline(batch);
+  set_own_deadline(batch, deadline);
 }
 
 void BatchTable::end(Batch& batch) {

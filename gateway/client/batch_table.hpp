@@ -24,6 +24,8 @@ class BatchTable {
   void end(Batch& batch);
   /// Makes it a waiting batch, whose deadline is out of the others' order, or changes that deadline.
   void set_wait(Batch& batch, const BatchWait& wait, Time deadline);
+  /// Gives most_urgent() a later deadline. It keeps its age.
+  void extend_most_urgent(Time deadline);
   /// nullptr when it has ended.
   Batch* find(Ticket ticket);
   bool contains(Ticket ticket) const;
@@ -31,8 +33,9 @@ class BatchTable {
   Batch* oldest() const { return oldest_; }
   /// The one with the earliest deadline. nullptr when there is none.
   Batch* most_urgent() const {
-    if (waits_.empty() || (oldest_ != nullptr && oldest_->deadline <= waits_.begin()->first)) return oldest_;
-    return waits_.begin()->second;
+    if (own_deadlines_.empty()) return next_due_;
+    const auto& [deadline, batch] = *own_deadlines_.begin();
+    return next_due_ != nullptr && next_due_->deadline <= deadline ? next_due_ : batch;
   }
   bool empty() const { return size() == 0; }
   std::size_t size() const { return slots_.size() - free_.size(); }
@@ -45,13 +48,17 @@ class BatchTable {
   static std::size_t slot_of(Ticket ticket) { return ticket.value & ((1U << kSlotBits) - 1); }
 
   void unlink(Batch& batch);
+  void drop_deadline(Batch& batch);
+  void set_own_deadline(Batch& batch, Time deadline);
 
   std::deque<Batch> slots_;
   std::vector<std::uint32_t> free_;  // of them
   std::uint64_t begun_ = 0;
   Batch* oldest_ = nullptr;
   Batch* youngest_ = nullptr;
-  std::set<std::pair<Time, Batch*>> waits_;  // by deadline; they are not in the list
+  Batch* next_due_ = nullptr;  // the oldest in the list that has not been extended
+  /// The extended batches, and the waiting ones, which are not in the list.
+  std::set<std::pair<Time, Batch*>> own_deadlines_;
 };
 
 }  // namespace dkv::client

@@ -68,17 +68,24 @@ std::vector<Result<Body>> ask_all(client::Dispatcher& dispatcher, std::span<cons
   std::vector<client::Question> questions;
   for (const std::string& endpoint : endpoints) questions.push_back({endpoint, request});
   std::vector<Result<Body>> bodies;
-  for (auto& answer : dispatcher.ask_each(questions, Clock::now() + timeout))
+  for (auto& answer : dispatcher.ask_each(questions, {Clock::now() + timeout}))
     bodies.push_back(body_of<Body>(std::move(answer)));
   return bodies;
 }
 }  // namespace
 
 Client::Client(ClientOptions options)
-    : deadline_(options.deadline), dispatcher_(std::make_shared<client::Dispatcher>(std::move(options))) {}
+    : deadline_(options.deadline),
+      dispatcher_(client::make_process_bound<client::Dispatcher>(std::move(options))) {}
 Client::~Client() = default;
 Client::Client(Client&&) noexcept = default;
 Client& Client::operator=(Client&&) noexcept = default;
+
+client::Dispatcher& Client::dispatcher() {
+  if (dispatcher_->is_inherited()) [[unlikely]]
+    *this = Client(dispatcher_->options());
+  return *dispatcher_;
+}
 
 OperationResult Client::run(const Operation& operation, CallOptions options) {
   return std::move(execute({&operation, 1}, std::move(options)).front());
@@ -143,12 +150,12 @@ Result<IncrementResult> Client::increment(std::string_view key, std::int64_t amo
 }
 
 std::vector<OperationResult> Client::execute(std::span<const Operation> operations, CallOptions options) {
-  return dispatcher_->execute(operations, std::move(options), false);
+  return dispatcher().execute(operations, std::move(options), false);
 }
 
 std::vector<OperationResult> Client::execute_atomically(std::span<const Operation> operations,
                                                         CallOptions options) {
-  return dispatcher_->execute(operations, std::move(options), true);
+  return dispatcher().execute(operations, std::move(options), true);
 }
 
 Result<void> Client::run_transaction(const std::function<Result<void>(Transaction&)>& function,
@@ -162,7 +169,7 @@ Result<void> Client::run_transaction(const std::function<Result<void>(Transactio
     Transaction transaction(*this, each);
     Result<void> done = transaction.run(function);
     if (!transaction.has_conflict() || Clock::now() >= until) return done;
-    dispatcher_->pause(std::min<Clock::duration>(pause, until - Clock::now()));
+    dispatcher().pause(std::min<Clock::duration>(pause, until - Clock::now()));
   }
 }
 
@@ -172,21 +179,21 @@ std::vector<OperationResult> Client::execute_request(const rpc::Request& request
   CallOptions options = client::call_options_of(request);
   options.most_value_bytes = most_value_bytes;
   options.session = std::move(session);
-  auto results = dispatcher_->execute(request.operations, options, request.atomic);
+  auto results = dispatcher().execute(request.operations, options, request.atomic);
   const auto plain = compat::without_types(request, results);
   if (!plain) return results;
   return execute_atomically(*plain, std::move(options));
 }
 
 Ticket Client::submit_atomically(std::span<const Operation> operations, CallOptions options) {
-  return dispatcher_->submit(operations, std::move(options), true);
+  return dispatcher().submit(operations, std::move(options), true);
 }
 
 Ticket Client::submit(std::span<const Operation> operations, CallOptions options) {
-  return dispatcher_->submit(operations, std::move(options));
+  return dispatcher().submit(operations, std::move(options));
 }
 
-void Client::flush() { dispatcher_->flush(); }
+void Client::flush() { dispatcher().flush(); }
 
 Result<Completion> Client::wait_any(std::chrono::milliseconds timeout) {
   Completion completion;
@@ -195,29 +202,29 @@ Result<Completion> Client::wait_any(std::chrono::milliseconds timeout) {
 }
 
 Result<void> Client::wait_any(std::chrono::milliseconds timeout, Completion& completion) {
-  if (dispatcher_->take_any(completion)) return {};  // without a look at the clock
+  if (dispatcher().take_any(completion)) return {};  // without a look at the clock
   const Time until = Clock::now() + std::min(timeout, client::kLongestTimeout);
   for (bool is_first = true;; is_first = false) {
-    if (dispatcher_->take_any(completion)) return {};
-    if (!dispatcher_->has_pending())
+    if (dispatcher().take_any(completion)) return {};
+    if (!dispatcher().has_pending())
       return Error{Errc::bad_request, "no batch is pending; call submit() first"};
     if (!is_first && Clock::now() >= until) {
       return Error{Errc::unavailable, "no batch finished within the timeout"};
     }
-    dispatcher_->turn(until);
+    dispatcher().turn(until);
   }
 }
 
 Result<Completion> Client::wait(Ticket ticket) {
-  if (auto completion = dispatcher_->wait(ticket)) return std::move(*completion);
+  if (auto completion = dispatcher().wait(ticket)) return std::move(*completion);
   return Error{Errc::bad_request, "the ticket is unknown, or its result was already taken"};
 }
 
 std::vector<Completion> Client::poll(std::chrono::steady_clock::time_point until) {
-  return dispatcher_->poll(until);
+  return dispatcher().poll(until);
 }
 
-void Client::cancel(Ticket ticket) { dispatcher_->cancel(ticket); }
+void Client::cancel(Ticket ticket) { dispatcher().cancel(ticket); }
 
 Result<rpc::Reply> Client::ask(const std::string& endpoint, rpc::Type type,
                                std::shared_ptr<const rpc::Control> control) {
@@ -225,10 +232,10 @@ Result<rpc::Reply> Client::ask(const std::string& endpoint, rpc::Type type,
   request.type = type;
   request.control = std::move(control);
   client::Question question{endpoint, std::move(request)};
-  return std::move(dispatcher_->ask_each({&question, 1}, Clock::now() + deadline_).front());
+  return std::move(dispatcher().ask_each({&question, 1}, {Clock::now() + deadline_}).front());
 }
 
-Result<TopologyPtr> Client::topology() { return dispatcher_->await_topology(Clock::now() + deadline_); }
+Result<TopologyPtr> Client::topology() { return dispatcher().await_topology(Clock::now() + deadline_); }
 
 Result<ScanResult> Client::scan(const ScanOptions& options) {
   if (options.limit == 0 || options.limit > kMaxScanItems) {
@@ -247,7 +254,7 @@ Result<ScanResult> Client::scan(const ScanOptions& options) {
     if (const auto known = topology(); !known) return known.error();
     const bool is_first = !options.count_only && options.cursor.empty() && result.place.empty();
     const bool asks_all = is_first && options.session && options.session_is_place;
-    client::ScanRound round(*dispatcher_, options, range, wanted, until,
+    client::ScanRound round(dispatcher(), options, range, wanted, until,
                             asks_all ? std::nullopt : slot_of_prefix(options.prefix));
     auto pages = round.run(*session);
     // What there is already is a page, if a shorter one.
@@ -284,23 +291,23 @@ Result<NodeStatus> Client::status(const std::string& endpoint) {
 }
 
 std::vector<Result<NodeStatus>> Client::status(std::span<const std::string> endpoints) {
-  return ask_all<NodeStatus>(*dispatcher_, endpoints,
-                             status_request(dispatcher_->has_credentials(), false, false), deadline_);
+  return ask_all<NodeStatus>(dispatcher(), endpoints,
+                             status_request(dispatcher().has_credentials(), false, false), deadline_);
 }
 
 std::vector<Result<NodeStatus>> Client::status_with_disk(std::span<const std::string> endpoints) {
-  return ask_all<NodeStatus>(*dispatcher_, endpoints, status_request(true, false, true), deadline_);
+  return ask_all<NodeStatus>(dispatcher(), endpoints, status_request(true, false, true), deadline_);
 }
 
 std::vector<Result<NodeStatus>> Client::status_with_usage(std::span<const std::string> endpoints) {
-  return ask_all<NodeStatus>(*dispatcher_, endpoints,
-                             status_request(true, true, true, dispatcher_->has_credentials()), deadline_);
+  return ask_all<NodeStatus>(dispatcher(), endpoints,
+                             status_request(true, true, true, dispatcher().has_credentials()), deadline_);
 }
 
 std::vector<Result<NodeStatus>> Client::quotas(std::span<const std::string> endpoints) {
   rpc::Request request = status_request(true, false, true);
   request.only_quotas = true;
-  return ask_all<NodeStatus>(*dispatcher_, endpoints, request, deadline_);
+  return ask_all<NodeStatus>(dispatcher(), endpoints, request, deadline_);
 }
 
 namespace {
@@ -322,21 +329,21 @@ std::vector<Result<std::string>> ask_for_reports(client::Dispatcher& dispatcher,
 
 std::vector<Result<std::string>> Client::slow_reports(std::span<const std::string> endpoints,
                                                       bool with_requests) {
-  return ask_for_reports<rpc::SlowReply>(*dispatcher_, endpoints, rpc::Type::slow, with_requests, deadline_);
+  return ask_for_reports<rpc::SlowReply>(dispatcher(), endpoints, rpc::Type::slow, with_requests, deadline_);
 }
 
 std::vector<Result<std::string>> Client::large_replies(std::span<const std::string> endpoints) {
-  return ask_for_reports<rpc::SlowReply>(*dispatcher_, endpoints, rpc::Type::slow, false, deadline_, true);
+  return ask_for_reports<rpc::SlowReply>(dispatcher(), endpoints, rpc::Type::slow, false, deadline_, true);
 }
 
 std::vector<Result<std::string>> Client::top_reports(std::span<const std::string> endpoints, bool samples) {
-  return ask_for_reports<rpc::TopReply>(*dispatcher_, endpoints, rpc::Type::top, samples, deadline_);
+  return ask_for_reports<rpc::TopReply>(dispatcher(), endpoints, rpc::Type::top, samples, deadline_);
 }
 
 Result<TopologyPtr> Client::topology_of(const std::string& endpoint) {
   auto reply = body_of<rpc::TopologyReply>(ask(endpoint, rpc::Type::topology));
   if (!reply) return reply.error();
-  dispatcher_->on_topology(*reply);
+  dispatcher().on_topology(*reply);
   return topology();
 }
 
@@ -359,11 +366,11 @@ Result<ReportedTopology> Client::ask_for_whole_topology(const std::string& endpo
   request.reads_resilience_format = request.reads_format_8 = true;
   request.with_founders = with_founders;
   const auto reply =
-      std::move(ask_all<rpc::TopologyReply>(*dispatcher_, {&endpoint, 1}, request, deadline_).front());
+      std::move(ask_all<rpc::TopologyReply>(dispatcher(), {&endpoint, 1}, request, deadline_).front());
   if (!reply) return reply.error();
   auto whole = decode_topology(reply->encoded);
   if (!whole) return whole.error();
-  const TopologyPtr known = dispatcher_->topology();
+  const TopologyPtr known = dispatcher().topology();
   if (known && membership_of(lineage_of(*whole), lineage_of(*known)) == Membership::foreign)
     return Error{Errc::unavailable, endpoint + " belongs to another cluster"};
   return ReportedTopology{std::make_shared<const Topology>(std::move(*whole)),
@@ -387,7 +394,8 @@ std::vector<Result<std::string>> Client::maintain(std::vector<MaintenanceCall> c
     questions.push_back({std::move(call.endpoint), std::move(request)});
   }
   std::vector<Result<std::string>> answers;
-  for (auto& answer : dispatcher_->ask_each(questions, Clock::now() + deadline_)) {
+  const client::Patience patience{Clock::now() + deadline_, dispatcher().cluster().silence_limit()};
+  for (auto& answer : dispatcher().ask_each(questions, patience)) {
     auto reply = body_of<rpc::MaintenanceReply>(std::move(answer));
     answers.push_back(reply ? Result<std::string>(std::move(reply->answer)) : reply.error());
   }

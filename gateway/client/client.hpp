@@ -16,8 +16,8 @@
 //
 // Not thread-safe: make one Client per thread. Only leases and locks use a background thread. All other
 // progress happens inside its calls; a batch that was submitted waits for its answer, and for its retries,
-// until the next wait. Not to be used in a child after fork(). All clients of a process share one ZeroMQ
-// context with one I/O thread.
+// until the next wait. In a child of fork(), it opens new connections and forgets the submitted batches. All
+// clients of a process share one ZeroMQ context with one I/O thread.
 #pragma once
 
 #include <chrono>
@@ -255,6 +255,8 @@ class Client {
   Result<ReportedTopology> ask_for_whole_topology(const std::string& endpoint, bool with_founders);
   Result<void> run_transaction(const std::function<Result<void>(Transaction&)>& function,
                                const CallOptions& options, std::chrono::milliseconds timeout);
+  /// Starts afresh in a child of fork().
+  client::Dispatcher& dispatcher();
   Lease keep(const LeaseId& id, std::chrono::nanoseconds sent_at);
   Result<Lock> try_lock(std::string_view key, const LockOptions& options, std::chrono::milliseconds wait,
                         const std::function<bool()>& is_cancelled);

@@ -35,6 +35,12 @@ bool Cluster::send(Peer peer, const rpc::Request& request) {
   return sent.has_value();
 }
 
+bool Cluster::avoids(Peer peer) {
+  if (!transport_.is_silent(peer)) return transport_.was_unreachable(peer);
+  topology_.probe(peer);
+  return true;
+}
+
 std::optional<Target> Cluster::follow(const Moved& moved, Peer sender) {
   if (!topology_.routes() || moved.topology_version < topology_.version()) return std::nullopt;
   if (moved.topology_version > topology_.version()) topology_.want_of(sender);

@@ -21,12 +21,20 @@ class Cluster {
   const TopologySource& topology() const { return topology_; }
 
   bool is_among_nodes() const { return options_.is_among_nodes; }
+  /// How long a call may last beyond the last progress of a transfer. Zero if its deadline is fixed.
+  Clock::duration silence_limit() const {
+    const bool waits = options_.waits_for_transfers || options_.deadline == kDefaultDeadline;
+    return waits ? Clock::duration(options_.deadline) : Clock::duration{};
+  }
   /// Null unless the client is a node's own. That node is Transport::kLocalPeer.
   LocalNode* local_node() const { return local_.get(); }
   bool is_local(Peer peer) const { return local_ && peer == Transport::kLocalPeer; }
 
   /// Request ids rise.
   std::uint64_t next_request_id() { return ++last_request_; }
+  std::uint64_t last_request_id() const { return last_request_; }
+  /// Whether a read that other nodes can serve should skip the peer. A silent one is probed meanwhile.
+  bool avoids(Peer peer);
   /// False if the peer's endpoint is unusable; problem() then says why.
   bool send(Peer peer, const rpc::Request& request);
   /// Where to send an operation that `sender` has redirected. Nothing if the client's topology knows better.

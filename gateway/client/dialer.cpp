@@ -73,6 +73,16 @@ void use_curve(zmq::socket_t& socket, const KeyPair& own, const std::string& ser
 
 }  // namespace
 
+bool is_writable(const zmq::socket_t& socket) {
+  while (true) {
+    try {
+      return (socket.get(zmq::sockopt::events) & ZMQ_POLLOUT) != 0;
+    } catch (const zmq::error_t& error) {
+      if (error.num() != EINTR) throw;
+    }
+  }
+}
+
 Dialer::Dialer(zmq::context_t& context, const std::string& endpoint, Destination& destination,
                int max_replies, CredentialsSource& credentials)
     : context_(context),
@@ -144,9 +154,7 @@ void Dialer::stop_monitor() {
   monitor_.close();
 }
 
-bool Dialer::is_connected() const {
-  return socket_ && !greeting_ && (socket_.get(zmq::sockopt::events) & ZMQ_POLLOUT) != 0;
-}
+bool Dialer::is_connected() const { return socket_ && !greeting_ && is_writable(socket_); }
 
 Dialer::State Dialer::advance(Time now) {
   if (!refusal_.empty()) return State::refused;

@@ -19,6 +19,9 @@
 
 namespace dkv::client {
 
+/// Whether the socket has a connection. A signal does not make it throw.
+bool is_writable(const zmq::socket_t& socket);
+
 class Dialer {
  public:
   enum class State : std::uint8_t {

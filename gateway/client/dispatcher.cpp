@@ -72,6 +72,11 @@ void Dispatcher::cancel(Ticket ticket) {
   if (Batch* const batch = batches_.find(ticket)) recovery_.cancel(*batch);
 }
 
+std::optional<Time> Dispatcher::extension(Ticket ticket, Clock::duration silence) {
+  Batch* const batch = batches_.find(ticket);
+  return batch != nullptr ? recovery_.extension(*batch, silence, Clock::now()) : std::nullopt;
+}
+
 std::optional<Completion> Dispatcher::wait(Ticket ticket) {
   flush();
   while (is_pending(ticket)) turn(Time::max());
@@ -95,8 +100,9 @@ void Dispatcher::pause(Clock::duration longest) {
   while (Clock::now() < until) turn(until);
 }
 
-std::vector<Result<rpc::Reply>> Dispatcher::ask_each(std::span<Question> questions, Time deadline) {
-  return questions_.ask_each(questions, deadline, [this](Time until) { turn(until); });
+std::vector<Result<rpc::Reply>> Dispatcher::ask_each(std::span<Question> questions,
+                                                     const Patience& patience) {
+  return questions_.ask_each(questions, patience, [this](Time until) { turn(until); });
 }
 
 void Dispatcher::turn(Time until) {
@@ -171,6 +177,7 @@ void Dispatcher::on_message(Peer peer, Received message) {
   if (!id) return;
   first_contact_.note_answer();
   if (*id == Transport::kIdentifyRequest) return on_identity(peer, message.take());
+  cluster_.transport().note_answer(peer, *id);
   std::optional<Result<rpc::Reply>> reply;
   const auto flight = flights_.take_if(*id, [&](std::uint64_t, const Flight& open) {
     if (open.peer != peer) return false;

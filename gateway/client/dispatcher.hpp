@@ -13,6 +13,7 @@
 #include "gateway/client/first_contact.hpp"
 #include "gateway/client/guard_queue.hpp"
 #include "gateway/client/newest_topology.hpp"
+#include "gateway/client/process_bound.hpp"
 #include "gateway/client/questions.hpp"
 #include "gateway/client/received.hpp"
 #include "gateway/client/recovery.hpp"
@@ -28,6 +29,9 @@ class Dispatcher {
                       std::shared_ptr<NewestTopology> newest = std::make_shared<NewestTopology>());
   const std::shared_ptr<NewestTopology>& newest_topology() const { return newest_; }
   const ClientOptions& options() const { return options_; }
+  /// Whether this is a copy in a child of fork(), of which only options() may be used.
+  bool is_inherited() const { return fork_depth_ != fork_depth(); }
+  Cluster& cluster() { return cluster_; }
   FirstContact& first_contact() { return first_contact_; }
   GuardQueue& guarded() { return guarded_; }
 
@@ -49,6 +53,8 @@ class Dispatcher {
   void pause(Clock::duration longest);
   /// See Client::cancel().
   void cancel(Ticket ticket);
+  /// For a caller that keeps its own deadlines. See Recovery::extension().
+  std::optional<Time> extension(Ticket ticket, Clock::duration silence);
   bool has_pending() const { return batches_.most_urgent() != nullptr; }
   bool is_pending(Ticket ticket) { return batches_.find(ticket) != nullptr; }
   /// Waits until the batch is finished. Returns nothing for an unknown ticket.
@@ -67,7 +73,7 @@ class Dispatcher {
   bool has_credentials() const { return cluster_.transport().has_credentials(); }
 
   /// See Questions::ask_each().
-  std::vector<Result<rpc::Reply>> ask_each(std::span<Question> questions, Time deadline);
+  std::vector<Result<rpc::Reply>> ask_each(std::span<Question> questions, const Patience& patience);
 
  private:
   Ticket start(std::span<const Operation> operations, CallOptions how, bool atomic,
@@ -83,6 +89,7 @@ class Dispatcher {
   void on_unreachable(Peer peer);
 
   ClientOptions options_;
+  std::uint64_t fork_depth_ = fork_depth();
   std::shared_ptr<NewestTopology> newest_;
   std::uint64_t random_;  // spreads the pauses and first choices of many clients
   std::minstd_rand pauses_{random_};

@@ -85,7 +85,7 @@ Result<void> Lease::revoke() { return end(nullptr); }
 /// A lock's key and lease share a slot, so its release and the revocation share a request and a commit.
 Result<void> Lease::end(const Operation* release) {
   const auto dispatcher = std::exchange(dispatcher_, nullptr);
-  if (!dispatcher) return {};
+  if (!dispatcher || dispatcher->is_inherited()) return {};
   state_->end();
   std::vector<Operation> operations;
   if (release != nullptr) operations.push_back(*release);
@@ -148,17 +148,17 @@ Result<void> Lock::update(std::string_view value) {
 }
 
 Result<void> Lock::release() {
-  if (!lease_.dispatcher_) return {};
+  if (!lease_.dispatcher_ || lease_.dispatcher_->is_inherited()) return {};
   Operation remove = check();
   remove.code = OpCode::remove;
   return lease_.end(&remove);
 }
 
 Result<LeaseId> Client::grant_lease(std::chrono::milliseconds ttl, std::string_view key) {
-  if (!key.empty()) return ask_for_lease(*dispatcher_, ttl, key, {});
+  if (!key.empty()) return ask_for_lease(dispatcher(), ttl, key, {});
   const auto known = topology();
   if (!known) return known.error();
-  return ask_for_lease(*dispatcher_, ttl, key_in_durable_slot(**known, std::random_device()()), {});
+  return ask_for_lease(dispatcher(), ttl, key_in_durable_slot(**known, std::random_device()()), {});
 }
 
 Result<void> Client::renew_lease(const LeaseId& id) {
@@ -178,7 +178,8 @@ Result<Lease> Client::lease(std::chrono::milliseconds ttl) {
 
 Lease Client::keep(const LeaseId& id, std::chrono::nanoseconds sent_at) {
   if (!renewer_)
-    renewer_ = std::make_shared<client::Renewer>(dispatcher_->options(), dispatcher_->newest_topology());
+    renewer_ =
+        client::make_process_bound<client::Renewer>(dispatcher().options(), dispatcher().newest_topology());
   return {dispatcher_, renewer_, id, sent_at};
 }
 
@@ -203,13 +204,13 @@ Result<Lock> Client::lock(std::string_view key, const LockOptions& options) {
       return Error{Errc::condition_failed, "timed out waiting for the lock"};
     if (is_late || (code != Errc::lease_ended && code != Errc::unavailable && code != Errc::unknown_outcome))
       return lock;
-    if (dispatcher_->first_contact().gives_up()) return lock;
+    if (dispatcher().first_contact().gives_up()) return lock;
     if (!options.on_outage) {
-      dispatcher_->first_contact().report(lock.error());
+      dispatcher().first_contact().report(lock.error());
     } else if (code != Errc::lease_ended) {
       options.on_outage(lock.error());
     }
-    dispatcher_->pause(kLongestRequeuePause);
+    dispatcher().pause(kLongestRequeuePause);
   }
 }
 
@@ -217,21 +218,21 @@ Result<Lock> Client::lock(std::string_view key, const LockOptions& options) {
 Result<Lock> Client::try_lock(std::string_view key, const LockOptions& options,
                               std::chrono::milliseconds wait, const std::function<bool()>& is_cancelled) {
   auto sent_at = client::boot_time();
-  const auto id = ask_for_lease(*dispatcher_, options.ttl, key, is_cancelled);
+  const auto id = ask_for_lease(dispatcher(), options.ttl, key, is_cancelled);
   if (!id) return id.error();
   Lease lease = keep(*id, sent_at);
   Operation put{OpCode::put, key, options.value, false, {Condition::Kind::missing}};
   put.attach(*id);
   CallOptions waiting = committed_call();
   waiting.wait = wait;
-  const OperationResult result = run_cancellable(*dispatcher_, put, waiting, is_cancelled);
+  const OperationResult result = run_cancellable(dispatcher(), put, waiting, is_cancelled);
   if (result.code != Errc::ok) return Error{result.code, result.message};
   // After a failover or a pause the answer may be older than the lease can be trusted.
   for (const client::Time until = client::Clock::now() + deadline_; !lease.alive();) {
     if (lease.has_ended()) return Error{Errc::lease_ended, "the lock's lease has ended"};
     if (is_cancelled() || client::Clock::now() >= until)
       return Error{Errc::unavailable, "the lock's lease could not be renewed in time"};
-    dispatcher_->pause(kCancelCheckPause);
+    dispatcher().pause(kCancelCheckPause);
   }
   return Lock(std::move(lease), key, result.version);
 }

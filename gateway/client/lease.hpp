@@ -2,7 +2,7 @@
 //
 // Their const methods do not wait, and any thread may call them. The others and the destructors use the
 // Client's connections, so they count as calls of it. They may outlive it. In a child after fork(), alive()
-// and held() are false. Do not otherwise use or destroy them there.
+// and held() are false. Releasing or destroying them there does not affect the parent's.
 #pragma once
 
 #include <chrono>

@@ -27,7 +27,8 @@ struct ClientOptions {
   /// rpc endpoints, "host:port", of nodes to ask first. One that lives is enough.
   std::vector<std::string> seeds;
   /// Of each call or submitted batch: it ends by then, with whatever is known. If you set it, a wait or a
-  /// lock also fails after this time while no node has ever answered this client.
+  /// lock also fails after this time while no node has ever answered this client. If you do not,
+  /// `waits_for_transfers` applies.
   std::chrono::milliseconds deadline = kDefaultDeadline;
   /// When a write's answer may leave.
   AckMode ack = AckMode::committed;
@@ -50,6 +51,8 @@ struct ClientOptions {
   /// Called once, if a wait or a lock has not reached the cluster by `deadline` and goes on. It must not call
   /// the client. Not set: a line on standard error.
   std::function<void(const Error&)> on_no_cluster{};
+  /// The deadline limits only silence: a call goes on while its request or reply is crossing a slow link.
+  bool waits_for_transfers = false;
 };
 
 /// Names a batch that submit() started.

@@ -127,7 +127,9 @@ Batch& PendingBatches::new_batch(std::size_t operations) {
   batch.results.resize(operations);
   batch.finished.assign(operations, false);
   batch.unfinished = operations;
-  batch.deadline = Clock::now() + options_.deadline;
+  batch.began = Clock::now();
+  batch.deadline = batch.began + options_.deadline;
+  batch.overtime = {};
   batch.order.clear();
   batch.order.reserve(operations);
   batch.setbacks = batch.moves = 0;

@@ -28,6 +28,7 @@ class PendingBatches {
   Batch* find(Ticket ticket) { return table_.find(ticket); }
   /// The batch with the earliest deadline. Null if there is none.
   Batch* most_urgent() const { return table_.most_urgent(); }
+  void extend_most_urgent(Time deadline) { table_.extend_most_urgent(deadline); }
   /// From now on the waiting put is sent as a withdrawal, and has little time left.
   void withdraw(Batch& batch, std::size_t settling_flight);
 

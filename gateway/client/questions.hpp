@@ -15,6 +15,16 @@ namespace dkv::client {
 struct Question {
   std::string endpoint;
   rpc::Request request;
+  /// Earlier attempts without an answer. A late answer to one counts, and it then replaces `request`.
+  std::vector<rpc::Request> unanswered{};
+};
+
+/// How long questions wait.
+struct Patience {
+  Time deadline;
+  /// A transfer extends the deadline to this long after its last progress, but not beyond `limit`.
+  Clock::duration silence{};
+  Time limit = Time::max();
 };
 
 class Questions {
@@ -22,12 +32,12 @@ class Questions {
   /// `cluster` must outlive it.
   explicit Questions(Cluster& cluster) : cluster_(cluster), transport_(cluster.transport()) {}
 
-  /// Sends all at once, and returns their answers in order, by `deadline`. `turn` waits at most until the
+  /// Sends all at once, and returns their answers in order. `turn` waits at most until the
   /// given time, and calls the handlers below. Only a refused login is retried, and not for scans. Errors:
   /// what the node answers; unauthenticated; unavailable if it was not asked or did not answer;
   /// unknown_outcome for a control request that was sent and not answered.
   /// A node of an older release is asked again for fewer details. Each question is left as it was last sent.
-  std::vector<Result<rpc::Reply>> ask_each(std::span<Question> questions, Time deadline,
+  std::vector<Result<rpc::Reply>> ask_each(std::span<Question> questions, const Patience& patience,
                                            const std::function<void(Time)>& turn);
   bool is_waiting() const;
 
@@ -45,9 +55,12 @@ class Questions {
 
     std::uint64_t id() const { return question.request.request_id; }
     bool awaits(Peer node) const { return !answer && peer == node; }
+    /// Whether the id is of this attempt or an earlier one.
+    bool has_sent(std::uint64_t request_id) const;
     bool is_scan() const { return question.request.type == rpc::Type::scan; }
   };
 
+  Time deadline_of(const Patience& patience, Time now);
   void send(Asked& asked);
   void give_up(Asked& asked);
 

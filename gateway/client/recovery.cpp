@@ -44,7 +44,9 @@ void Recovery::expire_flights(Time now) {
                                 : "no answer from " + transport_.endpoint(flight.peer));
     if (!flight.has_operations()) return true;
     cluster_.topology().want();
-    if (!unsent && may_linger && (!flight.is_repeatable() || transport_.is_moving(flight.peer))) return false;
+    const bool is_moving = transport_.measure(flight.peer).is_moving(now);
+    if (!is_moving) transport_.note_silence(flight.peer);
+    if (!unsent && may_linger && (!flight.is_repeatable() || is_moving)) return false;
     retry(flight, unsent);
     if (unsent) return true;
     explain_silence(flight);
@@ -55,7 +57,8 @@ void Recovery::expire_flights(Time now) {
   flights_.expire(now, ends);
   flights_.check_parked(now, [&](std::uint64_t id, const Flight& flight) {
     const bool is_lost = transport_.delivery_of(flight.peer, id) != Delivery::connected;
-    if (is_lost || flight.expires + kLongestLinger <= now) return ends(id, flight, false);
+    const Time silent_since = std::max(flight.expires, transport_.measure(flight.peer).transferred_at());
+    if (is_lost || silent_since + kLongestLinger <= now) return ends(id, flight, false);
     return flight.expires <= now && ends(id, flight);
   });
 }
@@ -70,7 +73,9 @@ void Recovery::forget_unanswered(Time now) {
   const auto is_pending = [this](const Share& share) { return batches_.find(share.ticket) != nullptr; };
   while (!unanswered_.empty()) {
     const Flight& oldest = unanswered_.begin()->second;
-    if (now < oldest.expires + kLatestReply && std::ranges::any_of(oldest.shares, is_pending)) return;
+    if (std::ranges::any_of(oldest.shares, is_pending) &&
+        now < std::max(oldest.expires, transport_.measure(oldest.peer).transferred_at()) + kLatestReply)
+      return;
     unanswered_.erase(unanswered_.begin());
   }
 }
@@ -90,10 +95,37 @@ void Recovery::explain_silence(const Flight& flight) {
 bool Recovery::expire_batches(Time now) {
   bool has_expired = false;
   while (batches_.most_urgent() != nullptr && batches_.most_urgent()->deadline <= now) {
-    expire(*batches_.most_urgent());
-    has_expired = true;
+    Batch& batch = *batches_.most_urgent();
+    if (const auto later = extension(batch, cluster_.silence_limit(), now)) {
+      batches_.extend_most_urgent(*later);
+    } else {
+      expire(batch);
+      has_expired = true;
+    }
   }
   return has_expired;
+}
+
+std::optional<Time> Recovery::extension(Batch& batch, Clock::duration silence, Time now) {
+  if (silence == Clock::duration{} || batch.flights.empty() || (batch.wait && batch.wait->withdraws))
+    return std::nullopt;
+  Time until = now;
+  std::uint64_t newest_id = 0;
+  const auto consider = [&](std::uint64_t id, Peer peer) {
+    const Time silent_at = transport_.measure(peer).transferred_at() + silence;
+    if (silent_at > now) newest_id = std::max({newest_id, id, transport_.newest_answer(peer)});
+    until = std::max(until, silent_at);
+  };
+  consider(batch.flights.back(), batch.last_peer);  // it may be between two flights
+  for (const std::uint64_t sent : batch.flights) {
+    flights_.take_if(sent, [&](std::uint64_t id, const Flight& flight) {
+      consider(id, flight.peer);
+      return false;
+    });
+  }
+  if (until == now || !batch.overtime.grant(batch.unfinished, newest_id, cluster_.last_request_id()))
+    return std::nullopt;
+  return until;
 }
 
 void Recovery::expire(Batch& batch) {
@@ -140,13 +172,15 @@ void Recovery::give_up_lost(Time now) {
   flights_.remove_if(FlightTable::Scope::all, [&](std::uint64_t id, const Flight& flight) {
     if (!flight.has_operations() || flights_.doubt_at(flight) > now) return false;
     const Peer peer = flight.peer;
-    const bool is_silent = !transport_.is_moving(peer) && flight.is_repeatable() && flight.expires <= now;
+    const bool is_silent =
+        !transport_.measure(peer).is_moving(now) && flight.is_repeatable() && flight.expires <= now;
     if (transport_.delivery_of(peer, id) == Delivery::connected && !is_silent) return false;
     const bool unsent = transport_.withdraw(peer, id);
     cluster_.set_problem(unsent ? transport_.obstacle(peer)
                                 : "lost the connection to " + transport_.endpoint(peer));
     if (unsent || flight.is_repeatable()) {
       retry(flight, unsent);
+      if (is_silent) transport_.note_silence(peer);
       if (!unsent) unanswered_.emplace(id, flight);
     } else {
       for (const Share& share : flight.shares)

@@ -25,8 +25,11 @@ class Recovery {
   /// Retries the flights whose try time is over, unless a large message to or from their node is under way.
   /// Also retries the parked ones whose connection is gone.
   void expire_flights(Time now);
-  /// Completes the batches whose deadline has passed. Returns whether there were any.
+  /// Completes the batches whose deadline has passed and is not extended. Returns whether there were any.
   bool expire_batches(Time now);
+  /// For a batch at its deadline: a new one, `silence` after the last progress of a transfer that it may be
+  /// waiting for. Nothing if that has passed too.
+  std::optional<Time> extension(Batch& batch, Clock::duration silence, Time now);
   /// Completes the batch with what is known now, and withdraws its unsent requests.
   void expire(Batch& batch);
   /// Like expire(), but a waiting put is first withdrawn from its queue, which also tells its outcome.

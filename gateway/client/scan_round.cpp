@@ -13,16 +13,12 @@ namespace {
 /// Records that a shard is asked for beyond its share of a page.
 constexpr std::size_t kScanSlack = 8;
 constexpr std::chrono::milliseconds kScanTry{1'000};
+/// TCP may stall for longer than a try while it repairs a loss.
+constexpr std::chrono::milliseconds kScanStall{3'000};
 constexpr std::chrono::milliseconds kScanPause{25};
 
 bool is_worth_another_try(Errc code) {
   return code == Errc::unavailable || code == Errc::overloaded || code == Errc::unauthenticated;
-}
-
-/// The primary, or each member in turn if replicas may answer.
-NodeId reader_of(const ShardInfo& shard, ReadMode read, std::size_t attempt) {
-  const std::size_t index = read == ReadMode::replica ? (attempt + 1) % (shard.replicas.size() + 1) : 0;
-  return index == 0 ? shard.primary : shard.replicas[index - 1];
 }
 
 bool has_same_slots(ShardId shard, const Topology& a, const Topology& b) {
@@ -37,6 +33,7 @@ Result<std::vector<rpc::ScanReply>> ScanRound::run(Session& session) {
   LoginGrace grace;
   for (std::size_t attempt = 0;; ++attempt) {
     const TopologyPtr before = dispatcher_.topology();
+    const Time began = Clock::now();
     const auto asked = ask(missing, attempt);
     if (!asked && !is_worth_another_try(asked.error().code)) return asked.error();
     if (!asked && asked.error().code == Errc::unauthenticated && grace.is_over(Clock::now()))
@@ -53,7 +50,7 @@ Result<std::vector<rpc::ScanReply>> ScanRound::run(Session& session) {
         dispatcher_.turn(Clock::now());  // asks for the topology, which the next scan finds
         return Error{Errc::repeat, asked.error().message};
       }
-      const Time next_try = std::min(until_, Clock::now() + kScanPause);
+      const Time next_try = std::min(until_, began + kScanPause);
       while (Clock::now() < next_try) dispatcher_.turn(next_try);
     }
     if (Clock::now() >= until_)
@@ -121,7 +118,7 @@ std::vector<ShardId> ScanRound::missing_shards() {
 /// The first page of a session is a single round, and should not be empty. So if the first record of all was
 /// deferred, its shard is asked again, from the same start. Returns whether there is such a shard.
 bool ScanRound::drop_deferring_page() {
-  const bool defers = options_.saves_memory && !options_.keys_only && !options_.count_only;
+  const bool defers = !options_.keys_only && !options_.count_only;
   if (!defers || !options_.session || !options_.cursor.empty() || undeferred_) return false;
   const std::string* first = nullptr;
   for (const auto& [shard, page] : pages_) {
@@ -141,10 +138,15 @@ Result<void> ScanRound::ask(const std::vector<ShardId>& shards, std::size_t atte
   const TopologyPtr known = dispatcher_.topology();
   std::vector<Question> questions;
   for (const ShardId shard : shards) {
-    const NodeInfo& node = *known->find_node(reader_of(*known->find_shard(shard), options_.read, attempt));
-    questions.push_back({node.rpc, request_for(shard)});
+    questions.push_back(
+        {reader_of(*known, shard, attempt), request_for(shard), std::exchange(unanswered_[shard], {})});
   }
-  auto answers = dispatcher_.ask_each(questions, attempt_deadline());
+  const Patience patience = attempt_patience();
+  auto answers = dispatcher_.ask_each(questions, patience);
+  // The time that a page took to arrive is not held against the other shards.
+  if (patience.limit > until_ &&
+      std::ranges::any_of(answers, [](const auto& one) { return one.has_value(); }))
+    until_ += std::max(Clock::now() - patience.deadline - kScanTry, Clock::duration{});
   Result<void> outcome;
   for (std::size_t i = 0; i < answers.size(); ++i) {
     const std::string& endpoint = questions[i].endpoint;
@@ -152,6 +154,7 @@ Result<void> ScanRound::ask(const std::vector<ShardId>& shards, std::size_t atte
     Result<rpc::Reply>& answer = answers[i];
     auto* page = answer ? std::get_if<rpc::ScanReply>(&answer->body) : nullptr;
     if (!answer) {
+      unanswered_[scan.shard] = std::move(questions[i].unanswered);
       outcome = answer.error();
       if (!is_worth_another_try(answer.error().code)) return outcome;
     } else if (page != nullptr && page->moved) {
@@ -181,7 +184,8 @@ rpc::Request ScanRound::request_for(ShardId shard) const {
   scan->with_types = !scan->keys_only;
   scan->with_sizes = options_.with_sizes && options_.keys_only;
   scan->packs_keys = options_.count_only && options_.delimiter.empty() && !scan->with_sizes;
-  scan->defers_large = options_.saves_memory && !scan->keys_only && shard != undeferred_;
+  // Otherwise each shard would send a large value in every round, and all but the first would be dropped.
+  scan->defers_large = !scan->keys_only && shard != undeferred_;
   rpc::Request request;
   request.type = rpc::Type::scan;
   request.read = options_.read;
@@ -202,7 +206,7 @@ void ScanRound::fetch_topologies() {
     if (!topologies_.contains(version) && versions.insert(version).second)
       questions.push_back({page.endpoint, request});
   }
-  for (const auto& answer : dispatcher_.ask_each(questions, attempt_deadline())) {
+  for (const auto& answer : dispatcher_.ask_each(questions, attempt_patience())) {
     const auto* reply = answer ? std::get_if<rpc::TopologyReply>(&answer->body) : nullptr;
     if (reply == nullptr || dispatcher_.on_topology(*reply) != Membership::confirmed) continue;
     if (auto topology = decode_topology(reply->encoded))
@@ -227,6 +231,23 @@ Result<void> ScanRound::fetch_types(rpc::ScanReply& page) {
   return {};
 }
 
-Time ScanRound::attempt_deadline() const { return std::min(until_, Clock::now() + kScanTry); }
+/// The endpoint of the primary, or of each member in turn if replicas may answer.
+const std::string& ScanRound::reader_of(const Topology& topology, ShardId shard, std::size_t attempt) {
+  const ShardInfo& info = *topology.find_shard(shard);
+  Cluster& cluster = dispatcher_.cluster();
+  const std::size_t members = options_.read == ReadMode::replica ? info.replicas.size() + 1 : 0;
+  for (std::size_t i = 0; i < members; ++i) {
+    const std::size_t index = (attempt + i + 1) % members;
+    const std::string& endpoint =
+        topology.find_node(index == 0 ? info.primary : info.replicas[index - 1])->rpc;
+    if (const auto peer = cluster.transport().peer(endpoint); peer && !cluster.avoids(*peer)) return endpoint;
+  }
+  return topology.find_node(info.primary)->rpc;
+}
+
+Patience ScanRound::attempt_patience() const {
+  const bool is_fixed = dispatcher_.cluster().silence_limit() == Clock::duration{};
+  return {std::min(until_, Clock::now() + kScanTry), kScanStall, is_fixed ? until_ : Time::max()};
+}
 
 }  // namespace dkv::client

@@ -49,15 +49,17 @@ class ScanRound {
   void fetch_topologies();
   Result<void> fetch_types(rpc::ScanReply& page);
   void add_unread_shards(Session& session) const;
-  Time attempt_deadline() const;
+  const std::string& reader_of(const Topology& topology, ShardId shard, std::size_t attempt);
+  Patience attempt_patience() const;
 
   Dispatcher& dispatcher_;
   const ScanOptions& options_;
   const KeyRange& range_;
   const std::size_t wanted_;
-  const Time until_;
+  Time until_;
   const std::optional<SlotId> slot_;
   std::map<ShardId, Page> pages_;
+  std::map<ShardId, std::vector<rpc::Request>> unanswered_;  // see Question
   std::optional<ShardId> undeferred_;                // it may send a large value
   TopologyPtr covered_;                              // whose slots the pages cover
   std::map<std::uint64_t, TopologyPtr> topologies_;  // by version

@@ -35,7 +35,7 @@ bool needs_own_flight(const Batch& batch) {
 void Sender::redispatch(const Share& share) {
   Batch* const batch = batches_.find(share.ticket);
   if (batch == nullptr) return;
-  const Time pending_at = batch->wait ? batch->wait->pending_at : batch->deadline - options_.deadline;
+  const Time pending_at = batch->wait ? batch->wait->pending_at : batch->began;
   const bool is_too_late = batch->once && Clock::now() > pending_at + kOnceWindow;
   if (!is_too_late) return dispatch(*batch, share);
   batches_.fail(share, {Errc::unavailable, "the retry limit of nine minutes was reached"}, true);
@@ -91,7 +91,7 @@ Target Sender::target_of(const Batch& batch, std::uint32_t place) {
   if (batch.reads_replica(place)) {
     for (std::size_t i = 0; i < route.members.size(); ++i) {
       const Peer member = route.members[(rotation_ + i) % route.members.size()];
-      if (!cluster_.transport().was_unreachable(member)) return {member, route.shard};
+      if (!cluster_.avoids(member)) return {member, route.shard};
     }
   }
   return {route.primary, route.shard};
@@ -210,6 +210,7 @@ void Sender::send(Gathering& open) {
     Batch* batch = batches_.find(share.ticket);
     if (batch == nullptr) continue;  // its time was up
     batch->flights.push_back(request.request_id);
+    batch->last_peer = flight.peer;
     for (const std::uint32_t place : batch->places_of(share))
       request.operations.push_back(batch->operations[place]);
     flight.shares.push_back(share);

@@ -16,6 +16,7 @@ constexpr std::chrono::milliseconds kAskPause{100};
 constexpr std::chrono::milliseconds kDoubtPause{200};
 // After asking a node to which there is no connection: it may have left the cluster.
 constexpr std::chrono::milliseconds kUnconnectedPause{20};
+constexpr std::chrono::seconds kSilentNodeProbePause{1};
 }  // namespace
 
 TopologySource::TopologySource(const std::vector<std::string>& seeds, Transport& transport,
@@ -34,6 +35,14 @@ void TopologySource::want() {
 void TopologySource::want_of(Peer teller) {
   want();
   ask_first_ = teller;
+}
+
+void TopologySource::probe(Peer peer) {
+  const Time now = Clock::now();
+  if (is_wanted() || now < next_probes_[peer]) return;
+  next_probes_[peer] = now + kSilentNodeProbePause;
+  ask_first_ = peer;
+  asks_left_ = 1;
 }
 
 Time TopologySource::next_ask(Time doubt_at) const {
@@ -82,6 +91,7 @@ Result<Membership> TopologySource::take(const rpc::TopologyReply& reply, std::op
   auto routes = RouteTable::make(std::make_shared<const Topology>(std::move(*decoded)), transport_);
   if (!routes) return routes.error();
   routes_ = std::make_unique<RouteTable>(std::move(*routes));
+  if (!is_among_nodes) transport_.add_members(routes_->nodes());
   asks_left_ = 0;
   encoded_ = reply.encoded;
   return Membership::confirmed;

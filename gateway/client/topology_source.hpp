@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -31,6 +32,8 @@ class TopologySource {
   void want();
   /// Likewise; this one, which spoke of a newer topology, is the first.
   void want_of(Peer teller);
+  /// Asks a silent node in the background, at most once a second, to learn when it is back.
+  void probe(Peer peer);
   bool is_wanted() const { return asks_left_ > 0; }
 
   /// When the next node is to be asked. `doubt_at`: from when an answer has been missing for so long that its
@@ -57,6 +60,7 @@ class TopologySource {
   std::size_t asks_left_ = 0;      // nodes still to be asked
   std::optional<Peer> ask_first_;  // it spoke of a newer one
   Time next_ask_{};
+  std::map<Peer, Time> next_probes_;
 };
 
 }  // namespace dkv::client

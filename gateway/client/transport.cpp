@@ -1,14 +1,10 @@
 #include "gateway/client/transport.hpp"
 
 #include <algorithm>
-#include <array>
-#include <cstdlib>
 #include <deque>
-#include <filesystem>
 #include <linux/tcp.h>
 #include <map>
 #include <mutex>
-#include <netdb.h>
 #include <netinet/in.h>
 #include <optional>
 #include <set>
@@ -18,6 +14,7 @@
 #include <zmq.hpp>
 
 #include "gateway/client/dialer.hpp"
+#include "gateway/client/process_bound.hpp"
 #include "messages/rpc.hpp"
 #include "topology/resolver.hpp"
 
@@ -30,11 +27,8 @@ using namespace std::chrono_literals;
 // Messages taken from one node before the others have their turn.
 constexpr int kBurst = 256;
 constexpr auto kLongestWait = 1h;
-// More than small talk: what a slow link carries in some ten milliseconds.
-constexpr std::uint64_t kNotableBytes = std::uint64_t{16} << 10;
-constexpr auto kStillMoves = 1s;
-// bytes_moved() visits every descriptor of the process, and each late request asks for it.
-constexpr auto kMovementCheckPause = 50ms;
+// Each late request asks for a sample, which costs system calls.
+constexpr auto kSamplePause = 50ms;
 // After a failed attempt to connect to a node or to confirm it.
 constexpr auto kReconnectPause = 100ms;
 // For the answer that identifies a node, and for the last answers on a connection that is being replaced.
@@ -61,10 +55,15 @@ std::chrono::milliseconds wait_time(Time now, Time until) {
 std::shared_ptr<zmq::context_t> shared_context() {
   static std::mutex mutex;
   static std::weak_ptr<zmq::context_t> current;
+  // A child lacks the context's threads, and the one that may hold the mutex.
+  [[maybe_unused]] static const int registered = ::pthread_atfork(nullptr, nullptr, [] {
+    std::construct_at(&mutex);
+    std::construct_at(&current);
+  });
   const std::lock_guard lock(mutex);
   auto context = current.lock();
   if (!context) {
-    context = std::make_shared<zmq::context_t>(1);
+    context = make_process_bound<zmq::context_t>(1);
     // The default of 1,023 sockets is not enough for many threads with a client each.
     context->set(zmq::ctxopt::max_sockets, 16384);
     current = context;
@@ -77,83 +76,6 @@ zmq::message_t identify_request() {
   request.type = rpc::Type::topology;
   request.request_id = Transport::kIdentifyRequest;
   return to_zmq_message(rpc::encode(request));
-}
-
-/// What has passed, both ways, on one TCP connection of this process.
-struct Traffic {
-  std::string host;  // numeric, as an endpoint has it
-  std::string port;
-  std::uint64_t bytes = 0;
-};
-
-std::optional<Traffic> traffic_on(int fd) {
-  sockaddr_storage address{};
-  socklen_t size = sizeof address;
-  if (::getpeername(fd, reinterpret_cast<sockaddr*>(&address), &size) != 0) return std::nullopt;
-  std::array<char, NI_MAXHOST> host{};
-  std::array<char, NI_MAXSERV> port{};
-  tcp_info info{};
-  socklen_t info_size = sizeof info;
-  if (::getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &info_size) != 0 ||
-      ::getnameinfo(reinterpret_cast<sockaddr*>(&address), size, host.data(), host.size(), port.data(),
-                    port.size(), NI_NUMERICHOST | NI_NUMERICSERV) != 0)
-    return std::nullopt;
-  return Traffic{address.ss_family == AF_INET6 ? "[" + std::string(host.data()) + "]" : host.data(),
-                 port.data(), info.tcpi_bytes_acked + info.tcpi_bytes_received};
-}
-
-/// The descriptors that bytes_moved() leaves out. Thread-safe.
-class HiddenDescriptors {
- public:
-  static HiddenDescriptors& of_process() {
-    static auto& all = *new HiddenDescriptors;  // never destroyed: other threads may outlive main()
-    return all;
-  }
-  /// It is hidden while the result lives.
-  std::shared_ptr<int> add(int descriptor) {
-    const std::lock_guard lock(mutex_);
-    auto token = std::make_shared<int>();
-    tokens_[descriptor] = token;
-    return token;
-  }
-  bool contains(int descriptor) {
-    const std::lock_guard lock(mutex_);
-    const auto found = tokens_.find(descriptor);
-    return found != tokens_.end() && !found->second.expired();
-  }
-
- private:
-  std::mutex mutex_;  // for tokens_
-  std::map<int, std::weak_ptr<int>> tokens_;
-};
-
-/// What has passed, both ways, between this process and an endpoint; by the port alone where the endpoint has
-/// a host's name. libzmq tells nothing of a message before it is whole; the kernel does.
-///
-/// All clients share one sample. When replies are late they all ask, and a sample each would starve them.
-std::uint64_t bytes_moved(std::string_view endpoint) {
-  static std::mutex mutex;
-  static auto& sample = *new std::vector<Traffic>;  // never destroyed: other threads may outlive main()
-  static Time next_sample;
-  const std::lock_guard lock(mutex);
-  if (Clock::now() >= next_sample) {
-    sample.clear();
-    std::error_code failed;
-    for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd", failed)) {
-      const int descriptor = std::atoi(entry.path().filename().c_str());
-      if (HiddenDescriptors::of_process().contains(descriptor)) continue;
-      if (auto traffic = traffic_on(descriptor)) sample.push_back(*traffic);
-    }
-    next_sample = Clock::now() + kMovementCheckPause;
-  }
-  const auto colon = endpoint.rfind(':');
-  const bool has_name = !endpoint.starts_with('[') && endpoint.find_first_not_of("0123456789.") < colon;
-  std::uint64_t bytes = 0;
-  for (const Traffic& traffic : sample) {
-    if (traffic.port == endpoint.substr(colon + 1) && (has_name || traffic.host == endpoint.substr(0, colon)))
-      bytes += traffic.bytes;
-  }
-  return bytes;
 }
 
 }  // namespace
@@ -173,7 +95,6 @@ struct Transport::Connection {
   std::optional<Dialer> dialer;  // until there is a socket
   std::optional<zmq::socket_t> socket;
   int descriptor = -1;                   // of its TCP connection, once a message has arrived
-  std::shared_ptr<int> hidden;           // see HiddenDescriptors
   std::optional<Membership> membership;  // of the node behind this socket
   Time next_step{};                      // when to connect, or to identify the node
   std::size_t unanswered = 0;            // requests on this socket
@@ -181,10 +102,12 @@ struct Transport::Connection {
   bool has_failed = false;               // the last attempt to connect or to log in
   std::string refusal;                   // its cause, if that lies in the credentials
   bool is_unknown_server = false;        // see Dialer
-  std::uint64_t bytes_seen = 0;
-  Time seen_at{};
-  Time moved_at{};
-  Time next_movement_check{};
+  bool is_member = false;                // a topology has had this address
+  bool has_answered = false;             // ever
+  bool is_silent = false;
+  std::uint64_t newest_answer = 0;
+  TransferMeter meter;
+  Time next_sample{};
   std::optional<Time> unreachable_at;
   std::deque<Unsent> unsent;
   std::uint64_t last_id = 0;
@@ -193,7 +116,7 @@ struct Transport::Connection {
 
   bool is_connected() const {
     if (is_local) return true;
-    return socket ? (socket->get(zmq::sockopt::events) & ZMQ_POLLOUT) != 0 : dialer && dialer->is_connected();
+    return socket ? is_writable(*socket) : dialer && dialer->is_connected();
   }
   bool permits(Membership required) const {
     return socket && !replace_by && membership.value_or(Membership::foreign) >= required;
@@ -227,7 +150,7 @@ struct Transport::Connection {
     dialer.reset();
     socket.reset();
     descriptor = -1;
-    hidden.reset();
+    meter = {};
     membership.reset();
     replace_by.reset();
     unanswered = 0;
@@ -293,19 +216,12 @@ struct Transport::Connection {
     return true;
   }
 
-  /// Two looks tell.
-  bool is_moving(Time now) {
-    if (is_local || now < next_movement_check) return now - moved_at <= kStillMoves;
-    const std::uint64_t bytes = bytes_moved(endpoint);
-    next_movement_check = Clock::now() + kMovementCheckPause;
-    const bool is_first = now - seen_at > kStillMoves;
-    const bool has_moved = bytes >= bytes_seen + kNotableBytes;
-    if (has_moved && !is_first) moved_at = now;
-    if (has_moved || is_first) {
-      bytes_seen = bytes;
-      seen_at = now;
-    }
-    return now - moved_at <= kStillMoves;
+  /// Zeros without a connection: libzmq has closed the descriptor then, and the program may have reused it.
+  tcp_info statistics() const {
+    tcp_info info{};
+    socklen_t size = sizeof info;
+    if (descriptor >= 0 && is_connected()) ::getsockopt(descriptor, IPPROTO_TCP, TCP_INFO, &info, &size);
+    return info;
   }
 
   /// The next message, if one is there. A message of several parts is none of ours: it comes out empty.
@@ -313,6 +229,8 @@ struct Transport::Connection {
     if (!socket->recv(message, flags)) return false;
     if (descriptor < 0) descriptor = zmq_msg_get(message.handle(), ZMQ_SRCFD);
     if (unanswered > 0) --unanswered;
+    has_answered = true;
+    is_silent = false;
     if (!message.more()) return true;
     while (message.more() && socket->recv(message, zmq::recv_flags::dontwait)) {
     }
@@ -339,7 +257,18 @@ struct Transport::State {
     const auto needs_member = [](const auto& message) { return message.required == Membership::confirmed; };
     if (std::none_of(unsent.begin(), unsent.end(), needs_member)) return;
     connections[peer.value].unreachable_at = Clock::now();
+    connections[peer.value].is_silent = true;
     unreachable.push_back(peer);
+  }
+
+  /// Empty unless a seed has answered, and no address of the topology ever has.
+  std::string tunnel_advice() const {
+    const auto is_reached = [](const Connection& one) { return one.is_member && one.has_answered; };
+    const auto seed = std::ranges::find_if(connections, &Connection::has_answered);
+    if (seed == connections.end() || std::ranges::any_of(connections, is_reached)) return {};
+    return "; only " + seed->endpoint +
+           " has answered. This client must reach each node at the address that the cluster advertises. "
+           "Run it inside the cluster's network, or use HTTP with forward=true through a tunnel";
   }
 
   void note_refusal(Peer peer) {
@@ -490,7 +419,12 @@ std::string Transport::obstacle(Peer peer) const {
   const Destination& destination = connection.destination;
   const std::string why =
       destination.is_pending() ? "still resolving " + destination.name() : destination.problem();
-  return "no connection to " + connection.endpoint + (why.empty() ? "" : " (" + why + ")");
+  return "no connection to " + connection.endpoint + (why.empty() ? "" : " (" + why + ")") +
+         (connection.is_member ? state_->tunnel_advice() : "");
+}
+
+void Transport::add_members(const std::vector<Peer>& members) {
+  for (const Peer peer : members) state_->connections[peer.value].is_member = true;
 }
 
 bool Transport::is_connected(Peer peer) const { return state_->connections[peer.value].is_connected(); }
@@ -503,18 +437,33 @@ Delivery Transport::delivery_of(Peer peer, std::uint64_t id) const {
   return connection.unsent.empty() ? Delivery::lost : Delivery::unconnected;
 }
 
-bool Transport::is_moving(Peer peer) { return state_->connections[peer.value].is_moving(Clock::now()); }
-
-std::uint64_t Transport::retransmissions(Peer peer) const {
-  tcp_info info{};
-  socklen_t size = sizeof info;
-  const int descriptor = state_->connections[peer.value].descriptor;
-  return ::getsockopt(descriptor, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 ? info.tcpi_total_retrans : 0;
+const TransferMeter& Transport::measure(Peer peer) {
+  Connection& connection = state_->connections[peer.value];
+  if (const Time now = Clock::now(); now >= connection.next_sample) {
+    const tcp_info info = connection.statistics();
+    connection.meter.sample(info.tcpi_bytes_acked + info.tcpi_bytes_received, connection.last_id, now);
+    connection.next_sample = now + kSamplePause;
+  }
+  return connection.meter;
 }
 
-void Transport::hide_traffic(Peer peer) {
+void Transport::note_answer(Peer peer, std::uint64_t id) {
   Connection& connection = state_->connections[peer.value];
-  if (!connection.hidden) connection.hidden = HiddenDescriptors::of_process().add(connection.descriptor);
+  connection.newest_answer = std::max(connection.newest_answer, id);
+  connection.is_silent = false;
+  connection.meter.on_answer(id, connection.unanswered == 0);
+}
+
+std::uint64_t Transport::newest_answer(Peer peer) const {
+  return state_->connections[peer.value].newest_answer;
+}
+
+void Transport::note_silence(Peer peer) { state_->connections[peer.value].is_silent = true; }
+
+bool Transport::is_silent(Peer peer) const { return state_->connections[peer.value].is_silent; }
+
+std::uint64_t Transport::retransmissions(Peer peer) const {
+  return state_->connections[peer.value].statistics().tcpi_total_retrans;
 }
 
 void Transport::disconnect(Peer peer) {

@@ -22,6 +22,7 @@
 
 #include "gateway/client/credentials_source.hpp"
 #include "gateway/client/local_node.hpp"
+#include "gateway/client/transfer_meter.hpp"
 #include "messages/result.hpp"
 #include "topology/lineage.hpp"
 
@@ -87,19 +88,25 @@ class Transport {
   bool is_refusing(Peer peer) const;
   /// Whether the last attempt to connect or to log in has failed.
   bool has_failed(Peer peer) const;
+  /// The addresses in the topology, so that obstacle() can explain when only a seed is reachable.
+  void add_members(const std::vector<Peer>& members);
   /// Why messages to the peer have not left, for people.
   std::string obstacle(Peer peer) const;
   /// Whether there is a connection just now. Without one, no answer to what was sent can come any more.
   bool is_connected(Peer peer) const;
   /// For a message that was sent and is unanswered. Requires that ids rise.
   Delivery delivery_of(Peer peer, std::uint64_t id) const;
-  /// Whether a large message is on its way to or from it, or to or from another client in this process. Call
-  /// it a few times a second while something is waited for: it compares.
-  bool is_moving(Peer peer);
+  /// Samples the connection's traffic. Call it a few times a second while a reply is late.
+  const TransferMeter& measure(Peer peer);
+  /// Call it for each reply but that to kIdentifyRequest.
+  void note_answer(Peer peer, std::uint64_t id);
+  /// The highest id that note_answer() has got.
+  std::uint64_t newest_answer(Peer peer) const;
+  /// A request has timed out. The peer is_silent() until any message comes from it.
+  void note_silence(Peer peer);
+  bool is_silent(Peer peer) const;
   /// How many TCP segments this side has sent again on the connection. Call it from the handler of receive().
   std::uint64_t retransmissions(Peer peer) const;
-  /// is_moving() ignores this connection, in all clients of the process. Call it from the handler of receive().
-  void hide_traffic(Peer peer);
   /// Closes the connection, and drops what waits for it. Do not call it from the handler of receive().
   void disconnect(Peer peer);
   /// Whether something waits for a connection to it.

@@ -36,13 +36,13 @@ Result<PrefixResult> Client::wait_prefix(std::string_view prefix, Position etag,
   const client::Time until = client::Clock::now() + std::clamp(timeout, {}, client::kLongestTimeout);
   auto known = topology();
   while (!known && known.error().code == Errc::unavailable && client::Clock::now() < until &&
-         !dispatcher_->first_contact().gives_up()) {
-    dispatcher_->first_contact().report(known.error());
+         !dispatcher().first_contact().gives_up()) {
+    dispatcher().first_contact().report(known.error());
     std::this_thread::sleep_until(std::min(until, client::Clock::now() + kPrefixPollPause));
     known = topology();
   }
   if (!known) return known.error();
-  const ClientOptions& options = dispatcher_->options();
+  const ClientOptions& options = dispatcher().options();
   client::WaitingNode node(*known, client::CredentialsSource(options.credentials, options.allow_open),
                            prefix);
   bool has_failed = false;
@@ -58,7 +58,7 @@ Result<PrefixResult> Client::wait_prefix(std::string_view prefix, Position etag,
       if (state ? state->etag != etag : state.error().code != Errc::unavailable) return state;
       std::this_thread::sleep_until(std::min(until, client::Clock::now() + kPrefixPollPause));
     }
-    node.move_on(dispatcher_->topology());
+    node.move_on(dispatcher().topology());
   }
   if (node.has_answered()) {
     if (auto state = node.ask(std::nullopt, {}); state && *state) return std::move(**state);

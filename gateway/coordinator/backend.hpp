@@ -1,6 +1,7 @@
 // What the HTTP API needs from its node. Coordinator implements it, and tests use a fake.
 #pragma once
 
+#include <atomic>
 #include <chrono>
 #include <functional>
 #include <string>
@@ -35,6 +36,9 @@ struct ClusterRequest {
   bool is_for_waits = false;
   /// See CallOptions::fixed_order.
   bool fixed_order = true;
+  /// If set, the deadline is extended while the request or its reply crosses a slow link between nodes, and
+  /// each new deadline is stored here.
+  std::shared_ptr<std::atomic<std::chrono::steady_clock::time_point>> extended_until{};
 };
 
 /// All functions are thread-safe.

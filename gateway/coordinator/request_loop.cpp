@@ -315,14 +315,25 @@ void RequestLoop::turn(client::Dispatcher& client) {
       finish(pending, {0, std::move(completion.results), pending->second.session});
     }
   }
-  // The client knows what was sent, so it decides between unavailable and unknown_outcome.
   const auto now = Clock::now();
-  const auto expired = pending_.upper_bound(now);
-  for (auto pending = pending_.begin(); pending != expired; ++pending) client.cancel(pending->second.ticket);
+  for (auto pending = pending_.begin(); pending != pending_.end() && pending->first <= now;)
+    expire(client, pending++);
   for (const Ticket ticket : std::exchange(to_cancel_, {})) client.cancel(ticket);
   if (now < next_sweep_) return;
   next_sweep_ = now + kCallSweepInterval;
   cancel_abandoned(client);
+}
+
+void RequestLoop::expire(client::Dispatcher& client, PendingMap::iterator pending) {
+  const Ticket ticket = pending->second.ticket;
+  const auto later =
+      pending->second.extended_until ? client.extension(ticket, kDefaultDeadline) : std::nullopt;
+  // The client knows what was sent, so it decides between unavailable and unknown_outcome.
+  if (!later) return client.cancel(ticket);
+  auto entry = pending_.extract(pending);
+  entry.key() = entry.mapped().deadline = *later;
+  entry.mapped().extended_until->store(*later);
+  by_ticket_.at(ticket.value) = pending_.insert(std::move(entry));
 }
 
 void RequestLoop::start(client::Dispatcher& client, PendingMap::iterator pending) {

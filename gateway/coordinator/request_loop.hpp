@@ -85,6 +85,7 @@ class RequestLoop {
   void admit(Pending pending);
   void admit_queued();
   void cancel_abandoned(client::Dispatcher& client);
+  void expire(client::Dispatcher& client, PendingMap::iterator pending);
   void start_all(client::Dispatcher& client);
   void turn(client::Dispatcher& client);
   void start(client::Dispatcher& client, PendingMap::iterator pending);

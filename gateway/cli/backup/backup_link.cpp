@@ -17,6 +17,7 @@ namespace dkv::cli {
 namespace {
 
 // A primary keeps its log for 10 seconds after each request. One failed round and one refresh fit into that.
+// A round lasts longer while its answer is arriving.
 constexpr std::chrono::seconds kBackupRoundDeadline{3};
 constexpr std::chrono::seconds kBackupScoutDeadline{1};
 constexpr std::chrono::milliseconds kUsageSampleInterval{300};

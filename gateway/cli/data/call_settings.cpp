@@ -85,6 +85,7 @@ Result<int> CallSettings::with_client(
   auto made = client_options(options, kDefaultDeadline);
   if (!made) return made.error();
   made->on_no_cluster = [](const Error& error) { warn("waiting for the cluster: " + error.message); };
+  made->waits_for_transfers = is_bulk_;
   made->ack = ack_;
   made->exactly_once = exactly_once_;
   Client client(std::move(*made));

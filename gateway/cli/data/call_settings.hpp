@@ -23,6 +23,8 @@ class CallSettings {
   bool has_read_options() const { return read_ == ReadMode::replica || !session_file_.empty(); }
   /// See ClientOptions::exactly_once.
   void make_writes_idempotent() { exactly_once_ = true; }
+  /// Even a given --timeout then limits only silence. See ClientOptions::waits_for_transfers.
+  void mark_as_bulk() { is_bulk_ = true; }
 
   /// Loads the session, calls `action` with a new client and saves the session. Returns the exit code of
   /// `action`, whose error it reports, or an error of the other steps.
@@ -33,6 +35,7 @@ class CallSettings {
   ReadMode read_ = ReadMode::linearizable;
   AckMode ack_ = AckMode::committed;
   bool exactly_once_ = false;
+  bool is_bulk_ = false;
   std::string once_;          // empty: none
   std::string session_file_;  // empty: none
 };

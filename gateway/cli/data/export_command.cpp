@@ -75,7 +75,9 @@ class ExportCommand final : public Command {
  private:
   Result<int> export_cluster(const GlobalOptions& options) {
     range_.limit = kMaxScanItems;
-    return CallSettings().with_client(options, [&](Client& client, const CallOptions&) -> Result<int> {
+    CallSettings settings;
+    settings.mark_as_bulk();
+    return settings.with_client(options, [&](Client& client, const CallOptions&) -> Result<int> {
       const auto scan = [&](const ScanOptions& next) -> Result<ScanResult> {
         auto page = client.scan(next);
         if (!page) return page;

@@ -185,6 +185,7 @@ class ImportCommand final : public Command {
       return Error{Errc::bad_request, printable(path_) + " cannot be opened: " + std::strerror(errno)};
     // A parallel import may raise the epochs, which interrupts writes. Only idempotent ones may be repeated.
     settings_.make_writes_idempotent();
+    settings_.mark_as_bulk();
     return settings_.with_client(options, [&](Client& client, const CallOptions&) -> Result<int> {
       ProgressMeter progress("Importing", ProgressMeter::Unit::records);
       Importer importer(client, options.timeout.value_or(kDefaultTimeout), progress,

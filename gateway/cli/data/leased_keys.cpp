@@ -51,6 +51,17 @@ std::vector<std::size_t> try_unleased_puts(Client& client, const std::vector<Ope
   return changed;
 }
 
+/// Saves fetching a large value again. False if in doubt, as when an older node refuses the request.
+bool is_large_and_unleased(Client& client, const rpc::ScanItem& item) {
+  constexpr std::uint32_t kWorthARoundTripBytes = 256 << 10;
+  if (item.value.size() <= kWorthARoundTripBytes) return false;
+  Operation get{OpCode::get, item.key, {}};
+  get.tells_type = true;
+  get.max_value_bytes = kWorthARoundTripBytes;
+  const OperationResult found = std::move(client.execute({&get, 1}).front());
+  return found.code == Errc::ok && found.version == item.version && found.lease().empty();
+}
+
 }  // namespace
 
 Result<void> drop_leased_items(Client& client, std::vector<rpc::ScanItem>& items,
@@ -59,6 +70,7 @@ Result<void> drop_leased_items(Client& client, std::vector<rpc::ScanItem>& items
   std::vector<std::string_view> keys;
   for (rpc::ScanItem& item : items) {
     if (item.ttl_ms < kMinLeaseMs || item.ttl_ms > kMaxLeaseMs) continue;  // it would be that of the lease
+    if (is_large_and_unleased(client, item)) continue;
     candidates.push_back(&item);
     keys.emplace_back(item.key);
   }

@@ -73,7 +73,6 @@ class ProbedLinks {
       const auto reply = rpc::decode_reply(bytes, {});
       if (!link.probe.is_waiting() || !reply || !std::holds_alternative<rpc::SlowReply>(reply->body))
         return refusing.push_back(peer);
-      transport_.hide_traffic(peer);
       const std::uint64_t before = std::exchange(link.retransmissions, transport_.retransmissions(peer));
       link.probe.on_answer(link.retransmissions > before, runtime::boot_now());
     });

@@ -37,6 +37,20 @@ TEST(BatchTable, KeepsTheOrderInWhichTheyBegan) {
   EXPECT_EQ(table.oldest(), nullptr);
 }
 
+// Outcomes are released up to the oldest batch, which may still be repeated.
+TEST(BatchTable, AnExtendedBatchStaysTheOldest) {
+  BatchTable table;
+  Batch& first = table.begin();
+  Batch& second = table.begin();
+  table.extend_most_urgent(Time::max());
+  EXPECT_EQ(table.oldest(), &first);
+  ASSERT_EQ(table.most_urgent(), &second);
+  table.end(second);
+  ASSERT_EQ(table.most_urgent(), &first);
+  table.end(first);
+  EXPECT_EQ(table.most_urgent(), nullptr);
+}
+
 TEST(BatchTable, NeverGivesATicketTwice) {
   BatchTable table;
   std::set<Ticket> given;

@@ -426,6 +426,45 @@ TEST(ClientFailure, AnAtomicBatchGoesByWhatWasInItsWay) {
   EXPECT_EQ(smallest, 2U);
 }
 
+TEST(ClientFailure, ALateAnswerToAScanCounts) {
+  std::vector<std::string> held;
+  FakeNode node;
+  node.set_topology(topology_of({&node}));
+  node.set_script([&](const rpc::Request& request) {
+    const auto seen = std::make_shared<Session>(Session{1, {}});
+    return std::exchange(held, {rpc::encode(rpc::Reply{request.request_id, rpc::ScanReply{}, seen})});
+  });
+  EXPECT_TRUE(Client(seeded(node)).scan({}));
+}
+
+TEST(ClientFailure, ASilentReplicaGetsOneReadUntilItAnswersAProbe) {
+  std::atomic<bool> is_frozen = true;
+  FakeNode a;
+  FakeNode b;
+  for (FakeNode* node : {&a, &b}) node->set_topology(topology_of({&a, &b}, 1, true));
+  b.set_script([&](const rpc::Request& request) {
+    is_frozen.wait(true);
+    return std::vector{b.answer(request)};
+  });
+  Client client(seeded(a));
+  const auto read = [&] {
+    EXPECT_EQ(client.get("k", ReadMode::replica).error().code, Errc::not_found);
+    std::this_thread::sleep_for(50ms);
+  };
+  for (int i = 0; i < 1000 && b.requests() == 0; ++i) read();
+  for (int i = 0; i < 30; ++i) read();
+  is_frozen = false;
+  is_frozen.notify_all();
+  ASSERT_TRUE(client.topology_of(b.endpoint()));  // it follows all reads that b was sent
+  EXPECT_EQ(b.requests(), 1);
+
+  b.stop();
+  for (int i = 0; i < 4; ++i) read();
+  b.start();
+  for (int i = 0; i < 1000 && b.requests() == 1; ++i) read();
+  EXPECT_GT(b.requests(), 1);
+}
+
 TEST(ClientFailure, AScanIsAskedAgainWhereAShardDoesNotAnswer) {
   TwoNodes cluster;
   const auto page = [](const rpc::Request& request, const std::string& key) {

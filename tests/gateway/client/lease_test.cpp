@@ -193,6 +193,31 @@ TEST_F(ClientLease, NeitherAForkedChildNorAMovedFromLockHoldsIt) {
   EXPECT_FALSE(lock->held());
 }
 
+TEST_F(ClientLease, AForkedChildHasItsOwnIdentityAndLeavesTheLockAlone) {
+#if defined(__SANITIZE_THREAD__) || defined(__SANITIZE_ADDRESS__)
+  GTEST_SKIP() << "the sanitizers do not support threads in the child of a threaded process";
+#endif
+  CallOptions once;
+  once.exactly_once = true;
+  auto lock = client_.lock("k", {.ttl = 1h});
+  ASSERT_TRUE(lock);
+  const pid_t child = ::fork();
+  if (child == 0) {
+    ::alarm(60);
+    { const Lock inherited = std::move(*lock); }
+    const bool has_written = Client(std::move(client_)).put("n", "v", {}, {}, once).has_value();
+    ::_exit(has_written ? 0 : 1);
+  }
+  int status = -1;
+  ::waitpid(child, &status, 0);
+  ASSERT_EQ(status, 0);
+  const OnceId of_child = seen(OpCode::put).back().once;
+  ASSERT_TRUE(client_.put("n", "v", {}, {}, once));
+  EXPECT_NE(seen(OpCode::put).back().once.client_id, of_child.client_id);
+  EXPECT_TRUE(seen(OpCode::lease_revoke).empty());
+  EXPECT_TRUE(lock->held());
+}
+
 TEST_F(ClientLease, AClientAndItsThreadFollowEachOtherToNewNodes) {
   const auto is_renewed = [&] {
     const std::size_t before = seen(OpCode::lease_renew).size();
