@@ -2,7 +2,8 @@
 
 from collections.abc import Collection, Mapping, Sequence
 
-from nodes import Cluster, eventually
+import distrikv
+from nodes import PATIENCE_S, Cluster, eventually
 from slow_link import NODE_PORTS, RPC_PORT
 from slow_link_test import SlowLinkTest
 
@@ -25,20 +26,22 @@ class SlowNodeLink(SlowLinkTest):
 
     def test_watch(self) -> None:
         cluster = self.linked({"s1": ["b"]})
-        events = self.watch(cluster)
-        self.assertEqual(next(events)["event"], "open")
+        with distrikv.Client(cluster.rpc("b"), PATIENCE_S) as client:
+            before = client.scan().place
+        self.put(cluster)
         with self.carries():
-            self.put(cluster)
-            event = next(events)
+            event = next(event for event in self.watch(cluster, before) if event["event"] == "put")
         self.assert_has_value(event["data"])
         self.assertIsNone(event.get("unreachable"))  # clients would ask another node for the value
 
     def test_replication_and_verify(self) -> None:
         cluster = self.linked({"s1": ["a", "b"]})
         cluster.wait_for_successors("a")
+        cluster.stop("b")
+        self.put(cluster)
         with self.carries():
-            self.put(cluster)
-            eventually(lambda: cluster.http("b", "HEAD", "/v1/kv/k?read=replica").status == 200, "b has the value", interval_s=0.5)
+            self.link.start_nodes(cluster, "b")
+            cluster.wait_for_successors("a")
             self.succeeds(cluster.cli("verify"))
 
     def test_snapshot(self) -> None:
