@@ -60,9 +60,9 @@ class ScanRound {
   const std::optional<SlotId> slot_;
   std::map<ShardId, Page> pages_;
   std::map<ShardId, std::vector<rpc::Request>> unanswered_;  // see Question
-  std::optional<ShardId> undeferred_;                // it may send a large value
-  TopologyPtr covered_;                              // whose slots the pages cover
-  std::map<std::uint64_t, TopologyPtr> topologies_;  // by version
+  std::optional<ShardId> undeferred_;                        // it may send a large value
+  TopologyPtr covered_;                                      // whose slots the pages cover
+  std::map<std::uint64_t, TopologyPtr> topologies_;          // by version
 };
 
 }  // namespace dkv::client

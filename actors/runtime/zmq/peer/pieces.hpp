@@ -53,7 +53,7 @@ class PieceSender {
   void give_up_lost(TimePoint now);
   void adapt(const Sent& piece, TimePoint now);
 
-  std::deque<Message> messages_;  // until the receipt for the last piece
+  std::deque<Message> messages_;                 // until the receipt for the last piece
   std::map<Question, TimePoint> just_answered_;  // slowly, and when
   std::size_t waiting_bytes_ = 0;
   std::uint64_t last_number_ = 0;
