@@ -8,10 +8,14 @@ import (
 	"sync/atomic"
 )
 
-// slowestUpload is in bytes per second. A node ends an upload that is slower.
-const slowestUpload = 64 << 10
+const (
+	// In bytes per second. A node ends an upload that is slower.
+	slowestUpload = 64 << 10
+	// Such a body arrives with the headers, so it needs no timer of its own.
+	smallReplyBytes = 4 << 10
+)
 
-// An attempt is one HTTP request, up to the headers of its reply.
+// An attempt is one HTTP request of a call.
 type attempt struct {
 	reply
 	out         *http.Request
@@ -36,9 +40,14 @@ func (a *attempt) prepare(ctx context.Context, out *http.Request, isWrite bool) 
 	a.out = out.WithContext(ctx)
 }
 
-// send returns when the headers arrive, or when the attempt fails or is cancelled.
+// send returns when the headers and a small body have arrived, or when the attempt fails or is cancelled.
 // It bypasses http.Client, because a redirect would lose the token or turn a write into a GET.
-func (a *attempt) send(transport http.RoundTripper) { a.Response, a.err = transport.RoundTrip(a.out) }
+func (a *attempt) send(transport http.RoundTripper, isStream bool) {
+	a.Response, a.err = transport.RoundTrip(a.out)
+	if a.err == nil && !isStream && a.ContentLength >= 0 && a.ContentLength <= smallReplyBytes {
+		a.err = a.readContent(a.Body)
+	}
+}
 
 // mayHaveArrived is false only if the transport is known to have had no connection for the request.
 func (a *attempt) mayHaveArrived() bool { return !a.isTraced.Load() || a.connections.Load() > 0 }

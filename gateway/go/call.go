@@ -86,7 +86,7 @@ func (c *call) run(ctx context.Context, read func(*reply) error) error {
 		defer c.takeOver.Done()
 		c.failure = c.retry(ctx, read, 0)
 	})
-	first.send(c.client.config.Transport)
+	first.send(c.client.config.Transport, c.isStream)
 	if !overdue.Stop() {
 		c.answers <- first
 		c.takeOver.Wait()
@@ -185,7 +185,7 @@ func (c *call) isInProgress(a *attempt) bool {
 func (c *call) startAttempt(ctx context.Context) {
 	a := c.newAttempt(ctx, time.Now())
 	go func() {
-		a.send(c.client.config.Transport)
+		a.send(c.client.config.Transport, c.isStream)
 		c.answers <- a
 	}()
 }
@@ -206,8 +206,8 @@ func (c *call) receive(a *attempt, read func(*reply) error) error {
 	if succeeded {
 		c.abandonOpen() // or a large value would cross the link twice
 	}
-	if a.err == nil && !(succeeded && c.isStream) {
-		a.err = a.readContent(c.timeout / 2)
+	if a.err == nil && a.content == nil && !(succeeded && c.isStream) {
+		a.err = a.readContent(&patientReader{&a.reply, c.timeout / 2})
 	}
 	err := c.interpret(a, read)
 	if err != nil || !c.isStream {

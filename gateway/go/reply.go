@@ -18,7 +18,7 @@ var errSilence = errors.New("the node fell silent")
 // A reply is a node's answer to one attempt.
 type reply struct {
 	*http.Response
-	content []byte
+	content []byte // nil until the body is read
 	node    *node
 	sentAt  time.Time
 	cancel  context.CancelFunc
@@ -31,9 +31,7 @@ func (r *reply) close() {
 	}
 }
 
-// readContent takes as long as the body keeps arriving.
-func (r *reply) readContent(patience time.Duration) (err error) {
-	body := &patientReader{r, patience}
+func (r *reply) readContent(body io.Reader) (err error) {
 	if r.ContentLength >= 0 && r.ContentLength <= maxReplyBytes {
 		r.content = make([]byte, r.ContentLength)
 		_, err = io.ReadFull(body, r.content)
