@@ -18,6 +18,13 @@ class SlowNodeLink(SlowLinkTest):
     def put(self, cluster: Cluster) -> None:
         self.succeeds(cluster.cli("set", "k", "-", "--timeout", "1m", text=self.value))
 
+    def test_forwarding(self) -> None:
+        cluster = self.linked({"s1": ["a"]}, [RPC_PORT])
+        with self.carries(2):
+            stored = cluster.http("b", "PUT", "/v1/kv/k?forward=true", self.value.encode())
+            self.assertEqual(stored.status, 201, stored.body)
+            self.assert_has_value(cluster.http("b", "GET", "/v1/kv/k?forward=true").body.decode())
+
     def test_scan(self) -> None:
         cluster = self.linked({"s1": ["a"]}, [RPC_PORT])
         self.put(cluster)

@@ -128,6 +128,13 @@ bool CallQueue::continues(Held& held) {
   ask_again(held);
 }
 
+bool CallQueue::extends(Held& held) {
+  const auto& extended = held.exchange().extended_until;
+  if (!extended || extended->load() + kForwardSlack <= slice_.now()) return false;
+  connections_.await(held, extended->load() + kForwardSlack);
+  return true;
+}
+
 void CallQueue::ask_again(Held& held) {
   number(held);  // the deadline stays, and bounds the number of attempts
   held.may_forward ? ready_.push_back(call_of(held)) : add_forward(held);
@@ -150,6 +157,8 @@ void CallQueue::add_forward(const Held& held) {
   exchange.sign(*request.call);
   request.call->request.request_id = held.call_id;
   request.deadline = held.deadline - kForwardSlack;
+  if (!exchange.extended_until) exchange.extended_until = std::make_shared<std::atomic<Clock::time_point>>();
+  request.extended_until = exchange.extended_until;
   add(std::move(request));
 }
 

@@ -35,6 +35,8 @@ class CallQueue {
   bool continues(Held& held);
   /// Repeats the call of a connection whose pause is over.
   void end_pause(Held& held);
+  /// At the deadline of a call: adopts a later one, if the backend has set that for a slow transfer.
+  bool extends(Held& held);
   /// The connection that waits for this reply, or null.
   Held* sender_of(std::uint64_t id) const;
 

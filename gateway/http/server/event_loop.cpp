@@ -454,6 +454,7 @@ void EventLoop::give_up(Held& held) {
   const bool is_owed_reply = waiting == nullptr || waiting->is_asking;
   if (!is_owed_reply && !waiting->ended) return waits_.time_out(held);
   if (waiting != nullptr && waits_.extends(held)) return;
+  if (is_owed_reply && is_listening() && calls_.extends(held)) return;
   held.may_forward = false;  // there is no time left
   held.exchange().abandon();
   const Error error = is_owed_reply ? rpc::no_reply(held.exchange().has_writes()) : *waiting->ended;

@@ -61,6 +61,8 @@ class Exchange {
   Reservation running;       // of Shared::running
   std::uint64_t sender = 0;  // see Origin::sender
   std::optional<std::chrono::steady_clock::time_point> repeats_until;  // of a scan that has paused
+  /// See ClusterRequest. Null until the connection has forwarded a request.
+  std::shared_ptr<std::atomic<std::chrono::steady_clock::time_point>> extended_until;
   // For the slow-request log:
   std::size_t body_bytes = 0;
   Caller caller;
