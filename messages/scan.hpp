@@ -35,7 +35,7 @@ struct ScanOptions {
   /// A prefix with a hash tag is read from its shard alone. But the session of a first page serves as a resume
   /// token only if all shards were asked. Clear this if you do not use it so.
   bool session_is_place = true;
-  /// Receives at most one value over kScanPageBytes at a time, for one more round trip each.
+  /// Has no effect: every scan receives at most one value over kScanPageBytes at a time.
   bool saves_memory = false;
   /// Fails with Errc::repeat if a shard is unavailable at the start, so that the caller can wait without a
   /// thread.

@@ -20,8 +20,7 @@ auto ClientPool::with_client(const Call& call, std::uint64_t sender) -> decltype
   }
 }
 
-Result<ScanResult> ClientPool::scan(ScanOptions options) {
-  options.saves_memory = true;
+Result<ScanResult> ClientPool::scan(const ScanOptions& options) {
   return with_client([&](Client& client) { return client.scan(options); }, options.sender);
 }
 

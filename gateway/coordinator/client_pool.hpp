@@ -22,7 +22,7 @@ class ClientPool {
 
   std::size_t max_clients() const { return most_; }
   /// Errors: also overloaded when no client becomes free within the deadline. From any thread, many at once.
-  Result<ScanResult> scan(ScanOptions options);
+  Result<ScanResult> scan(const ScanOptions& options);
   /// Sends a handover to the primary of its shard. Errors: those of Client::control(); overloaded.
   Result<std::string> hand_over(const rpc::Control& command);
   /// Errors of both: those of LeaseOperator; overloaded.
