@@ -77,4 +77,10 @@ std::optional<IntervalRange> largest_delete_burst(std::span<const ChangeCounts> 
   return unusual ? unusual : largest_burst_above(intervals, {});
 }
 
+bool has_only_routine_deletes(std::span<const ChangeCounts> intervals) {
+  // A single interval shows no routine.
+  return std::ranges::count_if(intervals, [](const ChangeCounts& one) { return one.deletes != 0; }) > 1 &&
+         !largest_burst_above(intervals, usual_turnover(intervals));
+}
+
 }  // namespace dkv::backup

@@ -26,4 +26,7 @@ struct IntervalRange {
 /// `intervals` are consecutive. Returns the latest of equally large bursts, and nothing without any delete.
 std::optional<IntervalRange> largest_delete_burst(std::span<const ChangeCounts> intervals);
 
+/// Whether there are deletes, but none beyond a steady turnover. The largest burst is then hardly a mistake.
+bool has_only_routine_deletes(std::span<const ChangeCounts> intervals);
+
 }  // namespace dkv::backup

@@ -57,6 +57,20 @@ class BackupReads(SystemTest):
             f"Largest burst of deletes: 80, until {points[8]['time']}",
             f"Last restore point before it: {points[7]['time']} (--point 8)"])
 
+        self.assertFalse(found["routine"])
+        queue = self.nodes.cli("history", "--prefix", "shop/job/", "--summary", "--from", self.folder, "--json")
+        self.assertTrue(json.loads(self.succeeds(queue))["routine"])
+        self.assertIn("look routine", queue.stderr)
+        self.assertIn("with --prefix", self.nodes.cli("history", "shop/", "--summary", "--from", self.folder).stderr)
+
+    def test_the_summary_does_not_count_an_unlock_as_a_delete(self) -> None:
+        self.start("s1")
+        self.back_up()
+        for method in "LOCK", "UNLOCK":
+            self.assertEqual(self.nodes.http("a", method, "/v1/files/shop/state", b'{"ID":"1"}').status, 200)
+        self.back_up()
+        self.assertIn("No deletes found", self.summary())
+
     def test_the_summary_shows_expiries_and_gaps_apart_from_deletes(self) -> None:
         self.start("s1")
         self.back_up()

@@ -16,6 +16,7 @@ from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
 from system_test import SystemTest
 
 EXACT = ("--everything", "--exact")
+AN_HOUR_LATER = {"LD_PRELOAD": "/usr/$LIB/faketime/libfaketimeMT.so.1", "FAKETIME_DONT_FAKE_MONOTONIC": "1", "FAKETIME": "+1h"}
 
 
 class RestoreTest(SystemTest):
@@ -114,6 +115,16 @@ class UndoFile(RestoreTest):
             self.assertIn("cannot write the undo file", done.stderr)
             self.assertEqual((done.returncode, self.contents()), (3, before))
 
+    def test_a_disk_that_fills_stops_the_restore_and_names_its_point(self) -> None:
+        before = self.make_mistake(b"v" * 700_000)
+        file = str(self.nodes.folder / "undo")
+        limited = ("bash", "-c", 'trap "" XFSZ; ulimit -f 1000; exec "$@"', "bash")
+        done = self.attempt(*EXACT, "--at", "now", "--undo", file, launcher=limited)
+        self.assertRegex(done.stderr, "cannot write the undo file.*--point 1 instead of --at")
+        self.assertEqual((done.returncode, sorted(self.contents())), (3, [b"changed", b"same"]))
+        self.succeeds(self.nodes.cli("import", file))
+        self.assertTrue(self.contents() == before)
+
     def test_only_an_undo_file_may_be_cut(self) -> None:
         self.make_mistake("€\n".encode())
         file = pathlib.Path(self.restore(*EXACT)["undo"]["path"])
@@ -150,6 +161,43 @@ class Warnings(RestoreTest):
         self.back_up()
         for options in ["--dry-run"], [], ["--point", "3"]:
             self.assertEqual(list(self.restore(*options)["warnings"]), ["no_keys", "point_may_have_mistake"])
+
+    def test_a_restore_that_only_finds_other_values_names_overwrite(self) -> None:
+        self.start()
+        self.client.put("order", "tea")
+        self.back_up()
+        self.client.put("order", "wrong")
+        self.assertIn("Add --overwrite", self.restore("--everything")["warnings"]["needs_overwrite"])
+        self.assertNotIn("needs_overwrite", self.restore("--everything", "--overwrite")["warnings"])
+        self.assertNotIn("needs_overwrite", self.restore("--everything")["warnings"])
+
+    def test_a_stopped_backup_is_reported_for_any_point_and_later_as_a_gap(self) -> None:
+        self.start()
+        self.client.put("order/1", "tea")
+        self.back_up()
+        early = f"@{time.time():.3f}"
+        self.back_up()
+        self.client.put("order/2", "in no backup")
+
+        def warnings(*options: str) -> Any:
+            return self.restore("--dry-run", *options)["warnings"]
+
+        def summary(*options: str) -> str:
+            return self.nodes.cli("history", "--from", self.backup, "--prefix", "order/", "--summary", *options).stderr
+
+        self.enterContext(unittest.mock.patch.dict(os.environ, AN_HOUR_LATER))
+        if subprocess.run(["true"], capture_output=True, check=False).stderr:
+            self.skipTest("libfaketime is missing")
+        for choice in [], ["--point", "2"], ["--point", "1"], ["--at", early]:
+            self.assertRegex(warnings(*EXACT, *choice)["past_backup_end"], "ago.*may delete or overwrite")
+            self.assertNotIn("past_backup_end", warnings("--everything", *choice))
+        self.assertRegex(summary(), "the backup ended .* ago.*--point 2")
+        self.assertNotIn("warning", summary("--until", early))
+
+        self.back_up()
+        self.assertEqual(list(warnings(*EXACT, "--at", "30m ago")), ["backup_gap"])
+        self.assertEqual(warnings(*EXACT, "--at", early), {})
+        self.assertNotIn("warning", summary())
 
     def test_everything_names_the_users_and_quotas_that_it_leaves_out(self) -> None:
         self.start(secure=True)

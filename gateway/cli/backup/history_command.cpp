@@ -13,6 +13,7 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/long_task.hpp"
+#include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/cli/wall_clock.hpp"
 
 namespace dkv::cli {
@@ -77,10 +78,26 @@ class HistoryCommand final : public Command {
                       (reaches_end_ ? ", where the backup ends" : "") + ": " + std::to_string(changes_) +
                       (gaps_ == 0 ? "" : ". Gaps: " + std::to_string(gaps_)),
                   stderr);
+    if (summary_) warn_of_misleading_summary();
     return kOk;
   }
 
  private:
+  void warn_of_misleading_summary() const {
+    if (changes_ == 0 && key_option_.is_given())
+      warn("no changes of this key were found. If it is a prefix, pass it with --prefix");
+    if (summary_->is_routine())
+      warn(
+          "these deletes look routine, as in a queue, so that point may be far too early. To find the "
+          "mistake, list the history of one affected key");
+    const std::uint64_t age_ms = age_ms_of(points_.back());
+    const bool wants_later_changes = !until_ || until_->unix_ms > points_.back().time_ms;
+    if (wants_later_changes && age_ms > kLongestPointDistanceMs)
+      warn("the backup ended " + format_duration(std::chrono::milliseconds(age_ms)) +
+           " ago. If the mistake came later, restore its newest point (--point " +
+           std::to_string(points_.back().number) + ')');
+  }
+
   Result<void> check_options() const {
     if (key_option_.is_given() == prefix_option_.is_given())
       return Error{Errc::bad_request, "give either KEY or --prefix PREFIX"};
@@ -142,7 +159,7 @@ class HistoryCommand final : public Command {
       const auto gaps = reader.advance([&](const backup::LoggedChange& change) {
         ++changes_;
         if (!summary_) return write(format_.change(interval, change));
-        summary_->add_change(reached_, change.kind);
+        summary_->add_change(reached_, change);
         return Result<void>();
       });
       if (!gaps) return gaps.error();

@@ -6,6 +6,7 @@
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
+#include "gateway/text/file_lock_keys.hpp"
 
 namespace dkv::cli {
 
@@ -32,8 +33,10 @@ HistorySummary::HistorySummary(std::span<const backup::PointInfo> points)
     intervals_[i].duration_ms = std::max(points[i + 1].time_ms, points[i].time_ms) - points[i].time_ms;
 }
 
-void HistorySummary::add_change(std::size_t interval, backup::LoggedChange::Kind kind) {
+void HistorySummary::add_change(std::size_t interval, const backup::LoggedChange& change) {
+  if (is_file_lock_key(change.record.key)) return;
   using Kind = backup::LoggedChange::Kind;
+  const Kind kind = change.kind;
   backup::ChangeCounts& counts = intervals_[interval];
   ++(kind == Kind::put ? counts.puts : kind == Kind::remove ? counts.deletes : counts.expired);
 }
@@ -113,6 +116,7 @@ Json HistorySummary::json() const {
   for (const backup::IntervalRange row : rows()) result["rows"].push_back(json_of(row));
   const auto burst = backup::largest_delete_burst(intervals_);
   result["burst"] = burst ? json_of(*burst) : Json();
+  result["routine"] = is_routine();
   return result;
 }
 

@@ -17,12 +17,14 @@ class HistorySummary {
   /// `points` must not be empty, and must outlive the summary.
   explicit HistorySummary(std::span<const backup::PointInfo> points);
 
-  void add_change(std::size_t interval, backup::LoggedChange::Kind kind);
+  /// Ignores the locks of /v1/files, because each run of Terraform deletes one.
+  void add_change(std::size_t interval, const backup::LoggedChange& change);
   void add_gap(backup::IntervalRange range);
 
   /// Prints the chart and the largest burst of deletes to stdout.
   void print_text() const;
   Json json() const;
+  bool is_routine() const { return backup::has_only_routine_deletes(intervals_); }
 
  private:
   std::vector<backup::IntervalRange> rows() const;

@@ -12,6 +12,9 @@
 
 namespace dkv::cli {
 
+/// A continuous backup adds a point every minute even if nothing changes.
+inline constexpr std::uint64_t kLongestPointDistanceMs = 65'000;
+
 struct PointChoice {
   std::string folder;
   std::optional<RestoreTime> at;

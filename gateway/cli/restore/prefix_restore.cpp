@@ -38,9 +38,7 @@ class PrefixRestore {
     if (!settings_.is_confirmed && !is_confirmed("cluster", target_->name))
       return Error{Errc::bad_request, "not confirmed: nothing was written. Scripts can use --yes"};
     if (auto written = write_keys(); !written) {
-      return Error{written.error().code,
-                   written.error().message + ". Run the command again to restore the remaining keys" +
-                       (settings_.undo_path.empty() ? "" : ", with a new name for --undo")};
+      return Error{written.error().code, written.error().message + how_to_continue()};
     }
     return finish();
   }
@@ -49,6 +47,14 @@ class PrefixRestore {
   using State = ComparedKey::State;
   /// Which keys a pass over the point writes.
   enum class Pass : std::uint8_t { all, in_place, others };
+
+  /// By the next run, "10m ago" or the default may select a later point, which may have the mistake.
+  std::string how_to_continue() const {
+    std::string text = ". Run the command again to restore the remaining keys, with --point " +
+                       std::to_string(point_->info().number);
+    if (settings_.at) text += " instead of --at";
+    return settings_.undo_path.empty() ? text : text + ", and a new name for --undo";
+  }
 
   /// The keys of an unfinished full restore must not be mixed with those of another point.
   Result<void> join_unfinished_restore() {
@@ -98,6 +104,7 @@ class PrefixRestore {
     if (!extra_ && settings_.is_exact) return extra_.error();
     forecast_.replaced =
         (settings_.overwrites ? differing_.count : 0) + (settings_.is_exact ? extra_->count : 0);
+    forecast_.differing = differing_.count;
     forecast_.changes_keys = missing_.count + forecast_.replaced != 0;
     forecast_.is_source = is_backup_source(*target_, *point_);
     return {};

@@ -7,14 +7,11 @@ namespace dkv::cli {
 
 namespace {
 
-/// A continuous backup adds a point every minute even if nothing changes.
-constexpr std::uint64_t kLongestPointDistanceMs = 65'000;
-
 std::string span_in_words(std::uint64_t ms) { return format_duration(std::chrono::milliseconds(ms)); }
 
-bool is_last_point(const std::string& folder, backup::PointInfo point) {
+backup::PointInfo newest_point_or(const std::string& folder, backup::PointInfo fallback) {
   const auto points = backup::list_points(folder);
-  return points && !points->empty() && points->back() == point;
+  return points && !points->empty() ? points->back() : fallback;
 }
 
 std::string not_restored(const KeyGroup& names, const char* kind) {
@@ -46,8 +43,12 @@ void RestoreCheck::add(const char* code, const std::string& message) {
 /// backup's own cluster is more likely to be undoing something.
 void RestoreCheck::check_for_mistake(backup::PointInfo point, const RestoreForecast& forecast) {
   if (forecast.keys == 0)
-    add("no_keys", settings_.covers_all_keys() ? "this restore point has no keys"
-                                               : "this restore point has none of the selected keys");
+    add("no_keys", settings_.covers_all_keys()
+                       ? "this restore point has no keys"
+                       : "this restore point has none of the selected keys. Check the prefix");
+  if (!forecast.changes_keys && forecast.differing != 0)
+    add("needs_overwrite", "no key is missing, but " + std::to_string(forecast.differing) +
+                               " keys differ. Add --overwrite to bring back their old values");
   if (point.number == 1) return;  // there is no earlier one to suggest
   const bool is_useless = forecast.keys == 0 || !forecast.changes_keys;
   if (!is_useless && !(settings_.is_newest() && forecast.is_source)) return;
@@ -62,22 +63,24 @@ void RestoreCheck::check_for_mistake(backup::PointInfo point, const RestoreForec
 }
 
 void RestoreCheck::check_time(backup::PointInfo point, const RestoreForecast& forecast) {
-  const std::string time = backup::utc_text(point.time_ms);
+  const backup::PointInfo newest = newest_point_or(settings_.folder, point);
   const std::string risk = forecast.replaced == 0 ? "" : ", and this restore may delete or overwrite them";
-  const auto warn_of_end = [&](const std::string& distance) {
-    add("past_backup_end", "the backup ends at " + time + ", " + distance + ". It lacks all later writes" +
-                               risk + ". Check that the backup is still running");
+  const auto warn_of_end = [&](const std::string& when) {
+    add("past_backup_end", "the backup ends at " + backup::utc_text(newest.time_ms) + ", " + when +
+                               ". It lacks all later writes" + risk +
+                               ". Check that the backup is still running");
   };
-  if (settings_.is_newest() && forecast.replaced != 0 && age_ms_of(point) > kLongestPointDistanceMs)
-    warn_of_end(span_in_words(age_ms_of(point)) + " ago");
-  if (!settings_.at || settings_.at->unix_ms <= point.time_ms) return;
-  const std::uint64_t distance_ms = settings_.at->unix_ms - point.time_ms;
-  const std::string distance = span_in_words(distance_ms) + " before the requested time";
-  if (is_last_point(settings_.folder, point)) {
-    warn_of_end(distance);
-  } else if (distance_ms > kLongestPointDistanceMs) {
-    add("backup_gap", "the point at " + time + " is " + distance + ". It lacks the writes in between" + risk);
+  if (settings_.at && settings_.at->unix_ms > point.time_ms) {
+    const std::uint64_t distance_ms = settings_.at->unix_ms - point.time_ms;
+    const std::string distance = span_in_words(distance_ms) + " before the requested time";
+    if (point == newest) return warn_of_end(distance);
+    if (distance_ms > kLongestPointDistanceMs)
+      add("backup_gap", "the point at " + backup::utc_text(point.time_ms) + " is " + distance +
+                            ". It lacks the writes in between" + risk);
   }
+  // Whichever point is restored, the writes since the newest one are in no backup.
+  if (forecast.replaced != 0 && age_ms_of(newest) > kLongestPointDistanceMs)
+    warn_of_end(span_in_words(age_ms_of(newest)) + " ago");
 }
 
 void RestoreCheck::check_keys(const RestoreForecast& forecast) {

@@ -12,8 +12,9 @@ namespace dkv::cli {
 
 /// What a pass over the selected records has found.
 struct RestoreForecast {
-  std::uint64_t keys = 0;      // in the point
-  std::uint64_t replaced = 0;  // records of the cluster that will be deleted or overwritten
+  std::uint64_t keys = 0;       // in the point
+  std::uint64_t replaced = 0;   // records of the cluster that will be deleted or overwritten
+  std::uint64_t differing = 0;  // keys that have another record in the cluster
   bool changes_keys = false;
   bool is_source = false;      // the backup is of this cluster
   bool is_incomplete = false;  // the point was taken during a restore
