@@ -77,6 +77,22 @@ class UnreachableNodes(SystemTest):
         self.assertEqual([result.code for result in client.execute(batch[:-1], once="3")],
                          [0 if key in healthy else distrikv.Unavailable.code for key in keys])
 
+    def test_later_calls_do_not_overtake_writes_that_wait_for_their_guards(self) -> None:
+        nodes = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"])
+        client = self.enterContext(distrikv.Client(nodes.rpc("a"), PATIENCE_S))
+        topology = client.topology()
+        keys = {topology.shards[topology.owners[distrikv.slot_of(key)]].name: key for key in (b"k%d" % n for n in range(30))}
+        batch = [distrikv.increment(keys["s2"]), distrikv.increment(keys["s1"])]
+        for fail, recover in (nodes.freeze, nodes.thaw), (nodes.kill, nodes.start):
+            client.delete_many(keys.values())
+            fail("b")
+            pending = [client.submit(batch, once=once and once + fail.__name__) for once in ("first", None, "third", None)]
+            self.assertEqual(client.increment(keys["s1"]), 5)
+            recover("b")
+            self.assertEqual([one.value for one in client.execute_atomically(batch[::-1])], [b"6", b"5"])
+            self.assertEqual([[int(result.value) for result in one.result()] for one in pending], [[n, n] for n in (1, 2, 3, 4)])
+            self.assertEqual(client._network.guard_queue.lines, {})
+
     def test_a_silent_node_costs_one_timeout_and_is_used_again_once_it_answers(self) -> None:
         nodes = self.cluster({"s1": ["b", "a", "c"]}, ["b"])
         client = self.enterContext(distrikv.Client(nodes.rpc("b"), PATIENCE_S))

@@ -1,11 +1,15 @@
-"""The calls of Client.submit(). They retry only while somebody waits for their results."""
+"""The calls of Client.submit(). They retry only while somebody waits for their results, or for a call behind them."""
 
-import math
+import time
+from collections.abc import Awaitable, Callable
+from typing import TypeVar
 
 from .blocking import BlockingNetwork
-from .call import Call
+from .call import PATIENCE, Call
 from .process import process_id
 from .protocol import Result
+
+T = TypeVar("T")
 
 
 class Pending:
@@ -17,6 +21,7 @@ class Pending:
         self._submitted = submitted
         self._awaited_in = 0  # the process in which a thread is finishing the call
         submitted[self] = None
+        network.guard_queue.set_retry(call, self._retry)
 
     def done(self) -> bool:
         """Processes the replies that have arrived, and returns whether all results are known."""
@@ -33,12 +38,19 @@ class Pending:
 
     async def _finish(self) -> list[Result]:
         while self._awaited_in == process_id():
-            await self._network.wait(self, math.inf)
+            await self._network.wait(self, time.monotonic() + PATIENCE)
+        results = await self._alone(self._call.resume)
+        self._submitted.pop(self, None)
+        return results
+
+    async def _retry(self) -> None:
+        if self._awaited_in != process_id():
+            await self._alone(self._call.retry)
+
+    async def _alone(self, work: Callable[[], Awaitable[T]]) -> T:
         try:
             self._awaited_in = process_id()
-            results = await self._call.resume()
+            return await work()
         finally:
             self._awaited_in = 0
             self._network.wake(self)
-        self._submitted.pop(self, None)
-        return results
