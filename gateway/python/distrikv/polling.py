@@ -5,7 +5,7 @@ import os
 import select
 import time
 import weakref
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Optional
 
 from .connection import Connection
@@ -40,16 +40,20 @@ class _Bell:
             os.readv(self.descriptor, [bytearray(_PIPE_BYTES)])  # eventlet's read() would wait
 
 
-def poll(bell: _Bell, descriptors: Iterable[int], timeout: float) -> list[tuple[int, int]]:
-    """Returns the readable descriptors, each with its events."""
+def make_poll(bell: _Bell, descriptors: Iterable[int]) -> Callable[[float], list[tuple[int, int]]]:
+    """The function takes milliseconds, and returns the readable descriptors, each with its events. It is not reentrant."""
+    watched = [bell.descriptor, *descriptors]
     try:
         poller = select.poll()
     except AttributeError:  # eventlet removes it
-        return [(one, 0) for one in select.select([bell.descriptor, *descriptors], [], [], timeout)[0]]
-    poller.register(bell.descriptor, select.POLLIN)
-    for descriptor in descriptors:
+        return lambda timeout_ms: [(one, 0) for one in select.select(watched, [], [], timeout_ms / 1000)[0]]
+    for descriptor in watched:
         poller.register(descriptor, select.POLLIN)
-    return poller.poll(1000 * timeout)
+    return poller.poll
+
+
+def poll(bell: _Bell, descriptors: Iterable[int], timeout: float) -> list[tuple[int, int]]:
+    return make_poll(bell, descriptors)(1000 * timeout)
 
 
 class PollingNetwork(Network):
@@ -84,11 +88,13 @@ class PollingNetwork(Network):
         self._poll_again()
 
     def _start_reading(self, connection: Connection) -> None:
-        self._polled = {**self._polled, connection.descriptor: connection}
-        self._poll_again()
+        self._set_polled({**self._polled, connection.descriptor: connection})
 
     def _stop_reading(self, connection: Connection) -> None:
-        self._polled = {descriptor: one for descriptor, one in self._polled.items() if one is not connection}
+        self._set_polled({descriptor: one for descriptor, one in self._polled.items() if one is not connection})
+
+    def _set_polled(self, polled: dict[int, Connection]) -> None:
+        self._polled = polled
         self._poll_again()
 
     def _poll_arguments(self, until: float) -> tuple[_Bell, Iterable[int], float]:

@@ -839,6 +839,22 @@ class ClientTest(FakeNodeTest):
         with self.assertRaises(distrikv.Unavailable):
             self.client(a, timeout=0.3).count()
 
+    def test_a_prompt_success_builds_no_retry_state(self):
+        node = self.node()
+        for exactly_once in False, True:
+            client = self.client(node, exactly_once=exactly_once)
+            client._calls._first_wait = 60  # a slow machine must not count
+            client.put("k", "1")
+            with mock.patch.object(distrikv.call.Call, "__init__", side_effect=AssertionError):
+                client.put("k", "2", ttl=60, once="name", session=distrikv.Session())
+                self.assertEqual((client.increment("k", -5), client.get("k", True), client.delete("none")), (-3, b"-3", False))
+                self.assertEqual(client.get_many(["k", "none"]), [b"-3", None])
+                results = client.execute([distrikv.get("k")]) + client.execute_atomically([distrikv.get("k")])
+            expected = distrikv.Result(0, node.versions[b"k"], value=b"-3")
+            for result in results + client.submit([distrikv.get("k")]).result():
+                self.assertEqual((result, vars(result)), (expected, vars(expected)))
+                self.assertRaises(AttributeError, setattr, result, "code", 1)
+
     def test_many_calls_are_on_their_way_at_once(self):
         node = self.node()
         held = []
