@@ -4,7 +4,7 @@ import json
 import sys
 
 import distrikv
-from nodes import PATIENCE_S, ROOT
+from nodes import PATIENCE_S, ROOT, eventually
 from web_server import APPLICATIONS, Visitor, WebServerTest
 
 ORDERS = 60
@@ -25,8 +25,8 @@ class ApplicationServers(WebServerTest):
         self.assertEqual(client.get_many(["stock", "invoicing"]), [b"0", None])
         self.assertEqual(len({receipt["process"] for receipt in receipts}) > 1, several_processes)
 
-    def uwsgi(self, *options: str) -> list[str]:
-        return ["uwsgi_python3", "--http-socket", self.address, "--module", "shop:wsgi", "--master", "--need-app", "--disable-logging", *options]
+    def uwsgi(self, *options: str, module: str = "shop:wsgi") -> list[str]:
+        return ["uwsgi_python3", "--http-socket", self.address, "--module", module, "--master", "--need-app", "--disable-logging", *options]
 
     def gunicorn(self, *options: str) -> list[str]:
         return [sys.executable, "-m", "gunicorn", "--bind", self.address, "--timeout=0", *options, "shop:wsgi"]
@@ -36,6 +36,14 @@ class ApplicationServers(WebServerTest):
 
     def test_uwsgi_with_processes_and_threads(self) -> None:
         self.check(*self.uwsgi("--processes=2", "--threads=4"), several_processes=True)
+
+    def test_uwsgi_needs_no_option_for_host_names_or_for_a_lock_within_a_request(self) -> None:
+        self.serve(self.uwsgi(module="named_hosts:wsgi"), APPLICATIONS, NODE=self.nodes.rpc("a"), PYTHONPATH=str(ROOT / "gateway/python"))
+        visitor = Visitor(self.address)
+        self.assertEqual([visitor.text("POST", path) for path in ("/threads", "/status", "/visits", "/hold", "/keep")],
+                         ["1", "a", "1", "True", "None"])
+        eventually(lambda: self.nodes.http("a", "GET", "/v1/kv/kept?forward=true").status == 404, "the lock expires between requests")
+        self.assertIn("--enable-threads", visitor.text("GET", "/loss"))
 
     def test_gunicorn_with_processes(self) -> None:
         self.check(*self.gunicorn("--workers=4", "--preload"), several_processes=True)
