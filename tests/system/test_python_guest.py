@@ -148,6 +148,25 @@ class Threads(GuestTest):
             print(list(events))
             """).split(), ["b'v'", "b'v'", "[]"])
 
+    def test_a_signal_at_any_point_of_a_call_loses_no_write(self) -> None:
+        self.assertEqual(self.program("""
+            import contextlib
+            sums = [client.increment("n")]
+            def interrupt():
+                raise KeyboardInterrupt
+            def signal_at(point, handler):
+                points = iter(range(point, -10**9, -1))
+                sys.setprofile(lambda frame, event, _: event == "call" and frame.f_code.co_name != "<genexpr>"
+                               and next(points) == 0 and handler())
+            for handler in lambda: sums.append(client.increment("n")), interrupt:
+                for point in range(3, 50):
+                    with contextlib.suppress(KeyboardInterrupt):
+                        signal_at(point, handler)
+                        sums.append(client.increment("n"))
+                        sys.setprofile(None)
+            print(len(sums) > 70, len(sums) - len(set(sums)), client.increment("n") > max(sums))
+            """, "import warnings; warnings.filterwarnings('ignore', 'coroutine .* never awaited')"), "True 0 True")
+
 
 class Gevent(GuestTest):
     PATCH = "import gevent.monkey; gevent.monkey.patch_all()"
