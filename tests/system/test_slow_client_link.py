@@ -61,6 +61,18 @@ class SlowClientLink(SlowLinkTest):
             self.succeeds(cluster.cli("restore", folder, "--timeout", "5s"))
         self.assert_has_value(self.succeeds(cluster.cli("get", "k")))
 
+    def test_a_rollback_fetches_each_value_once_and_an_import_none(self) -> None:
+        cluster = self.store()
+        folder = str(cluster.folder / "backup")
+        self.succeeds(cluster.cli("set", "k", "v"))
+        self.succeeds(cluster.cli("backup", folder))
+        for number in range(8):  # more than one reply holds
+            self.put_nearby(f"k{number}")
+        with self.carries(7):
+            self.link.mbit_per_s = None
+            self.succeeds(cluster.cli("import", text=json.dumps({"key": "k0", "value": "v"})))
+            self.succeeds(cluster.cli("restore", folder, "--prefix", "k", "--exact", "--yes"))
+
     def test_followed_backup(self) -> None:
         cluster = self.store()
         folder = str(cluster.folder / "backup")

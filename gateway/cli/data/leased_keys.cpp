@@ -24,14 +24,15 @@ std::vector<std::size_t> try_unleased_puts(Client& client, const std::vector<Ope
   std::vector<std::string_view> keys(indexes.size());
   for (std::size_t i = 0; i < indexes.size(); ++i) keys[i] = puts[indexes[i]].key;
   std::vector<std::optional<Condition>> conditions(indexes.size());
-  std::ignore = read_keys(client, keys, patience, [&](std::size_t i, OperationResult& found) {
+  const auto take = [&](std::size_t i, OperationResult& found) {
     if (!is_answer(found.code) && found.code != Errc::corrupt) {
       results[indexes[i]] = std::move(found);
     } else if (found.lease().empty()) {
       conditions[i] = unchanged_since(found);
     }
     return Result<void>();
-  });
+  };
+  std::ignore = read_keys(client, keys, patience, take, needs_no_value);
   std::vector<Operation> writes;
   std::vector<std::size_t> written;
   for (std::size_t i = 0; i < indexes.size(); ++i) {
@@ -51,17 +52,6 @@ std::vector<std::size_t> try_unleased_puts(Client& client, const std::vector<Ope
   return changed;
 }
 
-/// Saves fetching a large value again. False if in doubt, as when an older node refuses the request.
-bool is_large_and_unleased(Client& client, const rpc::ScanItem& item) {
-  constexpr std::uint32_t kWorthARoundTripBytes = 256 << 10;
-  if (item.value.size() <= kWorthARoundTripBytes) return false;
-  Operation get{OpCode::get, item.key, {}};
-  get.tells_type = true;
-  get.max_value_bytes = kWorthARoundTripBytes;
-  const OperationResult found = std::move(client.execute({&get, 1}).front());
-  return found.code == Errc::ok && found.version == item.version && found.lease().empty();
-}
-
 }  // namespace
 
 Result<void> drop_leased_items(Client& client, std::vector<rpc::ScanItem>& items,
@@ -70,11 +60,10 @@ Result<void> drop_leased_items(Client& client, std::vector<rpc::ScanItem>& items
   std::vector<std::string_view> keys;
   for (rpc::ScanItem& item : items) {
     if (item.ttl_ms < kMinLeaseMs || item.ttl_ms > kMaxLeaseMs) continue;  // it would be that of the lease
-    if (is_large_and_unleased(client, item)) continue;
     candidates.push_back(&item);
     keys.emplace_back(item.key);
   }
-  auto read = read_keys(client, keys, patience, [&](std::size_t i, OperationResult& found) -> Result<void> {
+  const auto take = [&](std::size_t i, OperationResult& found) -> Result<void> {
     if (!is_answer(found.code)) return key_read_error(keys[i], found);
     rpc::ScanItem& item = *candidates[i];
     if (!found.lease().empty()) leased.add(item.key);
@@ -85,6 +74,9 @@ Result<void> drop_leased_items(Client& client, std::vector<rpc::ScanItem>& items
               found.content_type ? *found.content_type : ""};
     }
     return {};
+  };
+  auto read = read_keys(client, keys, patience, take, [&](std::size_t i, const OperationResult& found) {
+    return found.version != candidates[i]->version;
   });
   std::erase_if(items, [](const rpc::ScanItem& item) { return item.key.empty(); });
   return read;

@@ -69,7 +69,7 @@ Result<KeyGroup> RollbackPlan::find_extra_keys(const Topology& target, KeyGroup&
   return extra;
 }
 
-/// Reads the values that are needed to recognize a lock record, or to size the undo file.
+/// Reads what is needed to recognize a lock record, or to size the undo file.
 Result<void> RollbackPlan::inspect_extra_keys(std::vector<rpc::ScanItem>& items, KeyGroup& file_locks) {
   const bool will_save = job_.settings.is_exact && !job_.settings.skips_undo;
   std::vector<rpc::ScanItem> unread;
@@ -79,19 +79,18 @@ Result<void> RollbackPlan::inspect_extra_keys(std::vector<rpc::ScanItem>& items,
   }
   std::vector<std::string_view> keys(unread.size());
   std::ranges::transform(unread, keys.begin(), &rpc::ScanItem::key);
-  return read_keys(job_.client, keys, job_.patience,
-                   [&](std::size_t i, OperationResult& found) -> Result<void> {
-                     if (!is_answer(found.code) && found.code != Errc::corrupt)
-                       return key_read_error(keys[i], found);
-                     rate_.wait(found.value.size());
-                     if (is_file_lock_record(keys[i], found.value)) {
-                       file_locks.add(keys[i]);
-                     } else if (found.code != Errc::not_found) {
-                       if (will_save) undo_.expect(keys[i], std::move(found));
-                       items.push_back(unread[i]);
-                     }
-                     return {};
-                   });
+  const auto take = [&](std::size_t i, OperationResult& found) -> Result<void> {
+    if (!is_answer(found.code) && found.code != Errc::corrupt) return key_read_error(keys[i], found);
+    rate_.wait(found.value.size());
+    if (is_file_lock_record(keys[i], found.value)) {
+      file_locks.add(keys[i]);
+    } else if (found.code != Errc::not_found) {
+      if (will_save) undo_.expect(keys[i], std::move(found));
+      items.push_back(unread[i]);
+    }
+    return {};
+  };
+  return read_keys(job_.client, keys, job_.patience, take, needs_no_value);
 }
 
 /// Only a rollback waits for a shard. Any other restore can do without the scan.

@@ -79,6 +79,7 @@ Result<void> with_undo_advice(const Result<void>& written) {
 }  // namespace
 
 void UndoFile::expect(std::string_view key, OperationResult found) {
+  expected_bytes_ += std::uint64_t{found.omitted_bytes} * 4 / 3;  // as base64
   append_undo_line(buffer_, key, std::move(found));
   expected_bytes_ += buffer_.size();
   buffer_.clear();
