@@ -14,6 +14,8 @@ const (
 	minPatience = 50 * time.Millisecond
 	// A node closes the connection of a larger request, which would look like an unknown outcome.
 	maxRequestBytes = 17 << 20
+	// TCP shares a full link unevenly, so an upload that was too slow may succeed the next time.
+	maxRestarts = 2
 )
 
 // A call sends a request until it has an answer. An attempt whose node is silent stays open beside the next one,
@@ -24,6 +26,7 @@ type call struct {
 	startedAt time.Time
 	patience  time.Duration
 	pauses    backoff
+	restarts  int
 	takeOver  sync.WaitGroup
 	answers   chan *attempt
 	open      []*attempt
@@ -47,10 +50,16 @@ func (c *Client) exchange(ctx context.Context, r request, read func(*reply) erro
 		r.timeout = c.config.Timeout
 	}
 	if !r.skipsQueue && !r.waits {
-		if err := c.queue.enter(ctx, r.timeout); err != nil {
+		if weight := uploadWeight(len(r.body)); weight > 0 {
+			if err := c.uploads.enter(ctx, weight, r.timeout); err != nil {
+				return false, err
+			}
+			defer func() { c.uploads.leave(weight, err) }()
+		}
+		if err := c.queue.enter(ctx, 1, r.timeout); err != nil {
 			return false, err
 		}
-		defer func() { c.queue.leave(err == nil || isOutcome(err)) }()
+		defer func() { c.queue.leave(1, err) }()
 	}
 	if err := c.reasonToStop(ctx); err != nil {
 		return false, err
@@ -63,6 +72,9 @@ func (c *Client) exchange(ctx context.Context, r request, read func(*reply) erro
 		one.patience = smaller(one.patience, larger(deadline.Sub(one.startedAt)/attemptsPerTimeout, minPatience))
 	}
 	err = one.run(ctx, read)
+	if err == nil && len(r.body) >= minMeasuredUpload {
+		c.uploads.resize(uploadCapacity(len(r.body), time.Since(one.startedAt)))
+	}
 	return one.inDoubt, err
 }
 
@@ -132,6 +144,11 @@ func (c *call) onAnswer(ctx context.Context, a *attempt, read func(*reply) error
 	}
 	if ctx.Err() != nil {
 		return true, c.interrupt(ctx, a)
+	}
+	// The node has ended a slow upload, so the timeout starts again. Not after a possible write, which nodes forget in time.
+	if a.err == nil && a.StatusCode == http.StatusRequestTimeout && !c.waits && !c.inDoubt && len(c.open) == 0 && c.restarts < maxRestarts {
+		c.restarts++
+		c.startedAt = time.Now()
 	}
 	c.failure = err
 	c.client.nodes.avoid(a.node)

@@ -35,7 +35,7 @@ type Config struct {
 	// A transfer may take longer while it progresses. A context's deadline always ends the call.
 	Timeout time.Duration
 	// MaxCalls is the number of calls that run at once, by default 256. The others queue.
-	// Waits, watches and renewals do not count.
+	// Waits, watches, renewals and releases do not count.
 	MaxCalls int
 	// AtMostOnce sends writes without an idempotency key, which saves disk space on the nodes.
 	// A write that gets no reply is then not resent, and fails with ErrUnknownOutcome.
@@ -50,7 +50,8 @@ type Config struct {
 type Client struct {
 	config       Config
 	nodes        *nodeSet
-	queue        callQueue
+	queue        callQueue       // each call takes a connection
+	uploads      callQueue       // weighs large bodies
 	ownTransport *http.Transport // nil if the caller gave one
 	uploadBytes  atomic.Int64    // of all running calls, which share the machine's link
 	lifetime     context.Context
@@ -73,7 +74,7 @@ func New(config Config) (*Client, error) {
 	case config.TLS != nil && config.Transport != nil:
 		return nil, newError(ErrBadRequest, "set either TLS or Transport, not both")
 	}
-	c := &Client{config: config, queue: callQueue{slots: make(chan struct{}, config.MaxCalls)}}
+	c := &Client{config: config, queue: callQueue{capacity: config.MaxCalls}, uploads: callQueue{capacity: minUploadCapacity}}
 	if config.Transport == nil {
 		c.ownTransport = newTransport(config)
 		c.config.Transport = c.ownTransport

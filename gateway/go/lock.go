@@ -107,6 +107,7 @@ func (l *Lock) Unlock(ctx context.Context) error {
 // write is idempotent and committed, whatever the client's settings are.
 func (l *Lock) write(ctx context.Context, op Op) (Result, error) {
 	r := op.toRequest()
+	r.skipsQueue = op.typ == deleteOp // others are waiting for the release
 	if err := r.markWrite("", true); err != nil {
 		return Result{}, err
 	}
