@@ -27,6 +27,7 @@ type call struct {
 	patience  time.Duration
 	pauses    backoff
 	restarts  int
+	cutBytes  int // the size of the last answer that broke off after it had been slow
 	takeOver  sync.WaitGroup
 	answers   chan *attempt
 	open      []*attempt
@@ -49,33 +50,50 @@ func (c *Client) exchange(ctx context.Context, r request, read func(*reply) erro
 	if r.timeout == 0 {
 		r.timeout = c.config.Timeout
 	}
-	if !r.skipsQueue && !r.waits {
-		if weight := uploadWeight(len(r.body)); weight > 0 {
-			if err := c.uploads.enter(ctx, weight, r.timeout); err != nil {
-				return false, err
-			}
-			defer func() { c.uploads.leave(weight, err) }()
-		}
-		if err := c.queue.enter(ctx, 1, r.timeout); err != nil {
-			return false, err
-		}
-		defer func() { c.queue.leave(1, err) }()
-	}
-	if err := c.reasonToStop(ctx); err != nil {
-		return false, err
-	}
-	c.uploadBytes.Add(int64(len(r.body)))
-	defer c.uploadBytes.Add(-int64(len(r.body)))
-
-	one := call{request: r, client: c, startedAt: time.Now(), patience: r.timeout / attemptsPerTimeout, answers: make(chan *attempt)}
-	if deadline, ok := ctx.Deadline(); ok {
-		one.patience = smaller(one.patience, larger(deadline.Sub(one.startedAt)/attemptsPerTimeout, minPatience))
-	}
-	err = one.run(ctx, read)
-	if err == nil && len(r.body) >= minMeasuredUpload {
-		c.uploads.resize(uploadCapacity(len(r.body), time.Since(one.startedAt)))
+	one := &call{request: r, client: c}
+	err = one.runInTurn(ctx, read, len(r.body))
+	// Too many large answers may have shared the link. Now that its size is known, this one can queue.
+	for i := 0; i < maxRestarts && isTransient(err) && ctx.Err() == nil && one.isWorthQueueing(); i++ {
+		bytes := one.cutBytes
+		one = &call{request: r, client: c}
+		err = one.runInTurn(ctx, read, bytes)
 	}
 	return one.inDoubt, err
+}
+
+func (c *call) isWorthQueueing() bool {
+	return c.effect == harmless && !c.skipsQueue && !c.waits && transferWeight(c.cutBytes) > 0
+}
+
+// runInTurn waits in the client's queues first. It takes the size of the transfer, as far as that is known.
+func (c *call) runInTurn(ctx context.Context, read func(*reply) error, bytes int) (err error) {
+	if !c.skipsQueue && !c.waits {
+		if weight := transferWeight(bytes); weight > 0 {
+			if err := c.client.transfers.enter(ctx, weight, c.timeout); err != nil {
+				return err
+			}
+			defer func() { c.client.transfers.leave(weight, err) }()
+		}
+		if err := c.client.queue.enter(ctx, 1, c.timeout); err != nil {
+			return err
+		}
+		defer func() { c.client.queue.leave(1, err) }()
+	}
+	if err := c.client.reasonToStop(ctx); err != nil {
+		return err
+	}
+	c.client.uploadBytes.Add(int64(len(c.body)))
+	defer c.client.uploadBytes.Add(-int64(len(c.body)))
+
+	c.startedAt, c.patience, c.answers = time.Now(), c.timeout/attemptsPerTimeout, make(chan *attempt)
+	if deadline, ok := ctx.Deadline(); ok {
+		c.patience = smaller(c.patience, larger(deadline.Sub(c.startedAt)/attemptsPerTimeout, minPatience))
+	}
+	err = c.run(ctx, read)
+	if err == nil && len(c.body) >= minMeasuredUpload {
+		c.client.transfers.resize(transferCapacity(len(c.body), time.Since(c.startedAt)))
+	}
+	return err
 }
 
 func (c *Client) reasonToStop(ctx context.Context) error {
@@ -225,6 +243,9 @@ func (c *call) receive(a *attempt, read func(*reply) error) error {
 	}
 	if a.err == nil && a.content == nil && !(succeeded && c.isStream) {
 		a.err = a.readContent(&patientReader{&a.reply, c.timeout / 2})
+		if a.err != nil && time.Since(a.sentAt) > c.patience {
+			c.cutBytes = int(smaller(a.ContentLength, maxReplyBytes))
+		}
 	}
 	err := c.interpret(a, read)
 	if err != nil || !c.isStream {

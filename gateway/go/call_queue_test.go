@@ -50,6 +50,17 @@ func TestAnUploadThatWasTooSlowIsRepeatedAfterTheTimeout(t *testing.T) {
 	is(t, errorOf(c.Put(ctx, t.Name(), make([]byte, 2<<20))), nil)
 }
 
+func TestADownloadThatWasTooSlowIsRepeatedAfterTheTimeout(t *testing.T) {
+	t.Parallel()
+	node := newFakeNode(t, func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Length", "300000")
+		trickle(w, r)
+	}, answer(200, "whole"))
+	entry, err := newClient(t, distrikv.Config{Timeout: 8 * time.Second}, node.URL).Get(ctx, "k")
+	is(t, err, nil)
+	equal(t, string(entry.Value), "whole")
+}
+
 func TestQueuedUploadsFailUnsentInAnOutage(t *testing.T) {
 	t.Parallel()
 	host, reservation := reserveHost()
@@ -64,14 +75,7 @@ func TestQueuedUploadsFailUnsentInAnOutage(t *testing.T) {
 
 func TestAQueuedCallWaitsForATransferThatOutlastsTheTimeout(t *testing.T) {
 	t.Parallel()
-	node := newFakeNode(t, func(w http.ResponseWriter, r *http.Request) {
-		answer(200, "")(w, r)
-		for i := 0; i < 90; i++ {
-			fmt.Fprint(w, "x")
-			w.(http.Flusher).Flush()
-			time.Sleep(100 * time.Millisecond)
-		}
-	}, answer(200, ""))
+	node := newFakeNode(t, trickle, answer(200, ""))
 	c := newClient(t, distrikv.Config{MaxCalls: 1, Timeout: 8 * time.Second}, node.URL)
 	go c.Get(ctx, "large")
 	eventually(t, "the first call is sent", func() bool { return node.requests.Load() > 0 })

@@ -95,17 +95,9 @@ func TestALateAnswerCounts(t *testing.T) {
 
 func TestOnlyTheContextEndsAnAnswerThatKeepsArriving(t *testing.T) {
 	t.Parallel()
-	const pieces = 90
-	node := newFakeNode(t, func(w http.ResponseWriter, r *http.Request) {
-		answer(200, "")(w, r)
-		for i := 0; i < pieces && r.Context().Err() == nil; i++ {
-			fmt.Fprint(w, "x")
-			w.(http.Flusher).Flush()
-			time.Sleep(100 * time.Millisecond)
-		}
-	})
+	node := newFakeNode(t, trickle)
 	c := newClient(t, distrikv.Config{Timeout: 8 * time.Second}, node.URL)
-	equal(t, len(must(c.Get(ctx, "k")).Value), pieces)
+	equal(t, len(must(c.Get(ctx, "k")).Value), trickledBytes)
 	equal(t, node.requests.Load(), 1)
 	is(t, errorOf(c.Get(within(t, 300*time.Millisecond), "k")), context.DeadlineExceeded)
 }

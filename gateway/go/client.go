@@ -51,7 +51,7 @@ type Client struct {
 	config       Config
 	nodes        *nodeSet
 	queue        callQueue       // each call takes a connection
-	uploads      callQueue       // weighs large bodies
+	transfers    callQueue       // weighs large bodies
 	ownTransport *http.Transport // nil if the caller gave one
 	uploadBytes  atomic.Int64    // of all running calls, which share the machine's link
 	lifetime     context.Context
@@ -74,7 +74,7 @@ func New(config Config) (*Client, error) {
 	case config.TLS != nil && config.Transport != nil:
 		return nil, newError(ErrBadRequest, "set either TLS or Transport, not both")
 	}
-	c := &Client{config: config, queue: callQueue{capacity: config.MaxCalls}, uploads: callQueue{capacity: minUploadCapacity}}
+	c := &Client{config: config, queue: callQueue{capacity: config.MaxCalls}, transfers: callQueue{capacity: minTransferCapacity}}
 	if config.Transport == nil {
 		c.ownTransport = newTransport(config)
 		c.config.Transport = c.ownTransport

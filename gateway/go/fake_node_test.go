@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 // A fakeNode answers each request with its next handler, and repeats the last one. Probes do not count as requests.
@@ -52,6 +53,18 @@ func refuse(status int, code string) http.HandlerFunc {
 func hang(_ http.ResponseWriter, r *http.Request) {
 	_, _ = io.Copy(io.Discard, r.Body)
 	<-r.Context().Done()
+}
+
+const trickledBytes = 90
+
+// trickle answers over nine seconds.
+func trickle(w http.ResponseWriter, r *http.Request) {
+	answer(200, "")(w, r)
+	for i := 0; i < trickledBytes && r.Context().Err() == nil; i++ {
+		fmt.Fprint(w, "x")
+		w.(http.Flusher).Flush()
+		time.Sleep(100 * time.Millisecond)
+	}
 }
 
 // forward asks the real node.
