@@ -167,6 +167,10 @@ class Settings(Case):
         make_cache(KEY_PREFIX="shop").set("k", "pickled")
         self.assertRaises(ValueError, json_cache.get, "k")
 
+    def test_the_serializer_can_be_the_name_of_a_module(self) -> None:
+        make_cache(serializer="json").set("k", ["a"])
+        self.assertEqual(client.get("django/:1:k"), b'["a"]')
+
     def test_equal_settings_share_a_client_that_outlives_the_request(self) -> None:
         nodes = os.environ["DISTRIKV_NODES"].split(",")
         with ThreadPoolExecutor(3) as pool:
@@ -176,7 +180,7 @@ class Settings(Case):
         self.assertIsNot(make_cache(nodes, ack="local").client, shared)
 
     def test_wrong_options_are_named(self) -> None:
-        for name, value in ("prefix", ""), ("prefix", "shop"), ("prefix", None), ("KEY_PREFIX", "k" * 450), ("pool_size", 5):
+        for name, value in ("prefix", ""), ("prefix", "shop"), ("prefix", None), ("KEY_PREFIX", "k" * 450), ("pool_size", 5), ("serializer", None):
             with self.assertRaisesRegex(ImproperlyConfigured, name):
                 make_cache(**{name: value})
         with override_settings(CACHES={"default": {"BACKEND": "django.core.cache.backends.locmem.LocMemCache"}}):
@@ -219,6 +223,13 @@ class Sessions(Case):
             self.assertRaises(distrikv.Unavailable, asyncio.run, SessionStore(self.key).aload())
         self.assertEqual((response.status_code, response.cookies), (500, {}))
         self.assertEqual(site(request).content, b"ada")
+
+    def test_a_wrong_option_logs_nobody_out(self) -> None:
+        site = SessionMiddleware(convert_exception_to_response(lambda request: HttpResponse(request.session.get("user"))))
+        for options in {"timeout": "5"}, {"ack": "all"}:
+            with override_settings(CACHES={"default": {**BACKEND, "OPTIONS": options}}):
+                response = site(RequestFactory().get("/", HTTP_COOKIE=f"sessionid={self.key}"))
+            self.assertEqual((response.status_code, response.cookies), (500, {}))
 
     def test_an_unknown_or_unreadable_session_gets_a_new_key(self) -> None:
         client.put(f"django/:1:{self.session.cache_key}", "no pickle")
