@@ -10,6 +10,8 @@ export interface Attempt {
 }
 
 export class Attempts {
+  /** Whether a node has answered. If the call goes on, that node could not serve it. */
+  hasAnswer = false;
   #current: Attempt | undefined;
   /** At most three, because the patience starts at a quarter of the timeout and doubles. */
   #overdue: Attempt[] = [];
@@ -27,6 +29,7 @@ export class Attempts {
       }
     });
     this.#interrupt = undefined;
+    this.hasAnswer = true;
     [this.#current] = answer;
     if (answer[1].status < 300) {
       for (const other of [attempt, ...this.#overdue.splice(0)]) if (other !== this.#current) other.transfer.abort();

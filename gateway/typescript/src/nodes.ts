@@ -105,13 +105,19 @@ interface TransportError {
   cause?: TransportError;
 }
 
+/** Explains the errors that Node's HTTP parser and OpenSSL report for a wrong port or scheme. */
+function explained(why: string): string {
+  if (why.includes("Expected HTTP/")) return `${why}. Check that this is the node's HTTP port (8080 by default)`;
+  return why.includes("wrong version number") ? "this port does not use TLS. Check the port, or use http:// for a cluster without credentials" : why;
+}
+
 /** Node's fetch gives the reason in `cause`, node:http and Bun in `code`, and Deno in `message`. In a browser, any request may have arrived. */
 function noReply(node: string, error: unknown): DistriKVError {
   const { cause, code, syscall, message } = error as TransportError;
   const why = [cause?.message, cause?.code, message, code].find(Boolean) ?? "";
   const wasNotSent = /^(connect|getaddrinfo)$/.test(cause?.syscall ?? syscall ?? "") || why.includes("client error (Connect)") ||
     /ECONNREFUSED|ConnectionRefused|CONNECT_TIMEOUT|CERT|UNABLE_TO_VERIFY/.test(cause?.code ?? code ?? "");
-  return new (wasNotSent ? Unavailable : UnknownOutcome)(`no reply from ${node}: ${why}`, { cause: error });
+  return new (wasNotSent ? Unavailable : UnknownOutcome)(`no reply from ${node}: ${explained(why)}`, { cause: error });
 }
 
 function isSuccess(status: number | undefined): boolean {
@@ -179,7 +185,7 @@ export class Nodes {
   async exchange(request: HttpRequest, attempts: Attempts, patienceMs: number, waitMs: number, signal: AbortSignal | undefined): Promise<Reply> {
     const { method, body } = request;
     const { token } = this.#options;
-    const node = this.#rotation.acquire(this.#urls());
+    const node = this.#rotation.acquire(this.#urls(), attempts.hasAnswer);
     try {
       const target = request.query ? request.path + queryString(request.query) : request.path;
       const headers = headersOf(request, node, typeof token === "function" ? await token() : token);

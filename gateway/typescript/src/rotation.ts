@@ -3,6 +3,8 @@ import { Stopwatch } from "./time.js";
 
 /** From a failure to the first probe, and between probes. */
 const PROBE_INTERVAL_MS = 10_000;
+/** The same while a node refuses a call. It may be cut off from the cluster, so that only an avoided node can serve. */
+const URGENT_PROBE_INTERVAL_MS = 1000;
 /** A request keeps its process alive. So only calls start probes, and these end once the client has been idle for this long. */
 const IDLE_MS = 250;
 
@@ -18,11 +20,11 @@ export class Rotation {
   constructor(private readonly answers: (node: string, signal: AbortSignal) => Promise<boolean>) {}
 
   /** The node for a request: an avoided one only if no other is left. Call release() after the request. REQUIRES: `all` is not empty. */
-  acquire(all: readonly string[]): string {
+  acquire(all: readonly string[], wasRefused: boolean): string {
     this.#requests++;
     clearTimeout(this.#idleTimer);
     for (const [node, since] of this.#avoided) {
-      if (since.elapsedMs < PROBE_INTERVAL_MS) continue;
+      if (since.elapsedMs < (wasRefused && !this.#probes.has(node) ? URGENT_PROBE_INTERVAL_MS : PROBE_INTERVAL_MS)) continue;
       if (all.includes(node)) void this.#probe(node);
       else this.#avoided.delete(node);
     }

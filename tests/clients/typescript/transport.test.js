@@ -1,6 +1,8 @@
 // Silent nodes, late answers and broken connections, on real sockets. run.py runs it with each entry point.
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
+import { once } from "node:events";
+import { createServer } from "node:net";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { connect, entryPoint, eventually, kv, skipTime, urls } from "./cluster.js";
@@ -33,6 +35,25 @@ test("an avoided node is used if no other is left", async (t) => {
   await eventually(async () => (await client.get("k"), first.calls.length > 0));
   [first.handle, second.handle] = [(call) => call.keys.length > 0 && echo(call), reset];
   assert.equal(await client.get("k"), "k");
+});
+
+test("a call that the only other node refuses reaches an avoided node that is back", async (t) => {
+  const [restarted, cutOff] = [await mockNode(t, ({ response }) => response.destroy()), await mockNode(t)];
+  const client = connect({ nodes: [restarted.url, cutOff.url], timeoutMs: 10_000 });
+  await eventually(async () => (await client.get("k"), restarted.calls.length > 0));
+  restarted.handle = echo;
+  cutOff.handle = ({ response }) => response.writeHead(503).end(JSON.stringify({ error: { code: "unavailable", message: "no primary" } }));
+  assert.equal(await client.get("k"), "k");
+});
+
+test("errors explain a wrong port, a wrong scheme and a number given as text", async (t) => {
+  const server = createServer((socket) => socket.on("error", ignore).once("data", () => socket.end("another protocol")));
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close());
+  const put = (scheme) => connect({ nodes: `${scheme}://127.0.0.1:${server.address().port}`, exactlyOnce: false }).put("k", "v");
+  await assert.rejects(put("http"), /the node's HTTP port/);
+  await assert.rejects(put("https"), /does not use TLS/);
+  assert.throws(() => connect({ timeoutMs: "500" }), /not the string "500"/);
 });
 
 test("probes, silent attempts and idle connections keep no process alive", async (t) => {
