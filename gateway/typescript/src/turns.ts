@@ -1,13 +1,14 @@
 // Limits the calls that run at once, because fetch opens a connection for each. The others wait in order.
 import { Unavailable } from "./errors.js";
-import { sleep, Stopwatch, withAnySignal } from "./time.js";
+import { onAbort, Stopwatch } from "./time.js";
 
 /** Of its timeout. A call that is sent later has no time for its reply, and would end with an unknown outcome. */
 const LONGEST_SHARE = 0.75;
 
 export class Turns {
   #free: number;
-  readonly #waiting = new Set<AbortController>();
+  /** Each wakes a queued call. An AbortController would cost more CPU time than the call itself. */
+  readonly #waiting = new Set<() => void>();
   #lastSuccess = new Stopwatch();
 
   constructor(count: number) {
@@ -31,17 +32,22 @@ export class Turns {
       const [next] = this.#waiting;
       if (next) this.#waiting.delete(next);
       else this.#free++;
-      next?.abort();
+      next?.();
     }
   }
 
   async #wait(queued: Stopwatch, timeoutMs: number, signal: AbortSignal | undefined): Promise<Stopwatch> {
     const started = (): Stopwatch => (this.#lastSuccess.elapsedMs < queued.elapsedMs ? this.#lastSuccess : queued);
-    const turn = new AbortController();
+    let wake = (): void => undefined;
+    const turn = (): void => { wake(); };
     this.#waiting.add(turn);
-    await withAnySignal([signal, turn.signal], async (any) => {
-      while (!any.aborted && started().elapsedMs < timeoutMs) await sleep(timeoutMs - started().elapsedMs, any);
-    });
+    const cancel = onAbort(signal, turn);
+    while (this.#waiting.has(turn) && !signal?.aborted && started().elapsedMs < timeoutMs) {
+      const timer = setTimeout(turn, Math.max(0, timeoutMs - started().elapsedMs));
+      await new Promise<void>((resolve) => (wake = resolve));
+      clearTimeout(timer);
+    }
+    cancel();
     if (!this.#waiting.delete(turn)) return started();
     signal?.throwIfAborted();
     throw new Unavailable("the call was not sent: the client's connections are all taken by calls that get no answer");
