@@ -12,6 +12,8 @@ export interface Attempt {
 export class Attempts {
   /** Whether a node has answered. If the call goes on, that node could not serve it. */
   hasAnswer = false;
+  /** The nodes that the call has asked, the most recent one last. */
+  readonly asked = new Set<string>();
   #current: Attempt | undefined;
   /** At most three, because the patience starts at a quarter of the timeout and doubles. */
   #overdue: Attempt[] = [];
@@ -21,6 +23,8 @@ export class Attempts {
   /** Waits for the headers of `attempt`, or for a success of an overdue one. Ends the others, so that only one body is sent. */
   async firstAnswer(attempt: Attempt): Promise<[Attempt, Incoming]> {
     this.#current = attempt;
+    this.asked.delete(attempt.node);
+    this.asked.add(attempt.node);
     const answer = await new Promise<[Attempt, Incoming]>((resolve, reject) => {
       this.#interrupt = reject;
       attempt.transfer.response.then((response) => { resolve([attempt, response]); }, reject);

@@ -185,7 +185,7 @@ export class Nodes {
   async exchange(request: HttpRequest, attempts: Attempts, patienceMs: number, waitMs: number, signal: AbortSignal | undefined): Promise<Reply> {
     const { method, body } = request;
     const { token } = this.#options;
-    const node = this.#rotation.acquire(this.#urls(), attempts.hasAnswer);
+    const node = this.#rotation.acquire(this.#urls(), attempts);
     try {
       const target = request.query ? request.path + queryString(request.query) : request.path;
       const headers = headersOf(request, node, typeof token === "function" ? await token() : token);

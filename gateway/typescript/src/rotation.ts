@@ -1,4 +1,5 @@
 // Chooses nodes in turn. One that has failed is left out until it answers a probe, so a silent machine delays calls only once.
+import type { Attempts } from "./attempts.js";
 import { Stopwatch } from "./time.js";
 
 /** From a failure to the first probe, and between probes. */
@@ -20,7 +21,7 @@ export class Rotation {
   constructor(private readonly answers: (node: string, signal: AbortSignal) => Promise<boolean>) {}
 
   /** The node for a request: an avoided one only if no other is left. Call release() after the request. REQUIRES: `all` is not empty. */
-  acquire(all: readonly string[], wasRefused: boolean): string {
+  acquire(all: readonly string[], { asked, hasAnswer: wasRefused }: Attempts): string {
     this.#requests++;
     clearTimeout(this.#idleTimer);
     for (const [node, since] of this.#avoided) {
@@ -30,7 +31,9 @@ export class Rotation {
     }
     const sound = all.filter((node) => !this.#avoided.has(node));
     const choice = sound.length > 0 ? sound : all;
-    return choice[this.#turn++ % choice.length] as string;
+    // Concurrent calls advance the turn too, so by itself it could send every attempt of one call to the same silent node.
+    const fresh = choice.filter((node) => !asked.has(node));
+    return (fresh.length > 0 ? fresh[this.#turn++ % fresh.length] : [...asked].find((node) => choice.includes(node))) as string;
   }
 
   release(): void {

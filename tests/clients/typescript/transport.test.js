@@ -46,6 +46,19 @@ test("a call that the only other node refuses reaches an avoided node that is ba
   assert.equal(await client.get("k"), "k");
 });
 
+test("each of many concurrent calls asks every node before it asks one again", async (t) => {
+  const asked = Array.from({ length: 30 }, () => []);
+  const controller = new AbortController();
+  const all = await Promise.all([0, 1, 2].map((number) => mockNode(t, ({ keys: [key], response }) => {
+    asked[key]?.push(number);
+    response.destroy();
+    if (asked.every(({ length }) => length >= 6)) controller.abort();
+  })));
+  const client = connect({ nodes: all.map(({ url }) => url) });
+  await Promise.allSettled(asked.map((_, key) => client.put(String(key), "v", { signal: controller.signal })));
+  for (const order of asked) assert.deepEqual([order.slice(0, 3).sort(), order.slice(3, 6)], [[0, 1, 2], order.slice(0, 3)]);
+});
+
 test("errors explain a wrong port, a wrong scheme and a number given as text", async (t) => {
   const server = createServer((socket) => socket.on("error", ignore).once("data", () => socket.end("another protocol")));
   await once(server.listen(0, "127.0.0.1"), "listening");
