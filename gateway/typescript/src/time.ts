@@ -13,7 +13,8 @@ export class Stopwatch {
 export function checkedMs(name: string, given: unknown, least: number, most = Infinity): number {
   if (typeof given === "number" && given >= least && given <= most) return given;
   const range = most === Infinity ? `at least ${String(least)}` : `from ${String(least)} to ${String(most)}`;
-  throw new RangeError(`${name} must be a number of milliseconds, ${range}, not ${typeof given === "string" ? `the string "${given}"` : String(given)}`);
+  const shown = typeof given === "string" ? `the string "${given}"` : String(given);
+  throw new RangeError(`${name} must be a number of milliseconds, ${range}, not ${shown}`);
 }
 
 /** As the HTTP API takes it. */
