@@ -14,4 +14,17 @@ std::size_t majority_of(std::size_t keepers, const RegisterRules& rules) {
   return rules.need_majority || majority == 1 ? majority : majority - 1;
 }
 
+std::vector<NodeId> replaced_majority(const Topology& topology,
+                                      const std::map<NodeId, peer::KeeperIdentity>& folders) {
+  std::vector<NodeId> replaced;
+  for (const Keeper& keeper : topology.keepers) {
+    const auto folder = folders.find(keeper.node);
+    if (folder != folders.end() && keeper.incarnation != 0 &&
+        folder->second.incarnation != keeper.incarnation)
+      replaced.push_back(keeper.node);
+  }
+  if (2 * replaced.size() < topology.keepers.size()) replaced.clear();
+  return replaced;
+}
+
 }  // namespace dkv

@@ -3,6 +3,9 @@
 // admitted again must not count by what it answered before.
 #pragma once
 
+#include <map>
+#include <vector>
+
 #include "actors/keeper/rules.hpp"
 #include "messages/peer/peer.hpp"
 #include "topology/members.hpp"
@@ -15,5 +18,9 @@ bool counts(const Topology& topology, NodeId node, const peer::KeeperIdentity& k
 
 /// How many of `keepers` make a majority.
 std::size_t majority_of(std::size_t keepers, const RegisterRules& rules);
+
+/// The keepers that answer from another folder than `topology` names. None, if the others are a majority.
+std::vector<NodeId> replaced_majority(const Topology& topology,
+                                      const std::map<NodeId, peer::KeeperIdentity>& folders);
 
 }  // namespace dkv

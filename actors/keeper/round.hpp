@@ -1,6 +1,6 @@
 // One attempt of a proposer, at one ballot: ask all keepers to promise, find the newest topology that was
 // accepted, propose one made from it, ask all keepers to accept that. A value that only counts; sending and
-// waiting are RegisterActor's.
+// waiting are RegisterProposer's.
 #pragma once
 
 #include <map>

@@ -1,0 +1,149 @@
+#include "actors/keeper/register_learner.hpp"
+
+#include <algorithm>
+#include <set>
+
+#include "topology/codec.hpp"
+
+namespace dkv {
+
+namespace {
+
+constexpr Duration kPollInterval = 1s;
+constexpr Duration kFirstPollInterval = 200ms;  // until it is ready
+/// After so many polls that show no majority at one ballot, something was left half done.
+constexpr unsigned kMostUnclearPolls = 2;
+
+}  // namespace
+
+RegisterLearner::RegisterLearner(NodeId self, TopologyPtr file, const RegisterOptions& options,
+                                 SplitMix64& random)
+    : self_(self),
+      options_(options),
+      random_(random),
+      listeners_(options.listeners),
+      file_(std::move(file)),
+      seats_(file_) {}
+
+TopologyPtr RegisterLearner::with_addresses() const {
+  const TopologyPtr& known = known_.topology;
+  if (!known || (known->layout != 0 && known->layout != file_->layout) || known->nodes == file_->nodes)
+    return known;
+  auto topology = std::make_shared<Topology>(*known_.topology);
+  for (NodeInfo& node : topology->nodes) {
+    const NodeInfo* in_file = file_->find_node(node.name);
+    if (in_file != nullptr && in_file->id == node.id) node = *in_file;
+  }
+  return topology;
+}
+
+Result<TopologyPtr> RegisterLearner::read(const Ballot& ballot, const std::string& bytes) {
+  if (ballot == read_.ballot && read_.topology) return read_.topology;
+  auto topology = topology_of(ballot, bytes, known_, file_->id);
+  if (topology) read_ = {ballot, *topology};
+  return topology;
+}
+
+bool RegisterLearner::learn(const Balloted& chosen, Effects& out) {
+  if (chosen.ballot <= known_.ballot) return false;
+  if (known_.topology && chosen.topology->version < known_.topology->version) {
+    out.log(LogLevel::error,
+            "register: the keepers have lost their newest state, and went back from version " +
+                std::to_string(known_.topology->version) + " to " + std::to_string(chosen.topology->version) +
+                ": data folders were restored from older backups");
+    return false;
+  }
+  const bool is_newer = !known_.topology || chosen.topology->version > known_.topology->version;
+  known_ = chosen;
+  seats_ = chosen.topology;
+  return is_newer;
+}
+
+// ---- reports
+
+void RegisterLearner::become_ready(Effects& out) {
+  if (!std::exchange(ready_, true)) announce(out);
+}
+
+void RegisterLearner::add_listener(const Address& listener) {
+  // A copy that was removed and added again is a new actor at a known address.
+  if (std::ranges::find(listeners_, listener) == listeners_.end()) listeners_.push_back(listener);
+}
+
+void RegisterLearner::publish(Effects& out) const {
+  out.send(keeper_at(self_), TopologyChosen{known_.ballot, known_.topology});
+  if (ready_ || !options_.rules.read_at_start) return announce(out);
+  // The first round may need keepers whose addresses this node did not know when it started.
+  if (known_.topology->layout == 0 || known_.topology->version <= file_->version) return;
+  for (const Address& listener : listeners_) {
+    if (listener.role == Role::world) out.send(listener, TopologyChanged{with_addresses()});
+  }
+}
+
+void RegisterLearner::announce(Effects& out) const {
+  const TopologyPtr topology = with_addresses();
+  for (const Address& listener : listeners_) out.send(listener, TopologyChanged{topology});
+}
+
+void RegisterLearner::on_round_chosen(const Round& round, Effects& out) {
+  unclear_polls_ = 0;
+  if (!round.is_news() && (!ready_ || is_known(*round.proposed()))) return;
+  const std::string bytes = encode(*round.proposed());
+  std::set<NodeId> nodes;
+  for (const Topology* topology : {round.proposed().get(), seats_.get()}) {
+    for (const NodeInfo& node : topology->nodes) nodes.insert(node.id);
+  }
+  nodes.erase(self_);
+  for (const NodeId node : nodes)
+    out.send({node, Role::registrar, {}}, peer::RegisterChosen{round.ballot(), bytes});
+}
+
+void RegisterLearner::remind(NodeId keeper, const peer::KeeperIdentity& identity, Effects& out) const {
+  const Keeper* named = known_.topology ? find_keeper(*known_.topology, keeper) : nullptr;
+  if (named == nullptr || named->incarnation != identity.incarnation || named->since <= identity.since)
+    return;
+  if (keeper == self_) {
+    out.send(keeper_at(self_), TopologyChosen{known_.ballot, known_.topology});
+  } else {
+    out.send({keeper, Role::registrar, {}}, peer::RegisterChosen{known_.ballot, encode(*known_.topology)});
+  }
+}
+
+// ---- polls
+
+void RegisterLearner::begin_poll(TimePoint now, Effects& out) {
+  next_poll_at_ = now + (ready_ ? kPollInterval - random_.up_to(kPollInterval / 10) : kFirstPollInterval);
+  // G6: a poll is repeated until a majority has answered it, so that late answers count.
+  const bool is_open = poll_.request() != 0 && poll_.answers() < majority() && options_.rules.wait_for_slow;
+  if (!is_open) poll_ = Poll(poll_.request() + 1, known_);
+  for (const Keeper& keeper : seats_->keepers) {
+    out.send(keeper_at(keeper.node),
+             peer::RegisterPoll{options_.process, poll_.request(), poll_.known().ballot});
+  }
+}
+
+Result<void> RegisterLearner::take_vote(const peer::RegisterState& message, NodeId keeper) {
+  if (message.request != poll_.request()) return {};
+  TopologyPtr accepted;
+  if (message.accepted == poll_.known().ballot) {
+    accepted = poll_.known().topology;
+  } else if (message.accepted != Ballot{}) {
+    auto topology = read(message.accepted, message.topology);
+    if (!topology) return topology.error();
+    accepted = *topology;
+  }
+  poll_.take(keeper, message, accepted);
+  return {};
+}
+
+RegisterLearner::PollVerdict RegisterLearner::judge_poll() {
+  if (!ready_ || poll_.answers() < majority()) return PollVerdict::nothing_to_do;
+  const auto chosen = polled();
+  if (!chosen)
+    return ++unclear_polls_ >= kMostUnclearPolls ? PollVerdict::needs_round : PollVerdict::nothing_to_do;
+  unclear_polls_ = 0;
+  if (poll_.is_old(*chosen) && options_.rules.never_older) return PollVerdict::went_back;
+  return poll_.strangers(*known_.topology).empty() ? PollVerdict::nothing_to_do : PollVerdict::needs_round;
+}
+
+}  // namespace dkv

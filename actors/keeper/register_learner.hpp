@@ -1,0 +1,91 @@
+// The registrar's learner: holds the newest topology that is known to be chosen, polls the keepers for newer
+// ones, and reports them to local listeners and other nodes. It never changes the register.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "actors/keeper/poll.hpp"
+#include "actors/keeper/register_options.hpp"
+#include "actors/runtime/jitter.hpp"
+
+namespace dkv {
+
+class RegisterLearner {
+ public:
+  enum class PollVerdict : std::uint8_t {
+    nothing_to_do,
+    needs_round,  // a round was left half done, or a keeper has a new folder
+    went_back,    // a majority holds an older topology than this node: folders were restored
+  };
+
+  /// `options` and `random` must outlive it.
+  RegisterLearner(NodeId self, TopologyPtr file, const RegisterOptions& options, SplitMix64& random);
+
+  /// The topology that this node started with.
+  const TopologyPtr& file() const { return file_; }
+  const Balloted& known() const { return known_; }
+  bool is_known(const Topology& topology) const {
+    return known_.topology && known_.topology->change == topology.change;
+  }
+  /// The known topology, or null. Until a command changes the layout, it has the addresses of file(): the
+  /// cluster may have moved while it was down, by an edit of the file or by --new-hosts.
+  TopologyPtr with_addresses() const;
+  /// Names the keepers and nodes to ask. Never null, and not always chosen.
+  const TopologyPtr& seats() const { return seats_; }
+  /// Lasts until the next topology is learned.
+  void set_seats(TopologyPtr seats) { seats_ = std::move(seats); }
+  std::size_t majority() const { return majority_of(seats_->keepers.size(), options_.rules); }
+
+  /// Like topology_of(), but decodes a topology only once when several keepers report it.
+  Result<TopologyPtr> read(const Ballot& ballot, const std::string& bytes);
+  /// Returns whether `chosen` is a newer version. If so, call publish().
+  bool learn(const Balloted& chosen, Effects& out);
+  /// Replaces the known topology without evidence from the keepers, and reports nothing.
+  void assume(Balloted known) { known_ = std::move(known); }
+
+  /// Whether this process has completed a round. Until then, listeners get no topology (R11).
+  bool is_ready() const { return ready_; }
+  void become_ready(Effects& out);
+  const std::vector<Address>& listeners() const { return listeners_; }
+  void add_listener(const Address& listener);
+  /// Reports the known topology to the local keeper and the listeners.
+  void publish(Effects& out) const;
+  /// Reports the result of this node's round to the other nodes, if it may be news. Call it before learn(),
+  /// which disconnects the nodes that the result removes.
+  void on_round_chosen(const Round& round, Effects& out);
+  /// Sends the known topology to a keeper that is unaware of its seat. The first report may have been lost,
+  /// or have met a full disk.
+  void remind(NodeId keeper, const peer::KeeperIdentity& identity, Effects& out) const;
+
+  void start(TimePoint now) { next_poll_at_ = now; }
+  TimePoint next_poll_at() const { return next_poll_at_; }
+  void begin_poll(TimePoint now, Effects& out);
+  /// Ignores an answer to another poll. Errors: those of topology_of().
+  Result<void> take_vote(const peer::RegisterState& message, NodeId keeper);
+  /// What the current poll shows to be chosen.
+  std::optional<Balloted> polled() const { return poll_.chosen(options_.rules); }
+  /// Call once, before the next poll begins.
+  PollVerdict judge_poll();
+
+ private:
+  void announce(Effects& out) const;
+
+  NodeId self_;
+  const RegisterOptions& options_;
+  SplitMix64& random_;
+  std::vector<Address> listeners_;
+
+  TopologyPtr file_;
+  TopologyPtr seats_;
+  Balloted known_;
+  Balloted read_;  // the last one that was decoded
+  bool ready_ = false;
+
+  Poll poll_;
+  TimePoint next_poll_at_{};
+  unsigned unclear_polls_ = 0;  // in a row
+};
+
+}  // namespace dkv

@@ -1,0 +1,291 @@
+#include "actors/keeper/register_rebuilder.hpp"
+
+#include <algorithm>
+
+#include "messages/compat.hpp"
+#include "messages/lost_keepers.hpp"
+#include "topology/lineage.hpp"
+
+namespace dkv {
+
+namespace {
+
+/// How long an operator's consent lasts. It must not cover a later loss.
+constexpr Duration kRebuildsWithin = 30s;
+/// After this many rounds that all keepers answered, nobody is left who could tell a keeper of its seat:
+/// whoever knows does so each second.
+constexpr unsigned kUntoldRounds = 8;
+/// Who is to be given up has so long to answer.
+constexpr Duration kAnswersWithin = 1s;
+/// The request of a poll that asks for a node's release. Ordinary polls never count this far.
+constexpr std::uint64_t kReleasePoll = std::uint64_t{1} << 58;
+
+}  // namespace
+
+// ---- rounds
+
+/// Keepers that this node has only heard of since the round began are asked by the next one.
+bool RegisterRebuilder::may_begin_anew(const Round& round) const {
+  if (!round.may_begin_anew(stuck_rounds(round) >= kUntoldRounds) || !is_remembered_by_all()) return false;
+  if (!of_unknown_release(round).empty() || needs_operator(round)) return false;
+  return std::ranges::all_of(learner_.seats()->keepers,
+                             [&](const Keeper& keeper) { return round.folders().contains(keeper.node); });
+}
+
+/// Whether this round must not begin anew by itself. An empty folder may be a volume that is not mounted,
+/// and the nodes that remember the cluster may lack its latest writes.
+bool RegisterRebuilder::needs_operator(const Round& round) const {
+  const Topology& newest = round.newest() ? *round.newest() : *learner_.file();
+  if (newest.change == 0) return options_.expects_cluster && options_.rules.no_bootstrap;
+  return options_.rules.await_folders && !may_rebuild_until_ && given_up_.empty() &&
+         !replaced_majority(newest, round.folders()).empty();
+}
+
+/// The earlier rounds that all keepers answered, and in which too few counted for this round's topology.
+unsigned RegisterRebuilder::stuck_rounds(const Round& round) const {
+  const TopologyPtr& newest = round.newest();
+  return newest && stuck_.topology && newest->change == stuck_.topology->change ? stuck_.rounds : 0;
+}
+
+/// Of a new cluster the file's topology; of one that has lost its keepers' folders the newest that any node
+/// remembers. That may be older than what was lost: so it names nobody's copy, and the members of each shard
+/// find out among themselves who has most. With the keepers' folders as they are.
+Topology RegisterRebuilder::first_topology(const Round& round, Effects& out) const {
+  const std::uint64_t change = SplitMix64(options_.process ^ round.ballot().counter).next() | 1;
+  Topology first = *learner_.file();
+  first.change = change;
+  const auto all_read = [&](std::uint64_t question) {
+    return std::ranges::all_of(first.nodes, [&](const NodeInfo& node) {
+      const auto unread = unread_formats_.find(node.id);
+      return unread != unread_formats_.end() && (unread->second & question) == 0;
+    });
+  };
+  first.transactions = first.transactions || all_read(compat::kAsksForTransactions);
+  first.resilience = first.resilience || all_read(compat::kAsksForResilience);
+  first.format_8 = first.format_8 || all_read(compat::kAsksForFormat8);
+  first.allows_one_copy = first.allows_one_copy && first.resilience;
+  const TopologyPtr& newest =
+      round.newest() || learner_.file()->change == 0 ? round.newest() : learner_.file();
+  if (newest) {
+    first = successor_of(*newest, change);
+    first.version += kRestartStep;
+    first.is_rebuilt = first.format_8;
+    for (ShardInfo& shard : first.shards) {
+      shard.in_sync.clear();
+      shard.folders.clear();
+      shard.epoch = Epoch{first.version};
+      if (first.format_8) shard.cut = shard.epoch;
+      shard.change = change;
+    }
+    out.log(LogLevel::warning,
+            "register: the keepers have lost their folders; rebuilding from topology version " +
+                std::to_string(newest->version) + ", the newest saved on any node");
+  }
+  // Those of the newest state may yet be told of their seats, and decide by it. An operator's choice goes
+  // first.
+  first.keepers = round.newest() && given_up_.empty() ? round.newest()->keepers : learner_.seats()->keepers;
+  for (Keeper& keeper : first.keepers) {
+    const peer::KeeperIdentity& folder = round.folders().at(keeper.node);
+    keeper.incarnation = folder.incarnation;
+    keeper.since = folder.since;
+  }
+  return first;
+}
+
+void RegisterRebuilder::on_round_chosen() {
+  seeks_all_ = false;
+  recalled_.clear();
+  promised_.reset();
+  stuck_ = {};
+  may_rebuild_until_.reset();
+  refuses_bootstrap_ = false;
+  given_up_.clear();
+}
+
+void RegisterRebuilder::on_round_failed(const Round& round, unsigned failures, TimePoint now, Effects& out) {
+  const bool is_stuck = round.may_begin_anew(true) && is_remembered_by_all();
+  if (is_stuck) stuck_ = {round.newest(), stuck_rounds(round) + 1};
+  if (round.newest()) promised_ = round.newest();
+  refuses_bootstrap_ =
+      options_.expects_cluster && remembered().change == 0 && (refuses_bootstrap_ || is_stuck);
+  if (round.may_begin_anew(true) || !round.newest()) seeks_all_ = true;
+  if (seeks_all_ && !round.accepting() && failures > 2 && !said_waiting_ && problem(now).empty()) {
+    const std::string nodes = awaited(round);  // none, if the round lost to another node's
+    said_waiting_ = !nodes.empty();
+    if (said_waiting_) out.log(LogLevel::info, "register: bootstrap is waiting for nodes: " + nodes);
+  }
+}
+
+void RegisterRebuilder::on_learned() {
+  stuck_ = {};  // this node can now tell the new keepers itself
+  // Consent ends with the loss. A restarted node may only be learning what preceded it.
+  if (replaced_majority(remembered(), contacts_.all()).empty()) may_rebuild_until_.reset();
+}
+
+// ---- questions to all nodes
+
+void RegisterRebuilder::ask_for_formats(const Round& round, Effects& out) const {
+  for (const NodeId node : of_unknown_release(round))
+    out.send(keeper_at(node),
+             peer::RegisterPoll{options_.process, kReleasePoll | compat::kFormatQuestions, {}});
+}
+
+bool RegisterRebuilder::take_formats(NodeId node, const peer::RegisterState& message) {
+  if ((message.request & kReleasePoll) == 0) return false;
+  unread_formats_[node] = message.request & compat::kFormatQuestions;
+  return true;
+}
+
+/// The nodes that must still say which formats they read. None, unless this round may bootstrap the
+/// cluster.
+std::vector<NodeId> RegisterRebuilder::of_unknown_release(const Round& round) const {
+  std::vector<NodeId> nodes;
+  if (!options_.starts_with_transactions || learner_.file()->change != 0 || round.newest()) return nodes;
+  for (const NodeInfo& node : learner_.file()->nodes) {
+    if (!unread_formats_.contains(node.id) && !given_up_.contains(node.id)) nodes.push_back(node.id);
+  }
+  return nodes;
+}
+
+void RegisterRebuilder::recall(bool is_isolated, TimePoint now, Effects& out) {
+  // A node that has answered may know more by now: all keepers that this node knows may have left since.
+  const bool asks_all = is_isolated && now >= recalls_all_at_;
+  if (asks_all) recalls_all_at_ = now + KeeperContacts::kIsolatedAfter;
+  if (!asks_all && !seeks_all_) return;
+  for (const NodeId node : unasked(asks_all ? std::set<NodeId>{} : recalled_))
+    out.send(keeper_at(node), peer::RegisterRecall{options_.process, learner_.known().ballot});
+}
+
+void RegisterRebuilder::on_recalled(NodeId node) {
+  if (seeks_all_) recalled_.insert(node);
+}
+
+/// Those without a keeper that have not told yet. A keeper's promise tells it.
+std::vector<NodeId> RegisterRebuilder::unasked(const std::set<NodeId>& told) const {
+  std::vector<NodeId> nodes;
+  for (const NodeInfo& node : learner_.seats()->nodes) {
+    const bool has_told = find_keeper(*learner_.seats(), node.id) != nullptr || told.contains(node.id);
+    if (!has_told && !given_up_.contains(node.id)) nodes.push_back(node.id);
+  }
+  return nodes;
+}
+
+/// By name, those that the round or the register waits for.
+std::string RegisterRebuilder::awaited(const Round& round) const {
+  std::vector<NodeId> nodes = unasked(recalled_);
+  const std::vector<NodeId> silent = round.silent();
+  nodes.insert(nodes.end(), silent.begin(), silent.end());
+  return names_of(nodes);
+}
+
+std::string RegisterRebuilder::names_of(const std::vector<NodeId>& nodes) const {
+  std::string names;
+  for (const NodeId id : nodes) {
+    const NodeInfo* node = learner_.seats()->find_node(id);
+    names += (names.empty() ? "" : ", ") + (node != nullptr ? node->name : std::to_string(id.value));
+  }
+  return names;
+}
+
+// ---- lost folders (R28)
+
+/// The topology whose keepers this node expects. It need not have been chosen.
+const Topology& RegisterRebuilder::remembered() const {
+  const TopologyPtr& known = learner_.known().topology;
+  if (promised_ && (!known || promised_->version > known->version)) return *promised_;
+  return known ? *known : *learner_.file();
+}
+
+std::vector<NodeId> RegisterRebuilder::lost_majority(TimePoint now) const {
+  return replaced_majority(remembered(), contacts_.recent(now));
+}
+
+std::string RegisterRebuilder::problem(TimePoint now) const {
+  if (refuses_bootstrap_) {
+    return "no data folder holds the cluster, and --existing-cluster forbids forming one. Check that the "
+           "volumes are mounted. To form a new cluster, restart the nodes without that option";
+  }
+  const std::vector<NodeId> lost = lost_majority(now);
+  if (lost.empty()) return {};
+  return std::string(kLostKeepers) + " (" + names_of(lost) +
+         "). The remaining copies may be stale, so no shard gets a new primary. Check that the volumes are "
+         "mounted, and restart those nodes. Only if the folders are permanently lost, start all nodes and "
+         "run: distrikv rebuild-keepers";
+}
+
+void RegisterRebuilder::log_problem(TimePoint now, Effects& out) {
+  const std::string waits_for = problem(now);
+  if (std::exchange(logged_problem_, waits_for) != waits_for && !waits_for.empty())
+    out.log(LogLevel::error, "register: " + waits_for);
+}
+
+TopologyPtr RegisterRebuilder::rebuilt_since(const Topology& older) const {
+  const TopologyPtr& newer =
+      promised_ && promised_->version > learner_.file()->version ? promised_ : learner_.file();
+  if (learner_.is_ready() || newer->version < older.version + kRestartStep / 2) return nullptr;
+  KeeperContacts::Folders folders;
+  for (const Keeper& keeper : older.keepers) folders[keeper.node] = {keeper.incarnation, keeper.since};
+  return replaced_majority(*newer, folders).empty() ? nullptr : newer;
+}
+
+bool RegisterRebuilder::answer_command(const ChangeLayout& message, const Address& from, TimePoint now,
+                                       Effects& out) const {
+  const std::vector<NodeId> lost = lost_majority(now);
+  if (lost.empty()) {
+    out.send(from, ControlReport{message.token, Errc::bad_request,
+                                 "this node is not waiting for the data folders of most keepers"});
+    return false;
+  }
+  const std::string step = "giving up the earlier data folders of " + names_of(lost);
+  out.send(from, ControlReport{message.token, Errc::ok, step});
+  if (message.control.only_tells) return false;
+  if (!may_rebuild_until_) out.log(LogLevel::info, "register: " + step + ", as requested by an operator");
+  return true;
+}
+
+void RegisterRebuilder::allow(TimePoint now) { may_rebuild_until_ = now + kRebuildsWithin; }
+
+void RegisterRebuilder::expire_consent(TimePoint now) {
+  if (now >= may_rebuild_until_.value_or(kNever)) may_rebuild_until_.reset();
+}
+
+// ---- missing nodes
+
+void RegisterRebuilder::begin_roll_call(Duration patience, TimePoint now, Effects& out) {
+  out.log(LogLevel::warning,
+          "register: rebuilding without the unreachable nodes, as requested by an operator");
+  answered_.clear();
+  allow(now);
+  gives_up_at_ = now + kAnswersWithin + patience;
+  for (const NodeInfo& node : learner_.seats()->nodes)
+    out.send(keeper_at(node.id), peer::RegisterRecall{options_.process, learner_.known().ballot});
+}
+
+/// The seats of those who are gone go to others; there are 1, 3 or 5.
+TopologyPtr RegisterRebuilder::give_up_silent(Effects& out) {
+  gives_up_at_ = kNever;
+  given_up_.clear();
+  std::vector<Keeper> keepers;
+  for (const Keeper& keeper : learner_.seats()->keepers) {
+    if (answered_.contains(keeper.node)) keepers.push_back(keeper);
+  }
+  for (const NodeInfo& node : learner_.seats()->nodes) {
+    const bool is_there = std::any_of(keepers.begin(), keepers.end(),
+                                      [&](const Keeper& keeper) { return keeper.node == node.id; });
+    if (!answered_.contains(node.id)) given_up_.insert(node.id);
+    if (answered_.contains(node.id) && !is_there && keepers.size() < learner_.seats()->keepers.size())
+      keepers.push_back({node.id, 0, 1});
+  }
+  if (keepers.empty()) {
+    out.log(LogLevel::error,
+            "register: cannot rebuild: no node reported its saved topology, including this one");
+    return nullptr;
+  }
+  if (keepers.size() % 2 == 0) keepers.pop_back();
+  auto seats = std::make_shared<Topology>(*learner_.seats());
+  seats->keepers = std::move(keepers);
+  seeks_all_ = true;
+  return seats;
+}
+
+}  // namespace dkv
