@@ -10,6 +10,10 @@ constexpr Duration kLeaseGracePeriod = 3s;
 // A holder survives a shorter outage unaided: it renews the shortest lease with 1.6 s to spare.
 constexpr Duration kLongLeaseOutage = 1s;
 constexpr Duration kLeaseGraceTick = 200ms;
+// A shorter time between two ticks is normal on an idle shard.
+constexpr Duration kLeastLeaseOutage = kLeaseGraceTick + 100ms;
+// A holder's retries may all miss a shorter recovery.
+constexpr Duration kLeastLeaseRecovery = 500ms;
 }  // namespace
 
 void LeaseGrace::tick(bool accepts_renewals, TimePoint now) {
@@ -30,10 +34,17 @@ void LeaseGrace::tick(bool accepts_renewals, TimePoint now) {
     if (rules.epoch_grace) expires_from_ = now + kLeaseGracePeriod;
   }
   note_arrivals(now);
-  if (now - std::exchange(accepted_at_, now) > kLongLeaseOutage && rules.outage_grace)
-    expires_from_ = now + kLeaseGracePeriod;
+  if (now - accepted_at_ > kLeastLeaseOutage && rules.outage_grace) note_outage(accepted_at_, now);
+  accepted_at_ = now;
   may_expire_ = now >= expires_from_;
   if (may_expire_ && std::exchange(has_deferred_, false)) state_.copy.memtables().expiries().rewind();
+}
+
+/// Outages that follow each other closely count as one.
+void LeaseGrace::note_outage(TimePoint from, TimePoint now) {
+  if (from - outage_ended_at_ >= kLeastLeaseRecovery) outage_began_at_ = from;
+  outage_ended_at_ = now;
+  if (now - outage_began_at_ > kLongLeaseOutage) expires_from_ = now + kLeaseGracePeriod;
 }
 
 /// Slots may arrive for a long time, and each time in a new epoch. That disturbs no other lease's holder.

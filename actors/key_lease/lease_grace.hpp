@@ -28,6 +28,7 @@ class LeaseGrace {
     TimePoint until;
   };
 
+  void note_outage(TimePoint from, TimePoint now);
   void note_arrivals(TimePoint now);
   bool has_just_arrived(SlotId slot) const;
 
@@ -36,6 +37,8 @@ class LeaseGrace {
   std::deque<Arrival> arrivals_;  // the oldest first
   TimePoint began_at_{};          // when the primary first accepted renewals
   TimePoint accepted_at_ = kNever;  // when it last did; kNever without leases
+  TimePoint outage_began_at_{};     // of the latest outage, or series of outages
+  TimePoint outage_ended_at_{};
   TimePoint ticked_at_{};
   TimePoint expires_from_{};
   bool may_expire_ = false;

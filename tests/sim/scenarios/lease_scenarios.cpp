@@ -223,6 +223,19 @@ void shard_of_a_lease_freezes(LeaseStage& stage) {
   stage.cluster.run_for(4s);
 }
 
+/// Neither outage is long, but the holder misses the moment between them.
+void shard_of_a_lease_freezes_twice(LeaseStage& stage) {
+  const auto holder = stage.holder(kShortTtl);
+  stage.outlast_grace();
+  holder->lost_per_million = kAlways;
+  for (int outage = 0; outage < 2; ++outage) {
+    for (const NodeId node : stage.copies_of(kHome)) stage.world.freeze(node, stage.world.now() + 750ms);
+    stage.cluster.run_for(1050ms);
+  }
+  holder->lost_per_million = 0;
+  stage.cluster.run_for(4s);
+}
+
 void disk_of_a_lease_is_full(LeaseStage& stage) {
   const auto holder = stage.holder(kShortTtl);
   stage.outlast_grace();
@@ -432,6 +445,7 @@ const std::vector<Scenario>& lease_scenarios() {
       staged<marker_moves_with_its_slot, LeaseStage>("marker-moves-with-its-slot"),
       staged<leases_of_waiters_end, LeaseStage>("leases-of-waiters-end"),
       staged<shard_of_a_lease_freezes, LeaseStage>("shard-of-a-lease-freezes"),
+      staged<shard_of_a_lease_freezes_twice, LeaseStage>("shard-of-a-lease-freezes-twice"),
       staged<disk_of_a_lease_is_full, LeaseStage>("disk-of-a-lease-is-full"),
       staged<lease_moves_with_its_slot, LeaseStage>("lease-moves-with-its-slot"),
       staged<holder_dies_before_a_failover, LeaseStage>("holder-dies-before-a-failover"),
