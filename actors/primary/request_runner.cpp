@@ -157,7 +157,10 @@ void RequestRunner::count_operations(const rpc::Request& request, bool has_write
 // ---- waiting
 
 KeyWaits::Decision RequestRunner::decide_wait(ShardCall& call, TimePoint now) {
-  if (const auto wait = transactions_.wait_for_first_attempt(KeyWaits::id_of(call->request))) return {wait};
+  if (const auto wait = transactions_.wait_for_first_attempt(KeyWaits::id_of(call->request))) {
+    call.waits_since = std::min(call.waits_since, now);  // K3: this time counts towards its age
+    return {wait};
+  }
   return waits_.decide(call, transactions_.locks().blocks(call->request.operations.front()), now);
 }
 

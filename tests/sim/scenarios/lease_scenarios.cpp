@@ -392,6 +392,23 @@ void older_waiter_returns_last(LeaseStage& stage) {
   stage.cluster.run_for(1s);
 }
 
+/// The oldest waiter cannot check its lease. Its retry waits until that attempt fails, and then queues again.
+void retry_waits_for_a_failing_attempt(LeaseStage& stage) {
+  const auto holder = stage.holder(kLongTtl);
+  const auto oldest = stage.waiter(kLongTtl);
+  stage.cluster.run_for(300ms);
+  const auto second = stage.waiter(kLongTtl);
+  const auto third = stage.waiter(kLongTtl);
+  stage.cluster.run_for(1300ms);
+  stage.hold(StepKind::prepare, kHome);
+  holder->release();
+  stage.cluster.run_for(2400ms);
+  stage.drop(StepKind::prepare, kHome);
+  stage.cluster.run_for(1s);
+  if (second->has_token()) second->release();
+  stage.await_lock(oldest, 1s);
+}
+
 // ---- W1 to W3: waiting reads
 
 void key_changes_before_a_wait(LeaseStage& stage) {
@@ -460,6 +477,7 @@ const std::vector<Scenario>& lease_scenarios() {
       staged<waiter_gives_up_too_late, LeaseStage>("waiter-gives-up-too-late"),
       staged<lock_is_free_between_two_repeats, LeaseStage>("lock-is-free-between-two-repeats"),
       staged<older_waiter_returns_last, LeaseStage>("older-waiter-returns-last"),
+      staged<retry_waits_for_a_failing_attempt, LeaseStage>("retry-waits-for-a-failing-attempt"),
       staged<key_changes_before_a_wait, LeaseStage>("key-changes-before-a-wait"),
       staged<lease_ends_during_a_wait, LeaseStage>("lease-ends-during-a-wait"),
       staged<key_moves_during_a_wait, LeaseStage>("key-moves-during-a-wait"),
