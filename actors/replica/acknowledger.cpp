@@ -27,6 +27,8 @@ TimePoint Acknowledger::wake_at() const {
 
 void Acknowledger::tick(Epoch aligned, TimePoint now, Effects& out) {
   if (aligned > last_.epoch && is_wanted_) repeats_room_at_ = now;  // a new primary knows it before it serves
+  // Writes still arrive, so the primary may have missed the report that no space is left.
+  if (reported_room_.headroom.now == 0 && is_wanted_) repeats_room_at_ = now;
   report_room(now, out);
   if (!std::exchange(is_wanted_, false) && now < wake_at()) return;
   sent_at_ = now;
