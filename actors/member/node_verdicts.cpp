@@ -13,6 +13,10 @@ constexpr Duration kLeastStall = 250ms;
 constexpr Duration kLongestStall = 2s;
 // Checkpoints follow the writes by seconds, and delay syncs.
 constexpr Duration kLoadHalfLife = 2s;
+// A timer that is so late shows that this node is short of CPU. It notices only some of its own pauses, so it
+// remembers one for as long as a WaitShare remembers those of another node.
+constexpr Duration kStarvedTimer = 100ms;
+constexpr Duration kStarvationMemory = 15s;
 
 // Waits without a break lead to a verdict after this time, on a calm node. That is a share of 24%.
 constexpr Duration kWaitForVerdict = 1375ms;
@@ -51,6 +55,11 @@ void NodeVerdicts::note_usual(Duration time) {
   recent_peak_ = std::max(recent_peak_.load(), time);
 }
 
+void NodeVerdicts::note_late_timer(Duration delay, TimePoint now) {
+  note_usual(delay);
+  if (delay >= kStarvedTimer) starved_until_ = now + kStarvationMemory;
+}
+
 Duration NodeVerdicts::stall_limit() const {
   const Duration usual = std::max(kLeastStall, 4 * recent_peak_.load());
   return std::min(usual + time_to_store(recent_bytes_), kLongestStall);
@@ -69,8 +78,11 @@ void NodeVerdicts::note_wait(NodeId node, Wait kind, Duration wait, TimePoint no
   }
   if (kind == Wait::large_packet) known.failing_since = std::min(known.failing_since, now);
   if (kind == Wait::disk) known.disk_blamed_until = now + kVerdictLifetime;
+  // A wait without a known cause may come from the same shortage of CPU.
+  const bool may_be_starved = kind == Wait::copy && now < starved_until_.load();
+  const Duration write_limit = std::max(stall_limit(), may_be_starved ? 2 * kLeastStall : Duration{});
   if (kind == Wait::copy || kind == Wait::disk || kind == Wait::lost_packet)
-    charge(known.writes, wait, scaled(stall_limit()), now);
+    charge(known.writes, wait, scaled(write_limit), now);
   if (kind == Wait::lost_packet || kind == Wait::large_packet)
     charge(known.link, wait, scaled(link_limit), now);
   if (kind == Wait::connection && now < known.runs_until) charge(known.port, wait, kWaitForVerdict, now);

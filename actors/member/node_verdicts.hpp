@@ -34,6 +34,8 @@ class NodeVerdicts {
   void note_load(std::uint64_t bytes, TimePoint now);
   /// The faster copies of a shard took this long for an event.
   void note_usual(Duration time);
+  /// A timer of this node has fired so much too late.
+  void note_late_timer(Duration delay, TimePoint now);
   /// A copy that lags the others for longer has stalled. It grows with the recent load and latency.
   Duration stall_limit() const;
 
@@ -117,6 +119,7 @@ class NodeVerdicts {
   std::atomic<TimePoint> verdicts_end_at_{};
   std::atomic<Duration> recent_peak_{};
   std::atomic<TimePoint> halved_at_{};
+  std::atomic<TimePoint> starved_until_{};
   alignas(64) std::atomic<std::uint64_t> recent_bytes_ = 0;  // changes often, unlike the fields above
 };
 

@@ -26,7 +26,7 @@ constexpr Duration kCatchUpLag = 2s;
 void Pace::tick(bool is_fair, TimePoint now) {
   // A timer that fires late shows a starved machine.
   if (const TimePoint due = wake_at(); now > due)
-    view_.verdicts->note_usual(std::min(now - due, kDelayedSample));
+    view_.verdicts->note_late_timer(std::min(now - due, kDelayedSample), now);
   const Duration turn = now - std::exchange(ticked_at_, now);
   if (primary_.has_failed()) return copies_.clear();  // that is no fact about the whole disk
   if (is_fair && turn <= kLongestFairTurn) awake_ += turn;

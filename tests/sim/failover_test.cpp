@@ -85,6 +85,7 @@ INSTANTIATE_TEST_SUITE_P(Leases, FailoverScenario, testing::ValuesIn(lease_scena
 TEST(Failover, ScenariosHoldWithSeedsThatOnceFailed) {
   const std::vector<std::pair<std::string, std::uint64_t>> cases = {
       {"replica-has-the-smaller-disk", 7'000'003},
+      {"starved-nodes-get-no-verdict", 7'000'000},
   };
   for (const auto& [name, seed] : cases) {
     Scenario scenario = *find_scenario(name);
