@@ -86,6 +86,8 @@ TEST(Failover, ScenariosHoldWithSeedsThatOnceFailed) {
   const std::vector<std::pair<std::string, std::uint64_t>> cases = {
       {"replica-has-the-smaller-disk", 7'000'003},
       {"starved-nodes-get-no-verdict", 7'000'000},
+      {"lone-copy-serves-without-checkpoints", 7'000'001},
+      {"scan-meets-two-younger-batches", 7'000'000},
   };
   for (const auto& [name, seed] : cases) {
     Scenario scenario = *find_scenario(name);

@@ -321,6 +321,7 @@ void stale_copy_waits_for_unopenable_one(FailoverCluster& cluster) {
 }
 
 void lone_copy_serves_without_checkpoints(FailoverCluster& cluster) {
+  cluster.world().never_cut_checkpoints();  // that would refuse a write before the memtables are full
   store_cold_key(cluster);
   cluster.supervise();
   const std::uint64_t generation = cluster.world().generation(kA);

@@ -298,6 +298,7 @@ void scan_meets_two_younger_batches(Stage& stage) {
   stage.world.ask(stage.cluster.leader(kLeft), std::move(scan), [has_page](const rpc::Reply& reply) {
     *has_page = std::holds_alternative<rpc::ScanReply>(reply.body);
   });
+  stage.cluster.run_for(5ms);  // or a batch on another thread could arrive first, and be the older one
   stage.hold(StepKind::prepare, kRight);
   for (const std::string_view key : {keys[1], keys[2]})
     stage.run_atomically({op::add(key, 1), op::add(stage.right, 1)});
