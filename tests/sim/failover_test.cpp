@@ -88,6 +88,8 @@ TEST(Failover, ScenariosHoldWithSeedsThatOnceFailed) {
       {"starved-nodes-get-no-verdict", 7'000'000},
       {"lone-copy-serves-without-checkpoints", 7'000'001},
       {"scan-meets-two-younger-batches", 7'000'000},
+      {"primary-loses-large-packets", 7'000'004},
+      {"raised-volumes-overrule-a-rebuild", 40},
   };
   for (const auto& [name, seed] : cases) {
     Scenario scenario = *find_scenario(name);

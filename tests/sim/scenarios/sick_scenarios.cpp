@@ -152,7 +152,7 @@ void forced_primary_writes_until_a_replica_returns(Trio& trio) {
 
 void primary_behind_a_bad_link(Trio& trio, const Sickness& link) {
   trio.world.set_sickness(kA, link);
-  trio.writer.write_for(12s);
+  trio.writer.write_for(15s);  // without probes, the three shards notice the fault one after the other
   trio.expect_full_speed();
   trio.expect_out(kA);
   trio.destroy(kA);

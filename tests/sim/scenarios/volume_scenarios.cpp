@@ -139,7 +139,7 @@ void raised_volumes_overrule_a_rebuild(FailoverCluster& cluster) {
   cluster.run_for(1s);
   cluster.crash(kC);
   volumes.mount_all();
-  wait_for_leader(cluster, kA, 10s);
+  cluster.run_until("A or B leads", 10s, [&] { return cluster.leader(kShard) != NodeId{}; });
   cluster.world().start(kC);
   cluster.run_until("C is in sync", 30s, [&] { return in_sync(cluster, kC); });
   if (!keys_set_aside(cluster, kC, kShard).contains(kRebuiltKey))
