@@ -1,8 +1,7 @@
 // Backups under random faults, migrations and layout commands, in simulation.
 #include <gtest/gtest.h>
 
-#include "tests/sim/runs/failover_run.hpp"
-#include "tests/sim/runs/layout_run.hpp"
+#include "tests/sim/runs/presets.hpp"
 #include "tests/sim/seeds.hpp"
 
 namespace dkv::sim {

@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/sim/mutations.hpp"
-#include "tests/sim/runs/failover_run.hpp"
+#include "tests/sim/runs/presets.hpp"
 #include "tests/sim/scenarios/failover_scenarios.hpp"
 #include "tests/sim/seeds.hpp"
 

@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 #include <iostream>
 
-#include "tests/sim/runs/layout_run.hpp"
+#include "tests/sim/runs/presets.hpp"
 #include "tests/sim/seeds.hpp"
 
 namespace dkv::sim {

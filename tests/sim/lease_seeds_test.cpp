@@ -2,10 +2,7 @@
 #include <algorithm>
 #include <gtest/gtest.h>
 
-#include "tests/sim/runs/damage_run.hpp"
-#include "tests/sim/runs/failover_run.hpp"
-#include "tests/sim/runs/folder_run.hpp"
-#include "tests/sim/runs/layout_run.hpp"
+#include "tests/sim/runs/presets.hpp"
 #include "tests/sim/seeds.hpp"
 
 namespace dkv::sim {

@@ -7,11 +7,8 @@
 #include "gateway/program/decimal_option.hpp"
 #include "tests/sim/clients/traffic.hpp"
 #include "tests/sim/mutations.hpp"
-#include "tests/sim/runs/damage_run.hpp"
-#include "tests/sim/runs/failover_run.hpp"
-#include "tests/sim/runs/folder_run.hpp"
-#include "tests/sim/runs/layout_run.hpp"
-#include "tests/sim/runs/sick_run.hpp"
+#include "tests/sim/runs/everything.hpp"
+#include "tests/sim/runs/presets.hpp"
 #include "tests/sim/scenarios/failover_scenarios.hpp"
 
 namespace {
@@ -41,6 +38,8 @@ struct Options {
   bool one_sick = false;
   bool leases = false;
   bool calm = false;
+  bool everything = false;
+  bool log = false;
 };
 
 double seconds_since(std::chrono::steady_clock::time_point began) {
@@ -66,10 +65,12 @@ bool run_one(const Options& asked, std::uint64_t seed) {
   options.upgraded = asked.upgraded;
   options.leases = asked.leases;
   options.causes_faults = !asked.calm;
+  options.prints_log = asked.log;
   const auto began = std::chrono::steady_clock::now();
   const bool folders = asked.folders || (asked.mixed && seed % 3 == 0);
   const bool layout = asked.layout || (asked.mixed && seed % 5 == 1 && !folders);
-  const FailoverResult result = asked.damage         ? run_damage(options)
+  const FailoverResult result = asked.everything     ? run_plan(draw_everything(options).plan)
+                                : asked.damage       ? run_damage(options)
                                 : folders            ? run_folders(options)
                                 : layout             ? run_layout(options)
                                 : asked.sick         ? run_sick(options)
@@ -91,6 +92,7 @@ bool run_one(const Options& asked, std::uint64_t seed) {
       ull{result.moves}, ull{result.wiped}, ull{result.set_back}, ull{result.copies}, ull{result.commands},
       ull{result.removed}, ull{result.shards_removed}, ull{result.restore_points}, ull{result.transactions},
       seconds_since(began), result.violations.empty() ? "" : "  FAILED");
+  if (asked.everything) std::printf("  with %s\n", draw_everything(options).summary.c_str());
   if (asked.leases)
     std::printf(
         "  %llu expired leases, %llu locked updates, %llu fenced out, %llu queued, %llu woken reads\n",
@@ -178,6 +180,10 @@ int main(int argc, char** argv) {
   app.add_flag("--sick", options.sick, "slow and hung disks, thin links and lost large packets");
   app.add_flag("--one-sick", options.one_sick, "the same on one of three nodes, and the others must serve");
   app.add_flag("--mixed", options.mixed, "every third seed is of the first kind, every fifth of the second");
+  app.add_flag("--everything", options.everything,
+               "each seed draws a subset of all faults, commands and features; multiples of 4 draw rollbacks")
+      ->excludes("--folders", "--layout", "--damage", "--min-in-sync", "--sick", "--one-sick", "--mixed");
+  app.add_flag("--log", options.log, "print the nodes' logs during a random run");
   app.add_flag("--only-failures", options.only_failures, "say nothing of seeds that hold");
   bool mutations_wanted = false;
   app.add_flag("--mutations", mutations_wanted,

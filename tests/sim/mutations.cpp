@@ -1,7 +1,6 @@
 #include "tests/sim/mutations.hpp"
 
-#include "tests/sim/runs/folder_run.hpp"
-#include "tests/sim/runs/layout_run.hpp"
+#include "tests/sim/runs/presets.hpp"
 #include "tests/sim/scenarios/failover_scenarios.hpp"
 
 namespace dkv::sim {

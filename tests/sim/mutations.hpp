@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "tests/sim/runs/failover_run.hpp"
+#include "tests/sim/runs/presets.hpp"
 
 namespace dkv::sim {
 

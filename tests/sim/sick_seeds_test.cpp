@@ -2,7 +2,7 @@
 #include <algorithm>
 #include <gtest/gtest.h>
 
-#include "tests/sim/runs/sick_run.hpp"
+#include "tests/sim/runs/presets.hpp"
 #include "tests/sim/scenarios/failover_scenarios.hpp"
 #include "tests/sim/seeds.hpp"
 

@@ -15,6 +15,9 @@ namespace dkv::sim {
 
 class QuotaUsers {
  public:
+  /// The prefix to use beside other clients.
+  static constexpr std::string_view kKeys = "quota/";
+
   struct Write {
     std::string key;
     std::size_t bytes = 0;  // of key and value

@@ -4,6 +4,7 @@
 #include <array>
 
 #include "tests/linearizability/check.hpp"
+#include "tests/sim/clients/quota_users.hpp"
 
 namespace dkv::sim {
 
@@ -91,7 +92,8 @@ FailoverCluster::FailoverCluster(std::uint64_t seed, TopologyPtr topology, const
 }
 
 void FailoverCluster::violated(std::string what) {
-  if (result_.violations.size() < kMaxViolations) result_.violations.push_back(std::move(what));
+  if (is_checking_ && result_.violations.size() < kMaxViolations)
+    result_.violations.push_back(std::move(what));
 }
 
 void FailoverCluster::run_until(const std::string& what, Duration most, const std::function<bool()>& holds) {
@@ -164,7 +166,7 @@ void FailoverCluster::supervise() {
     if (world_.is_frozen(node.id) || !has_failed(node.id)) continue;
     crash(node.id);
     world_.at(world_.now() + kRestartsAfter, [this, id = node.id] {
-      if (!world_.is_up(id)) world_.start(id);
+      if (!world_.is_up(id) && !world_.is_removed(id)) world_.start(id);
     });
   }
   world_.at(world_.now() + kHealthInterval, [this] { supervise(); });
@@ -561,7 +563,8 @@ std::vector<std::string> FailoverCluster::all_keys() const {
 /// A page is as many reads.
 void FailoverCluster::note_scanned(std::size_t client, const std::string& key, const OperationResult& result,
                                    TimePoint asked) {
-  if (key.starts_with(Repeaters::kKeys) || key.starts_with(LeaseHistory::kKeys))
+  if (key.starts_with(Repeaters::kKeys) || key.starts_with(LeaseHistory::kKeys) ||
+      key.starts_with(QuotaUsers::kKeys))
     return;  // who write them know best
   if (key.starts_with(TransactionClient::kKeys)) return transactions_.note_read(key, result, asked);
   linear::Operation read =
@@ -681,6 +684,7 @@ void FailoverCluster::note_epoch(ShardId shard, NodeId node, Epoch epoch) {
 
 /// A replica is the shard after the first n events of its history, record for record.
 void FailoverCluster::check_prefixes() {
+  if (!is_checking_) return;
   for (const ShardInfo& shard : world_.topology().shards) {
     for (const NodeInfo& node : world_.topology().nodes) {
       const MemberActor* one = member(node.id, shard.id);

@@ -1,7 +1,7 @@
 // A simulated cluster that heals itself, with clients, and with all that must hold in one: what clients are
 // told is linearizable, no two members of a shard hold a lease at once, epochs never go back, what a replica
 // shows is what was committed, and when all is healed everything converges. Faults are whoever drives it to
-// cause: at random (failover_run) or by a script (failover_scenarios).
+// cause: at random (random_run) or by a script (failover_scenarios).
 #pragma once
 
 #include <cstdint>
@@ -76,6 +76,7 @@ struct FailoverResult {
   std::uint64_t fenced_out = 0;         // writes with an old token
   std::uint64_t queued_hand_overs = 0;  // waiters that had to let another one go first
   std::uint64_t woken_reads = 0;
+  std::uint64_t forks = 0;  // rollbacks and forced promotions of a random run
   std::vector<std::string> violations;
 };
 
@@ -93,6 +94,8 @@ class FailoverCluster {
   backup::Rules& backup_rules() { return backup_rules_; }
   bool is_weak(ShardId shard) const;
   void violated(std::string what);
+  /// The checks assume one history. After this call, violated() ignores what they find.
+  void end_checks() { is_checking_ = false; }
   void run_for(Duration time) { world_.run_until(world_.now() + time); }
   /// Until `what` holds, looking every millisecond; a violation when it does not within `most`.
   void run_until(const std::string& what, Duration most, const std::function<bool()>& holds);
@@ -223,6 +226,7 @@ class FailoverCluster {
   std::map<std::string, linear::Time>
       over_by_;                      // when no value of a key that lived for a while may be read any more
   bool has_types_ = false;
+  bool is_checking_ = true;
   SlotMap owners_;                   // all clients' guess: where slots are
   std::map<ShardId, NodeId> guess_;  // and where the shard's primary is
   std::map<std::uint64_t, TopologyPtr> topologies_;  // that the register has chosen, by version

@@ -3,9 +3,6 @@
 #include <algorithm>
 
 #include "actors/keeper/keeper_actor.hpp"
-#include "tests/sim/clients/backups.hpp"
-#include "tests/sim/clients/lease_users.hpp"
-#include "tests/sim/clients/transactors.hpp"
 #include "tests/sim/world/small_limits.hpp"
 #include "topology/codec.hpp"
 #include "topology/placement.hpp"
@@ -18,6 +15,7 @@ constexpr Duration kCalmBefore = 3s;
 constexpr Duration kLastReadsTake = 4s;
 constexpr Duration kClientsRestBefore = 5s;
 constexpr Duration kLeaseUsersOutlastFaults = 4s;
+constexpr Duration kLongestPlannedStop = 3s;
 constexpr std::size_t kClients = 5;
 constexpr std::size_t kKeys = 10;
 constexpr std::size_t kWatchers = 5;
@@ -51,6 +49,7 @@ TopologyPtr draw_topology(const FailoverOptions& options, Life::MakeTopology mak
   while (spans_shards(options) && topology->shards.size() == 1) topology = make(random);
   auto changed = std::make_shared<Topology>(*topology);
   changed->transactions = changed->resilience = !options.upgraded;
+  changed->format_8 = (changed->format_8 || options.newest_format) && !options.upgraded;
   return changed;
 }
 
@@ -66,7 +65,8 @@ Life::Life(const FailoverOptions& options, MakeTopology make_topology, Duration 
       end_(world_.now() + options.length),
       troubles_end_(end_ - rest - kLastReadsTake) {}
 
-FailoverResult Life::go() {
+void Life::run(std::function<void(NodeId)> cause_fault) {
+  cause_fault_ = std::move(cause_fault);
   if (options_.causes_faults) {
     world_.set_faults(random_faults());
     world_.set_clock_drift(kDriftBoundPpm);
@@ -80,22 +80,19 @@ FailoverResult Life::go() {
   const TimePoint until = end_ - kClientsRestBefore;
   if (options_.types) cluster_.give_types();
   cluster_.start_clients(spans_shards(options_) ? 1 : kClients, kKeys, until);
-  std::optional<Transactors> transactors;
-  if (options_.transactions) transactors.emplace(cluster_, options_.seed, troubles_end_);
-  std::optional<LeaseUsers> lease_users;
+  if (options_.transactions) transactors_.emplace(cluster_, options_.seed, troubles_end_);
   if (options_.leases)
-    lease_users.emplace(cluster_, options_.seed, troubles_end_ + kLeaseUsersOutlastFaults,
+    lease_users_.emplace(cluster_, options_.seed, troubles_end_ + kLeaseUsersOutlastFaults,
                         !options_.causes_faults);
   if (!options_.causes_faults) cluster_.leases().expect_calm(world_.now() + kCalmBefore);
   if (spans_shards(options_) && options_.causes_faults) disturb_transactions();
   if (options_.repeats) cluster_.start_repeaters(kRepeaters, options_.seed, until);
   if (options_.scans)
     cluster_.start_scanners(kScanners, options_.seed, until,
-                            transactors ? transactors->keys() : std::vector<std::string>());
+                            transactors_ ? transactors_->keys() : std::vector<std::string>());
   if (options_.watches) cluster_.start_watchers(kWatchers, options_.seed);
   cluster_.backup_rules() = options_.backup_rules;
-  std::optional<Backups> backups;
-  if (options_.backups) backups.emplace(cluster_).follow(options_.seed, until);
+  if (options_.backups) backups_.emplace(cluster_).follow(options_.seed, until);
   if (options_.causes_faults) world_.at(world_.now() + kCalmBefore, [this] { cause_troubles(); });
   if (options_.moves) world_.at(world_.now() + kCalmBefore, [this] { move_slots(); });
   if (options_.watches && options_.causes_faults) world_.at(world_.now() + 1s, [this] { pause_watcher(); });
@@ -104,9 +101,11 @@ FailoverResult Life::go() {
     cluster_.violated("main threads waited for the disk " + std::to_string(waits) + " times");
   cluster_.result().page_loads = world_.read_costs().loads;
   world_.slow_reads({});
+}
+
+void Life::finish() {
   cluster_.finish(rest_);
-  if (transactors) transactors->expect_progress();
-  return cluster_.result();
+  if (transactors_) transactors_->expect_progress();
 }
 
 NetworkFaults Life::random_faults() {
@@ -131,7 +130,8 @@ void Life::set_clocks() {
 void Life::cause_troubles() {
   if (is_over()) return;
   ++cluster_.result().faults;
-  cause_trouble(any_node());
+  const NodeId node = any_node();
+  if (!in_episode) cause_fault_(node);
   world_.at(world_.now() + random().between(Duration{100ms}, Duration{4s}), [this] { cause_troubles(); });
 }
 
@@ -209,7 +209,7 @@ NodeId Life::any_node() {
 
 void Life::start_later(NodeId node) {
   world_.at(world_.now() + random().between(Duration{10ms}, Duration{4s}), [this, node] {
-    const bool may_start = !kept_down_.contains(node) && !world_.is_removed(node);
+    const bool may_start = !kept_down.contains(node) && !world_.is_removed(node);
     if (!world_.is_up(node) && may_start) world_.start(node);
   });
 }
@@ -218,6 +218,31 @@ void Life::crash(NodeId node) {
   if (!world_.is_up(node)) return;
   cluster_.crash(node);
   start_later(node);
+}
+
+void Life::crash_all() {
+  for (const NodeInfo& node : world_.topology().nodes) crash(node.id);
+}
+
+void Life::stop(NodeId node) {
+  for (const ShardInfo& shard : world_.topology().shards)
+    world_.tell({node, Role::router, {}}, {node, Role::member, shard.id}, Stopping{});
+  end_when_stopped(node, world_.generation(node), world_.now() + kLongestPlannedStop);
+}
+
+void Life::end_when_stopped(NodeId node, std::uint64_t generation, TimePoint deadline) {
+  if (world_.generation(node) != generation) return;
+  const bool has_stopped = std::ranges::all_of(world_.topology().shards, [&](const ShardInfo& shard) {
+    const MemberActor* member = cluster_.member(node, shard.id);
+    return member == nullptr || member->has_stopped(world_.now_at(node));
+  });
+  if (has_stopped || world_.now() >= deadline) return crash(node);
+  world_.at(world_.now() + 10ms, [=, this] { end_when_stopped(node, generation, deadline); });
+}
+
+void Life::sicken(NodeId node, const Sickness& sickness, TimePoint until) {
+  world_.set_sickness(node, sickness);
+  world_.at(until, [this, node] { world_.set_sickness(node, {}); });
 }
 
 void Life::freeze(NodeId node) {
@@ -262,6 +287,7 @@ void Life::hand_over() {
 bool Life::is_at_rest() {
   const TopologyPtr newest = cluster_.newest();
   for (const NodeInfo& node : world_.topology().nodes) {
+    if (newest->find_node(node.id) == nullptr && !world_.is_up(node.id)) continue;
     if (!world_.is_up(node.id) || world_.is_frozen(node.id)) return false;
     for (const ShardInfo& shard : newest->shards) {
       const MemberActor* member = cluster_.member(node.id, shard.id);

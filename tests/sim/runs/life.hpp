@@ -1,7 +1,6 @@
 // A simulated life of a cluster: clients that write, delete, read and scan while something happens to it
 // every now and then; then everything heals, and what must hold is checked. Which cluster that is and what
-// happens to it, whoever derives from this says; what can happen to any is here. Everything follows from the
-// seed.
+// happens to it is in a RunPlan; the faults that need no state are here. Everything follows from the seed.
 #pragma once
 
 #include <cstdint>
@@ -9,6 +8,9 @@
 #include <set>
 
 #include "actors/keeper/keeper_file.hpp"
+#include "tests/sim/clients/backups.hpp"
+#include "tests/sim/clients/lease_users.hpp"
+#include "tests/sim/clients/transactors.hpp"
 #include "tests/sim/runs/failover_cluster.hpp"
 
 namespace dkv::sim {
@@ -29,6 +31,8 @@ struct FailoverOptions {
   bool transactions = false;  // with clients who run them, and faults that aim at their messages
   bool upgraded = false;      // from an older release, so transactions are not enabled
   bool leases = false;        // with clients who use leases, locks and waits
+  bool newest_format = false;  // of the topology; otherwise most clusters have format 7
+  bool prints_log = false;
 };
 
 class Life {
@@ -37,21 +41,23 @@ class Life {
 
   /// `rest`: how long it may take until all serves again, when nothing happens any more.
   Life(const FailoverOptions& options, MakeTopology make_topology, Duration rest);
-  virtual ~Life() = default;
 
-  FailoverResult go();
-
- protected:
-  /// Something happens, often to `node`.
-  virtual void cause_trouble(NodeId node) = 0;
+  /// Starts the nodes and the clients, and calls `cause_fault` with random nodes until is_over().
+  void run(std::function<void(NodeId)> cause_fault);
+  /// Ends all faults, and runs the final checks.
+  void finish();
 
   void crash(NodeId node);
+  void crash_all();
+  /// As SIGTERM does. The node starts again later.
+  void stop(NodeId node);
   void start_later(NodeId node);
   void freeze(NodeId node);
   void partition(NodeId a, NodeId b);
   void isolate(NodeId node);
   void fill_disks(NodeId node);
   void hand_over();
+  void sicken(NodeId node, const Sickness& sickness, TimePoint until);
 
   /// Nothing is under way that could change who is in sync: so the register's newest is what all know.
   bool is_at_rest();
@@ -61,12 +67,21 @@ class Life {
   bool is_over() const { return world_.now() >= troubles_end_; }
   NodeId any_node();
   Random& random() { return world_.random(); }
+  template <class All>
+  const auto& one_of(const All& all) {
+    return all[random().below(all.size())];
+  }
+  FailoverCluster& cluster() { return cluster_; }
+
+  std::set<NodeId> kept_down;  // start_later() leaves them alone
+  bool in_episode = false;     // a fault of several steps holds back all others
 
  private:
   NetworkFaults random_faults();
   void set_system_clock(NodeId node);
   void set_clocks();
   void cause_troubles();
+  void end_when_stopped(NodeId node, std::uint64_t generation, TimePoint deadline);
   void move_slots();
   void disturb_move();
   void restart_move(const Topology& topology, const ShardInfo& source, NodeId destination);
@@ -76,13 +91,12 @@ class Life {
   FailoverOptions options_;
   Random setup_;
   TopologyPtr topology_;
-
- protected:
   FailoverCluster cluster_;
   SimWorld& world_;
-  std::set<NodeId> kept_down_;  // not started until they are taken out
-
- private:
+  std::optional<Transactors> transactors_;
+  std::optional<LeaseUsers> lease_users_;
+  std::optional<Backups> backups_;
+  std::function<void(NodeId)> cause_fault_;
   Duration rest_;
   TimePoint end_;
   TimePoint troubles_end_;

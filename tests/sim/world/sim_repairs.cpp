@@ -1,7 +1,6 @@
 // Damage in a SimWorld, and what gateway/node/repair/repairs.cpp does about it.
 #include <algorithm>
 
-#include "actors/log/set_aside_file.hpp"
 #include "tests/sim/world/sim_world.hpp"
 
 namespace dkv::sim {
@@ -56,8 +55,10 @@ void SimWorld::tend_repairs(NodeId id) {
     if (state.needs_marker) node.folders.at(shard).marker = state.damage;
     if (node.folders.contains(shard)) node.folders.at(shard).is_salvaged = state.is_salvaged;
     if (state.is_history_cut) old.kept += std::exchange(old.waiting, 0);
-    if (state.is_in_sync && state.damage.empty()) old.deleted += std::exchange(old.waiting, 0);
-    if (state.discards_old_files) old.deleted += std::exchange(old.waiting, 0);
+    if ((state.is_in_sync && state.damage.empty()) || state.discards_old_files) {
+      old.contents.resize(old.contents.size() - old.waiting);
+      old.deleted += std::exchange(old.waiting, 0);
+    }
     health->set_has_old_files(old.waiting > 0);
     if (state.wants_rebuild) health->set_obstacle(node.obstacle);
     if (state.is_released) released.emplace(shard, state);
@@ -68,11 +69,10 @@ void SimWorld::tend_repairs(NodeId id) {
 void SimWorld::rebuild(NodeId id, ShardId shard, const CopyHealth::State& state) {
   Node& node = nodes_.at(id);
   if (on_rebuild_) on_rebuild_(id, shard);
-  for (const auto& file : node.folders[shard].platter.files) {
-    if (file.first.ends_with(kSetAsideSuffix)) node.old_folders[shard].set_aside.insert(file);
-  }
-  retire_copy(id, shard);
   OldFolders& old = node.old_folders[shard];
+  if (!state.discards_old_files)
+    old.contents.insert(state.keeps_files ? old.contents.begin() : old.contents.end(), node.folders[shard]);
+  retire_copy(id, shard);
   ++(state.discards_old_files ? old.deleted : state.keeps_files ? old.kept : old.waiting);
   start_copy_later(id, shard);
 }

@@ -1,9 +1,12 @@
 #include "tests/sim/world/sim_world.hpp"
 
 #include <algorithm>
+#include <cstdio>
 #include <malloc.h>
 
+#include "actors/log/set_aside_file.hpp"
 #include "actors/runtime/request_thread.hpp"
+#include "topology/cut.hpp"
 
 namespace dkv::sim {
 
@@ -72,6 +75,7 @@ void SimWorld::start(NodeId id) {
   Node& node = nodes_.at(id);
   DKV_ASSERT(!node.up && !is_removed(id));
   node.up = true;
+  log(id, "(starts)");
   ++node.generation;
   node.frozen_until = node.paused_until = {};
   set_clock(node);
@@ -174,7 +178,14 @@ void SimWorld::start_copy(NodeId id, const ShardInfo& shard) {
 }
 
 void SimWorld::end_copy(NodeId id, ShardId shard) {
-  if (!has_copy(*nodes_.at(id).told, id, shard)) retire_copy(id, shard);  // unless it has one again
+  Node& node = nodes_.at(id);
+  if (has_copy(*node.told, id, shard)) return;  // it has one again
+  const auto store = store_of(id, shard);
+  if (store && may_hold_lost_writes(*node.told, shard, store->reached().epoch)) {
+    std::vector<Folder>& kept = node.old_folders[shard].contents;
+    kept.insert(kept.begin(), node.folders.at(shard));
+  }
+  retire_copy(id, shard);
 }
 
 void SimWorld::end_actors(NodeId id, ShardId shard) {
@@ -199,6 +210,9 @@ void SimWorld::end_actors(NodeId id, ShardId shard) {
 void SimWorld::retire_copy(NodeId id, ShardId shard) {
   end_actors(id, shard);
   Node& node = nodes_.at(id);
+  for (const auto& file : node.folders[shard].platter.files) {
+    if (file.first.ends_with(kSetAsideSuffix)) node.old_folders[shard].set_aside.insert(file);
+  }
   node.folders.erase(shard);
   node.disk_faults.erase(shard);
   node.kept_times.erase(shard);
@@ -214,6 +228,7 @@ void SimWorld::crash(NodeId id) {
   Node& node = nodes_.at(id);
   if (!node.up) return;
   node.up = false;
+  log(id, "(ends)");
   node.crashes = now_ - node.started_at < kSteadyTime ? node.crashes + 1 : 0;
   ++node.generation;
   node.actors.clear();
@@ -291,6 +306,19 @@ void SimWorld::put_back(NodeId id, ShardId shard, const Folders& copy) {
   Folder folder = kept->second;
   if (folder.store) folder.store = folder.store->copy();  // it may be put back again
   node.folders.emplace(shard, std::move(folder));
+}
+
+MachineImage SimWorld::snapshot(NodeId id) {
+  log(id, "(snapshot)");
+  return {copy_of_folders(id), nodes_.at(id).told, nodes_.at(id).kept_times};
+}
+
+void SimWorld::roll_back(NodeId id, const MachineImage& image) {
+  log(id, "(rolled back)");
+  wipe(id);
+  for (const auto& [shard, folder] : image.folders) put_back(id, shard, image.folders);
+  nodes_.at(id).told = image.told;
+  nodes_.at(id).kept_times = image.kept_times;
 }
 
 void SimWorld::lose_log(NodeId id, ShardId shard) {
@@ -559,6 +587,7 @@ void SimWorld::carry_out(NodeId id, const Address& from, Thread& thread, Effects
     connect_subscription({from, publisher}, subscription);
   }
   for (const Effects::LogLine& line : effects.lines) {
+    log(id, line.text);
     if (line.level == LogLevel::info || alarms_.size() >= kMaxAlarms) continue;
     alarms_.push_back("node " + std::to_string(id.value) + ": " + line.text);
   }
@@ -702,6 +731,12 @@ void SimWorld::ask(NodeId id, rpc::Request request, Done done) {
 }
 
 // ---- trace
+
+void SimWorld::log(NodeId id, const std::string& text) const {
+  if (!prints_log_) return;
+  const double seconds = std::chrono::duration<double>(now_.time_since_epoch()).count();
+  std::printf("%8.3f node %u: %s\n", seconds, id.value, text.c_str());
+}
 
 void SimWorld::mix(std::uint64_t value) { trace_hash_ = Random(trace_hash_ ^ value).next(); }
 

@@ -55,9 +55,16 @@ struct OldFolders {
   std::uint64_t deleted = 0;
   std::uint64_t kept = 0;  // for an operator
   std::map<std::string, FileState> set_aside{};  // the files of abandoned writes that they held
+  std::vector<Folder> contents{};                // of those that are kept, and then of those that wait
 };
 /// By shard; the keeper's is that of shard 0.
 using Folders = std::map<ShardId, Folder>;
+/// A snapshot of a virtual machine's disk.
+struct MachineImage {
+  Folders folders;
+  TopologyPtr told;
+  std::map<ShardId, std::optional<KeptTime>> kept_times;
+};
 
 class SimWorld {
  public:
@@ -90,6 +97,9 @@ class SimWorld {
   /// A stopped node's folder of this shard, or its keeper's (shard 0), is what the copy has; without one
   /// there it is lost.
   void put_back(NodeId node, ShardId shard, const Folders& copy);
+  MachineImage snapshot(NodeId node);
+  /// Requires a stopped node.
+  void roll_back(NodeId node, const MachineImage& image);
   /// Of a stopped node's folder the files of the log go, or those of the store.
   void lose_log(NodeId node, ShardId shard);
   void lose_store(NodeId node, ShardId shard);
@@ -210,6 +220,8 @@ class SimWorld {
 
   /// A hash over all that was delivered, when and to whom: equal for equal seeds.
   std::uint64_t trace_hash() const { return trace_hash_; }
+  /// From now on, prints what actors log, and when nodes start and end.
+  void print_log() { prints_log_ = true; }
   /// Warnings and errors that actors logged, oldest first (bounded).
   const std::deque<std::string>& alarms() const { return alarms_; }
 
@@ -327,6 +339,7 @@ class SimWorld {
   std::string with_flipped_bit(std::string bytes);
   void connect_subscription(const std::pair<Address, NodeId>& key, Subscription& subscription);
   void trace(const Envelope& envelope);
+  void log(NodeId node, const std::string& text) const;
   void mix(std::uint64_t value);
 
   Random random_;
@@ -353,6 +366,7 @@ class SimWorld {
   std::uint64_t next_connection_ = 1;
   std::uint64_t trace_hash_ = 0;
   std::deque<std::string> alarms_;
+  bool prints_log_ = false;
   Observer observer_;
   Interceptor interceptor_;
   std::vector<Published> on_publish_;

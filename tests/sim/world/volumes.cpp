@@ -17,7 +17,7 @@ void Volumes::mount_all() {
   for (const auto& [node, folders] : unmounted_) {
     if (world.is_up(node)) cluster_.crash(node);
     for (const auto& [shard, folder] : folders) world.put_back(node, shard, folders);
-    world.start(node);
+    if (!world.is_removed(node)) world.start(node);
   }
   unmounted_.clear();
 }

@@ -1,0 +1,143 @@
+#include "tests/sim/checks/unique_writes.hpp"
+
+#include <algorithm>
+#include <charconv>
+
+#include "tests/sim/world/volumes.hpp"
+
+namespace dkv::sim {
+
+namespace {
+
+constexpr std::string_view kUniquePrefix = "unique-";
+
+/// The dot tells a whole key from a torn one in a log.
+std::string unique_key(std::size_t number) {
+  return std::string(kUniquePrefix) + std::to_string(number) + '.';
+}
+
+void find_unique_keys(std::string_view bytes, std::set<std::size_t>& numbers) {
+  for (auto at = bytes.find(kUniquePrefix); at != bytes.npos; at = bytes.find(kUniquePrefix, at + 1)) {
+    std::size_t number = 0;
+    std::from_chars(bytes.data() + at + kUniquePrefix.size(), bytes.data() + bytes.size(), number);
+    if (bytes.substr(at).starts_with(unique_key(number))) numbers.insert(number);
+  }
+}
+
+template <class Records>
+std::set<std::size_t> scan_unique_keys(Records&& records) {
+  std::set<std::size_t> numbers;
+  const auto scanned = records.scan(kUniquePrefix, [&](const RecordView& record) {
+    find_unique_keys(record.key, numbers);
+    return record.key.starts_with(kUniquePrefix);
+  });
+  DKV_ASSERT(scanned.has_value());
+  return numbers;
+}
+
+std::set<std::size_t> unique_keys_in(const Folder& folder) {
+  if (!folder.store || folder.store->importing()) return {};
+  std::set<std::size_t> numbers = scan_unique_keys(*folder.store);
+  for (const auto& [name, file] : folder.platter.files) find_unique_keys(file.content, numbers);
+  return numbers;
+}
+
+}  // namespace
+
+void UniqueWrites::write() {
+  const std::size_t number = writes_.size();
+  writes_.push_back({world_.now()});
+  const auto key = std::make_shared<std::string>(unique_key(number));
+  std::vector<NodeId> primaries;
+  for (const ShardInfo& shard : world_.topology().shards) {
+    for (const NodeInfo& node : world_.topology().nodes) {
+      const MemberActor* member = cluster_.member(node.id, shard.id);
+      if (member != nullptr && shard.store != StoreKind::memory &&
+          member->holds_lease(world_.now_at(node.id)) && member->topology()->owner_of(*key) == shard.id)
+        primaries.push_back(node.id);
+    }
+  }
+  if (primaries.empty()) return;
+  rpc::Request request;
+  request.operations.push_back({OpCode::put, *key, "value"});
+  request.owner = key;
+  const NodeId node = primaries[world_.random().below(primaries.size())];
+  world_.ask(node, std::move(request), [this, number](const rpc::Reply& reply) {
+    if (single_result(reply).code != Errc::ok) return;
+    writes_[number].acknowledged_at = world_.now();
+    required_.insert(number);
+  });
+}
+
+void UniqueWrites::on_rollback() {
+  Numbers committed;
+  for (const NodeInfo& node : world_.topology().nodes) {
+    if (world_.is_removed(node.id)) continue;
+    for (const auto& [shard, folder] : world_.copy_of_folders(node.id)) {
+      const Numbers held = unique_keys_in(folder);
+      // The frame of a later write carries the commit position.
+      for (const std::size_t number : held) {
+        if (writes_.at(number).acknowledged_at < writes_.at(*held.rbegin()).sent_at) committed.insert(number);
+      }
+    }
+  }
+  std::erase_if(required_, [&](std::size_t number) { return !committed.contains(number); });
+}
+
+std::vector<std::string> UniqueWrites::judge() {
+  std::vector<std::string> problems;
+  const TopologyPtr newest = cluster_.newest();
+  Numbers found = set_aside();
+  for (const ShardInfo& shard : newest->shards) {
+    if (cluster_.leader(shard.id) == NodeId{}) return {"in the end nobody leads " + shard.name};
+    found.merge(readable_in(shard, *newest, problems));
+  }
+  Numbers lost;
+  std::ranges::set_difference(required_, found, std::inserter(lost, lost.end()));
+  if (!lost.empty()) {
+    const auto time = [&](std::size_t number) {
+      return std::to_string(in_ms(writes_[number].acknowledged_at.time_since_epoch()));
+    };
+    problems.push_back(std::to_string(lost.size()) +
+                       " writes are neither readable nor set aside. They were acknowledged from " +
+                       time(*lost.begin()) + " to " + time(*lost.rbegin()) + " ms");
+  }
+  return problems;
+}
+
+/// On the primary. A replica with other keys is a problem.
+UniqueWrites::Numbers UniqueWrites::readable_in(const ShardInfo& shard, const Topology& topology,
+                                                std::vector<std::string>& problems) {
+  Numbers readable =
+      scan_unique_keys(cluster_.member(cluster_.leader(shard.id), shard.id)->primary()->copy().records());
+  for (const NodeId node : shard.replicas) {
+    const std::string name = "in the end " + shard.name + "'s replica on " + topology.find_node(node)->name;
+    const MemberActor* member = cluster_.member(node, shard.id);
+    if (member == nullptr || member->replica() == nullptr || !member->replica()->answers_reads()) {
+      problems.push_back(name + " does not follow");
+    } else if (scan_unique_keys(member->replica()->copy().records()) != readable) {
+      problems.push_back(name + " differs from its primary");
+    }
+  }
+  std::erase_if(readable,
+                [&](std::size_t number) { return topology.owner_of(unique_key(number)) != shard.id; });
+  return readable;
+}
+
+UniqueWrites::Numbers UniqueWrites::set_aside() {
+  Numbers numbers;
+  for (const NodeInfo& node : world_.topology().nodes) {
+    for (const ShardInfo& shard : world_.topology().shards) {
+      for (const std::string& key : keys_set_aside(cluster_, node.id, shard.id))
+        find_unique_keys(key, numbers);
+      for (const Folder& folder : world_.old_folders(node.id, shard.id).contents)
+        numbers.merge(unique_keys_in(folder));
+      // A removed node exits, and leaves its folders.
+      if (world_.is_removed(node.id))
+        numbers.merge(unique_keys_in(world_.copy_of_folders(node.id)[shard.id]));
+    }
+  }
+  return numbers;
+}
+
+}  // namespace dkv::sim

@@ -1,0 +1,39 @@
+// What must hold even after a rollback or a forced command: each acknowledged write that a disk still had is
+// readable or set aside, and the copies agree. It writes every key once, so that no later write hides a loss.
+#pragma once
+
+#include <set>
+#include <vector>
+
+#include "tests/sim/runs/failover_cluster.hpp"
+
+namespace dkv::sim {
+
+class UniqueWrites {
+ public:
+  explicit UniqueWrites(FailoverCluster& cluster) : cluster_(cluster), world_(cluster.world()) {}
+
+  /// Writes a new key to any node that holds its shard's lease. There may be several.
+  void write();
+  /// Call after folders were replaced. Excuses the writes that no remaining disk knows to be committed.
+  void on_rollback();
+  /// The violations. Requires a cluster at rest.
+  std::vector<std::string> judge();
+
+ private:
+  using Numbers = std::set<std::size_t>;
+  struct Write {
+    TimePoint sent_at;
+    TimePoint acknowledged_at = kNever;
+  };
+
+  Numbers readable_in(const ShardInfo& shard, const Topology& topology, std::vector<std::string>& problems);
+  Numbers set_aside();
+
+  FailoverCluster& cluster_;
+  SimWorld& world_;
+  std::vector<Write> writes_;  // by the number in the key
+  Numbers required_;
+};
+
+}  // namespace dkv::sim

@@ -1,0 +1,51 @@
+// Mixes of all faults, commands and features, in simulation.
+#include <gtest/gtest.h>
+
+#include "tests/sim/runs/everything.hpp"
+#include "tests/sim/runs/topologies.hpp"
+#include "tests/sim/seeds.hpp"
+
+namespace dkv::sim {
+
+namespace {
+
+TEST(EverythingSeeds, AllChecksHoldWithoutRollbacks) {
+  FailoverResult total;
+  for (std::uint64_t seed = 1; seed <= std::min(seed_count(), kManySeeds) / 4; ++seed) {
+    const DrawnPlan drawn = draw_everything({.seed = seed});
+    if (drawn.plan.has(Fault::rollback) || drawn.plan.has(Fault::late_volume)) continue;
+    const FailoverResult result = run_plan(drawn.plan);
+    EXPECT_EQ(all_of(result.violations), "")
+        << "distrikv-sim --everything --seed " << seed << ": " << drawn.summary;
+    total.acknowledged_writes += result.acknowledged_writes;
+    total.take_overs += result.take_overs;
+  }
+  EXPECT_GT(total.acknowledged_writes, 0U);
+  EXPECT_GT(total.take_overs, 0U);
+}
+
+TEST(EverythingSeeds, DrawEveryFaultMostlyAtTheNewestFormat) {
+  std::set<Fault> faults;
+  std::uint64_t newest = 0;
+  for (std::uint64_t seed = 1; seed <= 200; ++seed) {
+    const RunPlan plan = draw_everything({.seed = seed}).plan;
+    faults.insert(plan.faults.begin(), plan.faults.end());
+    newest += plan.options.newest_format;
+  }
+  EXPECT_EQ(faults.size(), static_cast<std::size_t>(Fault::forced_promotion) + 1);
+  EXPECT_GT(newest, 150U);
+}
+
+TEST(EverythingSeeds, NoticeWritesThatAForcedPromotionDiscards) {
+  RunPlan plan{{.moves = false, .newest_format = true}, random_topology, 24s, {Fault::forced_promotion}};
+  plan.options.scans = false;
+  EXPECT_EQ(all_of(run_plan(plan).violations), "");
+  plan.options.breaks = [](NodeOptions& node) {
+    node.replica_rules.set_aside = node.member_rules.keep_after_force = SafetyRule::disabled();
+  };
+  EXPECT_NE(all_of(run_plan(plan).violations).find("neither readable nor set aside"), std::string::npos);
+}
+
+}  // namespace
+
+}  // namespace dkv::sim
