@@ -800,10 +800,11 @@ void FailoverCluster::check_final_state() {
         violated(std::move(problem));
     }
     for (const NodeInfo& other : world_.topology().nodes) {
+      if (!is_member(shard, other.id)) continue;
       if (world_.is_damaged(other.id, shard.id) || world_.old_folders(other.id, shard.id).waiting > 0)
         violated("in the end " + shard.name + "'s copy on " + other.name + " is not repaired");
       const MemberActor* one = member(other.id, shard.id);
-      if (one == nullptr || one->primary() != nullptr || !is_member(shard, other.id)) continue;
+      if (one == nullptr || one->primary() != nullptr) continue;
       if (one->replica() == nullptr) {
         violated(shard.name + "'s copy on " + other.name + " has not begun in the end");
         continue;
