@@ -298,7 +298,7 @@ const std::vector<Mutation>& mutations() {
        [](NodeOptions& o) { o.primary.moves.unseen_is_gap = SafetyRule::disabled(); }, 0,
        "paused-watch-misses-a-shard"},
       {"M16 unseen-is-gap", "the same, in random runs",
-       [](NodeOptions& o) { o.primary.moves.unseen_is_gap = SafetyRule::disabled(); }, 44, nullptr, false,
+       [](NodeOptions& o) { o.primary.moves.unseen_is_gap = SafetyRule::disabled(); }, 56, nullptr, false,
        false, true, true},
       {"B1 nothing-revealed", "a check passes after a commit above the mark",
        [](NodeOptions& o) { o.primary.cuts.nothing_committed = SafetyRule::disabled(); }, 0,
