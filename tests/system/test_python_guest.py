@@ -185,6 +185,16 @@ class Gevent(GuestTest):
             print(loop.get()[0].kind)
             """, self.PATCH).split(), ["True", "None", "True", "None", "open"])
 
+    def test_a_greenlet_may_close_a_connection_that_another_is_about_to_poll(self) -> None:
+        self.assertEqual(self.program("""
+            import gevent.monkey, gevent.util
+            client.put("k", "v")
+            gevent.setswitchinterval(60)  # all three run in one turn of the loop
+            waiter = gevent.spawn(gevent.util.wrap_errors(Exception, client.wait), "missing")
+            gevent.joinall([waiter, gevent.spawn(client.close), gevent.spawn(gevent.monkey.get_original("time", "sleep"), 0.3)])
+            print("closed" in str(waiter.value))
+            """, self.PATCH), "True")
+
     def test_many_greenlets_need_few_descriptors_and_survive_a_killed_one(self) -> None:
         self.assertEqual(self.program("""
             import resource
