@@ -89,7 +89,7 @@ class UnreachableNodes(SystemTest):
             pending = [client.submit(batch, once=once and once + fail.__name__) for once in ("first", None, "third", None)]
             self.assertEqual(client.increment(keys["s1"]), 5)
             recover("b")
-            self.assertEqual([one.value for one in client.execute_atomically(batch[::-1])], [b"6", b"5"])
+            self.assertEqual([one.value for one in client.execute(batch[::-1])], [b"6", b"5"])
             self.assertEqual([[int(result.value) for result in one.result()] for one in pending], [[n, n] for n in (1, 2, 3, 4)])
             self.assertEqual(client._network.guard_queue.lines, {})
 
