@@ -76,11 +76,12 @@ class SharedWatches(SystemTest):
         self.assertEqual({response_of(put).status for put in puts}, {412})
 
     def test_every_client_resumes_a_watch_that_has_given_way(self) -> None:
-        own = [self.watch(self.nodes) for _ in range(MAX_WATCHES - 4)]  # from the address of the clients
+        clients = 5  # Python, asyncio, the CLI, and both entry points of TypeScript
+        own = [self.watch(self.nodes) for _ in range(MAX_WATCHES - clients)]  # from the address of the clients
         for events in own:
             next(events)
         with followers(self.nodes) as watches:
-            for _ in range(4):
+            for _ in range(clients):
                 self.modest.watch("prefix=quiet")
             eventually(lambda: all(watch.kinds().count("open") > 1 for watch in watches), "each client has reconnected")
             self.put(f"{PREFIX}key")
