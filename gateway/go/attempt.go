@@ -27,7 +27,7 @@ type attempt struct {
 }
 
 func (a *attempt) prepare(ctx context.Context, out *http.Request, isWrite bool) {
-	ctx, a.cancel = context.WithCancel(ctx)
+	ctx, a.cancel = context.WithCancel(context.WithValue(ctx, nodeKey{}, a.node))
 	if isWrite {
 		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 			GetConn: func(string) { a.isTraced.Store(true) },

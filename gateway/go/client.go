@@ -9,7 +9,6 @@ package distrikv
 import (
 	"context"
 	"crypto/tls"
-	"net"
 	"net/http"
 	"sync/atomic"
 	"time"
@@ -43,6 +42,7 @@ type Config struct {
 	// LocalAck makes writes wait only for the primary's disk. A failover may lose them.
 	LocalAck bool
 	// Transport replaces the client's own, for example to add a proxy or tracing. It excludes TLS.
+	// The client then does not check which cluster a node belongs to.
 	Transport http.RoundTripper
 }
 
@@ -50,6 +50,7 @@ type Config struct {
 type Client struct {
 	config       Config
 	nodes        *nodeSet
+	cluster      knownCluster
 	queue        callQueue       // each call takes a connection
 	transfers    callQueue       // weighs large bodies
 	ownTransport *http.Transport // nil if the caller gave one
@@ -76,7 +77,7 @@ func New(config Config) (*Client, error) {
 	}
 	c := &Client{config: config, queue: callQueue{capacity: config.MaxCalls}, transfers: callQueue{capacity: minTransferCapacity}}
 	if config.Transport == nil {
-		c.ownTransport = newTransport(config)
+		c.ownTransport = c.newTransport()
 		c.config.Transport = c.ownTransport
 	}
 	c.lifetime, c.stop = context.WithCancel(context.Background())
@@ -90,19 +91,21 @@ func New(config Config) (*Client, error) {
 	return c, nil
 }
 
-func newTransport(config Config) *http.Transport {
-	connectTimeout := config.Timeout / 2 // leaves time for another node, even to a write that cannot be resent
+// connectTimeout leaves time for another node, even to a write that cannot be resent.
+func (c *Client) connectTimeout() time.Duration { return c.config.Timeout / 2 }
+
+func (c *Client) newTransport() *http.Transport {
 	return &http.Transport{
-		DialContext:         (&net.Dialer{Timeout: connectTimeout}).DialContext,
-		TLSClientConfig:     config.TLS.Clone(),
-		TLSHandshakeTimeout: connectTimeout,
-		MaxIdleConnsPerHost: config.MaxCalls,
+		DialContext:         c.dial,
+		TLSClientConfig:     c.config.TLS.Clone(),
+		TLSHandshakeTimeout: c.connectTimeout(),
+		MaxIdleConnsPerHost: c.config.MaxCalls,
 		IdleConnTimeout:     idleTimeout,
 		DisableCompression:  true,
 	}
 }
 
-// SetNodes replaces the nodes' URLs for all later requests.
+// SetNodes replaces the nodes' URLs for all later requests. The client stays in the cluster that it first reached.
 func (c *Client) SetNodes(urls ...string) error { return c.nodes.setURLs(urls) }
 
 // SetToken replaces the token for all later requests. Call it when the token is rotated.

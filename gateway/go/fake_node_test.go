@@ -13,6 +13,7 @@ import (
 )
 
 // A fakeNode answers each request with its next handler, and repeats the last one. Probes do not count as requests.
+// It always reports the real node's topology.
 type fakeNode struct {
 	*httptest.Server
 	requests, probes atomic.Int32
@@ -22,6 +23,10 @@ type fakeNode struct {
 func newFakeNode(t *testing.T, script ...http.HandlerFunc) *fakeNode {
 	n := &fakeNode{}
 	n.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/topology" {
+			forward(w, r)
+			return
+		}
 		handler := script[len(script)-1]
 		if r.URL.Path == "/healthz" {
 			n.probes.Add(1)

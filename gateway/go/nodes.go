@@ -77,6 +77,12 @@ func (s *nodeSet) setToken(token string) error {
 	return s.setLocked(s.all, token)
 }
 
+func (s *nodeSet) currentToken() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.token
+}
+
 func (s *nodeSet) setLocked(all []*node, token string) error {
 	for _, n := range all {
 		if token != "" && n.url.Scheme != "https" && n.url.Hostname() != "localhost" {
@@ -140,7 +146,7 @@ func (s *nodeSet) probeLocked(n *node, interval time.Duration) {
 }
 
 func (s *nodeSet) probe(n *node) bool {
-	ctx, cancel := context.WithTimeout(s.lifetime, s.probeTimeout)
+	ctx, cancel := context.WithTimeout(context.WithValue(s.lifetime, nodeKey{}, n), s.probeTimeout)
 	defer cancel()
 	request := http.Request{Method: http.MethodGet, URL: n.resolve("/healthz", "", ""), Header: http.Header{}}
 	response, err := s.transport.RoundTrip(request.WithContext(ctx))

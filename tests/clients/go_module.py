@@ -131,6 +131,28 @@ class RealNodes(SystemTest):
         expect(door.one({"op": "delete", "key": b"lock"}), "ok")
         eventually(door.notice_of_loss(lock), "the holder notices its loss")
 
+    def test_a_client_stays_in_its_cluster_when_another_takes_over_an_address(self) -> None:
+        cluster = self.cluster({"s1": ["b", "a"]}, ["b"])
+        door = self.door(cluster, PATIENCE_S, lambda: "ab")
+        expect(door.one({"op": "put", "key": b"n", "value": b"0"}), "ok")
+        cluster.stop("a")
+        other = self.cluster(**ONE_NODE, network=cluster.network)
+        for count in range(1, 5):
+            expect(door.one({"op": "increment", "key": b"n", "by": 1}), "ok", b"%d" % count)
+        self.assertEqual(other.http("a", "GET", "/v1/kv/n").status, 404)
+
+    def test_a_client_refuses_a_cluster_from_the_same_file_until_its_own_returns(self) -> None:
+        cluster, increment = self.cluster(**ONE_NODE), {"op": "increment", "key": b"n", "by": 1}
+        door = self.door(cluster, 8, lambda: "a")
+        expect(door.one(increment), "ok", b"1")
+        cluster.stop("a")
+        other = self.cluster(**ONE_NODE, network=cluster.network)
+        expect(door.one(increment), "unavailable")
+        other.kill("a")
+        cluster.start("a")
+        cluster.wait_ready("a")
+        expect(door.one(increment), "ok", b"2")
+
     def test_a_transfer_that_outlasts_the_timeout_crosses_the_link_once(self) -> None:
         cluster, link = self.cluster(**ONE_NODE, start=False), self.enterContext(SlowLink(mbit_per_s=2))
         link.start_nodes(cluster)

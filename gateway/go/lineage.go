@@ -1,0 +1,100 @@
+package distrikv
+
+import (
+	"errors"
+	"sync"
+)
+
+// These are explained in topology/lineage.cpp.
+const (
+	registerRestartGap = 500_000
+	raiseGap           = 100_000_000
+	firstRaisedVersion = 1_577_836_800_000_000
+	restartStep        = 1_000_000
+	raisedRestartSlack = 1_000
+)
+
+var (
+	errForeign   = errors.New("the node belongs to another cluster")
+	errNotJoined = errors.New("the node has not joined this client's cluster")
+	errStarting  = errors.New("the node is starting, and has not joined a cluster yet")
+)
+
+// A lineage is the part of a topology that identifies its cluster. Clusters that started from the same topology file
+// have the same ID, and differ in their keepers' folders.
+type lineage struct {
+	ID      string
+	Version uint64
+	Folders []keeperFolder `json:"keeper_folders"` // nil if the node's release reports none
+}
+
+type keeperFolder struct {
+	ID    string
+	Since uint64 // the version that made it a keeper's
+}
+
+// A knownCluster holds the newest lineage of the cluster that the client first reached.
+type knownCluster struct {
+	mu     sync.Mutex // guards newest
+	newest lineage
+}
+
+// admit returns an error unless a node that reports this lineage is a member.
+func (k *knownCluster) admit(reported lineage) error {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if err := k.newest.checkMember(reported); err != nil {
+		return err
+	}
+	if k.newest.Folders == nil || reported.Folders != nil && reported.Version > k.newest.Version {
+		k.newest = reported
+	}
+	return nil
+}
+
+// checkMember follows membership_of in topology/lineage.cpp, but refuses a starting node even if it is the first one.
+// A connection is checked only once, so the client would not learn the folders later.
+func (l lineage) checkMember(other lineage) error {
+	switch {
+	case l.ID != "" && other.ID != l.ID:
+		return errForeign
+	case other.Folders != nil && len(other.Folders) == 0:
+		return errStarting
+	case l.Folders == nil || other.Folders == nil || l.sharesFolderWith(other):
+		return nil
+	case other.reachesBackTo(l) || l.reachesBackTo(other):
+		return errForeign
+	case other.Version <= l.Version:
+		return errNotJoined
+	}
+	return nil
+}
+
+func (l lineage) sharesFolderWith(other lineage) bool {
+	for _, ours := range l.Folders {
+		for _, theirs := range other.Folders {
+			if ours.ID == theirs.ID {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// reachesBackTo reports whether l has a folder that older would also have if both were of one cluster.
+func (l lineage) reachesBackTo(older lineage) bool {
+	if l.Version < older.Version || mayBeRestart(older.Version, l.Version-older.Version) {
+		return false
+	}
+	for _, folder := range l.Folders {
+		if folder.Since <= older.Version {
+			return true
+		}
+	}
+	return false
+}
+
+func mayBeRestart(olderVersion, gap uint64) bool {
+	isNearStep := (gap+raisedRestartSlack)%restartStep <= 2*raisedRestartSlack
+	return gap >= registerRestartGap && gap < raiseGap && (olderVersion < firstRaisedVersion || isNearStep)
+}
