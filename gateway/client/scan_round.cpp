@@ -137,6 +137,7 @@ bool ScanRound::drop_deferring_page() {
 Result<void> ScanRound::ask(const std::vector<ShardId>& shards, std::size_t attempt) {
   const TopologyPtr known = dispatcher_.topology();
   std::vector<Question> questions;
+  questions.reserve(shards.size());
   for (const ShardId shard : shards) {
     questions.push_back(
         {reader_of(*known, shard, attempt), request_for(shard), std::exchange(unanswered_[shard], {})});
