@@ -1,6 +1,7 @@
 dkv_library(dkv_topology
-  SOURCES atomic_batch.cpp topology.cpp placement.cpp endpoint.cpp inner.cpp lineage.cpp identity.cpp check.cpp codec.cpp toml.cpp generate.cpp change.cpp plan.cpp shard_plan.cpp
-          heal_plan.cpp stand_in_plan.cpp heal_commands.cpp user_plan.cpp quota_plan.cpp access/access_control.cpp access/keys.cpp access/credentials.cpp resolver.cpp raise.cpp zones.cpp access/pem.cpp
+  SOURCES atomic_batch.cpp topology.cpp placement.cpp endpoint.cpp inner.cpp lineage.cpp identity.cpp check.cpp codec.cpp toml.cpp generate.cpp change.cpp
+          plan/plan.cpp plan/shard_plan.cpp plan/heal_plan.cpp plan/stand_in_plan.cpp plan/heal_commands.cpp plan/user_plan.cpp plan/quota_plan.cpp
+          access/access_control.cpp access/keys.cpp access/credentials.cpp resolver.cpp raise.cpp zones.cpp access/pem.cpp
           access/tls.cpp access/token_expiry.cpp
   LINKS dkv_messages
   USES PkgConfig::xxhash PkgConfig::tomlplusplus PkgConfig::zmq PkgConfig::openssl nlohmann_json::nlohmann_json)

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "topology/plan_step.hpp"
+#include "topology/plan/plan_step.hpp"
 
 namespace dkv {
 

@@ -5,7 +5,7 @@
 
 #include <cstdint>
 
-#include "topology/plan.hpp"
+#include "topology/plan/plan.hpp"
 
 namespace dkv {
 

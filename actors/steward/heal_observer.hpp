@@ -9,7 +9,7 @@
 
 #include "actors/keeper/rules.hpp"
 #include "actors/runtime/actor.hpp"
-#include "topology/heal_plan.hpp"
+#include "topology/plan/heal_plan.hpp"
 
 namespace dkv {
 

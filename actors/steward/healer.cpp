@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "actors/runtime/jitter.hpp"
-#include "topology/plan_step.hpp"
+#include "topology/plan/plan_step.hpp"
 
 namespace dkv {
 

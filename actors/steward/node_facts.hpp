@@ -4,7 +4,7 @@
 #include "actors/member/node_verdicts.hpp"
 #include "actors/store/disk_level.hpp"
 #include "messages/peer/peer.hpp"
-#include "topology/heal_plan.hpp"
+#include "topology/plan/heal_plan.hpp"
 
 namespace dkv {
 

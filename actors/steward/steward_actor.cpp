@@ -7,7 +7,7 @@
 #include "messages/compat.hpp"
 #include "topology/extended_format.hpp"
 #include "topology/members.hpp"
-#include "topology/user_plan.hpp"
+#include "topology/plan/user_plan.hpp"
 
 namespace dkv {
 

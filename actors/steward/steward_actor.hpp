@@ -14,7 +14,7 @@
 #include "actors/steward/copy_check.hpp"
 #include "actors/steward/healer.hpp"
 #include "actors/steward/user_policy.hpp"
-#include "topology/plan.hpp"
+#include "topology/plan/plan.hpp"
 
 namespace dkv {
 

@@ -10,7 +10,7 @@
 #include "topology/endpoint.hpp"
 #include "topology/lineage.hpp"
 #include "topology/min_in_sync.hpp"
-#include "topology/plan.hpp"
+#include "topology/plan/plan.hpp"
 #include "topology/stand_ins.hpp"
 
 namespace dkv {

@@ -1,4 +1,4 @@
-#include "topology/heal_plan.hpp"
+#include "topology/plan/heal_plan.hpp"
 
 #include <gtest/gtest.h>
 #include <random>
@@ -6,7 +6,7 @@
 #include "topology/check.hpp"
 #include "topology/codec.hpp"
 #include "topology/min_in_sync.hpp"
-#include "topology/plan.hpp"
+#include "topology/plan/plan.hpp"
 #include "topology/toml.hpp"
 #include "topology/zones.hpp"
 

@@ -1,4 +1,4 @@
-#include "topology/plan.hpp"
+#include "topology/plan/plan.hpp"
 
 #include <gtest/gtest.h>
 

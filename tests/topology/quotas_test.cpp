@@ -5,7 +5,7 @@
 #include "topology/access/access_control.hpp"
 #include "topology/codec.hpp"
 #include "topology/extended_format.hpp"
-#include "topology/quota_plan.hpp"
+#include "topology/plan/quota_plan.hpp"
 
 namespace dkv {
 namespace {

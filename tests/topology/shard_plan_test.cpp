@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "tests/actors/conversation.hpp"
-#include "topology/plan.hpp"
+#include "topology/plan/plan.hpp"
 
 namespace dkv {
 namespace {

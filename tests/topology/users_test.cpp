@@ -6,7 +6,7 @@
 #include "topology/access/token_expiry.hpp"
 #include "topology/codec.hpp"
 #include "topology/extended_format.hpp"
-#include "topology/user_plan.hpp"
+#include "topology/plan/user_plan.hpp"
 
 namespace dkv {
 namespace {

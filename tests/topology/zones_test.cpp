@@ -7,7 +7,7 @@
 #include "topology/codec.hpp"
 #include "topology/generate.hpp"
 #include "topology/min_in_sync.hpp"
-#include "topology/plan.hpp"
+#include "topology/plan/plan.hpp"
 #include "topology/toml.hpp"
 
 namespace dkv {

@@ -11,7 +11,7 @@
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "topology/access/credentials.hpp"
 #include "topology/access/token_expiry.hpp"
-#include "topology/user_plan.hpp"
+#include "topology/plan/user_plan.hpp"
 
 namespace dkv::cli {
 

@@ -15,7 +15,7 @@
 #include "messages/compat.hpp"
 #include "messages/compat_requests.hpp"
 #include "topology/members.hpp"
-#include "topology/plan.hpp"
+#include "topology/plan/plan.hpp"
 #include "topology/stand_ins.hpp"
 
 namespace dkv::cli {

@@ -10,7 +10,7 @@
 #include "gateway/diagnosis/quota_findings.hpp"
 #include "gateway/text/quota_text.hpp"
 #include "gateway/text/quota_warnings.hpp"
-#include "topology/quota_plan.hpp"
+#include "topology/plan/quota_plan.hpp"
 
 namespace dkv::cli {
 

@@ -16,7 +16,7 @@
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/cli/restore/restore_marker.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
-#include "topology/quota_plan.hpp"
+#include "topology/plan/quota_plan.hpp"
 
 namespace dkv::cli {
 

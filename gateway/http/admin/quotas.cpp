@@ -13,7 +13,7 @@
 #include "gateway/text/quota_warnings.hpp"
 #include "messages/compat.hpp"
 #include "topology/codec.hpp"
-#include "topology/quota_plan.hpp"
+#include "topology/plan/quota_plan.hpp"
 
 namespace dkv::http {
 

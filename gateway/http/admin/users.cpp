@@ -8,7 +8,7 @@
 #include "gateway/json/json.hpp"
 #include "gateway/text/expiry_text.hpp"
 #include "topology/access/token_expiry.hpp"
-#include "topology/user_plan.hpp"
+#include "topology/plan/user_plan.hpp"
 
 namespace dkv::http {
 

@@ -2,7 +2,7 @@
 #include "gateway/http/access/watch_cookie.hpp"
 #include "gateway/http/routes.hpp"
 #include "tests/gateway/http/secure_fixture.hpp"
-#include "topology/user_plan.hpp"
+#include "topology/plan/user_plan.hpp"
 
 namespace dkv::testing {
 namespace {

@@ -1,10 +1,10 @@
-#include "topology/heal_plan.hpp"
+#include "topology/plan/heal_plan.hpp"
 
 #include <algorithm>
 #include <set>
 
-#include "topology/heal_step.hpp"
-#include "topology/plan_step.hpp"
+#include "topology/plan/heal_step.hpp"
+#include "topology/plan/plan_step.hpp"
 #include "topology/stand_ins.hpp"
 #include "topology/zones.hpp"
 

@@ -1,7 +1,7 @@
 // What the user commands make of the topology. Each is one step, and is safe to repeat.
 #pragma once
 
-#include "topology/plan.hpp"
+#include "topology/plan/plan.hpp"
 
 namespace dkv {
 

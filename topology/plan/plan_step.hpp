@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "topology/plan.hpp"
+#include "topology/plan/plan.hpp"
 
 namespace dkv {
 

@@ -6,7 +6,7 @@
 #include "topology/members.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/placement.hpp"
-#include "topology/plan_step.hpp"
+#include "topology/plan/plan_step.hpp"
 #include "topology/zones.hpp"
 
 namespace dkv {

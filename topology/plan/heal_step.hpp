@@ -4,7 +4,7 @@
 #include <optional>
 #include <string>
 
-#include "topology/heal_plan.hpp"
+#include "topology/plan/heal_plan.hpp"
 
 namespace dkv {
 

@@ -3,7 +3,7 @@
 
 #include <string_view>
 
-#include "topology/plan.hpp"
+#include "topology/plan/plan.hpp"
 
 namespace dkv {
 

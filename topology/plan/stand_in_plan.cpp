@@ -1,9 +1,9 @@
 // The part of heal_plan() that adds, replaces and removes the stand-ins of one shard.
 #include <algorithm>
 
-#include "topology/heal_step.hpp"
 #include "topology/min_in_sync.hpp"
-#include "topology/plan_step.hpp"
+#include "topology/plan/heal_step.hpp"
+#include "topology/plan/plan_step.hpp"
 #include "topology/zones.hpp"
 
 namespace dkv {

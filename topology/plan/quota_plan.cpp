@@ -1,8 +1,8 @@
-#include "topology/quota_plan.hpp"
+#include "topology/plan/quota_plan.hpp"
 
 #include <algorithm>
 
-#include "topology/plan_step.hpp"
+#include "topology/plan/plan_step.hpp"
 
 namespace dkv {
 

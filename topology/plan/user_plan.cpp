@@ -1,10 +1,10 @@
-#include "topology/user_plan.hpp"
+#include "topology/plan/user_plan.hpp"
 
 #include <algorithm>
 
 #include "topology/access/token_expiry.hpp"
 #include "topology/check.hpp"
-#include "topology/plan_step.hpp"
+#include "topology/plan/plan_step.hpp"
 
 namespace dkv {
 

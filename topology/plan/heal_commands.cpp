@@ -1,10 +1,10 @@
-#include "topology/heal_commands.hpp"
+#include "topology/plan/heal_commands.hpp"
 
 #include <algorithm>
 #include <tuple>
 
 #include "messages/compat.hpp"
-#include "topology/plan_step.hpp"
+#include "topology/plan/plan_step.hpp"
 #include "topology/stand_ins.hpp"
 #include "topology/zones.hpp"
 
