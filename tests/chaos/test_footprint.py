@@ -14,7 +14,8 @@ class Growth(unittest.TestCase):
             for _ in range(30):
                 leaked.enter_context(open(os.devnull, "rb"))
                 samples.append(footprint_of(os.getpid()))
-        [problem] = growth_problems(samples)
+        # The samples themselves take memory, which may count as growth too.
+        [problem] = [problem for problem in growth_problems(samples) if problem.startswith(DESCRIPTORS)]
         self.assertIn("descriptors: null rose", problem)
 
     def test_leaked_memory_is_found_under_a_sawtooth(self):
