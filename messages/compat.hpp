@@ -100,8 +100,10 @@ inline constexpr std::uint64_t kAsksForResilience = std::uint64_t{1} << 57;
 inline constexpr std::uint64_t kAsksForFormat8 = std::uint64_t{1} << 56;
 /// Asks for NodeState::health. Every release echoes it, and those before 0.4.0 add nothing.
 inline constexpr std::uint64_t kAsksForHealth = std::uint64_t{1} << 55;
+/// As kAsksForFormat8, for format 9.
+inline constexpr std::uint64_t kAsksForFormat9 = std::uint64_t{1} << 54;
 inline constexpr std::uint64_t kFormatQuestions =
-    kAsksForExtendedFormat | kAsksForTransactions | kAsksForResilience | kAsksForFormat8;
+    kAsksForExtendedFormat | kAsksForTransactions | kAsksForResilience | kAsksForFormat8 | kAsksForFormat9;
 
 /// As peer::LeaseGrant::sent_ns: the replica is stopping. Older primaries see only an expired lease.
 inline constexpr std::uint64_t kRevokedLease = 0;

@@ -33,9 +33,9 @@ bool drop_newest_detail(rpc::Request& request) {
                             &request.with_disk, &request.with_usage, &request.whole});
   }
   if (request.type == rpc::Type::topology) {  // `whole` stays: its callers cannot do with less
-    return clear_first_set({&request.reads_format_8, &request.reads_resilience_format,
-                            &request.reads_transactions_format, &request.with_founders,
-                            &request.reads_extended_format});
+    return clear_first_set({&request.reads_format_9, &request.reads_format_8,
+                            &request.reads_resilience_format, &request.reads_transactions_format,
+                            &request.with_founders, &request.reads_extended_format});
   }
   return request.type == rpc::Type::scan && drop_newest_scan_detail(request);
 }

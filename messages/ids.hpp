@@ -38,6 +38,8 @@ struct EpochRange {
   Epoch epoch;
   Seq first;
   Seq last;
+  std::uint64_t name = 0;  // see NamedEpoch; 0: not known
+  bool is_cut = false;     // likewise
   auto operator<=>(const EpochRange&) const = default;
 };
 

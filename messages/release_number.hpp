@@ -24,6 +24,8 @@ inline constexpr ReleaseNumber kReleaseWithTransactions{{0, 2, 0}};
 inline constexpr ReleaseNumber kReleaseWithResilience{{0, 3, 0}};
 /// Topology format 8.
 inline constexpr ReleaseNumber kReleaseWithHealing{{0, 4, 0}};
+/// Topology format 9.
+inline constexpr ReleaseNumber kReleaseWithHistories{{0, 5, 0}};
 
 /// Reads "MAJOR.MINOR.PATCH", and ignores a suffix such as "-rc1".
 std::optional<ReleaseNumber> parse_release(std::string_view text);

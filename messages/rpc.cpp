@@ -355,11 +355,12 @@ void list_detail(auto& io, Is<Request> auto& m) {
   auto& fourth = is_status ? m.with_trust : m.reads_transactions_format;
   const auto& required_by_fourth = is_status ? third : second;
   auto& fifth = is_status ? m.with_problems : m.reads_resilience_format;
+  auto& seventh = is_status ? m.only_quotas : m.reads_format_9;
   const auto fields = [&] {
     const bool has_fifth = fifth && required_by_fourth && (is_status || fourth);
     const std::size_t shared = detail_fields(m.whole, second, third, fourth && required_by_fourth, has_fifth,
                                              has_fifth && m.reads_format_8);
-    return shared == 6 && is_status && m.only_quotas ? shared + 1 : shared;
+    return shared == 6 && seventh ? shared + 1 : shared;
   };
   const std::size_t count = io.varying_array(fields());
   if (count >= 1) io.elements(m.whole);
@@ -368,7 +369,7 @@ void list_detail(auto& io, Is<Request> auto& m) {
   if (count >= 4) io.elements(fourth);
   if (count >= 5) io.elements(fifth);
   if (count >= 6) io.elements(m.reads_format_8);
-  if (count >= 7) io.elements(m.only_quotas);
+  if (count >= 7) io.elements(seventh);
   io.require(count == fields());
 }
 

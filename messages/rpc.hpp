@@ -118,7 +118,7 @@ enum class ControlAction : std::uint8_t {
   rebuild_keepers = 27,      ///< rebuilds the register, although most keepers have lost their folders
   set_quota = 28,            ///< adds `quota`, or replaces the one on its prefix
   remove_quota = 29,         ///< removes the quota on the prefix of `quota`, if there is one
-  enable_all = 30,           ///< sets Topology::format_8 and all that it implies, for good
+  enable_all = 30,           ///< sets Topology::format_9 and all that it implies, for good
   set_healing = 31,          ///< healing starts after `amount` ms, or never if that is 0; ends a pause
   pause_healing = 32,        ///< for `amount` ms from now; 0 ends the pause
   drain_node = 33,           ///< `node` gives up its primaries, and gets no new ones and no new copies
@@ -163,8 +163,8 @@ constexpr bool concerns_slots(ControlAction action) {
   return action >= ControlAction::add_shard && action <= ControlAction::stop_moves;
 }
 
-enum class Service : std::uint8_t { backup = 1, verify = 2, compact = 3, leases = 4, cut = 5 };
-inline constexpr Service kLastService = Service::cut;
+enum class Service : std::uint8_t { backup = 1, verify = 2, compact = 3, leases = 4, cut = 5, epochs = 6 };
+inline constexpr Service kLastService = Service::epochs;
 
 /// An admin's request to one copy of a shard. It goes to the primary, or with ReadMode::replica to the copy on
 /// the node that is asked. Any node takes Service::cut, which concerns all shards.
@@ -234,6 +234,8 @@ struct Request {
   /// Of the topology: the caller reads format 8. Requires `reads_resilience_format`. 0.3.0 refuses it.
   /// Of the status: with the fields that 0.4.0 has added. Requires `with_problems`.
   bool reads_format_8 = false;
+  /// Of the topology: the caller reads format 9. Requires `reads_format_8`. 0.4.0 refuses it.
+  bool reads_format_9 = false;
   /// Of the status: nothing but the quotas that the caller may see. Any user may ask. Requires `reads_format_8`.
   bool only_quotas = false;
   /// Of the status: with its `problems`. Requires `with_disk`. 0.2.0 refuses it.

@@ -72,7 +72,8 @@ Result<void> make_edit(Topology& next, const LayoutEdit& edit, std::uint64_t cha
     next.allows_one_copy = false;
   }
   if (edit.enables_transactions) next.transactions = true;
-  if (edit.enables_format_8 && !next.format_8) enable_format_8(next);
+  if (edit.enables_format_9 && !next.format_8) enable_format_8(next);
+  if (edit.enables_format_9) next.format_9 = true;
   for (const SeatEdit& seat : edit.seats) {
     const Keeper keeper{seat.to, seat.incarnation, next.version};
     if (!seat.from) {

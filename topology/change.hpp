@@ -46,7 +46,7 @@ struct LayoutEdit {
   bool enables_transactions = false;
   bool enables_resilience = false;
   std::optional<std::vector<Quota>> quotas{};  // all of them, if they change
-  bool enables_format_8 = false;               // and all earlier formats
+  bool enables_format_9 = false;               // and all earlier formats
   std::optional<HealSettings> healing{};
   std::optional<std::vector<NodeId>> drained{};  // all of them, if they change
 };

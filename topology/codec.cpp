@@ -26,12 +26,14 @@ constexpr std::uint64_t kTransactionsFormat = 6;
 constexpr std::uint64_t kResilienceFormat = 7;
 /// With each shard's cut, healing, and tokens that expire.
 constexpr std::uint64_t kFormat8 = 8;
+/// With the names of the history and the site.
+constexpr std::uint64_t kFormat9 = 9;
 /// What the cluster's id is made of.
 constexpr std::uint64_t kIdentityFormat = 1;
 constexpr std::size_t kMaxHealingTokens = 8 + kMaxNodes + kMaxShards * (3 + 2 * (kMaxReplicas + 1));
 constexpr std::size_t kMaxUserTokens = 7 + 3 * kMaxGrants;
 /// What the largest valid topology unpacks to, value by value: it bounds the memory of hostile input.
-constexpr std::size_t kMaxTokens = 24 + kMaxNodes * 10 + kMaxHealingTokens +
+constexpr std::size_t kMaxTokens = 32 + kMaxNodes * 10 + kMaxHealingTokens +
                                    kMaxShards * (14 + 2 * kMaxReplicas + 3 * (kMaxReplicas + 1)) + 5 * 4 +
                                    2 * kSlotCount * 4 + 1 + kMaxUsers * kMaxUserTokens + 1 + kMaxQuotas * 4;
 
@@ -116,9 +118,12 @@ void list_topology(auto& io, Is<Topology> auto& m, std::uint64_t format, bool ha
   io(m.healing.after_ms, m.healing.pause_ms, m.healing.paused_in, at_most(m.drained, kMaxNodes));
   io.array(m.shards.size());
   for (auto& shard : m.shards) io(shard.home, at_most(shard.stand_ins, kMaxReplicas));
+  if (format < kFormat9) return;
+  io.elements(m.history, m.site);
 }
 
 std::uint64_t format_of(const Topology& topology) {
+  if (topology.format_9) return kFormat9;
   if (topology.format_8) return kFormat8;
   if (topology.resilience) return kResilienceFormat;
   if (topology.transactions) return kTransactionsFormat;
@@ -129,6 +134,7 @@ std::uint64_t format_of(const Topology& topology) {
 
 /// Without the optional last field of format 2.
 std::size_t fields_of(std::uint64_t format) {
+  if (format == kFormat9) return 25;
   if (format == kFormat8) return 23;
   if (format == kResilienceFormat) return 19;
   return format == kFormatVersion ? 9 : format == kChangedFormat ? 13 : format == kUsersFormat ? 14 : 16;
@@ -210,9 +216,9 @@ Result<Topology> decode_topology(std::string_view bytes) {
   const std::size_t fields = in.array();
   const std::uint64_t format = in.uint();
   if (!in.ok()) return malformed();
-  if (format < kFormatVersion || format > kFormat8) {
+  if (format < kFormatVersion || format > kFormat9) {
     return Error{Errc::wrong_version, "topology format " + std::to_string(format) +
-                                          " is not supported; this release reads formats 2 to 8"};
+                                          " is not supported; this release reads formats 2 to 9"};
   }
   if (fields != fields_of(format) && (format != kFormatVersion || fields != 10)) return malformed();
 
@@ -220,6 +226,7 @@ Result<Topology> decode_topology(std::string_view bytes) {
   topology.transactions = format >= kTransactionsFormat;
   topology.resilience = format >= kResilienceFormat;
   topology.format_8 = format >= kFormat8;
+  topology.format_9 = format >= kFormat9;
   FieldReader reader(in);
   list_topology(reader, topology, format, fields >= 10);
   if (!in.done() || format != format_of(topology)) return malformed();  // one topology has one encoding

@@ -14,8 +14,15 @@ inline bool needs_extended_format(const Topology& topology) {
   return topology.transactions || topology.min_in_sync > 1 || has_zones(topology);
 }
 
+/// What 0.4.0 can read of it.
+inline void strip_format_9(Topology& topology) {
+  topology.format_9 = false;
+  topology.history = topology.site = 0;
+}
+
 /// What 0.3.0 can read of it.
 inline void strip_format_8(Topology& topology) {
+  strip_format_9(topology);
   topology.format_8 = topology.is_rebuilt = false;
   topology.healing = {};
   topology.drained.clear();

@@ -155,6 +155,12 @@ struct Topology {
   HealSettings healing{};
   /// Format 8: nodes that get no primaries and no new copies. Ordered, and part of the layout.
   std::vector<NodeId> drained{};
+  /// Every node runs 0.5.0 or later. Implies `format_8`. Never cleared.
+  bool format_9 = false;
+  /// Format 9: names the register's history. Each rebuild draws a higher number. 0: there was none.
+  std::uint64_t history = 0;
+  /// Format 9: names the set of addresses that --new-hosts gave the cluster. 0: it has its first ones.
+  std::uint64_t site = 0;
 
   /// Commands have changed what the file said. Older releases cannot read such a topology.
   bool is_changed() const { return layout != 0 || placement != 0; }

@@ -17,6 +17,8 @@ struct RegisterRules {
   SafetyRule never_older{};     // R21: what a node remembers counts, though the keepers have something older
   SafetyRule await_folders{};   // R28: only an operator replaces the folders of most keepers
   SafetyRule no_bootstrap{};    // R28: a node that expects an existing cluster forms none
+  SafetyRule yield_to_later{};  // N4: a history that an operator has replaced stops, and yields to its successor
+  SafetyRule spread_newest{};   // N5: of two topologies that were both chosen, all nodes adopt the newer
   SafetyRule confirm_copies{};  // C1: a copy is removed only after the remaining ones have answered
   SafetyRule keep_quorum{};     // C2: a keeper is replaced only while the others are a live majority
   SafetyRule casting_vote{};    // C3: a keeper that is being replaced votes when only its vote is missing

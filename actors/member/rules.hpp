@@ -19,6 +19,9 @@ struct MemberRules {
   SafetyRule quiet{};            // R18: who makes no progress gives no lease, and sends no heartbeat
   SafetyRule let_go_first{};     // R18: a primary that crashes in a loop lets another lead
   SafetyRule new_era{};          // R29: a contest or a forced promotion starts a new era
+  SafetyRule skip_versions{};    // N3: the first epoch after a restart skips versions at random
+  SafetyRule outbid{};           // N6: a copy whose epoch is above the register's asks for a higher one
+  SafetyRule keep_moved{};       // N8: a copy that has other slots than the register says is saved before it leads
   SafetyRule vouched_first{};    // R22: a restarted member leads only after others have told what they have
   SafetyRule contains_all{};     // R22: a copy that the register does not name has all that the others have
   SafetyRule two_against_one{};  // G2: a primary whose replicas all fail suspects itself

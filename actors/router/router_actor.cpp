@@ -171,6 +171,7 @@ std::string RouterActor::encoded_topology_for(const rpc::Request& request) const
   if (!request.whole) return encoded_topology_;
   Topology visible = *topology_;
   if (!sees_users(request.caller)) visible.users.clear();
+  if (!request.reads_format_9) strip_format_9(visible);
   if (!request.reads_format_8) strip_format_8(visible);
   if (!request.reads_resilience_format) strip_resilience(visible);
   if (!request.reads_transactions_format) visible.transactions = false;

@@ -365,6 +365,7 @@ struct RegisterRead {
 /// registrar -> its listeners, when it changes: whether a majority of the keepers has answered lately.
 struct RegisterReach {
   bool isolated = true;
+  bool is_superseded = false;  // the last topology that they got belongs to a history that has been replaced
 };
 
 /// registrar -> router, the answer to StatusQuery.

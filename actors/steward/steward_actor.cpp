@@ -338,7 +338,7 @@ bool StewardActor::needs_user_support(const rpc::Control& wanted) const {
 /// The question that every node must answer first, if the command raises the format above 4. Else 0.
 std::uint64_t StewardActor::needed_format(const rpc::Control& wanted) const {
   if (wanted.action == rpc::ControlAction::enable_all)
-    return topology_->format_8 ? 0 : compat::kAsksForFormat8;
+    return topology_->format_9 ? 0 : compat::kAsksForFormat9;
   if (wanted.action == rpc::ControlAction::enable_resilience)
     return topology_->resilience ? 0 : compat::kAsksForResilience;
   if (wanted.action == rpc::ControlAction::enable_transactions)
@@ -350,6 +350,7 @@ std::uint64_t StewardActor::needed_format(const rpc::Control& wanted) const {
 /// A node that cannot read the topology counts as down. Zones that were added to the topology file reach the
 /// register with the first change.
 std::uint64_t StewardActor::format_question() const {
+  if (topology_->format_9) return compat::kAsksForFormat9;
   if (topology_->format_8) return compat::kAsksForFormat8;
   if (topology_->resilience) return compat::kAsksForResilience;
   if (topology_->transactions) return compat::kAsksForTransactions;
@@ -368,7 +369,7 @@ Result<void> StewardActor::check_releases(const Command& command) const {
     if (unknown.empty()) return {};
     const std::string what = users                                    ? "users can be changed"
                              : format == compat::kAsksForTransactions ? "transactions can be enabled"
-                             : format == compat::kAsksForFormat8      ? "the features of 0.4.0 can be enabled"
+                             : format == compat::kAsksForFormat9      ? "the features of 0.5.0 can be enabled"
                              : format == compat::kAsksForResilience   ? "the resilience rules can be enabled"
                                                                       : "zones and min_in_sync can be set";
     return Error{Errc::unavailable, what + " once every node runs a release that supports them" +

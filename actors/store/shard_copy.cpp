@@ -203,6 +203,7 @@ void ShardCopy::drop(Effects& out) {
   memtables_->clear(out);
   reserved_->set_transactions(TransactionRecords{});
   reserved_->set_leases(LeaseIndex());
+  reserved_->forget_epochs();
   throttle_->charge_overdraft();
 }
 

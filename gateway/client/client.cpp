@@ -363,7 +363,7 @@ Result<ReportedTopology> Client::ask_for_whole_topology(const std::string& endpo
   rpc::Request request;
   request.type = rpc::Type::topology;
   request.whole = request.reads_extended_format = request.reads_transactions_format = true;
-  request.reads_resilience_format = request.reads_format_8 = true;
+  request.reads_resilience_format = request.reads_format_8 = request.reads_format_9 = true;
   request.with_founders = with_founders;
   const auto reply =
       std::move(ask_all<rpc::TopologyReply>(dispatcher(), {&endpoint, 1}, request, deadline_).front());

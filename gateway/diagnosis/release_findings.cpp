@@ -13,6 +13,7 @@ namespace {
 
 /// The oldest release that reads the topology, if it has any feature that must be enabled.
 std::optional<ReleaseNumber> required_release(const Topology& topology) {
+  if (topology.format_9) return kReleaseWithHistories;
   if (topology.format_8) return kReleaseWithHealing;
   if (topology.resilience) return kReleaseWithResilience;
   return topology.transactions ? std::optional(kReleaseWithTransactions) : std::nullopt;
@@ -28,9 +29,9 @@ std::string outdated_node_problem(const std::string& node, const ReleaseNumber& 
 std::string enable_advice(const ClusterView& view) {
   const Topology& topology = *view.topology;
   const auto is_upgraded = [](const Answer& answer) {
-    return answer.status && runs_at_least(*answer.status, kReleaseWithHealing);
+    return answer.status && runs_at_least(*answer.status, kReleaseWithHistories);
   };
-  if (!topology.format_8 && std::ranges::all_of(view.answers, is_upgraded)) {
+  if (!topology.format_9 && std::ranges::all_of(view.answers, is_upgraded)) {
     return std::string("All nodes are upgraded, but the new features are off. ") +
            (topology.resilience ? "" : "With them, a shard with three copies needs two for a write. ") +
            "Enabling them rules out a downgrade. To enable them, run: distrikv enable";

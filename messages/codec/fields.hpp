@@ -242,7 +242,12 @@ Result<Struct> decode_fields(std::string_view bytes, std::size_t max_tokens, con
 // The lists of the types that are not part of a single format.
 
 void list_fields(auto& io, Is<Ballot> auto& m) { io(m.counter, m.node, m.process); }
-void list_fields(auto& io, Is<EpochRange> auto& m) { io(m.epoch, m.first, m.last); }
+void list_fields(auto& io, Is<EpochRange> auto& m) {
+  const std::size_t count = io.varying_array(m.name != 0 ? 5 : 3);
+  io.elements(m.epoch, m.first, m.last);
+  if (count == 5) io.elements(m.name, m.is_cut);
+  io.require(count == (m.name != 0 ? 5 : 3));
+}
 void list_fields(auto& io, Is<AttemptId> auto& m) { io(m.shard, m.epoch, m.number); }
 void list_fields(auto& io, Is<LockTicket> auto& m) { io(m.counter, m.shard); }
 void list_fields(auto& io, Is<IntentVersion> auto& m) {

@@ -18,7 +18,10 @@ void list_fields(auto& io, Is<ReplicaAck> auto& m) {
   io(Feature{0}, m.shard, m.epoch, m.durable, m.process, m.incarnation);
 }
 void list_fields(auto& io, Is<PullRequest> auto& m) {
-  io(Feature{0}, m.shard, m.process, m.request, m.from, m.max_bytes);
+  const std::size_t count = io.varying_array(m.name != 0 ? 6 : 5);
+  io.elements(m.shard, m.process, m.request, m.from, m.max_bytes);
+  if (count == 6) io.elements(m.name);
+  io.require(count == (m.name != 0 ? 6 : 5));
 }
 void list_fields(auto& io, Is<PullReply> auto& m) {
   io(Feature{0}, m.shard, m.process, m.request, at_most(m.outcome, PullOutcome::too_old), m.epoch, m.head,
@@ -143,8 +146,8 @@ void list_fields(auto& io, Is<QuotaReport> auto& m) {
 
 namespace {
 
-// A pull's answer with the most epochs, four each.
-constexpr std::size_t kMaxTokens = 32 + 4 * kMaxLogEpochs;
+// A pull's answer with the most epochs, six each.
+constexpr std::size_t kMaxTokens = 32 + 6 * kMaxLogEpochs;
 static_assert(16 + 7 * kMaxKeyLeaseStates <= kMaxTokens);
 constexpr std::size_t kChecksumBytes = sizeof(std::uint64_t);
 

@@ -44,6 +44,7 @@ struct PullRequest {
   std::uint64_t request = 0;  // likewise for an earlier request
   Position from;              // the asker's last event
   std::uint64_t max_bytes = 0;
+  std::uint64_t name = 0;  // of the epoch of `from`; 0: not known. Requires topology format 9
   bool operator==(const PullRequest&) const = default;
 };
 
@@ -76,7 +77,8 @@ struct PullReply {
   Position head;  // its last durable event
   Seq commit;
   std::string frames;                // whole frames, one after the other
-  std::vector<EpochRange> epochs{};  // diverged: of the primary's log, to find where the two part
+  /// To find where the two histories part. Sent with `diverged`, and with `too_old` if they have names.
+  std::vector<EpochRange> epochs{};
   bool operator==(const PullReply&) const = default;
 };
 

@@ -50,6 +50,7 @@ std::uint64_t read_big_endian(std::string_view bytes) {
 
 RecordKind reserved_kind(std::string_view key) {
   if (key == kSlotsKey) return RecordKind::slots_note;
+  if (key == kEpochsKey) return RecordKind::epoch_list;
   if (key.size() < kSlotPrefixBytes) return RecordKind::unknown;
   if (key.substr(kSlotPrefixBytes).starts_with(kNoClient))
     return key.size() == kTypeKeyBytes ? RecordKind::content_type : RecordKind::unknown;

@@ -3,6 +3,7 @@
 //
 //   prefix = ff ff 64 6b 76 ff                       numbers are big-endian
 //   prefix                                           RecordKind::slots_note
+//   prefix zero:1                                    RecordKind::epoch_list
 //   prefix slot:2 zero:8 XXH3-128(user key):16       RecordKind::content_type
 //   prefix slot:2 client_id:8 number:8               RecordKind::outcome; client_id is not 0
 //   prefix zero:2 ff:8 't' ...                       RecordKind::intent and decision; see transactions.hpp
@@ -37,6 +38,7 @@ inline bool is_reserved(std::string_view key) { return key.starts_with(kReserved
 enum class RecordKind : std::uint8_t {
   user,          ///< not reserved
   slots_note,    ///< the shard's migration state: a SlotsNote
+  epoch_list,    ///< the shard's latest epochs: an EpochList
   content_type,  ///< the content type of one user record
   outcome,       ///< the reply to an idempotent write: an Outcome
   intent,        ///< a transaction's planned writes in one slot, or their receipt: an Intent
@@ -88,6 +90,11 @@ std::uint64_t read_big_endian(std::string_view bytes);
 
 /// The key of the SlotsNote. It describes the shard, and never migrates.
 inline constexpr std::string_view kSlotsKey = kReservedPrefix;
+/// The key of the EpochList. The same holds for it.
+inline constexpr std::string_view kEpochsKey{
+    "\xff\xff"
+    "dkv\xff\0",
+    7};
 
 /// The key of an idempotent write's outcome. `slot` is that of the key that was written.
 std::string outcome_key(std::uint16_t slot, OnceId id);

@@ -18,6 +18,7 @@ struct KindTraits {
 inline KindTraits traits_of_key(std::string_view key) {
   switch (record_kind(key)) {  // no default, so that the compiler reports a missing kind
     case RecordKind::slots_note:
+    case RecordKind::epoch_list:
       return {.migrates = false};
     case RecordKind::content_type:  // it may get another clock offset than its value, and must outlive that
       return {.description = "a content type", .migration_grace_ms = 10'000};

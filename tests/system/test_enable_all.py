@@ -18,4 +18,4 @@ class Upgrade(earlier.Upgrade):
         self.nodes.programs = self.release(self.commit)
         self.nodes.join("old", "a")
         self.nodes.programs = PROGRAMS
-        eventually(lambda: "node old runs a release before 0.4.0" in self.nodes.cli("status").stdout, "status names the node")
+        eventually(lambda: "node old runs a release before 0.5.0" in self.nodes.cli("status").stdout, "status names the node")

@@ -81,7 +81,7 @@ class EnableTransactions(SystemTest):
         cluster.programs = self.release("1bbb26c")
         cluster.join("old", "a")
         cluster.programs = PROGRAMS
-        eventually(lambda: "node old runs a release before 0.4.0" in cluster.cli("status").stdout, "status names the node")
+        eventually(lambda: "node old runs a release before 0.5.0" in cluster.cli("status").stdout, "status names the node")
         self.assertNotIn("All is well", cluster.cli("status").stdout)
 
     def test_an_upgraded_cluster_needs_the_command_and_every_node(self) -> None:

@@ -62,7 +62,7 @@ TEST_F(Change, ACutIsRememberedThroughLaterEpochs) {
 
 TEST_F(Change, EnablingFormat8DistrustsEarlierEpochs) {
   TopologyChange enable{80, {}};
-  enable.layout = LayoutEdit{.nodes = first_.nodes, .seats = {}, .enables_format_8 = true};
+  enable.layout = LayoutEdit{.nodes = first_.nodes, .seats = {}, .enables_format_9 = true};
   const auto next = made(enable);
   ASSERT_TRUE(next);
   EXPECT_TRUE(may_hold_lost_writes(*next, kShard, Epoch{4}));

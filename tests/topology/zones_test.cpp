@@ -121,7 +121,7 @@ TEST_F(ZonePlan, EnablingEverythingKeepsTheOperatorsMinInSync) {
   const rpc::Control enable{rpc::ControlAction::enable_all, "", ""};
   const Topology first = now_;
   step(enable);
-  EXPECT_TRUE(now_.transactions && now_.resilience && now_.format_8);
+  EXPECT_TRUE(now_.transactions && now_.resilience && now_.format_8 && now_.format_9);
   EXPECT_EQ(now_.min_in_sync, 2U);
   EXPECT_FALSE(next_step(now_, enable, answering_)->change);
 

@@ -275,6 +275,8 @@ void AccessControl::log_maintenance(const Caller& caller, std::string_view addre
         log_(false, audit_line_of(caller, address, command));
       }
       break;
+    case rpc::Service::epochs:  // it changes nothing, and shows no data
+      break;
   }
 }
 

@@ -465,9 +465,9 @@ Planned enable_resilience(const Topology& topology) {
 }
 
 Planned enable_all(const Topology& topology) {
-  if (topology.format_8) return Step{};
+  if (topology.format_9) return Step{};
   TopologyChange change = layout_of(topology);
-  change.layout->enables_format_8 = true;
+  change.layout->enables_format_9 = true;
   return checked(topology, std::move(change));
 }
 
@@ -559,7 +559,7 @@ std::string describe(const Topology& topology, const TopologyChange& change, std
   if (!change.layout) return "every shard begins a new epoch";
   if (change.layout->users) return "the users are updated";
   if (change.layout->quotas) return "the quotas are updated";
-  if (change.layout->enables_format_8)
+  if (change.layout->enables_format_9)
     return "all features are enabled, after which no node can be downgraded";
   if (change.layout->enables_resilience)
     return "shards with three copies need two for a write, and no node can be downgraded";

@@ -25,11 +25,13 @@ bool may_hold_types(Store& store) {
 ReservedSummary::ReservedSummary(Store& store, std::shared_ptr<bool> has_types)
     : has_types_(has_types ? std::move(has_types) : std::make_shared<bool>(may_hold_types(store))) {
   load_note(store);
+  load_epochs(store);
   look_for_outcomes(store);
 }
 
 void ReservedSummary::load(Store& store) {
   load_note(store);
+  load_epochs(store);
   look_for_outcomes(store);
   *has_types_ = *has_types_ || may_hold_types(store);
 }
@@ -51,6 +53,14 @@ void ReservedSummary::load_note(Store& store) {
   if (note && *note) raise_moved_by(SlotsNote::of((*note)->value).moved_by);
 }
 
+/// A list that was applied since the last checkpoint is newer than the store's.
+void ReservedSummary::load_epochs(Store& store) {
+  if (!epochs_.empty()) return;
+  const auto list = store.get(kEpochsKey);
+  if (!list) note_error_ = list.error();
+  if (list && *list) epochs_ = EpochList::decode((*list)->value);
+}
+
 void ReservedSummary::observe_reserved(const Event& event, Position position) {
   const Position version = event.is_of_move() ? event.version : position;
   if (event.key.starts_with(kLeasePrefix)) return leases_.apply(event, version);
@@ -63,6 +73,9 @@ void ReservedSummary::observe_reserved(const Event& event, Position position) {
   switch (reserved_kind(event.key)) {
     case RecordKind::slots_note:
       raise_moved_by(SlotsNote::of(event.value).moved_by);
+      break;
+    case RecordKind::epoch_list:
+      epochs_ = EpochList::decode(event.value);
       break;
     case RecordKind::content_type:
       *has_types_ = true;

@@ -13,6 +13,7 @@
 #include "actors/store/reserved/lease_index.hpp"
 #include "actors/store/store.hpp"
 #include "messages/frame.hpp"
+#include "messages/reserved/epoch_list.hpp"
 #include "messages/reserved/values.hpp"
 
 namespace dkv {
@@ -48,6 +49,10 @@ class ReservedSummary {
   const std::optional<Error>& note_error() const { return note_error_; }
   /// False if the note could not be read. Then moved_by() may be too low.
   bool knows_moves() const { return !note_error_; }
+  /// Up to the last event that was applied. Empty if the store's list could not be read.
+  const EpochList& epochs() const { return epochs_; }
+  /// The store is being emptied.
+  void forget_epochs() { epochs_ = {}; }
   /// False only if no record has a content type.
   bool has_types() const { return *has_types_; }
   /// A content type is about to be written.
@@ -64,11 +69,13 @@ class ReservedSummary {
  private:
   void look_for_outcomes(Store& store);
   void load_note(Store& store);
+  void load_epochs(Store& store);
   void observe_reserved(const Event& event, Position position);
   void raise_moved_by(std::uint64_t version) { moved_by_ = std::max(moved_by_, version); }
 
   std::uint64_t moved_by_ = 0;
   std::optional<Error> note_error_;
+  EpochList epochs_;
   std::shared_ptr<bool> has_types_;
   HighestNumbers highest_numbers_;
   Result<TransactionRecords> transactions_{TransactionRecords{}};

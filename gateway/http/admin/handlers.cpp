@@ -161,7 +161,7 @@ Answer handle_topology(const Context& context, const Request& asked, const Targe
   request.type = rpc::Type::topology;
   request.whole = authorize(asked.caller, UserRole::monitor).has_value();
   request.reads_extended_format = request.reads_transactions_format = request.whole;
-  request.reads_resilience_format = request.reads_format_8 = request.whole;
+  request.reads_resilience_format = request.reads_format_8 = request.reads_format_9 = request.whole;
   const auto encoded = ask_node<rpc::TopologyReply>(context, std::move(request));
   if (!encoded) return answer_to(encoded.error());
   const auto decoded = decode_topology(encoded->encoded);

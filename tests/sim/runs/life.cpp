@@ -50,6 +50,7 @@ TopologyPtr draw_topology(const FailoverOptions& options, Life::MakeTopology mak
   auto changed = std::make_shared<Topology>(*topology);
   changed->transactions = changed->resilience = !options.upgraded;
   changed->format_8 = (changed->format_8 || options.newest_format) && !options.upgraded;
+  changed->format_9 = changed->format_8;
   return changed;
 }
 

@@ -1,0 +1,93 @@
+#include "messages/reserved/epoch_list.hpp"
+
+#include <algorithm>
+#include <iterator>
+
+#include "messages/codec/fields.hpp"
+#include "messages/limits.hpp"
+
+namespace dkv {
+
+void list_fields(auto& io, Is<NamedEpoch> auto& m) { io(m.epoch, m.name, m.after, m.is_cut); }
+
+namespace {
+constexpr std::size_t kMaxEpochListTokens = 1 + 7 * EpochList::kMaxEpochs;
+
+bool follows(const NamedEpoch& next, const NamedEpoch& before) {
+  return next.after.epoch == before.epoch && next.after.seq > before.after.seq;
+}
+}  // namespace
+
+EpochList EpochList::decode(std::string_view bytes) {
+  Unpacker in;
+  if (!in.parse(bytes, kMaxEpochListTokens)) return {};
+  std::vector<NamedEpoch> epochs;
+  FieldReader reader(in);
+  reader.elements(at_most(epochs, kMaxEpochs));
+  if (!in.done()) return {};
+  EpochList list;
+  for (const NamedEpoch& epoch : epochs) {
+    if (epoch.name == 0 || epoch.epoch <= epoch.after.epoch) return {};
+    list.add(epoch);
+  }
+  return list;
+}
+
+std::string EpochList::encode() const {
+  std::string bytes;
+  Packer out(bytes);
+  FieldWriter writer(out);
+  writer.elements(at_most(epochs_, kMaxEpochs));
+  return bytes;
+}
+
+void EpochList::add(const NamedEpoch& next) {
+  if (!epochs_.empty() && !follows(next, epochs_.back())) epochs_.clear();
+  if (epochs_.size() == kMaxEpochs) epochs_.erase(epochs_.begin());
+  epochs_.push_back(next);
+}
+
+std::uint64_t EpochList::name_of(Epoch epoch) const {
+  const auto found = std::ranges::find(epochs_, epoch, &NamedEpoch::epoch);
+  return found == epochs_.end() ? 0 : found->name;
+}
+
+bool EpochList::starts_after(Position position) const {
+  return epochs_.empty() || position.epoch < epochs_.front().after.epoch;
+}
+
+bool EpochList::excludes(Position position, std::uint64_t name) const {
+  if (starts_after(position)) return false;
+  const std::uint64_t own = name_of(position.epoch);
+  if (name != 0 && own != 0 && name != own) return true;
+  for (const NamedEpoch& next : epochs_) {
+    if (next.after.epoch == position.epoch) return position.seq > next.after.seq;
+  }
+  return position.epoch != epochs_.back().epoch;
+}
+
+std::vector<EpochRange> EpochList::history_with(std::vector<EpochRange> log) const {
+  std::vector<EpochRange> history;
+  // Each entry tells where the epoch before it ended.
+  for (const NamedEpoch& next : epochs_) {
+    if (next.epoch > log.front().epoch) break;
+    const Seq first = history.empty() ? next.after.seq : Seq{history.back().last.value + 1};
+    history.push_back({next.after.epoch, first, next.after.seq});
+  }
+  if (name_of(log.front().epoch) != 0) {
+    log.front().first = Seq{history.back().last.value + 1};
+  } else {
+    history.clear();  // the list does not reach the log
+  }
+  history.insert(history.end(), log.begin(), log.end());
+  if (history.size() > kMaxLogEpochs) history.erase(history.begin(), std::prev(history.end(), kMaxLogEpochs));
+  for (EpochRange& range : history) {
+    const auto named = std::ranges::find(epochs_, range.epoch, &NamedEpoch::epoch);
+    if (named == epochs_.end()) continue;
+    range.name = named->name;
+    range.is_cut = named->is_cut;
+  }
+  return history;
+}
+
+}  // namespace dkv

@@ -1,0 +1,58 @@
+// The value of kEpochsKey: the latest epochs of a copy's history, with their names.
+//
+// Epoch numbers repeat if data folders are rolled back, but names are random. Each primary logs the list with
+// the first event of its epoch. So it is replicated like any record, and outlasts the log.
+//
+//   list  = [epoch*]                                         oldest first
+//   epoch = [number, name, @position before it, is_cut:bool]
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "messages/ids.hpp"
+
+namespace dkv {
+
+struct NamedEpoch {
+  Epoch epoch;
+  std::uint64_t name = 0;  // the id of the topology change that began it; never 0
+  Position after;          // the last event of the epoch before
+  bool is_cut = false;     // it may have begun without some acknowledged writes
+  bool operator==(const NamedEpoch&) const = default;
+};
+
+class EpochList {
+ public:
+  /// A copy that has missed more epochs than these cannot prove that it belongs to the history.
+  static constexpr std::size_t kMaxEpochs = 256;
+
+  /// Malformed bytes give an empty list, which proves nothing.
+  static EpochList decode(std::string_view bytes);
+  std::string encode() const;
+
+  /// Drops the oldest epoch if the list is full, and all if `next` does not follow the newest.
+  void add(const NamedEpoch& next);
+  bool empty() const { return epochs_.empty(); }
+  /// 0 if the list does not have that epoch.
+  std::uint64_t name_of(Epoch epoch) const;
+  /// Whether the list shows that its history lacks the event at `position`, whose epoch has this name. A name
+  /// of 0 matches any. False also for an event from before the list.
+  bool excludes(Position position, std::uint64_t name) const;
+  /// Whether `position` is from before the list.
+  bool starts_after(Position position) const;
+
+  /// The epochs of the copy's log, with their names, after those that only this list still has. Requires
+  /// !log.empty().
+  std::vector<EpochRange> history_with(std::vector<EpochRange> log) const;
+
+  bool operator==(const EpochList&) const = default;
+
+ private:
+  std::vector<NamedEpoch> epochs_;  // each follows the one before
+};
+
+}  // namespace dkv
