@@ -205,7 +205,7 @@ Result<void> place_register(std::vector<PlacedActor>& actors, const Topology& fi
       {"keeper", keeper,
        std::make_unique<KeeperActor>(keeper, std::move(*disk),
                                      KeeperOptions{file.id, options.process, options.register_rules,
-                                                   health_reporter(node, options)})});
+                                                   health_reporter(node, options), options.copy_sizes})});
   return {};
 }
 

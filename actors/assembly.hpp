@@ -64,6 +64,8 @@ struct NodeOptions {
     return std::make_shared<ShardClock>();
   };
   std::function<DiskHealth()> disk_health{};
+  /// For the planners. It is called on the keeper's thread.
+  std::function<std::vector<peer::CopySize>()> copy_sizes{};
   /// NodeStatus::problems. Like disk_health, it is called on any request thread, and must not wait.
   std::function<std::vector<std::string>()> problems{};
   /// The request thread of a copy's member and clock. Without it, the shard's id decides.

@@ -102,6 +102,8 @@ inline constexpr std::uint64_t kAsksForFormat8 = std::uint64_t{1} << 56;
 inline constexpr std::uint64_t kAsksForHealth = std::uint64_t{1} << 55;
 /// As kAsksForFormat8, for format 9.
 inline constexpr std::uint64_t kAsksForFormat9 = std::uint64_t{1} << 54;
+/// With kAsksForHealth, it also asks for NodeState::copies. Releases before 0.5.0 add nothing.
+inline constexpr std::uint64_t kAsksForSizes = std::uint64_t{1} << 53;
 inline constexpr std::uint64_t kFormatQuestions =
     kAsksForExtendedFormat | kAsksForTransactions | kAsksForResilience | kAsksForFormat8 | kAsksForFormat9;
 

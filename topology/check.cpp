@@ -8,6 +8,7 @@
 #include "messages/reserved/keys.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/placement.hpp"
+#include "topology/stand_ins.hpp"
 
 namespace dkv {
 
@@ -168,10 +169,13 @@ Result<void> check_stand_ins(const Topology& topology, const ShardInfo& shard) {
     return broken("the home of shard '" + shard.name + "' is not one of its replicas");
   std::set<NodeId> paired;
   for (const StandIn& pair : shard.stand_ins) {
-    for (const NodeId node : {pair.node, pair.original}) {
-      if (!is_member(shard, node) || !paired.insert(node).second)
-        return broken("shard '" + shard.name + "' has an invalid stand-in");
-    }
+    // Format 9: a stand-in that moves shares its original with its successor.
+    const StandIn* first = pair_of(shard, pair.original);
+    const bool is_successor = topology.format_9 && first != &pair && first->original == pair.original &&
+                              !first->is_move && !pair.is_move;
+    if (!is_member(shard, pair.node) || !is_member(shard, pair.original) || !paired.insert(pair.node).second ||
+        !(paired.insert(pair.original).second || is_successor))
+      return broken("shard '" + shard.name + "' has an invalid stand-in");
   }
   return {};
 }

@@ -2,12 +2,13 @@
 #pragma once
 
 #include <algorithm>
+#include <vector>
 
 #include "topology/members.hpp"
 
 namespace dkv {
 
-/// The pair that has `node` as its stand-in or as its original, or nullptr.
+/// The first pair that has `node` as its stand-in or as its original, or nullptr.
 inline const StandIn* pair_of(const ShardInfo& shard, NodeId node) {
   const auto found = std::ranges::find_if(
       shard.stand_ins, [&](const StandIn& pair) { return pair.node == node || pair.original == node; });
@@ -17,6 +18,15 @@ inline const StandIn* pair_of(const ShardInfo& shard, NodeId node) {
 inline bool is_stand_in(const ShardInfo& shard, NodeId node) {
   const StandIn* pair = pair_of(shard, node);
   return pair != nullptr && pair->node == node;
+}
+
+/// Oldest first. There are two while a stand-in moves.
+inline std::vector<NodeId> stand_ins_of(const ShardInfo& shard, NodeId original) {
+  std::vector<NodeId> nodes;
+  for (const StandIn& pair : shard.stand_ins) {
+    if (pair.original == original) nodes.push_back(pair.node);
+  }
+  return nodes;
 }
 
 /// How many copies the operator has given the shard, the primary's included.
@@ -29,11 +39,14 @@ inline bool has_current_copy(const ShardInfo& shard, NodeId node) {
   return node == shard.primary || contains(shard.in_sync, node);
 }
 
-/// Whether this member, or the other one of its pair, has a current copy. Nothing needs to wait for it then.
+/// Whether this member, its original or a stand-in of either is current. Nothing needs to wait for it then.
 inline bool is_covered(const ShardInfo& shard, NodeId node) {
   const StandIn* pair = pair_of(shard, node);
   if (pair == nullptr) return has_current_copy(shard, node);
-  return has_current_copy(shard, pair->node) || has_current_copy(shard, pair->original);
+  return has_current_copy(shard, pair->original) ||
+         std::ranges::any_of(shard.stand_ins, [&](const StandIn& other) {
+           return other.original == pair->original && has_current_copy(shard, other.node);
+         });
 }
 
 inline bool has_all_copies(const ShardInfo& shard) {

@@ -139,6 +139,7 @@ void KeeperActor::describe_node(const peer::NodeQuery& message, const Address& f
   const std::uint64_t request = message.request & ~compat::kFormatQuestions;
   peer::NodeState state{message.process, request, state_.incarnation};
   if ((request & compat::kAsksForHealth) != 0 && options_.health) state.health = options_.health(now);
+  if (state.health && (request & compat::kAsksForSizes) != 0 && options_.copy_sizes) state.copies = options_.copy_sizes();
   // The incarnation is on disk already, so only a keeper that cannot save waits for the turn's end.
   if (retry_at_ == kNever) return out.send(from, std::move(state));
   answers_.emplace_back(from, std::move(state));

@@ -25,6 +25,7 @@ struct KeeperOptions {
   std::uint64_t process = 0;  // of which a new folder's incarnation is made
   RegisterRules rules;
   std::function<NodeHealth(TimePoint)> health{};
+  std::function<std::vector<peer::CopySize>()> copy_sizes{};
 };
 
 class KeeperActor final : public Actor {

@@ -32,6 +32,8 @@ struct RegisterRules {
   SafetyRule heal_retries{};    // H5: a stand-in that fails is replaced
   SafetyRule heal_holds{};      // H6: healing waits while many nodes are silent
   SafetyRule heal_obeys{};      // H7: healing keeps to an operator's pause, drain and choice of primary
+  SafetyRule heal_yields{};     // H8: a stand-in moves or goes before its disk fills
+  SafetyRule heal_rejudges{};   // H9: a stand-in becomes permanent only if there is no better place
 };
 
 }  // namespace dkv

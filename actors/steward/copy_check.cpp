@@ -1,5 +1,7 @@
 #include "actors/steward/copy_check.hpp"
 
+#include <algorithm>
+
 #include "messages/repair.hpp"
 
 namespace dkv {
@@ -10,7 +12,8 @@ constexpr Duration kConfirmationLifetime = 1s;
 
 const ShardEdit* copy_removal(const Topology& topology, const TopologyChange& change) {
   for (const ShardEdit& edit : change.shards) {
-    if (edit.next.replicas.size() < topology.find_shard(edit.next.id)->replicas.size()) return &edit;
+    const auto is_removed = [&](NodeId node) { return !is_member(edit.next, node); };
+    if (std::ranges::any_of(topology.find_shard(edit.next.id)->replicas, is_removed)) return &edit;
   }
   return nullptr;
 }

@@ -106,8 +106,9 @@ void HealObserver::tick(Duration elapsed, TimePoint now, Effects& out) {
   }
   if (!surveys_since_) surveys_since_ = now;
   for (const NodeInfo& node : topology_->nodes)
-    out.send({node.id, Role::keeper, {}},
-             peer::NodeQuery{process_, compat::kAsksForFormat8 | compat::kAsksForHealth});
+    out.send(
+        {node.id, Role::keeper, {}},
+        peer::NodeQuery{process_, compat::kAsksForFormat8 | compat::kAsksForHealth | compat::kAsksForSizes});
 }
 
 /// A replica counts too, so that a failover does not restart the wait. It sees only whether a node answers.
@@ -148,6 +149,7 @@ std::optional<NodeFacts> HealObserver::facts_of(NodeId node, TimePoint now) cons
   if (answer == answers_.end() || now >= answer->second.at + kFactLifetime) return std::nullopt;
   const peer::NodeState& state = answer->second.state;
   NodeFacts known = rules_.heal_fits ? node_facts(node, state, *verdicts_, now) : NodeFacts{state.keeper};
+  if (!rules_.heal_yields) known.copy_bytes.clear();
   if (failed_stand_ins_.contains(node)) known.failed_stand_ins = failed_stand_ins_.at(node);
   return known;
 }
@@ -161,12 +163,12 @@ std::optional<HealFacts> HealObserver::facts(TimePoint now) const {
   if (!has_survey(now)) return std::nullopt;
   HealFacts all{.self = self_, .keepers = keepers_};
   for (const NodeInfo& node : topology_->nodes) {
-    if (const auto known = facts_of(node.id, now)) all.nodes[node.id] = *known;
+    if (auto known = facts_of(node.id, now)) all.nodes[node.id] = std::move(*known);
   }
   if (rules_.heal_holds) all.silent_nodes = count_silent_nodes(*topology_, all.nodes);
   for (const auto& [id, shard] : shards_) {
     if (topology_->find_shard(id)->primary != self_ || now >= shard.serves_until) continue;
-    ShardFacts& led = all.shards[id] = {{}, shard.bytes, shard.is_damaged, shard.calm, shard.returns};
+    ShardFacts& led = all.shards[id] = {{}, shard.is_damaged, shard.calm, shard.returns};
     for (const auto& [node, copy] : shard.copies) led.copies[node] = copy.attendance;
   }
   return all;

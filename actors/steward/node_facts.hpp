@@ -4,7 +4,7 @@
 #include "actors/member/node_verdicts.hpp"
 #include "actors/store/disk_level.hpp"
 #include "messages/peer/peer.hpp"
-#include "topology/plan/heal_plan.hpp"
+#include "topology/plan/capacity.hpp"
 
 namespace dkv {
 
@@ -13,8 +13,10 @@ inline NodeFacts node_facts(NodeId node, const peer::NodeState& state, const Nod
                             TimePoint now) {
   const NodeHealth health = state.health.value_or(NodeHealth{});
   const DiskLevel level = DiskLevel::of(health.free_bytes, health.disk_bytes);
-  return {state.keeper, health.free_bytes, health.disk_bytes, level.room < level.reserve,
-          verdicts.fitness(node, health.disk_bytes != 0 ? &health : nullptr, now)};
+  NodeFacts facts{state.keeper, health.free_bytes, health.disk_bytes, level.room < level.reserve,
+                  verdicts.fitness(node, health.disk_bytes != 0 ? &health : nullptr, now)};
+  for (const peer::CopySize& copy : state.copies) facts.copy_bytes[copy.shard] = copy.bytes;
+  return facts;
 }
 
 }  // namespace dkv

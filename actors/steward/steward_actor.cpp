@@ -8,6 +8,7 @@
 #include "topology/extended_format.hpp"
 #include "topology/members.hpp"
 #include "topology/plan/user_plan.hpp"
+#include "topology/zones.hpp"
 
 namespace dkv {
 
@@ -26,11 +27,18 @@ constexpr Duration kSurveyLifetime = 2s;
 constexpr Duration kProbeInterval = 250ms;
 /// Longer than the CLI pauses before it sends a command again.
 constexpr Duration kResentWithin = 5s;
+constexpr std::uint64_t kAsksForFacts = compat::kAsksForHealth | compat::kAsksForSizes;
 
 /// Such a command depends neither on the nodes' releases nor on which nodes answer.
 bool keeps_format(const rpc::Control& command) {
   if (rpc::concerns_healing(command.action)) return command.action != rpc::ControlAction::rebalance_copies;
   return command.action == rpc::ControlAction::raise_epochs || rpc::concerns_quotas(command.action);
+}
+
+bool has_last_copy(const Topology& topology, NodeId node) {
+  return std::ranges::any_of(topology.shards, [&](const ShardInfo& shard) {
+    return shard.primary == node && shard.in_sync.empty();
+  });
 }
 
 std::string node_names(const Topology& topology, const std::vector<NodeId>& nodes) {
@@ -139,7 +147,7 @@ void StewardActor::handle(peer::NodeState& message, const Address& from, TimePoi
   if (message.process != process_) return;
   const bool is_too_old = (message.request & compat::kFormatQuestions) != 0;
   if (!is_too_old) upgraded_.insert(from.node);
-  const std::uint64_t request = message.request & ~(compat::kFormatQuestions | compat::kAsksForHealth);
+  const std::uint64_t request = message.request & ~(compat::kFormatQuestions | kAsksForFacts);
   survey_times_.on_answer(from.node, request, now);
   for (Command* command : all_commands()) {
     if (command->survey.request != request) continue;
@@ -147,8 +155,9 @@ void StewardActor::handle(peer::NodeState& message, const Address& from, TimePoi
       command->survey.too_old.insert(from.node);
     } else {
       command->survey.answers[from.node] = message.keeper;
-      const NodeFacts facts = node_facts(from.node, message, *verdicts_, now);
-      if (facts.is_full || facts.fitness >= Fitness::sick) command->survey.unfit.insert(from.node);
+      NodeFacts& facts = command->survey.facts[from.node] = node_facts(from.node, message, *verdicts_, now);
+      if (!rules_.heal_rejudges && !copies_by_node(*topology_).contains(from.node))
+        facts.fitness = Fitness::sick;
     }
   }
 }
@@ -213,7 +222,7 @@ StewardActor::Outcome StewardActor::tend(Command& command, TimePoint now, Effect
   if (auto upgraded = check_releases(command); !upgraded) return upgraded.error();
   auto step = rpc::concerns_users(command.wanted.action)
                   ? next_user_step(*topology_, command.wanted, *users_.first_admin)
-                  : next_step(*topology_, command.wanted, command.survey.answers, command.survey.unfit);
+                  : next_step(*topology_, command.wanted, command.survey.answers, command.survey.facts);
   if (!step) return step.error();
   if (command.wanted.action == rpc::ControlAction::raise_epochs && !rules_.raise_epochs) step->change.reset();
   command.is_last_step = step->is_last;
@@ -283,9 +292,10 @@ bool StewardActor::survey_nodes(Command& command, TimePoint now, Effects& out) {
   const std::uint64_t format = needed_format(command.wanted);
   std::vector<NodeId> awaited;
   for (const NodeInfo& node : nodes) {
-    // Whether a keeper's removal may begin depends on whether it is alive.
+    // A keeper's removal depends on whether it is alive, and only a last copy knows its shard's size.
     const bool is_judged = command.wanted.action == rpc::ControlAction::remove_node &&
-                           is_keeper(*topology_, node.id) && !contains(topology_->leaving, node.id);
+                           (is_keeper(*topology_, node.id) || has_last_copy(*topology_, node.id)) &&
+                           !contains(topology_->leaving, node.id);
     const bool is_subject = node.name == compat::subject_node(command.wanted) && !is_judged;
     if (!survey.answers.contains(node.id) && !(is_subject && topology_->is_changed() && format == 0))
       awaited.push_back(node.id);
@@ -297,7 +307,7 @@ bool StewardActor::survey_nodes(Command& command, TimePoint now, Effects& out) {
     return true;
   }
   if (!may_ask(command, now)) return false;
-  const std::uint64_t request = survey.request | format | format_question() | compat::kAsksForHealth;
+  const std::uint64_t request = survey.request | format | format_question() | kAsksForFacts;
   for (const NodeInfo& node : nodes) {
     if (!survey.answers.contains(node.id))
       out.send({node.id, Role::keeper, {}}, peer::NodeQuery{process_, request});

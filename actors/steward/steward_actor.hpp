@@ -44,7 +44,7 @@ class StewardActor final : public Actor {
     TimePoint began{};
     TimePoint ended = kNever;
     KeeperFolders answers{};
-    UnfitNodes unfit{};
+    NodeSurvey facts{};
     std::set<NodeId> too_old{};  // they have answered, but cannot read the format that was asked for
   };
   struct Command {

@@ -555,6 +555,12 @@ class RunningNode final : public Node {
     options.open_clock = [this](const ShardInfo& shard) { return clocks_.open(clock_file(shard)); };
     options.place_copy = [this](const ShardInfo& shard) { return placement_.place(shard); };
     options.disk_health = [this] { return disk_health(); };
+    options.copy_sizes = [measures = options.measures] {
+      std::vector<peer::CopySize> sizes;
+      for (const auto& [shard, copy] : measures->shards())
+        sizes.push_back({shard, copy->live_bytes.value() + copy->log_bytes.value()});
+      return sizes;
+    };
     options.problems = [this] {
       std::vector<std::string> problems = set_aside_.problems();
       for (std::string& problem : budget_monitor_.problems()) problems.push_back(std::move(problem));

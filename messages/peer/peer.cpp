@@ -89,11 +89,13 @@ void list_fields(auto& io, Is<TimeReply> auto& m) {
 void list_fields(auto& io, Is<NodeQuery> auto& m) {
   io(Feature{(m.request & compat::kAsksForUsers) != 0 ? 4U : 2U}, m.process, m.request);
 }
+void list_fields(auto& io, Is<CopySize> auto& m) { io(wire_name(m.shard), m.bytes); }
 void list_fields(auto& io, Is<NodeState> auto& m) {
-  const std::size_t count = io.varying_array(m.health ? 4 : 3);
+  const std::size_t count = io.varying_array(!m.health ? 3 : m.copies.empty() ? 4 : 5);
   io.elements(Feature{2}, m.process, m.request, m.keeper);
-  if (count == 4) io.elements(present(m.health));
-  io.require(count == 3 || count == 4);
+  if (count >= 4) io.elements(present(m.health));
+  if (count == 5) io.elements(at_most(m.copies, kAnyCount));
+  io.require(count == 3 || count == 4 || (count == 5 && !m.copies.empty()));
 }
 void list_fields(auto& io, Is<SlotsRequest> auto& m) {
   io(Feature{2}, m.shard, m.process, m.request, m.taker, m.placement, at_most(m.wanted, SlotsWanted::rest),

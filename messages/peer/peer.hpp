@@ -387,12 +387,20 @@ struct NodeQuery {
   bool operator==(const NodeQuery&) const = default;
 };
 
+/// The disk space that a node's copy of a shard needs: its live records and its log.
+struct CopySize {
+  std::string shard;
+  std::uint64_t bytes = 0;
+  bool operator==(const CopySize&) const = default;
+};
+
 /// The answer.
 struct NodeState {
   std::uint64_t process = 0;
   std::uint64_t request = 0;
   std::uint64_t keeper = 0;  // the incarnation of its keeper's folder
   std::optional<NodeHealth> health{};  // only for compat::kAsksForHealth
+  std::vector<CopySize> copies{};      // only for compat::kAsksForSizes
   bool operator==(const NodeState&) const = default;
 };
 

@@ -47,7 +47,10 @@ peer::Body any_register_body() {
 peer::Body any_body() {
   if (*rc::gen::arbitrary<bool>()) return any_register_body();
   const ShardId shard{*rc::gen::arbitrary<std::uint32_t>()};
-  switch (*rc::gen::inRange(0, 14)) {
+  switch (*rc::gen::inRange(0, 15)) {
+    case 14:
+      return peer::NodeState{any(), any(), any(), NodeHealth{any(), any()},
+                             std::vector<peer::CopySize>(*rc::gen::inRange(0U, 3U), {"shard", any()})};
     case 13:
       return peer::CopyQuery{shard, any(), any()};
     case 12:

@@ -623,6 +623,10 @@ const std::vector<Mutation>& mutations() {
        "pause-holds-healing-and-ends"},
       {"H7 obey", "the healer ignores a drain", without<&RegisterRules::heal_obeys>, 0,
        "drained-node-leads-nothing"},
+      {"H8 make-way", "a stand-in stays on a disk that fills", without<&RegisterRules::heal_yields>, 0,
+       "stand-in-leaves-a-filling-disk"},
+      {"H9 judge-again", "a removal keeps a stand-in although an empty node is better",
+       without<&RegisterRules::heal_rejudges>, 0, "removal-prefers-a-better-place"},
   };
   return kAll;
 }

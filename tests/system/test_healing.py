@@ -188,6 +188,27 @@ class Commands(HealingTest):
         self.assertEqual(sorted(node for nodes in self.placement().values() for node in nodes), list("aabbcc"))
         self.check_records()
 
+    def test_a_replacement_restores_the_zone_of_a_node_that_was_healed(self):
+        self.start({"s1": "abc"}, "abd")
+        for node, zone in zip("abcd", "xyzx"):
+            self.order(f"node zone {node} {zone}")
+        self.order("heal after 2s")
+        self.nodes.kill("c")
+        self.await_whole()
+        self.nodes.join("e", "a")
+        self.nodes.wait_ready("e")
+        self.order("node zone e z")
+        self.order("node remove c")
+        self.assertEqual(self.placement(), {"s1": set("abe")})
+        self.check_records()
+
+    def test_a_drained_keeper_gets_no_stand_in(self):
+        self.start({"s1": "ab"}, "abc", after="1s")
+        self.order("node drain c")
+        self.nodes.kill("b")
+        self.await_text("no node can take a copy: c is drained", "heal")
+        self.assertEqual(self.placement(), self.first)
+
     def test_a_single_copy_is_named_and_add_copy_can_wait(self):
         self.start({"s1": "a"}, "abc")
         self.assertRegex(self.order("status"), "Warning: shard s1 has only one copy.* distrikv shard add-copy s1 b")

@@ -27,7 +27,7 @@ class Healing : public ::testing::Test {
       text += std::string("[[shard]]\nname = '") + name + "'\nprimary = 'a'\nreplicas = ['b', 'c']\n";
     now_ = *parse_topology(text, "file");
     now_.change = 7;
-    now_.transactions = now_.resilience = now_.format_8 = true;
+    now_.transactions = now_.resilience = now_.format_8 = now_.format_9 = true;
     for (Keeper& keeper : now_.keepers) keeper.incarnation = 1;
     for (const NodeInfo& node : now_.nodes) start(node.id);
     catch_up();
@@ -49,16 +49,35 @@ class Healing : public ::testing::Test {
     for (std::size_t i = 0; i < zones.size(); ++i) now_.nodes[i].zone = zones.substr(i, 1);
   }
 
+  /// Every current copy has 100 bytes.
+  NodeSurvey survey() const {
+    NodeSurvey nodes = nodes_;
+    for (auto& [node, facts] : nodes) {
+      for (const ShardInfo& shard : now_.shards) {
+        if (has_current_copy(shard, node)) facts.copy_bytes[shard.name] = 100;
+      }
+    }
+    return nodes;
+  }
+
+  /// The primary first, and stand-ins in capitals.
+  std::string members(std::size_t shard) const {
+    std::string names;
+    for (const NodeId node : members_of(now_.shards[shard]))
+      names += static_cast<char>((is_stand_in(now_.shards[shard], node) ? 'A' : 'a') + node.value - 1);
+    return names;
+  }
+
   /// Everything has been as it is for `age_`.
   HealPlan plan(NodeId self = id('a')) const {
-    HealFacts facts{.self = self, .nodes = nodes_, .silent_nodes = count_silent_nodes(now_, nodes_)};
+    HealFacts facts{.self = self, .nodes = survey(), .silent_nodes = count_silent_nodes(now_, nodes_)};
     const auto attendance = [&](NodeId node, bool is_current) {
       if (is_current) return Attendance{.well = age_};
       return Attendance{.missing = age_, .is_missing = true, .is_catching_up = nodes_.contains(node)};
     };
     for (const ShardInfo& shard : now_.shards) {
       if (shard.primary != self) continue;
-      ShardFacts& led = facts.shards[shard.id] = {.bytes = 100, .calm = age_};
+      ShardFacts& led = facts.shards[shard.id] = {.calm = age_};
       for (const NodeId node : members_of(shard))
         led.copies[node] = attendance(node, has_current_copy(shard, node));
     }
@@ -106,10 +125,10 @@ class Healing : public ::testing::Test {
     }
   }
 
-  std::string step(const rpc::Control& command, const UnfitNodes& unfit = {}) {
+  std::string step(const rpc::Control& command) {
     KeeperFolders folders;
     for (const auto& [node, known] : nodes_) folders[node] = 1;
-    const auto next = next_step(now_, command, folders, unfit);
+    const auto next = next_step(now_, command, folders, survey());
     if (!next) return "refused: " + next.error().message;
     if (!next->change) return next->awaits;
     std::string text = describe(now_, *next->change);
@@ -117,8 +136,12 @@ class Healing : public ::testing::Test {
     return text;
   }
 
+  void finish(const rpc::Control& command) {
+    for (int steps = 0; !step(command).empty(); catch_up()) ASSERT_LT(++steps, 20) << step(command);
+  }
+
   Topology now_;
-  std::map<NodeId, NodeFacts> nodes_;
+  NodeSurvey nodes_;
   HealTime age_ = std::chrono::minutes(10);
   bool sees_keepers_ = false;
 };
@@ -177,7 +200,7 @@ TEST_F(Healing, LeavesOutVolatileShardsAndCanBeTurnedOff) {
             "refused: the duration must be 1 second to 30 days");
   EXPECT_EQ(step({Action::set_healing, "", ""}), "healing is turned off");
   EXPECT_EQ(heal(), "stopped: healing is off");
-  now_.format_8 = false;
+  now_.format_8 = now_.format_9 = false;
   EXPECT_TRUE(step({Action::drain_node, "", "a"}).ends_with("distrikv enable"));
 }
 
@@ -211,10 +234,8 @@ TEST_F(Healing, AShardWithAllItsCopiesIsNotReportedAsStopped) {
 }
 
 TEST_F(Healing, TheSeatOfARemovedKeeperAvoidsASickNode) {
-  for (int i = 0; i < 10; ++i) {
-    step({Action::remove_node, "", "c"}, {id('d')});
-    catch_up();
-  }
+  nodes_[id('d')].fitness = Fitness::sick;
+  finish({Action::remove_node, "", "c"});
   EXPECT_TRUE(is_keeper(now_, id('e')));
 }
 
@@ -305,8 +326,9 @@ TEST_F(Healing, ADrainedNodeGetsNothing) {
 }
 
 TEST_F(Healing, NewCopiesAvoidAFullNode) {
-  EXPECT_TRUE(step({Action::remove_node, "", "c"}, {id('d')}).ends_with("on e; shard t gets a copy on f"));
-  EXPECT_TRUE(step({Action::add_shard, "u", ""}, {id('d')}).ends_with("its nodes are e, f, a"));
+  nodes_[id('d')].is_full = true;
+  EXPECT_TRUE(step({Action::remove_node, "", "c"}).ends_with("on e; shard t gets a copy on f"));
+  EXPECT_TRUE(step({Action::add_shard, "u", ""}).ends_with("its nodes are e, f, a"));
 }
 
 TEST_F(Healing, RebalancingGivesEachNodeItsShareAndKeepsZonesApart) {
@@ -329,6 +351,172 @@ TEST_F(Healing, RebalancingFailsWhenAMoveIsCancelled) {
   kill(id('d'));
   EXPECT_EQ(heal(), "shard s drops its copy on d");
   EXPECT_FALSE(progress.observe(now_, rebalance));
+}
+
+TEST_F(Healing, AStandInPrefersTheLargerDisk) {
+  nodes_[id('e')] = {1, 4 * kDiskBytes, 4 * kDiskBytes};
+  kill(id('c'));
+  EXPECT_EQ(heal(), "shard s gets a stand-in on e for its copy on c");
+}
+
+TEST_F(Healing, AStandInMovesBeforeItsDiskFills) {
+  kill(id('c'));
+  heal_all();
+  nodes_[id('d')].free_bytes = 200;
+  EXPECT_TRUE(plan().changes.empty());
+  nodes_[id('d')].free_bytes = 199;
+  EXPECT_EQ(heal(), "shard s gets a stand-in on f for its copy on c, because d is short of space");
+  EXPECT_TRUE(*decode_topology(encode(now_)) == now_);
+  EXPECT_TRUE(plan().changes.empty()) << "d stays until f is in sync";
+  EXPECT_TRUE(has_all_copies(now_.shards[0]));
+  EXPECT_EQ(wanted_copies(now_.shards[0]), 3U);
+  catch_up();
+  EXPECT_EQ(heal(), "shard s drops its copy on d, which is short of space");
+  nodes_[id('d')].free_bytes += 100;
+  heal_all();
+  EXPECT_EQ(members(0), "abcF");
+}
+
+TEST_F(Healing, AStandInStaysIfItsSuccessorDies) {
+  kill(id('c'));
+  heal_all();
+  nodes_[id('d')].free_bytes = 199;
+  heal();
+  kill(id('f'));
+  EXPECT_EQ(heal(), "shard s drops its copy on f");
+  EXPECT_EQ(members(0), "abcD");
+}
+
+TEST_F(Healing, OlderNodesNeverSeeTwoStandInsForOneCopy) {
+  kill(id('c'));
+  heal_all();
+  nodes_[id('d')].free_bytes = 199;
+  const TopologyChange move = plan().changes.at(0).change;
+  now_.format_9 = false;
+  EXPECT_TRUE(plan().changes.empty());
+  now_.shards[0] = move.shards[0].next;
+  EXPECT_FALSE(check(now_));
+}
+
+TEST_F(Healing, AStandInGoesWithoutASuccessorOnlyToKeepADiskFromFilling) {
+  now_.drained = {id('e'), id('f')};
+  kill(id('c'));
+  heal_all();
+  lead(now_.shards[0].id, id('d'));
+  nodes_[id('d')].free_bytes = 50;
+  age_ = {};
+  EXPECT_EQ(heal(), "covered: its disk is filling up, and no other node can take the stand-in");
+  nodes_[id('d')].free_bytes = 49;
+  step({Action::pause_healing, "", "", {}, 60'000});
+  EXPECT_EQ(heal(id('d')), "covered: ");
+  step({Action::pause_healing, "", ""});
+  EXPECT_EQ(heal(id('d')), "handover to a");
+  EXPECT_EQ(heal(), "shard s drops its copy on d, which is short of space");
+  nodes_[id('d')].copy_bytes["s"] = 100;  // its report is from before that
+  EXPECT_TRUE(plan().changes.empty());
+  EXPECT_EQ(members(1), "abcD");
+}
+
+TEST_F(Healing, ALastCopyIsHealedDuringAnOutage) {
+  step({Action::remove_copy, "s", "b"});
+  step({Action::add_copy, "t", "e"});
+  step({Action::add_copy, "t", "f"});
+  catch_up();
+  for (const char name : {'c', 'e', 'f'}) kill(id(name));
+  EXPECT_EQ(heal(), "shard s gets a stand-in on d for its copy on c");
+  EXPECT_EQ(heal(), "blocked: more than a third of the nodes do not answer");
+}
+
+TEST_F(Healing, ReplacingADeadNodeRestoresItsZone) {
+  set_zones("xyzxyz");
+  kill(id('c'));
+  kill(id('f'));
+  heal_all();
+  start(id('f'));
+  const rpc::Control removal{Action::remove_node, "", "c"};
+  EXPECT_EQ(step(removal),
+            "node c is marked for removal; shard s gets a copy on f; shard t gets a copy on f");
+  EXPECT_EQ(step(removal), "shard s is catching up on f; shard t is catching up on f");
+  EXPECT_TRUE(plan().changes.empty()) << "the stand-ins stay meanwhile";
+  finish(removal);
+  EXPECT_EQ(members(0) + " " + members(1), "abf abf");
+}
+
+TEST_F(Healing, ADeadStandInDoesNotBecomePermanent) {
+  kill(id('c'));
+  heal_all();
+  kill(id('d'));
+  finish({Action::remove_node, "", "c"});
+  EXPECT_EQ(members(0) + " " + members(1), "abf abe");
+}
+
+TEST_F(Healing, AReplacedStandInThatLeadsHandsOverAndGoes) {
+  set_zones("xyzxyz");
+  kill(id('f'));
+  lead(now_.shards[0].id, id('c'));
+  step({Action::set_homes, "s", "c"});
+  lead(now_.shards[0].id, id('a'));
+  kill(id('c'));
+  heal_all();
+  lead(now_.shards[0].id, id('d'));
+  start(id('f'));
+  finish({Action::remove_node, "", "c"});
+  heal_all();
+  EXPECT_FALSE(is_member(now_.shards[0], id('d')));
+  EXPECT_EQ(members(0).size(), 3U);
+}
+
+TEST_F(Healing, MovingAHealedCopyByHandLeavesThreeCopies) {
+  kill(id('c'));
+  heal_all();
+  for (const char* shard : {"s", "t"}) step({Action::add_copy, shard, "f"});
+  step({Action::remove_copy, "s", "c"});
+  EXPECT_EQ(members(0), "abDf") << "the stand-in covers the copy that is still filling";
+  catch_up();
+  step({Action::remove_copy, "t", "c"});
+  EXPECT_EQ(members(1), "abf");
+  step({Action::add_shard, "u", ""});
+  EXPECT_EQ(members(2).size(), 3U);
+  heal_all();
+  EXPECT_EQ(members(0), "abf");
+}
+
+TEST_F(Healing, RemovingOnlyTheDeadCopyLeavesThreeCopies) {
+  kill(id('c'));
+  heal_all();
+  step({Action::remove_copy, "s", "c"});
+  EXPECT_EQ(members(0), "abd");
+}
+
+TEST_F(Healing, CommandsRefuseACopyThatDoesNotFit) {
+  for (const char name : {'e', 'f'}) now_.drained.push_back(id(name));
+  nodes_[id('d')].free_bytes = 299;  // enough for one of the two
+  EXPECT_EQ(step({Action::remove_node, "", "c"}),
+            "refused: no other reachable node can take a copy of shard t (d has too little free space, e is "
+            "drained, f is drained): add one, or use --fewer-copies");
+  EXPECT_TRUE(
+      step({Action::rebalance_copies, "", ""}).starts_with("refused: node d has too little free space"));
+  for (const char name : {'a', 'b'}) nodes_[id(name)].free_bytes = 150;
+  EXPECT_TRUE(step({Action::add_shard, "u", ""}).starts_with("refused: too few nodes"));
+}
+
+TEST_F(Healing, SlotsThatAreMigratingCountAsPromised) {
+  step({Action::weigh_shard, "s", "", {}, 3});
+  const NodeSurvey nodes = survey();
+  const Capacity capacity(now_, nodes);
+  EXPECT_EQ(capacity.bytes_of(now_.shards[0].id), 150U);
+  EXPECT_EQ(capacity.unpromised_bytes(id('a')), kDiskBytes - 50);
+}
+
+TEST_F(Healing, RebalancingSeparatesCopiesThatShareAZone) {
+  set_zones("xyyxyz");
+  const rpc::Control rebalance{Action::rebalance_copies, "", ""};
+  CommandProgress progress;
+  for (const char* shard : {"s", "t"}) {
+    EXPECT_TRUE(step(rebalance).ends_with(" to f")) << shard;
+    heal_all();
+    EXPECT_TRUE(progress.observe(now_, rebalance));
+  }
 }
 
 TEST_F(Healing, InvalidPairsAndHomesAreRefused) {

@@ -73,43 +73,70 @@ Planned set_homes(const Topology& topology, const rpc::Control& command) {
   return Step{std::move(change), "", true};
 }
 
-/// Durable copies per node, once all pairs have ended.
-CopyCounts lasting_copies(const Topology& topology) {
+/// Falls with every move of a copy, and rises when one is cancelled. It counts the pairs of copies that share
+/// a zone, and then the squares of the nodes' copies, both as they will be once all stand-ins have ended.
+std::size_t unevenness(const Topology& topology) {
+  std::size_t crowding = 0;
   CopyCounts copies;
   for (const ShardInfo& shard : topology.shards) {
     if (shard.store == StoreKind::memory) continue;
-    for (const NodeId node : members_of(shard)) ++copies[node];
-    for (const StandIn& pair : shard.stand_ins) --copies[pair.is_move ? pair.original : pair.node];
+    std::vector<NodeId> lasting = members_of(shard);
+    for (const StandIn& pair : shard.stand_ins) std::erase(lasting, pair.is_move ? pair.original : pair.node);
+    while (!lasting.empty()) {
+      const NodeId node = lasting.back();
+      lasting.pop_back();
+      crowding += count_in_zone_of(topology, node, lasting);
+      ++copies[node];
+    }
   }
-  return copies;
+  std::size_t sum = crowding << 32;
+  for (const auto& [node, count] : copies) sum += count * count;
+  return sum;
 }
 
 struct CopyMove {
   const ShardInfo* shard = nullptr;
-  NodeId from;
-  NodeId to;
+  NodeFit from;
+  NodeFit to;
+
+  /// Zones first, then the numbers of copies. Prefers replicas.
+  auto gain() const {
+    const auto less = [](std::size_t before, std::size_t after) {
+      return static_cast<std::int64_t>(before) - static_cast<std::int64_t>(after);
+    };
+    return std::tuple(less(from.crowding, to.crowding), less(from.load, to.load),
+                      from.node != home_of(*shard));
+  }
 };
 
-/// The move that evens the counts most, and puts no more copies of a shard into one zone. Prefers replicas.
-std::optional<CopyMove> best_copy_move(const Topology& topology, const std::vector<NodeId>& targets) {
-  CopyCounts load = lasting_copies(topology);
-  const auto gain = [&](const CopyMove& move) {
-    return std::tuple(load[move.from] - load[move.to], move.from != home_of(*move.shard));
-  };
+/// The move that lowers unevenness() most.
+std::optional<CopyMove> best_copy_move(const Capacity& capacity, NodeObstacle tolerated) {
   std::optional<CopyMove> best;
-  for (const ShardInfo& shard : topology.shards) {
+  for (const ShardInfo& shard : capacity.topology().shards) {
     if (shard.store == StoreKind::memory || shard.weight == 0) continue;
-    for (const NodeId from : members_of(shard)) {
-      std::vector<NodeId> others = members_of(shard);
-      std::erase(others, from);
-      for (const NodeId to : targets) {
-        if (load[from] < load[to] + 2 || is_member(shard, to)) continue;
-        if (count_in_zone_of(topology, to, others) > count_in_zone_of(topology, from, others)) continue;
-        if (const CopyMove move{&shard, from, to}; !best || gain(move) > gain(*best)) best = move;
-      }
+    for (const NodeId node : members_of(shard)) {
+      NewCopy copy = replacement_of(capacity, shard, node);
+      copy.tolerated = tolerated;
+      const NodeFit from = judge_place(capacity, copy, node);
+      const auto to = choose_place(capacity, copy, [&](const NodeFit& place) {
+        return std::pair(place.crowding, place.load) < std::pair(from.crowding, from.load);
+      });
+      if (!to) continue;
+      if (const CopyMove move{&shard, from, *to}; !best || move.gain() > best->gain()) best = move;
     }
   }
   return best;
+}
+
+Error unfit_target_refusal(const Capacity& capacity, const CopyMove& move) {
+  const std::string node = "node " + capacity.topology().find_node(move.to.node)->name;
+  if (move.to.obstacle == NodeObstacle::sick) return refusal(node + " is sick, and cannot take its share");
+  const auto in_mib = [](std::uint64_t bytes) { return std::to_string((bytes + (1U << 19)) >> 20) + " MiB"; };
+  return refusal(node + " has too little free space for its share: " +
+                 in_mib(capacity.unpromised_bytes(move.to.node)) + " are free, a copy of shard " +
+                 move.shard->name + " takes " + in_mib(capacity.bytes_of(move.shard->id)) +
+                 ", and a quarter of the disk must stay free. To leave it out, run: distrikv node drain " +
+                 capacity.topology().find_node(move.to.node)->name);
 }
 
 std::string describe_move(const Topology& topology, const ShardInfo& shard, const StandIn& pair) {
@@ -118,13 +145,13 @@ std::string describe_move(const Topology& topology, const ShardInfo& shard, cons
 }
 
 /// One copy at a time, and only while all others are in place.
-Planned rebalance_copies(const Topology& topology, const KeeperFolders& folders, const UnfitNodes& unfit) {
+Planned rebalance_copies(const Topology& topology, const NodeSurvey& nodes) {
   const CopyCounts copies = copies_by_node(topology);
   for (const NodeInfo& node : topology.nodes) {
     const bool is_leaving = contains(topology.leaving, node.id);
     if ((is_leaving || is_drained(topology, node.id)) && !copies.contains(node.id)) continue;
     if (is_leaving) return refusal("node " + node.name + " is being removed: finish that first");
-    if (!folders.contains(node.id))
+    if (!nodes.contains(node.id))
       return refusal("node " + node.name + " does not answer: start or remove it first");
   }
   for (const ShardInfo& shard : topology.shards) {
@@ -135,18 +162,16 @@ Planned rebalance_copies(const Topology& topology, const KeeperFolders& folders,
     if (!has_all_copies(shard))
       return Step{std::nullopt, "waiting for the replicas of shard " + shard.name + " to catch up"};
   }
-  std::vector<NodeId> targets = usable_nodes(topology, folders);
-  const auto wanted = best_copy_move(topology, targets);
-  if (!wanted) return Step{};
-  std::erase_if(targets, [&](NodeId node) { return unfit.contains(node); });
-  const auto move = best_copy_move(topology, targets);
-  if (!move)
-    return refusal("node " + topology.find_node(wanted->to)->name +
-                   " is sick or full, and cannot take its share");
+  const Capacity capacity(topology, nodes);
+  const auto move = best_copy_move(capacity, NodeObstacle::unreported);
+  if (!move) {
+    const auto wanted = best_copy_move(capacity, NodeObstacle::no_space);
+    return wanted ? Planned(unfit_target_refusal(capacity, *wanted)) : Planned(Step{});
+  }
   TopologyChange change = layout_of(topology);
   change.shards.push_back({move->shard->change, *move->shard});
-  change.shards.back().next.replicas.push_back(move->to);
-  change.shards.back().next.stand_ins.push_back({move->to, move->from, true});
+  change.shards.back().next.replicas.push_back(move->to.node);
+  change.shards.back().next.stand_ins.push_back({move->to.node, move->from.node, true});
   return checked(topology, std::move(change));
 }
 
@@ -161,13 +186,12 @@ std::string describe_settings(const HealSettings& settings) {
 
 }  // namespace
 
-Planned next_healing_step(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders,
-                          const UnfitNodes& unfit) {
+Planned next_healing_step(const Topology& topology, const rpc::Control& command, const NodeSurvey& nodes) {
   using Action = rpc::ControlAction;
   if (command.action == Action::set_homes) return set_homes(topology, command);
   if (!topology.format_8)
     return refusal("this needs the features of 0.4.0. Upgrade every node, and first run: distrikv enable");
-  if (command.action == Action::rebalance_copies) return rebalance_copies(topology, folders, unfit);
+  if (command.action == Action::rebalance_copies) return rebalance_copies(topology, nodes);
   if (command.action == Action::set_healing || command.action == Action::pause_healing)
     return set_healing(topology, command);
   const auto node = node_of(topology, command.node);
@@ -181,11 +205,7 @@ std::size_t healing_steps_done(const Topology& topology, const rpc::Control& com
     const NodeInfo* node = topology.find_node(command.node);
     return node != nullptr && is_drained(topology, node->id) ? 1 : 0;
   }
-  if (command.action != rpc::ControlAction::rebalance_copies) return 0;
-  // Each move lowers the sum of the squares, and its cancellation raises it.
-  std::size_t evenness = SIZE_MAX;
-  for (const auto& [node, count] : lasting_copies(topology)) evenness -= count * count;
-  return evenness;
+  return command.action == rpc::ControlAction::rebalance_copies ? SIZE_MAX - unevenness(topology) : 0;
 }
 
 std::string describe_healing_step(const Topology& topology, const TopologyChange& change) {

@@ -10,7 +10,7 @@ namespace dkv {
 
 /// See next_step().
 Result<Step> next_healing_step(const Topology& topology, const rpc::Control& command,
-                               const KeeperFolders& folders, const UnfitNodes& unfit);
+                               const NodeSurvey& nodes);
 
 /// Falls only when a step of the command is undone.
 std::size_t healing_steps_done(const Topology& topology, const rpc::Control& command);

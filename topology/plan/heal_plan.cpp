@@ -154,7 +154,7 @@ HealTime heal_delay(const Topology& topology) {
   return std::chrono::milliseconds(ms == 0 ? HealSettings{}.after_ms : ms);
 }
 
-std::size_t count_silent_nodes(const Topology& topology, const std::map<NodeId, NodeFacts>& answering) {
+std::size_t count_silent_nodes(const Topology& topology, const NodeSurvey& answering) {
   std::set<NodeId> silent;
   for (const ShardInfo& shard : topology.shards) {
     if (shard.store == StoreKind::memory) continue;
@@ -171,9 +171,10 @@ HealPlan heal_plan(const Topology& topology, const HealFacts& facts) {
   shards.reserve(facts.shards.size());
   for (const auto& [id, known] : facts.shards) shards.push_back(topology.find_shard(id));
   std::ranges::sort(shards, {}, [](const ShardInfo* one) { return std::pair(one->in_sync.size(), one->id); });
+  const Capacity capacity(topology, facts.nodes);
   HealPlan plan;
   for (const ShardInfo* shard : shards) {
-    if (shard->store != StoreKind::memory) plan_stand_ins(topology, facts, *shard, plan);
+    if (shard->store != StoreKind::memory) plan_stand_ins(capacity, facts, *shard, plan);
     plan_primary(topology, facts, *shard, plan);
   }
   plan_keepers(topology, facts, plan);

@@ -1,5 +1,5 @@
 // What one node does next to heal the cluster: a pure function of the topology and of what that node has
-// observed. The rules H1 to H7 are in actors/safety-rules.md, and the design in actors/steward/README.md.
+// observed. The rules H1 to H8 are in actors/safety-rules.md, and the design in actors/steward/README.md.
 #pragma once
 
 #include <chrono>
@@ -10,23 +10,11 @@
 
 #include "messages/heal_status.hpp"
 #include "topology/change.hpp"
-#include "topology/ranking.hpp"
+#include "topology/plan/capacity.hpp"
 
 namespace dkv {
 
 using HealTime = std::chrono::nanoseconds;
-
-/// A node that answers.
-struct NodeFacts {
-  std::uint64_t keeper_folder = 0;
-  std::uint64_t free_bytes = 0;
-  std::uint64_t total_bytes = 0;  // 0: its disk has no known limit
-  bool is_full = false;
-  Fitness fitness = Fitness::sound;
-  unsigned failed_stand_ins = 0;  // recently
-
-  bool is_fit() const { return fitness == Fitness::sound && !is_full; }
-};
 
 /// Of a copy or a keeper.
 struct Attendance {
@@ -39,7 +27,6 @@ struct Attendance {
 /// A shard that the observer serves as its primary.
 struct ShardFacts {
   std::map<NodeId, Attendance> copies{};  // of every member
-  std::uint64_t bytes = 0;
   bool is_damaged = false;
   HealTime calm{};       // since the shard last changed
   unsigned returns = 0;  // recent attempts to send its primary home
@@ -47,7 +34,7 @@ struct ShardFacts {
 
 struct HealFacts {
   NodeId self;
-  std::map<NodeId, NodeFacts> nodes{};
+  NodeSurvey nodes{};
   std::map<ShardId, ShardFacts> shards{};
   std::map<NodeId, Attendance> keepers{};  // all of them if the observer is one, else none
   std::size_t silent_nodes = 0;            // see count_silent_nodes()
@@ -81,6 +68,6 @@ HealPlan heal_plan(const Topology& topology, const HealFacts& facts);
 HealTime heal_delay(const Topology& topology);
 
 /// The nodes that do not answer, and have a durable copy without a stand-in.
-std::size_t count_silent_nodes(const Topology& topology, const std::map<NodeId, NodeFacts>& answering);
+std::size_t count_silent_nodes(const Topology& topology, const NodeSurvey& answering);
 
 }  // namespace dkv

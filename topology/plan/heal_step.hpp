@@ -30,6 +30,6 @@ bool is_heal_target(const Topology& topology, const HealFacts& facts, NodeId nod
 bool is_heal_successor(const Topology& topology, const HealFacts& facts, const ShardInfo& shard, NodeId node);
 
 /// Adds, replaces and removes the stand-ins of a shard that is in `facts`.
-void plan_stand_ins(const Topology& topology, const HealFacts& facts, const ShardInfo& shard, HealPlan& plan);
+void plan_stand_ins(const Capacity& capacity, const HealFacts& facts, const ShardInfo& shard, HealPlan& plan);
 
 }  // namespace dkv

@@ -1,4 +1,6 @@
 #include <algorithm>
+#include <functional>
+#include <set>
 
 #include "messages/compat.hpp"
 #include "topology/check.hpp"
@@ -33,27 +35,8 @@ Result<const NodeInfo*> node_of(const Topology& topology, const std::string& nam
   return refusal("there is no node \"" + name + '"');
 }
 
-std::vector<NodeId> usable_nodes(const Topology& topology, const KeeperFolders& folders) {
-  std::vector<NodeId> nodes;
-  for (const auto& [node, folder] : folders) {
-    if (topology.find_node(node) != nullptr && !contains(topology.leaving, node) &&
-        !is_drained(topology, node))
-      nodes.push_back(node);
-  }
-  return nodes;
-}
-
 Error drained_refusal(const std::string& node) {
   return refusal("node " + node + " is drained. First run: distrikv node undrain " + node);
-}
-
-ShardEdit without_copy(const ShardInfo& shard, NodeId node) {
-  ShardEdit edit{shard.change, shard, false};
-  std::erase(edit.next.replicas, node);
-  std::erase(edit.next.in_sync, node);
-  std::erase_if(edit.next.folders, [&](const MemberFolder& folder) { return folder.node == node; });
-  if (const StandIn* pair = pair_of(shard, node)) std::erase(edit.next.stand_ins, *pair);
-  return edit;
 }
 
 namespace {
@@ -177,28 +160,20 @@ bool keeps_enough_copies(const Topology& topology, const ShardInfo& shard) {
   return staying_copies(topology, shard).size() >= topology.min_in_sync;
 }
 
-Planned with_copy(const Topology& topology, const ShardInfo& shard, NodeId node) {
+Planned with_shard(const Topology& topology, const ShardInfo& next) {
   TopologyChange change = layout_of(topology);
-  change.shards.push_back({shard.change, shard, false});
-  change.shards.back().next.replicas.push_back(node);
+  change.shards.push_back({next.change, next, false});
   return checked(topology, std::move(change));
 }
 
-Error no_room_for(const Topology& topology, const ShardInfo& shard) {
-  const std::string text = "no other reachable node can take a copy of shard " + shard.name + ": add one";
+Error no_place_for(const Capacity& capacity, const ShardInfo& shard, NodeId leaving) {
+  const Topology& topology = capacity.topology();
+  const std::string why = describe_obstacles(capacity, replacement_of(capacity, shard, leaving));
+  const std::string text = "no other reachable node can take a copy of shard " + shard.name +
+                           (why.empty() ? "" : " (" + why + ")") + ": add one";
   if (keeps_enough_copies(topology, shard)) return refusal(text + ", or use --fewer-copies");
   if (staying_copies(topology, shard).empty()) return refusal(text);
   return refusal(text + ", or lower min_in_sync, which is " + std::to_string(topology.min_in_sync));
-}
-
-/// A usable node for another copy of the shard. Counts that copy in `copies`.
-std::optional<NodeId> room_for(const ShardInfo& shard, const Topology& topology, const KeeperFolders& folders,
-                               const UnfitNodes& unfit, CopyCounts& copies) {
-  std::vector<NodeId> candidates = usable_nodes(topology, folders);
-  std::erase_if(candidates, [&](NodeId node) { return is_member(shard, node); });
-  const auto best = pick_apart(topology, staying_copies(topology, shard), candidates, copies, unfit);
-  if (best) ++copies[*best];
-  return best;
 }
 
 /// A keeper whose folder was lost cannot vote.
@@ -207,18 +182,21 @@ bool can_vote(const Keeper& keeper, const KeeperFolders& folders) {
   return folder != folders.end() && folder->second == keeper.incarnation;
 }
 
-/// The nodes that answer, stay and are not keepers.
-std::vector<NodeId> seat_takers(const Topology& topology, const KeeperFolders& folders) {
-  std::vector<NodeId> nodes = usable_nodes(topology, folders);
-  std::erase_if(nodes, [&](NodeId node) { return is_keeper(topology, node); });
-  return nodes;
+/// The nodes that answer, and are neither keepers, drained nor being removed.
+std::vector<NodeId> seat_takers(const Topology& topology, const NodeSurvey& nodes) {
+  std::vector<NodeId> takers;
+  for (const NodeInfo& node : topology.nodes) {
+    if (nodes.contains(node.id) && !is_keeper(topology, node.id) && !is_drained(topology, node.id) &&
+        !contains(topology.leaving, node.id))
+      takers.push_back(node.id);
+  }
+  return takers;
 }
 
 /// Each keeper that is being removed needs a successor of its own. A dead one loses its copies first.
-Result<void> check_successor(const Topology& topology, const NodeInfo& leaving,
-                             const KeeperFolders& folders) {
-  if (!is_keeper(topology, leaving.id) || !folders.contains(leaving.id)) return {};
-  const auto takers = std::ssize(seat_takers(topology, folders));
+Result<void> check_successor(const Topology& topology, const NodeInfo& leaving, const NodeSurvey& nodes) {
+  if (!is_keeper(topology, leaving.id) || !nodes.contains(leaving.id)) return {};
+  const auto takers = std::ssize(seat_takers(topology, nodes));
   if (takers == 0)
     return refusal(leaving.name + " is a keeper, and no reachable node can replace it: add one");
   const auto reserved = std::count_if(topology.leaving.begin(), topology.leaving.end(),
@@ -229,45 +207,56 @@ Result<void> check_successor(const Topology& topology, const NodeInfo& leaving,
                  "being removed: add a node");
 }
 
+/// Provides for the removal of the shard's copy on `leaving`. False if that needs a node, and there is none.
+bool prepare_removal(Capacity& capacity, ShardInfo& shard, NodeId leaving) {
+  const StandIn* found = pair_of(shard, leaving);
+  if (found == nullptr || (found->original == leaving && !found->is_move))
+    return replace_copy(capacity, shard, leaving);
+  const StandIn pair = *found;
+  std::erase(shard.stand_ins, pair);
+  if (has_current_copy(shard, pair.original) || pair_of(shard, pair.original) != nullptr ||
+      contains(capacity.topology().leaving, pair.original))
+    return true;
+  if (!replace_copy(capacity, shard, pair.original)) return false;
+  shard.stand_ins.push_back({shard.replicas.back(), pair.original, pair.is_move});
+  return true;
+}
+
 /// The first step of a removal: each shard that has a copy there gets another one elsewhere, or keeps
-/// its stand-in for good.
+/// its stand-in for good. The largest choose first, because they have the fewest places.
 Planned begin_removal(const Topology& topology, const NodeInfo& leaving, const rpc::Control& command,
-                      const KeeperFolders& folders, const UnfitNodes& unfit) {
-  if (auto replaceable = check_successor(topology, leaving, folders); !replaceable)
-    return replaceable.error();
-  auto copies = copies_by_node(topology);
+                      const NodeSurvey& nodes) {
+  if (auto replaceable = check_successor(topology, leaving, nodes); !replaceable) return replaceable.error();
   TopologyChange change = layout_of(topology);
   auto& all = change.layout->leaving;
   all.insert(std::lower_bound(all.begin(), all.end(), leaving.id), leaving.id);
   Topology without = topology;
   without.leaving = all;
+  Capacity capacity(without, nodes);
+  std::multimap<std::uint64_t, const ShardInfo*, std::greater<>> by_size;
   for (const ShardInfo& shard : topology.shards) {
-    if (!is_member(shard, leaving.id)) continue;
-    ShardInfo next = shard;
-    const StandIn* pair = pair_of(shard, leaving.id);
-    if (pair != nullptr) std::erase(next.stand_ins, *pair);
-    const bool is_needed =
-        pair == nullptr || (pair->node == leaving.id && !has_current_copy(shard, pair->original));
-    if (const auto node = is_needed ? room_for(shard, without, folders, unfit, copies) : std::nullopt) {
-      next.replicas.push_back(*node);
-      if (pair != nullptr) next.stand_ins.push_back({*node, pair->original, pair->is_move});
-    } else if (is_needed && (!compat::allows_fewer_copies(command) || !keeps_enough_copies(without, shard))) {
-      return no_room_for(without, shard);
-    }
-    if (next != shard) change.shards.push_back({shard.change, std::move(next), false});
+    if (is_member(shard, leaving.id)) by_size.emplace(capacity.bytes_of(shard.id), &shard);
+  }
+  for (const auto& [bytes, shard] : by_size) {
+    ShardInfo next = *shard;
+    if (!prepare_removal(capacity, next, leaving.id) &&
+        (!compat::allows_fewer_copies(command) || !keeps_enough_copies(without, *shard)))
+      return no_place_for(capacity, *shard, leaving.id);
+    if (next != *shard) change.shards.push_back({shard->change, std::move(next), false});
   }
   return checked(topology, std::move(change));
 }
 
 /// What the removal waits for among the other replicas that are to stay. Empty if they are all in sync.
-std::string behind(const Topology& topology, const ShardInfo& shard, NodeId leaving,
-                   const KeeperFolders& folders) {
+std::string behind(const Topology& topology, const ShardInfo& shard, const NodeSurvey& nodes) {
   std::string running;
   std::string silent;
   for (const NodeId node : shard.replicas) {
-    if (node == leaving || is_covered(shard, node) || contains(topology.leaving, node)) continue;
-    if (pair_of(shard, node) != nullptr && !is_stand_in(shard, node)) continue;  // its stand-in is named
-    std::string& names = folders.contains(node) ? running : silent;
+    if (is_covered(shard, node) || contains(topology.leaving, node)) continue;
+    // Of a pair only the stand-in is named, unless it goes with its original.
+    const StandIn* pair = pair_of(shard, node);
+    if (pair != nullptr && (pair->original == node || contains(topology.leaving, pair->original))) continue;
+    std::string& names = nodes.contains(node) ? running : silent;
     names += (names.empty() ? "" : " and ") + topology.find_node(node)->name;
   }
   if (!silent.empty()) return " is waiting for its unreachable copy on " + silent;
@@ -275,49 +264,46 @@ std::string behind(const Topology& topology, const ShardInfo& shard, NodeId leav
 }
 
 /// A copy goes once all others of its shard are in sync: so there are never fewer than before.
-Planned remove_copies(const Topology& topology, const NodeInfo& leaving, const KeeperFolders& folders,
-                      const UnfitNodes& unfit) {
+Planned remove_copies(const Topology& topology, const NodeInfo& leaving, const NodeSurvey& nodes) {
   std::string awaits;
   for (const ShardInfo& shard : topology.shards) {
     if (!is_member(shard, leaving.id)) continue;
     if (!keeps_enough_copies(topology, shard)) {  // another command has removed the replacement
-      auto copies = copies_by_node(topology);
-      const auto node = room_for(shard, topology, folders, unfit, copies);
-      if (!node) return no_room_for(topology, shard);
-      return with_copy(topology, shard, *node);
+      Capacity capacity(topology, nodes);
+      ShardInfo next = shard;
+      if (!replace_copy(capacity, next, leaving.id)) return no_place_for(capacity, shard, leaving.id);
+      return with_shard(topology, next);
     }
-    const std::string copying = behind(topology, shard, leaving.id, folders);
-    if (copying.empty() && shard.primary != leaving.id) {
-      TopologyChange change = layout_of(topology);
-      change.shards.push_back(without_copy(shard, leaving.id));
-      return checked(topology, std::move(change));
-    }
+    const std::string copying = behind(topology, shard, nodes);
+    if (copying.empty() && shard.primary != leaving.id)
+      return with_shard(topology, without_copy(shard, leaving.id).next);
     awaits += (awaits.empty() ? "" : "; ") + std::string("shard ") + shard.name +
               (copying.empty() ? " is waiting for a new primary" : copying);
   }
   return Step{std::nullopt, std::move(awaits)};
 }
 
-Planned give_seat_away(const Topology& topology, const NodeInfo& leaving, const KeeperFolders& folders,
-                       const UnfitNodes& unfit) {
-  const auto taker =
-      pick_apart(topology, staying_keepers(topology), seat_takers(topology, folders), {}, unfit);
+Planned give_seat_away(const Topology& topology, const NodeInfo& leaving, const NodeSurvey& nodes) {
+  std::set<NodeId> unfit;
+  for (const auto& [node, facts] : nodes) {
+    if (facts.is_full || facts.fitness >= Fitness::sick) unfit.insert(node);
+  }
+  const auto taker = pick_apart(topology, staying_keepers(topology), seat_takers(topology, nodes), {}, unfit);
   if (!taker)
     return refusal(leaving.name + " has no copies left, but stays a keeper, because no reachable node can " +
                    "replace it: add one, and repeat this command");
   TopologyChange change = layout_of(topology);
-  change.layout->seats.push_back({leaving.id, *taker, folders.at(*taker)});
+  change.layout->seats.push_back({leaving.id, *taker, nodes.at(*taker).keeper_folder});
   return checked(topology, std::move(change));
 }
 
-Planned remove_node(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders,
-                    const UnfitNodes& unfit) {
+Planned remove_node(const Topology& topology, const rpc::Control& command, const NodeSurvey& nodes) {
   const NodeInfo* node = topology.find_node(command.node);
   if (node == nullptr) return Step{};
-  if (!contains(topology.leaving, node->id)) return begin_removal(topology, *node, command, folders, unfit);
-  auto step = remove_copies(topology, *node, folders, unfit);
+  if (!contains(topology.leaving, node->id)) return begin_removal(topology, *node, command, nodes);
+  auto step = remove_copies(topology, *node, nodes);
   if (!step || step->change || !step->awaits.empty()) return step;
-  if (is_keeper(topology, node->id)) return give_seat_away(topology, *node, folders, unfit);
+  if (is_keeper(topology, node->id)) return give_seat_away(topology, *node, nodes);
   TopologyChange change = layout_of(topology);
   std::erase_if(change.layout->nodes, [&](const NodeInfo& one) { return one.id == node->id; });
   std::erase(change.layout->leaving, node->id);
@@ -329,18 +315,18 @@ Planned add_copy(const Topology& topology, const rpc::Control& command) {
   if (!node) return node.error();
   const ShardInfo* shard = topology.find_shard(command.shard);
   if (shard == nullptr) return refusal("there is no shard \"" + command.shard + '"');
+  ShardInfo next = *shard;
   // Healing must not remove a copy that an operator has asked for.
   if (const StandIn* pair = pair_of(*shard, (*node)->id);
       pair != nullptr && (*node)->id == (pair->is_move ? pair->original : pair->node)) {
-    TopologyChange change = layout_of(topology);
-    change.shards.push_back({shard->change, *shard, false});
-    std::erase(change.shards.back().next.stand_ins, *pair);
-    return checked(topology, std::move(change));
+    std::erase(next.stand_ins, *pair);
+    return with_shard(topology, next);
   }
   if (is_member(*shard, (*node)->id)) return Step{};
   if (is_drained(topology, (*node)->id)) return drained_refusal(command.node);
   if (contains(topology.leaving, (*node)->id)) return refusal("node " + command.node + " is being removed");
-  return with_copy(topology, *shard, (*node)->id);
+  next.replicas.push_back((*node)->id);
+  return with_shard(topology, next);
 }
 
 /// Whether `node` has a working stand-in that is still needed, so that healing would undo its removal.
@@ -349,10 +335,35 @@ bool would_be_rebuilt(const Topology& topology, const ShardInfo& shard, NodeId n
     return false;
   const StandIn* pair = pair_of(shard, node);
   return pair != nullptr && !pair->is_move && has_current_copy(shard, node) &&
-         !has_current_copy(shard, pair->original);
+         !has_current_copy(shard, pair->original) && !contains(topology.leaving, pair->original);
 }
 
-Planned remove_copy(const Topology& topology, const rpc::Control& command) {
+/// As many copies as the other durable shards have, but at most three.
+std::size_t usual_copies(const Topology& topology, const ShardInfo& shard) {
+  constexpr std::size_t kRecommended = 3;
+  std::size_t most = 0;
+  for (const ShardInfo& other : topology.shards) {
+    if (other.id != shard.id && other.store == shard.store)
+      most = std::max(most, staying_copies(topology, other).size());
+  }
+  return most == 0 ? kRecommended : std::min(most, kRecommended);
+}
+
+/// A copy that has a stand-in is replaced only if the shard would otherwise be short of copies. So the
+/// stand-in goes too if the operator has already added a replacement.
+ShardEdit without_named_copy(const Topology& topology, ShardInfo shard, NodeId node, std::uint64_t min_copies,
+                             const NodeSurvey& nodes) {
+  const StandIn* pair = pair_of(shard, node);
+  const auto needed =
+      std::max<std::uint64_t>({usual_copies(topology, shard), min_copies, topology.min_in_sync});
+  if (pair != nullptr && pair->original == node && !pair->is_move && wanted_copies(shard) <= needed) {
+    Capacity capacity(topology, nodes);
+    replace_copy(capacity, shard, node);
+  }
+  return without_copy(shard, node);
+}
+
+Planned remove_copy(const Topology& topology, const rpc::Control& command, const NodeSurvey& nodes) {
   const auto node = node_of(topology, command.node);
   if (!node) return node.error();
   const NodeId id = (*node)->id;
@@ -368,7 +379,7 @@ Planned remove_copy(const Topology& topology, const rpc::Control& command) {
                    ", and healing would add the copy again. First run distrikv node drain " + command.node +
                    ", or pause healing");
   TopologyChange change = layout_of(topology);
-  change.shards.push_back(without_copy(*shard, id));
+  change.shards.push_back(without_named_copy(topology, *shard, id, compat::min_copies(command), nodes));
   const std::size_t others = wanted_copies(change.shards.back().next);
   if (others < compat::min_copies(command)) {
     return refusal("shard " + shard->name + " has " + std::to_string(others) + " other copies, and " +
@@ -605,8 +616,13 @@ std::string describe(const Topology& topology, const TopologyChange& change, std
 }
 
 Planned next_step(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders,
-                  const UnfitNodes& unfit) {
-  if (rpc::concerns_healing(command.action)) return next_healing_step(topology, command, folders, unfit);
+                  const NodeSurvey& facts) {
+  NodeSurvey nodes;
+  for (const auto& [node, folder] : folders) {
+    if (facts.contains(node)) nodes[node] = facts.at(node);
+    nodes[node].keeper_folder = folder;
+  }
+  if (rpc::concerns_healing(command.action)) return next_healing_step(topology, command, nodes);
   switch (command.action) {
     case rpc::ControlAction::raise_epochs:
       return next_raise_step(topology, compat::min_version(command));
@@ -615,11 +631,11 @@ Planned next_step(const Topology& topology, const rpc::Control& command, const K
     case rpc::ControlAction::move_node:
       return move_node(topology, command);
     case rpc::ControlAction::remove_node:
-      return remove_node(topology, command, folders, unfit);
+      return remove_node(topology, command, nodes);
     case rpc::ControlAction::add_copy:
       return add_copy(topology, command);
     case rpc::ControlAction::remove_copy:
-      return remove_copy(topology, command);
+      return remove_copy(topology, command, nodes);
     case rpc::ControlAction::give_keepers:
       return give_keepers(topology, command, folders);
     case rpc::ControlAction::set_zone:
@@ -636,7 +652,7 @@ Planned next_step(const Topology& topology, const rpc::Control& command, const K
     case rpc::ControlAction::remove_quota:
       return next_quota_step(topology, command);
     default:
-      return next_slots_step(topology, command, folders, unfit);
+      return next_slots_step(topology, command, nodes);
   }
 }
 

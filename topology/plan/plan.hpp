@@ -5,19 +5,17 @@
 #include <cstdint>
 #include <map>
 #include <optional>
-#include <set>
 #include <string>
 
 #include "messages/result.hpp"
 #include "messages/rpc.hpp"
 #include "topology/change.hpp"
+#include "topology/plan/capacity.hpp"
 
 namespace dkv {
 
 /// Of the nodes that have answered lately: the incarnation of the keeper's folder on each.
 using KeeperFolders = std::map<NodeId, std::uint64_t>;
-/// Those of them that are sick or full. They get a new copy only if no other node can take it.
-using UnfitNodes = std::set<NodeId>;
 
 /// Whether the command moves or removes this node, its copy or its seat, and so expects that it may be down.
 bool is_let_go(const Topology& topology, const NodeInfo& node, const rpc::Control& command);
@@ -53,8 +51,9 @@ struct Step {
 /// For people. `weight`: that a shard which is added is to have once it can take slots.
 std::string describe(const Topology& topology, const TopologyChange& change, std::uint32_t weight = 1);
 
+/// A node of `folders` that is not in `facts` counts as healthy, with unlimited space.
 /// Errors: bad_request (it cannot be done so; the message says what must be done first, if anything can).
 Result<Step> next_step(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders,
-                       const UnfitNodes& unfit = {});
+                       const NodeSurvey& facts = {});
 
 }  // namespace dkv

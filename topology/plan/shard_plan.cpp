@@ -6,6 +6,7 @@
 #include "topology/members.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/placement.hpp"
+#include "topology/plan/choose_place.hpp"
 #include "topology/plan/plan_step.hpp"
 #include "topology/zones.hpp"
 
@@ -85,24 +86,38 @@ Planned arrival_of_share(const Topology& topology, const ShardInfo& shard) {
   return arrival(topology);
 }
 
-/// For a new shard: as many nodes as the shard with the most copies has.
-Result<std::vector<NodeId>> chosen_nodes(const Topology& topology, const KeeperFolders& folders,
-                                         const UnfitNodes& unfit) {
-  std::size_t wanted = topology.min_in_sync;
-  for (const ShardInfo& shard : topology.shards)
-    wanted = std::max(wanted, staying_copies(topology, shard).size());
-  const std::vector<NodeId> usable = usable_nodes(topology, folders);
-  const CopyCounts load = copies_by_node(topology);
-  std::vector<NodeId> nodes;
-  while (nodes.size() < wanted) {
-    const auto next = pick_apart(topology, nodes, usable, load, unfit);
-    if (!next)
-      return refusal("too few nodes are available for " + counted_copies(wanted) +
-                     ", as other shards have: " + (topology.drained.empty() ? "start" : "undrain, start") +
-                     " or add a node, or name the shard's nodes");
-    nodes.push_back(*next);
+/// The size that a new shard will have once it has its share of the slots.
+std::uint64_t share_bytes(const Capacity& capacity, StoreKind store, std::uint32_t weight) {
+  std::uint64_t bytes = 0;
+  std::uint64_t weights = weight;
+  for (const ShardInfo& shard : capacity.topology().shards) {
+    if (shard.store != store) continue;
+    bytes += capacity.bytes_of(shard.id);
+    weights += shard.weight;
   }
-  return nodes;
+  return bytes / weights * weight;
+}
+
+/// For a new shard without members: as many nodes as the shard with the most copies has.
+Result<std::vector<NodeId>> chosen_nodes(const Capacity& capacity, ShardInfo shard, std::uint32_t weight) {
+  const Topology& topology = capacity.topology();
+  std::size_t wanted = topology.min_in_sync;
+  for (const ShardInfo& other : topology.shards)
+    wanted = std::max(wanted, staying_copies(topology, other).size());
+  NewCopy copy{&shard, {}, share_bytes(capacity, shard.store, weight), NodeObstacle::sick};
+  while (copy.group.size() < wanted) {
+    const auto next = choose_place(capacity, copy);
+    if (!next) {
+      const std::string why = describe_obstacles(capacity, copy);
+      return refusal("too few nodes are available for " + counted_copies(wanted) + ", as other shards have" +
+                     (why.empty() ? "" : " (" + why + ")") +
+                     (topology.drained.empty() ? ": start" : ": undrain, start") +
+                     " or add a node, or name the shard's nodes");
+    }
+    copy.group.push_back(next->node);
+    shard.replicas.push_back(next->node);
+  }
+  return copy.group;
 }
 
 Result<std::vector<NodeId>> named_nodes(const Topology& topology, const std::vector<std::string>& names) {
@@ -119,8 +134,8 @@ Result<std::vector<NodeId>> named_nodes(const Topology& topology, const std::vec
                  std::to_string(topology.min_in_sync) + ": name more nodes");
 }
 
-Result<ShardInfo> described(const Topology& topology, const rpc::Control& command,
-                            const KeeperFolders& folders, const UnfitNodes& unfit) {
+Result<ShardInfo> described(const Topology& topology, const rpc::Control& command, std::uint32_t weight,
+                            const NodeSurvey& survey) {
   ShardInfo shard;
   shard.id = ShardId{std::max(topology.last_shard, topology.shards.back().id).value + 1};
   shard.name = command.shard;
@@ -131,23 +146,22 @@ Result<ShardInfo> described(const Topology& topology, const rpc::Control& comman
   } else if (!store.empty() && store != name_of(StoreKind::lmdb)) {
     return refusal("a shard's store must be \"lmdb\" or \"memory\"");
   }
-  const auto nodes =
-      command.names.empty() ? chosen_nodes(topology, folders, unfit) : named_nodes(topology, command.names);
+  const auto nodes = command.names.empty() ? chosen_nodes(Capacity(topology, survey), shard, weight)
+                                           : named_nodes(topology, command.names);
   if (!nodes) return nodes.error();
   shard.primary = nodes->front();
   shard.replicas.assign(nodes->begin() + 1, nodes->end());
   return shard;
 }
 
-Planned add_shard(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders,
-                  const UnfitNodes& unfit) {
+Planned add_shard(const Topology& topology, const rpc::Control& command, const NodeSurvey& nodes) {
   if (compat::weight(command) > kMaxWeight)
     return refusal("a shard's weight must be 1 to " + std::to_string(kMaxWeight));
   const auto weight = static_cast<std::uint32_t>(std::max<std::uint64_t>(compat::weight(command), 1));
   const ShardInfo* known = topology.find_shard(command.shard);
   PlacementEdit edit = placement_of(topology);
   if (known == nullptr) {
-    auto added = described(topology, command, folders, unfit);
+    auto added = described(topology, command, weight, nodes);
     if (!added) return added.error();
     edit.added.push_back(std::move(*added));
     return place(topology, std::move(edit));
@@ -269,11 +283,10 @@ std::size_t slots_steps_done(const Topology& topology, const rpc::Control& comma
   }
 }
 
-Planned next_slots_step(const Topology& topology, const rpc::Control& command, const KeeperFolders& folders,
-                        const UnfitNodes& unfit) {
+Planned next_slots_step(const Topology& topology, const rpc::Control& command, const NodeSurvey& nodes) {
   switch (command.action) {
     case rpc::ControlAction::add_shard:
-      return add_shard(topology, command, folders, unfit);
+      return add_shard(topology, command, nodes);
     case rpc::ControlAction::remove_shard:
       return remove_shard(topology, command);
     case rpc::ControlAction::weigh_shard:

@@ -15,16 +15,13 @@ constexpr HealTime kMinStandInPatience = std::chrono::seconds(30);
 /// Work that the observer cannot see may be stuck. It delays a copy until so many heal_delay()s have passed.
 constexpr int kDelaysUntilOverdue = 6;
 
-/// H4: a quarter of the disk stays free, or the copy is too small to matter.
-bool has_space_for(const NodeFacts& node, std::uint64_t bytes) {
-  return node.total_bytes == 0 || node.free_bytes >= bytes + node.total_bytes / 4 ||
-         node.free_bytes / 100 > bytes;
-}
-
-/// Far enough from has_space_for() that a cancelled copy does not start again.
-bool runs_low(const NodeFacts& node, std::uint64_t bytes) {
-  return node.is_full || (node.free_bytes < node.total_bytes / 10 && node.free_bytes / 20 < bytes);
-}
+/// H8: a stand-in makes way when less than one part in so many of its disk is free. All are below the quarter
+/// that a new copy must leave, so it does not return.
+constexpr std::uint64_t kPartsToMove = 5;
+constexpr std::uint64_t kPartsToCancel = 10;
+constexpr std::uint64_t kPartsToDrop = 20;
+/// A disk of up to 1 GiB counts as full from here on.
+constexpr std::uint64_t kPartsOfFullDisk = 8;
 
 bool is_migrating(const Topology& topology, ShardId shard) {
   if (topology.placement == 0 || topology.move_rate == 0) return false;
@@ -36,8 +33,13 @@ bool is_migrating(const Topology& topology, ShardId shard) {
 
 class StandInPlanner {
  public:
-  StandInPlanner(const Topology& topology, const HealFacts& facts, const ShardInfo& shard, HealPlan& plan)
-      : topology_(topology), facts_(facts), shard_(shard), known_(facts.shards.at(shard.id)), plan_(plan) {}
+  StandInPlanner(const Capacity& capacity, const HealFacts& facts, const ShardInfo& shard, HealPlan& plan)
+      : capacity_(capacity),
+        topology_(capacity.topology()),
+        facts_(facts),
+        shard_(shard),
+        known_(facts.shards.at(shard.id)),
+        plan_(plan) {}
 
   void run() {
     for (const NodeId node : shard_.replicas) {
@@ -56,11 +58,71 @@ class StandInPlanner {
   HealProgress tend(const StandIn& pair) {
     const bool is_filled = has_current_copy(shard_, pair.node);
     const bool is_back = has_current_copy(shard_, pair.original);
-    if (is_filled && !is_back) return {HealState::covered};
+    const std::vector<NodeId> all = stand_ins_of(shard_, pair.original);
     if (!is_filled && is_low(pair.node) && !held_by_operator(topology_)) return drop(pair.node, true);
+    if (is_filled && must_make_way(pair.node))
+      return give_up(pair.node, all.size() > 1 ? all.back() : pair.original);
+    if (all.size() > 1)
+      return pair.node == all.back() ? tend_successor(pair) : tend_outgoing(pair, all.back());
     if (is_back) return retire(pair);
+    if (contains(topology_.leaving, pair.original))  // the removal has added a copy elsewhere
+      return is_filled ? HealProgress{HealState::covered} : abandon(pair.node, false);
+    if (is_filled) return cover(pair);
     return is_filling(shard_, pair.node) ? HealProgress{} : replace(pair);
   }
+
+  /// H8: once its disk runs short, the stand-in gets a successor, and stays until that is in sync.
+  HealProgress cover(const StandIn& pair) {
+    if (!is_short(pair.node, kPartsToMove) || !topology_.format_9 || !may_go(pair.node) ||
+        held_by_outage(topology_, facts_) || known_.is_damaged || shard_.replicas.size() >= kMaxReplicas ||
+        is_source_busy())
+      return {HealState::covered};
+    const auto place = choose_place(capacity_, stand_in_for(pair.original),
+                                    [](const NodeFit& one) { return one.failures == 0; });
+    if (!place)
+      return {HealState::covered, "its disk is filling up, and no other node can take the stand-in"};
+    assign({{}, pair.original}, place->node);
+    plan_.changes.back().text += ", because " + node_name(pair.node) + " is short of space";
+    return {HealState::covered};
+  }
+
+  HealProgress tend_outgoing(const StandIn& pair, NodeId successor) {
+    if (!has_current_copy(shard_, pair.node)) return abandon(pair.node, true);
+    if (has_current_copy(shard_, successor) && may_go(pair.node)) return give_up(pair.node, successor);
+    return {HealState::covered, "it is short of space, and moves to " + node_name(successor)};
+  }
+
+  HealProgress tend_successor(const StandIn& pair) {
+    if (has_current_copy(shard_, pair.node)) return {HealState::covered};
+    return is_filling(shard_, pair.node) ? HealProgress{} : abandon(pair.node, true);
+  }
+
+  /// Drops a stand-in that is not in sync, and is replaced by another copy.
+  HealProgress abandon(NodeId node, bool has_failed) {
+    if (auto held = held_by_operator(topology_))
+      return {HealState::retiring, "it stays while " + held->reason};
+    return {HealState::retiring, drop(node, has_failed).reason};
+  }
+
+  /// H8. If it is the primary, it first hands over, preferably to `heir`.
+  HealProgress give_up(NodeId node, NodeId heir) {
+    if (node == shard_.primary) return hand_over(heir);
+    drop(node, true);
+    plan_.changes.back().text += ", which is short of space";
+    return {HealState::retiring, "it is short of space"};
+  }
+
+  /// H8: its disk is about to refuse writes. It stays if its own shard needs it, and no other would suffer.
+  bool must_make_way(NodeId node) const {
+    if (!is_short(node, is_full(node) ? kPartsOfFullDisk : kPartsToDrop) || !may_go(node) ||
+        shard_.in_sync.empty())
+      return false;
+    return copies_in_sync(shard_) > copies_for_write(topology_, shard_) ||
+           capacity_.copies_on(node, shard_.store) > 1;
+  }
+
+  /// H7
+  bool may_go(NodeId node) const { return !held_by_operator(topology_) && home_of(shard_) != node; }
 
   /// An operator has asked for it, so the settings do not apply.
   HealProgress tend_move(const StandIn& pair) {
@@ -87,7 +149,10 @@ class StandInPlanner {
     if (has_current_copy(shard_, node) &&
         std::ranges::any_of(shard_.replicas, [&](NodeId other) { return is_lacking(other); }))
       return {HealState::waiting, "another copy is out of sync"};
-    if (node != shard_.primary) return drop(node, false);
+    return node == shard_.primary ? hand_over(heir) : drop(node, false);
+  }
+
+  HealProgress hand_over(NodeId heir) {
     std::vector<NodeId> successors{shard_.home, heir};
     successors.insert(successors.end(), shard_.in_sync.begin(), shard_.in_sync.end());
     for (const NodeId to : successors) {
@@ -114,10 +179,11 @@ class StandInPlanner {
     if (known_.copies.at(pair.original).is_catching_up) return {HealState::waiting, "it is catching up"};
     if (auto held = held_by_operator(topology_)) return *held;
     const std::optional<NodeId> spare = spare_stand_in();
-    const std::vector<NodeId> targets = possible_targets();
+    const NewCopy copy = stand_in_for(pair.original);
+    const auto best = choose_place(capacity_, copy);
     if (!spare) {
       if (known_.is_damaged) return {HealState::blocked, "the primary's copy is damaged"};
-      if (targets.empty()) return {HealState::blocked, why_no_target()};
+      if (!best) return {HealState::blocked, why_no_place(copy)};
       if (is_first && shard_.replicas.size() >= kMaxReplicas)
         return {HealState::blocked, "the shard has the most copies allowed"};
       if (auto held = held_by_outage(topology_, facts_); held && !is_urgent()) return *held;
@@ -125,11 +191,11 @@ class StandInPlanner {
     if (const HealTime left = time_left(shard_, missing); left > HealTime{})  // H1
       return {HealState::waiting, is_first ? "" : "its stand-in is out of sync too", left};
     if (spare) return assign(pair, *spare);
-    return start_fill(pair, targets,
+    return start_fill(pair, copy, *best,
                       known_.copies.at(missing).missing >= kDelaysUntilOverdue * heal_delay(topology_));
   }
 
-  HealProgress start_fill(const StandIn& pair, const std::vector<NodeId>& targets, bool is_overdue) {
+  HealProgress start_fill(const StandIn& pair, const NewCopy& copy, const NodeFit& best, bool is_overdue) {
     if (is_source_busy()) return {HealState::waiting, "its primary is filling another copy"};
     const bool can_wait = !is_overdue && !is_urgent();
     if (can_wait &&
@@ -137,17 +203,12 @@ class StandInPlanner {
       return {HealState::waiting, "a node is being removed"};
     if (can_wait && is_migrating(topology_, shard_.id)) return {HealState::waiting, "slots are moving"};
 
-    std::vector<NodeId> group = shard_.in_sync;
-    group.push_back(shard_.primary);
-    std::vector<NodeId> idle = targets;
-    std::erase_if(idle, [&](NodeId node) { return is_target_busy(node); });
-    const CopyCounts load = copies_by_node(topology_);
-    const NodeId best = pick_apart(topology_, group, targets, load).value_or(targets.front());
-    const auto free = pick_apart(topology_, group, idle, load);
-    if (free && count_in_zone_of(topology_, *free, group) <= count_in_zone_of(topology_, best, group))
-      return assign(pair, *free);
-    if (!can_wait) return assign(pair, best);
-    return {HealState::waiting, node_name(best) + " is receiving another copy"};
+    const auto idle = choose_place(capacity_, copy, [&](const NodeFit& place) {
+      return place.failures == best.failures && place.crowding == best.crowding &&
+             !is_target_busy(place.node);
+    });
+    if (idle || !can_wait) return assign(pair, idle.value_or(best).node);
+    return {HealState::waiting, node_name(best.node) + " is receiving another copy"};
   }
 
   HealProgress assign(const StandIn& pair, NodeId target) {
@@ -174,39 +235,23 @@ class StandInPlanner {
     return std::nullopt;
   }
 
-  /// H4. Of these, only the nodes on which the fewest stand-ins have failed.
-  std::vector<NodeId> possible_targets() const {
-    std::map<unsigned, std::vector<NodeId>> by_failures;
-    for (const auto& [id, node] : facts_.nodes) {
-      if (!is_member(shard_, id) && is_heal_target(topology_, facts_, id) &&
-          has_space_for(node, known_.bytes))
-        by_failures[node.failed_stand_ins].push_back(id);
+  /// H4. It keeps apart from the nodes that hold the other copies now, or are about to.
+  NewCopy stand_in_for(NodeId original) const {
+    std::vector<NodeId> group = staying_copies(topology_, shard_);
+    std::erase(group, original);
+    for (NodeId& node : group) {
+      const StandIn* pair = pair_of(shard_, node);
+      if (pair != nullptr && (pair->is_move || !has_current_copy(shard_, node))) node = pair->node;
     }
-    return by_failures.empty() ? std::vector<NodeId>{} : by_failures.begin()->second;
+    return {&shard_, std::move(group), capacity_.bytes_of(shard_.id), NodeObstacle::none};
   }
 
-  std::string why_no_target() const {
-    constexpr std::size_t kMaxNamed = 4;
-    std::string text;
-    std::size_t named = 0;
-    for (const NodeInfo& node : topology_.nodes) {
-      if (is_member(shard_, node.id)) continue;
-      if (named++ == kMaxNamed) return text + ", and so on";
-      text += (text.empty() ? "no node can take a copy: " : ", ") + node.name + obstacle_of(node.id);
-    }
-    return text.empty() ? "every node already has a copy" : text;
+  std::string why_no_place(const NewCopy& copy) const {
+    const std::string why = describe_obstacles(capacity_, copy);
+    return why.empty() ? "every node already has a copy" : "no node can take a copy: " + why;
   }
 
-  const char* obstacle_of(NodeId node) const {
-    if (contains(topology_.leaving, node)) return " is being removed";
-    if (is_drained(topology_, node)) return " is drained";
-    const auto known = facts_.nodes.find(node);
-    if (known == facts_.nodes.end()) return " does not answer";
-    if (known->second.fitness == Fitness::doubtful) return " has not reported its health";
-    return known->second.fitness == Fitness::sound ? " has too little free space" : " is sick";
-  }
-
-  /// A shard that cannot write waits only for its own stand-ins.
+  /// An urgent shard waits only for its own stand-ins.
   bool is_source_busy() const {
     return std::ranges::any_of(facts_.shards, [&](const auto& one) {
       if (is_urgent() && one.first != shard_.id) return false;
@@ -238,16 +283,21 @@ class StandInPlanner {
   bool is_healthy(NodeId node) const {
     return facts_.nodes.contains(node) && facts_.nodes.at(node).fitness < Fitness::sick;
   }
-  bool is_low(NodeId node) const {
-    return facts_.nodes.contains(node) && runs_low(facts_.nodes.at(node), known_.bytes);
+  bool is_full(NodeId node) const { return facts_.nodes.contains(node) && facts_.nodes.at(node).is_full; }
+  bool is_short(NodeId node, std::uint64_t parts) const {
+    return is_short_of_space(capacity_, node, capacity_.bytes_of(shard_.id), parts);
   }
+  /// A fill there is cancelled.
+  bool is_low(NodeId node) const { return is_full(node) || is_short(node, kPartsToCancel); }
   /// A removal replaces the copies of a leaving node itself.
   bool is_lacking(NodeId node) const {
     return !is_covered(shard_, node) && !contains(topology_.leaving, node);
   }
-  bool is_urgent() const { return has_too_few_in_sync(topology_, shard_); }
+  /// H6: it cannot write, or is down to its last copy.
+  bool is_urgent() const { return shard_.in_sync.empty() || has_too_few_in_sync(topology_, shard_); }
   const std::string& node_name(NodeId node) const { return topology_.find_node(node)->name; }
 
+  const Capacity& capacity_;
   const Topology& topology_;
   const HealFacts& facts_;
   const ShardInfo& shard_;
@@ -257,9 +307,9 @@ class StandInPlanner {
 
 }  // namespace
 
-void plan_stand_ins(const Topology& topology, const HealFacts& facts, const ShardInfo& shard,
+void plan_stand_ins(const Capacity& capacity, const HealFacts& facts, const ShardInfo& shard,
                     HealPlan& plan) {
-  StandInPlanner(topology, facts, shard, plan).run();
+  StandInPlanner(capacity, facts, shard, plan).run();
 }
 
 }  // namespace dkv

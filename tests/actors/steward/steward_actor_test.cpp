@@ -99,6 +99,19 @@ TEST_F(Steward, PutsANewShardWhereThereIsFreeSpace) {
   EXPECT_EQ(talk_.said<ProposeChange>().change.placement->added.at(0).primary, kPrimaryNode);
 }
 
+TEST_F(Steward, RefusesANewShardThatFitsNowhere) {
+  learn();
+  talk_.tell(ChangeLayout{5, {ControlAction::add_shard, "new", ""}}, kRouter);
+  answer(0);
+  for (int node = 0; node < 2; ++node) {
+    const auto query = talk_.said<peer::NodeQuery>();
+    ASSERT_NE(query.request & compat::kAsksForSizes, 0U);
+    const peer::NodeState state{query.process, query.request, 1, NodeHealth{1000, 300}, {{"city", 600}}};
+    talk_.tell(state, talk_.last_to());
+  }
+  EXPECT_NE(talk_.said<ControlReport>().text.find("alpha has too little free space"), std::string::npos);
+}
+
 TEST_F(Steward, RemovesAStandInOnlyAfterTheOtherCopiesHaveConfirmed) {
   now_.transactions = now_.resilience = now_.format_8 = true;
   now_.healing.after_ms = 4000;

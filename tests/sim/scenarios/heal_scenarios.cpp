@@ -183,6 +183,42 @@ void stand_in_avoids_a_full_node(FailoverCluster& cluster) {
   healing.recover();
 }
 
+/// The stand-in moves while another node can take it, and otherwise goes.
+void stand_in_leaves_a_filling_disk(FailoverCluster& cluster) {
+  Volume& first = cluster.world().mount(kFirstSpare, 1 << 30);
+  Volume& second = cluster.world().mount(kSecondSpare, 1 << 30);
+  const auto leave_one_part_in = [](Volume& volume, std::uint64_t parts) {
+    volume.capacity = 20 * volume.node_bytes();
+    volume.leave_free(volume.capacity / parts);
+  };
+  HealingCluster healing(cluster);
+  cluster.crash(kC);
+  healing.await_copies_without({kC, kSecondSpare});
+  leave_one_part_in(first, 6);
+  healing.await("the stand-in has moved", 2 * kHealAfter,
+                [&] { return !is_member(healing.shard(), kFirstSpare); });
+  healing.expect(has_current_copy(healing.shard(), kSecondSpare), "its successor was in sync first");
+  healing.expect_no_healing([&] { cluster.run_for(2 * kHealAfter); });
+  leave_one_part_in(second, 10);
+  healing.await("the stand-in has gone", kHealAfter, [&] { return healing.shard().stand_ins.empty(); });
+  healing.expect_no_healing([&] { cluster.run_for(2 * kHealAfter); });
+  healing.recover();
+}
+
+/// Both stand-ins are on the first spare node. C is no keeper.
+void removal_prefers_a_better_place(FailoverCluster& cluster) {
+  HealingCluster healing(cluster);
+  healing.order(rpc::ControlAction::drain_node, "node-5");
+  cluster.crash(kC);
+  healing.await_copies_without({kC});
+  healing.order(rpc::ControlAction::undrain_node, "node-5");
+  healing.order(rpc::ControlAction::remove_node, "node-3");
+  const CopyCounts copies = copies_by_node(*cluster.newest());
+  healing.expect(copies == CopyCounts{{kA, 2}, {kB, 2}, {kFirstSpare, 1}, {kSecondSpare, 1}},
+                 "each spare node has one copy");
+  healing.recover();
+}
+
 void dead_stand_in_is_replaced(FailoverCluster& cluster) {
   HealingCluster healing(cluster);
   cluster.crash(kC);
@@ -334,6 +370,8 @@ const std::vector<Scenario>& heal_scenarios() {
       healing_scenario("restarts-move-no-copy", restarts_move_no_copy),
       healing_scenario("flapping-node-keeps-its-stand-in", flapping_node_keeps_its_stand_in),
       healing_scenario("stand-in-avoids-a-full-node", stand_in_avoids_a_full_node),
+      healing_scenario("stand-in-leaves-a-filling-disk", stand_in_leaves_a_filling_disk),
+      healing_scenario("removal-prefers-a-better-place", removal_prefers_a_better_place, 2, 5, 1),
       healing_scenario("dead-stand-in-is-replaced", dead_stand_in_is_replaced),
       healing_scenario("large-outage-holds-healing", large_outage_holds_healing, 2),
       healing_scenario("stopped-shard-heals-in-an-outage", stopped_shard_heals_in_an_outage),

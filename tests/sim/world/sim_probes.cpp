@@ -35,6 +35,17 @@ void SimWorld::tend_probes(NodeId id) {
   }
 }
 
+std::vector<peer::CopySize> SimWorld::copy_sizes(NodeId id) {
+  Node& node = nodes_.at(id);
+  std::vector<peer::CopySize> sizes;
+  for (auto& [shard, folder] : node.folders) {
+    const ShardInfo* known = node.told ? node.told->find_shard(shard) : nullptr;
+    if (known != nullptr && is_member(*known, id) && folder.store)
+      sizes.push_back({known->name, folder.platter.size() + folder.store->bytes()});
+  }
+  return sizes;
+}
+
 void SimWorld::send_probe(NodeId from, NodeId to, const std::shared_ptr<LinkProbe>& probe) {
   const Node& sender = nodes_.at(from);
   const Node& receiver = nodes_.at(to);

@@ -94,6 +94,7 @@ void SimWorld::start(NodeId id) {
   options.open_clock = [this, &node](const ShardInfo& shard) {
     return node.clocks[shard.id] = std::make_shared<ShardClock>(node.kept_times[shard.id], machine_time(node));
   };
+  options.copy_sizes = [this, id] { return copy_sizes(id); };
   node.started_at = now_;
   node.options = options;
   const auto open_keeper = [&]() -> Result<std::unique_ptr<Disk>> {

@@ -333,6 +333,7 @@ class SimWorld {
   void through_network(NodeId from, NodeId to, std::size_t bytes, Deliver deliver);
   Duration retransmission_time(NodeId sender);
   void tend_probes(NodeId id);
+  std::vector<peer::CopySize> copy_sizes(NodeId id);
   void send_probe(NodeId from, NodeId to, const std::shared_ptr<LinkProbe>& probe);
   /// How long sick links delay a message. Nothing if they lose it.
   std::optional<Duration> time_on_links(NodeId from, NodeId to, std::size_t bytes);
