@@ -18,10 +18,10 @@ void list_fields(auto& io, Is<ReplicaAck> auto& m) {
   io(Feature{0}, m.shard, m.epoch, m.durable, m.process, m.incarnation);
 }
 void list_fields(auto& io, Is<PullRequest> auto& m) {
-  const std::size_t count = io.varying_array(m.name != 0 ? 6 : 5);
+  const std::size_t count = io.varying_array(m.name != 0 ? 7 : 6);
   io.elements(m.shard, m.process, m.request, m.from, m.max_bytes);
-  if (count == 6) io.elements(m.name);
-  io.require(count == (m.name != 0 ? 6 : 5));
+  if (count == 7) io.elements(m.name);
+  io.require(count == (m.name != 0 ? 7 : 6));
 }
 void list_fields(auto& io, Is<PullReply> auto& m) {
   io(Feature{0}, m.shard, m.process, m.request, at_most(m.outcome, PullOutcome::too_old), m.epoch, m.head,
