@@ -6,6 +6,7 @@
 
 #include "gateway/diagnosis/report.hpp"
 #include "gateway/diagnosis/restore_findings.hpp"
+#include "gateway/diagnosis/security_findings.hpp"
 #include "gateway/diagnosis/slow_findings.hpp"
 #include "gateway/diagnosis/traffic.hpp"
 #include "topology/access/access_control.hpp"
@@ -138,7 +139,7 @@ Result<std::string> ClusterMonitor::query(bool with_requests) {
   Diagnosis diagnosis = diagnose(*view, report_clock_ms());
   const SecurityFindings security = inspect_security(*view, access_ ? access_->credentials()->ca_pem : "",
                                                      CaOwner::node, std::time(nullptr));
-  diagnosis.problems.insert(diagnosis.problems.end(), security.problems.begin(), security.problems.end());
+  diagnosis.add_all(security.findings);
   add_unfinished_restore(*client_, *view, diagnosis);
   auto slowness = std::make_shared<const ClusterSlowness>(ask_for_slowness(*client_, *view, with_requests));
   add_slow_findings(*slowness, diagnosis);
@@ -148,7 +149,7 @@ Result<std::string> ClusterMonitor::query(bool with_requests) {
   }
   const auto traffic = refresh_traffic(*view);
   add_lost_packets(*client_, *view, diagnosis);
-  auto json = report_json(*view, diagnosis, security);
+  auto json = report_json(*view, diagnosis);
   for (std::size_t i = 0; i < traffic->size(); ++i) {
     const Result<TopReport>& top = (*traffic)[i].report;
     if (!top) continue;

@@ -151,21 +151,6 @@ std::string list_shards(const std::vector<std::string>& names) {
   return (names.size() == 1 ? "shard " : "shards ") + list(names);
 }
 
-std::string as_sentence(std::string text) {
-  for (const char* word : {"the ", "node ", "keeper ", "shard ", "shards "}) {
-    if (text.starts_with(word)) text[0] = static_cast<char>(text[0] - 'a' + 'A');
-  }
-  return text;
-}
-
-void append_sentence(std::string& text, const std::string& sentence) {
-  if (text.empty() || sentence.empty()) {
-    text += sentence;
-  } else {
-    text += (text.ends_with('.') ? " " : ". ") + as_sentence(sentence);
-  }
-}
-
 std::string duties_of(const Topology& topology, NodeId node) {
   std::map<std::string, std::vector<std::string>> shards;  // by role
   for (const ShardInfo& shard : topology.shards) {

@@ -85,12 +85,6 @@ std::string list(const std::vector<std::string>& names);
 /// "shard a", "shards a and b".
 std::string list_shards(const std::vector<std::string>& names);
 
-/// Capitalizes a finding, unless it may begin with a name.
-std::string as_sentence(std::string text);
-
-/// Ends the last sentence of `text`, and appends another. Either may be empty.
-void append_sentence(std::string& text, const std::string& sentence);
-
 /// "primary of shard delhi and replica of shard mumbai"; empty for a node without a shard.
 std::string duties_of(const Topology& topology, NodeId node);
 

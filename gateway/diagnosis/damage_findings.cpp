@@ -1,7 +1,9 @@
 #include "gateway/diagnosis/damage_findings.hpp"
 
 #include <algorithm>
+#include <utility>
 
+#include "gateway/diagnosis/wire_problems.hpp"
 #include "messages/compat.hpp"
 #include "messages/repair.hpp"
 #include "topology/members.hpp"
@@ -54,54 +56,90 @@ const NodeInfo& node_to_salvage(const ShardInfo& shard, const std::vector<const 
   return **std::ranges::min_element(damaged, {}, rank);
 }
 
-/// Requires a damaged copy, and no sound one in sync.
-std::string manual_repair(const ClusterView& view, const ShardInfo& shard, const RepairSources& sources) {
-  const NodeInfo& target = node_to_salvage(shard, sources.damaged);
+Remedy salvage_remedy(const ClusterView& view, const ShardInfo& shard, const NodeInfo& target,
+                      const std::string& condition) {
   std::vector<std::string> others;
   for (const NodeInfo& node : view.topology->nodes) {
     if (node.id != target.id && is_member(shard, node.id)) others.push_back(node.name);
   }
-  const std::string salvage =
-      "stop the shard's nodes, and on " + target.name + " run: " + salvage_advice(shard.name, others) +
-      ". The command keeps what is readable and names the lost key ranges, which you can "
-      "restore from a backup.";
-  if (!sources.silent_in_sync.empty()) {
-    return "no sound in-sync copy is running. Start " + list(sources.silent_in_sync) +
-           " with the existing data: the repair then continues automatically. Only if that data is "
-           "permanently lost, " +
-           salvage;
-  }
-  if (sources.newest_behind == nullptr && sources.silent_behind.empty())
-    return "no copy is sound, so nothing is repaired or deleted automatically. To recover, " + salvage;
-  const std::string problem = "every in-sync copy is damaged. To keep the latest writes, " + salvage;
-  if (sources.newest_behind == nullptr)
-    return problem + " First start " + list(sources.silent_behind) + ", which may have an older sound copy.";
-  const std::string& other = sources.newest_behind->name;
-  const NodeInfo* server = view.server_of(shard.id);
-  return problem + " The copy on " + other +
-         " has no known damage, but is not in sync. To use it instead and lose the writes that it lacks, " +
-         (server == nullptr ? "" : "stop " + server->name + " and ") + "run: distrikv promote " + shard.name +
-         " --to " + other + " --force";
+  std::string command = salvage_advice(shard.name, {}) + (others.empty() ? "" : " --force");
+  for (const std::string& node : others) command += " --from COPY_OF_" + node;
+  return {
+      condition + ", stop the shard's nodes, and on " + target.name + " run:", command,
+      "keeps what is readable and names the lost key ranges, which you can restore from a backup" +
+          (others.empty()
+               ? ""
+               : ". Each COPY_OF is that node's data folder, or just shard-" + shard.name +
+                     " from it, copied to this machine. Stop this machine's node last, and start it first"),
+      Risk::data_loss};
 }
 
-void add_shard_damage(const ClusterView& view, const ShardInfo& shard, std::vector<std::string>& problems) {
+/// Requires a damaged copy, and no sound one in sync.
+Finding manual_repair(const ClusterView& view, const ShardInfo& shard, const RepairSources& sources) {
+  const NodeInfo& target = node_to_salvage(shard, sources.damaged);
+  Finding finding{.code = FindingCode::no_sound_copy,
+                  .subject = {.shard = shard.name},
+                  .what = "shard " + shard.name + ": ",
+                  .impact = {"Some of its keys may be unreadable."},
+                  .automatic = {"Nothing is repaired or deleted automatically."}};
+  auto& actions = finding.actions;
+  if (!sources.silent_in_sync.empty()) {
+    finding.what += "no sound in-sync copy is running.";
+    finding.automatic = {"The repair continues when a sound copy is back."};
+    actions.push_back({"Start " + list(sources.silent_in_sync) + " with the existing data."});
+    actions.push_back(salvage_remedy(view, shard, target, "Only if that data is permanently lost"));
+    return finding;
+  }
+  if (sources.newest_behind == nullptr && sources.silent_behind.empty()) {
+    finding.what += "no copy is sound.";
+    actions.push_back(salvage_remedy(view, shard, target, "To recover"));
+    return finding;
+  }
+  finding.what += "every in-sync copy is damaged.";
+  if (sources.newest_behind == nullptr)
+    actions.push_back(
+        {"First start " + list(sources.silent_behind) + ", which may have an older sound copy."});
+  actions.push_back(salvage_remedy(view, shard, target, "To keep the latest writes"));
+  if (sources.newest_behind == nullptr) return finding;
+  const std::string& other = sources.newest_behind->name;
+  const NodeInfo* server = view.server_of(shard.id);
+  finding.details = {"The copy on " + other + " has no known damage, but is not in sync."};
+  actions.push_back({.text = "To use the copy on " + other + " instead and lose the writes that it lacks, " +
+                             (server == nullptr ? "" : "stop " + server->name + " and ") + "run:",
+                     .command = "distrikv promote " + shard.name + " --to " + other + " --force",
+                     .risk = Risk::data_loss});
+  return finding;
+}
+
+void add_shard_damage(const ClusterView& view, const ShardInfo& shard, Diagnosis& diagnosis) {
   const RepairSources sources = repair_sources(view, shard);
   for (const NodeInfo* node : sources.damaged) {
     const MemberStatus& copy = *view.member(node->id, shard.id);
+    Finding finding{.code = FindingCode::copy_damaged, .what = "damaged: " + copy.damage};
     // A copy's own text says what it does next, but it knows only its side.
-    const bool tells_next_step = !copy.problem.empty() && (!sources.in_sync.empty() || copy.damage.empty());
-    problems.push_back(describe_copy(node->name, copy) + ": " +
-                       (tells_next_step ? copy.problem : "damaged: " + copy.damage));
+    if (!copy.problem.empty() && (!sources.in_sync.empty() || copy.damage.empty())) {
+      finding = finding_from(finding.code, copy.problem, Risk::data_loss);
+      finding.automatic = std::exchange(finding.details, {});
+    }
+    finding.subject = {node->name, shard.name};
+    finding.what.insert(0, describe_copy(node->name, copy) + ": ");
+    if (!sources.in_sync.empty())
+      finding.impact = {"Every committed write is also on " + list(sources.in_sync) + "."};
+    diagnosis.add(std::move(finding));
   }
-  if (!sources.damaged.empty() && sources.in_sync.empty())
-    problems.push_back("shard " + shard.name + ": " + manual_repair(view, shard, sources));
+  if (!sources.damaged.empty() && sources.in_sync.empty()) diagnosis.add(manual_repair(view, shard, sources));
 }
 
-std::string failing_disk_problem(const std::string& node, const DiskHealth& disk) {
-  return "the disk of " + node + " is failing: its replicas were rebuilt after damage " +
-         std::to_string(disk.recent_repairs) +
-         " times in the last week. Replace the disk or the node once the other copies of its shards are "
-         "sound and in sync. If you have fixed the cause, delete the file repairs in its data folder.";
+Finding failing_disk_problem(const std::string& node, const DiskHealth& disk) {
+  return {
+      .code = FindingCode::disk_failing,
+      .subject = {node},
+      .what = "the disk of " + node + " is failing: its replicas were rebuilt after damage " +
+              std::to_string(disk.recent_repairs) + " times in the last week.",
+      .actions = {
+          {"If you have fixed the cause, delete the file repairs in its data folder."},
+          {.text = "Replace the disk or the node once the other copies of its shards are sound and in sync.",
+           .risk = Risk::lasting}}};
 }
 
 }  // namespace
@@ -111,18 +149,15 @@ bool lacks_repair_source(const ClusterView& view, const ShardInfo& shard) {
   return !sources.damaged.empty() && sources.in_sync.empty();
 }
 
-std::vector<std::string> damage_problems(const ClusterView& view) {
-  std::vector<std::string> problems;
-  for (const ShardInfo& shard : view.topology->shards) add_shard_damage(view, shard, problems);
+void add_damage_findings(const ClusterView& view, Diagnosis& diagnosis) {
+  for (const ShardInfo& shard : view.topology->shards) add_shard_damage(view, shard, diagnosis);
   for (const Answer& answer : view.answers) {
     if (answer.status && answer.status->disk && answer.status->disk->is_failing)
-      problems.push_back(failing_disk_problem(answer.node->name, *answer.status->disk));
+      diagnosis.add(failing_disk_problem(answer.node->name, *answer.status->disk));
   }
-  return problems;
 }
 
-std::vector<std::string> scrub_warnings(const ClusterView& view, std::uint64_t now_ms) {
-  std::vector<std::string> warnings;
+void add_scrub_warnings(const ClusterView& view, std::uint64_t now_ms, Diagnosis& diagnosis) {
   for (const Answer& answer : view.answers) {
     if (!answer.status || !answer.status->disk || answer.status->disk->scrub_interval_ms == 0) continue;
     // The pass itself takes time too. DistrikvScrubOverdue has the same limit.
@@ -132,25 +167,16 @@ std::vector<std::string> scrub_warnings(const ClusterView& view, std::uint64_t n
       const std::uint64_t age_ms =
           copy.scrubbed_ms == 0 ? uptime_ms : now_ms - std::min(now_ms, copy.scrubbed_ms);
       if (copy.is_volatile || !copy.ready || is_damaged(copy) || age_ms <= limit_ms) continue;
-      warnings.push_back("the scrub of shard " + copy.shard_name + " on " + answer.node->name +
-                         " is overdue: " +
-                         (copy.scrubbed_ms == 0 ? "none has completed yet"
-                                                : "the last one ended " + format_age(age_ms) + " ago") +
-                         ". If this lasts, check the node's log or raise its --scrub-rate.");
+      diagnosis.add({.code = FindingCode::scrub_overdue,
+                     .subject = {answer.node->name, copy.shard_name},
+                     .what = "the scrub of shard " + copy.shard_name + " on " + answer.node->name +
+                             " is overdue: " +
+                             (copy.scrubbed_ms == 0 ? "none has completed yet."
+                                                    : "the last one ended " + format_age(age_ms) + " ago."),
+                     .impact = {"Damage to that copy could go unnoticed."},
+                     .actions = {{"If this lasts, check the node's log or raise its --scrub-rate."}}});
     }
   }
-  return warnings;
-}
-
-std::vector<std::string> kept_folder_warnings(const ClusterView& view) {
-  std::vector<std::string> warnings;
-  for (const Answer& answer : view.answers) {
-    if (!answer.status) continue;
-    for (const std::string& problem : answer.status->problems) {
-      if (problem.starts_with(kKeptFolder)) warnings.push_back("node " + answer.node->name + ": " + problem);
-    }
-  }
-  return warnings;
 }
 
 std::string format_age(std::uint64_t ms) {

@@ -3,9 +3,8 @@
 
 #include <cstdint>
 #include <string>
-#include <vector>
 
-#include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/diagnosis/diagnosis.hpp"
 
 namespace dkv {
 
@@ -14,13 +13,10 @@ namespace dkv {
 bool lacks_repair_source(const ClusterView& view, const ShardInfo& shard);
 
 /// Each damaged copy and failing disk, with what happens next or what to do.
-std::vector<std::string> damage_problems(const ClusterView& view);
+void add_damage_findings(const ClusterView& view, Diagnosis& diagnosis);
 
 /// The copies whose scrub is long overdue. `now_ms` is a Unix time.
-std::vector<std::string> scrub_warnings(const ClusterView& view, std::uint64_t now_ms);
-
-/// The folders with old files that only an operator deletes.
-std::vector<std::string> kept_folder_warnings(const ClusterView& view);
+void add_scrub_warnings(const ClusterView& view, std::uint64_t now_ms, Diagnosis& diagnosis);
 
 /// "45 s", "12 min", "5 h" or "3 d".
 std::string format_age(std::uint64_t ms);

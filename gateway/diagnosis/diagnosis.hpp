@@ -2,30 +2,39 @@
 // command line.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/diagnosis/finding.hpp"
 #include "gateway/diagnosis/sick_findings.hpp"
 
 namespace dkv {
 
 /// The parts of a node's one problem (node_findings.hpp).
 struct NodeProblem {
-  std::size_t index = 0;  // in Diagnosis::problems, so only append to those
+  std::optional<std::size_t> index{};  // in Diagnosis::findings, so only append to those
   Ailments ailments{};
-  std::string findings{};
+  Findings symptoms{};
+  std::vector<std::string> impact{};  // on its shards
+  std::vector<std::string> healing{};
 };
 
-/// Each text is one line for an operator. Commands in it can be run as written.
 struct Diagnosis {
-  std::vector<std::string> problems;           // empty if the cluster is healthy
-  std::vector<std::string> notices;            // changes in progress and risky settings
+  Findings findings{};
   bool is_writable = false;                    // every shard that owns slots accepts writes
-  std::vector<std::string> warnings{};         // about zones and scrubs; the cluster is healthy nevertheless
   std::map<std::string, NodeProblem> nodes{};  // by name
+
+  void add(Finding finding) { findings.push_back(std::move(finding)); }
+  void add_all(const Findings& more) { findings.insert(findings.end(), more.begin(), more.end()); }
+  bool has_problems() const { return std::ranges::any_of(findings, &Finding::is_problem); }
+  /// The one_line() of each finding with this severity. Those of Severity::problem include the critical ones.
+  std::vector<std::string> lines(Severity severity) const;
 };
 
 /// `now_ms` is a Unix time.

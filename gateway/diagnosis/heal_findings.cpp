@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "gateway/diagnosis/damage_findings.hpp"
+#include "gateway/diagnosis/finding.hpp"
 #include "gateway/diagnosis/tolerance.hpp"
 #include "topology/stand_ins.hpp"
 
@@ -141,8 +142,8 @@ bool will_move_a_primary(const std::vector<HealTask>& tasks) {
       tasks, [](const HealTask& task) { return task.subject == HealSubject::primary && !is_held_up(task); });
 }
 
-std::string describe_heal_tasks(const ClusterView& view, const std::vector<HealTask>& tasks,
-                                const std::string& node) {
+std::vector<std::string> describe_heal_tasks(const ClusterView& view, const std::vector<HealTask>& tasks,
+                                             const std::string& node) {
   struct Group {
     HealTask latest;
     std::vector<std::string> shards;
@@ -154,14 +155,14 @@ std::string describe_heal_tasks(const ClusterView& view, const std::vector<HealT
     if (task.due_ms >= group.latest.due_ms) group.latest = task;
     group.shards.push_back(task.shard + fill_progress(view, task));
   }
-  std::string text;
+  std::vector<std::string> sentences;
   for (auto& [key, group] : groups) {
     std::ranges::sort(group.shards);
     const std::string& reason = group.latest.reason;
-    append_sentence(text,
-                    describe_task(group.latest, group.shards) + (reason.empty() ? "" : ": " + reason) + ".");
+    sentences.push_back(
+        as_sentence(describe_task(group.latest, group.shards) + (reason.empty() ? "" : ": " + reason) + "."));
   }
-  return as_sentence(text);
+  return sentences;
 }
 
 std::vector<std::string> healing_summary(const ClusterView& view) {

@@ -1,6 +1,6 @@
 #include "gateway/diagnosis/keeper_findings.hpp"
 
-#include "messages/lost_keepers.hpp"
+#include "gateway/diagnosis/wire_problems.hpp"
 
 namespace dkv {
 
@@ -8,7 +8,7 @@ std::optional<LostKeepers> find_lost_keepers(const ClusterView& view) {
   for (const Answer& answer : view.answers) {
     if (!answer.status) continue;
     for (const std::string& problem : answer.status->problems) {
-      if (problem.starts_with(kLostKeepers)) return LostKeepers{answer.node, problem};
+      if (finding_from(problem).code == FindingCode::keepers_lost) return LostKeepers{answer.node, problem};
     }
   }
   return std::nullopt;

@@ -1,21 +1,21 @@
 #include "gateway/diagnosis/node_findings.hpp"
 
 #include <algorithm>
-#include <map>
-#include <set>
+#include <optional>
+#include <utility>
 
+#include "gateway/diagnosis/copy_findings.hpp"
 #include "gateway/diagnosis/damage_findings.hpp"
 #include "gateway/diagnosis/heal_findings.hpp"
-#include "messages/compat.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/lineage.hpp"
-#include "topology/min_in_sync.hpp"
 #include "topology/plan/plan.hpp"
-#include "topology/stand_ins.hpp"
 
 namespace dkv {
 
 namespace {
+
+using Symptom = std::optional<Finding>;
 
 // ---- its removal
 
@@ -42,17 +42,18 @@ std::string add_node_command(const NodeInfo& node) {
   return command;
 }
 
-/// Empty unless the node is being removed, and the next step would be refused.
-std::string removal_finding(const ClusterView& view, const NodeInfo& node) {
+/// Nothing unless the node is being removed, and the next step would be refused.
+Symptom removal_symptom(const ClusterView& view, const NodeInfo& node) {
   if (!contains(view.topology->leaving, node.id)) return {};
   const auto step = removal_step(view, node);
   if (step) return {};
-  return "the removal of " + node.name + " cannot finish: " + step.error().message +
-         ". To keep the node instead: " + add_node_command(node);
+  return Finding{.code = FindingCode::removal_blocked,
+                 .what = "the removal of " + node.name + " cannot finish: " + step.error().message + ".",
+                 .actions = {{"To keep the node instead, run:", add_node_command(node)}}};
 }
 
-/// Empty unless the cluster could remove the node as it is now.
-std::string way_to_replace(const ClusterView& view, const NodeInfo& node) {
+/// Nothing unless the cluster could remove the node as it is now.
+std::optional<Remedy> way_to_replace(const ClusterView& view, const NodeInfo& node) {
   const auto& shards = view.topology->shards;
   const bool is_needed = std::any_of(shards.begin(), shards.end(), [&](const ShardInfo& shard) {
     return is_member(shard, node.id) &&
@@ -63,23 +64,22 @@ std::string way_to_replace(const ClusterView& view, const NodeInfo& node) {
       !is_keeper(*view.topology, node.id) || std::ranges::any_of(view.willing_nodes(), [&](NodeId other) {
         return !is_keeper(*view.topology, other);
       });
-  return std::string("If it is permanently lost, ") +
-         (has_seat_taker && removal_step(view, node) ? "" : "join a new node, then ") +
-         "run: distrikv node remove " + node.name;
+  return Remedy{.text = std::string("If it is permanently lost, ") +
+                        (has_seat_taker && removal_step(view, node) ? "run:" : "join a new node, then run:"),
+                .command = "distrikv node remove " + node.name,
+                .risk = Risk::lasting};
 }
 
 // ---- the node itself
 
 /// The topology does not list the nodes that were given up, but it knows none of their folders.
-std::string given_up_warning(const Topology& topology, NodeId node) {
+bool may_be_given_up(const Topology& topology, NodeId node) {
   const bool is_registered =
       std::any_of(topology.keepers.begin(), topology.keepers.end(),
                   [&](const Keeper& keeper) { return keeper.node == node; }) ||
       std::any_of(topology.shards.begin(), topology.shards.end(),
                   [&](const ShardInfo& shard) { return folder_of(shard, node) != nullptr; });
-  if (is_registered || !has_register_restarted(topology)) return {};
-  return " If it was given up (--give-up-missing), never start it with its old data folder: use an empty "
-         "one. Keep the old one, which may hold lost writes: distrikv export --data reads it.";
+  return !is_registered && has_register_restarted(topology);
 }
 
 /// Also true for about a second after the node has died.
@@ -91,194 +91,76 @@ bool is_heard_by_others(const ClusterView& view, const NodeInfo& node) {
          });
 }
 
-/// Empty unless something answers at the node's address, but gives no status of it.
-std::string refusal_finding(const Answer& answer) {
-  if (answer.status) return {};
-  const std::string& name = answer.node->name;
-  const Error& error = answer.status.error();
-  if (error.code == Errc::in_use)
-    return name + " is down: " + error.message + ". Stop that process and start " + name + ".";
-  if (error.code != Errc::unauthenticated && error.code != Errc::forbidden) return {};
-  return name + " cannot be checked with these credentials: " + error.message +
-         ". If the fault is the node's, restart it with the current --credentials folder and the other "
-         "nodes' --security.";
-}
-
-std::string silence_finding(const ClusterView& view, const Answer& answer) {
+Finding silence_symptom(const ClusterView& view, const Answer& answer) {
   const NodeInfo& node = *answer.node;
   const std::string duties = duties_of(*view.topology, node.id);
   const auto endpoint = parse_endpoint(node.rpc);
   const bool has_host_name = endpoint && !parse_address(endpoint->host);  // which may not resolve
-  return node.name + " is unreachable at " + node.rpc + (duties.empty() ? "" : " (" + duties + ")") +
-         (has_host_name ? ": " + answer.status.error().message : "") +
-         ". Start it if it is down (distrikvd --node " + node.name +
-         " ...), or check its log and the network." +
-         (is_heard_by_others(view, node) ? " Other nodes have just heard from it. If it still runs, check "
-                                           "its firewall, its disk and its load. "
-                                           "If it runs behind NAT, name its published rpc port with --node, "
-                                           "or run this command on a node."
-                                         : "") +
-         given_up_warning(*view.topology, node.id);
+  Finding finding{.code = FindingCode::node_unreachable,
+                  .what = node.name + " is unreachable at " + node.rpc +
+                          (duties.empty() ? "" : " (" + duties + ")") +
+                          (has_host_name ? ": " + answer.status.error().message : "") + "."};
+  auto& actions = finding.actions;
+  if (may_be_given_up(*view.topology, node.id)) {
+    actions.push_back(
+        {"If it was given up (--give-up-missing), never start it with its old data folder: use an "
+         "empty one. Keep the old one, which may hold lost writes: distrikv export --data reads it."});
+  }
+  actions.push_back(
+      {"Start it if it is down, with its usual options:", "distrikvd --node " + node.name + " ..."});
+  if (is_heard_by_others(view, node)) {
+    finding.details = {"Other nodes have just heard from it."};
+    actions.push_back({"If it still runs, check its firewall, its disk and its load."});
+    actions.push_back(
+        {"If it runs behind NAT, name its published rpc port with --node, or run this command on a node."});
+  } else {
+    actions.push_back({"If it still runs, check its log and the network."});
+  }
+  if (auto replacement = way_to_replace(view, node)) actions.push_back(std::move(*replacement));
+  return finding;
 }
 
-/// Empty if the node answers, and has the latest topology.
-std::string state_finding(const ClusterView& view, const Answer& answer) {
-  if (std::string refused = refusal_finding(answer); !refused.empty()) return refused;
-  if (!answer.status) return silence_finding(view, answer);
+/// Of a node that has given no status.
+Finding absence_symptom(const ClusterView& view, const Answer& answer) {
+  const std::string& name = answer.node->name;
+  const Error& error = answer.status.error();
+  if (error.code == Errc::in_use) {
+    return {.code = FindingCode::address_in_use,
+            .what = name + " is down: " + error.message + ".",
+            .actions = {{"Stop that process and start " + name + "."}}};
+  }
+  if (error.code != Errc::unauthenticated && error.code != Errc::forbidden)
+    return silence_symptom(view, answer);
+  return {.code = FindingCode::credentials_refused,
+          .what = name + " cannot be checked with these credentials: " + error.message + ".",
+          .actions = {{"If the fault is the node's, restart it with the current --credentials folder and the "
+                       "other nodes' --security."}}};
+}
+
+/// Nothing if the node answers, and has the latest topology.
+Symptom state_symptom(const ClusterView& view, const Answer& answer) {
+  if (!answer.status) return absence_symptom(view, answer);
   const std::string& name = answer.node->name;
   const NodeStatus& status = *answer.status;
   if (status.isolated) {
-    return name +
-           " is isolated: it cannot reach a majority of the keepers, so it receives no topology "
-           "changes and cannot become primary. Check the network to their peer ports" +
-           (status.security && status.security->certificate_expires != 0
-                ? ", and that all nodes have the same node.key and a matching --security."
-                : ".");
+    const bool is_secure = status.security && status.security->certificate_expires != 0;
+    return Finding{
+        .code = FindingCode::node_isolated,
+        .what = name + " is isolated: it cannot reach a majority of the keepers.",
+        .impact = {"It receives no topology changes and cannot become primary."},
+        .actions = {
+            {std::string("Check the network to the keepers' peer ports") +
+             (is_secure ? ", and that all nodes have the same node.key and a matching --security." : ".")}}};
   }
-  if (!status.ready && status.members.empty())
-    return name + " is starting: it has not received the topology yet.";
+  if (!status.ready && status.members.empty()) {
+    return Finding{.code = FindingCode::node_starting,
+                   .what = name + " is starting: it has not received the topology yet."};
+  }
   if (status.topology_version == view.topology->version) return {};
-  return name + " has topology version " + std::to_string(status.topology_version) + ", but the latest is " +
-         std::to_string(view.topology->version) +
-         ". If it does not catch up within a few seconds, check its log.";
-}
-
-// ---- its copies
-
-/// The words before and after the names of the shards. Shards with the same words share a sentence.
-using CopyFinding = std::optional<std::pair<std::string, std::string>>;
-
-/// A primary's problem has a clause "node NAME has ..." for each sick replica (SickPolicy::explain()).
-/// Returns the clauses about this replica, or for an empty name all others.
-std::string clauses_about(const MemberStatus& copy, const std::string& replica) {
-  std::string text;
-  for (std::size_t at = 0; at < copy.problem.size();) {
-    const std::string clause = copy.problem.substr(at, copy.problem.find("; ", at) - at);
-    at += clause.size() + 2;
-    const auto subject = std::ranges::find_if(copy.replicas, [&](const ReplicaStatus& one) {
-      return clause.starts_with("node " + one.node + " has ");
-    });
-    if (subject == copy.replicas.end() ? replica.empty() : subject->node == replica)
-      text += (text.empty() ? "" : "; ") + clause;
-  }
-  return text;
-}
-
-/// What a copy says of itself. Damage and a lack of copies are problems of their own.
-CopyFinding own_finding(const std::string& node, const MemberStatus& copy) {
-  const std::string problem = clauses_about(copy, "");
-  if (is_damaged(copy) || (copy.ready && (problem.empty() || compat::lacks_copies(copy)))) return {};
-  const auto says = [&](const std::string& text) {
-    return std::pair(node + (copy.primary ? ", primary of " : ", replica of "), ": " + text);
-  };
-  // A failover does not help: the full copy stays in sync, or the primary leaves its disk by itself (G4).
-  if (is_read_only(copy)) {
-    return says(problem + (copy.is_volatile ? "." : ". Free disk space or delete keys.") +
-                " To see which prefixes use the space, run: distrikv usage");
-  }
-  if (!problem.empty()) return says(problem);
-  if (compat::state_of(copy) == compat::State::copying) {
-    return says("receiving a snapshot from the primary: " + std::to_string(copy.copied_records) +
-                " records so far, " + std::to_string(copy.copied_bytes >> 20) +
-                " MiB. It serves no reads until the snapshot is complete.");
-  }
-  if (compat::state_of(copy) == compat::State::failed)
-    return says("failed. Check the node's log, then restart the node.");
-  return says("not ready yet (" + copy.state + "). If this persists, check the node's log.");
-}
-
-const MemberStatus* serving_copy(const ClusterView& view, const ShardInfo& shard) {
-  const NodeInfo* server = view.server_of(shard.id);
-  return server != nullptr ? view.member(server->id, shard.id) : nullptr;
-}
-
-/// What the primary says of a running replica.
-CopyFinding primary_finding(const ClusterView& view, const ShardInfo& shard, const std::string& node,
-                            const MemberStatus& copy) {
-  const MemberStatus* primary = serving_copy(view, shard);
-  if (primary == nullptr) return {};
-  const auto seen = std::ranges::find(primary->replicas, node, &ReplicaStatus::node);
-  if (seen == primary->replicas.end()) return {};
-  if (!seen->heard) {
-    return std::pair("the primary of ",
-                     " has not heard from its replica " + node +
-                         " since it became primary. Check that they can reach each other's peer ports.");
-  }
-  if (seen->in_sync || is_damaged(copy) || own_finding(node, copy)) return {};
-  return std::pair(
-      "", ": the replica on " + node +
-              " is not in sync yet, so it cannot take over. It joins the in-sync set once it has caught up.");
-}
-
-/// A shard without a replica in sync is reported with its first unreachable replica, or else with its first.
-CopyFinding lone_primary_finding(const ClusterView& view, const ShardInfo& shard, NodeId node) {
-  const MemberStatus* primary = serving_copy(view, shard);
-  if (primary == nullptr || primary->replicas.empty() || shard.replicas.empty() ||
-      copies_for_write(*view.topology, shard) > 1 ||
-      std::ranges::any_of(primary->replicas, &ReplicaStatus::in_sync))
-    return {};
-  if (node != std::ranges::min(shard.replicas, {}, [&](NodeId one) { return view.answers_at(one); }))
-    return {};
-  return std::pair(
-      "",
-      ": no replica is in sync, so new writes are stored only on the primary and failover is not possible.");
-}
-
-bool has_bad_link(const Diagnosis& diagnosis, const std::string& node) {
-  const auto found = diagnosis.nodes.find(node);
-  return found != diagnosis.nodes.end() && found->second.ailments.contains(Ailment::bad_link);
-}
-
-/// Why primaries leave a running node out, unless their own network is the cause.
-std::string exclusion_finding(const ClusterView& view, const std::string& node, const Diagnosis& diagnosis) {
-  std::set<std::string> reasons;
-  for (const ShardInfo& shard : view.topology->shards) {
-    const MemberStatus* primary = view.member(shard.primary, shard.id);
-    if (primary != nullptr && !has_bad_link(diagnosis, view.name_of(shard.primary)))
-      reasons.insert(clauses_about(*primary, node));
-  }
-  std::string text;
-  for (const std::string& reason : reasons) append_sentence(text, reason);
-  return text;
-}
-
-/// Whether the replica only lags because of another node: its primary, or the one that it stands in for.
-bool lags_for_another(const ClusterView& view, const ShardInfo& shard, NodeId node, const MemberStatus& copy,
-                      const Diagnosis& diagnosis) {
-  const bool is_cut_off = has_bad_link(diagnosis, view.name_of(shard.primary));
-  if (copy.primary || compat::state_of(copy) == compat::State::failed) return false;
-  if (copy.state == "primary_silent") return is_cut_off || !view.answers_at(shard.primary);
-  return copy.problem.empty() && (is_cut_off || is_stand_in(shard, node));
-}
-
-std::string copies_finding(const ClusterView& view, const Answer& answer, const Diagnosis& diagnosis) {
-  const NodeInfo& node = *answer.node;
-  std::vector<CopyFinding> order;
-  std::map<CopyFinding, std::vector<std::string>> shards;
-  const auto add = [&](const CopyFinding& finding, const std::string& shard) {
-    if (!finding) return;
-    if (!shards.contains(finding)) order.push_back(finding);
-    shards[finding].push_back(shard);
-  };
-  for (const MemberStatus& copy :
-       answer.status ? std::span(answer.status->members) : std::span<const MemberStatus>()) {
-    const ShardInfo* shard = view.topology->find_shard(copy.shard);
-    if (shard != nullptr && lags_for_another(view, *shard, node.id, copy, diagnosis)) continue;
-    add(own_finding(node.name, copy), copy.shard_name);
-    if (shard != nullptr) add(primary_finding(view, *shard, node.name, copy), shard->name);
-  }
-  const bool is_current = answer.status && answer.status->topology_version == view.topology->version;
-  for (const ShardInfo& shard : view.topology->shards) {
-    if (!is_member(shard, node.id)) continue;
-    if (is_current && view.member(node.id, shard.id) == nullptr)
-      add(std::pair(node.name + " has not started its replica of ", ". If this persists, check its log."),
-          shard.name);
-    add(lone_primary_finding(view, shard, node.id), shard.name);
-  }
-  std::string text;
-  for (const CopyFinding& finding : order)
-    append_sentence(text, finding->first + list_shards(shards[finding]) + finding->second);
-  return text;
+  return Finding{.code = FindingCode::topology_outdated,
+                 .what = name + " has topology version " + std::to_string(status.topology_version) +
+                         ", but the latest is " + std::to_string(view.topology->version) + ".",
+                 .actions = {{"If it does not catch up within a few seconds, check its log."}}};
 }
 
 // ---- its seat
@@ -289,88 +171,111 @@ bool reaches(const NodeStatus& status, const std::string& keeper) {
 }
 
 /// The loss of the majority is a problem of its own.
-std::string missing_keeper_finding(const ClusterView& view, const Answer& keeper) {
+Symptom missing_keeper_symptom(const ClusterView& view, const Answer& keeper) {
   if (!view.has_register_majority()) return {};
   const std::size_t seats = view.topology->keepers.size();
-  const std::string count = std::to_string(seats - view.missing_keepers().size()) + " of " +
-                            std::to_string(seats) + " remain, and a majority is " +
-                            std::to_string(seats / 2 + 1) + ".";
+  Finding finding{.code = FindingCode::keeper_unreachable,
+                  .impact = {"It is a keeper: " + std::to_string(seats - view.missing_keepers().size()) +
+                             " of " + std::to_string(seats) + " remain, and a majority is " +
+                             std::to_string(seats / 2 + 1) + "."}};
   if (keeper.status) {
-    return "keeper " + keeper.node->name + " is unreachable: " + count +
-           " A keeper with an empty data folder is admitted within seconds.";
+    finding.what = "keeper " + keeper.node->name + " is unreachable.";
+    finding.automatic = {"A keeper with an empty data folder is admitted within seconds."};
+  } else if (std::ranges::any_of(view.topology->shards,
+                                 [&](const ShardInfo& shard) { return lacks_repair_source(view, shard); })) {
+    finding.actions.push_back({"Keep its data folder, which may have the last sound copy of a shard."});
   }
-  // It may have the last sound copy of a shard.
-  const bool needs_its_data = std::ranges::any_of(
-      view.topology->shards, [&](const ShardInfo& shard) { return lacks_repair_source(view, shard); });
-  return "It is a keeper: " + count + (needs_its_data ? " Start it with its data folder." : "");
+  return finding;
 }
 
-std::string seat_finding(const ClusterView& view, const Answer& keeper) {
+/// For a node that does not answer, it has no `what`.
+Symptom seat_symptom(const ClusterView& view, const Answer& keeper) {
   const std::string& name = keeper.node->name;
   if (!is_keeper(*view.topology, keeper.node->id)) return {};
-  if (view.reached_by(name) == 0) return missing_keeper_finding(view, keeper);
+  if (view.reached_by(name) == 0) return missing_keeper_symptom(view, keeper);
   if (!keeper.status) return {};
   // A node that does not count its own keeper yet has no network problem.
-  if (!keeper.status->isolated && !reaches(*keeper.status, name))
-    return "keeper " + name + " is being admitted. If that takes more than a few seconds, check its log.";
+  if (!keeper.status->isolated && !reaches(*keeper.status, name)) {
+    return Finding{.code = FindingCode::keeper_joining,
+                   .what = "keeper " + name + " is being admitted.",
+                   .actions = {{"If that takes more than a few seconds, check its log."}}};
+  }
   std::vector<std::string> cut_off;
   for (const Answer& answer : view.answers) {
     if (answer.status && !answer.status->isolated && !reaches(*answer.status, name))
       cut_off.push_back(answer.node->name);
   }
   if (cut_off.empty()) return {};
-  return list(cut_off) + " cannot reach the keeper on " + name +
-         ". If this persists, check the network between their peer ports.";
+  return Finding{.code = FindingCode::keeper_cut_off,
+                 .what = list(cut_off) + " cannot reach the keeper on " + name + ".",
+                 .actions = {{"If this persists, check the network between their peer ports."}}};
 }
 
 // ---- the whole
 
-NodeProblem& problem_of(Diagnosis& diagnosis, const std::string& node) {
-  const auto [entry, is_new] = diagnosis.nodes.try_emplace(node, NodeProblem{diagnosis.problems.size()});
-  if (is_new) diagnosis.problems.emplace_back();
-  return entry->second;
+Findings symptoms_of(const ClusterView& view, const Answer& answer, const Diagnosis& diagnosis) {
+  Findings symptoms;
+  const auto add = [&](const Symptom& symptom) {
+    if (symptom) symptoms.push_back(*symptom);
+  };
+  add(state_symptom(view, answer));
+  if (answer.status) std::ranges::for_each(exclusion_symptoms(view, answer.node->name, diagnosis), add);
+  add(seat_symptom(view, answer));
+  if (answer.status) std::ranges::for_each(copy_symptoms(view, answer, diagnosis), add);
+  add(removal_symptom(view, *answer.node));
+  return symptoms;
 }
 
-void write_line(const NodeProblem& problem, Diagnosis& diagnosis) {
-  std::string line;
-  for (const auto& [ailment, text] : problem.ailments) {
+/// The worst symptom, or else the first, gives the finding its code. Requires one.
+void write_finding(const std::string& node, NodeProblem& problem, Diagnosis& diagnosis) {
+  Findings parts;
+  for (const auto& [ailment, finding] : problem.ailments) {
     // Any other ailment explains why it is slow.
-    if (ailment != Ailment::slow || problem.ailments.size() == 1) append_sentence(line, text);
+    if (ailment != Ailment::slow || problem.ailments.size() == 1) parts.push_back(finding);
   }
-  append_sentence(line, problem.findings);
-  diagnosis.problems[problem.index] = std::move(line);
+  parts.insert(parts.end(), problem.symptoms.begin(), problem.symptoms.end());
+  parts = by_severity(std::move(parts));
+  Finding whole{parts.front().code, {node}, std::exchange(parts.front().what, {})};
+  whole.impact = problem.impact;
+  for (const Finding& part : parts) absorb(whole, part);
+  whole.automatic.insert(whole.automatic.end(), problem.healing.begin(), problem.healing.end());
+  if (problem.index) {
+    diagnosis.findings[*problem.index] = std::move(whole);
+  } else {
+    problem.index = diagnosis.findings.size();
+    diagnosis.add(std::move(whole));
+  }
 }
 
 }  // namespace
 
 void add_node_findings(const ClusterView& view, Diagnosis& diagnosis) {
   for (const auto& [node, ailments] : find_sick_nodes(view))
-    problem_of(diagnosis, view.name_of(node)).ailments = ailments;
+    diagnosis.nodes[view.name_of(node)].ailments = ailments;
   const std::vector<HealTask> tasks = heal_tasks(view);
   for (const Answer& answer : view.answers) {
-    const NodeInfo& node = *answer.node;
-    std::string text = state_finding(view, answer);
-    if (answer.status) append_sentence(text, exclusion_finding(view, node.name, diagnosis));
-    append_sentence(text, seat_finding(view, answer));
-    append_sentence(text, copies_finding(view, answer, diagnosis));
-    append_sentence(text, removal_finding(view, node));
-    const std::string healing = describe_heal_tasks(view, tasks, node.name);
-    if (text.empty() && !diagnosis.nodes.contains(node.name)) {
-      if (!healing.empty()) diagnosis.notices.push_back("Node " + node.name + " is running. " + healing);
-      continue;
+    const std::string& name = answer.node->name;
+    Findings symptoms = symptoms_of(view, answer, diagnosis);
+    std::vector<std::string> healing = describe_heal_tasks(view, tasks, name);
+    if (!symptoms.empty() || diagnosis.nodes.contains(name)) {
+      NodeProblem& problem = diagnosis.nodes[name];
+      problem.symptoms = std::move(symptoms);
+      problem.impact = impact_on_shards(view, answer.node->id);
+      problem.healing = std::move(healing);
+      write_finding(name, problem, diagnosis);
+    } else if (!healing.empty()) {
+      diagnosis.add({.code = FindingCode::healing_pending,
+                     .subject = {name},
+                     .what = "Node " + name + " is running, and has changes pending.",
+                     .automatic = std::move(healing)});
     }
-    append_sentence(text, healing);
-    if (!answer.status && refusal_finding(answer).empty()) append_sentence(text, way_to_replace(view, node));
-    NodeProblem& problem = problem_of(diagnosis, node.name);
-    problem.findings = std::move(text);
-    write_line(problem, diagnosis);
   }
 }
 
-void add_ailment(Diagnosis& diagnosis, const std::string& node, Ailment ailment, std::string text) {
-  NodeProblem& problem = problem_of(diagnosis, node);
-  problem.ailments[ailment] = std::move(text);
-  write_line(problem, diagnosis);
+void add_ailment(Diagnosis& diagnosis, const std::string& node, Ailment ailment, Finding finding) {
+  NodeProblem& problem = diagnosis.nodes[node];
+  problem.ailments.insert_or_assign(ailment, std::move(finding));
+  write_finding(node, problem, diagnosis);
 }
 
 }  // namespace dkv

@@ -113,10 +113,11 @@ std::string describe(const ClusterView& view, const std::vector<PrimaryMove>& mo
 }
 
 void add_spread_notice(const ClusterView& view, Diagnosis& diagnosis) {
-  if (!diagnosis.problems.empty() || will_move_a_primary(heal_tasks(view))) return;
+  if (diagnosis.has_problems() || will_move_a_primary(heal_tasks(view))) return;
   if (const auto moves = primary_moves(view); !moves.empty()) {
-    diagnosis.notices.push_back("The primaries are spread unevenly. To hand over " + describe(view, moves) +
-                                ", run: distrikv rebalance");
+    diagnosis.add({.code = FindingCode::primaries_uneven,
+                   .what = "The primaries are spread unevenly.",
+                   .actions = {{"To hand over " + describe(view, moves) + ", run:", "distrikv rebalance"}}});
   }
 }
 

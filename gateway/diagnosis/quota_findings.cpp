@@ -28,14 +28,18 @@ std::string usage_command_for(const std::string& prefix) {
          (is_plain ? prefix : bash_quoted(prefix));
 }
 
-std::string full_quota_warning(const QuotaStatus& quota) {
+Finding full_quota_warning(const QuotaStatus& quota) {
   const char* state = lasting_bytes(quota) >= quota.max_bytes ? " is full, and refuses writes: "
                       : quota.is_refusing                     ? " has just refused writes: "
                                                               : " is nearly full: ";
-  return "the quota on " + quota_subject(quota.prefix) + state + format_size(quota.bytes) + " of " +
-         format_size(quota.max_bytes) + " used" +
-         (quota.evicts ? ", of which " + format_size(lasting_bytes(quota)) + " cannot be evicted" : "") +
-         ". Delete keys, or raise the quota. To see what uses it, run: " + usage_command_for(quota.prefix);
+  return {.code = FindingCode::quota_full,
+          .subject = {.quota = quota.prefix},
+          .what = "the quota on " + quota_subject(quota.prefix) + state + format_size(quota.bytes) + " of " +
+                  format_size(quota.max_bytes) + " used" +
+                  (quota.evicts ? ", of which " + format_size(lasting_bytes(quota)) + " cannot be evicted."
+                                : "."),
+          .actions = {{"Delete keys, or raise the quota."},
+                      {"To see what uses it, run:", usage_command_for(quota.prefix)}}};
 }
 
 }  // namespace
@@ -66,11 +70,12 @@ std::vector<QuotaStatus> quotas_of(const ClusterView& view) {
   return quotas;
 }
 
-std::string new_keys_warning(const QuotaStatus& quota) {
-  return "the quota on " + quota_subject(quota.prefix) +
-         " is full, and new entries are evicted at once, because the older ones expire later. Give new "
-         "entries "
-         "a longer TTL, delete the older ones, or raise the quota";
+Finding new_keys_warning(const QuotaStatus& quota) {
+  return {.code = FindingCode::quota_evicts_new_keys,
+          .subject = {.quota = quota.prefix},
+          .what = "the quota on " + quota_subject(quota.prefix) +
+                  " is full, and new entries are evicted at once, because the older ones expire later.",
+          .actions = {{"Give new entries a longer TTL, delete the older ones, or raise the quota."}}};
 }
 
 bool is_nearly_full(const QuotaStatus& quota) {
@@ -79,11 +84,13 @@ bool is_nearly_full(const QuotaStatus& quota) {
 
 void add_quota_findings(const ClusterView& view, Diagnosis& diagnosis) {
   for (const QuotaStatus& quota : quotas_of(view)) {
-    if (quota.is_refusing || is_nearly_full(quota)) diagnosis.warnings.push_back(full_quota_warning(quota));
-    if (quota.evicts_new_keys) diagnosis.warnings.push_back(new_keys_warning(quota));
+    if (quota.is_refusing || is_nearly_full(quota)) diagnosis.add(full_quota_warning(quota));
+    if (quota.evicts_new_keys) diagnosis.add(new_keys_warning(quota));
     if (quota.is_counted) continue;
-    diagnosis.notices.push_back("Not every shard has counted its keys for the quota on " +
-                                quota_subject(quota.prefix) + " yet, so they can exceed it.");
+    diagnosis.add({FindingCode::quota_uncounted,
+                   {.quota = quota.prefix},
+                   "Not every shard has counted its keys for the quota on " + quota_subject(quota.prefix) +
+                       " yet, so they can exceed it."});
   }
 }
 

@@ -15,7 +15,7 @@ std::vector<QuotaStatus> quotas_of(const ClusterView& view);
 void add_node_to_quota(const NodeStatus& node, QuotaStatus& sum);
 
 /// For a quota with QuotaStatus::evicts_new_keys.
-std::string new_keys_warning(const QuotaStatus& quota);
+Finding new_keys_warning(const QuotaStatus& quota);
 
 /// An evicting quota at its size is normal, so only the bytes that it cannot evict count.
 bool is_nearly_full(const QuotaStatus& quota);

@@ -19,29 +19,41 @@ std::optional<ReleaseNumber> required_release(const Topology& topology) {
   return topology.transactions ? std::optional(kReleaseWithTransactions) : std::nullopt;
 }
 
-std::string outdated_node_problem(const std::string& node, const ReleaseNumber& release) {
-  return "node " + node + " runs a release before " + to_string(release) +
-         ", whose features this cluster uses, so it cannot serve. Upgrade it, or run: distrikv node remove " +
-         node;
+Finding outdated_node_problem(const std::string& node, const ReleaseNumber& release) {
+  return {.code = FindingCode::release_outdated,
+          .subject = {node},
+          .what = "node " + node + " runs a release before " + to_string(release) +
+                  ", whose features this cluster uses.",
+          .impact = {"It cannot serve."},
+          .actions = {{"Upgrade it."},
+                      {.text = "To do without it, run:",
+                       .command = "distrikv node remove " + node,
+                       .risk = Risk::lasting}}};
 }
 
-/// One command at most. May be empty.
-std::string enable_advice(const ClusterView& view) {
+std::optional<Finding> enable_advice(const ClusterView& view) {
   const Topology& topology = *view.topology;
   const auto is_upgraded = [](const Answer& answer) {
     return answer.status && runs_at_least(*answer.status, kReleaseWithHistories);
   };
   if (!topology.format_9 && std::ranges::all_of(view.answers, is_upgraded)) {
-    return std::string("All nodes are upgraded, but the new features are off. ") +
-           (topology.resilience ? "" : "With them, a shard with three copies needs two for a write. ") +
-           "Enabling them rules out a downgrade. To enable them, run: distrikv enable";
+    Finding finding{.code = FindingCode::features_off,
+                    .what = "All nodes are upgraded, but the new features are off.",
+                    .actions = {{.text = "Enabling them rules out a downgrade. To enable them, run:",
+                                 .command = "distrikv enable",
+                                 .risk = Risk::lasting}}};
+    if (!topology.resilience)
+      finding.details = {"With them, a shard with three copies needs two for a write."};
+    return finding;
   }
   if (!topology.resilience || !topology.allows_one_copy ||
       std::ranges::none_of(topology.shards, has_spare_copy))
     return {};
   // The plain command keeps this setting.
-  return "min_in_sync is 1, so a write may be on one disk only. To require two of three copies, run: "
-         "distrikv enable resilience";
+  return Finding{
+      .code = FindingCode::one_copy_writes,
+      .what = "min_in_sync is 1, so a write may be on one disk only.",
+      .actions = {{.text = "To require two of three copies, run:", .command = "distrikv enable resilience"}}};
 }
 
 }  // namespace
@@ -51,11 +63,10 @@ void add_release_findings(const ClusterView& view, Diagnosis& diagnosis) {
   const std::optional<ReleaseNumber> required = required_release(*view.topology);
   for (const Answer& answer : view.answers) {
     if (required && answer.status && !runs_at_least(*answer.status, *required))
-      diagnosis.problems.push_back(outdated_node_problem(answer.node->name, *required));
+      diagnosis.add(outdated_node_problem(answer.node->name, *required));
   }
-  if (!diagnosis.problems.empty()) return;
-  if (std::string advice = enable_advice(view); !advice.empty())
-    diagnosis.notices.push_back(std::move(advice));
+  if (diagnosis.has_problems()) return;
+  if (auto advice = enable_advice(view)) diagnosis.add(std::move(*advice));
 }
 
 }  // namespace dkv

@@ -1,6 +1,7 @@
 #include "gateway/diagnosis/report.hpp"
 
 #include <algorithm>
+#include <array>
 
 #include "actors/runtime/measures.hpp"
 #include "actors/runtime/request_thread.hpp"
@@ -11,6 +12,7 @@
 #include "gateway/diagnosis/tolerance.hpp"
 #include "gateway/diagnosis/transaction_findings.hpp"
 #include "gateway/json/json.hpp"
+#include "gateway/text/json_bytes.hpp"
 #include "messages/compat.hpp"
 #include "topology/stand_ins.hpp"
 
@@ -124,9 +126,37 @@ Report report_node(const Answer& answer) {
   return json;
 }
 
+Report report_subject(const FindingSubject& subject) {
+  Report json = Report::object();
+  if (!subject.node.empty()) json["node"] = subject.node;
+  if (!subject.shard.empty()) json["shard"] = subject.shard;
+  if (!subject.user.empty()) json["user"] = subject.user;
+  if (subject.quota) set_bytes(json, "quota", *subject.quota);
+  return json;
+}
+
+Report report_finding(const Finding& finding) {
+  constexpr std::array kRisks{"none", "lasting", "data_loss"};
+  Report actions = Report::array();
+  for (const Remedy& action : finding.actions) {
+    actions.push_back({{"text", action.text},
+                       {"command", action.command},
+                       {"note", action.note},
+                       {"risk", kRisks.at(static_cast<std::size_t>(action.risk))}});
+  }
+  return {{"code", name_of(finding.code)},
+          {"severity", name_of(finding.severity())},
+          {"subject", report_subject(finding.subject)},
+          {"what", as_sentence(finding.what)},
+          {"details", finding.details},
+          {"impact", finding.impact},
+          {"automatic", finding.automatic},
+          {"actions", std::move(actions)}};
+}
+
 }  // namespace
 
-Report report_json(const ClusterView& view, const Diagnosis& diagnosis, const SecurityFindings& security) {
+Report report_json(const ClusterView& view, const Diagnosis& diagnosis) {
   const Topology& topology = *view.topology;
   Report json{{"cluster", topology.name},        {"topology_version", topology.version},
               {"shards", Report::array()},       {"keepers", Report::array()},
@@ -152,12 +182,14 @@ Report report_json(const ClusterView& view, const Diagnosis& diagnosis, const Se
   }
   json["healing"] = healing_json(view);
   json["writable"] = diagnosis.is_writable;
-  json["problems"] = diagnosis.problems;
-  json["warnings"] = security.warnings;
-  for (const std::string& warning : diagnosis.warnings) json["warnings"].push_back(warning);
+  json["problems"] = diagnosis.lines(Severity::problem);
+  json["warnings"] = diagnosis.lines(Severity::warning);
   json["min_in_sync"] = topology.min_in_sync;
   json["quotas"] = http::quotas_json(quotas_of(view), true);
-  json["notices"] = diagnosis.notices;
+  json["notices"] = diagnosis.lines(Severity::notice);
+  json["findings"] = Report::array();
+  for (const Finding& finding : by_severity(diagnosis.findings))
+    json["findings"].push_back(report_finding(finding));
   return json;
 }
 

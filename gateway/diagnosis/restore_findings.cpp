@@ -19,10 +19,11 @@ void add_unfinished_restore(Client& client, const ClusterView& view, Diagnosis& 
   const auto marker = nlohmann::ordered_json::parse(found->value, nullptr, false);
   if (!marker.contains("point") || !marker["point"].is_number_unsigned()) return;
   const std::string point = marker["point"].dump();
-  diagnosis.problems.push_back("The restore of point " + point +
-                               " is unfinished, so keys are missing. Unless it is still running, resume it "
-                               "with: distrikv restore BACKUP_DIR --point " +
-                               point);
+  diagnosis.add({.code = FindingCode::restore_unfinished,
+                 .what = "The restore of point " + point + " is unfinished.",
+                 .impact = {"Keys are missing."},
+                 .actions = {{"Unless it is still running, resume it with:",
+                              "distrikv restore BACKUP_DIR --point " + point}}});
 }
 
 }  // namespace dkv

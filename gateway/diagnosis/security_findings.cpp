@@ -4,6 +4,7 @@
 #include <array>
 #include <ctime>
 #include <map>
+#include <optional>
 #include <set>
 
 #include "gateway/diagnosis/ca_rotation.hpp"
@@ -24,12 +25,16 @@ std::string date_of(std::int64_t unix_time) {
   return text.data();
 }
 
-std::string expiry_problem(const std::string& node, std::int64_t expires, std::int64_t now) {
-  const std::string when = expires <= now ? " expired on " : " expires on ";
-  return "the certificate of " + node + when + date_of(expires) +
-         ". Renew it with distrikv credentials issue DIR --node " + node +
-         ", and copy cert.pem and key.pem to the node. If the date stays, its CA expires: see distrikv "
-         "credentials rotate --help";
+Finding expiry_problem(const std::string& node, std::int64_t expires, std::int64_t now) {
+  return {.code = FindingCode::certificate_expiring,
+          .subject = {node},
+          .what = "the certificate of " + node + (expires <= now ? " expired on " : " expires on ") +
+                  date_of(expires) + ".",
+          .impact = {expires <= now ? "HTTPS to it fails." : "HTTPS to it will fail from then on."},
+          .actions = {{"Renew it with:", "distrikv credentials issue DIR --node " + node,
+                       "then copy cert.pem and key.pem to the node"},
+                      {.text = "If the date stays, its CA expires. See:",
+                       .command = "distrikv credentials rotate --help"}}};
 }
 
 /// Why a caller that trusts `ca_pem` rejects the node's certificate, apart from its own dates. Empty if not.
@@ -40,19 +45,34 @@ std::string issuer_problem(const SecurityStatus& status, const std::string& ca_p
   return has_expired && status.certificate_expires > now ? "is from a CA that has expired" : "";
 }
 
-std::string unswitched_problem(const std::string& node, const CaRotation& rotation) {
-  return "the certificate of " + node + " is from another CA than that of " + rotation.switched.front() +
-         ", so " + node + " seems to have missed the step ca switch. Copy its current folder to it. " +
-         "HTTPS to it fails for every client that trusts only the new CA.";
+Finding untrusted_problem(const std::string& node, const std::string& reason) {
+  return {.code = FindingCode::certificate_untrusted,
+          .subject = {node},
+          .what = "the certificate of " + node + ' ' + reason + " in your credentials.",
+          .impact = {"HTTPS to it fails."},
+          .actions = {
+              {"Copy the node's current folder to it, or run distrikv credentials refresh for your file."}}};
 }
 
-std::string unused_ca_warning(const CaRotation& rotation) {
-  return "A CA rotation is in progress, and the step ca switch has not reached " + list(rotation.unswitched) +
-         ". Run distrikv credentials rotate DIR ca switch, and copy cert.pem and key.pem to each node.";
+Finding unswitched_problem(const std::string& node, const CaRotation& rotation) {
+  return {.code = FindingCode::ca_switch_missed,
+          .subject = {node},
+          .what = "the certificate of " + node + " is from another CA than that of " +
+                  rotation.switched.front() + ", so " + node + " seems to have missed the step ca switch.",
+          .impact = {"HTTPS to it fails for every client that trusts only the new CA."},
+          .actions = {{"Copy its current folder to it."}}};
 }
 
-/// Empty if all nodes that report their keys trust the same ones. The order changes during a rotation.
-std::string node_keys_problem(const ClusterView& view) {
+Finding unused_ca_warning(const CaRotation& rotation) {
+  return {.code = FindingCode::ca_rotation_unfinished,
+          .what = "A CA rotation is in progress, and the step ca switch has not reached " +
+                  list(rotation.unswitched) + ".",
+          .actions = {{"To continue, run:", "distrikv credentials rotate DIR ca switch",
+                       "then copy cert.pem and key.pem to each node"}}};
+}
+
+/// Nothing if all nodes that report their keys trust the same ones. The order changes during a rotation.
+std::optional<Finding> node_keys_problem(const ClusterView& view) {
   std::map<std::set<std::string>, std::vector<std::string>> nodes_by_keys;
   for (const Answer& answer : view.answers) {
     if (!answer.status || !answer.status->security || !answer.status->security->trust) continue;
@@ -67,8 +87,10 @@ std::string node_keys_problem(const ClusterView& view) {
     groups += (groups.empty() ? "" : "; ") + list(nodes) + (nodes.size() == 1 ? " trusts " : " trust ") +
               (keys.size() == 1 ? "key " : "keys ") + list({keys.begin(), keys.end()});
   }
-  return "the nodes trust different node keys: " + groups +
-         ". A key that any node trusts gives an admin's rights. Copy the current node.key to every node.";
+  return Finding{.code = FindingCode::node_keys_differ,
+                 .what = "the nodes trust different node keys: " + groups + ".",
+                 .impact = {"A key that any node trusts gives an admin's rights."},
+                 .actions = {{"Copy the current node.key to every node."}}};
 }
 
 bool has_outside_address(const NodeInfo& node) {
@@ -88,18 +110,26 @@ std::string exposure_of(const ClusterView& view) {
   return nodes.empty() ? "" : "listens beyond loopback on " + list(nodes) + " (--listen)";
 }
 
-std::string open_nodes_warning(const SecurityStatus& status, const std::vector<std::string>& nodes) {
+Finding open_cluster_warning(const std::string& exposure) {
+  return {.code = FindingCode::cluster_open,
+          .what = "The cluster is open and " + exposure + ".",
+          .impact = {"Anybody who reaches a port can read and delete all data."},
+          .actions = {{.text = "To secure it, start with:", .command = "distrikv credentials new DIR"}}};
+}
+
+Finding open_nodes_warning(const SecurityStatus& status, const std::vector<std::string>& nodes) {
   const std::string open = status.open_ports.empty() ? "connections to open nodes are still allowed"
                                                      : "open ports are " + list(status.open_ports);
   const char* next = status.mode == "off"     ? "--credentials FOLDER --security allow"
                      : status.mode == "allow" ? "--security prefer, once no node is off"
                                               : "--security require, once no node has open ports";
-  return "Security is " + status.mode + " on " + list(nodes) + ": " + open + ". Next, restart with " + next +
-         '.';
+  return {.code = FindingCode::ports_open,
+          .what = "Security is " + status.mode + " on " + list(nodes) + ": " + open + ".",
+          .actions = {{std::string("Next, restart with ") + next + '.'}}};
 }
 
 /// The topology has users only for an admin or a node.
-std::vector<std::string> token_warnings(const Topology& topology, std::uint64_t now) {
+Findings token_warnings(const Topology& topology, std::uint64_t now) {
   constexpr std::size_t kMaxNamedUsers = 5;
   std::vector<const User*> due;
   for (const User& user : topology.users) {
@@ -108,15 +138,19 @@ std::vector<std::string> token_warnings(const Topology& topology, std::uint64_t 
   // Those that still work come first, so that forgotten users do not hide them.
   std::ranges::stable_sort(
       due, {}, [now](const User* user) { return std::pair(has_expired(*user, now), user->expires_at_s); });
-  std::vector<std::string> warnings;
+  Findings warnings;
   for (const User* user : due) {
     if (warnings.size() == kMaxNamedUsers) {
-      warnings.push_back(std::to_string(due.size()) +
-                         " tokens in all expire soon or have expired. See distrikv user list");
+      warnings.push_back({.code = FindingCode::token_expiring,
+                          .what = std::to_string(due.size()) + " tokens in all expire soon or have expired.",
+                          .actions = {{.text = "To list them, run:", .command = "distrikv user list"}}});
       break;
     }
-    warnings.push_back(describe_expiry(*user, now) + ". Remove the user, or run: distrikv user rotate " +
-                       user->name + " --expires 90d");
+    warnings.push_back(
+        {.code = FindingCode::token_expiring,
+         .subject = {.user = user->name},
+         .what = describe_expiry(*user, now) + ".",
+         .actions = {{"Remove the user, or run:", "distrikv user rotate " + user->name + " --expires 90d"}}});
   }
   return warnings;
 }
@@ -125,12 +159,11 @@ std::vector<std::string> token_warnings(const Topology& topology, std::uint64_t 
 
 SecurityFindings inspect_security(const ClusterView& view, const std::string& ca_pem, CaOwner owner,
                                   std::int64_t now) {
-  SecurityFindings findings;
-  findings.warnings = token_warnings(*view.topology, static_cast<std::uint64_t>(now));
+  SecurityFindings result{token_warnings(*view.topology, static_cast<std::uint64_t>(now)), {}};
+  Findings& findings = result.findings;
   const CaRotation rotation = find_ca_rotation(view, ca_pem, now);
   const bool has_switch_begun = !rotation.switched.empty();
-  if (!has_switch_begun && !rotation.unswitched.empty())
-    findings.warnings.push_back(unused_ca_warning(rotation));
+  if (!has_switch_begun && !rotation.unswitched.empty()) findings.push_back(unused_ca_warning(rotation));
   std::map<std::string, std::pair<SecurityStatus, std::vector<std::string>>> by_mode;
   std::int64_t first_expiry = INT64_MAX;
   for (const Answer& answer : view.answers) {
@@ -140,39 +173,34 @@ SecurityFindings inspect_security(const ClusterView& view, const std::string& ca
     by_mode[status.mode].first = status;
     by_mode[status.mode].second.push_back(answer.node->name);
     for (const std::string& problem : status.problems)
-      findings.problems.push_back(answer.node->name + ": " + problem + '.');
+      findings.push_back(
+          {FindingCode::credentials_problem, {answer.node->name}, answer.node->name + ": " + problem + '.'});
     if (has_switch_begun && std::ranges::count(rotation.unswitched, answer.node->name) > 0) {
-      findings.problems.push_back(unswitched_problem(answer.node->name, rotation));
+      findings.push_back(unswitched_problem(answer.node->name, rotation));
     } else if (const std::string problem = owner == CaOwner::user ? issuer_problem(status, ca_pem, now) : "";
                !problem.empty()) {
-      findings.problems.push_back(
-          "the certificate of " + answer.node->name + ' ' + problem +
-          " in your credentials, so HTTPS to it fails. Copy the node's current folder "
-          "to it, or run distrikv credentials refresh for your file.");
+      findings.push_back(untrusted_problem(answer.node->name, problem));
     }
     const std::int64_t expires = status.certificate_expires;
     if (expires == 0) continue;
     if (now >= (status.trust ? status.trust->renewal_due : expires - kExpiryWarningSeconds))
-      findings.problems.push_back(expiry_problem(answer.node->name, expires, now));
+      findings.push_back(expiry_problem(answer.node->name, expires, now));
     if (expires >= first_expiry) continue;
     first_expiry = expires;
-    findings.summary = "Certificates are valid until " + date_of(expires) + "; that of " + answer.node->name +
-                       " expires first.";
+    result.summary = "Certificates are valid until " + date_of(expires) + "; that of " + answer.node->name +
+                     " expires first.";
   }
-  if (std::string keys = node_keys_problem(view); !keys.empty()) findings.problems.push_back(std::move(keys));
-  if (first_expiry <= now) findings.summary.clear();
+  if (auto keys = node_keys_problem(view)) findings.push_back(std::move(*keys));
+  if (first_expiry <= now) result.summary.clear();
   if (by_mode.size() == 1 && by_mode.contains("off")) {
-    if (const std::string exposure = exposure_of(view); !exposure.empty()) {
-      findings.warnings.push_back("The cluster is open and " + exposure +
-                                  ": anybody who reaches a port can read and delete all data. To secure it, "
-                                  "start with distrikv credentials new.");
-    }
-    return findings;
+    if (const std::string exposure = exposure_of(view); !exposure.empty())
+      findings.push_back(open_cluster_warning(exposure));
+    return result;
   }
   for (const auto& [mode, group] : by_mode) {
-    if (mode != "require") findings.warnings.push_back(open_nodes_warning(group.first, group.second));
+    if (mode != "require") findings.push_back(open_nodes_warning(group.first, group.second));
   }
-  return findings;
+  return result;
 }
 
 }  // namespace dkv

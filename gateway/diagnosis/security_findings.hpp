@@ -3,17 +3,15 @@
 
 #include <cstdint>
 #include <string>
-#include <vector>
 
 #include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/diagnosis/finding.hpp"
 
 namespace dkv {
 
-/// Each text is one line for an operator.
 struct SecurityFindings {
-  std::vector<std::string> problems;  // with certificates and credential files
-  std::vector<std::string> warnings;  // such as open ports; the cluster is healthy nevertheless
-  std::string summary;                // empty for a cluster without certificates
+  Findings findings;
+  std::string summary;  // empty for a cluster without certificates
 };
 
 /// A node's CAs serve only to tell the nodes' certificates apart, because each node checks its own. A user's

@@ -52,23 +52,43 @@ std::string describe_ailment(const ClusterView& view, NodeId node, Ailment ailme
       "it has lagged behind the others for " + std::to_string(evidence.percent) + "% of the recent time";
   switch (ailment) {
     case Ailment::slow_disk:
-      return "has a slow disk: " + share + ". Check the disk, and what else uses it.";
+      return "has a slow disk: " + share;
     case Ailment::hung_disk:
-      return "has a disk that does not answer. Check the disk and the kernel's log.";
+      return "has a disk that does not answer";
     case Ailment::bad_link:
       return "has a bad link to " + (others.empty() ? "most nodes" : list(others)) +
-             ", which is slow or loses packets. Check the network and its MTU.";
+             ", which is slow or loses packets";
     case Ailment::closed_rpc:
-      return "is running, but " + list(others) +
-             " cannot connect to its rpc port, so requests that are forwarded "
-             "to it fail. Check the firewall.";
+      return "is running, but " + list(others) + " cannot connect to its rpc port";
     case Ailment::slow:
       break;
   }
-  return "is slow: " + share + ". Check its network, its load and its disk.";
+  return "is slow: " + share;
 }
 
 }  // namespace
+
+Finding ailment_finding(const std::string& node, Ailment ailment, const std::string& symptom) {
+  const auto with = [&](FindingCode code, const char* check) {
+    return Finding{.code = code, .what = "node " + node + " " + symptom + ".", .actions = {{check}}};
+  };
+  switch (ailment) {
+    case Ailment::slow_disk:
+      return with(FindingCode::disk_slow, "Check the disk, and what else uses it.");
+    case Ailment::hung_disk:
+      return with(FindingCode::disk_hung, "Check the disk and the kernel's log.");
+    case Ailment::bad_link:
+      return with(FindingCode::bad_link, "Check the network and its MTU.");
+    case Ailment::closed_rpc: {
+      Finding finding = with(FindingCode::rpc_port_closed, "Check the firewall.");
+      finding.impact = {"Requests that are forwarded to it fail."};
+      return finding;
+    }
+    case Ailment::slow:
+      break;
+  }
+  return with(FindingCode::node_slow, "Check its network, its load and its disk.");
+}
 
 std::map<NodeId, Ailments> find_sick_nodes(const ClusterView& view) {
   const EvidenceByNode all = gather_evidence(view);
@@ -79,9 +99,9 @@ std::map<NodeId, Ailments> find_sick_nodes(const ClusterView& view) {
       for (const NodeId witness : evidence.witnesses) {
         if (!is_witness_at_fault(all, witness, node, ailment)) valid.witnesses.insert(witness);
       }
-      if (!valid.witnesses.empty())
-        sick[node][ailment] =
-            "node " + view.name_of(node) + " " + describe_ailment(view, node, ailment, valid);
+      if (valid.witnesses.empty()) continue;
+      sick[node].emplace(ailment, ailment_finding(view.name_of(node), ailment,
+                                                  describe_ailment(view, node, ailment, valid)));
     }
   }
   return sick;

@@ -5,11 +5,15 @@
 #include <string>
 
 #include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/diagnosis/finding.hpp"
 
 namespace dkv {
 
 /// What is wrong with one node, each with what to check.
-using Ailments = std::map<Ailment, std::string>;
+using Ailments = std::map<Ailment, Finding>;
+
+/// `symptom` follows the node's name: "has a slow disk". Adds what to check.
+Finding ailment_finding(const std::string& node, Ailment ailment, const std::string& symptom);
 
 /// Has only the nodes that answer and are sick. A bad link counts against the end that has more of them.
 std::map<NodeId, Ailments> find_sick_nodes(const ClusterView& view);

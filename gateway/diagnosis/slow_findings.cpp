@@ -65,17 +65,18 @@ void add_slow_findings(const ClusterSlowness& nodes, Diagnosis& diagnosis) {
     for (const SlowCopy& copy : report->copies)
       (copy.replica.empty() ? disks[node] : replicas[copy.replica]).add(copy);
   }
+  const auto add = [&](const std::string& node, Ailment ailment, const std::string& symptom) {
+    add_ailment(diagnosis, node, ailment, ailment_finding(node, ailment, symptom));
+  };
   for (const auto& [node, shards] : disks) {
-    add_ailment(diagnosis, node, Ailment::slow_disk,
-                "node " + node + " has a slow disk: a sync takes about " + std::to_string(shards.takes_ms) +
-                    " ms, which delays writes to " + list_shards(shards.names) +
-                    ". Check the disk, and what else uses it.");
+    add(node, Ailment::slow_disk,
+        "has a slow disk: a sync takes about " + std::to_string(shards.takes_ms) +
+            " ms, which delays writes to " + list_shards(shards.names));
   }
   for (const auto& [node, shards] : replicas) {
-    add_ailment(diagnosis, node, Ailment::slow,
-                "node " + node + " is a slow replica: writes to " + list_shards(shards.names) +
-                    " wait about " + std::to_string(shards.takes_ms) +
-                    " ms for it. Check its network, its load and its disk.");
+    add(node, Ailment::slow,
+        "is a slow replica: writes to " + list_shards(shards.names) + " wait about " +
+            std::to_string(shards.takes_ms) + " ms for it");
   }
 }
 
@@ -87,9 +88,9 @@ void add_lost_packets(Observer& client, const ClusterView& view, Diagnosis& diag
     const auto& reply = *next++;
     if (reply || reply.error().code != Errc::unavailable) continue;
     add_ailment(diagnosis, answer.node->name, Ailment::bad_link,
-                "node " + answer.node->name +
-                    " sent a small reply, but a large one did not arrive. If this repeats, its "
-                    "network loses large packets: check the MTU.");
+                {.code = FindingCode::bad_link,
+                 .what = "node " + answer.node->name + " sent a small reply, but a large one did not arrive.",
+                 .actions = {{"If this repeats, its network loses large packets: check the MTU."}}});
   }
 }
 

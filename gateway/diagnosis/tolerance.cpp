@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <tuple>
 
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "topology/min_in_sync.hpp"
@@ -22,6 +23,21 @@ Tolerance count_tolerance(const Topology& topology, const ShardInfo& shard,
   return {std::min(surplus(copies.size(), copies_for_write(topology, shard)),
                    surplus(keepers.size() + (is_apart ? 1 : 0), topology.keepers.size() / 2 + 1)),
           surplus(copies.size(), 1)};
+}
+
+std::string more_nodes(std::size_t count) {
+  return std::to_string(count) + (count == 1 ? " more node" : " more nodes");
+}
+
+/// `shards` is "every shard", "shard a" or "shards a and b".
+std::string tolerance_line(const std::string& shards, bool takes_writes, const Tolerance& tolerance) {
+  const auto [writes, data] = tolerance;
+  const std::string survival = data == 0 ? "The latest data is on one node only."
+                                         : "The data survives the loss of " + more_nodes(data) + ".";
+  if (!takes_writes) return "Writes to " + shards + " are refused. " + survival;
+  if (writes == 0) return "One more failure can stop writes to " + shards + ". " + survival;
+  return "Writes to " + shards + " survive the loss of " + more_nodes(writes) +
+         (data > writes ? ", and the data survives the loss of " + std::to_string(data) : "") + ".";
 }
 
 }  // namespace
@@ -62,25 +78,23 @@ Tolerance tolerance_of(const Topology& topology, const NodeStatus& node, const M
 }
 
 std::vector<std::string> describe_tolerance(const ClusterView& view) {
-  std::map<std::pair<std::size_t, std::size_t>, std::vector<std::string>> groups;
+  std::map<std::tuple<bool, std::size_t, std::size_t>, std::vector<std::string>> groups;
   for (const ShardInfo& shard : view.topology->shards) {
     const auto [writes, data] = tolerance_of(view, shard);
-    if (view.server_of(shard.id) != nullptr) groups[{writes, data}].push_back(shard.name);
+    if (view.server_of(shard.id) != nullptr)
+      groups[{view.takes_writes(shard.id), writes, data}].push_back(shard.name);
   }
   std::vector<std::string> lines;
-  for (const auto& [counts, shards] : groups) {
-    const auto [writes, data] = counts;
+  for (const auto& [state, shards] : groups) {
+    const auto [takes_writes, writes, data] = state;
     const bool is_all = shards.size() > 1 && shards.size() == view.topology->shards.size();
-    std::string line = (is_all ? "Every shard" : as_sentence(list_shards(shards))) + " can lose " +
-                       (writes == 0 ? "no" : std::to_string(writes)) + " more node" +
-                       (writes == 1 ? "" : "s");
-    if (data > writes) line += " and still accept writes, or " + std::to_string(data) + " and keep the data";
-    lines.push_back(line + ".");
+    lines.push_back(
+        tolerance_line(is_all ? "every shard" : list_shards(shards), takes_writes, {writes, data}));
   }
   return lines;
 }
 
-std::string single_copy_warning(const ClusterView& view) {
+std::optional<Finding> single_copy_warning(const ClusterView& view) {
   const Topology& topology = *view.topology;
   std::vector<std::string> shards;
   std::string command;
@@ -93,8 +107,11 @@ std::string single_copy_warning(const ClusterView& view) {
     shards.push_back(shard.name);
   }
   if (shards.empty()) return {};
-  return list_shards(shards) + (shards.size() == 1 ? " has" : " have") +
-         " only one copy, so the loss of one disk loses data. To add a copy, run: " + command;
+  return Finding{.code = FindingCode::single_copy,
+                 .subject = {.shard = shards.size() == 1 ? shards.front() : ""},
+                 .what = list_shards(shards) + (shards.size() == 1 ? " has" : " have") + " only one copy.",
+                 .impact = {"The loss of one disk loses data."},
+                 .actions = {{"To add a copy, run:", command}}};
 }
 
 }  // namespace dkv

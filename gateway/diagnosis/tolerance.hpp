@@ -2,9 +2,11 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "gateway/diagnosis/finding.hpp"
 #include "messages/status.hpp"
 #include "topology/topology.hpp"
 
@@ -26,7 +28,7 @@ Tolerance tolerance_of(const Topology& topology, const NodeStatus& node, const M
 /// One line for each group of served shards with the same tolerance, the weakest first.
 std::vector<std::string> describe_tolerance(const ClusterView& view);
 
-/// Names the durable shards that have one copy although another node could take a second. May be empty.
-std::string single_copy_warning(const ClusterView& view);
+/// Names the durable shards that have one copy although another node could take a second.
+std::optional<Finding> single_copy_warning(const ClusterView& view);
 
 }  // namespace dkv

@@ -4,15 +4,21 @@ namespace dkv {
 
 namespace {
 
-std::string locked_keys_problem(const ClusterView& view, const ShardInfo& shard, const LockedKeys& locked) {
+Finding locked_keys_problem(const ClusterView& view, const ShardInfo& shard, const LockedKeys& locked) {
   const ShardInfo* home = view.topology->find_shard(locked.home);
-  const bool is_home_ready = home != nullptr && view.takes_writes(home->id);
-  return "shard " + shard.name + ": " + std::to_string(locked.keys) +
-         (locked.keys == 1 ? " key stays" : " keys stay") + " locked by transactions that wait for shard " +
-         locked.home + ", for up to " + std::to_string(locked.oldest_ms / 1000) + " s so far. " +
-         (is_home_ready
-              ? "If this persists, check both primaries' logs, and the network between their peer ports."
-              : "The locks end when that shard accepts writes again.");
+  Finding finding{FindingCode::keys_locked,
+                  {.shard = shard.name},
+                  "shard " + shard.name + ": " + std::to_string(locked.keys) +
+                      (locked.keys == 1 ? " key stays" : " keys stay") +
+                      " locked by transactions that wait for shard " + locked.home + ", for up to " +
+                      std::to_string(locked.oldest_ms / 1000) + " s so far."};
+  if (home != nullptr && view.takes_writes(home->id)) {
+    finding.actions.push_back(
+        {"If this persists, check both primaries' logs, and the network between their peer ports."});
+  } else {
+    finding.automatic = {"The locks end when that shard accepts writes again."};
+  }
+  return finding;
 }
 
 }  // namespace
@@ -38,7 +44,7 @@ ShardCounts counts_of(const ClusterView& view, ShardId shard) {
 void add_transaction_findings(const ClusterView& view, Diagnosis& diagnosis) {
   for (const ShardInfo& shard : view.topology->shards) {
     for (const LockedKeys& locked : counts_of(view, shard.id).transactions.locked)
-      diagnosis.problems.push_back(locked_keys_problem(view, shard, locked));
+      diagnosis.add(locked_keys_problem(view, shard, locked));
   }
 }
 

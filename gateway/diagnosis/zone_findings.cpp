@@ -46,61 +46,79 @@ std::string describe_crowd(const Topology& topology, const std::vector<NodeId>& 
 }
 
 /// Counts the advised move in `load`, so that the advice for all shards does not fill one node.
-std::string shard_zone_warning(const ClusterView& view, const ShardInfo& shard, CopyCounts& load) {
+std::optional<Finding> shard_zone_warning(const ClusterView& view, const ShardInfo& shard, CopyCounts& load) {
   const Topology& topology = *view.topology;
   const std::vector<NodeId> copies = staying_copies(topology, shard);
   const auto crowded = most_crowded(topology, copies);
   if (!crowded || !shard.stand_ins.empty()) return {};  // its copies are about to change
-  const std::string text =
-      "shard " + shard.name + ": the copies on " + describe_crowd(topology, copies, *crowded);
+  Finding finding{
+      FindingCode::copies_share_zone,
+      {.shard = shard.name},
+      "shard " + shard.name + ": the copies on " + describe_crowd(topology, copies, *crowded) + "."};
+  const bool is_in_one_zone = count_in_zone_of(topology, *crowded, copies) == copies.size();
+  finding.impact.emplace_back(is_in_one_zone ? "The shard fails with that zone."
+                                             : "They fail together with that zone.");
   if (const auto to = better_node(view, copies, *crowded, load)) {
     ++load[*to];
     --load[*crowded];
-    return text + ". To separate them, run: distrikv shard add-copy " + shard.name + " " + view.name_of(*to) +
-           " && distrikv shard remove-copy " + shard.name + " " + view.name_of(*crowded) + " --copies " +
-           std::to_string(copies.size());
+    finding.actions.push_back({"To separate them, run:",
+                               "distrikv shard add-copy " + shard.name + " " + view.name_of(*to) +
+                                   " && distrikv shard remove-copy " + shard.name + " " +
+                                   view.name_of(*crowded) + " --copies " + std::to_string(copies.size())});
+    return finding;
   }
-  if (count_in_zone_of(topology, *crowded, copies) < copies.size()) return {};
-  return text + ", so the shard fails with that zone. Start or join a node in another zone.";
+  if (!is_in_one_zone) return {};
+  finding.actions.push_back({"Start or join a node in another zone."});
+  return finding;
 }
 
-std::string keeper_zone_warning(const ClusterView& view) {
+std::optional<Finding> keeper_zone_warning(const ClusterView& view) {
   const Topology& topology = *view.topology;
   std::vector<NodeId> keepers = staying_keepers(topology);
   const auto crowded = most_crowded(topology, keepers);
   // A removal chooses the next keeper itself.
   if (!crowded || keepers.size() < topology.keepers.size()) return {};
-  std::string text = "the keepers " + describe_crowd(topology, keepers, *crowded);
+  Finding finding{.code = FindingCode::keepers_share_zone,
+                  .what = "the keepers " + describe_crowd(topology, keepers, *crowded) + "."};
+  const bool has_majority = count_in_zone_of(topology, *crowded, keepers) > keepers.size() / 2;
+  if (has_majority) finding.impact = {"No failover is possible if that zone fails."};
   if (const auto to = better_node(view, keepers, *crowded, {})) {
     std::replace(keepers.begin(), keepers.end(), *crowded, *to);
-    text += ". To separate them, run: distrikv node keepers";
-    for (const NodeId node : keepers) text += " " + view.name_of(node);
-    return text;
+    std::string command = "distrikv node keepers";
+    for (const NodeId node : keepers) command += " " + view.name_of(node);
+    finding.actions.push_back({"To separate them, run:", command});
+    return finding;
   }
-  if (count_in_zone_of(topology, *crowded, keepers) <= keepers.size() / 2) return {};
-  return text + ", so no failover is possible if that zone fails. Keepers need nodes in three zones.";
+  if (!has_majority) return {};
+  finding.actions.push_back({"Keepers need nodes in three zones."});
+  return finding;
 }
 
-std::string missing_zone_warning(const Topology& topology) {
+std::optional<Finding> missing_zone_warning(const Topology& topology) {
   std::vector<std::string> names;
   for (const NodeInfo& node : topology.nodes) {
     if (node.zone.empty() && !contains(topology.leaving, node.id)) names.push_back(node.name);
   }
   if (names.empty()) return {};
-  return list(names) + (names.size() == 1 ? " has" : " have") +
-         " no zone, unlike the other nodes. Set one with distrikv node zone, or with --zone at startup.";
+  return Finding{
+      .code = FindingCode::zone_missing,
+      .what = list(names) + (names.size() == 1 ? " has" : " have") + " no zone, unlike the other nodes.",
+      .actions = {
+          {"Set one with --zone at startup, or with:", "distrikv node zone " + names.front() + " ZONE"}}};
 }
 
 }  // namespace
 
-std::vector<std::string> zone_warnings(const ClusterView& view) {
+void add_zone_warnings(const ClusterView& view, Diagnosis& diagnosis) {
   const Topology& topology = *view.topology;
-  if (!has_zones(topology)) return {};
-  std::vector<std::string> warnings{missing_zone_warning(topology), keeper_zone_warning(view)};
+  if (!has_zones(topology)) return;
+  const auto add = [&](std::optional<Finding> warning) {
+    if (warning) diagnosis.add(std::move(*warning));
+  };
+  add(missing_zone_warning(topology));
+  add(keeper_zone_warning(view));
   CopyCounts load = copies_by_node(topology);
-  for (const ShardInfo& shard : topology.shards) warnings.push_back(shard_zone_warning(view, shard, load));
-  std::erase(warnings, std::string());
-  return warnings;
+  for (const ShardInfo& shard : topology.shards) add(shard_zone_warning(view, shard, load));
 }
 
 }  // namespace dkv

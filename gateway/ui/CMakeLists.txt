@@ -15,7 +15,7 @@ endif()
 
 set(names index.html icon.svg style.css api.js bytes.js dialog.js dom.js format.js login.js main.js route.js theme.js
   cluster/activity.js cluster/charts.js cluster/commands.js cluster/nodes.js cluster/rates.js cluster/ring.js cluster/summary.js
-  cluster/requests.js cluster/tables.js cluster/view.js
+  cluster/findings.js cluster/requests.js cluster/tables.js cluster/view.js
   keys/conflict.js keys/delete_prefix.js keys/difference.js keys/editor.js keys/file_lock.js keys/formats.js keys/list.js keys/live.js
   keys/store.js keys/usage.js keys/value_field.js keys/view.js leases/view.js)
 list(TRANSFORM names PREPEND page/ OUTPUT_VARIABLE paths)

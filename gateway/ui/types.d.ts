@@ -116,10 +116,21 @@ interface ClusterReport {
   problems: string[];
   warnings: string[];
   notices: string[];
+  findings: Finding[];
   quotas: QuotaStatus[];
   seen_by: string;
   time_ms: number;
   failovers: { time_ms: number; shard: string; from: string; to: string; epoch: number }[];
+}
+
+interface Finding {
+  code: string;
+  severity: "critical" | "problem" | "warning" | "notice";
+  what: string;
+  details: string[];
+  impact: string[];
+  automatic: string[];
+  actions: { text: string; command: string; note: string; risk: "none" | "lasting" | "data_loss" }[];
 }
 
 interface Sender {

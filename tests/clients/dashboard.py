@@ -438,10 +438,15 @@ class Dashboard(unittest.TestCase):
         self.page.press("Nodes")
         self.page.see("Unreachable", f"[aria-label=Nodes] [data-id={new}]")
         self.page.press("Overview")
-        patiently(lambda: self.assertEqual(self.page.texts("#diagnosis .bad li"),
-                                           json.loads(self.cluster.cli("status", "--json", "--timeout", "1").stdout)["problems"]))
+
+        def problems() -> list[str]:
+            findings = json.loads(self.cluster.cli("status", "--json", "--timeout", "1").stdout)["findings"]
+            return [finding["what"] for finding in findings if finding["severity"] in ("critical", "problem")]
+        patiently(lambda: self.assertEqual(self.page.texts("#diagnosis .bad b"), problems()))
+        self.page.see("Impact", "#diagnosis [data-id=node_unreachable]")
+        self.page.see(f"distrikvd --node {new}", "#diagnosis .bad code")
         self.page.see("Degraded", "#health")
-        self.page.see("can lose no more nodes", "#healing")
+        self.page.see("One more failure can stop writes", "#healing")
         self.page.press("Shards")
         self.page.see("0 nodes", "[aria-label=Shards] [data-id=s2]")
 

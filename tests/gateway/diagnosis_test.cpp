@@ -1,16 +1,25 @@
 #include "gateway/diagnosis/diagnosis.hpp"
 
+#include <fstream>
 #include <gtest/gtest.h>
+#include <map>
+#include <tuple>
 
 #include "gateway/diagnosis/heal_findings.hpp"
 #include "gateway/diagnosis/node_findings.hpp"
 #include "gateway/diagnosis/primary_spread.hpp"
 #include "gateway/diagnosis/tolerance.hpp"
+#include "gateway/diagnosis/wire_problems.hpp"
 #include "messages/compat.hpp"
+#include "tests/paths.hpp"
 #include "topology/stand_ins.hpp"
 
 namespace dkv {
 namespace {
+
+std::vector<std::string> problems_of(const ClusterView& view) {
+  return diagnose(view, 0).lines(Severity::problem);
+}
 
 /// Five keepers, a to e. Shards s1 and s2 have their primary on a, and replicas on b and c.
 class Diagnose : public ::testing::Test {
@@ -82,7 +91,7 @@ class Diagnose : public ::testing::Test {
   }
 
   void expect_one_problem(const std::vector<std::string>& phrases) const {
-    const auto problems = diagnose(view_, 0).problems;
+    const auto problems = problems_of(view_);
     ASSERT_EQ(problems.size(), 1U) << list(problems);
     expect_words(problems.front(), phrases);
   }
@@ -119,11 +128,12 @@ TEST_F(Diagnose, WhatPrimariesSayOfASickReplicaIsPartOfItsProblem) {
   judge('c', 'c', Ailment::slow_disk);
   expect_one_problem({"node c has a slow disk", "has been slow or silent", "replica of shards s1 and s2"});
   Diagnosis diagnosis = diagnose(view_, 0);
-  add_ailment(diagnosis, "c", Ailment::slow_disk, "measured.");
-  ASSERT_EQ(diagnosis.problems.size(), 1U);
-  EXPECT_TRUE(diagnosis.problems[0].starts_with("measured. Node c has been")) << diagnosis.problems[0];
+  add_ailment(diagnosis, "c", Ailment::slow_disk, {.code = FindingCode::disk_slow, .what = "measured."});
+  ASSERT_EQ(diagnosis.findings.size(), 1U);
+  EXPECT_EQ(diagnosis.findings[0].what, "measured.");
+  expect_words(diagnosis.findings[0].details.at(0), {"Node c has been"});
   node('a').members[0].problem = "cannot commit; node c has been slow or silent";
-  expect_words(list(diagnose(view_, 0).problems), {"a, primary of shard s1: cannot commit"});
+  expect_words(list(problems_of(view_)), {"a, primary of shard s1: cannot commit"});
 }
 
 TEST_F(Diagnose, BadLinksAreBlamedOnTheirCommonEnd) {
@@ -141,10 +151,10 @@ TEST_F(Diagnose, ALowerMinimumIsNotAdvisedWhileTheReplicasRun) {
   judge('a', 'a', Ailment::bad_link);
   const Diagnosis diagnosis = diagnose(view_, 0);
   EXPECT_EQ(diagnosis.nodes.size(), 1U);
-  expect_words(list(diagnosis.problems), {"node a has a bad link", "Writes resume"});
-  EXPECT_EQ(list(diagnosis.problems).find("min-in-sync"), std::string::npos);
+  expect_words(list(problems_of(view_)), {"node a has a bad link", "Writes resume"});
+  EXPECT_EQ(list(problems_of(view_)).find("min-in-sync"), std::string::npos);
   look("bc");
-  expect_words(list(diagnose(view_, 0).problems), {"distrikv min-in-sync 1"});
+  expect_words(list(problems_of(view_)), {"distrikv min-in-sync 1"});
 }
 
 TEST_F(Diagnose, ANodeThatIsStillInSyncCanBeSick) {
@@ -173,6 +183,86 @@ TEST_F(Diagnose, ToleranceCountsCopiesAndKeepers) {
   expect_tolerance(1, 2);
   look("c");
   expect_tolerance(0, 1);
+}
+
+TEST_F(Diagnose, ToleranceSaysWhatTheNextFailureDoes) {
+  using Lines = std::vector<std::string>;
+  look("");
+  EXPECT_EQ(
+      describe_tolerance(view_),
+      Lines{"Writes to every shard survive the loss of 1 more node, and the data survives the loss of 2."});
+  look("c");
+  EXPECT_EQ(
+      describe_tolerance(view_),
+      Lines{"One more failure can stop writes to every shard. The data survives the loss of 1 more node."});
+  look("bc");
+  EXPECT_EQ(describe_tolerance(view_),
+            Lines{"Writes to every shard are refused. The latest data is on one node only."});
+}
+
+TEST_F(Diagnose, TheWorstSymptomNamesANodesFinding) {
+  look("");
+  judge('a', 'a', Ailment::slow_disk);
+  compat::set_state(node('a').members[0], compat::State::read_only);
+  node('a').members[0].problem = "the disk is full";
+  const Findings findings = diagnose(view_, 0).findings;
+  ASSERT_EQ(findings.size(), 1U);
+  EXPECT_EQ(findings[0].code, FindingCode::disk_full);
+  EXPECT_EQ(findings[0].subject.node, "a");
+  expect_words(list(findings[0].details), {"has a slow disk"});
+  EXPECT_EQ(findings[0].impact.at(0), "Shard s1 refuses writes.");
+}
+
+TEST_F(Diagnose, WhicheverNodesAreDownTheSafestActionComesFirstAndNoOutageLooksHealthy) {
+  const std::string names = "abcde";
+  for (unsigned mask = 1; mask < 31; ++mask) {
+    std::string dead;
+    for (unsigned i = 0; i < names.size(); ++i) dead += (mask >> i & 1U) != 0 ? names.substr(i, 1) : "";
+    for (ShardInfo& shard : topology_.shards) shard.in_sync = shard.replicas;
+    look(dead);
+    const Diagnosis diagnosis = diagnose(view_, 0);
+    const Findings findings = by_severity(diagnosis.findings);
+    ASSERT_TRUE(diagnosis.has_problems()) << dead;
+    EXPECT_TRUE(diagnosis.is_writable || findings.front().severity() == Severity::critical) << dead;
+    for (const Finding& finding : findings) {
+      EXPECT_FALSE(finding.what.empty() || finding.impact.empty()) << one_line(finding);
+      EXPECT_TRUE(std::ranges::is_sorted(finding.actions, {}, &Remedy::risk)) << one_line(finding);
+      EXPECT_TRUE(finding.actions.empty() || finding.actions.front().risk == Risk::none) << one_line(finding);
+    }
+  }
+}
+
+TEST(WireProblems, TheTextsOfReleasedNodesGetTheirCodesAndKeepTheirWords) {
+  const std::tuple<std::string, FindingCode, std::string> cases[] = {
+      {"old files are kept in /d/kept-1. They may hold records. To read it, run on that node: ",
+       FindingCode::old_files_kept, "distrikv export --data /d/kept-1"},
+      {"a shard continued without writes. To read it, run on that node: ", FindingCode::writes_set_aside,
+       "distrikv export-set-aside /d/s.writes"},
+      {"most keepers have started with empty or other data folders (a, b). Start all nodes and run: ",
+       FindingCode::keepers_lost, "distrikv rebuild-keepers"},
+      {"requests are being refused. Raise --memory.", FindingCode::node_problem, ""}};
+  for (const auto& [text, code, command] : cases) {
+    const Finding finding = finding_from(text + command);
+    EXPECT_EQ(finding.code, code) << text;
+    EXPECT_EQ(finding.actions.empty() ? "" : finding.actions.back().command, command);
+    EXPECT_EQ(one_line(finding), text + command);
+  }
+}
+
+TEST(FindingCodes, TheManualListsEachUnderItsSeverity) {
+  std::ifstream page(test::source_folder() + "/gateway/docs/recovery.md");
+  std::string line;
+  while (std::getline(page, line) && line != "## Finding codes") {
+  }
+  std::multimap<std::string, std::string> listed;
+  for (std::string severity; std::getline(page, line) && !line.starts_with("## ");) {
+    if (line.starts_with("### ")) severity = static_cast<char>(line.at(4) - 'A' + 'a') + line.substr(5);
+    if (line.starts_with("| `")) listed.emplace(line.substr(3, line.find('`', 3) - 3), severity);
+  }
+  std::multimap<std::string, std::string> known;
+  for (const FindingKind& kind : finding_kinds()) known.emplace(kind.name, name_of(kind.severity));
+  EXPECT_EQ(listed, known);
+  EXPECT_EQ(known.size(), static_cast<std::size_t>(FindingCode::one_copy_writes) + 1) << "a code has no name";
 }
 
 }  // namespace

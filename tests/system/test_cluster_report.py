@@ -73,7 +73,7 @@ class ClusterReport(SystemTest):
         eventually(lambda: cluster.metric("a", "distrikv_copy_damaged"), "the scrub has found the damage")
         found = eventually(lambda: report(cluster), "there is a report")
         self.assertTrue(found["nodes"][0]["status"]["members"][0]["damage"])
-        self.assertIn("on a run: distrikv salvage DATA_DIR --shard s. ", cluster.cli("status").stdout)
+        self.assertIn("on a run: distrikv salvage DATA_DIR --shard s (", cluster.cli("status").stdout)
 
     def test_every_file_of_the_page_is_embedded(self):
         cluster = self.cluster({"s": ["a"]}, keepers="a")

@@ -113,7 +113,7 @@ class QuotaListCommand final : public Command {
     if (!listed) return listed.error();
     const std::vector<QuotaStatus>& quotas = *listed;
     for (const QuotaStatus& quota : quotas) {
-      if (quota.evicts_new_keys) warn(new_keys_warning(quota));
+      if (quota.evicts_new_keys) warn(one_line(new_keys_warning(quota)));
     }
     if (!std::ranges::all_of(quotas, [](const QuotaStatus& one) { return one.is_counted && one.is_fresh; }))
       warn("a shard is still counting or unavailable, so the sizes may be low or out of date");

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cstdio>
 
+#include "gateway/cli/cluster/finding_view.hpp"
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
@@ -54,7 +55,7 @@ void print_slow_requests(const ClusterSlowness& nodes) {
   }
   Diagnosis diagnosis;
   add_slow_findings(nodes, diagnosis);
-  for (const std::string& problem : diagnosis.problems) print_escaped("! " + problem);
+  print_findings(diagnosis);
 }
 
 class SlowCommand final : public Command {

@@ -5,6 +5,7 @@
 #include <map>
 #include <unistd.h>
 
+#include "gateway/cli/cluster/finding_view.hpp"
 #include "gateway/cli/cluster/prose.hpp"
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/commands.hpp"
@@ -146,6 +147,27 @@ void print_counts(const ClusterView& view) {
   }
 }
 
+/// The last line. Scripts wait for "All is well", so a pipe gets it whatever the warnings, and nothing else.
+void print_verdict(const ClusterView& view, const Diagnosis& diagnosis) {
+  const auto& shards = view.topology->shards;
+  const auto served =
+      std::ranges::count_if(shards, [&](const ShardInfo& shard) { return view.server_of(shard.id) != nullptr; });
+  const std::string counts = ": " + std::to_string(view.answers.size() - view.silent_nodes().size()) + " of " +
+                             std::to_string(view.answers.size()) + " nodes reachable, " + std::to_string(served) +
+                             " of " + std::to_string(shards.size()) + " shards available.";
+  const bool is_well = diagnosis.is_writable && !diagnosis.has_problems();
+  if (isatty(STDOUT_FILENO) == 0) {
+    if (is_well) print_escaped("All is well" + counts);
+    return;
+  }
+  const std::size_t warnings = diagnosis.lines(Severity::warning).size();
+  const Cell verdict = !diagnosis.is_writable ? Cell{"Some writes fail", Tone::bad}
+                       : !is_well             ? Cell{"Degraded, but every shard accepts writes", Tone::warning}
+                       : warnings == 0        ? Cell{"All is well", Tone::good}
+                                              : Cell{"All is well apart from " + std::to_string(warnings) + (warnings == 1 ? " warning" : " warnings"), Tone::warning};
+  std::printf("\n%s%s\n", paint(verdict.text, verdict.tone, true).c_str(), counts.c_str());
+}
+
 void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis, const SecurityFindings& security) {
   const Topology& topology = *view.topology;
   std::printf("\n");
@@ -156,14 +178,8 @@ void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis, const 
   }
   print_counts(view);
   if (!security.summary.empty()) print_prose(security.summary);
-  for (const auto* warnings : {&security.warnings, &diagnosis.warnings}) {
-    for (const std::string& warning : *warnings) print_prose("Warning: " + warning);
-  }
-  for (const std::string& notice : diagnosis.notices) print_prose(notice);
-  for (const std::string& problem : diagnosis.problems) print_prose("! " + problem);
-  if (!diagnosis.problems.empty()) return;
-  std::printf("All is well: %zu of %zu nodes reachable, %zu of %zu shards available.\n", view.answers.size(),
-              view.answers.size(), topology.shards.size(), topology.shards.size());
+  print_findings(diagnosis);
+  print_verdict(view, diagnosis);
 }
 
 class StatusCommand final : public Command {
@@ -200,12 +216,12 @@ class StatusCommand final : public Command {
     const auto credentials = read_client_credentials(credentials_path(options));
     const SecurityFindings security =
         inspect_security(*view, credentials ? credentials->ca_pem : "", CaOwner::user, now);
-    diagnosis.problems.insert(diagnosis.problems.end(), security.problems.begin(), security.problems.end());
+    diagnosis.add_all(security.findings);
     add_unfinished_restore(client, *view, diagnosis);
     add_slow_findings(ask_for_slowness(client, *view, false), diagnosis);
     add_lost_packets(client, *view, diagnosis);
     if (options.json) {
-      print(report_json(*view, diagnosis, security));
+      print(report_json(*view, diagnosis));
     } else {
       print_table(*view, now_ms, is_wide_ || isatty(STDOUT_FILENO) == 0);
       print_diagnosis(*view, diagnosis, security);

@@ -22,7 +22,13 @@ constexpr const char* kToneEscapes[] = {"", "\033[32m", "\033[33m", "\033[31m"};
 
 }  // namespace
 
-Table::Table(std::vector<std::string> headings) : coloured_(wants_colour()) {
+std::string paint(const std::string& text, Tone tone, bool is_bold) {
+  static const bool is_coloured = wants_colour();
+  const std::string start = std::string(is_bold ? "\033[1m" : "") + kToneEscapes[static_cast<int>(tone)];
+  return is_coloured && !start.empty() ? start + escape_controls(text) + "\033[0m" : escape_controls(text);
+}
+
+Table::Table(std::vector<std::string> headings) {
   for (std::string& heading : headings) headings_.push_back({std::move(heading), Tone::plain});
 }
 
@@ -61,10 +67,7 @@ void Table::print() const {
 void Table::print_row(const std::vector<Cell>& row, const std::vector<std::size_t>& widths, bool bold) const {
   std::string line;
   for (std::size_t i = 0; i < row.size(); ++i) {
-    const std::string start = !coloured_ ? ""
-                              : bold     ? "\033[1m"
-                                         : kToneEscapes[static_cast<int>(row[i].tone)];
-    line += start + row[i].text + (start.empty() ? "" : "\033[0m");
+    line += paint(row[i].text, row[i].tone, bold);
     // Nothing trails behind the last column.
     if (i + 1 < row.size()) line += std::string(widths[i] - row[i].text.size() + 2, ' ');
   }

@@ -13,6 +13,9 @@ struct Cell {
   Tone tone = Tone::plain;
 };
 
+/// The text with its control characters escaped, in the tone's colour if stdout shows colours.
+std::string paint(const std::string& text, Tone tone, bool is_bold = false);
+
 class Table {
  public:
   explicit Table(std::vector<std::string> headings);
@@ -31,7 +34,6 @@ class Table {
 
   std::vector<Cell> headings_;
   std::vector<std::vector<Cell>> rows_;
-  bool coloured_;
 };
 
 }  // namespace dkv::cli

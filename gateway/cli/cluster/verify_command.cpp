@@ -10,6 +10,7 @@
 #include "gateway/cli/cluster/comparison_report.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/long_task.hpp"
+#include "gateway/diagnosis/wire_problems.hpp"
 #include "messages/release_number.hpp"
 #include "messages/repair.hpp"
 #include "topology/members.hpp"
@@ -134,7 +135,7 @@ class VerifyReplicasCommand final : public Command {
   static bool waits_for_room(Observer& client, ShardId shard, NodeId node) {
     const auto view = look_at_cluster(client);
     const MemberStatus* copy = view ? view->member(node, shard) : nullptr;
-    return copy != nullptr && copy->problem.find(kNoRoomForBoth) != std::string::npos;
+    return copy != nullptr && problem_of(*copy).lacks_room_for_repair;
   }
 
   /// The nodes make sure that the primary passes a scrub first, and keep the replica's files until the end.
@@ -189,7 +190,7 @@ class VerifyReplicasCommand final : public Command {
       const auto view = look_at_cluster(client);
       const MemberStatus* copy = view ? view->member(node, shard.id) : nullptr;
       if (copy == nullptr) continue;
-      if (copy->ready || copy->problem.find(kNotRebuilt) != std::string::npos) {
+      if (copy->ready || problem_of(*copy).is_repair_blocked) {
         if (!copy->problem.empty()) warn(copy->problem);
         return;
       }

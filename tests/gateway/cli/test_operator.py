@@ -75,18 +75,25 @@ class OperatorTest(ScriptedTest):
 
     def test_a_dead_node_is_one_problem(self):
         self.cluster.in_sync, self.cluster.down = ["beta"], {"gamma"}
-        [problem] = json.loads(self.distrikv("status", "--json", timeout="1").stdout)["problems"]
+        shown = json.loads(self.distrikv("status", "--json", timeout="1").stdout)
+        [problem], [finding] = shown["problems"], shown["findings"]
         self.assertRegex(problem, "^gamma is unreachable .* It is a keeper.* cannot heal: .* run: distrikv node remove gamma$")
+        self.assertEqual((finding["code"], finding["severity"], finding["subject"]), ("node_unreachable", "problem", {"node": "gamma"}))
+        self.assertEqual(finding["impact"], ["Shard city serves reads and writes, with 2 of 3 copies in sync.",
+                                             "It is a keeper: 2 of 3 remain, and a majority is 2."])
+        self.assertIn("cannot heal", finding["automatic"][0])
+        self.assertEqual([(action["command"], action["risk"]) for action in finding["actions"]],
+                         [("distrikvd --node gamma ...", "none"), ("", "none"), ("distrikv node remove gamma", "lasting")])
 
     def test_status_says_how_to_go_on_without_any_in_sync_member(self):
         self.cluster.down = {"alpha", "beta"}
-        self.expect(self.distrikv("status", timeout="1"), 3, "start alpha and beta",
+        self.expect(self.distrikv("status", timeout="1"), 3, "Start alpha and beta",
                     "distrikv promote city --to gamma --give-up-missing", "1 of 3 is not a majority")
 
     def test_status_names_a_command_when_an_in_sync_replica_waits_for_a_dead_node(self):
         self.cluster.down = {"alpha"}
         self.cluster.said = {"beta": (False, "comparing", "it leads only once it knows what alpha has")}
-        self.expect(self.distrikv("status", timeout="1"), 3, "start alpha", "distrikv promote city --to beta --force")
+        self.expect(self.distrikv("status", timeout="1"), 3, "Start alpha", "distrikv promote city --to beta --force")
 
     def test_status_claims_no_majority_while_every_node_is_isolated(self):
         self.cluster.down = {"gamma"}
@@ -144,7 +151,7 @@ class OperatorTest(ScriptedTest):
         self.cluster.town = Town(slots=100, goal=100)
         self.cluster.down = {"gamma"}
         finished = self.distrikv("status", timeout="1")
-        self.expect(finished, 3, "distrikv shard add-copy town alpha, then distrikv promote town --to alpha --force")
+        self.expect(finished, 3, "distrikv shard add-copy town alpha && distrikv promote town --to alpha --force")
         self.assertNotIn(b"given up", finished.stdout)
 
     def test_status_says_what_to_do_after_nodes_were_given_up(self):

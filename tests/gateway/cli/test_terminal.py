@@ -52,16 +52,18 @@ class TerminalTest(OneNodeTest):
         self.assertEqual(columns(self.on_terminal("status", "--wide")), wide)
         self.assertEqual(columns(self.distrikv("status").stdout.decode()), wide)
 
-    def test_findings_are_wrapped_only_on_a_terminal_and_commands_stay_whole(self):
+    def test_a_finding_has_a_line_for_each_part_only_on_a_terminal(self):
         name = "a-node-that-never-starts"
         self.distrikv("node", "add", name, "--host", self.node.partition(":")[0],
                       "--http=7011", "--rpc=7012", "--events=7013", "--peer=7014", "--watch=7015")
         self.addCleanup(self.distrikv, "node", "remove", name)
         shown = re.sub("\x1b\\[\\d+m", "", self.on_terminal("status", "--timeout=2"))
         self.assertLessEqual(max(map(len, shown.splitlines())), 100)
-        self.assertIn(f"distrikv node remove {name}", shown)
-        piped = self.distrikv("status", "--timeout=2").stdout.decode()
-        self.assertEqual(shown.partition("\n! ")[2].replace("\n  ", " "), piped.partition("\n! ")[2])
+        self.assertRegex(shown, rf"(?s)\nPROBLEM +{name} is unreachable .*\[node_unreachable]\n  Impact +It holds no copy.*\n"
+                                rf"  To do +1\. Start it .*\n +distrikv node remove {name}\n")
+        self.assertTrue(shown.endswith("\nDegraded, but every shard accepts writes: 1 of 2 nodes reachable, 1 of 1 shards available.\n"), shown)
+        last_line = self.distrikv("status", "--timeout=2").stdout.decode().splitlines()[-1]
+        self.assertRegex(last_line, f"^! {name} is unreachable .* It holds no copy.* run: distrikv node remove {name}$")
 
     def test_errors_are_escaped(self):
         batch = json.dumps({"operations": [{"op": "get", "key": "k", HOSTILE + "\nforged": 1}]})

@@ -1,4 +1,4 @@
-// The overview of the cluster: health, totals and the diagnosis.
+// The overview of the cluster: health and totals.
 
 import { badge, banner, h } from "../dom.js";
 import { compact, counted, duration, number, size } from "../format.js";
@@ -53,35 +53,6 @@ export function tiles(report) {
     tile("Keys", total("keys") < 1e6 ? number(total("keys")) : compact(total("keys")), note),
     tile("Data", size(total("bytes")), note),
     backupTile(report),
-  ];
-}
-
-/**
- * Sets a command apart, so that it can be copied.
- * @param {string} finding
- */
-function withCommands(finding) {
-  return finding.split(/(?<=run: )(distrikv .*?)(?=\. |\.?$)/).map((part, index) => (index % 2 ? h("code", {}, part) : part));
-}
-
-/**
- * The lines of `distrikv status`.
- * @param {ClusterReport} report
- */
-export function diagnosis(report) {
-  /** @param {import("../dom.js").Tone} tone @param {string} title @param {string[]} findings */
-  const group = (tone, title, findings) =>
-    findings.length > 0 &&
-    h("div", { class: `banner ${tone}`, "data-id": tone }, h("b", {}, title),
-      h("ul", {}, ...findings.map((finding) => h("li", {}, ...withCommands(finding)))));
-  const isWell = report.writable && report.problems.length + report.warnings.length + report.notices.length === 0;
-  return [
-    isWell && banner("good", h("b", {}, "All is well. "), "There is nothing to do."),
-    group("bad", counted(report.problems.length, "problem"), report.problems),
-    group("warning", counted(report.warnings.length, "warning"), report.warnings),
-    group("info", counted(report.notices.length, "notice"), report.notices),
-    report.nodes.length > 1 && report.problems.length > 0 &&
-      h("p", { class: "muted", id: "healing" }, ...withCommands(report.healing.summary.join(" "))),
   ];
 }
 

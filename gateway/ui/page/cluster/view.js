@@ -4,11 +4,12 @@ import { getJson, messageOf, sleep, statusOf } from "../api.js";
 import { h, patch, placeholder } from "../dom.js";
 import { failoversCard, movesCard } from "./activity.js";
 import { Charts } from "./charts.js";
+import { diagnosis } from "./findings.js";
 import { nodeCards } from "./nodes.js";
 import { sampleOf } from "./rates.js";
 import { BusiestKeys, SlowRequests } from "./requests.js";
 import { ringCard } from "./ring.js";
-import { diagnosis, heading, outage, tiles } from "./summary.js";
+import { heading, outage, tiles } from "./summary.js";
 import { quotasCard, shardsCard } from "./tables.js";
 
 const POLL_MS = 1000;

@@ -1,0 +1,185 @@
+#include "gateway/diagnosis/copy_findings.hpp"
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <set>
+#include <tuple>
+
+#include "gateway/diagnosis/damage_findings.hpp"
+#include "gateway/diagnosis/tolerance.hpp"
+#include "gateway/diagnosis/wire_problems.hpp"
+#include "messages/compat.hpp"
+#include "topology/stand_ins.hpp"
+
+namespace dkv {
+
+namespace {
+
+/// Its sentence is `before`, the names of the shards, and `finding.what`. Shards with equal ones share it.
+struct CopySymptom {
+  std::string before;
+  Finding finding;
+  bool operator==(const CopySymptom&) const = default;
+};
+
+/// What a copy says of itself.
+std::optional<CopySymptom> own_symptom(const std::string& node, const MemberStatus& copy) {
+  const std::string problem = problem_of(copy).own;
+  if (is_damaged(copy) || (copy.ready && (problem.empty() || compat::lacks_copies(copy)))) return {};
+  Finding finding = finding_from(FindingCode::copy_problem, problem, Risk::data_loss);
+  finding.what.insert(0, ": ");
+  if (is_read_only(copy)) {
+    // A failover does not help: the full copy stays in sync, or the primary leaves its disk by itself (G4).
+    finding.code = FindingCode::disk_full;
+    finding.impact = {"Reads and deletes continue."};
+    finding.automatic = {"Writes resume when there is free space."};
+    if (!copy.is_volatile) finding.actions.push_back({"Free disk space or delete keys."});
+    finding.actions.push_back({"To see which prefixes use the space, run:", "distrikv usage"});
+  } else if (problem.empty() && compat::state_of(copy) == compat::State::copying) {
+    finding.code = FindingCode::copy_filling;
+    finding.what += "receiving a snapshot from the primary: " + std::to_string(copy.copied_records) +
+                    " records so far, " + std::to_string(copy.copied_bytes >> 20) + " MiB.";
+    finding.automatic = {"It serves reads again when the snapshot is complete."};
+  } else if (compat::state_of(copy) == compat::State::failed) {
+    finding.code = FindingCode::copy_failed;
+    if (problem.empty()) {
+      finding.what += "failed.";
+      finding.actions.push_back({"Check the node's log, then restart the node."});
+    }
+  } else if (problem.empty()) {
+    finding.code = FindingCode::copy_not_ready;
+    finding.what += "not ready yet (" + copy.state + ").";
+    finding.actions.push_back({"If this persists, check the node's log."});
+  }
+  return CopySymptom{node + (copy.primary ? ", primary of " : ", replica of "), std::move(finding)};
+}
+
+const MemberStatus* serving_copy(const ClusterView& view, const ShardInfo& shard) {
+  const NodeInfo* server = view.server_of(shard.id);
+  return server != nullptr ? view.member(server->id, shard.id) : nullptr;
+}
+
+/// What the primary says of a running replica.
+std::optional<CopySymptom> replica_symptom(const ClusterView& view, const ShardInfo& shard,
+                                           const std::string& node, const MemberStatus& copy) {
+  const MemberStatus* primary = serving_copy(view, shard);
+  if (primary == nullptr) return {};
+  const auto seen = std::ranges::find(primary->replicas, node, &ReplicaStatus::node);
+  if (seen == primary->replicas.end()) return {};
+  if (!seen->heard) {
+    return CopySymptom{"the primary of ",
+                       {.code = FindingCode::replica_not_heard,
+                        .what = " has not heard from its replica " + node + " since it became primary.",
+                        .actions = {{"Check that they can reach each other's peer ports."}}}};
+  }
+  if (seen->in_sync || is_damaged(copy) || own_symptom(node, copy)) return {};
+  return CopySymptom{"",
+                     {.code = FindingCode::replica_behind,
+                      .what = ": the replica on " + node + " is not in sync yet, so it cannot take over.",
+                      .automatic = {"It joins the in-sync set once it has caught up."}}};
+}
+
+bool has_bad_link(const Diagnosis& diagnosis, const std::string& node) {
+  const auto found = diagnosis.nodes.find(node);
+  return found != diagnosis.nodes.end() && found->second.ailments.contains(Ailment::bad_link);
+}
+
+/// Whether the replica only lags because of another node: its primary, or the one that it stands in for.
+bool lags_for_another(const ClusterView& view, const ShardInfo& shard, NodeId node, const MemberStatus& copy,
+                      const Diagnosis& diagnosis) {
+  const bool is_cut_off = has_bad_link(diagnosis, view.name_of(shard.primary));
+  if (copy.primary || compat::state_of(copy) == compat::State::failed) return false;
+  if (copy.state == "primary_silent") return is_cut_off || !view.answers_at(shard.primary);
+  return copy.problem.empty() && (is_cut_off || is_stand_in(shard, node));
+}
+
+enum class ShardService : std::uint8_t { none, reads, writes };
+
+std::string describe_service(ShardService service, std::size_t in_sync, std::size_t wanted,
+                             const std::vector<std::string>& names) {
+  const std::string shards = as_sentence(list_shards(names));
+  const bool is_one = names.size() == 1;
+  if (service == ShardService::none) return shards + (is_one ? " is" : " are") + " not served.";
+  if (service == ShardService::reads) return shards + (is_one ? " refuses" : " refuse") + " writes.";
+  if (in_sync == 1 && wanted > 1) {
+    return shards +
+           ": no replica is in sync, so new writes are stored only on the primary and failover is not "
+           "possible.";
+  }
+  return shards + (is_one ? " serves" : " serve") + " reads and writes, with " + std::to_string(in_sync) +
+         " of " + std::to_string(wanted) + " copies in sync.";
+}
+
+}  // namespace
+
+Findings exclusion_symptoms(const ClusterView& view, const std::string& node, const Diagnosis& diagnosis) {
+  std::set<std::string> reasons;
+  for (const ShardInfo& shard : view.topology->shards) {
+    const MemberStatus* primary = view.member(shard.primary, shard.id);
+    if (primary != nullptr && !has_bad_link(diagnosis, view.name_of(shard.primary)))
+      reasons.insert(problem_of(*primary).replicas[node]);
+  }
+  Findings symptoms;
+  for (const std::string& reason : reasons) {
+    if (!reason.empty()) symptoms.push_back(finding_from(FindingCode::replica_sick, reason + "."));
+  }
+  return symptoms;
+}
+
+Findings copy_symptoms(const ClusterView& view, const Answer& answer, const Diagnosis& diagnosis) {
+  const NodeInfo& node = *answer.node;
+  using Group = std::pair<CopySymptom, std::vector<std::string>>;
+  std::vector<Group> groups;
+  const auto add = [&](const std::optional<CopySymptom>& symptom, const std::string& shard) {
+    if (!symptom) return;
+    auto group = std::ranges::find(groups, *symptom, &Group::first);
+    if (group == groups.end()) group = groups.insert(group, Group{*symptom, {}});
+    group->second.push_back(shard);
+  };
+  for (const MemberStatus& copy : answer.status->members) {
+    const ShardInfo* shard = view.topology->find_shard(copy.shard);
+    if (shard != nullptr && lags_for_another(view, *shard, node.id, copy, diagnosis)) continue;
+    add(own_symptom(node.name, copy), copy.shard_name);
+    if (shard != nullptr) add(replica_symptom(view, *shard, node.name, copy), shard->name);
+  }
+  const CopySymptom missing{node.name + " has not started its replica of ",
+                            {.code = FindingCode::copy_missing,
+                             .what = ".",
+                             .actions = {{"If this persists, check the node's log."}}}};
+  const bool is_current = answer.status->topology_version == view.topology->version;
+  for (const ShardInfo& shard : view.topology->shards) {
+    if (is_current && is_member(shard, node.id) && view.member(node.id, shard.id) == nullptr)
+      add(missing, shard.name);
+  }
+  Findings symptoms;
+  for (auto& [symptom, shards] : groups) {
+    symptom.finding.what.insert(0, symptom.before + list_shards(shards));
+    symptoms.push_back(std::move(symptom.finding));
+  }
+  return symptoms;
+}
+
+std::vector<std::string> impact_on_shards(const ClusterView& view, NodeId node) {
+  std::map<std::tuple<ShardService, std::size_t, std::size_t>, std::vector<std::string>> groups;
+  for (const ShardInfo& shard : view.topology->shards) {
+    if (!is_member(shard, node) || lacks_repair_source(view, shard)) continue;
+    if (view.takes_writes(shard.id)) {
+      const std::size_t wanted = 1 + shard.replicas.size() - shard.stand_ins.size();
+      const std::size_t in_sync = std::min(wanted, tolerance_of(view, shard).data + 1);
+      groups[{ShardService::writes, in_sync, wanted}].push_back(shard.name);
+    } else {
+      const bool is_served = view.server_of(shard.id) != nullptr;
+      groups[{is_served ? ShardService::reads : ShardService::none, 0, 0}].push_back(shard.name);
+    }
+  }
+  std::vector<std::string> impact;
+  for (const auto& [state, shards] : groups) {
+    const auto [service, in_sync, wanted] = state;
+    impact.push_back(describe_service(service, in_sync, wanted, shards));
+  }
+  if (duties_of(*view.topology, node).empty()) impact.emplace_back("It holds no copy of any shard.");
+  return impact;
+}
+
+}  // namespace dkv

@@ -1,0 +1,21 @@
+// The parts of a node's problem that concern its copies. Does no I/O.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "gateway/diagnosis/diagnosis.hpp"
+
+namespace dkv {
+
+/// Why primaries leave a running node out, unless their own network is the cause. `diagnosis` has the sick
+/// nodes.
+Findings exclusion_symptoms(const ClusterView& view, const std::string& node, const Diagnosis& diagnosis);
+
+/// What is wrong with the copies of a node that answers. Damage and outages are findings of their own.
+Findings copy_symptoms(const ClusterView& view, const Answer& answer, const Diagnosis& diagnosis);
+
+/// How the shards with a copy on this node are doing, the worst first.
+std::vector<std::string> impact_on_shards(const ClusterView& view, NodeId node);
+
+}  // namespace dkv

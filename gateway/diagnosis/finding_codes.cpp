@@ -1,0 +1,104 @@
+#include "gateway/diagnosis/finding_codes.hpp"
+
+#include <algorithm>
+#include <array>
+
+#include "messages/result.hpp"
+
+namespace dkv {
+
+namespace {
+
+constexpr FindingKind kFindingKinds[] = {
+    {FindingCode::shard_unavailable, "shard_unavailable", Severity::critical},
+    {FindingCode::too_few_copies, "too_few_copies", Severity::critical},
+    {FindingCode::disk_full, "disk_full", Severity::critical},
+    {FindingCode::no_sound_copy, "no_sound_copy", Severity::critical},
+    {FindingCode::no_keeper_majority, "no_keeper_majority", Severity::critical},
+    {FindingCode::keepers_lost, "keepers_lost", Severity::critical},
+    {FindingCode::node_unreachable, "node_unreachable", Severity::problem},
+    {FindingCode::address_in_use, "address_in_use", Severity::problem},
+    {FindingCode::credentials_refused, "credentials_refused", Severity::problem},
+    {FindingCode::node_isolated, "node_isolated", Severity::problem},
+    {FindingCode::node_starting, "node_starting", Severity::problem},
+    {FindingCode::topology_outdated, "topology_outdated", Severity::problem},
+    {FindingCode::release_outdated, "release_outdated", Severity::problem},
+    {FindingCode::removal_blocked, "removal_blocked", Severity::problem},
+    {FindingCode::writes_set_aside, "writes_set_aside", Severity::problem},
+    {FindingCode::node_problem, "node_problem", Severity::problem},
+    {FindingCode::node_slow, "node_slow", Severity::problem},
+    {FindingCode::disk_slow, "disk_slow", Severity::problem},
+    {FindingCode::disk_hung, "disk_hung", Severity::problem},
+    {FindingCode::disk_failing, "disk_failing", Severity::problem},
+    {FindingCode::bad_link, "bad_link", Severity::problem},
+    {FindingCode::rpc_port_closed, "rpc_port_closed", Severity::problem},
+    {FindingCode::keeper_unreachable, "keeper_unreachable", Severity::problem},
+    {FindingCode::keeper_joining, "keeper_joining", Severity::problem},
+    {FindingCode::keeper_cut_off, "keeper_cut_off", Severity::problem},
+    {FindingCode::copy_missing, "copy_missing", Severity::problem},
+    {FindingCode::copy_not_ready, "copy_not_ready", Severity::problem},
+    {FindingCode::copy_filling, "copy_filling", Severity::problem},
+    {FindingCode::copy_failed, "copy_failed", Severity::problem},
+    {FindingCode::copy_damaged, "copy_damaged", Severity::problem},
+    {FindingCode::copy_problem, "copy_problem", Severity::problem},
+    {FindingCode::replica_not_heard, "replica_not_heard", Severity::problem},
+    {FindingCode::replica_behind, "replica_behind", Severity::problem},
+    {FindingCode::replica_sick, "replica_sick", Severity::problem},
+    {FindingCode::new_shard_unavailable, "new_shard_unavailable", Severity::problem},
+    {FindingCode::keys_locked, "keys_locked", Severity::problem},
+    {FindingCode::restore_unfinished, "restore_unfinished", Severity::problem},
+    {FindingCode::certificate_expiring, "certificate_expiring", Severity::problem},
+    {FindingCode::certificate_untrusted, "certificate_untrusted", Severity::problem},
+    {FindingCode::ca_switch_missed, "ca_switch_missed", Severity::problem},
+    {FindingCode::node_keys_differ, "node_keys_differ", Severity::problem},
+    {FindingCode::credentials_problem, "credentials_problem", Severity::problem},
+    {FindingCode::single_copy, "single_copy", Severity::warning},
+    {FindingCode::copies_share_zone, "copies_share_zone", Severity::warning},
+    {FindingCode::keepers_share_zone, "keepers_share_zone", Severity::warning},
+    {FindingCode::zone_missing, "zone_missing", Severity::warning},
+    {FindingCode::client_address_unreachable, "client_address_unreachable", Severity::warning},
+    {FindingCode::old_files_kept, "old_files_kept", Severity::warning},
+    {FindingCode::scrub_overdue, "scrub_overdue", Severity::warning},
+    {FindingCode::quota_full, "quota_full", Severity::warning},
+    {FindingCode::quota_evicts_new_keys, "quota_evicts_new_keys", Severity::warning},
+    {FindingCode::token_expiring, "token_expiring", Severity::warning},
+    {FindingCode::ca_rotation_unfinished, "ca_rotation_unfinished", Severity::warning},
+    {FindingCode::cluster_open, "cluster_open", Severity::warning},
+    {FindingCode::ports_open, "ports_open", Severity::warning},
+    {FindingCode::healing_pending, "healing_pending", Severity::notice},
+    {FindingCode::slots_moving, "slots_moving", Severity::notice},
+    {FindingCode::migration_limited, "migration_limited", Severity::notice},
+    {FindingCode::shard_changing, "shard_changing", Severity::notice},
+    {FindingCode::shard_volatile, "shard_volatile", Severity::notice},
+    {FindingCode::node_leaving, "node_leaving", Severity::notice},
+    {FindingCode::node_drained, "node_drained", Severity::notice},
+    {FindingCode::single_keeper, "single_keeper", Severity::notice},
+    {FindingCode::primaries_uneven, "primaries_uneven", Severity::notice},
+    {FindingCode::memory_over_budget, "memory_over_budget", Severity::notice},
+    {FindingCode::thread_full, "thread_full", Severity::notice},
+    {FindingCode::space_unused, "space_unused", Severity::notice},
+    {FindingCode::quota_uncounted, "quota_uncounted", Severity::notice},
+    {FindingCode::features_off, "features_off", Severity::notice},
+    {FindingCode::one_copy_writes, "one_copy_writes", Severity::notice},
+};
+
+const FindingKind& finding_kind(FindingCode code) {
+  const auto* kind = std::ranges::find(kFindingKinds, code, &FindingKind::code);
+  DKV_ASSERT(kind != std::end(kFindingKinds));
+  return *kind;
+}
+
+}  // namespace
+
+std::span<const FindingKind> finding_kinds() { return kFindingKinds; }
+
+std::string_view name_of(FindingCode code) { return finding_kind(code).name; }
+
+Severity severity_of(FindingCode code) { return finding_kind(code).severity; }
+
+std::string_view name_of(Severity severity) {
+  constexpr std::array kNames{"critical", "problem", "warning", "notice"};
+  return kNames.at(static_cast<std::size_t>(severity));
+}
+
+}  // namespace dkv

@@ -1,0 +1,103 @@
+// The kinds of findings. Programs match their names, so a released name never changes. To add one, give it a
+// row in finding_codes.cpp and in gateway/docs/recovery.md.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string_view>
+
+namespace dkv {
+
+/// The worst comes first.
+enum class Severity : std::uint8_t {
+  critical,  ///< a problem that stops requests or failovers, or endangers the last copy
+  problem,   ///< the cluster is not healthy
+  warning,   ///< a risk in a healthy cluster
+  notice,    ///< a change in progress, or a setting to know of
+};
+
+enum class FindingCode : std::uint8_t {
+  shard_unavailable,
+  too_few_copies,
+  disk_full,
+  no_sound_copy,
+  no_keeper_majority,
+  keepers_lost,
+  node_unreachable,
+  address_in_use,
+  credentials_refused,
+  node_isolated,
+  node_starting,
+  topology_outdated,
+  release_outdated,
+  removal_blocked,
+  writes_set_aside,
+  node_problem,
+  node_slow,
+  disk_slow,
+  disk_hung,
+  disk_failing,
+  bad_link,
+  rpc_port_closed,
+  keeper_unreachable,
+  keeper_joining,
+  keeper_cut_off,
+  copy_missing,
+  copy_not_ready,
+  copy_filling,
+  copy_failed,
+  copy_damaged,
+  copy_problem,
+  replica_not_heard,
+  replica_behind,
+  replica_sick,
+  new_shard_unavailable,
+  keys_locked,
+  restore_unfinished,
+  certificate_expiring,
+  certificate_untrusted,
+  ca_switch_missed,
+  node_keys_differ,
+  credentials_problem,
+  single_copy,
+  copies_share_zone,
+  keepers_share_zone,
+  zone_missing,
+  client_address_unreachable,
+  old_files_kept,
+  scrub_overdue,
+  quota_full,
+  quota_evicts_new_keys,
+  token_expiring,
+  ca_rotation_unfinished,
+  cluster_open,
+  ports_open,
+  healing_pending,
+  slots_moving,
+  migration_limited,
+  shard_changing,
+  shard_volatile,
+  node_leaving,
+  node_drained,
+  single_keeper,
+  primaries_uneven,
+  memory_over_budget,
+  thread_full,
+  space_unused,
+  quota_uncounted,
+  features_off,
+  one_copy_writes,
+};
+
+struct FindingKind {
+  FindingCode code;
+  std::string_view name;
+  Severity severity;
+};
+
+std::span<const FindingKind> finding_kinds();
+std::string_view name_of(FindingCode code);
+Severity severity_of(FindingCode code);
+std::string_view name_of(Severity severity);
+
+}  // namespace dkv

@@ -1,0 +1,250 @@
+#include "gateway/diagnosis/outage_findings.hpp"
+
+#include <algorithm>
+
+#include "gateway/diagnosis/damage_findings.hpp"
+#include "gateway/diagnosis/histories.hpp"
+#include "messages/compat.hpp"
+#include "topology/members.hpp"
+#include "topology/min_in_sync.hpp"
+
+namespace dkv {
+
+namespace {
+
+// ---- shards
+
+/// Of a primary with too few copies in sync. A lower minimum is advised only if the running ones cannot meet
+/// it.
+Finding shortage_problem(const ClusterView& view, const ShardInfo& shard, const NodeInfo& server) {
+  const MemberStatus& primary = *view.member(server.id, shard.id);
+  Finding finding{.code = FindingCode::too_few_copies,
+                  .subject = {.shard = shard.name},
+                  .what = describe_copy(server.name, primary) + ": " + primary.problem + ".",
+                  .impact = {"Reads continue."}};
+  std::vector<std::string> running;
+  for (const NodeId node : shard.replicas) {
+    if (view.answers_at(node) && !contains(shard.in_sync, node)) running.push_back(view.name_of(node));
+  }
+  if (copies_in_sync(shard) + running.size() < copies_for_write(*view.topology, shard)) {
+    finding.actions = {{.text = "Start its replicas, or add one on another node with shard add-copy."},
+                       {.text = "To accept writes on fewer copies, run:",
+                        .command = "distrikv min-in-sync " + std::to_string(copies_in_sync(shard)),
+                        .risk = Risk::lasting}};
+    return finding;
+  }
+  finding.automatic = {"Writes resume when enough replicas have caught up."};
+  if (!running.empty()) {
+    finding.actions.push_back({"If this persists, check the disk of " + list(running) +
+                               ", and the network and MTU of " + server.name + "."});
+  }
+  return finding;
+}
+
+/// The copies of a shard that nobody serves, by what becomes of them.
+struct Copies {
+  std::vector<std::string> heirs;      // in sync: they take over
+  std::vector<std::string> needed;     // do not answer, and may have everything
+  std::vector<std::string> silent;     // do not answer
+  bool compare = false;                // they are finding out who has most
+  const NodeInfo* best = nullptr;      // for an operator to go on with
+  const MemberStatus* most = nullptr;  // what that one has
+};
+
+Copies copies_of(const ClusterView& view, const ShardInfo& shard) {
+  Copies copies;
+  for (const Answer& answer : view.answers) {
+    const NodeId node = answer.node->id;
+    if (!is_member(shard, node)) continue;
+    const bool is_in_sync = node == shard.primary || contains(shard.in_sync, node);
+    const MemberStatus* copy = view.member(node, shard.id);
+    if (copy == nullptr) {
+      copies.silent.push_back(answer.node->name);
+      if (is_in_sync) copies.needed.push_back(answer.node->name);
+      continue;
+    }
+    if (is_damaged(*copy)) continue;
+    copies.compare = copies.compare || compat::state_of(*copy) == compat::State::comparing;
+    // One that compares may be waiting for a node that never returns.
+    const bool can_lead = !waits_for_operator(*copy) && compat::state_of(*copy) != compat::State::comparing &&
+                          compat::state_of(*copy) != compat::State::failed;
+    if (contains(shard.in_sync, node) && can_lead) copies.heirs.push_back(answer.node->name);
+    const bool is_whole =
+        compat::state_of(*copy) != compat::State::copying && compat::state_of(*copy) != compat::State::failed;
+    if (is_whole && (copies.best == nullptr || is_ahead(shard, *copy, *copies.most))) {
+      copies.best = answer.node;
+      copies.most = copy;
+    }
+  }
+  return copies;
+}
+
+/// The command that promotes the best replica. Empty if no suitable one is reachable. A damaged one is not.
+std::string promote_command(const ClusterView& view, const ShardInfo& shard) {
+  const NodeInfo* server = view.server_of(shard.id);
+  if (server != nullptr && is_damaged(*view.member(server->id, shard.id))) return {};
+  const NodeInfo* best = server != nullptr ? server : copies_of(view, shard).best;
+  if (best == nullptr) return {};
+  return "distrikv promote " + shard.name + " --to " + best->name +
+         (view.has_register_majority() ? "" : " --give-up-missing") + " --force";
+}
+
+/// Does nothing without a command.
+void advise_promotion(Finding& finding, const std::string& condition, const std::string& command) {
+  if (command.empty()) return;
+  finding.actions.push_back(
+      {condition + ", run:", command, "shows what would be lost and asks for confirmation", Risk::data_loss});
+}
+
+std::string only_if_lost(const std::vector<std::string>& nodes) {
+  return nodes.size() == 1 ? "Only if it is permanently lost" : "Only if all of them are permanently lost";
+}
+
+Remedy start_with_data(const std::vector<std::string>& nodes) {
+  return {"Start " + list(nodes) +
+          (nodes.size() == 1 ? " with its data folder." : " with their data folders.")};
+}
+
+/// For a shard none of whose nodes answers: how to serve its slots again, if that is possible now.
+void advise_empty_restart(const ClusterView& view, const ShardInfo& shard, Finding& finding) {
+  const auto answers = [&](NodeId node) { return view.answers_at(node); };
+  const std::vector<std::string> nodes = view.available_nodes();
+  if (answers(shard.primary) || std::ranges::any_of(shard.replicas, answers) || nodes.empty() ||
+      view.slots_of(shard.id) == 0 || !view.has_register_majority())
+    return;
+  finding.actions.push_back(
+      {.text =
+           "If all its nodes are permanently lost, so are its keys. To continue with an empty shard, run:",
+       .command = "distrikv shard add-copy " + shard.name + " " + nodes.front() + " && distrikv promote " +
+                  shard.name + " --to " + nodes.front() + " --force",
+       .risk = Risk::data_loss});
+}
+
+// Each of the next three adds the way back to `finding`, and returns what the shard waits for.
+
+std::string await_silent_copies(const ClusterView& view, const ShardInfo& shard, const Copies& copies,
+                                Finding& finding) {
+  const auto& down = copies.needed.empty() ? copies.silent : copies.needed;
+  finding.impact.push_back("Its latest writes may be only on " + list(down) + ".");
+  finding.automatic = {"The cluster waits, because a failover could lose writes."};
+  finding.actions.push_back(start_with_data(down));
+  advise_promotion(finding, only_if_lost(down), promote_command(view, shard));
+  advise_empty_restart(view, shard, finding);
+  return copies.needed.empty() ? "all its replicas can be compared"
+                               : "its primary or an in-sync replica is back";
+}
+
+std::string await_promotion(const ClusterView& view, const ShardInfo& shard, const Copies& copies,
+                            Finding& finding) {
+  const std::string promote = promote_command(view, shard);
+  finding.automatic = {"The cluster waits, because any choice could lose writes."};
+  if (copies.most != nullptr && copies.most->durable == Seq{}) {
+    advise_promotion(finding, "If no node with its data can be restored", promote);
+    return "you promote a replica: all its replicas are empty";
+  }
+  if (const std::string histories = describe_histories(view, shard); !histories.empty() && !promote.empty()) {
+    finding.details.push_back(histories + ".");
+    finding.actions.push_back({"Choose the same history for every shard; the other's writes are set aside."});
+    advise_promotion(finding, "To keep the one with the highest epoch", promote);
+    return "you promote a replica: its replicas have diverged";
+  }
+  if (copies.best != nullptr) {
+    advise_promotion(finding, "To use the longest log, which may not be the latest, on " + copies.best->name,
+                     promote);
+  }
+  return "you promote a replica: its replicas have diverged or were replaced";
+}
+
+std::string await_service(const ClusterView& view, const ShardInfo& shard, Finding& finding) {
+  if (lacks_repair_source(view, shard)) return "it has a sound copy";
+  const Copies copies = copies_of(view, shard);
+  const MemberStatus* primary = view.member(shard.primary, shard.id);
+  const bool has_primary = primary != nullptr && !is_damaged(*primary) && !waits_for_operator(*primary);
+  const bool is_starting = has_primary && compat::state_of(*primary) != compat::State::comparing;
+  if (is_starting || (!has_primary && !copies.heirs.empty())) {
+    finding.impact.emplace_back("A running node has every committed write.");
+    if (!view.has_register_majority()) return "a majority of the keepers is reachable";
+    if (is_starting) return "its primary " + view.name_of(shard.primary) + " is ready";
+    finding.automatic = {"The failover normally takes less than two seconds."};
+    finding.actions.push_back(
+        {"If this persists, check that the replica can reach a majority of the keepers."});
+    return "an in-sync replica (" + list(copies.heirs) + ") takes over";
+  }
+  if (!copies.silent.empty()) return await_silent_copies(view, shard, copies, finding);
+  if (copies.compare) return "its replicas have compared their logs, which takes a few seconds";
+  return await_promotion(view, shard, copies, finding);
+}
+
+Finding unserved_shard_problem(const ClusterView& view, const ShardInfo& shard) {
+  const std::size_t slots = view.slots_of(shard.id);
+  Finding finding{slots > 0 ? FindingCode::shard_unavailable : FindingCode::new_shard_unavailable,
+                  {.shard = shard.name}};
+  if (slots > 0) {
+    const std::size_t percent = std::max<std::size_t>(1, (slots * 100 + kSlotCount / 2) / kSlotCount);
+    finding.impact.push_back(slots == kSlotCount
+                                 ? "Requests fail for all keys."
+                                 : "Requests fail for about " + std::to_string(percent) + "% of the keys.");
+  }
+  const std::string awaited = await_service(view, shard, finding);
+  finding.what = "shard " + shard.name +
+                 (slots > 0 ? " is unavailable" : " has no slots and cannot receive any") + " until " +
+                 awaited + ".";
+  if (slots > 0) return finding;
+  finding.impact = {"No key is affected."};
+  if (!view.answers_at(shard.primary)) {
+    finding.actions.push_back({.text = "To remove it, run:",
+                               .command = "distrikv shard remove " + shard.name,
+                               .risk = Risk::lasting});
+    std::ranges::stable_sort(finding.actions, {}, &Remedy::risk);
+  }
+  return finding;
+}
+
+// ---- keepers
+
+Finding lost_majority_problem(const ClusterView& view, const std::vector<std::string>& missing) {
+  const std::size_t seats = view.topology->keepers.size();
+  const std::size_t alive = seats - missing.size();
+  Finding finding{
+      .code = FindingCode::no_keeper_majority,
+      .what =
+          (missing.size() == 1 ? "keeper " + list(missing) + " is" : "keepers " + list(missing) + " are") +
+          " unreachable: " +
+          (alive > seats / 2
+               ? "no node reaches a majority."
+               : std::to_string(alive) + " of " + std::to_string(seats) + " is not a majority."),
+      .impact = {"The topology cannot change. Shards keep their primaries, and no replica can take over."}};
+  const std::vector<std::string> silent = view.silent_nodes();
+  if (silent.empty()) {
+    finding.details = {"All nodes are running."};
+    finding.actions.push_back({"If this persists, check the network between the peer ports."});
+    return finding;
+  }
+  finding.actions.push_back(start_with_data(silent));
+  const auto& shards = view.topology->shards;
+  const auto with_copy = std::ranges::find_if(
+      shards, [&](const ShardInfo& shard) { return !promote_command(view, shard).empty(); });
+  if (with_copy == shards.end()) return finding;
+  advise_promotion(finding, only_if_lost(silent), promote_command(view, *with_copy));
+  if (std::ranges::any_of(shards, [&](const ShardInfo& shard) { return lacks_repair_source(view, shard); }))
+    finding.actions.back().note += "; it may abandon the last sound copy of a damaged shard";
+  return finding;
+}
+
+}  // namespace
+
+void add_outage_findings(const ClusterView& view, Diagnosis& diagnosis) {
+  if (const auto missing = view.missing_keepers(); !missing.empty() && !view.has_register_majority())
+    diagnosis.add(lost_majority_problem(view, missing));
+  for (const ShardInfo& shard : view.topology->shards) {
+    const NodeInfo* server = view.server_of(shard.id);
+    if (server == nullptr) {
+      diagnosis.add(unserved_shard_problem(view, shard));
+    } else if (const MemberStatus& primary = *view.member(server->id, shard.id);
+               compat::lacks_copies(primary) && !is_damaged(primary)) {
+      diagnosis.add(shortage_problem(view, shard, *server));
+    }
+  }
+}
+
+}  // namespace dkv
