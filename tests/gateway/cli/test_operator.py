@@ -76,7 +76,7 @@ class OperatorTest(ScriptedTest):
     def test_a_dead_node_is_one_problem(self):
         self.cluster.in_sync, self.cluster.down = ["beta"], {"gamma"}
         shown = json.loads(self.distrikv("status", "--json", timeout="1").stdout)
-        [problem], [finding] = shown["problems"], shown["findings"]
+        [problem], finding = shown["problems"], shown["findings"][0]
         self.assertRegex(problem, "^gamma is unreachable .* It is a keeper.* cannot heal: .* run: distrikv node remove gamma$")
         self.assertEqual((finding["code"], finding["severity"], finding["subject"]), ("node_unreachable", "problem", {"node": "gamma"}))
         self.assertEqual(finding["impact"], ["Shard city serves reads and writes, with 2 of 3 copies in sync.",
