@@ -124,6 +124,17 @@ class Files(SystemTest):
             self.assertEqual([cluster.http("a", "GET", f"/v1/files/{name}").body for name in ("info", "posted")], [bob, bob])
         with self.subTest("a state that has no lock of its own is not replaced"):
             self.assertEqual([send("POST", "/v1/files/a.lock", body) for body in (STATE_JSON, ada)], [201, 412])
+        with self.subTest("a lock under /v1/kv replaces no state"):
+            for node in cluster.hosts:
+                refusal = cluster.http(node, "PUT", "/v1/kv/tf/prod?forward=true", ada, with_md5(ada))
+                self.assertEqual((refusal.status, b"must start with /v1/files/" in refusal.body), (412, True))
+            self.assertEqual(cluster.http("a", "GET", STATE).body, STATE_JSON)
+            self.assertEqual([send("PUT", f"/v1/kv/info?{query}", ada) for query in ("forward=false", "unknown=1")], [200, 400])
+            self.assertEqual(cluster.http("a", "GET", "/v1/kv/info").body, ada)
+        with self.subTest("a DELETE with a state saves it only with an ID"):
+            new = "/v1/files/tf/new"
+            self.assertEqual([send("DELETE", new, STATE_JSON), cluster.http("a", "GET", new).status], [400, 404])
+            self.assertEqual([send("LOCK", new, bob), send("DELETE", f"{new}?ID=bob", STATE_JSON)], [200, 201])
 
     def test_a_download_that_extends_its_ttl_can_be_resumed(self) -> None:
         cluster = self.cluster({"s": ["b"]}, ["a"])

@@ -23,6 +23,8 @@ Result<void> add_file_parameters(Parameters& parameters, std::string_view query)
   return {};
 }
 
+constexpr std::string_view kFilesOnly = "Terraform's addresses must start with /v1/files/";
+
 std::string_view meant_method(const Request& request) {
   switch (request.terraform) {
     case TerraformAction::lock:
@@ -65,7 +67,7 @@ Result<FileCall> FileCall::read(const Request& request, const Target& target) {
       request.terraform != TerraformAction::none && (method == "LOCK" || method == "UNLOCK");
   // A state under /v1/kv works, but a lock there would replace it.
   if (!is_file && (is_lock_request || !target.path.starts_with(kKeyPrefix)))
-    return Error{Errc::bad_request, "Terraform's addresses must start with /v1/files/"};
+    return Error{Errc::bad_request, std::string(kFilesOnly)};
   std::string_view key = target.path.substr(is_file ? kFilePrefix.size() : kKeyPrefix.size());
   if (const std::size_t slash = key.find('/'); is_file && slash != std::string_view::npos) {
     // Some programs percent-encode the '='.
@@ -97,6 +99,12 @@ void challenge_for_file(const Request& request, Answer& refusal) {
 
 [[gnu::noinline]] KeyApi::Begun begin_file(KeyApi& keys, const AuthorizedBackend& backend,
                                            const Request& request, const Target& target, bool may_wait) {
+  if (request.terraform == TerraformAction::lock_or_upload && !target.path.starts_with(kFilePrefix)) {
+    // It keeps the parameters and redirects of /v1/kv.
+    auto put = keys.begin(backend, request, target, may_wait);
+    if (put.question) put.question = std::make_unique<StateGuard>(std::move(*put.question), kFilesOnly);
+    return put;
+  }
   const auto call = FileCall::read(request, target);
   if (!call) return KeyApi::Begun::refused(answer_to(call.error()));
   auto begun = keys.begin(backend, call->request, call->target(), may_wait);

@@ -86,8 +86,7 @@ bool StateGuard::prepare_next_attempt(rpc::Reply& reply) {
   OperationResult& file = results->front();
   if (file.code == Errc::ok && is_terraform_state(file.value)) {
     file = OperationResult::failed(Errc::condition_failed,
-                                   "this request would erase a Terraform state. To unlock the state, use the "
-                                   "method UNLOCK. To delete it, use /v1/kv");
+                                   "this request would erase a Terraform state. " + std::string(advice_));
   }
   is_allowed_ = file.code == Errc::ok || file.code == Errc::not_found;
   return is_allowed_;

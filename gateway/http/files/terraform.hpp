@@ -44,12 +44,18 @@ class StateGuard final : public KeyRequest {
  public:
   static bool is_needed_for(const Request& request);
 
-  explicit StateGuard(KeyRequest write) : KeyRequest(std::move(write)) {}
+  /// `advice` ends the refusal, and must outlive the guard.
+  explicit StateGuard(KeyRequest write, std::string_view advice = kUnlockAdvice)
+      : KeyRequest(std::move(write)), advice_(advice) {}
 
   void fill(rpc::Request& request) const override;
   bool prepare_next_attempt(rpc::Reply& reply) override;
 
  private:
+  static constexpr std::string_view kUnlockAdvice =
+      "To unlock the state, use the method UNLOCK. To delete it, use /v1/kv";
+
+  std::string_view advice_;
   bool is_allowed_ = false;
 };
 

@@ -25,10 +25,11 @@ TerraformAction action_of_content(const Request& request) {
 /// Whether a request of another agent is more than a plain upload or delete.
 bool has_further_evidence(const Request& request, const Target& target, TerraformAction action) {
   const std::string_view method = request.method;
-  if (method != "PUT" && method != "POST") return method != "DELETE" || !request.body.empty();
+  if (method != "PUT" && method != "POST" && method != "DELETE") return true;
   if (action == TerraformAction::save)
     return target.query.starts_with("ID=") || target.query.find("&ID=") != std::string_view::npos;
-  return !request.body.empty() && target.path.starts_with(kFilePrefix) && target.path.ends_with("/lock");
+  if (request.body.empty()) return false;
+  return method == "DELETE" || (target.path.starts_with(kFilePrefix) && target.path.ends_with("/lock"));
 }
 
 /// Outside /v1/files, only requests that could lose a state count.
@@ -39,7 +40,8 @@ TerraformAction action_of_request(const Request& request) {
   if (!target) return TerraformAction::none;
   const bool is_file = target->path.starts_with(kFilePrefix);
   if (!has_terraform_agent(request) && !has_further_evidence(request, *target, action)) {
-    const bool may_lock = is_file && action != TerraformAction::save && !request.body.empty();
+    const bool is_upload = is_file || (request.method == "PUT" && target->path.starts_with(kKeyPrefix));
+    const bool may_lock = is_upload && action != TerraformAction::save && !request.body.empty();
     return may_lock ? TerraformAction::lock_or_upload : TerraformAction::none;
   }
   if (is_file) return action;
