@@ -72,6 +72,12 @@ std::size_t plain_bytes(std::string_view text) {
 
 }  // namespace
 
+std::size_t JsonWriter::added_by_escapes(std::string_view text) {
+  std::size_t size = 0;
+  for (const char c : text) size += kEscapedBytes[static_cast<std::uint8_t>(c)].size;
+  return size - text.size();
+}
+
 JsonWriter::JsonWriter(std::size_t expected_bytes) {
   text_.reserve(expected_bytes);
   text_ += '{';

@@ -14,6 +14,9 @@ namespace dkv::http {
 /// Each function that takes a name writes a field of the open object. Names must be plain text.
 class JsonWriter {
  public:
+  /// The bytes that escapes add to a text.
+  static std::size_t added_by_escapes(std::string_view text);
+
   /// Opens the outermost object.
   explicit JsonWriter(std::size_t expected_bytes);
 

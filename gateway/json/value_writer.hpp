@@ -17,32 +17,26 @@ class ValueWriter {
   /// and exceed the reply's allowance.
   void write(JsonWriter& json, std::string_view value) {
     if (json.try_text("value", value, value.size() / 2)) return;
-    admits_escapes(value) ? json.bytes("value", value) : json.base64("value", value);
+    is_utf8(value) && admits_escapes(value) ? json.text("value", value) : json.base64("value", value);
   }
 
   /// The same for a tree.
   template <class Json>
   void set(Json& json, std::string_view value) {
-    if (admits_escapes(value)) return set_bytes(json, "value", value);
-    json["value_b64"] = to_base64(value);
+    if (is_utf8(value) && admits_escapes(value)) {
+      json["value"] = value;
+    } else {
+      json["value_b64"] = to_base64(value);
+    }
   }
 
  private:
   bool admits_escapes(std::string_view value) {
-    const std::size_t added = added_by_escapes(value);
+    const std::size_t added = JsonWriter::added_by_escapes(value);
     if (added <= value.size() / 2) return true;
     if (added > allowance_bytes_) return false;
     allowance_bytes_ -= added;
     return true;
-  }
-
-  static std::size_t added_by_escapes(std::string_view value) {
-    std::size_t added = 0;
-    for (const char c : value) {
-      const bool is_short = c == '"' || c == '\\' || c == '\n' || c == '\r' || c == '\t';
-      added += is_short ? 1U : static_cast<unsigned char>(c) < 0x20 ? 5U : 0U;
-    }
-    return added;
   }
 
   std::size_t allowance_bytes_ = std::size_t{4} << 20;

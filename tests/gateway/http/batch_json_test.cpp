@@ -6,6 +6,7 @@
 
 #include "gateway/json/batch.hpp"
 #include "gateway/json/json_writer.hpp"
+#include "gateway/json/value_writer.hpp"
 #include "gateway/text/json_bytes.hpp"
 
 namespace dkv::http {
@@ -67,6 +68,19 @@ TEST(BatchJson, WritesLongStringsWithAnyLetterAtAnyOffset) {
       ASSERT_EQ(std::move(json).finish(), tree.dump() + "\n") << offset;
     }
   }
+}
+
+TEST(BatchJson, OnlyWrittenEscapesUseUpTheAllowance) {
+  ValueWriter values;
+  const auto is_text = [&](const std::string& value) {
+    JsonWriter json(0);
+    values.write(json, value);
+    return std::move(json).finish().starts_with(R"({"value":)");
+  };
+  EXPECT_FALSE(is_text(std::string(std::size_t{1} << 19, '\0') + "\xFF"));
+  EXPECT_TRUE(is_text(std::string(std::size_t{2} << 20, '\b')));
+  EXPECT_TRUE(is_text(std::string(std::size_t{2} << 20, '\f')));
+  EXPECT_FALSE(is_text("\n"));
 }
 
 TEST(BatchJson, ARefusalNamesItsCause) {
