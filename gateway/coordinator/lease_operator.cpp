@@ -24,7 +24,7 @@ constexpr std::size_t kKeysOfOneLease = 1'000;
 
 /// A current node refuses a revocation in the same way, until resilience is enabled.
 bool is_too_old_for_leases(Client& client, const std::string& endpoint) {
-  const auto status = client.status_with_disk({&endpoint, 1}).front();
+  const auto status = client.status(endpoint);
   return status && !runs_at_least(*status, kReleaseWithResilience);
 }
 
