@@ -60,9 +60,9 @@ void Batch::finish(std::uint32_t place, OperationResult&& result) {
 void Batch::finish_unknown(std::uint32_t place, const std::string& why) {
   const char* advice =
       has_callers_key ? "retry with the same idempotency key" : "read the key before retrying";
-  finish(place,
-         OperationResult::failed(Errc::unknown_outcome,
-                                 why + ": the write may have been applied, or may still be; " + advice));
+  const bool has_node_said_so = why.find("have been applied") != std::string::npos;
+  const char* doubt = has_node_said_so ? "" : ": the write may have been applied, or may still be";
+  finish(place, OperationResult::failed(Errc::unknown_outcome, why + doubt + "; " + advice));
 }
 
 void Batch::finish_unanswered(const Share& share, const Error& why, bool unsent) {

@@ -506,6 +506,22 @@ class ClientTest(FakeNodeTest):
             self.client(node).execute_atomically([distrikv.get("{a}k"), distrikv.put("{a}k", "v")])
         self.assertEqual(node.requests, 1)
 
+    def test_an_unknown_outcome_is_stated_once(self):
+        for reason in "stepping down", "the write may or may not have been applied: stepping down":
+            node = self.node(lambda operations, request_id, reason=reason: [msgpack.packb([1, 0, request_id, [8, reason]])])
+            with self.assertRaisesRegex(distrikv.UnknownOutcome, "stepping down.*; retry with the same idempotency key$") as raised:
+                self.client(node, timeout=1).put("k", "v", once="order-17")
+            self.assertEqual(str(raised.exception).count("have been applied"), 1)
+
+    def test_a_duration_given_as_text_names_its_option(self):
+        node = self.node()
+        client = self.client(node)
+        for option, call in (("timeout", lambda: self.client(node, timeout="5")), ("timeout", lambda: client.wait("k", timeout="5")),
+                             ("timeout", lambda: client.lock("k", timeout="5")), ("timeout", lambda: client.transact(print, timeout="5")),
+                             ("reconnect_timeout", lambda: client.watch("", reconnect_timeout="5")),
+                             ("the TTL", lambda: client.put("k", "v", ttl="5"))):
+            self.assertRaisesRegex(TypeError, f"^{option} must be a number of seconds or a timedelta, not '5'", call)
+
     def test_refuses_what_cannot_be_an_atomic_batch(self):
         node = self.node()
         client = self.client(node)
