@@ -30,6 +30,7 @@ import zmq.utils.z85
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAMS = pathlib.Path(os.environ.get("DKV_PROGRAMS", ROOT / "build/release/bin")).resolve()
 PATIENCE_S = 60.0  # far more than any step needs
+FREEZE_PATIENCE_S = 10.0
 INTERVAL_S = 0.05
 MAX_REDIRECTS = 8
 NO_ANSWER = (OSError, http.client.HTTPException)
@@ -69,6 +70,16 @@ def launch(command: Command, log: pathlib.Path, **options: Any) -> subprocess.Po
     """Starts a server, and appends its output to `log`. `options` are those of Popen."""
     with open(log, "ab") as output:
         return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, **options)
+
+
+def freeze(process: subprocess.Popen[Any]) -> None:
+    """After SIGSTOP, all threads run on until one of them has taken the signal. A thread on a hung disk may never take it."""
+    def has_stopped() -> bool:
+        states = (path.read_text() for path in pathlib.Path(f"/proc/{process.pid}/task").glob("*/status"))
+        return process.poll() is not None or any(re.search(r"State:\s[Tt]", state) for state in states)
+
+    process.send_signal(signal.SIGSTOP)
+    poll(has_stopped, FREEZE_PATIENCE_S, interval_s=0.001)
 
 
 @dataclasses.dataclass
@@ -260,6 +271,18 @@ class Cluster:
             eventually(lambda: all(shard["in_sync"] for shard in self.http(node, "GET", "/v1/topology").json()["shards"]),
                        f"{node} knows an in-sync replica of every shard")
 
+    def primary(self, shard: str) -> str:
+        """In the newest topology of the running nodes."""
+        newest = max((self.http(node, "GET", "/v1/topology").json() for node in self.running()), key=lambda one: one.get("version", 0))
+        return str(next(one["primary"] for one in newest["shards"] if one["name"] == shard))
+
+    def kill_primary(self, shard: str) -> str:
+        """Waits until a replica of every shard can take over. Returns the node that it has killed."""
+        self.wait_for_successors(*self.running())
+        node = self.primary(shard)
+        self.kill(node)
+        return node
+
     def wait_healthy(self) -> None:
         eventually(lambda: "All is well" in self.cli("status").stdout, "status reports no problem")
 
@@ -275,7 +298,7 @@ class Cluster:
         return self.processes[node].wait(PATIENCE_S)
 
     def freeze(self, node: str) -> None:
-        self.processes[node].send_signal(signal.SIGSTOP)
+        freeze(self.processes[node])
 
     def thaw(self, node: str) -> None:
         self.processes[node].send_signal(signal.SIGCONT)

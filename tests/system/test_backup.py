@@ -16,7 +16,7 @@ from collections.abc import Callable
 from typing import Any
 
 import distrikv
-from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
+from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually, freeze
 from system_test import SystemTest
 
 
@@ -116,7 +116,7 @@ class Backup(SystemTest):
         follower = self.start_backup(cluster, "--follow")
         eventually(lambda: len(points(self.folder)) > count, "it follows")
         for value in ("an older topology", "the same topology version and positions"):
-            follower.send_signal(signal.SIGSTOP)
+            freeze(follower)
             count = len(points(self.folder))
             self.put_back(cluster)
             self.write(cluster, value)
@@ -250,15 +250,15 @@ class Backup(SystemTest):
             rows = "key,value\n" + "".join(f"key{i},new\n" for i in range(30))
             eventually(lambda: cluster.cli("import", text=rows) and condition(), what)
 
-        cluster.kill("a")
+        first = cluster.kill_primary("s1")
         reached = points(self.folder)[-1]
         write_until(lambda: points(self.folder)[-1] > reached + 1, "points follow the failover")
         write_until(lambda: not any(path.exists() for path in first_files), "the first files have expired")
         self.succeeds(offline("verify", self.folder))
 
-        cluster.kill("b")
+        cluster.kill(second := cluster.primary("s1"))
         eventually(lambda: "retrying" in (cluster.folder / "backup.log").read_text(encoding="utf-8"), "it reports the outage")
-        cluster.start("a", "b")
+        cluster.start(first, second)
         eventually(lambda: "current again" in (cluster.folder / "backup.log").read_text(encoding="utf-8"), "it has recovered")
         process.terminate()
         self.assertEqual(process.wait(PATIENCE_S), 0)
@@ -283,7 +283,7 @@ class Backup(SystemTest):
         cluster = self.single_node()
         process = self.start_backup(cluster, "--follow")
         eventually(lambda: points(self.folder), "there is a point")
-        process.send_signal(signal.SIGSTOP)
+        freeze(process)
         (self.folder / "writer.lock").unlink()
         self.assert_fails(cluster.cli("backup", str(self.folder)), 3, "another backup is writing")
         for name in "points", "unfinished":

@@ -146,6 +146,7 @@ class BackupReads(SystemTest):
         first_segment = min(self.nodes.data("a").glob("shard-*/log-0*"))
         self.nodes.stop("a")  # a primary keeps its log for a while after a backup
         self.nodes.start("a")
+        self.nodes.wait_ready("a")
         eventually(lambda: self.client.put("hot", "v" * 1_000_000) and not first_segment.exists(), "the log is trimmed")
         done = self.nodes.cli("backup", self.folder, "--json")
         self.assertRegex(done.stderr, "stored all data of shard s1 again.*--follow.*--log-retain")

@@ -34,7 +34,7 @@ class ClientLocksTest(SystemTest):
         return [key for key in keys if topology.shards[topology.owners[distrikv.slot_of(key)]].name == "s1"][:count]
 
     def await_waiters(self, count):
-        eventually(lambda: self.nodes.metric("a", "distrikv_waiting_requests") >= count, f"{count} waiting requests")
+        eventually(lambda: self.nodes.metric(self.nodes.primary("s1"), "distrikv_waiting_requests") >= count, f"{count} waiting requests")
 
     def test_waiters_of_all_clients_get_the_lock_in_order_of_arrival(self):  # K3
         (key,) = self.keys_of_first_shard(1)
@@ -62,9 +62,9 @@ class ClientLocksTest(SystemTest):
         reads = [self.begin(door.wait, awaited, None, 4 * PATIENCE_S) for door in self.doors()]
         listings = [self.begin(door.wait_prefix, b"late/", None, 4 * PATIENCE_S) for door in self.doors()]
         self.await_waiters(3 * len(KINDS))  # each holder observes its key
-        self.nodes.kill("a")
+        killed = self.nodes.kill_primary("s1")
         self.client.put(awaited + b"/probe", "v")
-        self.nodes.start("a")
+        self.nodes.start(killed)
         self.nodes.wait_healthy()
         self.succeeds(self.nodes.cli("shard", "remove", "s1", "--timeout", str(PATIENCE_S)))
         time.sleep(max(0, expiry_without_renewals - time.monotonic()))

@@ -11,7 +11,7 @@ import subprocess
 import sys
 
 import distrikv
-from nodes import PATIENCE_S, PROGRAMS, ROOT, Cluster
+from nodes import PATIENCE_S, PROGRAMS, ROOT, Cluster, freeze
 from system_test import SystemTest
 
 DATA = ROOT / "tests/e2e/released"
@@ -115,7 +115,7 @@ class ReleasedBackupTool(SystemTest):
                                                       stdout=subprocess.PIPE))
         self.addCleanup(follower.kill)
         follower.stdout.readline()
-        follower.send_signal(signal.SIGSTOP)
+        freeze(follower)
         cluster.stop("a")
         cluster.start("a")
         cluster.wait_healthy()

@@ -4,7 +4,6 @@ import concurrent.futures
 import http.client
 import itertools
 import json
-import signal
 
 import distrikv
 from nodes import PATIENCE_S, eventually
@@ -108,13 +107,14 @@ class ReorderedRetries(TransactionTest):
         x, y, z = self.keys("silent/")
         batch = [add(y, 1), add(x, 1), add(z, 1), get(x)]
         self.statuses(get(x), get(y), put(z, "0"), once="connect")
-        self.nodes.processes["b"].send_signal(signal.SIGSTOP)
-        connection = http.client.HTTPConnection(self.nodes.hosts["a"], 8080, timeout=2)
+        self.nodes.freeze("b")
+        connection = http.client.HTTPConnection(self.nodes.hosts["a"], 8080, timeout=0.3)
         connection.request("POST", "/v1/batch", json.dumps({"operations": batch}), {"Idempotency-Key": "silent"})
-        self.assertRaises(TimeoutError, connection.getresponse)
-        connection.close()
         eventually(lambda: self.values(x, z) == ["1", "1"], "the healthy shards have their writes")
-        self.nodes.processes["b"].send_signal(signal.SIGCONT)
+        self.assertRaises(TimeoutError, connection.getresponse)  # an earlier close could be a half-close
+        connection.close()
+        self.assertEqual(self.values(x, z), ["1", "1"])  # meanwhile the node sees the close
+        self.nodes.thaw("b")
         self.nodes.wait_healthy()
         self.assertEqual(self.statuses(get(y), once="read"), [404])
         self.assertEqual(self.statuses(*batch, once="silent"), [200] * 4)

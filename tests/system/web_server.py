@@ -75,7 +75,7 @@ class WebServerTest(SystemTest):
 
         def run(index: int) -> Result:
             if index == len(listed) // 3:
-                self.nodes.kill(self.nodes.http("a", "GET", "/v1/topology").json()["shards"][0]["primary"])
+                self.nodes.kill_primary("s1")
             return visit(listed[index])
 
         with ThreadPoolExecutor(CONCURRENT_REQUESTS) as pool:

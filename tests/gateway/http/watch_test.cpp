@@ -448,8 +448,12 @@ TEST_F(WatchTest, WhoIsBehindIsCutWhenThereIsNoRoom) {
   const std::string value(std::size_t{1} << 20, 'v');
   for (std::uint64_t seq = 2; seq < 34; ++seq)
     tell(asked.watch, kDelhi, {{at(7, seq), EventType::put, "k", value}}, value.size());
-  std::this_thread::sleep_for(2100ms);  // it has stalled
-  tell(asked.watch, kDelhi, {{at(7, 34), EventType::put, "k", "v"}});
+  // Each event makes the server look whether it has stalled.
+  const BudgetPtr unread = options.budgets[MemoryUse::http_streams];
+  for (std::uint64_t seq = 34; seq < 1000 && unread->refusals() == 0; ++seq) {
+    tell(asked.watch, kDelhi, {{at(7, seq), EventType::put, "k", "v"}});
+    std::this_thread::sleep_for(50ms);
+  }
   while (true) {
     const auto command = backend.next_command();
     if (std::holds_alternative<CloseWatch>(command)) break;
