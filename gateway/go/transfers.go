@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// A node ends a transfer unless all of it, or transferWindowBytes, arrive in each window. If too many share a slow link,
+// A node may end a transfer unless all of it, or transferWindowBytes, arrive in each window. If too many share a slow link,
 // they all fail. So the client starts only as many as the link carries in a third of a window.
 const (
 	transferWindow      = 10 * time.Second

@@ -40,6 +40,8 @@ class AnswerWriter {
   /// Whether the client has made it wait since it was last empty. Only then is there a deadline.
   bool has_waited() const { return has_waited_; }
   Pace::Clock::time_point deadline() const { return pace_.deadline(); }
+  /// Requires has_waited().
+  bool is_late() { return pace_.is_late(sent_, Pace::Clock::now(), large_ && large_->space.may_be_slow()); }
   /// Frees a buffer of more than `kept_bytes`. Requires empty().
   void trim(std::size_t kept_bytes) {
     if (text_.capacity() > kept_bytes) std::string().swap(text_);

@@ -34,6 +34,9 @@ class BodySpace {
                      std::initializer_list<std::string_view> pieces, SpoolFolder::IfFull if_full);
   /// Whether it is in memory although it has tried to leave.
   bool lacks_spool() const { return !spool_ && retry_at_; }
+  /// Whether its transfer may fall below the least rate: a budget counts its bytes, and it keeps no memory
+  /// that others wait for.
+  bool may_be_slow() const { return spool_ || (memory_ && !(lacks_spool() && gate_->is_stalled())); }
   /// Moves the reservation to another budget, if it fits there.
   void move_to(Gate& other);
 

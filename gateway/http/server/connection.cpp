@@ -426,9 +426,9 @@ bool Connection::is_input_late() {
 /// A deadline has passed. False: by the transfer's own fault. The system reports a socket writable only
 /// when a third of its buffer is free: a slow client may have taken enough without a report.
 bool Connection::keeps_up() {
-  if (!writer_.has_waited()) return false;
+  if (!writer_.has_waited()) return state_ == State::body && !reader_.is_body_late();
   const auto flushed = writer_.flush(transport_, effort_);
-  return flushed == AnswerWriter::Flushed::blocked ? Clock::now() < writer_.deadline()
+  return flushed == AnswerWriter::Flushed::blocked ? !writer_.is_late()
                                                    : flushed != AnswerWriter::Flushed::failed;
 }
 

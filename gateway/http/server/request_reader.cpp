@@ -55,9 +55,7 @@ std::optional<Refusal> RequestReader::feed_upload() {
 [[gnu::noinline]] void RequestReader::end_upload() { upload_.reset(); }
 
 bool RequestReader::is_body_late() {
-  const auto now = Pace::Clock::now();
-  pace_.update(received_bytes(), now);
-  return now > pace_.deadline();
+  return pace_.is_late(received_bytes(), Pace::Clock::now(), upload_ && upload_->space().may_be_slow());
 }
 
 void RequestReader::discard() {

@@ -2,7 +2,7 @@
 import { sleep, Stopwatch } from "./time.js";
 import type { Incoming } from "./transport.js";
 
-/** A node refuses an upload that is slower than 64 KiB/s. */
+/** Of all uploads together. A node may refuse a slower one. */
 const SLOWEST_BYTES_PER_S = 64 << 10;
 
 export class Silence {

@@ -87,6 +87,17 @@ TEST(Pace, IsNotPutOffByWhatTricklesIn) {
   EXPECT_EQ(pace.deadline(), start + 10s);
 }
 
+TEST(Pace, AsksAFractionOfTheRateOfATransferThatMayBeSlow) {
+  const Pace::Clock::time_point start{1h};
+  Pace pace(10s, 6400);
+  pace.begin(0, start);
+  EXPECT_FALSE(pace.is_late(1001, start + 9s, true));
+  EXPECT_TRUE(pace.is_late(1001, start + 10s, false));
+  EXPECT_FALSE(pace.is_late(1001, start + 10s, true));
+  EXPECT_EQ(pace.deadline(), start + 20s);
+  EXPECT_TRUE(pace.is_late(2001, start + 20s, true));
+}
+
 TEST(Pace, LetsATransferAtTheLeastRateGoOn) {
   const Pace::Clock::time_point start{1h};
   Pace pace(10s, 1000);

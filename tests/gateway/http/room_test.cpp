@@ -76,6 +76,61 @@ TEST_F(Room, ASlowSenderLeavesItToOthers) {
   EXPECT_TRUE(slow.receive().body == value);
 }
 
+/// A window's worth is more than the whole value, and the fraction of it less than 40,000 bytes.
+class SlowRoom : public Room {
+ protected:
+  SlowRoom() {
+    options.transfer_timeout = 2s;
+    options.min_bytes_per_second = 1'000'000;
+  }
+
+  /// Sends 20,000 bytes of the value at a time, for one and a half windows.
+  void trickle(RawClient& client) const {
+    for (std::size_t sent = 0; sent < value.size() && client.send(value.substr(sent, 20'000)); sent += 20'000)
+      std::this_thread::sleep_for(100ms);
+  }
+};
+
+TEST_F(SlowRoom, AnUploadBelowTheLeastRateGoesOnWhileNobodyWaits) {
+  options.spool_folder.clear();
+  auto slow = begin_upload();
+  trickle(slow);
+  EXPECT_EQ(slow.receive().status, 201);
+}
+
+TEST_F(SlowRoom, AnUploadBelowTheLeastRateGoesOnInASpool) {
+  auto slow = begin_upload();
+  auto other =
+      send_from(2, request("PUT", other_path, "", "Content-Length: 600000\r\nExpect: 100-continue\r\n"));
+  ASSERT_TRUE(other.receives_continue());
+  trickle(slow);
+  EXPECT_EQ(slow.receive().status, 201);
+}
+
+TEST_F(SlowRoom, AnUploadBelowTheLeastRateEndsIfItKeepsMemoryFromOthers) {
+  options.spool_folder.clear();
+  auto slow = begin_upload();
+  auto other =
+      send_from(2, request("PUT", other_path, "", "Content-Length: 600000\r\nExpect: 100-continue\r\n"));
+  await_queued(MemoryUse::http_bodies, 1);
+  trickle(slow);
+  EXPECT_TRUE(other.receives_continue());
+  EXPECT_FALSE(backend.records().contains(key));
+}
+
+TEST_F(SlowRoom, AnAnswerBelowTheLeastRateGoesOnWhileNobodyWaits) {
+  options.min_bytes_per_second = kMaxValueBytes;
+  limit(MemoryUse::http_bodies, 2 * kMaxValueBytes);
+  ask("PUT", path, std::string(kMaxValueBytes, 'x'));
+  RawClient slow(server().port(), 64 << 10);
+  slow.send(request("GET", path));
+  for (int i = 0; i < 32; ++i) {
+    ASSERT_TRUE(slow.receive_bytes(kMaxValueBytes / 64));
+    std::this_thread::sleep_for(100ms);
+  }
+  EXPECT_TRUE(slow.receive_bytes(kMaxValueBytes / 2));
+}
+
 TEST_F(Room, ASlowSenderOfChunksLeavesItToOthers) {
   auto slow = begin_upload("Transfer-Encoding: chunked\r\n");
   slow.send("927c0\r\n" + value.substr(0, 100'000));
@@ -118,6 +173,7 @@ TEST_F(Room, WithoutASpoolABodyWaitsForTheOneBeforeIt) {
   auto first = begin_upload();
   auto second = connect();
   second.send(request("PUT", path, "", "Content-Length: 600000\r\nExpect: 100-continue\r\n"));
+  await_queued(MemoryUse::http_bodies, 1);
   std::this_thread::sleep_for(100ms);  // the queue stalls
   first.send(value);
   EXPECT_EQ(first.receive().status, 201);
@@ -254,8 +310,8 @@ TEST_F(Room, ARequestThatWaitsIsDroppedWhenItsClientGivesUp) {
   backend.await_held(1);
   auto leaver = connect();
   leaver.send(mixed_batch("leaver"));
-  await_loop();
-  std::this_thread::sleep_for(150ms);
+  await_queued(MemoryUse::http_answers, 1);
+  std::this_thread::sleep_for(150ms);  // an earlier close could be a half-close
   leaver.end_sending();
   EXPECT_EQ(leaver.receive().status, 429);
   backend.release();
