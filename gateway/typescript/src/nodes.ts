@@ -1,12 +1,13 @@
 // The nodes of a client: which to ask next, and one HTTP exchange with it. call.ts decides about retries.
 import type { Attempt, Attempts } from "./attempts.js";
 import { type Bytes, joined, type Query, queryString } from "./bytes.js";
+import { ClusterCheck, NotSent } from "./cluster_check.js";
 import { type DistriKVError, type ErrorJson, errorOf, Unavailable, UnknownOutcome } from "./errors.js";
 import { hasRequestLimit } from "./request_limit.js";
 import { Rotation } from "./rotation.js";
 import { readBody, Silence } from "./silence.js";
 import { checkedMs, onAbort, Stopwatch } from "./time.js";
-import { type Fetch, fetchTransport, type Incoming, type Transport } from "./transport.js";
+import { type Fetch, fetchTransport, type Incoming, type Outgoing, type Transfer, type Transport, untilConnectEnds } from "./transport.js";
 import { Turns } from "./turns.js";
 import { fromEtag } from "./versions.js";
 
@@ -26,7 +27,7 @@ export interface ClientOptions {
   exactlyOnce?: boolean | undefined;
   /** How many calls run at once. Waits, locks, watches and renewals do not count. Default: 64. */
   maxConnections?: number | undefined;
-  /** Replaces the global fetch, for example to trust a private CA. */
+  /** Replaces the global fetch, for example to trust a private CA. The client then does not check which cluster a node belongs to. */
   fetch?: Fetch | undefined;
 }
 
@@ -112,10 +113,10 @@ function explained(why: string): string {
 }
 
 /** Node's fetch gives the reason in `cause`, node:http and Bun in `code`, and Deno in `message`. In a browser, any request may have arrived. */
-function noReply(node: string, error: unknown): DistriKVError {
+function noReply(node: string, error: unknown, isUnsent = false): DistriKVError {
   const { cause, code, syscall, message } = error as TransportError;
   const why = [cause?.message, cause?.code, message, code].find(Boolean) ?? "";
-  const wasNotSent = /^(connect|getaddrinfo)$/.test(cause?.syscall ?? syscall ?? "") || why.includes("client error (Connect)") ||
+  const wasNotSent = isUnsent || /^(connect|getaddrinfo)$/.test(cause?.syscall ?? syscall ?? "") || why.includes("client error (Connect)") ||
     /ECONNREFUSED|ConnectionRefused|CONNECT_TIMEOUT|CERT|UNABLE_TO_VERIFY/.test(cause?.code ?? code ?? "");
   return new (wasNotSent ? Unavailable : UnknownOutcome)(`no reply from ${node}: ${explained(why)}`, { cause: error });
 }
@@ -141,7 +142,9 @@ export class Nodes {
   readonly turns: Turns;
   readonly #options: ClientOptions;
   readonly #transport: Transport;
-  readonly #rotation = new Rotation(async (node, signal) => (await this.#health(node, signal)) !== undefined);
+  readonly #usesGlobalFetch: boolean;
+  readonly #clusterCheck: ClusterCheck;
+  readonly #rotation = new Rotation((node, signal) => this.#answersProbe(node, signal));
   /** By node. Ends its waiting requests, which cannot tell a silent node from a key that has not changed. */
   readonly #silences = new Map<string, AbortController>();
   /** Of all requests that await their reply. They share the client's link. */
@@ -151,9 +154,11 @@ export class Nodes {
   /** The last list of nodes, as given and as checked. */
   #list: { given: readonly string[]; urls: string[] } = { given: [], urls: [] };
 
-  constructor(options: ClientOptions, transport = fetchTransport(options.fetch)) {
+  constructor(options: ClientOptions, transport?: Transport) {
     this.#options = { ...options };
-    this.#transport = transport;
+    this.#transport = transport ?? fetchTransport(options.fetch);
+    this.#usesGlobalFetch = !transport && !options.fetch;
+    this.#clusterCheck = new ClusterCheck(this.#transport);
     this.timeoutMs = checkedTimeout(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
     this.ack = options.ack;
     this.exactlyOnce = options.exactlyOnce ?? true;
@@ -163,7 +168,7 @@ export class Nodes {
 
   /** Whether a node has ever answered, also with a refusal. A proxy that reaches none does not count. */
   get hasAnswer(): boolean {
-    return this.#hasAnswer;
+    return this.#hasAnswer || this.#clusterCheck.hasAnswer;
   }
 
   /**
@@ -171,7 +176,7 @@ export class Nodes {
    * A wrong address looks like an outage. So a timeout that the caller has set limits the time until the first answer ever.
    */
   waitsOn(error: DistriKVError): boolean {
-    if (this.#hasAnswer) return true;
+    if (this.hasAnswer) return true;
     if (this.#options.timeoutMs !== undefined) return false;
     if (!this.#hasWarned) console.warn(`distrikv: waiting for the cluster: ${error.message}`);
     this.#hasWarned = true;
@@ -190,7 +195,7 @@ export class Nodes {
       const target = request.query ? request.path + queryString(request.query) : request.path;
       const headers = headersOf(request, node, typeof token === "function" ? await token() : token);
       signal?.throwIfAborted();
-      const attempt = { node, url: node + target, sent: new Stopwatch(), transfer: this.#transport({ method, node, target, headers, body }) };
+      const attempt = { node, url: node + target, sent: new Stopwatch(), transfer: this.#send({ method, node, target, headers, body }) };
       return await this.#receive(request, attempt, attempts, patienceMs, waitMs, signal);
     } finally {
       this.#rotation.release();
@@ -200,6 +205,13 @@ export class Nodes {
   /** Asks the node last, until it answers a probe. */
   avoid(node: string): void {
     this.#rotation.avoid(node);
+    this.#clusterCheck.forget(node);
+  }
+
+  /** With TLS, the certificate identifies the cluster. A page may be unable to read the topology, and a given fetch may be a mock. */
+  #send(request: Outgoing): Transfer {
+    const needsCheck = request.node.startsWith("http:") && !this.#options.fetch && !pageUrl();
+    return needsCheck ? this.#clusterCheck.send(request) : this.#transport(request);
   }
 
   async #receive(request: HttpRequest, attempt: Attempt, attempts: Attempts, patienceMs: number, waitMs: number,
@@ -223,7 +235,8 @@ export class Nodes {
     } catch (error) {
       signal?.throwIfAborted();
       this.avoid(node);
-      throw noReply(node, error);
+      if (!(error instanceof NotSent)) throw noReply(node, error);
+      throw error.isRefusal ? error.cause : noReply(node, error.cause, true);
     } finally {
       silence.stop();
       for (const cancel of cancels) cancel?.();
@@ -244,6 +257,11 @@ export class Nodes {
     else attempts.setAside(reason);
     this.#silences.get(node)?.abort(reason);
     this.#silences.delete(node);
+  }
+
+  async #answersProbe(node: string, signal: AbortSignal): Promise<boolean> {
+    if (this.#usesGlobalFetch) await untilConnectEnds(node, signal);
+    return !signal.aborted && (await this.#health(node, signal)) !== undefined;
   }
 
   /** The status of the node's health check, or undefined without an answer. */

@@ -1,5 +1,6 @@
 // What the client needs from an HTTP library, and how fetch provides it.
 import type { Bytes } from "./bytes.js";
+import { onAbort } from "./time.js";
 
 export interface Outgoing {
   method: string;
@@ -67,4 +68,29 @@ export function fetchTransport(given: Fetch | undefined): Transport {
       },
     };
   };
+}
+
+interface NodeSocket {
+  on(event: "connect" | "error" | "close", listener: () => void): NodeSocket;
+  destroy(): void;
+}
+
+/** Since Node 20.16. An import of node:net would break a bundle for browsers. */
+interface NodeProcess {
+  getBuiltinModule?(name: "node:net"): { connect(port: number, host: string): NodeSocket };
+}
+
+/**
+ * Node's fetch cannot cancel a connection attempt, so a request to an unreachable machine keeps the process alive for ten seconds.
+ * This makes an attempt that the signal can end, and resolves once that has succeeded or failed. Without node:net it does nothing.
+ */
+export async function untilConnectEnds(node: string, signal: AbortSignal): Promise<void> {
+  const { protocol, hostname, port } = new URL(node);
+  const net = (globalThis as { process?: NodeProcess }).process?.getBuiltinModule?.("node:net");
+  const socket = net?.connect(Number(port || (protocol === "https:" ? 443 : 80)), hostname.replace(/^\[|\]$/g, ""));
+  if (!socket) return;
+  const end = (): void => { socket.destroy(); };
+  const cancel = onAbort(signal, end);
+  await new Promise<void>((resolve) => socket.on("connect", end).on("error", end).on("close", () => { resolve(); }));
+  cancel();
 }

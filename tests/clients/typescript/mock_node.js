@@ -8,10 +8,14 @@ export const found = (value) => ({ status: 200, value, etag: '"1-1"' });
 export const echo = ({ keys, response }) => response.end(JSON.stringify({ results: keys.map(found) }));
 export const ignore = () => undefined;
 
-/** Ends with the test. A test may replace `handle`. `calls` has the requests other than health checks, and `probes` those. */
+/**
+ * Ends with the test. A test may replace `handle`, and `describe`, which answers requests for the topology. `checks` counts those,
+ * `probes` has the health checks, and `calls` all other requests.
+ */
 export async function mockNode(t, handle = echo) {
-  const node = { handle, calls: [], probes: [] };
+  const node = { handle, describe: (response) => response.writeHead(404).end(), checks: 0, calls: [], probes: [] };
   const server = createServer(async (request, response) => {
+    if (request.url.endsWith("/v1/topology")) return node.checks++, node.describe(response);
     const body = JSON.parse((await text(request).catch(ignore)) || "{}");
     const call = { request, response, body, keys: (body.operations ?? []).map(({ key }) => key), closed: once(response, "close") };
     (request.url === "/healthz" ? node.probes : node.calls).push(call);

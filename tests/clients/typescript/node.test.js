@@ -25,7 +25,7 @@ test("clients share their connections, and use neither fetch nor the global agen
   const node = await mockNode(t);
   for (let count = 0; count < 5; count++) await connect({ nodes: node.url }).get("k");
   assert.equal(new Set(node.calls.map(({ request }) => request.socket)).size, 1);
-  const agent = new http.Agent();
+  const agent = new http.Agent({ keepAlive: true });
   const { mock } = t.mock.method(agent, "createConnection");
   await connect({ nodes: node.url, agent }).get("k");
   assert.equal(mock.callCount(), 1);

@@ -2,9 +2,10 @@
 import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
-import { createServer } from "node:net";
+import { createConnection, createServer } from "node:net";
 import { test } from "node:test";
 import { promisify } from "node:util";
+import { Worker } from "node:worker_threads";
 import { connect, entryPoint, eventually, kv, skipTime, urls } from "./cluster.js";
 import { echo, found, ignore, mockNode } from "./mock_node.js";
 
@@ -79,6 +80,114 @@ test("probes, silent attempts and idle connections keep no process alive", async
     Date.now = () => now() + 11_000;
     while (await client.get("k") !== "true true");
     console.log("done");`), "done\n");
+});
+
+/** Connection attempts to this URL get no answer, because the queue of its listener is full. */
+async function unreachableUrl(t) {
+  const stop = new Int32Array(new SharedArrayBuffer(4));
+  const listener = new Worker(`const { parentPort, workerData } = require("node:worker_threads");
+    const server = require("node:net").createServer().listen({ host: "127.0.0.1", port: 0, backlog: 1 }, () => {
+      parentPort.postMessage(server.address().port);
+      Atomics.wait(workerData, 0, 0);
+    });`, { eval: true, workerData: stop });
+  const [port] = await once(listener, "message");
+  const fillers = [0, 1].map(() => createConnection(port, "127.0.0.1").on("error", ignore));
+  await Promise.all(fillers.map((filler) => once(filler, "connect")));
+  t.after(() => (fillers.forEach((filler) => filler.destroy()), listener.terminate()));
+  return `http://127.0.0.1:${port}`;
+}
+
+test("a probe of an unreachable machine leaves no connection attempt behind", { skip: entryPoint !== "distrikv" || !process.getBuiltinModule }, async (t) => {
+  const [unreachable, sound] = [await unreachableUrl(t), await mockNode(t)];
+  assert.equal(await outputOf(`
+    (await import("node:diagnostics_channel")).subscribe("undici:client:connectError", ({ error }) => console.log(error.code));
+    const [real, { now }] = [fetch, Date];
+    globalThis.fetch = (url, init) => (url.startsWith("${unreachable}/") ? ((globalThis.fetch = real), Promise.reject(new Error())) : real(url, init));
+    const client = new Client({ nodes: ["${unreachable}", "${sound.url}"], timeoutMs: 60_000 });
+    while (fetch !== real) await client.get("k");
+    Date.now = () => now() + 11_000;
+    console.log(await client.get("done"));`), "done\n");
+});
+
+const reports = (topology, status = 200) => (response) => response.writeHead(status).end(JSON.stringify(topology));
+const keptBy = (version, id, since) => reports({ id: "1", version, keeper_folders: [{ id, since }] });
+
+test("a client writes only to members of its cluster", { concurrency: true }, async (t) => {
+  const [raised, foreign] = [1_700_000_000_000_000, /belongs to another cluster/];
+  const [ours, twin, old] = [keptBy(5, "a", 1), keptBy(5, "b", 1), reports({ id: "1", version: 9 })];
+  const starting = reports({ id: "1", version: 1, keeper_folders: [] });
+  const page = (status) => (response) => response.writeHead(status).end("<html>");
+  const cases = [
+    ["another id", [old], reports({ id: "2", version: 9 }), foreign],
+    ["the same file", [starting, ours, keptBy(2, "a", 1)], keptBy(9, "b", 1), foreign],
+    ["old releases", [old, ours, old], twin, foreign],
+    ["replaced keepers", [ours, keptBy(9, "b", 7)], ours, /has not joined/],
+    ["raised", [ours, keptBy(1_000_006, "b", 1)], keptBy(raised, "c", 1), foreign],
+    ["raised and rebuilt", [keptBy(raised, "a", 1), keptBy(raised + 1_000_001, "b", 1)], keptBy(raised + 2_500_000, "c", 1), foreign],
+    ["starting", [ours], starting, /has not joined/],
+    ["busy", [], reports({ error: { code: "overloaded", message: "busy" } }, 429), /cannot identify the cluster of .*: busy/],
+    ["broken", [], (response) => response.destroy(), /no reply/],
+    ["proxies without the route", [ours, page(404), page(503), page(200)], twin, foreign],
+  ];
+  await Promise.all(cases.map(([name, members, stranger, reason]) => t.test(name, async (one) => {
+    let node;
+    const client = connect({ nodes: () => [node.url], exactlyOnce: false });
+    for (const describe of members) {
+      node = Object.assign(await mockNode(one), { describe });
+      await client.put("k", "v");
+    }
+    node = Object.assign(await mockNode(one), { describe: stranger });
+    await assert.rejects(client.put("k", "v", { timeoutMs: 5000 }), (error) => error instanceof kv.Unavailable && reason.test(error.message));
+    assert.deepEqual(node.calls, []);
+  })));
+});
+
+test("a real node's topology tells its cluster from one with other folders", async (t) => {
+  const topology = await (await fetch(`${urls[0]}/v1/topology`)).json();
+  const twin = await mockNode(t);
+  twin.describe = reports({ ...topology, keeper_folders: topology.keeper_folders.map((folder) => ({ ...folder, id: `${folder.id}0` })) });
+  let known = urls;
+  const client = connect({ nodes: () => known });
+  await client.put(`twin/${entryPoint}`, "v");
+  known = [twin.url, ...urls];
+  await eventually(async () => (assert.equal(await client.get(`twin/${entryPoint}`), "v"), twin.checks > 0));
+  assert.deepEqual(twin.calls, []);
+});
+
+test("concurrent calls share a check, which ends after a while or with a failure", async (t) => {
+  const [node, other] = [await mockNode(t), await mockNode(t)];
+  node.describe = other.describe = keptBy(5, "a", 1);
+  let known = [node.url];
+  const client = connect({ nodes: () => known });
+  const putMany = () => Promise.all(Array.from({ length: 20 }, () => client.put("k", "v")));
+  t.mock.method(performance, "now", () => 0);
+  let wallMs = Date.now();
+  t.mock.method(Date, "now", () => wallMs);
+  await putMany();
+  await putMany();
+  assert.equal(node.checks, 1);
+  wallMs += 2000;
+  await putMany();
+  assert.equal(node.checks, 2);
+  node.describe = keptBy(5, "b", 1);
+  node.handle = ({ response }) => response.destroy();
+  const retried = client.put("k", "v");
+  await eventually(() => node.checks > 2);
+  known = [other.url];
+  await retried;
+  assert.deepEqual([node.calls.length, other.calls.length], [61, 1]);
+});
+
+test("an abort ends the check that its call waits for", async (t) => {
+  const [node, controller] = [await mockNode(t), new AbortController()];
+  let closed;
+  node.describe = (response) => ((closed = once(response, "close")), controller.abort("enough"));
+  await assert.rejects(connect({ nodes: node.url }).get("k", { signal: controller.signal }), (reason) => reason === "enough");
+  await closed;
+});
+
+test("an invalid header throws TypeError also after a check", async (t) => {
+  await assert.rejects(connect({ nodes: (await mockNode(t)).url }).put("k", Buffer.alloc(4 << 20, 255), { contentType: "two\nlines" }), TypeError);
 });
 
 test("a late answer counts, and ends the retry", async (t) => {

@@ -1,0 +1,117 @@
+// Keeps requests from a node of another cluster, which may have taken over an address. fetch does not show its connections,
+// so a check counts for a short time instead of for one connection.
+import { joined } from "./bytes.js";
+import { type ErrorJson, errorOf, isTransient, Unavailable } from "./errors.js";
+import { KnownCluster, type Lineage } from "./lineage.js";
+import { readBody } from "./silence.js";
+import { Stopwatch, unlessAborted } from "./time.js";
+import type { Incoming, Outgoing, Transfer, Transport } from "./transport.js";
+
+/** An address rarely changes hands faster, and a busy client asks each node only this often. */
+const VALID_MS = 2000;
+
+/** The request has not left the client. */
+export class NotSent extends Error {
+  /** `isRefusal`: the cause is an error for the caller, and not one of the network. */
+  constructor(cause: unknown, readonly isRefusal: boolean) {
+    super("not sent", { cause });
+  }
+}
+
+interface Check {
+  readonly started: Stopwatch;
+  readonly transfer: Transfer;
+  /** Rejects with NotSent. */
+  readonly verdict: Promise<void>;
+  hasPassed: boolean;
+  waiters: number;
+}
+
+function topologyIn(pieces: Uint8Array[]): Partial<Lineage> & { error?: Partial<ErrorJson> } {
+  try {
+    return (JSON.parse(new TextDecoder().decode(joined(pieces))) as object | null) ?? {};
+  } catch {
+    return {};
+  }
+}
+
+export class ClusterCheck {
+  /** Whether a node has answered a check. */
+  hasAnswer = false;
+  readonly #cluster = new KnownCluster();
+  /** The last one of each node, unless it has failed. */
+  readonly #checks = new Map<string, Check>();
+
+  constructor(private readonly transport: Transport) {}
+
+  /** Like the transport, but the request waits until its node has passed a check. `response` may reject with NotSent. */
+  send(request: Outgoing): Transfer {
+    const check = this.#checkOf(request);
+    if (check.hasPassed) return this.transport(request);
+    const ended = new AbortController();
+    let transfer: Transfer | undefined;
+    const sendLater = async (): Promise<Incoming> => {
+      await this.#await(request.node, check, ended.signal);
+      try {
+        ended.signal.throwIfAborted();
+        transfer = this.transport(request);
+      } catch (cause) {
+        throw new NotSent(cause, true);
+      }
+      return transfer.response;
+    };
+    return {
+      response: sendLater(),
+      abort(reason) {
+        ended.abort(reason);
+        transfer?.abort(reason);
+      },
+    };
+  }
+
+  /** Call it when a node has failed, because its address may now be free. */
+  forget(node: string): void {
+    this.#checks.delete(node);
+  }
+
+  #checkOf({ node, headers: { Authorization } }: Outgoing): Check {
+    const last = this.#checks.get(node);
+    if (last && last.started.elapsedMs < VALID_MS) return last;
+    for (const [other, { started }] of this.#checks) if (started.elapsedMs >= VALID_MS) this.forget(other);
+    const transfer = this.transport({ method: "GET", node, target: "/v1/topology", headers: Authorization ? { Authorization } : {} });
+    const check = { started: new Stopwatch(), transfer, verdict: this.#judge(node, transfer), hasPassed: false, waiters: 0 };
+    this.#checks.set(node, check);
+    return check;
+  }
+
+  /** A check ends with its last waiter, so it keeps no process alive. */
+  async #await(node: string, check: Check, signal: AbortSignal): Promise<void> {
+    check.waiters++;
+    try {
+      await unlessAborted(check.verdict, signal);
+      check.hasPassed = true;
+    } finally {
+      if (--check.waiters === 0 && !check.hasPassed) {
+        check.transfer.abort();
+        if (this.#checks.get(node) === check) this.forget(node);
+      }
+    }
+  }
+
+  /** Accepts a proxy's own answer, because a proxy may forward only some routes, and a lasting refusal, which the request will get too. */
+  async #judge(node: string, transfer: Transfer): Promise<void> {
+    try {
+      const response = await transfer.response;
+      const { error: { code, message = "" } = {}, ...reported } = topologyIn(await readBody(response));
+      const isLineage = typeof reported.id === "string" && typeof reported.version === "number";
+      this.hasAnswer ||= isLineage || code !== undefined;
+      const refusal = isLineage ? this.#cluster.admit(reported as Lineage) : undefined;
+      if (refusal !== undefined) throw new Unavailable(`${node} ${refusal}`);
+      if (code !== undefined && isTransient(errorOf(response.status, { code, message }))) {
+        throw new Unavailable(`cannot identify the cluster of ${node}: ${message}`);
+      }
+    } catch (cause) {
+      throw new NotSent(cause, cause instanceof Unavailable);
+    }
+  }
+}
