@@ -257,6 +257,19 @@ TEST_F(ClientLease, AnUnknownOutcomeAdvisesOnlyAKeyThatTheCallerHas) {
   EXPECT_TRUE(client_.put("k", "v", {}, {}, named).error().message.ends_with("the same idempotency key"));
 }
 
+TEST_F(ClientLease, AnUnknownOutcomeIsStatedOnce) {
+  const std::string said = "the write may or may not have been applied: stepping down";
+  node_.set_script([this, said](const rpc::Request& request) {
+    const Error error{node_.requests() == 1 ? Errc::unknown_outcome : Errc::disk_full, said};
+    return std::vector{rpc::encode(rpc::Reply{request.request_id, error})};
+  });
+  CallOptions named;
+  named.once = OnceId::of("order-17");
+  const auto put = client_.put("k", "v", {}, {}, named);
+  EXPECT_TRUE(put.error().message.ends_with(said + "; retry with the same idempotency key"))
+      << put.error().message;
+}
+
 TEST_F(ClientLease, WaitsNeitherDelayOtherCallsNorLetThemReleaseTheirOutcome) {  // R27
   on(OpCode::put,
      [](const Seen& put, std::size_t) { return put.wait ? std::nullopt : std::optional(Errc::ok); });

@@ -508,9 +508,11 @@ class ClientTest(FakeNodeTest):
 
     def test_an_unknown_outcome_is_stated_once(self):
         for reason in "stepping down", "the write may or may not have been applied: stepping down":
-            node = self.node(lambda operations, request_id, reason=reason: [msgpack.packb([1, 0, request_id, [8, reason]])])
+            def refuse(code, reason=reason):
+                return lambda operations, request_id: [msgpack.packb([1, 0, request_id, [code, reason]])]
+            node = self.node(self.after(1, refuse(distrikv.UnknownOutcome.code), refuse(distrikv.DiskFull.code)))
             with self.assertRaisesRegex(distrikv.UnknownOutcome, "stepping down.*; retry with the same idempotency key$") as raised:
-                self.client(node, timeout=1).put("k", "v", once="order-17")
+                self.client(node).put("k", "v", once="order-17")
             self.assertEqual(str(raised.exception).count("have been applied"), 1)
 
     def test_a_duration_given_as_text_names_its_option(self):
