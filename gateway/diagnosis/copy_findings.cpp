@@ -10,6 +10,7 @@
 #include "gateway/diagnosis/tolerance.hpp"
 #include "gateway/diagnosis/wire_problems.hpp"
 #include "messages/compat.hpp"
+#include "topology/members.hpp"
 #include "topology/stand_ins.hpp"
 
 namespace dkv {
@@ -34,8 +35,9 @@ std::optional<CopySymptom> own_symptom(const std::string& node, const MemberStat
     finding.code = FindingCode::disk_full;
     finding.impact = {"Reads and deletes continue."};
     finding.automatic = {"Writes resume when there is free space."};
-    if (!copy.is_volatile) finding.actions.push_back({"Free disk space or delete keys."});
     finding.actions.push_back({"To see which prefixes use the space, run:", "distrikv usage"});
+    if (!copy.is_volatile)
+      finding.actions.push_back({.text = "Free disk space or delete keys.", .risk = Risk::lasting});
   } else if (problem.empty() && compat::state_of(copy) == compat::State::copying) {
     finding.code = FindingCode::copy_filling;
     finding.what += "receiving a snapshot from the primary: " + std::to_string(copy.copied_records) +

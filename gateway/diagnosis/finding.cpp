@@ -43,7 +43,7 @@ Findings by_severity(Findings findings) {
 }
 
 std::string as_sentence(std::string text) {
-  for (const char* word : {"the ", "node ", "keeper ", "shard ", "shards "}) {
+  for (const char* word : {"the ", "node ", "most ", "keeper ", "keepers ", "shard ", "shards "}) {
     if (text.starts_with(word)) text[0] = static_cast<char>(text[0] - 'a' + 'A');
   }
   return text;

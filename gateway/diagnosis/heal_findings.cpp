@@ -92,6 +92,7 @@ std::vector<std::string> shards_without_spare_node(const ClusterView& view) {
 
 std::string describe_heal_settings(const ClusterView& view) {
   const HealSettings& settings = view.topology->healing;
+  if (!view.has_register_majority()) return "Healing needs a majority of the keepers.";
   if (!view.topology->format_8) return "Healing is off until the upgrade is complete.";
   if (settings.after_ms == 0) return "Healing is off. To turn it on, run: distrikv heal after 10m";
   if (settings.pause_ms != 0) {

@@ -9,6 +9,7 @@
 #include "gateway/diagnosis/heal_findings.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/lineage.hpp"
+#include "topology/members.hpp"
 #include "topology/plan/plan.hpp"
 
 namespace dkv {
@@ -137,21 +138,30 @@ Finding absence_symptom(const ClusterView& view, const Answer& answer) {
                        "other nodes' --security."}}};
 }
 
+Finding isolation_symptom(const ClusterView& view, const std::string& name, const NodeStatus& status) {
+  Finding finding{.code = FindingCode::node_isolated,
+                  .what = name + " is isolated: it cannot reach a majority of the keepers.",
+                  .impact = {"It receives no topology changes and cannot become primary."}};
+  const auto& keepers = view.topology->keepers;
+  const auto running =
+      std::ranges::count_if(keepers, [&](const Keeper& keeper) { return view.answers_at(keeper.node); });
+  if (static_cast<std::size_t>(running) <= keepers.size() / 2) {
+    finding.automatic = {"It recovers when a majority of the keepers is back."};
+    return finding;
+  }
+  const bool is_secure = status.security && status.security->certificate_expires != 0;
+  finding.actions.push_back(
+      {std::string("Check the network to the keepers' peer ports") +
+       (is_secure ? ", and that all nodes have the same node.key and a matching --security." : ".")});
+  return finding;
+}
+
 /// Nothing if the node answers, and has the latest topology.
 Symptom state_symptom(const ClusterView& view, const Answer& answer) {
   if (!answer.status) return absence_symptom(view, answer);
   const std::string& name = answer.node->name;
   const NodeStatus& status = *answer.status;
-  if (status.isolated) {
-    const bool is_secure = status.security && status.security->certificate_expires != 0;
-    return Finding{
-        .code = FindingCode::node_isolated,
-        .what = name + " is isolated: it cannot reach a majority of the keepers.",
-        .impact = {"It receives no topology changes and cannot become primary."},
-        .actions = {
-            {std::string("Check the network to the keepers' peer ports") +
-             (is_secure ? ", and that all nodes have the same node.key and a matching --security." : ".")}}};
-  }
+  if (status.isolated) return isolation_symptom(view, name, status);
   if (!status.ready && status.members.empty()) {
     return Finding{.code = FindingCode::node_starting,
                    .what = name + " is starting: it has not received the topology yet."};

@@ -7,6 +7,7 @@
 #include "messages/compat.hpp"
 #include "topology/members.hpp"
 #include "topology/min_in_sync.hpp"
+#include "topology/stand_ins.hpp"
 
 namespace dkv {
 
@@ -120,6 +121,16 @@ void advise_empty_restart(const ClusterView& view, const ShardInfo& shard, Findi
        .risk = Risk::data_loss});
 }
 
+/// A copy that is starting may yet turn out to be empty or replaced.
+bool has_running_current_copy(const ClusterView& view, const ShardInfo& shard) {
+  return std::ranges::any_of(view.topology->nodes, [&](const NodeInfo& node) {
+    const MemberStatus* copy = view.member(node.id, shard.id);
+    return copy != nullptr && has_current_copy(shard, node.id) && copy->durable != Seq{} &&
+           !is_damaged(*copy) && !waits_for_operator(*copy) &&
+           compat::state_of(*copy) != compat::State::starting;
+  });
+}
+
 // Each of the next three adds the way back to `finding`, and returns what the shard waits for.
 
 std::string await_silent_copies(const ClusterView& view, const ShardInfo& shard, const Copies& copies,
@@ -162,7 +173,8 @@ std::string await_service(const ClusterView& view, const ShardInfo& shard, Findi
   const bool has_primary = primary != nullptr && !is_damaged(*primary) && !waits_for_operator(*primary);
   const bool is_starting = has_primary && compat::state_of(*primary) != compat::State::comparing;
   if (is_starting || (!has_primary && !copies.heirs.empty())) {
-    finding.impact.emplace_back("A running node has every committed write.");
+    if (has_running_current_copy(view, shard))
+      finding.impact.emplace_back("A running node has every committed write.");
     if (!view.has_register_majority()) return "a majority of the keepers is reachable";
     if (is_starting) return "its primary " + view.name_of(shard.primary) + " is ready";
     finding.automatic = {"The failover normally takes less than two seconds."};

@@ -1,6 +1,8 @@
 #include "gateway/diagnosis/wire_problems.hpp"
 
 #include <algorithm>
+#include <array>
+#include <utility>
 
 #include "messages/lost_keepers.hpp"
 #include "messages/repair.hpp"
@@ -20,6 +22,12 @@ std::vector<std::string> split_wire_text(const std::string& text, const char* se
   return pieces;
 }
 
+bool is_advice(const std::string& sentence) {
+  constexpr std::array kOpenings{"Check ", "Delete ",  "Free ", "If ",   "Or ",
+                                 "Raise ", "Replace ", "Send ", "Start "};
+  return std::ranges::any_of(kOpenings, [&](const char* opening) { return sentence.starts_with(opening); });
+}
+
 }  // namespace
 
 CopyProblem problem_of(const MemberStatus& copy) {
@@ -37,27 +45,43 @@ CopyProblem problem_of(const MemberStatus& copy) {
 }
 
 Finding finding_from(FindingCode code, const std::string& text, Risk risk) {
-  Finding finding{.code = code, .details = split_wire_text(text, ". ", true)};
-  std::vector<std::string>& sentences = finding.details;
-  if (sentences.empty()) return finding;
-  if (const std::size_t colon = sentences.back().find(": distrikv ");
-      colon != std::string::npos && sentences.size() > 1) {
-    finding.actions.push_back({.text = sentences.back().substr(0, colon + 1),
-                               .command = sentences.back().substr(colon + 2),
-                               .risk = risk});
-    sentences.pop_back();
+  Finding finding{code};
+  const std::vector<std::string> sentences = split_wire_text(text, ". ", true);
+  for (const std::string& sentence : sentences) {
+    const std::size_t colon =
+        &sentence == &sentences.back() ? sentence.find(": distrikv ") : std::string::npos;
+    if (finding.what.empty()) {
+      finding.what = sentence;
+    } else if (colon != std::string::npos) {
+      finding.actions.push_back(
+          {.text = sentence.substr(0, colon + 1), .command = sentence.substr(colon + 2), .risk = risk});
+    } else if (!finding.actions.empty() || is_advice(sentence)) {
+      finding.actions.push_back({sentence});
+    } else {
+      finding.details.push_back(sentence);
+    }
   }
-  finding.what = sentences.front();
-  sentences.erase(sentences.begin());
   return finding;
 }
 
 Finding finding_from(const std::string& node_problem) {
-  if (node_problem.starts_with(kLostKeepers))
-    return finding_from(FindingCode::keepers_lost, node_problem, Risk::data_loss);
-  if (node_problem.starts_with(kKeptFolder)) return finding_from(FindingCode::old_files_kept, node_problem);
-  const bool is_set_aside = node_problem.find(": distrikv export-set-aside ") != std::string::npos;
-  return finding_from(is_set_aside ? FindingCode::writes_set_aside : FindingCode::node_problem, node_problem);
+  if (node_problem.starts_with(kLostKeepers)) {
+    Finding finding = finding_from(FindingCode::keepers_lost, node_problem, Risk::data_loss);
+    finding.impact = std::exchange(finding.details, {});
+    return finding;
+  }
+  const bool is_kept = node_problem.starts_with(kKeptFolder);
+  if (!is_kept && node_problem.find(": distrikv export-set-aside ") == std::string::npos)
+    return finding_from(FindingCode::node_problem, node_problem);
+  // "Delete the file once you have what you need" must not be a step before the one that reads it.
+  Finding finding =
+      finding_from(is_kept ? FindingCode::old_files_kept : FindingCode::writes_set_aside, node_problem);
+  auto& actions = finding.actions;
+  if (actions.size() == 2) {
+    actions.back().text.insert(0, actions.front().text + " ");
+    actions.erase(actions.begin());
+  }
+  return finding;
 }
 
 }  // namespace dkv

@@ -21,8 +21,8 @@ struct CopyProblem {
 
 CopyProblem problem_of(const MemberStatus& copy);
 
-/// The first sentence becomes `what`, a final command an action with this risk, and the rest details.
-/// one_line() gives the same text back.
+/// The first sentence becomes `what`, advice becomes actions, and the rest details. A final command has
+/// `risk`. one_line() gives the same text back.
 Finding finding_from(FindingCode code, const std::string& text, Risk risk = Risk::none);
 
 /// For an entry of NodeStatus::problems. `what` does not name the node.

@@ -492,7 +492,7 @@ class Dashboard(unittest.TestCase):
         self.page.see("Damaged", "[aria-label=Shards] [data-id=s]")
         self.page.press("Overview")
         self.page.see("distrikv salvage DATA_DIR --shard s", "#diagnosis .bad code")
-        self.page.see("Degraded", "#health")
+        self.page.see("Critical", "#health")
 
     def test_login_on_a_secure_cluster(self) -> None:
         (self.folder / "secure").mkdir()

@@ -232,12 +232,40 @@ TEST_F(Diagnose, WhicheverNodesAreDownTheSafestActionComesFirstAndNoOutageLooksH
   }
 }
 
+TEST_F(Diagnose, AnEmptyCopyIsNotSaidToHaveEveryWrite) {
+  look("a");
+  const auto promises = [&] {
+    return list(problems_of(view_)).find("has every committed write") != std::string::npos;
+  };
+  EXPECT_FALSE(promises());
+  node('b').members[0].durable = Seq{7};
+  EXPECT_TRUE(promises());
+}
+
+TEST_F(Diagnose, AnIsolatedNodesNetworkIsNotBlamedForDeadKeepers) {
+  for (const std::string dead : {"", "cde"}) {
+    look(dead);
+    node('a').isolated = true;
+    EXPECT_EQ(list(problems_of(view_)).find("network to the keepers") != std::string::npos, dead.empty());
+  }
+}
+
+TEST(WireProblems, TheSafeAdviceOfANodeIsAStepBeforeItsCommand) {
+  const Finding finding = finding_from(
+      "most keepers have started with empty or other data folders (b, c). The copies may be stale. Check the "
+      "volumes. Only if they are lost, run: distrikv rebuild-keepers");
+  EXPECT_EQ(finding.impact, std::vector<std::string>{"The copies may be stale."});
+  ASSERT_EQ(finding.actions.size(), 2U);
+  EXPECT_EQ(finding.actions[0], Remedy{"Check the volumes."});
+  EXPECT_EQ(finding.actions[1].risk, Risk::data_loss);
+}
+
 TEST(WireProblems, TheTextsOfReleasedNodesGetTheirCodesAndKeepTheirWords) {
   const std::tuple<std::string, FindingCode, std::string> cases[] = {
       {"old files are kept in /d/kept-1. They may hold records. To read it, run on that node: ",
        FindingCode::old_files_kept, "distrikv export --data /d/kept-1"},
-      {"a shard continued without writes. To read it, run on that node: ", FindingCode::writes_set_aside,
-       "distrikv export-set-aside /d/s.writes"},
+      {"a shard continued without writes. Delete it later. To read it, run on that node: ",
+       FindingCode::writes_set_aside, "distrikv export-set-aside /d/s.writes"},
       {"most keepers have started with empty or other data folders (a, b). Start all nodes and run: ",
        FindingCode::keepers_lost, "distrikv rebuild-keepers"},
       {"requests are being refused. Raise --memory.", FindingCode::node_problem, ""}};

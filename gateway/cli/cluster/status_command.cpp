@@ -160,12 +160,22 @@ void print_verdict(const ClusterView& view, const Diagnosis& diagnosis) {
     if (is_well) print_escaped("All is well" + counts);
     return;
   }
+  const Findings findings = by_severity(diagnosis.findings);
   const std::size_t warnings = diagnosis.lines(Severity::warning).size();
-  const Cell verdict = !diagnosis.is_writable ? Cell{"Some writes fail", Tone::bad}
-                       : !is_well             ? Cell{"Degraded, but every shard accepts writes", Tone::warning}
-                       : warnings == 0        ? Cell{"All is well", Tone::good}
-                                              : Cell{"All is well apart from " + std::to_string(warnings) + (warnings == 1 ? " warning" : " warnings"), Tone::warning};
+  Cell verdict{"All is well", Tone::good};
+  if (!diagnosis.is_writable) {
+    verdict = {served == 0 ? "No shard serves" : "Some requests fail", Tone::bad};
+  } else if (!is_well) {
+    verdict = findings.front().severity() == Severity::critical
+                  ? Cell{"Critical, but every shard accepts writes", Tone::bad}
+                  : Cell{"Degraded, but every shard accepts writes", Tone::warning};
+  } else if (warnings > 0) {
+    verdict.text += " apart from " + std::to_string(warnings) + (warnings == 1 ? " warning" : " warnings");
+    verdict.tone = Tone::warning;
+  }
   std::printf("\n%s%s\n", paint(verdict.text, verdict.tone, true).c_str(), counts.c_str());
+  // It may have scrolled out of view.
+  if (!is_well && findings.size() > 2) print_prose("Start with the first finding: " + as_sentence(findings.front().what));
 }
 
 void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis, const SecurityFindings& security) {

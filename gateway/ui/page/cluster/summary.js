@@ -5,7 +5,9 @@ import { compact, counted, duration, number, size } from "../format.js";
 
 /** @param {ClusterReport} report */
 export function heading(report) {
-  const health = !report.writable ? badge("bad", "Some writes fail")
+  const health = !report.shards.some((shard) => shard.served) ? badge("bad", "No shard serves")
+    : !report.writable ? badge("bad", "Some requests fail")
+    : report.findings[0]?.severity === "critical" ? badge("bad", "Critical")
     : report.problems.length > 0 ? badge("warning", "Degraded")
     : badge("good", "Healthy");
   return [
