@@ -18,10 +18,11 @@ void list_fields(auto& io, Is<ShardPositions::value_type> auto& m) { io(m.first,
 namespace dkv::rpc {
 
 void list_fields(auto& io, Is<TopologyReply> auto& m) {
-  const std::size_t count = io.varying_array(m.founders ? 3 : 2);
-  io.require(count == 2 || count == 3);
+  const std::size_t count = io.varying_array(m.site != 0 ? 4 : m.founders ? 3 : 2);
   io.elements(m.version, at_most(m.encoded, kMaxMessageBytes));
-  if (count == 3) io.elements(at_most(present(m.founders), kMaxFounders));
+  if (count >= 3) io.elements(at_most(present(m.founders), kMaxFounders));
+  if (count == 4) io.elements(m.site);
+  io.require(count == 2 || count == (m.site != 0 ? 4U : 3U));
 }
 
 void list_fields(auto& io, Is<ControlReply> auto& m) { io(text_of_at_most(m.text, kMaxRequestBytes)); }

@@ -259,10 +259,24 @@ struct Request {
   std::shared_ptr<ReadCharge> read_charge{};
 };
 
+/// As Request::number of a topology request: the reply is to name the node's site. Releases before 0.5.0 have
+/// no sites, and ignore the number.
+inline constexpr std::uint64_t kAsksForSite = 1;
+
+/// Asks for the topology and the site.
+inline Request topology_request(std::uint64_t request_id = 0) {
+  Request request;
+  request.type = Type::topology;
+  request.request_id = request_id;
+  request.number = kAsksForSite;
+  return request;
+}
+
 struct TopologyReply {
   std::uint64_t version = 0;
   std::string encoded;  // decode with topology/codec.hpp
   std::optional<std::vector<std::uint64_t>> founders{};  // on request; see topology/identity.hpp
+  std::uint64_t site = 0;                                // likewise; requires `founders`, unless it is 0
   bool operator==(const TopologyReply&) const = default;
 };
 

@@ -26,7 +26,7 @@ constexpr std::uint64_t kTransactionsFormat = 6;
 constexpr std::uint64_t kResilienceFormat = 7;
 /// With each shard's cut, healing, and tokens that expire.
 constexpr std::uint64_t kFormat8 = 8;
-/// With the names of the history and the site.
+/// With the name of the history.
 constexpr std::uint64_t kFormat9 = 9;
 /// What the cluster's id is made of.
 constexpr std::uint64_t kIdentityFormat = 1;
@@ -119,7 +119,7 @@ void list_topology(auto& io, Is<Topology> auto& m, std::uint64_t format, bool ha
   io.array(m.shards.size());
   for (auto& shard : m.shards) io(shard.home, at_most(shard.stand_ins, kMaxReplicas));
   if (format < kFormat9) return;
-  io.elements(m.history, m.site);
+  io.elements(m.history);
 }
 
 std::uint64_t format_of(const Topology& topology) {
@@ -134,7 +134,7 @@ std::uint64_t format_of(const Topology& topology) {
 
 /// Without the optional last field of format 2.
 std::size_t fields_of(std::uint64_t format) {
-  if (format == kFormat9) return 25;
+  if (format == kFormat9) return 24;
   if (format == kFormat8) return 23;
   if (format == kResilienceFormat) return 19;
   return format == kFormatVersion ? 9 : format == kChangedFormat ? 13 : format == kUsersFormat ? 14 : 16;
@@ -231,6 +231,12 @@ Result<Topology> decode_topology(std::string_view bytes) {
   list_topology(reader, topology, format, fields >= 10);
   if (!in.done() || format != format_of(topology)) return malformed();  // one topology has one encoding
   if (const Result<void> valid = check(topology); !valid) return valid.error();
+  return topology;
+}
+
+Result<Topology> decode_topology(std::string_view bytes, std::uint64_t site) {
+  auto topology = decode_topology(bytes);
+  if (topology) topology->site = site;
   return topology;
 }
 

@@ -28,4 +28,7 @@ std::uint64_t cluster_id_of(Topology topology);
 /// Errors: wrong_version, bad_request (anything malformed, or that breaks a rule of topology/check.hpp).
 Result<Topology> decode_topology(std::string_view bytes);
 
+/// The same for the topology of a node that has reported `site` beside it.
+Result<Topology> decode_topology(std::string_view bytes, std::uint64_t site);
+
 }  // namespace dkv

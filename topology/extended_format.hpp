@@ -17,7 +17,7 @@ inline bool needs_extended_format(const Topology& topology) {
 /// What 0.4.0 can read of it.
 inline void strip_format_9(Topology& topology) {
   topology.format_9 = false;
-  topology.history = topology.site = 0;
+  topology.history = 0;
 }
 
 /// What 0.3.0 can read of it.

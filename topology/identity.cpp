@@ -32,7 +32,9 @@ void ClusterIdentity::add_founders(const Founders& more) {
 
 void ClusterIdentity::learn(const Topology& topology) {
   const Founders earlier = incarnations_of(lineage);
+  const std::uint64_t site = lineage.site;
   lineage = lineage_of(topology);
+  lineage.site = site;
   if (!founders.empty()) return;
   add_founders(earlier);
   add_founders(incarnations_of(lineage));
@@ -40,6 +42,10 @@ void ClusterIdentity::learn(const Topology& topology) {
 
 Membership membership_of(const ClusterIdentity& other, const ClusterIdentity& own) {
   if (other.lineage.id != own.lineage.id) return Membership::foreign;
+  // A blank node has yet to adopt a site.
+  if (own.is_blank()) return Membership::confirmed;
+  if (other.is_blank()) return Membership::unconfirmed;
+  if (other.lineage.site != own.lineage.site) return Membership::foreign;
   const Founders theirs = founders_and_keepers(other);
   if (std::ranges::find_first_of(theirs, founders_and_keepers(own)) != theirs.end())
     return Membership::confirmed;
@@ -48,9 +54,18 @@ Membership membership_of(const ClusterIdentity& other, const ClusterIdentity& ow
   return membership_of(other.lineage, own.lineage);
 }
 
+bool is_other_site(ClusterIdentity other, const ClusterIdentity& own) {
+  if (membership_of(other, own) != Membership::foreign) return false;
+  other.lineage.site = own.lineage.site;
+  return membership_of(other, own) != Membership::foreign;
+}
+
 bool ReportedTopology::is_foreign_to(const ClusterIdentity& own) const {
-  return topology &&
-         membership_of(ClusterIdentity{founders, lineage_of(*topology)}, own) == Membership::foreign;
+  return topology && membership_of(identity(), own) == Membership::foreign;
+}
+
+bool ReportedTopology::is_other_site_of(const ClusterIdentity& own) const {
+  return topology && is_other_site(identity(), own);
 }
 
 }  // namespace dkv

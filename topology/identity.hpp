@@ -3,6 +3,10 @@
 // The identity is the set of its founders: the random incarnations of the first keepers that its nodes knew.
 // Each node stores the set, and a new node gets it from the others. So it outlasts the keepers themselves.
 // It is a set, and not part of the topology, so that a cluster of an older release gets one node by node.
+//
+// A copy of the data folders has the same founders. So --new-hosts starts a new *site*, and nodes and clients
+// treat other sites like other clusters. The site is not in the register either: the nodes need it before
+// they can reach the register. It is 0 until the first --new-hosts under topology format 9.
 #pragma once
 
 #include <cstdint>
@@ -32,13 +36,23 @@ struct ClusterIdentity {
 /// Otherwise it is judged by the lineages.
 Membership membership_of(const ClusterIdentity& other, const ClusterIdentity& own);
 
+/// Whether `other` is foreign only because of its site.
+bool is_other_site(ClusterIdentity other, const ClusterIdentity& own);
+
 /// A topology that another node has sent.
 struct ReportedTopology {
-  TopologyPtr topology{};  // null: none
+  TopologyPtr topology{};  // null: none. It has the sender's site
   Founders founders{};     // of the sender
 
-  /// False without a topology.
+  /// Requires a topology.
+  ClusterIdentity identity() const { return {founders, lineage_of(*topology)}; }
+  // These are false without a topology.
   bool is_foreign_to(const ClusterIdentity& own) const;
+  bool is_other_site_of(const ClusterIdentity& own) const;
+  /// Foreign, whatever its site.
+  bool is_other_cluster_than(const ClusterIdentity& own) const {
+    return is_foreign_to(own) && !is_other_site_of(own);
+  }
 };
 
 }  // namespace dkv

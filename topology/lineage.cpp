@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <iterator>
+#include <utility>
 
 #include "topology/raise.hpp"
 
@@ -34,6 +35,7 @@ bool reaches_back_to(const Lineage& newer, const Lineage& older) {
 
 Lineage lineage_of(const Topology& topology) {
   Lineage lineage{topology.id, topology.version};
+  lineage.site = topology.site;
   std::copy_if(topology.keepers.begin(), topology.keepers.end(), std::back_inserter(lineage.keepers),
                [](const Keeper& keeper) { return keeper.incarnation != 0; });
   return lineage;
@@ -52,13 +54,18 @@ bool share_a_keeper(const Lineage& one, const Lineage& other) {
 }
 
 Membership membership_of(const Lineage& other, const Lineage& known) {
-  if (other.id != known.id) return Membership::foreign;
+  if (other.id != known.id || other.site != known.site) return Membership::foreign;
   if (known.keepers.empty()) return Membership::confirmed;
   if (other.keepers.empty()) return Membership::unconfirmed;
   if (share_a_keeper(other, known)) return Membership::confirmed;
   if (other.version > known.version)
     return reaches_back_to(other, known) ? Membership::foreign : Membership::confirmed;
   return reaches_back_to(known, other) ? Membership::foreign : Membership::unconfirmed;
+}
+
+bool is_other_site(Lineage other, const Lineage& known) {
+  return std::exchange(other.site, known.site) != known.site &&
+         membership_of(other, known) == Membership::confirmed;
 }
 
 }  // namespace dkv

@@ -20,6 +20,7 @@ struct Lineage {
   std::uint64_t id = 0;
   std::uint64_t version = 0;
   std::vector<Keeper> keepers{};  // only those whose folder is known
+  std::uint64_t site = 0;         // see identity.hpp
 };
 
 Lineage lineage_of(const Topology& topology);
@@ -33,12 +34,15 @@ bool share_a_keeper(const Lineage& one, const Lineage& other);
 
 /// Ordered by how far a node can be trusted.
 enum class Membership : std::uint8_t {
-  foreign,      ///< it belongs to another cluster
+  foreign,      ///< it belongs to another cluster, or to another site of this one
   unconfirmed,  ///< it is starting or far behind, in this cluster or in another
   confirmed,    ///< it belongs to this cluster, as far as that can be told
 };
 
 /// Whether a node that reports `other` belongs to the cluster of `known`.
 Membership membership_of(const Lineage& other, const Lineage& known);
+
+/// Whether `other` would be confirmed, if it did not have another site.
+bool is_other_site(Lineage other, const Lineage& known);
 
 }  // namespace dkv

@@ -159,7 +159,7 @@ struct Topology {
   bool format_9 = false;
   /// Format 9: names the register's history. Each rebuild draws a higher number. 0: there was none.
   std::uint64_t history = 0;
-  /// Format 9: names the set of addresses that --new-hosts gave the cluster. 0: it has its first ones.
+  /// Of the node that has reported this topology: see identity.hpp. Not encoded, and 0 in a node's actors.
   std::uint64_t site = 0;
 
   /// Commands have changed what the file said. Older releases cannot read such a topology.

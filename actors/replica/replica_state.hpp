@@ -28,8 +28,8 @@ struct ReplicaRules {
   SafetyRule set_aside{};        // R29: writes that the shard may have abandoned are kept in a file
   SafetyRule distrust_raised{};  // R29: also those that a register with raised epochs may know nothing of
   SafetyRule compare_names{};    // N1: two epochs are the same only if their names are
-  SafetyRule need_proof{};       // N2: a copy is replaced only on proof that the primary's history contains it
-  SafetyRule owner_check{};      // M6: it answers for slots that are its shard's, by its topology and its log
+  SafetyRule need_proof{};   // N2: a copy is replaced only on proof that the primary's history contains it
+  SafetyRule owner_check{};  // M6: it answers for slots that are its shard's, by its topology and its log
 };
 
 struct ReplicaOptions {

@@ -228,7 +228,7 @@ void Client::cancel(Ticket ticket) { dispatcher().cancel(ticket); }
 
 Result<rpc::Reply> Client::ask(const std::string& endpoint, rpc::Type type,
                                std::shared_ptr<const rpc::Control> control) {
-  rpc::Request request;
+  rpc::Request request = type == rpc::Type::topology ? rpc::topology_request() : rpc::Request{};
   request.type = type;
   request.control = std::move(control);
   client::Question question{endpoint, std::move(request)};
@@ -360,15 +360,14 @@ Result<ReportedTopology> Client::reported_topology_of(const std::string& endpoin
 }
 
 Result<ReportedTopology> Client::ask_for_whole_topology(const std::string& endpoint, bool with_founders) {
-  rpc::Request request;
-  request.type = rpc::Type::topology;
+  rpc::Request request = rpc::topology_request();
   request.whole = request.reads_extended_format = request.reads_transactions_format = true;
   request.reads_resilience_format = request.reads_format_8 = request.reads_format_9 = true;
   request.with_founders = with_founders;
   const auto reply =
       std::move(ask_all<rpc::TopologyReply>(dispatcher(), {&endpoint, 1}, request, deadline_).front());
   if (!reply) return reply.error();
-  auto whole = decode_topology(reply->encoded);
+  auto whole = decode_topology(reply->encoded, reply->site);
   if (!whole) return whole.error();
   const TopologyPtr known = dispatcher().topology();
   if (known && membership_of(lineage_of(*whole), lineage_of(*known)) == Membership::foreign)

@@ -253,7 +253,7 @@ void Dispatcher::ask_for_topology(Time now) {
   TopologySource& source = cluster_.topology();
   if (now < source.next_ask(flights_.doubt_at())) return;
   if (const auto newer = newest_->exchange(topology()))
-    on_topology({newer->version, encode_for_clients(*newer)});
+    on_topology({newer->version, encode_for_clients(*newer), {}, newer->site});
   if (now >= flights_.doubt_at()) {
     take_what_came(now);
     recovery_.give_up_lost(now);
@@ -262,9 +262,7 @@ void Dispatcher::ask_for_topology(Time now) {
   // Without any topology there is nothing else to do than to go on asking.
   if (!source.routes() && !source.is_wanted() && sender_.unrouted() > 0) source.want();
 
-  rpc::Request request;
-  request.type = rpc::Type::topology;
-  request.request_id = cluster_.next_request_id();
+  const rpc::Request request = rpc::topology_request(cluster_.next_request_id());
   if (cluster_.send(peer, request)) flights_.add(request.request_id, {request.type, peer});
 }
 

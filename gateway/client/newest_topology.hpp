@@ -15,10 +15,11 @@ inline bool is_newer_topology(const Topology& one, const Topology& other) {
 
 class NewestTopology {
  public:
-  /// Keeps `known` if it is the newest so far. Returns a newer one, or null if there is none.
+  /// Keeps `known` if it is the newest so far. Returns a newer one of its site, or null if there is none.
   TopologyPtr exchange(const TopologyPtr& known) {
     const std::lock_guard lock(mutex_);
-    if (known && (!newest_ || is_newer_topology(*known, *newest_))) newest_ = known;
+    if (known && (!newest_ || known->site != newest_->site || is_newer_topology(*known, *newest_)))
+      newest_ = known;
     return newest_ && (!known || is_newer_topology(*newest_, *known)) ? newest_ : nullptr;
   }
 

@@ -200,8 +200,7 @@ rpc::Request ScanRound::request_for(ShardId shard) const {
 void ScanRound::fetch_topologies() {
   std::set<std::uint64_t> versions{dispatcher_.topology()->version};
   std::vector<Question> questions;
-  rpc::Request request;
-  request.type = rpc::Type::topology;
+  const rpc::Request request = rpc::topology_request();
   for (const auto& [shard, page] : pages_) {
     const std::uint64_t version = page.seen->topology_version;
     if (!topologies_.contains(version) && versions.insert(version).second)

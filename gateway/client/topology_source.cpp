@@ -55,6 +55,7 @@ Peer TopologySource::choose(Time now) {
   next_ask_ = now + (is_wanted() ? kAskPause : kDoubtPause);
   if (is_wanted()) --asks_left_;
   if (ask_first_) return *std::exchange(ask_first_, std::nullopt);
+  site_change_.on_asked(now);
   Peer peer;
   const std::size_t all = seeds_.size() + known();
   for (std::size_t i = 0; i < all; ++i) {
@@ -66,16 +67,34 @@ Peer TopologySource::choose(Time now) {
   return peer;
 }
 
+/// A node's own client has that node as its seed, which knows the site.
+bool TopologySource::follows_to_site(bool is_seed, bool is_among_nodes) {
+  if (is_among_nodes) {
+    if (!is_seed) want_of(seeds_.front());
+    return is_seed;
+  }
+  return is_seed && site_change_.on_other_site(seeds_.size() + known(), Clock::now());
+}
+
 Result<Membership> TopologySource::take(const rpc::TopologyReply& reply, std::optional<Peer> sender,
                                         bool is_among_nodes) {
-  if (routes_ && reply.encoded == encoded_) return Membership::confirmed;
-  auto decoded = decode_topology(reply.encoded);
+  if (routes_ && reply.encoded == encoded_ && reply.site == routes_->topology()->site) {
+    site_change_.on_own_site();
+    return Membership::confirmed;
+  }
+  auto decoded = decode_topology(reply.encoded, reply.site);
   if (!decoded) return decoded.error();
-  if (routes_) {
+  const bool is_seed = std::ranges::find(seeds_, sender) != seeds_.end();
+  if (routes_ && is_other_site(lineage_of(*decoded), lineage_of(*routes_->topology()))) {
+    if (!follows_to_site(is_seed, is_among_nodes)) return Membership::foreign;
+    site_change_.on_own_site();
+    transport_.forget_identities();
+  } else if (routes_) {
     const Topology& ours = *routes_->topology();
     const Lineage theirs = lineage_of(*decoded);
     const Membership membership = membership_of(theirs, lineage_of(ours));
-    const bool needs_proof = is_among_nodes && std::ranges::find(seeds_, sender) == seeds_.end();
+    if (sender && membership != Membership::foreign) site_change_.on_own_site();
+    const bool needs_proof = is_among_nodes && !is_seed;
     if (membership == Membership::confirmed && needs_proof && !share_a_keeper(theirs, lineage_of(ours))) {
       want_of(seeds_.front());
       return Membership::unconfirmed;

@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "gateway/client/route_table.hpp"
+#include "gateway/client/site_change.hpp"
 #include "messages/rpc.hpp"
 
 namespace dkv::client {
@@ -43,13 +44,15 @@ class TopologySource {
   Peer choose(Time now);
 
   /// Adopts the topology if it is a newer one of this cluster, and returns the membership of its sender.
-  /// Errors: it cannot be read.
+  /// It changes the site only as SiteChange allows. Errors: it cannot be read.
   /// `is_among_nodes`: as ClientOptions has it. Such a client learns of all-new keepers only from a seed: its
   /// own node, which knows the cluster's identity.
   Result<Membership> take(const rpc::TopologyReply& reply, std::optional<Peer> sender, bool is_among_nodes);
 
  private:
   std::size_t known() const { return routes_ ? routes_->nodes().size() : 0; }
+  /// For a sender that reports another site.
+  bool follows_to_site(bool is_seed, bool is_among_nodes);
 
   Transport& transport_;
   std::vector<Peer> seeds_;
@@ -61,6 +64,7 @@ class TopologySource {
   std::optional<Peer> ask_first_;  // it spoke of a newer one
   Time next_ask_{};
   std::map<Peer, Time> next_probes_;
+  SiteChange site_change_;
 };
 
 }  // namespace dkv::client

@@ -72,10 +72,7 @@ std::shared_ptr<zmq::context_t> shared_context() {
 }
 
 zmq::message_t identify_request() {
-  rpc::Request request;
-  request.type = rpc::Type::topology;
-  request.request_id = Transport::kIdentifyRequest;
-  return to_zmq_message(rpc::encode(request));
+  return to_zmq_message(rpc::encode(rpc::topology_request(Transport::kIdentifyRequest)));
 }
 
 }  // namespace
@@ -375,6 +372,10 @@ void Transport::identify(Peer peer, Membership membership) {
   connection.next_step = Clock::now() + kReconnectPause;
   connection.unreachable_at.reset();
   if (membership != Membership::confirmed) state_->note_unreachable(peer);
+}
+
+void Transport::forget_identities() {
+  for (Connection& connection : state_->connections) connection.membership.reset();
 }
 
 std::vector<Peer> Transport::take_unreachable() { return std::exchange(state_->unreachable, {}); }

@@ -74,6 +74,8 @@ class Transport {
   Result<void> send(Peer peer, std::uint64_t id, std::string bytes, Membership required);
   /// Records who is behind the connection. Call it from the handler of receive().
   void identify(Peer peer, Membership membership);
+  /// Every node must be identified again before it gets another message.
+  void forget_identities();
   /// The peers that, since the last call, could not be reached or confirmed while a message waited for that.
   std::vector<Peer> take_unreachable();
   /// Whether take_unreachable() has named it within the last second.

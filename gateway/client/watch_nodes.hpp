@@ -14,7 +14,8 @@ namespace dkv::client {
 
 class WatchNodes {
  public:
-  /// Without a `topology`, the first node that answers decides which cluster is watched.
+  /// Without a `topology`, the first node that answers decides which cluster is watched. The watch then also
+  /// follows a given endpoint to another site, once all other endpoints have failed.
   WatchNodes(std::vector<std::string> given, const TopologyPtr& topology);
 
   /// The given endpoints, which may be proxies, and then the cluster's other nodes.
@@ -27,7 +28,9 @@ class WatchNodes {
  private:
   std::vector<std::string> endpoints_;
   const std::size_t given_;
+  const bool has_seeds_;
   std::optional<Lineage> lineage_;
+  std::string other_site_at_;  // the first seed that has reported one since the last member answered
 };
 
 }  // namespace dkv::client

@@ -96,7 +96,7 @@ Result<Topology> Observer::any_topology_of(const std::string& endpoint) const {
 Result<ClusterIdentity> Observer::identity_at(const std::string& endpoint) const {
   const auto reported = client_of(endpoint).reported_topology_of(endpoint);
   if (!reported) return reported.error();
-  return ClusterIdentity{reported->founders, lineage_of(*reported->topology)};
+  return reported->identity();
 }
 
 std::vector<NodeInfo> Observer::nodes_of(const Topology& topology) const {

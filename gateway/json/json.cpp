@@ -312,6 +312,7 @@ std::string cluster_json(const Topology& topology) {
   Json json = {{"version", topology.version},
                {"id", hex_id(topology.id)},
                {"keeper_folders", keeper_folders(topology)}};
+  if (topology.site != 0) json["site"] = hex_id(topology.site);
   for (const NodeInfo& node : topology.nodes) json["nodes"].push_back({{"http", node.http}});
   return text(json);
 }
@@ -329,6 +330,7 @@ std::string topology_json(const Topology& topology) {
                {"leaving", names(topology, topology.leaving)},
                {"moves", Json::array()},
                {"move_rate", topology.move_rate}};
+  if (topology.site != 0) json["site"] = hex_id(topology.site);
   if (topology.min_in_sync > 1) json["min_in_sync"] = topology.min_in_sync;
   if (!topology.drained.empty()) json["drained"] = names(topology, topology.drained);
   for (const auto& node : topology.nodes) json["nodes"].push_back(node_json(node));

@@ -20,6 +20,7 @@
 #include "gateway/node/bootstrap/addresses.hpp"
 #include "gateway/node/bootstrap/discovery.hpp"
 #include "gateway/node/bootstrap/foreign_nodes.hpp"
+#include "gateway/node/bootstrap/new_clients.hpp"
 #include "gateway/node/bootstrap/registered_host.hpp"
 #include "gateway/node/copy_placement.hpp"
 #include "gateway/node/folder/clock_files.hpp"
@@ -135,7 +136,8 @@ class RunningNode final : public Node {
     if (auto recorded = setup_.security.record_in(data_.path()); !recorded) return recorded;
     save_identity();
     layout_.save(*setup_.first.topology);
-    save_addresses();
+    if (auto saved = save_addresses(data_.path(), *setup_.first.topology); !saved)
+      setup_.log(LogLevel::warning, "cannot save the topology: " + saved.error().message);
     note_own_host(setup_.options, *setup_.first.topology);
     set_aside_.collect();
     if (auto spawned = spawn(); !spawned) return spawned;
@@ -211,6 +213,7 @@ class RunningNode final : public Node {
       discovered_ = {};
       return State::moved;
     }
+    new_clients_.tend(*this, layout_.newest());
     data_.tend_ballast();
     const NodeResources resources = resources_of(data_);
     options_.verdicts->note_space(resources.disk_bytes, resources.disk_free_bytes);
@@ -332,7 +335,10 @@ class RunningNode final : public Node {
     if (is_first) check_new_hosts(topology);
     monitor_.observe(topology);
     coordinator_.learn(*topology, self_.id);
-    if (serves_http_) http_->announce(*topology);
+    if (!serves_http_) return;
+    Topology announced = *topology;
+    announced.site = identity_.get().lineage.site;
+    http_->announce(announced);
   }
 
   TopologyPtr known() {
@@ -349,16 +355,6 @@ class RunningNode final : public Node {
     if (!saved && !has_unsaved_identity_)
       setup_.log(LogLevel::warning, "cannot save the cluster's identity: " + saved.error().message);
     has_unsaved_identity_ = !saved;
-  }
-
-  /// Until a command changes the cluster, the register keeps its first addresses. So a node without a
-  /// topology file must remember those of --new-hosts.
-  void save_addresses() {
-    const Topology& first = *setup_.first.topology;
-    const bool has_file = !setup_.options.initial && setup_.options.join.empty();
-    if (first.change == 0 || first.is_changed() || has_file) return;
-    if (const auto saved = save_topology(data_.path(), first); !saved)
-      setup_.log(LogLevel::warning, "cannot save the topology: " + saved.error().message);
   }
 
   void take_introduction(const ReportedTopology& introduction) {
@@ -432,6 +428,7 @@ class RunningNode final : public Node {
   /// A node that had missed a change of the layout learns it with its first topology, at the old addresses.
   /// Later layouts already have the new ones, or a later move.
   void check_new_hosts(const TopologyPtr& first) {
+    if (has_new_clients_) setup_.wake();
     if (first->layout == setup_.first.topology->layout) return;
     const auto moved = with_new_hosts(first, setup_.options.new_hosts);
     if (!moved || *moved == first) return;
@@ -445,9 +442,15 @@ class RunningNode final : public Node {
     const auto now = std::chrono::steady_clock::now();
     if (is_isolated && now < asks_others_at_) return false;
     asks_others_at_ = now + kAsksOthersAfter;
-    return is_isolated &&
-           (is_outdated_by(introduced(), true) ||
-            is_outdated_by(ask_other_nodes(setup_.security, *known(), self_.name, identity_.get()), true));
+    if (!is_isolated) return false;
+    if (is_outdated_by(introduced(), true)) return true;
+    const ClusterIdentity own = identity_.get();
+    const NewHosts& hosts = setup_.options.new_hosts;
+    if (hosts.empty()) return is_outdated_by(ask_other_nodes(setup_.security, *known(), self_.name, own), true);
+    const ReportedTopology told = ask_moved_nodes(setup_.security, *known(), self_.name, own, hosts, {});
+    if (!told.is_other_site_of(own)) return is_outdated_by(told, true);
+    discovered_ = {};  // the restart asks them again, and takes their site
+    return true;
   }
 
   void warn_if_over_budget() {
@@ -617,6 +620,8 @@ class RunningNode final : public Node {
   std::mutex introduced_mutex_;
   ReportedTopology introduced_;  // the newest, of this cluster if there is one; under the mutex
   ReportedTopology discovered_;
+  NewClients new_clients_{setup_};
+  const bool has_new_clients_ = new_clients_.is_pending();  // for any thread
   std::atomic<bool> serves_http_ = false;
   std::atomic<bool> has_lost_new_hosts_ = false;
   std::shared_ptr<SlowLog> slow_log_ = std::make_shared<SlowLog>(

@@ -118,8 +118,11 @@ void list_fields(auto& io, Is<RegisterCastingVote> auto& m) {
 void list_fields(auto& io, Is<DamageReport> auto& m) { io(Feature{5}, m.shard, m.process, m.incarnation); }
 void list_fields(auto& io, Is<SourceChecked> auto& m) { io(Feature{5}, m.shard, m.process, m.epoch); }
 void list_fields(auto& io, Is<Identity> auto& m) {
-  io(Feature{0}, at_most(m.founders, kMaxFounders), m.version, at_most(m.keepers, kMaxFounders), m.echo,
-     text_of_at_most(m.address, kMaxEndpointBytes));
+  const std::size_t count = io.varying_array(m.site != 0 ? 6 : 5);
+  io.elements(Feature{0}, at_most(m.founders, kMaxFounders), m.version, at_most(m.keepers, kMaxFounders),
+              m.echo, text_of_at_most(m.address, kMaxEndpointBytes));
+  if (count == 6) io.elements(m.site);
+  io.require(count == (m.site != 0 ? 6U : 5U));
 }
 void list_fields(auto& io, Is<TransactionStep> auto& m) {
   io(Feature{6}, m.shard, m.from, at_most(m.kind, TransactionStep::Kind::wound), m.attempt, m.home, m.clock,

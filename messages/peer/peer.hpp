@@ -419,6 +419,7 @@ struct Identity {
   std::vector<KeeperIdentity> keepers{};
   std::uint64_t echo = 0;  // the process number of a blank node that has called under the receiver's id
   std::string address{};   // the sender's peer endpoint, for the log
+  std::uint64_t site = 0;  // encoded unless it is 0, which it is before topology format 9
   bool operator==(const Identity&) const = default;
 };
 /// With which a node reads an Identity. It is sent before the greeting, so older nodes get one too.

@@ -135,16 +135,15 @@ TEST(TopologyCodec, TransactionsNeedFormatSixWhichClientsDoNotSee) {
   EXPECT_EQ(cluster_id_of(enabled), cluster_id_of(before));
 }
 
-TEST(TopologyCodec, FormatNineNamesTheHistoryAndTheSite) {
+TEST(TopologyCodec, FormatNineNamesTheHistory) {
   Topology eight = ring(2, 1);
   eight.transactions = eight.resilience = eight.format_8 = true;
   Topology nine = eight;
   nine.format_9 = true;
   nine.history = 5;
-  nine.site = 6;
   const std::string bytes = encode(nine);
   EXPECT_EQ(bytes.substr(3, 1), "\x09");
-  EXPECT_NE(bytes.find(encode(eight).substr(4) + "\x05\x06"), std::string::npos);
+  EXPECT_NE(bytes.find(encode(eight).substr(4) + "\x05"), std::string::npos);
   EXPECT_TRUE(*decode_topology(bytes) == nine);
   EXPECT_EQ(cluster_id_of(nine), cluster_id_of(eight));
   strip_format_9(nine);

@@ -14,7 +14,7 @@ void Doors::reply(CallPtr call, TimePoint now) {
   note_if_slow(*call, now);
   if (origin.sampled) origin.sampled->finish(call->reply);
   if (origin.asked == Asked::node) {
-    complete_report(call->reply, now);
+    complete_report(*call, now);
   } else {
     shared_.senders.note(origin.sender, now.time_since_epoch());
   }
@@ -26,7 +26,8 @@ void Doors::reply(CallPtr call, TimePoint now) {
 }
 
 /// Adds what no actor knows.
-void Doors::complete_report(rpc::Reply& reply, TimePoint now) const {
+void Doors::complete_report(Call& call, TimePoint now) const {
+  rpc::Reply& reply = call.reply;
   Measures& measures = *shared_.options.measures;
   if (auto* slow = std::get_if<rpc::SlowReply>(&reply.body)) {
     slow->report = slow->detail == rpc::SlowDetail::probe
@@ -49,8 +50,11 @@ void Doors::complete_report(rpc::Reply& reply, TimePoint now) const {
     if (status->threads && shared_.options.thread_load)
       status->threads = shared_.options.thread_load(*status);
   }
-  if (auto* topology = std::get_if<rpc::TopologyReply>(&reply.body); topology && topology->founders)
-    topology->founders = shared_.founders.get();
+  if (auto* topology = std::get_if<rpc::TopologyReply>(&reply.body)) {
+    if (call.request.number == rpc::kAsksForSite) topology->site = shared_.founders.site();
+    if (topology->founders) topology->founders = shared_.founders.get();
+    if (topology->site != 0 && !topology->founders) topology->founders.emplace();  // it precedes the site
+  }
 }
 
 /// The HTTP server records its own requests, because it knows their clients. Their replies leave with a

@@ -47,7 +47,7 @@ class Doors {
   bool owes_replies() const { return rpc_.owes_replies() || local_.owes_replies(thread_); }
 
  private:
-  void complete_report(rpc::Reply& reply, TimePoint now) const;
+  void complete_report(Call& call, TimePoint now) const;
   void note_if_slow(Call& call, TimePoint now);
   std::string top_report(rpc::TopDetail detail) const;
 

@@ -37,6 +37,11 @@ Result<Topology> fetch_any_topology(ClientOptions options, const std::string& en
   return Client(std::move(options)).whole_topology_of(endpoint);
 }
 
+std::optional<std::uint64_t> site_at_seeds(const ClientOptions& options) {
+  const auto topology = Client(options).topology();
+  return topology ? std::optional((*topology)->site) : std::nullopt;
+}
+
 }  // namespace
 
 BackupLink::BackupLink(const ClientOptions& options)
@@ -59,6 +64,7 @@ Result<void> BackupLink::refresh(bool must_confirm) {
     if (statuses[i]) newest_first.emplace(statuses[i]->topology_version, i);
   }
   Error failure{Errc::unavailable, "no node of the cluster answers"};
+  TopologyPtr other_site;
   for (const auto& [version, node] : newest_first) {
     const std::string& endpoint = endpoints[node];
     const NodeStatus& status = *statuses[node];
@@ -71,6 +77,8 @@ Result<void> BackupLink::refresh(bool must_confirm) {
       failure = whole.error();
     } else if (membership_of(lineage_of(*whole), lineage_of(**known)) != Membership::confirmed) {
       seems_replaced_ = true;
+      if (is_other_site(lineage_of(*whole), lineage_of(**known)))
+        other_site = std::make_shared<const Topology>(std::move(*whole));
       failure = {Errc::unavailable,
                  "the node at " + endpoint + " is starting, or belongs to another cluster"};
     } else {
@@ -79,6 +87,12 @@ Result<void> BackupLink::refresh(bool must_confirm) {
         topology_ = std::make_shared<const Topology>(std::move(*whole));
       return {};
     }
+  }
+  // No node of its own site has answered, so the seeds decide.
+  if (other_site && site_at_seeds(options_) == other_site->site) {
+    seems_replaced_ = false;
+    topology_ = std::move(other_site);
+    return {};
   }
   if (compat::lacks_request(failure))
     return Error{Errc::wrong_version, "the nodes run a release without backups; upgrade them"};

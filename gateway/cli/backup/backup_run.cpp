@@ -109,7 +109,9 @@ Result<void> BackupRun::connect() {
 Result<void> BackupRun::check_same_cluster() const {
   const TopologyPtr& stored = writer_.last_topology();
   if (!stored) return {};
-  const Membership membership = membership_of(lineage_of(*link_.topology()), lineage_of(*stored));
+  Lineage live = lineage_of(*link_.topology());
+  live.site = stored->site;  // the backups go on after a change of addresses
+  const Membership membership = membership_of(live, lineage_of(*stored));
   if (membership == Membership::confirmed) return {};
   if (membership == Membership::unconfirmed) {
     return Error{Errc::unavailable, "the cluster is still starting, or is not the one that " +

@@ -157,14 +157,13 @@ Answer handle_status(const Context& context, const Request&, const Target& targe
 
 Answer handle_topology(const Context& context, const Request& asked, const Target& target) {
   if (const auto none = expect_no_parameters(target); !none) return answer_to(none.error());
-  rpc::Request request;
-  request.type = rpc::Type::topology;
+  rpc::Request request = rpc::topology_request();
   request.whole = authorize(asked.caller, UserRole::monitor).has_value();
   request.reads_extended_format = request.reads_transactions_format = request.whole;
   request.reads_resilience_format = request.reads_format_8 = request.reads_format_9 = request.whole;
   const auto encoded = ask_node<rpc::TopologyReply>(context, std::move(request));
   if (!encoded) return answer_to(encoded.error());
-  const auto decoded = decode_topology(encoded->encoded);
+  const auto decoded = decode_topology(encoded->encoded, encoded->site);
   if (!decoded)
     return answer_to(Error{Errc::internal, "cannot decode the topology: " + decoded.error().message});
   return json_answer(topology_json(*decoded));

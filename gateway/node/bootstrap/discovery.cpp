@@ -5,6 +5,7 @@
 #include <numeric>
 #include <optional>
 #include <thread>
+#include <tuple>
 
 #include "actors/runtime/zmq/peer/peer_port.hpp"
 #include "actors/runtime/zmq/socket/authenticator.hpp"
@@ -144,7 +145,7 @@ std::vector<TopologyAnswer> ask_each_for_topology(const NodeSecurity& security,
 Result<void> check_one_cluster(const std::vector<TopologyAnswer>& answers) {
   for (const TopologyAnswer& one : answers) {
     if (!one.reported) continue;
-    const ClusterIdentity identity{one.reported->founders, lineage_of(*one.reported->topology)};
+    const ClusterIdentity identity = one.reported->identity();
     for (const TopologyAnswer& other : answers) {
       if (!other.reported || !other.reported->is_foreign_to(identity)) continue;
       return Error{Errc::bad_request,
@@ -170,6 +171,38 @@ ReportedTopology ask_other_nodes(const NodeSecurity& security, const Topology& k
   add_endpoints(known, self, others);
   const auto told = ask_for_topology(security, others, own);
   return told && !told->is_foreign_to(own) ? *told : ReportedTopology{};
+}
+
+ReportedTopology ask_moved_nodes(const NodeSecurity& security, const Topology& known, const std::string& self,
+                                 const ClusterIdentity& own, const NewHosts& hosts,
+                                 std::vector<std::string> endpoints) {
+  add_endpoints(known, self, endpoints);
+  const auto live = live_endpoints(security, endpoints, kDiscoveryTimeout);
+  if (!live) return {};
+  std::vector<ReportedTopology> moved;
+  for (const TopologyAnswer& answer : ask_each_for_topology(security, *live)) {
+    if (!answer.reported || answer.reported->is_other_cluster_than(own)) continue;
+    const Topology& theirs = *answer.reported->topology;
+    // That node is empty or far behind, so it may have kept the original's site.
+    const bool lacks_site = own.lineage.site != 0 && theirs.site == 0 && !theirs.format_9;
+    if (!lacks_site && has_new_hosts(theirs, hosts)) moved.push_back(*answer.reported);
+  }
+  const auto rank = [&](const ReportedTopology& one) {
+    const std::uint64_t site = one.topology->site;
+    const auto nodes =
+        std::ranges::count(moved, site, [](const auto& other) { return other.topology->site; });
+    return std::tuple(nodes, site == own.lineage.site, one.topology->version);
+  };
+  return moved.empty() ? ReportedTopology{} : std::ranges::max(moved, {}, rank);
+}
+
+Result<void> check_has_moved(const Topology& cluster, const NewHosts& hosts) {
+  const auto is_known = [&](const auto& entry) { return cluster.find_node(entry.first) != nullptr; };
+  if (hosts.empty() || (has_new_hosts(cluster, hosts) && std::ranges::any_of(hosts, is_known))) return {};
+  return Error{Errc::bad_request,
+               "the cluster that answers is at " + new_hosts_of(cluster) +
+                   ", not at the hosts of --new-hosts, so this node does not join it. Correct --join and "
+                   "--initial-hosts, or remove --new-hosts"};
 }
 
 ReportedTopology listen_for_cluster(const NodeSecurity& security, const TopologyPtr& file,
@@ -198,7 +231,8 @@ ReportedTopology listen_for_cluster(const NodeSecurity& security, const Topology
 
 Result<ReportedTopology> join_cluster(const NodeSecurity& security, std::vector<std::string> endpoints,
                                       const std::string& node, const std::vector<std::string>& addresses,
-                                      const ListenOptions& listen, const std::string& zone) {
+                                      const ListenOptions& listen, const NewHosts& hosts,
+                                      const std::string& zone) {
   const auto deadline = std::chrono::steady_clock::now() + kJoinTimeout;
   auto timeout = kDiscoveryTimeout;
   std::optional<ClusterIdentity> cluster;  // of the first answer
@@ -219,10 +253,11 @@ Result<ReportedTopology> join_cluster(const NodeSecurity& security, std::vector<
       std::this_thread::sleep_for(kJoinPause);
       continue;
     }
+    if (auto moved = check_has_moved(*topology->topology, hosts); !moved) return moved.error();
     if (topology->topology->find_node(node) != nullptr) return topology;
     const bool is_first_answer = !cluster;
     const TopologyPtr known = topology->topology;
-    if (is_first_answer) cluster = {topology->founders, lineage_of(*known)};
+    if (is_first_answer) cluster = topology->identity();
     // The node that answered may be isolated, and know neither this node nor a way to add it.
     if (addresses.empty() && is_first_answer) {
       add_endpoints(*known, node, endpoints);

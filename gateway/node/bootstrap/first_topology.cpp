@@ -1,9 +1,12 @@
 #include "gateway/node/bootstrap/first_topology.hpp"
 
 #include <algorithm>
+#include <memory>
+#include <utility>
 
 #include "gateway/node/bootstrap/discovery.hpp"
 #include "gateway/node/bootstrap/initial_hosts.hpp"
+#include "gateway/node/bootstrap/new_clients.hpp"
 #include "gateway/node/bootstrap/one_node_store.hpp"
 #include "gateway/node/bootstrap/registered_host.hpp"
 #include "gateway/node/folder/data_folder.hpp"
@@ -38,8 +41,8 @@ Result<ReportedTopology> from_options(const TopologySources& sources, const Save
   if (!sources.options.join.empty()) {
     // A used folder never adds its node: that node was removed, or belongs to another cluster.
     if (sources.options.host.empty() || DataFolder::is_taken(sources.options.data)) {
-      auto joined =
-          join_cluster(sources.security, sources.options.join, sources.options.node, {}, sources.listen);
+      auto joined = join_cluster(sources.security, sources.options.join, sources.options.node, {},
+                                 sources.listen, sources.options.new_hosts);
       if (joined && saved.rejects(*joined)) return other_cluster(sources);
       return joined;
     }
@@ -47,7 +50,7 @@ Result<ReportedTopology> from_options(const TopologySources& sources, const Save
         node_addresses(sources.options.host, sources.options.clients, sources.options.ports);
     if (!addresses) return addresses.error();
     return join_cluster(sources.security, sources.options.join, sources.options.node, *addresses,
-                        sources.listen, sources.options.zone);
+                        sources.listen, sources.options.new_hosts, sources.options.zone);
   }
   const bool is_alone = sources.options.topology.empty() && sources.options.node == kOneNodeName;
   auto file = is_alone ? one_node_store(sources, saved.accepted) : from_file(sources);
@@ -84,26 +87,34 @@ TopologyPtr restart_point(const TopologySources& sources, const SavedState& save
 /// If the file describes another cluster, returns the file's topology.
 Result<ReportedTopology> brought_up_to_date(const TopologyPtr& known, const TopologySources& sources,
                                             const SavedState& saved) {
-  const ClusterIdentity own = saved.identity(known->id);
-  ReportedTopology told;
-  if (!sources.options.join.empty() && !sources.options.initial) {
-    const auto asked = ask_for_topology(sources.security, sources.options.join, own);
-    if (asked) told = *asked;
-    if (!asked) sources.say(asked.error().message + ": starting from the saved topology");
-  } else if (const auto file = from_file(sources)) {
+  const bool has_seeds = !sources.options.join.empty() && !sources.options.initial;
+  if (const auto file = from_file(sources); file && !has_seeds) {
     if ((*file)->id != known->id) return ReportedTopology{*file};
     sources.say("ignoring " + sources.options.topology +
                 ": the cluster's layout has changed since it was created");
   }
-  const auto moved = with_new_hosts(known, sources.options.new_hosts);
-  if (!moved) return moved.error();
+  if (!sources.options.new_hosts.empty()) return ReportedTopology{known};  // see follow_moved_nodes()
+  const ClusterIdentity own = saved.identity(known->id);
+  ReportedTopology told;
+  if (has_seeds) {
+    const auto asked = ask_for_topology(sources.security, sources.options.join, own);
+    if (asked) told = *asked;
+    if (!asked) sources.say(asked.error().message + ": starting from the saved topology");
+  }
+  if (told.is_other_site_of(own)) {
+    sources.listen.warn(
+        "ignoring --join: those nodes are a copy of this cluster, or its original. Only if this "
+        "node has missed a change of addresses, restart it with --new-hosts " +
+        new_hosts_of(*told.topology));
+    told = {};
+  }
   // A node that was wiped may be running a second cluster from the original file. It will be called back.
   if (told.topology && told.topology->id == known->id && told.topology->layout == 0 && known->layout != 0)
     told = {};
   const bool has_joined_stranger = told.topology && saved.rejects(told);
   if (!told.topology || has_joined_stranger)
-    told = ask_other_nodes(sources.security, **moved, sources.options.node, own);
-  if (!told.topology && sources.options.initial) told = ask_initial_hosts(sources, **moved, own);
+    told = ask_other_nodes(sources.security, *known, sources.options.node, own);
+  if (!told.topology && sources.options.initial) told = ask_initial_hosts(sources, *known, own);
   if (told.topology && saved.rejects(told)) told = {};
   if (has_joined_stranger) {
     if (!told.topology) return other_cluster(sources);
@@ -112,14 +123,33 @@ Result<ReportedTopology> brought_up_to_date(const TopologyPtr& known, const Topo
   return told.topology && told.topology->version >= known->version ? told : ReportedTopology{known};
 }
 
-/// R30 applies before the node calls a saved address, and again to what it has learned.
-Result<ReportedTopology> find_cluster(const TopologySources& sources, const SavedState& saved) {
+/// Takes the site of the nodes that have moved already. `known` may be the topology file's, which has
+/// priority within one site.
+Result<ReportedTopology> follow_moved_nodes(const ReportedTopology& known, bool is_file,
+                                            const TopologySources& sources, SavedState& saved) {
+  const DaemonOptions& options = sources.options;
+  const auto moved = with_new_hosts(known.topology, options.new_hosts);
+  if (!moved) return moved.error();
+  const ReportedTopology told =
+      ask_moved_nodes(sources.security, **moved, options.node, saved.identity(known.topology->id),
+                      options.new_hosts, options.join);
+  if (!told.topology || told.identity().is_blank()) return known;
+  const bool is_same_site = std::exchange(saved.site, told.topology->site) == told.topology->site;
+  return (is_file && is_same_site) || told.topology->version < known.topology->version ? known : told;
+}
+
+/// R30 applies before the node calls a saved address, and again to what it has learned. Sets `saved.site` to
+/// the site that the node starts at.
+Result<ReportedTopology> find_cluster(const TopologySources& sources, SavedState& saved) {
   if (sources.discovered.topology) return sources.discovered;
+  if (saved.newest()) saved.site = site_after(sources.options.new_hosts, *saved.newest(), saved.site);
   const TopologyPtr known = restart_point(sources, saved);
   auto found = known ? await_registered_host(sources, {known}, saved.identity(known->id))
                      : from_options(sources, saved);
   if (found && known && found->topology == known) found = brought_up_to_date(known, sources, saved);
-  if (!found || !saved.accepted || saved.accepted->id != found->topology->id) return found;
+  if (!found || !saved.newest() || saved.newest()->id != found->topology->id) return found;
+  if (!sources.options.new_hosts.empty()) found = follow_moved_nodes(*found, !known, sources, saved);
+  if (!found || !saved.accepted) return found;
   return await_registered_host(sources, *found, saved.identity(found->topology->id));
 }
 
@@ -142,6 +172,13 @@ Result<TopologyPtr> apply_new_hosts(const TopologyPtr& topology, const TopologyS
                              : "Write them into the topology file, and remove the option"));
   }
   return moved;
+}
+
+/// The register keeps no site.
+TopologyPtr without_site(const Topology& topology) {
+  auto plain = std::make_shared<Topology>(topology);
+  plain->site = 0;
+  return plain;
 }
 
 void warn_of_ignored_host(const NodeInfo& self, const TopologySources& sources) {
@@ -171,13 +208,13 @@ void warn_of_ignored_options(const Topology& topology, const NodeInfo& self, con
 }  // namespace
 
 Result<FirstTopology> first_topology(const TopologySources& sources) {
-  const auto saved = read_saved_state(sources.options.data);
+  auto saved = read_saved_state(sources.options.data);
   if (!saved) return saved.error();
   const auto found = find_cluster(sources, *saved);
   if (!found) return found.error();
   const auto moved = apply_new_hosts(found->topology, sources, *saved);
   if (!moved) return moved.error();
-  FirstTopology first{*moved};
+  FirstTopology first{without_site(**moved)};
   const Topology& topology = *first.topology;
   if (auto ours = DataFolder::check(sources.options.data, sources.options.node, topology.id); !ours)
     return ours.error();
@@ -187,7 +224,7 @@ Result<FirstTopology> first_topology(const TopologySources& sources) {
   first.starts_empty =
       (sources.discovered.topology && has_split_from(*saved, *found)) || (has_other_id && !saved->accepted);
   first.identity = saved->identity(topology.id);
-  if (first.starts_empty || first.identity.is_blank()) first.identity = {{}, lineage_of(topology)};
+  if (first.starts_empty || first.identity.is_blank()) first.identity = {{}, lineage_of(**moved)};
   first.identity.add_founders(found->founders);
   first.is_removed = self == nullptr || (has_other_id && !first.starts_empty);
   if (!first.starts_empty && saved->accepted && saved->accepted->layout != 0 &&
@@ -202,15 +239,18 @@ Result<FirstTopology> first_topology(const TopologySources& sources) {
   const auto address = await_listen_address(sources, topology);
   if (!address) return address.error();
   if (auto alone = check_no_twin(sources, topology, *address, first.identity); !alone) return alone.error();
-  // A copy would join its original through any node that --new-hosts leaves out.
+  // A copy would lead HTTP clients to every node that --new-hosts leaves out. Without a new site, it would
+  // even join them.
   const auto is_left_out = [&](const NodeInfo& node) {
     return !sources.options.new_hosts.contains(node.name);
   };
   if (!is_left_out(*self) && std::ranges::any_of(topology.nodes, is_left_out)) {
-    if (auto alone = check_no_twin(sources, *found->topology, *address, first.identity); !alone)
-      return alone.error();
+    const bool is_saved = saved->newest() && saved->newest()->find_node(self->name) != nullptr;
+    const TopologyPtr& before = is_saved ? saved->newest() : found->topology;
+    if (auto alone = check_no_twin(sources, *before, *address, first.identity); !alone) return alone.error();
   }
   first.address = *address;
+  if (saved->newest()) warn_of_kept_addresses(*saved->newest(), topology, sources);
   return first;
 }
 

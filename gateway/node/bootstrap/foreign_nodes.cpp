@@ -24,7 +24,7 @@ std::optional<ClusterIdentity> identity_in_reply(std::string_view bytes) {
   const auto reply = rpc::decode_reply(bytes, {});
   const auto* body = reply ? std::get_if<rpc::TopologyReply>(&reply->body) : nullptr;
   if (body == nullptr) return std::nullopt;
-  const auto topology = decode_topology(body->encoded);
+  const auto topology = decode_topology(body->encoded, body->site);
   if (!topology) return std::nullopt;
   return ClusterIdentity{body->founders.value_or(Founders{}), lineage_of(*topology)};
 }
@@ -39,8 +39,7 @@ class Probes {
     Probe& probe = probes_[*peer];
     const bool is_confirmed = probe.identity && membership_of(*probe.identity, own) == Membership::confirmed;
     if (transport_.is_connected(*peer) && (probe.is_open || is_confirmed)) return;
-    rpc::Request request;
-    request.type = rpc::Type::topology;
+    rpc::Request request = rpc::topology_request();
     request.whole = request.with_founders = !std::exchange(probe.was_refused, false);
     probe.http_endpoint = node.http;
     probe.is_open = transport_.send(*peer, 0, rpc::encode(request), Membership::foreign).has_value();

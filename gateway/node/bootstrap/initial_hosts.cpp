@@ -155,6 +155,7 @@ class ClusterSearch {
     // From a first topology, this node's register could bootstrap another cluster.
     if (cluster.change == 0)
       return wait("waiting for " + newest.endpoint + " to learn its cluster's topology");
+    if (auto moved = check_has_moved(cluster, options_.new_hosts); !moved) return moved.error();
     const NodeInfo* self = cluster.find_node(options_.node);
     if (self == nullptr) return add_self(cluster);
     if (!options_.host.empty() && parse_endpoint(self->peer)->host != options_.host && !is_taken_) {
@@ -177,7 +178,7 @@ class ClusterSearch {
     for (const NodeInfo& node : cluster.nodes) endpoints.push_back(inner_addresses(node).rpc);
     wait("the cluster " + cluster.name + " is running; joining it as node " + options_.node);
     auto joined = join_cluster(sources_.security, std::move(endpoints), options_.node, *addresses,
-                               sources_.listen, options_.zone);
+                               sources_.listen, options_.new_hosts, options_.zone);
     if (joined || joined.error().code == Errc::bad_request || joined.error().code == Errc::in_use)
       return joined;
     return wait(joined.error().message + "; retrying", true);
@@ -305,7 +306,7 @@ ReportedTopology ask_initial_hosts(const TopologySources& sources, const Topolog
     endpoints.push_back(rpc_endpoint_at(one.host, sources.options.ports));
   for (const NodeInfo& node : known.nodes) std::erase(endpoints, inner_addresses(node).rpc);
   const auto told = ask_for_topology(sources.security, endpoints, own);
-  return told && !told->is_foreign_to(own) ? *told : ReportedTopology{};
+  return told && !told->is_other_cluster_than(own) ? *told : ReportedTopology{};
 }
 
 }  // namespace dkv

@@ -11,7 +11,7 @@ namespace dkv {
 Result<ReportedTopology> form_or_join(const TopologySources& sources);
 
 /// For a node whose known peers do not answer: the newest topology of the cluster `own` at the listed hosts
-/// and --join endpoints that `known` lacks, or none.
+/// and --join endpoints that `known` lacks, or none. It is of another site only if `own`'s does not answer.
 ReportedTopology ask_initial_hosts(const TopologySources& sources, const Topology& known,
                                    const ClusterIdentity& own);
 

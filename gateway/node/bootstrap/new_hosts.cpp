@@ -1,7 +1,9 @@
 #include "gateway/node/bootstrap/new_hosts.hpp"
 
+#include <algorithm>
 #include <memory>
 #include <utility>
+#include <xxhash.h>
 
 #include "topology/check.hpp"
 #include "topology/endpoint.hpp"
@@ -23,7 +25,7 @@ Result<NewHosts> parse_new_hosts(const std::vector<std::string>& entries) {
 }
 
 Result<TopologyPtr> with_new_hosts(const TopologyPtr& topology, const NewHosts& hosts) {
-  if (hosts.empty()) return topology;
+  if (has_new_hosts(*topology, hosts)) return topology;
   auto moved = std::make_shared<Topology>(*topology);
   for (NodeInfo& node : moved->nodes) {
     const auto host = hosts.find(node.name);
@@ -34,10 +36,36 @@ Result<TopologyPtr> with_new_hosts(const TopologyPtr& topology, const NewHosts& 
         *address = to_string(Endpoint{host->second, old->port});
     }
   }
-  if (moved->nodes == topology->nodes) return topology;
   if (auto valid = check(*moved); !valid)
     return Error{Errc::bad_request, "--new-hosts: " + valid.error().message};
   return TopologyPtr(std::move(moved));
+}
+
+bool has_new_hosts(const Topology& topology, const NewHosts& hosts) {
+  return std::ranges::all_of(hosts, [&](const auto& entry) {
+    const NodeInfo* node = topology.find_node(entry.first);
+    return node == nullptr || parse_endpoint(node->peer)->host == entry.second;
+  });
+}
+
+std::uint64_t site_after(const NewHosts& hosts, const Topology& saved, std::uint64_t before) {
+  if (!saved.format_9 || has_new_hosts(saved, hosts)) return before;
+  const bool moves_only_keeper = saved.nodes.size() > 1 && saved.keepers.size() == 1 && hosts.size() == 1 &&
+                                 hosts.contains(saved.find_node(saved.keepers.front().node)->name);
+  if (moves_only_keeper) return before;
+  std::string list;
+  for (const auto& [node, host] : hosts) list.append(node).append("=").append(host).append(",");
+  return std::max<std::uint64_t>(XXH3_64bits(list.data(), list.size()), 1);
+}
+
+std::string new_hosts_of(const Topology& topology) {
+  std::string list;
+  for (const NodeInfo& node : topology.nodes)
+    list.append(list.empty() ? "" : ",")
+        .append(node.name)
+        .append("=")
+        .append(parse_endpoint(node.peer)->host);
+  return list;
 }
 
 }  // namespace dkv

@@ -41,10 +41,6 @@ std::string recorded_hosts(const DaemonOptions& options) {
   return latest.empty() ? "" : latest + text_or_empty(former_hosts_file_of(options));
 }
 
-bool has_run_at(const DaemonOptions& options, const std::string& host) {
-  return ("\n" + recorded_hosts(options)).find("\n" + host + "\n") != std::string::npos;
-}
-
 /// Whether the folder has run on the machine at `registered`, and is now on another. A name that does not
 /// resolve is no evidence.
 bool has_left_host(const DaemonOptions& options, const std::string& registered) {
@@ -151,7 +147,15 @@ Result<std::unique_ptr<WaitingPorts>> open_refusing_ports(const TopologySources&
 ReportedTopology ask_configured_nodes(const TopologySources& sources, const ClusterIdentity& own) {
   if (sources.options.initial) return ask_initial_hosts(sources, Topology{}, own);
   const auto told = ask_for_topology(sources.security, sources.options.join, own);
-  return told && !told->is_foreign_to(own) ? *told : ReportedTopology{};
+  return told && !told->is_other_cluster_than(own) ? *told : ReportedTopology{};
+}
+
+/// Empty unless the other site `told` expects this node at `host`.
+std::string missed_move_advice(const DaemonOptions& options, const Topology& told, const std::string& host) {
+  const NodeInfo* self = told.find_node(options.node);
+  if (self == nullptr || registered_host_of(*self) != host) return {};
+  return "node " + options.node + " has missed a change of addresses. Restart it with --new-hosts " +
+         new_hosts_of(told);
 }
 
 }  // namespace
@@ -167,11 +171,16 @@ Result<ReportedTopology> await_registered_host(const TopologySources& sources, R
   const std::string refusal = displacement_refusal(options, **moved, host);
   if (options.listen.empty() && options.join.empty() && !options.initial)
     return Error{Errc::bad_request, refusal};
+  std::string advice;
   for (std::unique_ptr<WaitingPorts> ports;; std::this_thread::sleep_for(kDisplacedPause)) {
     // A host name may still have had its previous address.
     if (host == registered && !has_left_host(options, registered)) return known;
     ReportedTopology told = ask_configured_nodes(sources, own);
-    if (told.topology && told.topology->change != 0 && told.topology->version >= known.topology->version) {
+    if (told.is_other_site_of(own)) {
+      const std::string before = std::exchange(advice, missed_move_advice(options, *told.topology, host));
+      if (!advice.empty() && advice != before) sources.listen.warn(advice);
+    } else if (told.topology && has_new_hosts(*told.topology, options.new_hosts) &&
+               told.topology->change != 0 && told.topology->version >= known.topology->version) {
       const NodeInfo* self = told.topology->find_node(options.node);
       if (self == nullptr ||
           (registered_host_of(*self) != registered && displaced_to(options, *told.topology).empty()))
@@ -214,11 +223,16 @@ Result<void> check_no_twin(const TopologySources& sources, const Topology& topol
   const std::vector<std::string> endpoint{inner_addresses(self).rpc};
   const auto statuses = Client(sources.security.client_options(endpoint, kTwinTimeout)).status(endpoint);
   if (!statuses.front() || statuses.front()->node != self.name) return {};
-  if (const auto told = ask_for_topology(sources.security, endpoint, own); told && told->is_foreign_to(own))
+  if (const auto told = ask_for_topology(sources.security, endpoint, own);
+      told && told->is_other_cluster_than(own))
     return {};
   return Error{Errc::in_use, "node " + self.name + " is already running at " + registered +
                                  ", so this data folder may be a copy. " +
                                  new_hosts_advice(sources.options, topology, registered)};
+}
+
+bool has_run_at(const DaemonOptions& options, const std::string& host) {
+  return ("\n" + recorded_hosts(options)).find("\n" + host + "\n") != std::string::npos;
 }
 
 void note_own_host(const DaemonOptions& options, const Topology& topology) {

@@ -19,9 +19,12 @@ Result<ReportedTopology> await_registered_host(const TopologySources& sources, R
 Result<std::string> await_listen_address(const TopologySources& sources, const Topology& topology);
 
 /// For a copy that has its original's options. Call it before the node opens its ports at `address`.
-/// Errors: in_use, if this node of this cluster already runs on another machine.
+/// Errors: in_use, if this node of this cluster already runs on another machine, at whichever site.
 Result<void> check_no_twin(const TopologySources& sources, const Topology& topology,
                            const std::string& address, const ClusterIdentity& own);
+
+/// Whether note_own_host() has recorded this host.
+bool has_run_at(const DaemonOptions& options, const std::string& host);
 
 /// Records in the data folder that the registered host leads to this machine, if it does. Behind NAT it never
 /// does. Earlier hosts stay recorded: a copy that restarts without its --new-hosts may be registered at one.

@@ -1,6 +1,7 @@
 // The identity of the node's cluster, and its `founders` file in the data folder.
 //
-//   founders := (incarnation as 16 hexadecimal digits, "\n")+
+//   founders := ("site ", number)? number*      the site unless it is 0, and the incarnations; never empty
+//   number   := 16 hexadecimal digits, "\n"
 #pragma once
 
 #include <mutex>
@@ -14,8 +15,15 @@ namespace dkv {
 
 extern const FileFormat kFoundersFormat;
 
+/// What the file holds.
+struct StoredIdentity {
+  Founders founders{};
+  std::uint64_t site = 0;
+  bool operator==(const StoredIdentity&) const = default;
+};
+
 /// Empty if the file is missing, or damaged beyond repair. Errors: io_error.
-Result<Founders> read_founders_file(const std::string& data);
+Result<StoredIdentity> read_founders_file(const std::string& data);
 
 class KnownIdentity {
  public:
@@ -24,16 +32,16 @@ class KnownIdentity {
 
   /// Any thread.
   ClusterIdentity get() const;
-  /// Any thread; never waits for the disk. Returns true if the founders have changed.
+  /// Any thread; never waits for the disk. Returns true if save() has something new to write.
   bool set(const ClusterIdentity& identity);
-  /// Writes the founders unless the file has them. One thread, which must hold the folder's lock.
+  /// Writes the file unless it is up to date. One thread, which must hold the folder's lock.
   Result<void> save();
 
  private:
   std::string data_;
   mutable std::mutex mutex_;
   ClusterIdentity identity_;  // under the mutex
-  Founders saved_;
+  StoredIdentity saved_;
 };
 
 }  // namespace dkv

@@ -44,9 +44,10 @@ Result<SavedState> read_saved_state(const std::string& data) {
     }
     saved.chosen = std::make_shared<const Topology>(std::move(*topology));
   }
-  auto founders = read_founders_file(data);
-  if (!founders) return founders.error();
-  saved.founders = std::move(*founders);
+  auto identity = read_founders_file(data);
+  if (!identity) return identity.error();
+  saved.founders = std::move(identity->founders);
+  saved.site = identity->site;
   PosixDisk disk(data + "/" + DataFolder::kKeeperFolder, PosixDisk::Access::read_only);
   if (const auto keeper = KeeperFile::peek(disk)) {
     saved.node = keeper->node;
@@ -66,10 +67,14 @@ Result<SavedState> read_saved_state(const std::string& data) {
   return saved;
 }
 
+const TopologyPtr& SavedState::newest() const {
+  return !accepted || (chosen && chosen->version > accepted->version) ? chosen : accepted;
+}
+
 ClusterIdentity SavedState::identity(std::uint64_t cluster) const {
-  const TopologyPtr& newest =
-      !accepted || (chosen && chosen->version > accepted->version) ? chosen : accepted;
-  return {founders, newest ? lineage_of(*newest) : Lineage{cluster}};
+  ClusterIdentity own{founders, newest() ? lineage_of(*newest()) : Lineage{cluster}};
+  own.lineage.site = site;
+  return own;
 }
 
 bool SavedState::rejects(const ReportedTopology& reported) const {
@@ -80,9 +85,22 @@ Result<void> save_topology(const std::string& data, const Topology& topology) {
   return write_protected(data + "/" + DataFolder::kTopologyFile, encode(topology));
 }
 
+Result<void> save_addresses(const std::string& data, const Topology& first) {
+  if (first.is_changed()) return {};
+  if (first.change != 0) return save_topology(data, first);
+  const auto saved = read_saved_state(data);
+  if (!saved) return saved.error();
+  const TopologyPtr& known = saved->accepted;
+  if (!known || !known->format_9 || known->is_changed() || known->nodes == first.nodes) return {};
+  Topology moved = *known;
+  moved.nodes = first.nodes;
+  return save_topology(data, moved);
+}
+
 bool has_split_from(const SavedState& saved, const ReportedTopology& reported) {
   const Topology& cluster = *reported.topology;
   if (!saved.accepted || !saved.node || saved.accepted->id != cluster.id) return false;
+  if (reported.is_other_site_of(saved.identity(cluster.id))) return false;
   // Within one history, the file's layout comes before every changed layout.
   if (saved.accepted->layout != 0 || cluster.layout == 0) return false;
   const NodeInfo* here = saved.accepted->find_node(*saved.node);

@@ -45,7 +45,36 @@ TEST(PeerAdmission, AdmitsOnlyProcessesOfItsOwnCluster) {
   EXPECT_FALSE(own.admits_message(kCaller, 102, kSomeTime));
   EXPECT_FALSE(own.admits_frames(kCaller, 102));
   EXPECT_EQ(own.identity().founders, Founders{11});
-  EXPECT_EQ(own.founders_of(kCaller, 102), Founders{22});
+  EXPECT_EQ(own.identity_of(kCaller, 102).value_or(ClusterIdentity{}).founders, Founders{22});
+}
+
+PeerAdmission at_site(std::uint64_t site, std::uint64_t incarnation, std::uint64_t process) {
+  ClusterIdentity identity = founded_by(incarnation, process).identity();
+  identity.lineage.site = site;
+  return {identity, process};
+}
+
+TEST(PeerAdmission, ACopyAndItsOriginalIgnoreEachOther) {
+  PeerAdmission original = founded_by(11, 100);
+  PeerAdmission copy = at_site(5, 11, 101);
+  copy.learn(with_keeper(11, 2));
+  EXPECT_TRUE(calls(copy, original).is_other_site);
+  EXPECT_TRUE(answers(original, copy).is_other_site);
+  EXPECT_FALSE(original.admits_message(kCaller, 101, kSomeTime));
+  EXPECT_FALSE(copy.admits_frames(kCalled, 100));
+  EXPECT_FALSE(calls(at_site(5, 11, 102), copy).is_stranger);
+  const PeerAdmission::Verdict other_cluster = calls(at_site(6, 22, 103), copy);
+  EXPECT_TRUE(other_cluster.is_stranger);
+  EXPECT_FALSE(other_cluster.is_other_site);
+}
+
+TEST(PeerAdmission, ABlankNodeAdoptsTheSite) {
+  PeerAdmission member = at_site(5, 11, 100);
+  PeerAdmission blank = blank_node(101);
+  EXPECT_TRUE(calls(blank, member).needs_answer);
+  EXPECT_FALSE(answers(member, blank).is_stranger);
+  EXPECT_EQ(blank.identity().lineage.site, 5U);
+  EXPECT_FALSE(calls(blank, member).is_stranger);
 }
 
 TEST(PeerAdmission, TheIdentityOutlastsTheKeepers) {

@@ -81,6 +81,40 @@ TEST_F(ClusterChange, NothingIsSentToAnotherClusterAtAKnownAddress) {
   EXPECT_EQ(a_.requests(), 0);
 }
 
+Topology at_site(Topology topology, std::uint64_t site) {
+  topology.site = site;
+  return topology;
+}
+
+TEST_F(ClusterChange, NothingIsSentToAnotherSiteThatTheTopologyNames) {
+  FakeNode original;
+  original.set_topology(topology_of({&original}, 9));
+  a_.set_topology(at_site(topology_of({&original}), 5));
+  Client client = client_of_a(300ms);
+  EXPECT_FALSE(client.put("k", "v"));
+  EXPECT_FALSE(client.control(original.endpoint(), {rpc::ControlAction::hand_over, "a", ""}));
+  EXPECT_EQ(original.requests(), 0);
+}
+
+TEST_F(ClusterChange, ASeedLeadsToAnotherSiteOnlyWhenNoNodeAnswers) {
+  FakeNode other;
+  const Topology before = topology_of({&a_, &other}, 9);
+  a_.set_topology(before);
+  other.set_topology(before);
+  Client client = client_of_a(4s);
+  a_.stop();
+  a_.set_topology(at_site(topology_of({&a_}), 5));
+  a_.start();
+  const std::string key = key_of_shard(0, 2);
+  EXPECT_FALSE(client.put(key, "v"));
+  EXPECT_EQ(a_.requests(), 0);
+  other.stop();
+  for (int tries = 0; tries < 15 && !client.put(key, "v"); ++tries) {
+  }
+  EXPECT_GT(a_.requests(), 0);
+  EXPECT_EQ(client.topology().value()->site, 5U);
+}
+
 TEST_F(ClusterChange, KeeperFoldersIdentifyTheCluster) {
   const auto kept_by = [](std::uint64_t version, std::uint64_t folder, std::uint64_t since) {
     return Lineage{1, version, {{NodeId{1}, folder, since}}};

@@ -78,6 +78,7 @@ void FakeNode::set_topology(const Topology& topology) {
   const std::lock_guard lock(mutex_);
   topology_ = encode(topology);
   topology_version_ = topology.version;
+  site_ = topology.site;
 }
 
 void FakeNode::run(std::string bind_to, std::function<void(std::string)> bound) {
@@ -108,6 +109,8 @@ void FakeNode::run(std::string bind_to, std::function<void(std::string)> bound) 
       const std::lock_guard lock(mutex_);
       script = script_;
       topology.body = rpc::TopologyReply{topology_version_, topology_};
+      if (site_ != 0 && request->number == rpc::kAsksForSite)
+        topology.body = rpc::TopologyReply{topology_version_, topology_, std::vector<std::uint64_t>{}, site_};
     }
     std::vector<std::string> replies;
     if (request->type == rpc::Type::topology) {

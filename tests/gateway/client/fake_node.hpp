@@ -59,6 +59,7 @@ class FakeNode {
   Script script_;
   std::string topology_;  // encoded reply body
   std::uint64_t topology_version_ = 0;
+  std::uint64_t site_ = 0;
   std::map<std::string, std::string> records_;  // touched by the thread alone
   std::uint64_t seq_ = 0;
   std::vector<Release> releases_;

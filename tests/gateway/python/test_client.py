@@ -293,7 +293,7 @@ class ClientTest(FakeNodeTest):
         client.put("k", "1")
         in_child(lambda: client.put("k", "2"))
         client.put("k", "3")
-        first, second, third = [name for name in node.names if name != (0, 0)]
+        first, second, third = [name for name in node.names if name[0] != 0]
         self.assertNotEqual(first[0], second[0])
         self.assertEqual(first[0], third[0])
 
@@ -757,7 +757,7 @@ class ClientTest(FakeNodeTest):
             client.topology()
             node.names.clear()
             self.assertEqual(client.increment("n"), 1)
-            names = [name for name in node.names if name != (0, 0)]  # those of the topology are asked for without
+            names = [name for name in node.names if name[0] != 0]  # those of the topology are asked for without
             self.assertEqual(len(names), 3)
             self.assertEqual(len(set(names)), 1)
             self.assertEqual(client.increment("n"), 2)

@@ -19,6 +19,7 @@ constexpr Duration kProcessAliveFor = 1s;
 
 ClusterIdentity identity_in(const peer::Identity& message, std::uint64_t cluster) {
   ClusterIdentity identity{message.founders, {cluster, message.version}};
+  identity.lineage.site = message.site;
   for (const peer::KeeperIdentity& keeper : message.keepers)
     identity.lineage.keepers.push_back({NodeId{}, keeper.incarnation, keeper.since});
   return identity;
@@ -41,6 +42,7 @@ peer::Identity PeerAdmission::identity_for(NodeId to) const {
   peer::Identity message;
   message.founders = identity_.founders;
   message.version = identity_.lineage.version;
+  message.site = identity_.lineage.site;
   for (const Keeper& keeper : identity_.lineage.keepers)
     message.keepers.push_back({keeper.incarnation, keeper.since});
   if (const auto claims = claims_.find(to); claims != claims_.end()) message.echo = claims->second.blank;
@@ -61,8 +63,8 @@ PeerAdmission::Verdict PeerAdmission::take(NodeId from, std::uint64_t process,
   if (identity_.is_blank() || membership == Membership::foreign) {
     std::erase(claims.admitted, process);
     claims.refused = process;
-    claims.refused_founders = other.founders;
-    return {.is_stranger = !identity_.is_blank()};
+    claims.refused_identity = other;
+    return {.is_stranger = !identity_.is_blank(), .is_other_site = is_other_site(other, identity_)};
   }
   if (membership == Membership::confirmed) identity_.add_founders(other.founders);
   // A new process may have refused this node while it was blank, and then got its identity from a third one.
@@ -82,12 +84,12 @@ PeerAdmission::Verdict PeerAdmission::take_blank(Claims& claims, std::uint64_t p
   return {.is_stranger = claims.blank_messages >= kBlankMessagesOfStranger, .needs_answer = true};
 }
 
-std::optional<Founders> PeerAdmission::founders_of(NodeId from, std::uint64_t process) const {
-  if (process == kOlderRelease) return Founders{};
+std::optional<ClusterIdentity> PeerAdmission::identity_of(NodeId from, std::uint64_t process) const {
+  if (process == kOlderRelease) return ClusterIdentity{};
   const auto claims = claims_.find(from);
   if (claims == claims_.end()) return std::nullopt;
-  if (claims->second.is_admitted(process)) return identity_.founders;
-  if (claims->second.refused == process) return claims->second.refused_founders;
+  if (claims->second.is_admitted(process)) return identity_;
+  if (claims->second.refused == process) return claims->second.refused_identity;
   return std::nullopt;
 }
 

@@ -41,12 +41,13 @@ class PeerAdmission {
 
   struct Verdict {
     bool is_stranger = false;
-    bool needs_answer = false;  // send identity_for() to that node
+    bool needs_answer = false;   // send identity_for() to that node
+    bool is_other_site = false;  // the stranger belongs to this cluster, or to a copy of it
   };
   /// May change identity().
   Verdict take(NodeId from, std::uint64_t process, const peer::Identity& message);
   /// What a process reported last, admitted or not. Nothing if that is no longer known.
-  std::optional<Founders> founders_of(NodeId from, std::uint64_t process) const;
+  std::optional<ClusterIdentity> identity_of(NodeId from, std::uint64_t process) const;
 
   /// For every other peer message. Notes that the node was heard.
   bool admits_message(NodeId from, std::uint64_t process, TimePoint now);
@@ -62,7 +63,7 @@ class PeerAdmission {
     std::uint64_t blank = 0;       // waits for its number to be repeated
     unsigned blank_messages = 0;
     std::uint64_t refused = 0;
-    Founders refused_founders;
+    ClusterIdentity refused_identity;
 
     bool is_admitted(std::uint64_t process) const;
     void admit(std::uint64_t process);

@@ -28,6 +28,14 @@ constexpr const char* kForeignStranger = "it belongs to another cluster, which u
 constexpr const char* kBlankStranger =
     "it has no data, and does not answer at the address that this cluster has for it";
 
+/// A node with this option adopts the site of the sender: see gateway/node/bootstrap/new_hosts.hpp.
+std::string other_site_advice(const NodeInfo* sender, const std::string& address) {
+  const auto endpoint = parse_endpoint(address);
+  return "it is a copy of this cluster, or one of the two nodes has missed a change of addresses. Only if "
+         "this node has, restart it with --new-hosts " +
+         (sender != nullptr ? sender->name : "NODE") + "=" + (endpoint ? endpoint->host : "HOST");
+}
+
 PeerAdmission first_admission(const ZmqWorldOptions& options) {
   std::random_device device;
   return {options.identity.is_blank() ? ClusterIdentity{{}, lineage_of(*options.topology)} : options.identity,
@@ -143,7 +151,7 @@ PeerPort::PeerPort(zmq::context_t& context, Shared& shared)
       guard_(guard_port(shared, socket_, "peer", PortGuard::Admits::nodes)),
       admission_(first_admission(shared.options)) {
   use_nodes_of(*shared.options.topology);
-  shared.founders.set(admission_.identity().founders);
+  shared.founders.set(admission_.identity());
 }
 
 Result<void> PeerPort::bind() { return bind_socket(socket_, shared_.self().peer, "peer"); }
@@ -199,7 +207,7 @@ peer::Identity PeerPort::identity_for(NodeId node) const {
 
 void PeerPort::publish_identity(const ClusterIdentity& before) {
   const ClusterIdentity& identity = admission_.identity();
-  shared_.founders.set(identity.founders);
+  shared_.founders.set(identity);
   if (shared_.options.on_identity) shared_.options.on_identity(identity);
   if (identity.founders == before.founders && identity.is_blank() == before.is_blank()) return;
   for (auto& [node, link] : outgoing_) {
@@ -238,11 +246,11 @@ bool PeerPort::misses_first_node() {
 }
 
 void PeerPort::report_introduction(NodeId from, std::uint64_t process, const std::string& bytes) const {
-  const auto founders = admission_.founders_of(from, process);
-  if (!shared_.options.on_introduction || !founders) return;
-  auto topology = decode_topology(bytes);
+  const auto sender = admission_.identity_of(from, process);
+  if (!shared_.options.on_introduction || !sender) return;
+  auto topology = decode_topology(bytes, sender->lineage.site);
   if (topology && topology->id == shared_.options.topology->id && topology->layout != layout_)
-    shared_.options.on_introduction({std::make_shared<const Topology>(std::move(*topology)), *founders});
+    shared_.options.on_introduction({std::make_shared<const Topology>(std::move(*topology)), sender->founders});
 }
 
 void PeerPort::drain(std::vector<Envelope>& arrived) {
@@ -265,8 +273,12 @@ bool PeerPort::is_from_node(const zmq::message_t& part) {
 void PeerPort::take_identity(NodeId from, std::uint64_t process, const peer::Identity& message) {
   const ClusterIdentity before = admission_.identity();
   const PeerAdmission::Verdict verdict = admission_.take(from, process, message);
-  if (verdict.is_stranger)
+  if (verdict.is_other_site) {
+    const NodeInfo* sender = shared_.options.topology->find_node(from);
+    refuse_stranger(from, message.address, other_site_advice(sender, message.address));
+  } else if (verdict.is_stranger) {
     refuse_stranger(from, message.address, verdict.needs_answer ? kBlankStranger : kForeignStranger);
+  }
   if (const auto link = outgoing_.find(from); verdict.needs_answer && link != outgoing_.end()) {
     const TimePoint now = boot_now();
     link->second.call_now(now);
@@ -287,7 +299,7 @@ bool PeerPort::is_foreign_connection(std::size_t connection, const peer::Message
   return true;
 }
 
-void PeerPort::refuse_stranger(NodeId from, const std::string& address, const char* why) {
+void PeerPort::refuse_stranger(NodeId from, const std::string& address, const std::string& why) {
   ++shared_.counters.peer_refused;
   const std::string where = parse_endpoint(address) ? " at " + address : "";
   strangers_.say(shared_, "ignoring node " + std::to_string(from.value) + where + ": " + why);

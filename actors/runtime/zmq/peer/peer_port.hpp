@@ -56,7 +56,7 @@ class PeerPort {
   void take_identity(NodeId from, std::uint64_t process, const peer::Identity& message);
   /// Whether this connection of an older release has sent a topology of another cluster, now or before.
   bool is_foreign_connection(std::size_t connection, const peer::Message& message);
-  void refuse_stranger(NodeId from, const std::string& address, const char* why);
+  void refuse_stranger(NodeId from, const std::string& address, const std::string& why);
   void report_introduction(NodeId from, std::uint64_t process, const std::string& bytes) const;
   /// Disconnects a sender whose key was dropped from node.key.
   bool is_from_node(const zmq::message_t& part);
