@@ -15,5 +15,6 @@ add_test(NAME chaos.short COMMAND ${PROJECT_SOURCE_DIR}/scripts/chaos --seed 1 -
 add_test(NAME chaos.secure COMMAND ${PROJECT_SOURCE_DIR}/scripts/chaos --seed 2 --seconds 15 --secure)
 add_test(NAME chaos.cities COMMAND ${PROJECT_SOURCE_DIR}/scripts/chaos --seed 1 --cities)
 add_test(NAME chaos.unattended COMMAND ${PROJECT_SOURCE_DIR}/scripts/chaos --seed 1 --seconds 10 --unattended)
-set_tests_properties(chaos.short chaos.secure chaos.cities chaos.unattended PROPERTIES LABELS e2e TIMEOUT 700 COST 500 SKIP_RETURN_CODE 3
+add_test(NAME chaos.copied_folders COMMAND ${PROJECT_SOURCE_DIR}/scripts/chaos --seed 1 --seconds 5 --copied-folders)
+set_tests_properties(chaos.short chaos.secure chaos.cities chaos.unattended chaos.copied_folders PROPERTIES LABELS e2e TIMEOUT 700 COST 500 SKIP_RETURN_CODE 3
   ENVIRONMENT DISTRIKV_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY})

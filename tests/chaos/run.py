@@ -24,6 +24,7 @@ UNSHARE = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--mount", "--p
 OVERTIME_S = 600  # for progress checks, healing and the final checks
 MAX_SECONDS = 300  # the data of a longer run outgrows the nodes' small disks
 SHAPES = {"cities": "no faults: grow and shrink the cluster of scripts/run-multi",
+          "copied-folders": "drills with stale options beside the cluster, and rollbacks of one node and of most",
           "chart": "the Helm chart's options: --initial-hosts, three copies, --memory 1GiB",
           "unattended": "seven nodes, of which some die for good; no operator helps",
           "soak": "no faults: memory, descriptors and threads must stop growing; use --seconds 1800 or more"}
@@ -53,10 +54,10 @@ def parse_arguments() -> argparse.Namespace:
         for folder in filter(None, (arguments.programs, arguments.upgrade_from)):
             if not os.access(folder / name, os.X_OK):
                 parser.error(f"there is no program {folder / name}")
-    if arguments.upgrade_from and arguments.shape in ("cities", "soak", "unattended"):
+    if arguments.upgrade_from and arguments.shape in ("cities", "copied-folders", "soak", "unattended"):
         parser.error(f"--{arguments.shape} does not upgrade; leave out --upgrade-from")
-    if arguments.secure and arguments.shape == "unattended":
-        parser.error("--unattended has no operator who could change credentials; leave out --secure")
+    if arguments.secure and arguments.shape in ("copied-folders", "unattended"):
+        parser.error(f"--{arguments.shape} has no operator who could change credentials; leave out --secure")
     return arguments
 
 

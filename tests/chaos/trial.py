@@ -1,6 +1,6 @@
 """One seed of the chaos test, in namespaces that run.py makes.
 
-trial.py FOLDER TOOLS SEED SECONDS random|chart|cities|soak|unattended open|secure [RELEASE]"""
+trial.py FOLDER TOOLS SEED SECONDS random|chart|cities|copied-folders|soak|unattended open|secure [RELEASE]"""
 
 import functools
 import os
@@ -17,6 +17,7 @@ import sickness
 import typescript_door
 from backups import Backups
 from commands import Commands, can_enable
+from copied_folders import copied_folders
 from faults import Faults
 from flooder import Flooder
 from journal import Journal
@@ -159,6 +160,7 @@ def main() -> None:
     journal = Journal(folder)
     release = pathlib.Path(sys.argv[7]) if sys.argv[7:] else None
     run = {"cities": cities, "soak": functools.partial(soak, seconds=seconds),
+           "copied-folders": functools.partial(copied_folders, seconds=seconds),
            "unattended": functools.partial(unattended, seconds=seconds)}.get(
         shape, functools.partial(chaos, seconds=seconds, release=release, chart=shape == "chart"))
     journal.guard(lambda: run(folder, tools, seed, journal, security == "secure"))

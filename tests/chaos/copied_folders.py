@@ -1,0 +1,169 @@
+"""scripts/chaos --copied-folders: drills beside the cluster, and rollbacks of its nodes' folders."""
+
+import contextlib
+import itertools
+import json
+import pathlib
+import random
+import re
+import subprocess
+import time
+
+from commands import Commands
+from drill import Drill, copy_folder
+from journal import Journal
+from machines import SMALL_LIMITS, Machines
+from nodes import NO_ANSWER, eventually, request
+from unattended import Writers
+
+NODES = ["n1", "n2", "n3"]
+RESOLVE_S = 150
+ADVICE_S = 8  # advice that goes sooner was about a node that was starting
+ADVICE = re.compile(r"distrikv (rebuild-keepers|promote s\d --to n\d)((?: --[a-z-]+)*)")
+KEYS_PER_BATCH = 20
+WRITE_S = 10  # the time for a batch of writes that may fail
+
+
+class Rollbacks:
+    """Every node has a copy of every shard, and is a keeper."""
+
+    def __init__(self, cluster: Machines, choice: random.Random) -> None:
+        self._cluster, self._choice, self._journal = cluster, choice, cluster.journal
+        self._commands = Commands(cluster)
+        self._numbers = itertools.count()
+        self._set_aside: dict[str, str] = {}
+
+    def roll_back_one(self) -> None:
+        """The caller's clients go on, and check that nothing is lost."""
+        node = self._choice.choice(NODES)
+        self._save([node])
+        time.sleep(self._choice.uniform(0.5, 3))
+        self._change_topology()
+        self._restore([node], self._choice.choice([[node], [node], NODES]))
+        time.sleep(self._choice.choice([0, 3]))
+        self._revive(NODES)
+        self.resolve()
+
+    def roll_back_most(self) -> None:
+        """One node keeps its folder. It returns at once, or after the others have served, or it runs behind a partition."""
+        cluster = self._cluster
+        survivor, *others = self._choice.sample(NODES, len(NODES))
+        common = self._write(NODES, must_succeed=True)
+        self._save(self._choice.choice([others, NODES]))
+        self._change_topology()
+        either = self._write(NODES, must_succeed=True)
+        self._write(NODES, must_succeed=True)  # so that the survivor knows that the earlier writes are committed
+        self.resolve()
+        absence = self._choice.choice(["none", "down", "down", "cut off"])
+        self._journal.note(f"{survivor} survives; its absence: {absence}")
+        if absence == "cut off":
+            for other in others:
+                cluster.cut(survivor, cluster.hosts[other])
+                cluster.cut(other, cluster.hosts[survivor])
+        self._restore(others, others if absence == "cut off" else NODES)
+        self._revive(NODES if absence == "none" else others)
+        either |= self._write(others, must_succeed=absence != "none")
+        for node in NODES:
+            cluster.reconnect(node)
+        self._revive(NODES)
+        self.resolve()
+        self._check(common, either)
+
+    def resolve(self) -> None:
+        """Does what `status` advises, until it reports no problem."""
+        advised_at: dict[str, float] = {}
+        deadline = time.monotonic() + RESOLVE_S
+        while problems := self._cluster.status()["problems"]:
+            report = " ".join(" ".join(problems).split())
+            assert time.monotonic() < deadline, f"no command that status names ends its problems: {report}"
+            self._take_set_aside(report)
+            advised_at = {line: advised_at.get(line, time.monotonic()) for line in map("".join, ADVICE.findall(report))}
+            if due := [line for line, since in advised_at.items() if time.monotonic() - since > ADVICE_S]:
+                self._journal.note(f"status: {report}")
+                self._journal.count("conflicts")
+                self._commands.run(due[0].replace(" --yes", "") + " --yes", 30)
+                del advised_at[due[0]]
+            time.sleep(0.5)
+
+    def _save(self, nodes: list[str]) -> None:
+        self._cluster.kill(*nodes)
+        for node in nodes:
+            copy_folder(self._cluster.data(node), self._cluster.folder / "saved" / node)
+        self._revive(nodes)
+        self.resolve()
+
+    def _restore(self, nodes: list[str], killed: list[str]) -> None:
+        self._journal.note(f"kill {' '.join(killed)}, and roll back {' '.join(nodes)}")
+        self._journal.count("rolled-back folders", len(nodes))
+        self._cluster.kill(*killed)
+        for node in nodes:
+            copy_folder(self._cluster.folder / "saved" / node, self._cluster.data(node))
+
+    def _revive(self, nodes: list[str]) -> None:
+        for node in self._choice.sample(nodes, len(nodes)):
+            self._cluster.revive(node)
+
+    def _change_topology(self) -> None:
+        for line in self._choice.sample(["failover s1", "failover s2", f"heal after {self._choice.randint(10, 99)}m"], self._choice.randint(0, 3)):
+            self._commands.run(line, 10)
+
+    def _write(self, nodes: list[str], must_succeed: bool) -> dict[str, str]:
+        """Writes new keys through these nodes, and returns those that were acknowledged."""
+        written: dict[str, str] = {}
+        deadline = time.monotonic() + (RESOLVE_S if must_succeed else WRITE_S)
+        while len(written) < KEYS_PER_BATCH and time.monotonic() < deadline:
+            key, host = f"rollback/{next(self._numbers)}", self._cluster.hosts[self._choice.choice(nodes)]
+            with contextlib.suppress(*NO_ANSWER):
+                if request(f"{host}:8080", "PUT", f"/v1/kv/{key}?forward=true", key.encode(), timeout_s=2).status < 300:
+                    written[key] = key
+                    continue
+            time.sleep(0.2)
+        assert len(written) == KEYS_PER_BATCH or not must_succeed, f"{nodes} accept no writes"
+        return written
+
+    def _take_set_aside(self, report: str) -> None:
+        for file in self._cluster.folder.glob("n?/data/set-aside/*"):
+            if str(file) in report:
+                records = self._records(subprocess.check_output([self._cluster.programs / "distrikv", "export-set-aside", file], text=True))
+                self._journal.note(f"delete {file}, which has {len(records)} records")
+                self._journal.count("files set aside")
+                self._set_aside |= records
+                file.unlink()
+
+    @staticmethod
+    def _records(export: str) -> dict[str, str]:
+        return {record.get("key"): record.get("value") for record in map(json.loads, export.splitlines())}
+
+    def _check(self, common: dict[str, str], either: dict[str, str]) -> None:
+        """`common` was written before the histories parted. `verify` shows whether "All is well" is true."""
+        eventually(lambda: self._commands.run("verify", 30) or self._journal.violations, "the copies are compared")
+        self.resolve()
+        export = eventually(lambda: (done := self._cluster.cli("export", "rollback/")).returncode == 0 and done.stdout, "the export succeeds")
+        readable = self._records(str(export))
+        assert not (missing := sorted(common.items() - readable.items())), f"writes of both histories are missing: {missing[:3]}"
+        lost = sorted(either.items() - readable.items() - self._set_aside.items())
+        assert not lost, f"{len(lost)} acknowledged writes are neither readable nor set aside: {lost[:3]}"
+
+
+def copied_folders(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal, _secure: bool, seconds: float) -> None:
+    choice = random.Random(f"{seed} copied folders")
+    cluster = Machines(folder, {shard: choice.sample(NODES, len(NODES)) for shard in ("s1", "s2")}, NODES, journal, seed)
+    cluster.options = list(SMALL_LIMITS)
+    cluster.start(*NODES)
+    cluster.wait_healthy()
+    cluster.look(timeout_s=10)
+    writers, drill, rollbacks = Writers(cluster, seed), Drill(cluster, choice), Rollbacks(cluster, choice)
+    end = time.monotonic() + seconds
+    try:
+        for number in itertools.count(1):
+            for step in choice.sample([drill.run, rollbacks.roll_back_one], 2):
+                rollbacks.resolve()
+                journal.note(f"round {number}: {step.__qualname__}")
+                step()
+            if time.monotonic() >= end:
+                break
+        rollbacks.resolve()
+        writers.finish(tools / "chaos_judge")
+        rollbacks.roll_back_most()
+    finally:
+        cluster.check_exits()
