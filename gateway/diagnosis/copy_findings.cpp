@@ -26,9 +26,11 @@ struct CopySymptom {
 
 /// What a copy says of itself.
 std::optional<CopySymptom> own_symptom(const std::string& node, const MemberStatus& copy) {
-  const std::string problem = problem_of(copy).own;
+  const CopyProblem reported = problem_of(copy);
+  const std::string& problem = reported.own;
   if (is_damaged(copy) || (copy.ready && (problem.empty() || compat::lacks_copies(copy)))) return {};
-  Finding finding = finding_from(FindingCode::copy_problem, problem, Risk::data_loss);
+  Finding finding = finding_from(FindingCode::copy_problem, problem,
+                                 reported.lacks_room_for_repair ? Risk::data_loss : Risk::none);
   finding.what.insert(0, ": ");
   if (is_read_only(copy)) {
     // A failover does not help: the full copy stays in sync, or the primary leaves its disk by itself (G4).

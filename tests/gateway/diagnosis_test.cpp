@@ -250,6 +250,18 @@ TEST_F(Diagnose, AnIsolatedNodesNetworkIsNotBlamedForDeadKeepers) {
   }
 }
 
+TEST_F(Diagnose, OnlyADangerousCommandOfACopyIsMarked) {
+  look("");
+  const auto risk_of = [&](const std::string& problem) {
+    node('b').members[0].problem = problem;
+    return diagnose(view_, 0).findings.at(0).actions.at(0).risk;
+  };
+  EXPECT_EQ(risk_of("leases fill its memory. To see them, run: distrikv lease list"), Risk::none);
+  EXPECT_EQ(
+      risk_of("the disk has no room for a second copy. Or run: distrikv verify s1 --repair b --overwrite"),
+      Risk::data_loss);
+}
+
 TEST(WireProblems, TheSafeAdviceOfANodeIsAStepBeforeItsCommand) {
   const Finding finding = finding_from(
       "most keepers have started with empty or other data folders (b, c). The copies may be stale. Check the "

@@ -59,7 +59,7 @@ class Damage(LastCopyTest):
         cluster.options = [*NO_OLD_LOG, "--scrub-interval", "1s"]
         cluster.start(*"abc")
         target = eventually(lambda: re.search(r"no copy is sound.* on (\w) run", cluster.cli("status").stdout), "all are found")[1]
-        command = self.advice(cluster, r"salvage DATA_DIR [^.]*")
+        command = self.advice(cluster, r"salvage DATA_DIR [^.(]*")
         places = {"DATA_DIR": cluster.data(target)}
         for node in sorted("abc", key=target.__eq__):
             cluster.stop(node)
