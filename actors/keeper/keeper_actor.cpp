@@ -30,6 +30,8 @@ void KeeperActor::open(TimePoint now, Effects& out) {
   if (!state && state.error().code == Errc::disk_full) return say_full(state.error(), now, out);
   if (!state) return fail(state.error(), now, out);
   state_ = std::move(*state);
+  auto accepted = decode_topology(state_.topology);
+  accepted_ = accepted ? std::make_shared<const Topology>(std::move(*accepted)) : nullptr;
   if (phase_ == Phase::failed) out.log(LogLevel::info, "keeper: the disk works again; voting resumes");
   phase_ = Phase::open;
   unsaved_ = false;
@@ -74,16 +76,20 @@ void KeeperActor::accept(const Ballot& ballot, std::string bytes, bool is_castin
                          Effects& out) {
   if (ballot < state_.promised) return answer(from, peer::RegisterNack{ballot, state_.promised});
   if (ballot != state_.accepted) {
-    const auto topology = decode_topology(bytes);
-    if (!topology) {
+    auto decoded = decode_topology(bytes);
+    if (!decoded) {
       return out.log(LogLevel::error, "keeper: node " + std::to_string(from.node.value) +
-                                          " proposed an invalid topology: " + topology.error().message);
+                                          " proposed an invalid topology: " + decoded.error().message);
     }
+    auto topology = std::make_shared<const Topology>(std::move(*decoded));
+    if (supersedes(accepted_, topology, options_.rules))
+      return answer(from, peer::RegisterNack{ballot, state_.promised});
     // Registrars treat a topology as chosen if a node holds it without being one of its keepers. So a keeper
     // that is being replaced may vote only if its vote decides (C3).
     if (!is_named_by(*topology) && !is_casting_vote && !is_only_keeper()) return;
     state_.promised = state_.accepted = ballot;
     state_.topology = std::move(bytes);
+    accepted_ = std::move(topology);
     if (options_.rules.persist_promises) unsaved_ = true;
   }
   answer(from, peer::RegisterAccepted{ballot, identity()});
@@ -92,14 +98,15 @@ void KeeperActor::accept(const Ballot& ballot, std::string bytes, bool is_castin
 void KeeperActor::handle(const peer::RegisterPoll& message, const Address& from, Effects&) {
   answer(from, peer::RegisterState{message.process, message.request & ~compat::kFormatQuestions,
                                    identity(), state_.accepted, topology_unless(message.known)});
-  if (message.known >= chosen_.ballot) polled_by_.insert(from.node);
+  if (message.known == chosen_.ballot) polled_by_.insert(from.node);
   if (from.node == self_.node && ++own_polls_ % kSilentPolls == 0) inform_silent_nodes();
 }
 
 /// A node that was cut off while the keepers changed may know too few of them to learn anything by polling.
+/// One whose folder was rolled back may even have found a majority of the earlier keepers (N5).
 void KeeperActor::inform_silent_nodes() {
   const std::set<NodeId> current = std::exchange(polled_by_, {});
-  if (!chosen_.topology || !chosen_.topology->is_changed()) return;
+  if (!chosen_.topology || (!chosen_.topology->is_changed() && !chosen_.topology->is_rebuilt)) return;
   std::string bytes;
   for (const NodeInfo& node : chosen_.topology->nodes) {
     if (current.contains(node.id)) continue;
@@ -118,15 +125,20 @@ void KeeperActor::handle(const peer::RegisterRecall& message, const Address& fro
 /// know.
 void KeeperActor::handle(const TopologyChosen& message, const Address&, Effects& out) {
   chosen_ = message;
+  if (supersedes(accepted_, message.topology, options_.rules)) return;
+  // Within one history, whatever was accepted at a higher ballot has at least this version.
+  const bool is_newer = message.ballot > state_.accepted || supersedes(message.topology, accepted_, options_.rules) ||
+                        (accepted_ && message.topology->version > accepted_->version);
   const Keeper* named = find_keeper(*message.topology, self_.node);
   const bool is_admitted =
       named != nullptr && named->incarnation == state_.incarnation && named->since > state_.since;
-  if (message.ballot <= state_.accepted && !is_admitted) return;
+  if (!is_newer && !is_admitted) return;
   if (is_admitted) {
     out.log(LogLevel::info, "keeper: admitted by topology version " + std::to_string(named->since));
     state_.since = named->since;
   }
-  if (message.ballot > state_.accepted) {
+  if (is_newer) {
+    accepted_ = message.topology;
     state_.accepted = message.ballot;
     state_.topology = encode(*message.topology);
     state_.promised = std::max(state_.promised, message.ballot);
@@ -147,8 +159,7 @@ void KeeperActor::describe_node(const peer::NodeQuery& message, const Address& f
 
 /// By what it has accepted last.
 bool KeeperActor::is_only_keeper() const {
-  const auto accepted = decode_topology(state_.topology);
-  return accepted && accepted->keepers.size() == 1 && is_named_by(*accepted);
+  return accepted_ && accepted_->keepers.size() == 1 && is_named_by(*accepted_);
 }
 
 bool KeeperActor::is_named_by(const Topology& topology) const {

@@ -76,6 +76,7 @@ class KeeperActor final : public Actor {
   KeeperFile file_;
   Phase phase_ = Phase::opening;
   KeeperState state_;
+  TopologyPtr accepted_;        // state_.topology, decoded; null: none
   TopologyChosen chosen_{};     // the newest that the local registrar has reported
   std::set<NodeId> polled_by_;  // since inform_silent_nodes()
   unsigned own_polls_ = 0;

@@ -46,7 +46,11 @@ bool PendingChanges::make_in(Topology& next, const Topology& from, Settled& refu
     const bool is_of_placement = one.change.placement || one.change.owners;
     const bool fits =
         is_free && !(one.change.layout && layout_touched) && !(is_of_placement && placement_touched);
-    if (fits && !one.expired && fit(from, one.change) == Fit::fits) {
+    // Round::may_finish() knows a change of keepers by its version, so that skips none.
+    const bool moves_seats = one.change.layout && !one.change.layout->seats.empty();
+    const bool would_skip = (moves_seats && next.version != from.version + 1) ||
+                            (next.keepers != from.keepers && one.change.least_version > next.version);
+    if (fits && !would_skip && !one.expired && fit(from, one.change) == Fit::fits) {
       const auto made = make_change(next, one.change);
       // After another one of this round it may be too late, which the next round shows.
       if (!made && !one.proposed && !any) {

@@ -1,5 +1,7 @@
 #include "actors/keeper/quorum.hpp"
 
+#include "topology/history.hpp"
+
 namespace dkv {
 
 bool counts(const Topology& topology, NodeId node, const peer::KeeperIdentity& keeper,
@@ -25,6 +27,10 @@ std::vector<NodeId> replaced_majority(const Topology& topology,
   }
   if (2 * replaced.size() < topology.keepers.size()) replaced.clear();
   return replaced;
+}
+
+bool supersedes(const TopologyPtr& one, const TopologyPtr& other, const RegisterRules& rules) {
+  return one && other && rules.yield_to_later && is_later_history(*one, *other);
 }
 
 }  // namespace dkv

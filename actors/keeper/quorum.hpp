@@ -23,4 +23,7 @@ std::size_t majority_of(std::size_t keepers, const RegisterRules& rules);
 std::vector<NodeId> replaced_majority(const Topology& topology,
                                       const std::map<NodeId, peer::KeeperIdentity>& folders);
 
+/// N4: `one` belongs to a history that has replaced that of `other`. False if either is null.
+bool supersedes(const TopologyPtr& one, const TopologyPtr& other, const RegisterRules& rules);
+
 }  // namespace dkv

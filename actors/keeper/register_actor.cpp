@@ -49,7 +49,7 @@ void RegisterActor::handle(ReadRegister& message, const Address& from, TimePoint
 
 void RegisterActor::handle(Listen&, const Address& from, TimePoint, Effects& out) {
   learner_.add_listener(from);
-  if (!isolated_) out.send(from, RegisterReach{isolated_});
+  if (!isolated_ || superseded_) out.send(from, RegisterReach{isolated_, superseded_});
   if (learner_.is_ready()) out.send(from, TopologyChanged{learner_.with_addresses()});
 }
 
@@ -83,8 +83,8 @@ void RegisterActor::handle(peer::RegisterPromise& message, const Address& from, 
   contacts_.heard(from.node, message.keeper, now);
   if (!proposer_.take_promise(from.node, message, now, out)) return;
   const Round& round = *proposer_.round();
+  note_history({round.newest_ballot(), round.newest()}, out);
   if (!round.may_propose() && !round.may_finish()) return begin_anew_if_allowed(now, out);
-  if (round.may_propose() && overrules(*round.newest(), now)) return give_up_round(now, out);
   proposer_.propose(now, out);
   ask_nodes(now, out);
 }
@@ -115,7 +115,13 @@ void RegisterActor::handle(peer::RegisterNack& message, const Address& from, Tim
 }
 
 void RegisterActor::give_up_round(TimePoint now, Effects& out) {
-  rebuilder_.on_round_failed(*proposer_.round(), proposer_.failures(), now, out);
+  const Round& round = *proposer_.round();
+  // The seats may have moved while this node was down.
+  const TopologyPtr& newest = round.newest();
+  if (newest && newest->version > learner_.seats()->version && rebuilder_.given_up().empty() &&
+      !supersedes(learner_.seats(), newest, options_.rules))
+    learner_.set_seats(newest);
+  rebuilder_.on_round_failed(round, proposer_.failures(), now, out);
   proposer_.give_up_round(now);
 }
 
@@ -129,8 +135,12 @@ void RegisterActor::learn(const Balloted& chosen, Effects& out) {
   learner_.publish(out);
 }
 
+void RegisterActor::note_history(const Balloted& accepted, Effects& out) {
+  if (learner_.note_history(accepted, out)) proposer_.note_ballot(accepted.ballot);
+}
+
 void RegisterActor::handle(peer::RegisterChosen& message, const Address& from, TimePoint, Effects& out) {
-  if (message.ballot <= learner_.known().ballot) return;
+  if (message.ballot == learner_.known().ballot) return;
   const auto topology = learner_.read(message.ballot, message.topology);
   if (!topology) {
     return out.log(LogLevel::error, "register: node " + std::to_string(from.node.value) +
@@ -161,73 +171,61 @@ void RegisterActor::handle(peer::RegisterState& message, const Address& from, Ti
 /// was chosen. False: there is more to ask before its answer says anything.
 bool RegisterActor::take_in(const peer::RegisterState& message, const Address& from, TimePoint now,
                             Effects& out) {
-  if (message.accepted <= learner_.known().ballot) return true;
+  if (message.topology.empty() || message.accepted == learner_.known().ballot) return true;
   const auto topology = learner_.read(message.accepted, message.topology);
   if (!topology) {
     out.log(LogLevel::error, "register: node " + std::to_string(from.node.value) +
                                  " has saved an invalid topology: " + topology.error().message);
     return false;
   }
+  const Balloted& known = learner_.known();
+  if (supersedes(known.topology, *topology, options_.rules)) learner_.send_known(from.node, out);
+  if (supersedes(learner_.latest().topology, *topology, options_.rules)) return true;
+  note_history({message.accepted, *topology}, out);
+  if (message.accepted < known.ballot && !supersedes(*topology, known.topology, options_.rules)) return true;
   if (find_keeper(**topology, from.node) == nullptr) {
     learn({message.accepted, *topology}, out);
     const Round* round = proposer_.round();
     if (round != nullptr && !round->accepting()) give_up_round(now, out);  // it was made from something older
     return true;
   }
-  if (find_keeper(*learner_.seats(), from.node) != nullptr) return true;
+  const Topology& seats = *learner_.seats();
+  if (find_keeper(seats, from.node) != nullptr || (*topology)->version <= seats.version) return true;
   learner_.set_seats(*topology);  // it has got a keeper's seat since: those that it knows are asked next
   return false;
 }
 
 void RegisterActor::judge_poll(TimePoint now, Effects& out) {
-  using Verdict = RegisterLearner::PollVerdict;
   rebuilder_.log_problem(now, out);
-  if (const auto chosen = learner_.polled()) overrules(*chosen->topology, now);
-  const Verdict verdict = learner_.judge_poll();
-  if (verdict != Verdict::nothing_to_do) proposer_.want_repair(now);
-  // Those keepers are not empty, and act on their older state. Waiting would let two histories serve.
-  if (verdict == Verdict::went_back && !rebuilder_.lost_majority(now).empty()) allow_rebuild(now);
+  if (learner_.judge_poll()) proposer_.want_repair(now);
 }
 
 /// A keeper with a new folder does not count until it is admitted.
 KeeperContacts::Folders RegisterActor::reached_keepers(TimePoint now) const {
   KeeperContacts::Folders reached = contacts_.recent(now);
-  const TopologyPtr& known = learner_.known().topology;
   std::erase_if(reached, [&](const auto& keeper) {
-    return known ? !counts(*known, keeper.first, keeper.second, options_.rules)
-                 : contains(rebuilder_.lost_majority(now), keeper.first);
+    if (find_keeper(*learner_.seats(), keeper.first) == nullptr) return true;
+    return learner_.known().topology
+               ? !counts(*learner_.latest().topology, keeper.first, keeper.second, options_.rules)
+               : contains(rebuilder_.lost_majority(now), keeper.first);
   });
   return reached;
 }
 
 void RegisterActor::watch_reach(TimePoint now, Effects& out) {
-  const bool isolated = reached_keepers(now).size() < learner_.majority();
-  if (isolated == isolated_) return;
-  isolated_ = isolated;
-  for (const Address& listener : learner_.listeners()) out.send(listener, RegisterReach{isolated_});
+  const RegisterReach reach{reached_keepers(now).size() < learner_.majority(), learner_.is_superseded()};
+  if (reach.isolated == isolated_ && reach.is_superseded == superseded_) return;
+  isolated_ = reach.isolated;
+  superseded_ = reach.is_superseded;
+  for (const Address& listener : learner_.listeners()) out.send(listener, RegisterReach(reach));
 }
 
 // ---- rebuilding
 
-/// A majority of the keepers acts on `older`. If this starting node remembers a rebuilt register that
-/// replaced their folders, it holds on to that one and rebuilds again, as a running node does in
-/// judge_poll().
-bool RegisterActor::overrules(const Topology& older, TimePoint now) {
-  const TopologyPtr newer = rebuilder_.rebuilt_since(older);
-  if (!newer) return false;
-  if (learner_.known().topology != newer) learner_.assume({proposer_.reserve_ballot(), newer});
-  learner_.set_seats(newer);
-  allow_rebuild(now);
-  return true;
-}
-
-void RegisterActor::allow_rebuild(TimePoint now) {
+void RegisterActor::handle(ChangeLayout& message, const Address& from, TimePoint now, Effects& out) {
+  if (!rebuilder_.answer_command(message, from, now, out)) return;
   rebuilder_.allow(now);
   proposer_.want_repair(now);
-}
-
-void RegisterActor::handle(ChangeLayout& message, const Address& from, TimePoint now, Effects& out) {
-  if (rebuilder_.answer_command(message, from, now, out)) allow_rebuild(now);
 }
 
 void RegisterActor::handle(BeginRegisterAnew&, const Address&, TimePoint now, Effects& out) {

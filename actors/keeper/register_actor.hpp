@@ -61,13 +61,12 @@ class RegisterActor final : public Actor {
   void give_up_round(TimePoint now, Effects& out);
 
   void learn(const Balloted& chosen, Effects& out);
+  void note_history(const Balloted& accepted, Effects& out);
   bool take_in(const peer::RegisterState& message, const Address& from, TimePoint now, Effects& out);
   void judge_poll(TimePoint now, Effects& out);
   KeeperContacts::Folders reached_keepers(TimePoint now) const;
   void watch_reach(TimePoint now, Effects& out);
 
-  bool overrules(const Topology& older, TimePoint now);
-  void allow_rebuild(TimePoint now);
   void give_up_silent(Effects& out);
 
   RegisterOptions options_;
@@ -77,6 +76,7 @@ class RegisterActor final : public Actor {
   KeeperContacts contacts_{proposer_};
   RegisterRebuilder rebuilder_{options_, learner_, contacts_};
   bool isolated_ = true;
+  bool superseded_ = false;  // as the listeners were told
 };
 
 }  // namespace dkv

@@ -23,7 +23,8 @@ RegisterLearner::RegisterLearner(NodeId self, TopologyPtr file, const RegisterOp
       random_(random),
       listeners_(options.listeners),
       file_(std::move(file)),
-      seats_(file_) {}
+      seats_(file_),
+      latest_{{}, file_} {}
 
 TopologyPtr RegisterLearner::with_addresses() const {
   const TopologyPtr& known = known_.topology;
@@ -45,18 +46,36 @@ Result<TopologyPtr> RegisterLearner::read(const Ballot& ballot, const std::strin
 }
 
 bool RegisterLearner::learn(const Balloted& chosen, Effects& out) {
-  if (chosen.ballot <= known_.ballot) return false;
-  if (known_.topology && chosen.topology->version < known_.topology->version) {
-    out.log(LogLevel::error,
-            "register: the keepers have lost their newest state, and went back from version " +
-                std::to_string(known_.topology->version) + " to " + std::to_string(chosen.topology->version) +
-                ": data folders were restored from older backups");
-    return false;
+  const RegisterRules& rules = options_.rules;
+  if (supersedes(latest_.topology, chosen.topology, rules)) return false;
+  if (known_.topology && !supersedes(chosen.topology, known_.topology, rules)) {
+    const std::uint64_t from = known_.topology->version;
+    const std::uint64_t to = chosen.topology->version;
+    const bool is_later = chosen.ballot > known_.ballot;
+    if (is_later ? to < from : to > from) {
+      out.log(LogLevel::error, "register: some keepers have lost their newest state, and the versions " +
+                                   std::to_string(from) + " and " + std::to_string(to) +
+                                   " conflict: data folders were restored from older backups");
+    }
+    if (to < from || (!is_later && (to == from || !rules.spread_newest))) return false;
   }
-  const bool is_newer = !known_.topology || chosen.topology->version > known_.topology->version;
-  known_ = chosen;
+  const bool is_other = !is_known(*chosen.topology) || chosen.topology->version != known_.topology->version;
+  known_ = latest_ = chosen;
   seats_ = chosen.topology;
-  return is_newer;
+  return is_other;
+}
+
+bool RegisterLearner::note_history(const Balloted& accepted, Effects& out) {
+  if (!supersedes(accepted.topology, latest_.topology, options_.rules)) return false;
+  if (announced_) out.log(LogLevel::info, "register: it has been rebuilt; this node follows the new history");
+  latest_ = accepted;
+  seats_ = accepted.topology;
+  return true;
+}
+
+std::uint64_t RegisterLearner::version_to_exceed() const {
+  if (!announced_ || is_known(*announced_) || known_.topology->version > announced_->version) return 0;
+  return announced_->version;
 }
 
 // ---- reports
@@ -70,7 +89,7 @@ void RegisterLearner::add_listener(const Address& listener) {
   if (std::ranges::find(listeners_, listener) == listeners_.end()) listeners_.push_back(listener);
 }
 
-void RegisterLearner::publish(Effects& out) const {
+void RegisterLearner::publish(Effects& out) {
   out.send(keeper_at(self_), TopologyChosen{known_.ballot, known_.topology});
   if (ready_ || !options_.rules.read_at_start) return announce(out);
   // The first round may need keepers whose addresses this node did not know when it started.
@@ -80,7 +99,9 @@ void RegisterLearner::publish(Effects& out) const {
   }
 }
 
-void RegisterLearner::announce(Effects& out) const {
+void RegisterLearner::announce(Effects& out) {
+  if (version_to_exceed() != 0) return;
+  announced_ = known_.topology;
   const TopologyPtr topology = with_addresses();
   for (const Address& listener : listeners_) out.send(listener, TopologyChanged{topology});
 }
@@ -102,10 +123,14 @@ void RegisterLearner::remind(NodeId keeper, const peer::KeeperIdentity& identity
   const Keeper* named = known_.topology ? find_keeper(*known_.topology, keeper) : nullptr;
   if (named == nullptr || named->incarnation != identity.incarnation || named->since <= identity.since)
     return;
-  if (keeper == self_) {
+  send_known(keeper, out);
+}
+
+void RegisterLearner::send_known(NodeId node, Effects& out) const {
+  if (node == self_) {
     out.send(keeper_at(self_), TopologyChosen{known_.ballot, known_.topology});
   } else {
-    out.send({keeper, Role::registrar, {}}, peer::RegisterChosen{known_.ballot, encode(*known_.topology)});
+    out.send({node, Role::registrar, {}}, peer::RegisterChosen{known_.ballot, encode(*known_.topology)});
   }
 }
 
@@ -136,14 +161,12 @@ Result<void> RegisterLearner::take_vote(const peer::RegisterState& message, Node
   return {};
 }
 
-RegisterLearner::PollVerdict RegisterLearner::judge_poll() {
-  if (!ready_ || poll_.answers() < majority()) return PollVerdict::nothing_to_do;
+bool RegisterLearner::judge_poll() {
+  if (!ready_ || poll_.answers() < majority()) return false;
   const auto chosen = polled();
-  if (!chosen)
-    return ++unclear_polls_ >= kMostUnclearPolls ? PollVerdict::needs_round : PollVerdict::nothing_to_do;
+  if (!chosen) return ++unclear_polls_ >= kMostUnclearPolls;
   unclear_polls_ = 0;
-  if (poll_.is_old(*chosen) && options_.rules.never_older) return PollVerdict::went_back;
-  return poll_.strangers(*known_.topology).empty() ? PollVerdict::nothing_to_do : PollVerdict::needs_round;
+  return (poll_.is_old(*chosen) && options_.rules.never_older) || !poll_.strangers(*latest_.topology).empty();
 }
 
 }  // namespace dkv

@@ -14,12 +14,6 @@ namespace dkv {
 
 class RegisterLearner {
  public:
-  enum class PollVerdict : std::uint8_t {
-    nothing_to_do,
-    needs_round,  // a round was left half done, or a keeper has a new folder
-    went_back,    // a majority holds an older topology than this node: folders were restored
-  };
-
   /// `options` and `random` must outlive it.
   RegisterLearner(NodeId self, TopologyPtr file, const RegisterOptions& options, SplitMix64& random);
 
@@ -40,10 +34,19 @@ class RegisterLearner {
 
   /// Like topology_of(), but decodes a topology only once when several keepers report it.
   Result<TopologyPtr> read(const Ballot& ballot, const std::string& bytes);
-  /// Returns whether `chosen` is a newer version. If so, call publish().
+  /// Returns whether `chosen` replaces the known topology by another. If so, call publish(). Two chosen
+  /// topologies conflict only if folders have returned. The later history wins, then the higher version.
   bool learn(const Balloted& chosen, Effects& out);
-  /// Replaces the known topology without evidence from the keepers, and reports nothing.
-  void assume(Balloted known) { known_ = std::move(known); }
+
+  /// A topology of the latest history that any node has reported. Never null, and not always chosen.
+  const Balloted& latest() const { return latest_; }
+  /// A node has accepted this topology. Returns whether it starts a later history than latest().
+  bool note_history(const Balloted& accepted, Effects& out);
+  /// The listeners' topology belongs to a history that has been replaced.
+  bool is_superseded() const { return supersedes(latest_.topology, announced_, options_.rules); }
+  /// Not 0 if the listeners have another topology of this version, and the known one is not above it. They
+  /// never go back, so the register must skip ahead.
+  std::uint64_t version_to_exceed() const;
 
   /// Whether this process has completed a round. Until then, listeners get no topology (R11).
   bool is_ready() const { return ready_; }
@@ -51,13 +54,15 @@ class RegisterLearner {
   const std::vector<Address>& listeners() const { return listeners_; }
   void add_listener(const Address& listener);
   /// Reports the known topology to the local keeper and the listeners.
-  void publish(Effects& out) const;
+  void publish(Effects& out);
   /// Reports the result of this node's round to the other nodes, if it may be news. Call it before learn(),
   /// which disconnects the nodes that the result removes.
   void on_round_chosen(const Round& round, Effects& out);
   /// Sends the known topology to a keeper that is unaware of its seat. The first report may have been lost,
   /// or have met a full disk.
   void remind(NodeId keeper, const peer::KeeperIdentity& identity, Effects& out) const;
+
+  void send_known(NodeId node, Effects& out) const;
 
   void start(TimePoint now) { next_poll_at_ = now; }
   TimePoint next_poll_at() const { return next_poll_at_; }
@@ -66,11 +71,12 @@ class RegisterLearner {
   Result<void> take_vote(const peer::RegisterState& message, NodeId keeper);
   /// What the current poll shows to be chosen.
   std::optional<Balloted> polled() const { return poll_.chosen(options_.rules); }
-  /// Call once, before the next poll begins.
-  PollVerdict judge_poll();
+  /// Call once, before the next poll begins. Returns whether the register needs a round: one was left half
+  /// done, a keeper has a new folder, or most keepers have gone back.
+  bool judge_poll();
 
  private:
-  void announce(Effects& out) const;
+  void announce(Effects& out);
 
   NodeId self_;
   const RegisterOptions& options_;
@@ -80,7 +86,9 @@ class RegisterLearner {
   TopologyPtr file_;
   TopologyPtr seats_;
   Balloted known_;
-  Balloted read_;  // the last one that was decoded
+  Balloted latest_;
+  TopologyPtr announced_;  // the last one that the listeners got
+  Balloted read_;          // the last one that was decoded
   bool ready_ = false;
 
   Poll poll_;

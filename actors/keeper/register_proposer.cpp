@@ -121,7 +121,7 @@ void RegisterProposer::begin_round(const std::set<NodeId>& given_up, bool may_re
   repair_at_ = kNever;
   highest_counter_ += may_rebuild ? kRebuildBallotStep : 1;
   const Ballot ballot{highest_counter_, self_, options_.rules.fresh_ballots ? options_.process : 0};
-  round_.emplace(ballot, learner_.known(), *learner_.seats(), given_up, options_.rules);
+  round_.emplace(ballot, learner_.known(), learner_.latest(), *learner_.seats(), given_up, options_.rules);
   round_began_at_ = now;
   rival_ = {};
   begin_phase(now);
@@ -201,6 +201,10 @@ TopologyPtr RegisterProposer::with_changes(const TopologyPtr& from, TimePoint no
   // Round::may_finish() needs a change of keepers to follow a chosen topology, with nothing on top of it.
   if (!learner_.is_known(*from) && (introduces_keeper(*from) || changes_.changes_keepers())) return from;
   auto next = std::make_shared<Topology>(successor_of(*from, random_.next() | 1));
+  if (from->version <= learner_.version_to_exceed()) {
+    next->version = learner_.version_to_exceed() + 1;
+    return next;
+  }
   PendingChanges::Settled refused;
   const bool admitted = admit(*next, *from, out);
   const bool changed = changes_.make_in(*next, *from, refused);

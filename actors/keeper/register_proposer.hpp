@@ -29,7 +29,9 @@ class RegisterProposer {
   /// Schedules a round that no local actor has asked for.
   void want_repair(TimePoint now);
   /// Whether anybody waits for a round.
-  bool is_needed() const { return !learner_.is_ready() || !changes_.empty() || !reads_.empty(); }
+  bool is_needed() const {
+    return !learner_.is_ready() || learner_.version_to_exceed() != 0 || !changes_.empty() || !reads_.empty();
+  }
   void expire_changes(TimePoint now, Effects& out);
   /// Answers the changes that the learner's new topology decides.
   void on_learned(Effects& out);
@@ -40,8 +42,6 @@ class RegisterProposer {
 
   /// Later ballots of this node are higher.
   void note_ballot(const Ballot& ballot);
-  /// A ballot above all that were seen, which no round will use.
-  Ballot reserve_ballot() { return {++highest_counter_, self_, options_.process}; }
 
   // The round. After begin_round() and after each proposal, call ask_keepers().
 

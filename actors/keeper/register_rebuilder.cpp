@@ -4,7 +4,7 @@
 
 #include "messages/compat.hpp"
 #include "messages/lost_keepers.hpp"
-#include "topology/lineage.hpp"
+#include "topology/history.hpp"
 
 namespace dkv {
 
@@ -12,9 +12,9 @@ namespace {
 
 /// How long an operator's consent lasts. It must not cover a later loss.
 constexpr Duration kRebuildsWithin = 30s;
-/// After this many rounds that all keepers answered, nobody is left who could tell a keeper of its seat:
-/// whoever knows does so each second.
-constexpr unsigned kUntoldRounds = 8;
+/// After this many failed rounds that all keepers answered, the register is reported as stuck. A new keeper
+/// learns of its seat long before.
+constexpr unsigned kStuckRounds = 8;
 /// Who is to be given up has so long to answer.
 constexpr Duration kAnswersWithin = 1s;
 /// The request of a poll that asks for a node's release. Ordinary polls never count this far.
@@ -26,7 +26,7 @@ constexpr std::uint64_t kReleasePoll = std::uint64_t{1} << 58;
 
 /// Keepers that this node has only heard of since the round began are asked by the next one.
 bool RegisterRebuilder::may_begin_anew(const Round& round) const {
-  if (!round.may_begin_anew(stuck_rounds(round) >= kUntoldRounds) || !is_remembered_by_all()) return false;
+  if (!round.may_begin_anew(stuck_rounds(round) >= kStuckRounds) || !is_remembered_by_all()) return false;
   if (!of_unknown_release(round).empty() || needs_operator(round)) return false;
   return std::ranges::all_of(learner_.seats()->keepers,
                              [&](const Keeper& keeper) { return round.folders().contains(keeper.node); });
@@ -37,8 +37,7 @@ bool RegisterRebuilder::may_begin_anew(const Round& round) const {
 bool RegisterRebuilder::needs_operator(const Round& round) const {
   const Topology& newest = round.newest() ? *round.newest() : *learner_.file();
   if (newest.change == 0) return options_.expects_cluster && options_.rules.no_bootstrap;
-  return options_.rules.await_folders && !may_rebuild_until_ && given_up_.empty() &&
-         !replaced_majority(newest, round.folders()).empty();
+  return options_.rules.await_folders && !may_rebuild_until_ && given_up_.empty();
 }
 
 /// The earlier rounds that all keepers answered, and in which too few counted for this round's topology.
@@ -69,7 +68,10 @@ Topology RegisterRebuilder::first_topology(const Round& round, Effects& out) con
       round.newest() || learner_.file()->change == 0 ? round.newest() : learner_.file();
   if (newest) {
     first = successor_of(*newest, change);
+    first.version =
+        std::max(first.version, learner_.known().topology ? learner_.known().topology->version : 0);
     first.version += kRestartStep;
+    if (first.format_9) first.history = history_after(first.history, change);
     first.is_rebuilt = first.format_8;
     for (ShardInfo& shard : first.shards) {
       shard.in_sync.clear();
@@ -193,12 +195,23 @@ std::string RegisterRebuilder::names_of(const std::vector<NodeId>& nodes) const 
 /// The topology whose keepers this node expects. It need not have been chosen.
 const Topology& RegisterRebuilder::remembered() const {
   const TopologyPtr& known = learner_.known().topology;
-  if (promised_ && (!known || promised_->version > known->version)) return *promised_;
-  return known ? *known : *learner_.file();
+  const TopologyPtr& newest =
+      promised_ && (!known || promised_->version > known->version) ? promised_ : known;
+  const TopologyPtr& latest = learner_.latest().topology;
+  return newest && !supersedes(latest, newest, options_.rules) ? *newest : *latest;
 }
 
 std::vector<NodeId> RegisterRebuilder::lost_majority(TimePoint now) const {
-  return replaced_majority(remembered(), contacts_.recent(now));
+  const KeeperContacts::Folders folders = contacts_.recent(now);
+  std::vector<NodeId> lost = replaced_majority(remembered(), folders);
+  if (!lost.empty() || stuck_.rounds < kStuckRounds || !stuck_.topology) return lost;
+  for (const auto& [node, folder] : folders) {
+    if (find_keeper(*stuck_.topology, node) != nullptr &&
+        !counts(*stuck_.topology, node, folder, options_.rules))
+      lost.push_back(node);
+  }
+  if (2 * lost.size() < stuck_.topology->keepers.size()) lost.clear();
+  return lost;
 }
 
 std::string RegisterRebuilder::problem(TimePoint now) const {
@@ -218,15 +231,6 @@ void RegisterRebuilder::log_problem(TimePoint now, Effects& out) {
   const std::string waits_for = problem(now);
   if (std::exchange(logged_problem_, waits_for) != waits_for && !waits_for.empty())
     out.log(LogLevel::error, "register: " + waits_for);
-}
-
-TopologyPtr RegisterRebuilder::rebuilt_since(const Topology& older) const {
-  const TopologyPtr& newer =
-      promised_ && promised_->version > learner_.file()->version ? promised_ : learner_.file();
-  if (learner_.is_ready() || newer->version < older.version + kRestartStep / 2) return nullptr;
-  KeeperContacts::Folders folders;
-  for (const Keeper& keeper : older.keepers) folders[keeper.node] = {keeper.incarnation, keeper.since};
-  return replaced_majority(*newer, folders).empty() ? nullptr : newer;
 }
 
 bool RegisterRebuilder::answer_command(const ChangeLayout& message, const Address& from, TimePoint now,

@@ -45,15 +45,12 @@ class RegisterRebuilder {
 
   // Lost folders.
 
-  /// The keepers that answer from unexpected folders. None, if the others are a majority.
+  /// The keepers that answer from folders whose votes do not count. None, if the others are a majority.
   std::vector<NodeId> lost_majority(TimePoint now) const;
   /// What an operator must resolve, or an empty string.
   std::string problem(TimePoint now) const;
   /// Logs problem() if it has changed.
   void log_problem(TimePoint now, Effects& out);
-  /// The rebuilt register that replaced the folders of `older`, if this node is starting and remembers one.
-  /// Otherwise null.
-  TopologyPtr rebuilt_since(const Topology& older) const;
   /// Answers `rebuild-keepers`. Returns whether the command gives consent.
   bool answer_command(const ChangeLayout& message, const Address& from, TimePoint now, Effects& out) const;
   /// Waives R28 for a limited time.

@@ -27,14 +27,16 @@ Result<TopologyPtr> topology_of(const Ballot& ballot, const std::string& bytes, 
   return std::make_shared<const Topology>(std::move(*topology));
 }
 
-Round::Round(const Ballot& ballot, Balloted known, const Topology& seats, std::set<NodeId> given_up,
-             const RegisterRules& rules)
+Round::Round(const Ballot& ballot, Balloted known, Balloted latest, const Topology& seats,
+             std::set<NodeId> given_up, const RegisterRules& rules)
     : ballot_(ballot),
       known_(std::move(known)),
+      latest_(std::move(latest)),
       cluster_(seats.id),
       given_up_(std::move(given_up)),
       rules_(rules) {
   if (rules_.never_older) newest_ = known_;
+  if (supersedes(latest_.topology, newest_.topology, rules_)) newest_ = latest_;
   ask_keepers_of(seats);
 }
 
@@ -46,17 +48,30 @@ void Round::ask_keepers_of(const Topology& topology) {
 
 Result<void> Round::take(NodeId keeper, const peer::RegisterPromise& promise) {
   if (promise.ballot != ballot_ || accepting() || !asked_.contains(keeper)) return {};
-  if (promise.accepted > newest_.ballot) {
+  if (promise.accepted > newest_.ballot || (promise.accepted != newest_.ballot && !promise.topology.empty())) {
     const auto topology = topology_of(promise.accepted, promise.topology, known_, cluster_);
     if (!topology) return topology.error();
-    // A version below the known one was made by keepers whose folders had been put back from an older copy.
-    const bool went_back =
-        rules_.never_older && known_.topology && (*topology)->version < known_.topology->version;
-    if (!went_back) newest_ = {promise.accepted, *topology};
-    ask_keepers_of(**topology);
+    consider({promise.accepted, *topology});
   }
   folders_[keeper] = promise.keeper;
   return {};
+}
+
+/// Ballots order only the topologies of one history.
+void Round::consider(Balloted accepted) {
+  if (supersedes(latest_.topology, accepted.topology, rules_)) {
+    if (!newest_.topology) newest_ = latest_;
+    return;
+  }
+  const bool is_later = supersedes(accepted.topology, newest_.topology, rules_);
+  if (!is_later && (accepted.ballot <= newest_.ballot || supersedes(newest_.topology, accepted.topology, rules_)))
+    return;
+  ask_keepers_of(*accepted.topology);
+  // A version below the known one was made by keepers whose folders had been put back from an older copy.
+  const bool went_back = rules_.never_older && known_.topology &&
+                         accepted.topology->version < known_.topology->version &&
+                         !supersedes(accepted.topology, known_.topology, rules_);
+  if (!went_back) newest_ = std::move(accepted);
 }
 
 void Round::take(NodeId keeper, const peer::RegisterAccepted& accepted) {
@@ -86,7 +101,7 @@ bool Round::may_begin_anew(bool counts_unaware) const {
 }
 
 bool Round::may_finish() const {
-  if (accepting() || may_propose() || !known_.topology || !has_unaware_keeper()) return false;
+  if (accepting() || may_propose() || !has_unaware_keeper()) return false;
   const auto& seats = newest_.topology->keepers;
   const auto promised =
       static_cast<std::size_t>(std::count_if(seats.begin(), seats.end(), [&](const Keeper& seat) {
@@ -94,13 +109,23 @@ bool Round::may_finish() const {
         return folder != folders_.end() && folder->second.incarnation == seat.incarnation;
       }));
   if (promised < majority_of(seats.size(), rules_) && folders_.size() < keepers()) return false;
-  const Topology& before = *known_.topology;
-  return newest_.topology->version == before.version + 1 &&
-         count(before, folders_, rules_) >= majority_of(before.keepers.size(), rules_);
+  const TopologyPtr before = previous_keepers();
+  return before && count(*before, folders_, rules_) >= majority_of(before->keepers.size(), rules_);
+}
+
+/// A topology with the keepers from before newest(), or null if this round cannot tell them. A change of
+/// keepers never skips a version. Only a sole keeper can become a minority in one step, so its companions
+/// need not be remembered.
+TopologyPtr Round::previous_keepers() const {
+  const Topology& newest = *newest_.topology;
+  if (known_.topology && known_.topology->version + 1 == newest.version) return known_.topology;
+  auto before = std::make_shared<Topology>(newest);
+  std::erase_if(before->keepers, [&](const Keeper& keeper) { return keeper.since == newest.version; });
+  return before->keepers.size() == 1 && newest.keepers.size() > 1 ? before : nullptr;
 }
 
 void Round::finish() {
-  finishes_ = true;
+  finished_by_ = previous_keepers();
   propose(newest_.topology);
 }
 

@@ -21,9 +21,9 @@ struct Balloted {
 class Round {
  public:
   /// `known` is what its prepare names, and the newest that was accepted anywhere as far as this node knows:
-  /// the keepers may have forgotten it. `seats` names the keepers that are asked first; nodes that were given up
-  /// are not asked.
-  Round(const Ballot& ballot, Balloted known, const Topology& seats, std::set<NodeId> given_up,
+  /// the keepers may have forgotten it. No topology counts whose history is earlier than that of `latest`.
+  /// `seats` names the keepers that are asked first; nodes that were given up are not asked.
+  Round(const Ballot& ballot, Balloted known, Balloted latest, const Topology& seats, std::set<NodeId> given_up,
         const RegisterRules& rules);
 
   const Ballot& ballot() const { return ballot_; }
@@ -48,16 +48,17 @@ class Round {
   bool may_finish() const;
   /// The newest accepted topology; nullptr at the register's beginning.
   const TopologyPtr& newest() const { return newest_.topology; }
+  const Ballot& newest_ballot() const { return newest_.ballot; }
   /// The keepers' folders, as they say now.
   const std::map<NodeId, peer::KeeperIdentity>& folders() const { return folders_; }
 
   /// Begins the second phase. What begins anew is decided by the keepers that it names itself.
   void propose(TopologyPtr next, bool begins_anew = false);
   void finish();
-  bool finishes() const { return finishes_; }
+  bool finishes() const { return finished_by_ != nullptr; }
   const TopologyPtr& proposed() const { return proposed_; }
   /// Others may not have heard of what was proposed.
-  bool is_news() const { return finishes_ || proposed_ != newest_.topology; }
+  bool is_news() const { return finishes() || proposed_ != newest_.topology; }
   const std::string& proposed_bytes() const { return bytes_; }
   /// It was accepted by a majority of the keepers of the topology that it was made from: for good.
   bool is_chosen() const;
@@ -72,14 +73,17 @@ class Round {
  private:
   /// Whose keepers decide: those of the topology that the proposal is made from.
   const Topology& electorate() const {
-    return begins_anew_ ? *proposed_ : finishes_ ? *known_.topology : *newest_.topology;
+    return begins_anew_ ? *proposed_ : finished_by_ ? *finished_by_ : *newest_.topology;
   }
   std::size_t keepers() const { return asked_.size(); }
   void ask_keepers_of(const Topology& topology);
+  void consider(Balloted accepted);
   bool has_unaware_keeper() const;
+  TopologyPtr previous_keepers() const;
 
   Ballot ballot_;
   Balloted known_;
+  Balloted latest_;
   std::uint64_t cluster_;
   /// The keepers' nodes, as far as any topology names them that this round has heard of.
   std::set<NodeId> asked_;
@@ -92,7 +96,7 @@ class Round {
   TopologyPtr proposed_;
   std::string bytes_;
   bool begins_anew_ = false;
-  bool finishes_ = false;
+  TopologyPtr finished_by_;  // see previous_keepers()
 };
 
 /// The topology in a keeper's answer: what was accepted at `ballot`, its bytes left out where that is

@@ -118,16 +118,21 @@ TEST_F(Registrar, AKeeperThatWasAdmittedButDoesNotKnowItDoesNotCount) {
 }
 
 // All who knew that it was chosen have lost their folders, and so have the keepers that chose it.
-TEST_F(Registrar, BeginsAnewOnceNobodyHasToldKeepersOfTheirSeatsForLong) {
-  const TopologyPtr admitting = version(8, {{NodeId{1}, 101, 8}, {NodeId{2}, 102, 8}, {NodeId{3}, 103, 1}});
-  int rounds = 0;
-  for (; rounds < 100 && !talk_.has_said<peer::RegisterAccept>(); ++rounds) {
+TEST_F(Registrar, RebuildsAStuckRegisterOnlyWithConsent) {
+  const TopologyPtr admitting = version(9, {{NodeId{1}, 101, 8}, {NodeId{2}, 102, 7}, {NodeId{3}, 103, 1}});
+  const auto run_round = [&] {
     const Ballot ballot = begun();
-    promise(3, ballot, test::ballot(1, 1), admitting);
     promise(1, ballot);
     promise(2, ballot);
+    promise(3, ballot, test::ballot(1, 1), admitting);
+  };
+  for (int round = 0; round < 30; ++round) {
+    run_round();
+    ASSERT_FALSE(talk_.has_said<peer::RegisterAccept>());
   }
-  EXPECT_GT(rounds, 5);  // who knows would have told them
+  talk_.tell(ChangeLayout{5, {rpc::ControlAction::rebuild_keepers, "", ""}}, kListener);
+  EXPECT_EQ(talk_.said<ControlReport>().code, Errc::ok);
+  run_round();
   const Topology anew = proposed();
   EXPECT_GT(anew.version, 1000U);
   EXPECT_EQ(anew.keepers, (std::vector<Keeper>{{NodeId{1}, 101, 1}, {NodeId{2}, 102, 1}, {NodeId{3}, 103, 1}}));
@@ -149,7 +154,7 @@ TEST_F(Registrar, GivesTheNewKeepersOfEachTopologyTimeToLearnOfTheirSeats) {
   for (std::uint64_t since = 8; since < 28; ++since) {
     const Ballot own = begun();
     promise(3, own, ballot(1, 1),
-            version(since, {{NodeId{1}, 101, since}, {NodeId{2}, 102, since}, {NodeId{3}, 103, 1}}));
+            version(since, {{NodeId{1}, 101, since}, {NodeId{2}, 102, since - 1}, {NodeId{3}, 103, 1}}));
     promise(1, own);
     promise(2, own);
     ASSERT_FALSE(talk_.has_said<peer::RegisterAccept>());
@@ -214,6 +219,27 @@ TEST_F(Registrar, FinishesWhatTheKeepersBeforeItHaveAccepted) {
   accepted(1, ballot);
   EXPECT_EQ(talk_.said<peer::RegisterChosen>().ballot, ballot);
   EXPECT_FALSE(registrar_.is_ready());  // that takes a round with the new keepers
+}
+
+TEST_F(Registrar, FinishesWhatASoleKeeperHasAcceptedAlthoughAllHaveRestarted) {
+  const TopologyPtr three = version(5, {{NodeId{1}, 101, 1}, {NodeId{2}, 102, 5}, {NodeId{3}, 103, 5}});
+  const Ballot ballot = begun();
+  promise(1, ballot, test::ballot(2, 1), three);
+  promise(2, ballot);
+  EXPECT_EQ(proposed(), *three);
+  accepted(1, ballot);
+  EXPECT_EQ(talk_.said<peer::RegisterChosen>().topology, encode(*three));
+}
+
+TEST_F(Registrar, SkipsNoVersionInAChangeOfKeepers) {
+  get_ready();
+  const TopologyPtr four = with_a_fourth(4, version(4)->keepers);
+  talk_.tell(ProposeChange{{7, {}, 0, LayoutEdit{0, four->nodes, {{NodeId{1}, NodeId{4}, 104}}}}}, kMember);
+  talk_.tell(ProposeChange{{8, {{0, three_keepers()->shards[0], true}}, 700}}, kMember);
+  const Ballot ballot = begun();
+  promise(1, ballot);
+  promise(2, ballot);
+  EXPECT_EQ(proposed().version, 5U);
 }
 
 TEST_F(Registrar, AsksAReplacedKeeperToVoteOnlyWhenThatDecides) {
