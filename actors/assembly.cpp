@@ -123,7 +123,8 @@ Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId no
                                      replica_options,      options.timing,
                                      options.process,      storage->incarnation,
                                      options.member_rules, options.crash_loop ? kSteadyTime : Duration{},
-                                     options.verdicts,     options.threads};
+                                     options.verdicts,     options.threads,
+                                     node_options.process};
   // Thread names show in tools and hold 15 characters.
   const std::string number = std::to_string(shard.id.value);
   const LogOptions log_options{shard.id,

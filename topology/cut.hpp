@@ -24,7 +24,10 @@ inline bool may_hold_lost_writes(const Topology& topology, ShardId shard, Epoch 
     return topology.format_8 ? head < one.cut : head < one.epoch && !is_same_era(head, one.epoch);
   };
   const ShardInfo* current = topology.find_shard(shard);
-  if (current == nullptr) return std::ranges::any_of(topology.shards, was_cut_since);
+  // A shard that the register never had was added in another history.
+  if (current == nullptr)
+    return (topology.format_9 && shard > topology.last_shard) ||
+           std::ranges::any_of(topology.shards, was_cut_since);
   return was_cut_since(*current) || head > current->epoch || may_be_overruled(head, current->epoch);
 }
 

@@ -41,6 +41,9 @@ class EpochHistory {
 /// they part below what both still know (then only a copy of the whole helps). `theirs` may be what a peer
 /// sent, unchecked: the result is a position of `ours` whatever it holds. Takes at most the product of their
 /// lengths.
+///
+/// Epochs with different names have nothing in common (N1). If a history has names, the result may lie before
+/// the first range of the other.
 std::optional<Position> last_common(const std::vector<EpochRange>& ours,
                                     const std::vector<EpochRange>& theirs);
 

@@ -130,7 +130,7 @@ void LogActor::handle(ReadLog message, Effects& out) {
   if (!read) return out.send(member_, LogReadFailed{message.token, read.error()});
   if (!read->frames.empty()) idle_trim_at_ = kNever;  // somebody is catching up: the wait starts again
   LogRead answer{message.token, read->reach, log_.head(), std::move(read->frames), {}};
-  if (read->reach == LogReach::unknown) answer.epochs = log_.epochs();
+  if (read->reach != LogReach::found) answer.epochs = log_.epochs();
   out.send(member_, std::move(answer));
 }
 

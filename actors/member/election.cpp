@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "actors/replica/replica_actor.hpp"
+#include "actors/runtime/jitter.hpp"
 #include "messages/compat.hpp"
 #include "topology/era.hpp"
 
@@ -14,10 +15,13 @@ namespace {
 // Skipping avoids their reuse. The registrar skips more, so that any topology that a node remembers stays
 // newer.
 constexpr std::uint64_t kForgottenEpochs = 1'000;
+// N3. Released clients would take much larger steps for a rebuilt register.
+constexpr std::uint64_t kMostSkippedVersions = 1'000;
 }  // namespace
 
 std::optional<Election::Mandate> Election::tick(const ReplicaActor& replica, TimePoint now, Effects& out) {
-  if (!proposer_.pending() && replica.can_lead()) {
+  const bool may_propose = !proposer_.pending() && !view_.is_superseded && !outbid(replica, now, out);
+  if (may_propose && replica.can_lead()) {
     // R4: a heartbeat may reveal a newer epoch before its topology arrives.
     const bool is_newest = won_.epoch == view_.shard->epoch && won_.epoch >= grantor_.highest_epoch();
     if (view_.is_registered_primary() && is_newest && won_.epoch != Epoch{}) return mandate(now);
@@ -36,7 +40,7 @@ TimePoint Election::wake_at(const ReplicaActor& replica) const {
 }
 
 TimePoint Election::due_at(const ReplicaActor& replica) const {
-  if (proposer_.pending() || !is_member(*view_.shard, view_.self.node)) return kNever;
+  if (proposer_.pending() || view_.is_superseded || !is_member(*view_.shard, view_.self.node)) return kNever;
   if (!replica.can_lead()) return stop_.is_active() ? kNever : timer_.begin_empty_at();
   const TimePoint begin_at = timer_.begin_at(replica.head(), is_successor());
   if (stop_.is_active()) {
@@ -106,6 +110,36 @@ void Election::contest(const std::string& reason, Position head, Effects& out) {
   propose_epoch(Proposal::Kind::contest, std::move(next), head, kNever, out);
 }
 
+/// N6: an epoch above the register's belongs to another history, and would make this copy ignore the primary
+/// for good (R4). With a higher one, the two compare their logs. If this node's topology is only late, the
+/// change does not fit (R12). Returns whether it was proposed.
+bool Election::outbid(const ReplicaActor& replica, TimePoint now, Effects& out) {
+  const Epoch highest = std::max(replica.highest_epoch(), grantor_.highest_epoch());
+  const ShardInfo& shard = *view_.shard;
+  if (highest <= shard.epoch || shard.epoch == Epoch{} || view_.isolated || !view_.rules.outbid) {
+    ahead_since_.reset();
+    return false;
+  }
+  if (now - ahead_since_.emplace(ahead_since_.value_or(now)) < 2 * view_.timing.grace) return false;
+  ahead_since_.reset();
+  TopologyChange change;
+  change.least_version = highest.value + 1;
+  proposer_.propose(Proposal::Kind::outbid, view_.self.node, shard, out, std::move(change), false, kNever,
+                    true);
+  return true;
+}
+
+/// N3: a folder that this member found at its start may have been rolled back, together with the register.
+/// The versions that follow were then used before. A cut has skipped versions already. All members of a node
+/// skip to the same version, because the highest of many draws would hardly be random.
+std::uint64_t Election::least_fresh_version(Position head) const {
+  const bool is_restarted = head.epoch != Epoch{} && head.epoch.value <= first_version_;
+  if (!is_restarted || head.epoch < view_.shard->cut || !view_.topology->format_9 ||
+      !view_.rules.skip_versions)
+    return 0;
+  return first_version_ + SplitMix64(view_.node_process).next() % kMostSkippedVersions;
+}
+
 /// The new epoch must exceed those in all logs, even if the register has lost its state.
 void Election::propose_epoch(Proposal::Kind kind, ShardInfo next, Position head, TimePoint expires,
                              Effects& out) {
@@ -113,9 +147,11 @@ void Election::propose_epoch(Proposal::Kind kind, ShardInfo next, Position head,
   const bool is_forgotten = newest != Epoch{} && view_.shard->epoch == Epoch{};
   TopologyChange change;
   change.least_version = newest.value + (is_forgotten ? kForgottenEpochs : 1);
+  change.least_version = std::max(change.least_version, least_fresh_version(head));
   if ((kind == Proposal::Kind::force || kind == Proposal::Kind::contest) && view_.rules.new_era)  // R29
     change.least_version = std::max(change.least_version, next_era(std::max(newest, next.epoch)).value);
-  proposer_.propose(kind, view_.self.node, std::move(next), out, std::move(change), false, expires);
+  proposer_.propose(kind, view_.self.node, std::move(next), out, std::move(change), false, expires,
+                    head.epoch > view_.shard->epoch);
 }
 
 void Election::on_settled(const ChangeSettled& settled, TimePoint now) {
@@ -125,12 +161,16 @@ void Election::on_settled(const ChangeSettled& settled, TimePoint now) {
   if (shard == nullptr || shard->change != settled.change) return;  // R12: another change has followed
   won_ = proposed_;
   won_.epoch = shard->epoch;
+  won_.name = shard->change;
 }
 
 void Election::on_topology(const ShardInfo* before, TimePoint now) {
   const ShardInfo& shard = *view_.shard;
   if (shard.epoch != (before == nullptr ? Epoch{} : before->epoch)) timer_.restart(now);
-  if (before == nullptr) return;
+  if (before == nullptr) {
+    first_version_ = view_.topology->version;
+    return;
+  }
   if (shard.change != before->change) surveyor_.cancel();  // its answers may be out of date
   // Only a takeover or a handover makes this member primary, and the takeovers of earlier processes have
   // settled (R11).

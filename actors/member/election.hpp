@@ -24,6 +24,7 @@ class Election {
     Epoch epoch;
     TimePoint serves_from;  // R10: no earlier primary has a lease from then on
     bool restarts_empty;    // a volatile shard has lost all its copies
+    std::uint64_t name;     // of the epoch
   };
 
   Election(const ShardView& view, const LeaseGrantor& grantor, const PlannedStop& stop, Proposer& proposer,
@@ -60,7 +61,8 @@ class Election {
  private:
   /// A proposal to lead.
   struct Candidacy {
-    Epoch epoch{};          // 0 until it has won
+    Epoch epoch{};  // 0 until it has won
+    std::uint64_t name = 0;
     bool is_first = false;  // the shard has never had a primary
     bool is_forced = false;
     bool restarts_empty = false;
@@ -70,9 +72,13 @@ class Election {
   std::optional<Mandate> campaign(const ReplicaActor& replica, TimePoint now, Effects& out);
   void propose_to_lead(Proposal::Kind kind, Position head, TimePoint now, Effects& out);
   void contest(const std::string& reason, Position head, Effects& out);
+  bool outbid(const ReplicaActor& replica, TimePoint now, Effects& out);
+  std::uint64_t least_fresh_version(Position head) const;
   void propose_epoch(Proposal::Kind kind, ShardInfo next, Position head, TimePoint expires, Effects& out);
   TimePoint may_serve_at(TimePoint now) const;
-  Mandate mandate(TimePoint now) const { return {won_.epoch, may_serve_at(now), won_.restarts_empty}; }
+  Mandate mandate(TimePoint now) const {
+    return {won_.epoch, may_serve_at(now), won_.restarts_empty, won_.name};
+  }
 
   const ShardView& view_;
   const LeaseGrantor& grantor_;
@@ -82,7 +88,9 @@ class Election {
   ElectionTimer timer_;
   Candidacy proposed_;
   Candidacy won_;
-  std::uint64_t last_takeover_ = 0;  // the id of that proposal
+  std::uint64_t last_takeover_ = 0;       // the id of that proposal
+  std::uint64_t first_version_ = 0;       // of the first topology that this member saw
+  std::optional<TimePoint> ahead_since_;  // it knows of a higher epoch than the register's
   std::optional<TimePoint> handed_over_at_;
   Requester forced_by_{};
 };

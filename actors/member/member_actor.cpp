@@ -28,7 +28,8 @@ MemberActor::MemberActor(Address self, std::shared_ptr<Store> store, MemberOptio
     : store_(std::move(store)),
       options_(std::move(options)),
       view_{self,           options_.process,     options_.incarnation, options_.timing,
-            options_.rules, options_.copy.health, options_.verdicts,    options_.routers},
+            options_.rules, options_.copy.health, options_.verdicts,    options_.routers,
+            options_.node_process},
       grantor_(view_, *options_.copy.clock),
       election_(view_, grantor_, stop_, proposer_, surveyor_,
                 ElectionTimer(view_, *options_.copy.clock, options_.lets_others_go_first)) {}
@@ -102,7 +103,9 @@ void MemberActor::review(TimePoint now, Effects& out) {
   condition_.tick(copy(), replica_.get(), now);
   view_.fitness = view_.fitness_of(view_.self.node, condition_.get(), now);
   if (replica_ && !repair_.is_released()) {
-    if (const auto mandate = election_.tick(*replica_, now, out)) become_primary(*mandate, now, out);
+    const auto mandate = election_.tick(*replica_, now, out);
+    if (mandate && (!view_.rules.keep_moved || replica_->prepare_to_lead(now, out)))
+      become_primary(*mandate, now, out);
   }
   if (is_leading()) tick_primary(now, out);
   if (is_steady(now)) steady_until_ = now + kSteadyReviewInterval;
@@ -148,7 +151,7 @@ void MemberActor::become_primary(const Election::Mandate& mandate, TimePoint now
                 to_string(all.head),
             out);
   primary_ = std::make_unique<PrimaryActor>(view_.self, std::move(all), options_.primary, mandate.epoch,
-                                            view_.shard->in_sync, out);
+                                            view_.shard->in_sync, out, mandate.name);
   in_sync_ = std::make_unique<InSyncSet>(view_, term_, sources_, proposer_, *primary_, condition_, backoff_);
 }
 
@@ -189,8 +192,9 @@ void MemberActor::propose_migration_step(TimePoint now, Effects& out) {
 
 void MemberActor::step_down(TimePoint now, Effects& out) {
   if (in_sync_->policy().is_quiet()) backoff_.note_move(term_.epoch(), now);
-  const std::string reason = view_.is_registered_primary() ? "the shard has entered a new epoch"
-                                                           : "another node is the shard's primary now";
+  const std::string reason = view_.is_superseded             ? "the register has been rebuilt"
+                             : view_.is_registered_primary() ? "the shard has entered a new epoch"
+                                                             : "another node is the shard's primary now";
   view_.log(LogLevel::warning, "stepping down: " + reason, out);
   primary_->step_down(reason + "; retry", out);
   in_sync_.reset();
@@ -215,8 +219,8 @@ bool MemberActor::handle(TopologyChanged& message, const Address&, TimePoint now
 }
 
 bool MemberActor::handle(RegisterReach& message, const Address&, TimePoint now, Effects&) {
-  view_.isolated = message.isolated;
-  if (!message.isolated) view_.connected_since = now;
+  if (std::exchange(view_.isolated, message.isolated) && !message.isolated) view_.connected_since = now;
+  view_.is_superseded = message.is_superseded;
   return true;
 }
 
@@ -339,6 +343,7 @@ bool MemberActor::handle(peer::CopyState& message, const Address& from, TimePoin
 
 bool MemberActor::handle(LogEpochs& message, const Address&, TimePoint, Effects& out) {
   if (message.token < kSurveyToken) return false;
+  if (replica_) message.epochs = replica_->history(std::move(message.epochs));
   if (message.token == kSurveyToken) {
     surveyor_.on_local_epochs(std::move(message.epochs));
   } else if (replica_) {
@@ -555,6 +560,7 @@ std::optional<Result<std::string>> MemberActor::maintain(const rpc::Maintenance&
   steady_until_ = {};
   if (request.service == rpc::Service::compact && role() != nullptr)
     return compactions_.answer(request.query, copy(), now);
+  if (request.service == rpc::Service::epochs && is_leading()) return copy().reserved().epochs().encode();
   if (request.service != rpc::Service::verify || view_.shard == nullptr) return std::nullopt;
   const auto query = verify::decode_query(request.query);
   if (!query || query->step < verify::Step::rebuild) return std::nullopt;

@@ -31,7 +31,8 @@ struct MemberOptions {
   Duration lets_others_go_first{0};
   /// Shared by the members of one process.
   std::shared_ptr<NodeVerdicts> verdicts = std::make_shared<NodeVerdicts>();
-  std::size_t routers = 1;  // of its node
+  std::size_t routers = 1;         // of its node
+  std::uint64_t node_process = 0;  // like `process`, but the same for all members of the node
 };
 
 class MemberActor final : public Actor {

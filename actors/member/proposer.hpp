@@ -17,6 +17,7 @@ struct Proposal {
     take_over,
     force,
     contest,
+    outbid,
     hand_over,
     drop,
     admit,
@@ -42,9 +43,10 @@ class Proposer {
   explicit Proposer(const ShardView& view) : view_(view) {}
 
   /// Proposes `next` as the successor of the shard state in the view, atomically with the edits already in
-  /// `change`. `lends`: see is_loan(). `expires`: see ProposeChange. Requires that nothing is pending.
+  /// `change`. `lends`: see is_loan(). `expires`: see ProposeChange. `has_forgotten_epochs`: the register
+  /// has, so the new one counts as a cut. Requires that nothing is pending.
   void propose(Proposal::Kind kind, NodeId node, ShardInfo next, Effects& out, TopologyChange change = {},
-               bool lends = false, TimePoint expires = kNever);
+               bool lends = false, TimePoint expires = kNever, bool has_forgotten_epochs = false);
   /// Clears and returns the pending proposal if it has this id.
   std::optional<Proposal> settle(std::uint64_t id);
 

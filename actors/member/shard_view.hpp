@@ -27,10 +27,12 @@ struct ShardView {
   std::shared_ptr<CopyHealth> health = std::make_shared<CopyHealth>();
   std::shared_ptr<NodeVerdicts> verdicts = std::make_shared<NodeVerdicts>();
   std::size_t routers = 1;
+  std::uint64_t node_process = 0;
 
   TimePoint started_at{};
   bool isolated = true;         // from a majority of the keepers
   TimePoint connected_since{};  // to that majority
+  bool is_superseded = false;   // N4: an operator has replaced the history of `topology`
   Fitness fitness{};            // G7: of this copy
   TopologyPtr topology{};
   /// Points into `topology`. Null until the first topology arrives; all functions below require it.

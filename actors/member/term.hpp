@@ -32,8 +32,10 @@ class Term {
   TimePoint began_at() const { return began_at_; }
   TimePoint wake_at() const { return heartbeat_at_; }
   bool may_serve(TimePoint now) const { return now >= serves_from_; }
-  /// The register names another primary or another epoch.
-  bool is_deposed() const { return !view_.is_registered_primary() || view_.shard->epoch != epoch_; }
+  /// The register names another primary or another epoch, or has been replaced.
+  bool is_deposed() const {
+    return !view_.is_registered_primary() || view_.shard->epoch != epoch_ || view_.is_superseded;
+  }
 
   /// When the heartbeat that `grant` answers was sent. Nothing if it was not sent in this epoch by this
   /// process.

@@ -75,7 +75,7 @@ void Migrator::discard_copy() {
 }
 
 void Migrator::tick(TimePoint now, bool may_write, Effects& out) {
-  if (state_.topology->placement == 0 || now < not_before_) return;
+  if (is_unused() || now < not_before_) return;
   if (!may_write || journal_.backpressure()) {
     not_before_ = now + kPausedInterval;
     return;
@@ -96,7 +96,7 @@ void Migrator::tick(TimePoint now, bool may_write, Effects& out) {
 }
 
 TimePoint Migrator::wake_at() const {
-  if (state_.topology->placement == 0) return kNever;
+  if (is_unused()) return kNever;
   return std::max(not_before_, std::min(destination_.wake_at(), cleaner_.wake_at()));
 }
 

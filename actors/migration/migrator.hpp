@@ -40,6 +40,8 @@ class Migrator {
   std::string problem(TimePoint now) const;
 
  private:
+  /// No slot has ever moved. If the register was rolled back, the copy may know better (N8).
+  bool is_unused() const { return state_.topology->placement == 0 && cleaner_.is_clean(); }
   ShardId find_next_source() const;
   bool has_lost_slots(const Topology& before) const;
   bool is_copy_still_valid(const Topology& before) const;

@@ -14,13 +14,26 @@ constexpr std::size_t kMaxExaminedPerStep = 2'000;
 constexpr std::size_t kMaxRemovedPerStep = 128;
 constexpr Duration kStepInterval = 15ms;
 constexpr Duration kPauseAfterReadError = 1s;
+
+std::string hash_of_slots(const Topology& topology, ShardId shard) {
+  std::array<bool, kSlotCount> is_own{};
+  for (std::size_t slot = 0; slot < kSlotCount; ++slot) is_own[slot] = topology.slots[slot] == shard;
+  return std::to_string(XXH3_64bits(is_own.data(), is_own.size()));
+}
 }  // namespace
+
+bool may_hold_foreign_records(const ShardCopy& copy, const Topology& topology, ShardId shard) {
+  // A register that was rolled back may know of no migration.
+  if (topology.placement == 0 && copy.reserved().moved_by() == 0) return false;
+  const auto stored = copy.records().get(kSlotsKey);
+  return !stored || !*stored || SlotsNote::of((*stored)->value).only != hash_of_slots(topology, shard);
+}
 
 SlotCleaner::SlotCleaner(PrimaryState& state, Journal& journal, SafetyRule empty_first)
     : state_(state),
       journal_(journal),
       empty_first_(empty_first),
-      is_clean_(state.topology->placement == 0 || !empty_first || is_noted_clean()) {}
+      is_clean_(!empty_first || !may_hold_foreign_records(state.copy, *state.topology, state.self.shard)) {}
 
 void SlotCleaner::restart() {
   is_clean_ = !empty_first_;
@@ -81,24 +94,12 @@ void SlotCleaner::write_note(bool has_only_own, Effects& out) {
   if (noted_ == has_only_own) return;
   noted_ = has_only_own;
   const bool keeps_version = has_only_own && state_.copy.reserved().knows_moves();
-  const SlotsNote note{has_only_own ? hash_of_own_slots() : "",
+  const SlotsNote note{has_only_own ? hash_of_slots(*state_.topology, state_.self.shard) : "",
                        keeps_version ? state_.copy.reserved().moved_by() : state_.topology->version};
   const std::string text = note.text();
   const auto stored = state_.copy.records().get(kSlotsKey);
   if (text != (stored && *stored ? (*stored)->value : ""))
     journal_.append({EventType::put, kSlotsKey, text}, out);
-}
-
-bool SlotCleaner::is_noted_clean() const {
-  const auto stored = state_.copy.records().get(kSlotsKey);
-  return stored && *stored && SlotsNote::of((*stored)->value).only == hash_of_own_slots();
-}
-
-std::string SlotCleaner::hash_of_own_slots() const {
-  std::array<bool, kSlotCount> is_own{};
-  for (std::size_t slot = 0; slot < kSlotCount; ++slot)
-    is_own[slot] = state_.topology->slots[slot] == state_.self.shard;
-  return std::to_string(XXH3_64bits(is_own.data(), is_own.size()));
 }
 
 }  // namespace dkv

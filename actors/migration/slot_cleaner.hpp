@@ -16,6 +16,10 @@
 
 namespace dkv {
 
+/// False if the copy has never migrated a record, or its note says that it has only those of the shard's
+/// slots.
+bool may_hold_foreign_records(const ShardCopy& copy, const Topology& topology, ShardId shard);
+
 class SlotCleaner {
  public:
   /// Starts a pass unless the note says that the shard is clean. `empty_first` is rule M9.
@@ -45,8 +49,6 @@ class SlotCleaner {
   };
 
   Result<Step> find_foreign(ShardId source);
-  std::string hash_of_own_slots() const;
-  bool is_noted_clean() const;
 
   PrimaryState& state_;
   Journal& journal_;

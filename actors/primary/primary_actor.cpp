@@ -8,15 +8,15 @@
 namespace dkv {
 
 PrimaryActor::PrimaryActor(Address self, Inheritance from, PrimaryOptions options, Epoch epoch,
-                           std::vector<NodeId> counted, Effects& out)
+                           std::vector<NodeId> counted, Effects& out, std::uint64_t name)
     : core_(self, from, std::move(options), std::move(counted)), remark_(std::move(from.remark)) {
   copy().measures().led.add();
-  begin_epoch(epoch, *core_.state.shard, out);
+  begin_epoch(epoch, name, *core_.state.shard, out);
 }
 
 // ---- life cycle
 
-void PrimaryActor::begin_epoch(Epoch epoch, const ShardInfo& shard, Effects& out) {
+void PrimaryActor::begin_epoch(Epoch epoch, std::uint64_t name, const ShardInfo& shard, Effects& out) {
   // A log without room for the next event must know what it may delete.
   readers_.trim_log(copy().room().is_tight(), out);
   if (epoch <= core_.state.head.epoch) {
@@ -28,13 +28,19 @@ void PrimaryActor::begin_epoch(Epoch epoch, const ShardInfo& shard, Effects& out
   const bool has_gained = shard.gained != Epoch{};
   const std::string gained =
       has_gained ? to_string(SlotsCame{shard.gained, shard.gained_from, shard.gained_upto}) : std::string();
+  const Position after = core_.state.head;
   core_.commits.begin_epoch(epoch, gained, out);
+  if (name == 0 || !core_.state.topology->format_9 || shard.store == StoreKind::memory) return;
+  EpochList epochs = copy().reserved().epochs();
+  epochs.add({epoch, name, after, shard.cut > after.epoch});
+  const std::string list = epochs.encode();
+  core_.commits.append({EventType::put, kEpochsKey, list}, out);
 }
 
 void PrimaryActor::enter(const ShardInfo& shard, Effects& out) {
   if (!core_.authority.may_replicate() || !core_.options.moves.new_epoch) return;
   core_.commits.seal(out);
-  begin_epoch(shard.epoch, shard, out);
+  begin_epoch(shard.epoch, shard.change, shard, out);
 }
 
 void PrimaryActor::recover_transactions(TimePoint now, Effects& out) {

@@ -23,8 +23,9 @@ namespace dkv {
 class PrimaryActor : public Actor {
  public:
   /// Begins `epoch`, which the register has given to this process. The log must be open. It has no lease yet.
+  /// `name`: see NamedEpoch; 0 for none.
   PrimaryActor(Address self, Inheritance from, PrimaryOptions options, Epoch epoch,
-               std::vector<NodeId> counted, Effects& out);
+               std::vector<NodeId> counted, Effects& out, std::uint64_t name = 0);
 
   void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
   void prefetch(std::span<const rpc::Request* const> requests) override;
@@ -85,7 +86,7 @@ class PrimaryActor : public Actor {
   ShardCopy& copy() { return core_.state.copy; }
 
  private:
-  void begin_epoch(Epoch epoch, const ShardInfo& shard, Effects& out);
+  void begin_epoch(Epoch epoch, std::uint64_t name, const ShardInfo& shard, Effects& out);
   void recover_transactions(TimePoint now, Effects& out);
   void fail(const std::string& problem, Effects& out);
   void abandon_pending(const std::string& reason, Effects& out);

@@ -20,6 +20,13 @@ void PullServer::on_request(const Address& from, const peer::PullRequest& reques
         pull.request.request == request.request)
       return;
   }
+  const EpochList& epochs = state_.copy.reserved().epochs();
+  if (const auto name = epochs.name_of(request.from.epoch);
+      name != 0 && request.name != 0 && name != request.name) {
+    peer::PullReply reply = reply_to(request, peer::PullOutcome::diverged);  // N1
+    reply.epochs = epochs.history_with({{state_.head.epoch, state_.head.seq, state_.head.seq}});
+    return out.send(from, std::move(reply));
+  }
   const auto max_bytes = std::min<std::uint64_t>(request.max_bytes, kMaxPullBytes);
   if (auto frames = commits_.frames_after(request.from, max_bytes)) {  // the log may not have them yet
     peer::PullReply reply = reply_to(request, peer::PullOutcome::ok);
@@ -38,7 +45,9 @@ bool PullServer::on_log_read(LogRead& read, Effects& out) {
   peer::PullReply reply = reply_to(pull.mapped().request, peer::outcome_of(read.reach));
   reply.head = read.head;
   reply.frames = std::move(read.frames);
-  reply.epochs = std::move(read.epochs);
+  const EpochList& epochs = state_.copy.reserved().epochs();
+  if (!read.epochs.empty() && (read.reach == LogReach::unknown || !epochs.empty()))
+    reply.epochs = epochs.history_with(std::move(read.epochs));
   out.send(pull.mapped().from, std::move(reply));
   return true;
 }

@@ -1,5 +1,5 @@
 dkv_library(dkv_replica
-  SOURCES abandoned_writes.cpp acknowledger.cpp backlog.cpp replica_actor.cpp replica_log.cpp replica_reader.cpp space_guard.cpp
+  SOURCES abandoned_writes.cpp acknowledger.cpp backlog.cpp parting.cpp replica_actor.cpp replica_log.cpp replica_reader.cpp space_guard.cpp
           snapshot_remainder.cpp
   LINKS dkv_admission dkv_store dkv_snapshot dkv_verify
-  USES dkv_log)
+  USES dkv_log dkv_migration)

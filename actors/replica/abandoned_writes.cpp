@@ -10,16 +10,18 @@ namespace {
 constexpr Duration kSetAsideRetry = 10s;
 }  // namespace
 
-AbandonedWrites::Verdict AbandonedWrites::judge(const Range& range, Epoch epoch) const {
+AbandonedWrites::Verdict AbandonedWrites::judge(const Range& range, Proof proof, Epoch epoch) const {
   const bool is_empty = range.head == range.after.value_or(Position{});
   if (is_empty || state_.is_volatile() || (is_kept_ && range == range_) || !state_.options.rules.set_aside)
     return Verdict::discard;
   // A partial copy has acknowledged nothing, and a repair keeps the files of a damaged one (D5).
   if (state_.snapshot.store_is_partial() || (!range.after && state_.copy.health().is_damaged()))
     return Verdict::discard;
+  if (state_.is_foreign) return Verdict::set_aside;
+  if (proof != Proof::unnamed)
+    return proof == Proof::missing && state_.options.rules.need_proof ? Verdict::set_aside : Verdict::discard;
   // The tail itself may have begun an era, which a register that has returned knows nothing of.
-  if (state_.is_foreign || (range.after && !is_same_era(range.after->epoch, range.head.epoch)))
-    return Verdict::set_aside;
+  if (range.after && !is_same_era(range.after->epoch, range.head.epoch)) return Verdict::set_aside;
   if (!range.after && may_be_overruled(range.head.epoch, epoch) && state_.options.rules.distrust_raised)
     return Verdict::set_aside;
   if (is_same_era(range.head.epoch, epoch)) {
@@ -33,7 +35,7 @@ AbandonedWrites::Verdict AbandonedWrites::judge(const Range& range, Epoch epoch)
 
 bool AbandonedWrites::begin(const Range& range, TimePoint now, Effects& out) {
   if (now < retry_at_) return false;
-  if (!range.after && store_->room() < store_->bytes()) {
+  if (!range.after && !range.is_foreign_only && store_->room() < store_->bytes()) {
     fail("the disk has no room for a second copy", now, out);
     return false;
   }
@@ -43,7 +45,7 @@ bool AbandonedWrites::begin(const Range& range, TimePoint now, Effects& out) {
   is_first_ = true;
   has_more_records_ = !range.after;
   next_key_.clear();
-  log_after_ = range.after.value_or(state_.copy.last());
+  log_after_ = range.is_foreign_only ? range.head : range.after.value_or(state_.copy.last());
   return true;
 }
 
@@ -65,12 +67,15 @@ void AbandonedWrites::send_records(TimePoint now, Effects& out) {
   has_more_records_ = !next_key_.empty();
   if (records->empty()) return;
   FramePacker packer;
-  for (const RecordView& record : *records)
-    packer.add({EventType::put, record.key, record.value, record.expires_ms, record.version});
+  for (const RecordView& record : *records) {
+    if (!range_.is_foreign_only || state_.topology->owner_of(record.key) != state_.self.shard)
+      packer.add({EventType::put, record.key, record.value, record.expires_ms, record.version});
+  }
   step_ = Step::writing_records;
-  out.send(state_.log_address(),
-           SetAsideWrites{std::exchange(is_first_, false),
-                          packer.finish(state_.self.shard, log_after_.epoch, log_after_, {})});
+  // A frame without events would end the file. The log's answer still starts the next step.
+  FrameBytes frame = packer.count() == 0 ? std::make_shared<const std::string>()
+                                         : packer.finish(state_.self.shard, log_after_.epoch, log_after_, {});
+  out.send(state_.log_address(), SetAsideWrites{std::exchange(is_first_, false), std::move(frame)});
 }
 
 void AbandonedWrites::handle(const WritesSetAside& message, TimePoint now, Effects& out) {

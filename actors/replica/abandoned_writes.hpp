@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "actors/replica/parting.hpp"
 #include "actors/replica/replica_state.hpp"
 
 namespace dkv {
@@ -18,6 +19,7 @@ class AbandonedWrites {
   struct Range {
     std::optional<Position> after;  // nothing: the whole copy
     Position head;
+    bool is_foreign_only = false;  // of the whole copy, only the records of other shards' slots
     bool operator==(const Range&) const = default;
   };
   enum class Verdict : std::uint8_t { discard, await_topology, set_aside };
@@ -26,13 +28,15 @@ class AbandonedWrites {
       : state_(state), store_(std::move(store)) {}
 
   /// What must happen to `range` before the replica follows the primary of `epoch`.
-  Verdict judge(const Range& range, Epoch epoch) const;
+  Verdict judge(const Range& range, Proof proof, Epoch epoch) const;
   /// Starts to set it aside. The log must not change while is_active(). False if that is not possible now.
   bool begin(const Range& range, TimePoint now, Effects& out);
   void handle(const WritesSetAside& message, TimePoint now, Effects& out);
   /// Sends the next step, if one is due.
   void end_turn(TimePoint now, Effects& out);
 
+  /// When begin() may succeed again after a failure.
+  TimePoint retry_at() const { return retry_at_; }
   bool is_active() const { return step_ != Step::idle; }
   /// Why the last attempt failed, and what to do. Empty if it did not.
   const std::string& problem() const { return problem_; }

@@ -19,8 +19,8 @@ class Puller {
   /// kNever if no pull is wanted or open.
   TimePoint due_at() const { return is_wanted_ || is_open() ? due_at_ : kNever; }
 
-  /// Asks for the events after `head`.
-  void send(Position head, TimePoint now, Effects& out) {
+  /// Asks for the events after `head`, whose epoch has this name.
+  void send(Position head, std::uint64_t name, TimePoint now, Effects& out) {
     if (is_open() && from_ == head) {
       timeout_ = std::min<Duration>(2 * timeout_, kLastTimeout);
     } else {
@@ -30,8 +30,8 @@ class Puller {
     }
     is_wanted_ = false;
     due_at_ = now + timeout_;
-    out.send(state_.primary,
-             peer::PullRequest{state_.self.shard, state_.options.process, request_, head, kMaxPullBytes});
+    out.send(state_.primary, peer::PullRequest{state_.self.shard, state_.options.process, request_, head,
+                                               kMaxPullBytes, name});
   }
   /// R5: it answers this process's open pull.
   bool awaits(const peer::PullReply& reply) const {

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "actors/log/epoch_history.hpp"
+#include "actors/migration/slot_cleaner.hpp"
 #include "messages/compat.hpp"
 #include "topology/members.hpp"
 
@@ -48,6 +48,7 @@ void ReplicaActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) 
 TimePoint ReplicaActor::wake_at() const {
   TimePoint wake = std::min({state_.copy.wake_at(), reader_.wake_at(), space_.wake_at()});
   if (may_fetch_chunks()) wake = std::min(wake, state_.snapshot.wake_at());
+  if (awaits_set_aside_) wake = std::min(wake, abandoned_.retry_at());
   if (!may_ask_primary()) return wake;
   if (may_pull()) wake = std::min(wake, puller_.due_at());
   return std::min(wake, acknowledger_.wake_at());
@@ -88,6 +89,15 @@ void ReplicaActor::follow(NodeId primary, Epoch epoch, TimePoint now, Effects& o
   if (primary == state_.self.node) return;
   out.subscribe(primary);
   puller_.want();
+}
+
+bool ReplicaActor::prepare_to_lead(TimePoint now, Effects& out) {
+  if (state_.shard().cut <= log_.head().epoch ||
+      !may_hold_foreign_records(state_.copy, *state_.topology, state_.self.shard))
+    return true;
+  if (may_discard({std::nullopt, log_.head(), true}, Proof::missing, now, out)) return true;
+  awaits_set_aside_ = !abandoned_.is_active();
+  return false;
 }
 
 Inheritance ReplicaActor::hand_over(Effects& out) {
@@ -198,12 +208,16 @@ void ReplicaActor::handle(peer::PullReply message, TimePoint now, Effects& out) 
   if (message.outcome == peer::PullOutcome::refused || message.epoch < highest_epoch_) return puller_.want();
   heard_ = now;
   if (message.epoch > highest_epoch_) raise_epoch(message.epoch, now);
-  if (message.outcome == peer::PullOutcome::too_old) {
-    if (!may_discard(std::nullopt, now, out)) return;
-    return take_snapshot("the primary's log no longer holds the events after " + to_string(log_.head()), now,
-                         out);
+  const bool is_comparable = holds_data() && !message.epochs.empty() && state_.options.rules.need_proof;
+  if (message.outcome == peer::PullOutcome::too_old && !is_comparable)
+    return replace_copy(named_epochs().empty() ? Proof::unnamed : Proof::missing, now, out);
+  if (message.outcome != peer::PullOutcome::ok) {
+    // Only the primary's list of epochs tells whether its own began with a cut. Its log may not have that yet.
+    const bool lacks_own_epoch = !message.epochs.empty() && message.epochs.back().epoch < message.epoch;
+    if (lacks_own_epoch && state_.topology->format_9) return puller_.want();
+    is_too_old_ = message.outcome == peer::PullOutcome::too_old;
+    return find_common(std::move(message.epochs), out);
   }
-  if (message.outcome == peer::PullOutcome::diverged) return find_common(std::move(message.epochs), out);
   if (state_.snapshot.is_filling() && message.epoch > state_.snapshot.progress().until.epoch) {
     // What began this epoch must be known here, to say whether the chunks are of its history.
     if (state_.shard().epoch != message.epoch) return puller_.want();
@@ -247,26 +261,25 @@ void ReplicaActor::find_common(std::vector<EpochRange> theirs, Effects& out) {
   out.send(state_.log_address(), ReadEpochs{state_.next_request++});
 }
 
+std::vector<EpochRange> ReplicaActor::history(std::vector<EpochRange> log) const {
+  return log.empty() ? log : named_epochs().history_with(std::move(log));
+}
+
 /// R5: at the first difference, and nothing that is known to be committed.
 void ReplicaActor::handle(LogEpochs message, TimePoint now, Effects& out) {
   if (state_.phase != ReplicaPhase::cutting) return;
-  const std::vector<EpochRange> theirs = std::exchange(primary_epochs_, {});
-  const auto common = last_common(message.epochs, theirs);
-  // R23: with no event in common the shorter history cannot have what the longer one knows to be committed.
-  const bool lacks_committed = !common && (theirs.empty() || theirs.back().last < log_.commit());
-  if (!common && (!lacks_committed || !state_.options.rules.keep_committed)) {
-    if (!may_discard(std::nullopt, now, out)) return;
-    return take_snapshot(
-        "the local log, which ends at " + to_string(log_.head()) + ", shares no event with the primary's",
-        now, out);
-  }
-  if (lacks_committed || common->seq < std::min(log_.commit(), message.epochs.back().last)) {
+  const auto [common, lacks_committed, proof] =
+      find_parting(history(message.epochs), log_.commit(), std::exchange(primary_epochs_, {}));
+  if (common ? is_too_old_ && common == log_.head() : !lacks_committed || !state_.options.rules.keep_committed)
+    return replace_copy(proof, now, out);
+  if (lacks_committed) {
     // What began the primary's epoch may have left this folder out: the topology, which comes later than the
     // primary's frames now and then, says so. Until then nothing of this history is shown.
     if (state_.shard().epoch < highest_epoch_) return ask_again_later(now);
     if (counts()) return diverge(now, out);
     state_.is_foreign = true;
-    if (!may_discard(common, now, out)) return;
+    const bool is_in_log = common && common->seq >= message.epochs.front().first;
+    if (!may_discard({is_in_log ? common : std::nullopt, log_.head()}, Proof::missing, now, out)) return;
     state_.log(LogLevel::warning,
                "discarding its history up to " + to_string(log_.head()) +
                    ": it was not in sync when another replica became primary, by force or "
@@ -274,13 +287,17 @@ void ReplicaActor::handle(LogEpochs message, TimePoint now, Effects& out) {
                out);
     return take_snapshot("the primary has a different history", now, out);
   }
-  if (may_discard(common, now, out)) out.send(state_.log_address(), CutLog{*common});
+  if (may_discard({common, log_.head()}, proof, now, out)) out.send(state_.log_address(), CutLog{*common});
 }
 
-/// R29, for the events after `after`, or for the whole copy. If not, the logs are compared again later.
-bool ReplicaActor::may_discard(std::optional<Position> after, TimePoint now, Effects& out) {
-  const AbandonedWrites::Range range{after, log_.head()};
-  const auto verdict = abandoned_.judge(range, highest_epoch_);
+void ReplicaActor::replace_copy(Proof proof, TimePoint now, Effects& out) {
+  if (!may_discard({std::nullopt, log_.head()}, proof, now, out)) return;
+  take_snapshot("the primary's log no longer holds the events after " + to_string(log_.head()), now, out);
+}
+
+/// N2 and R29. If not, the logs are compared again later.
+bool ReplicaActor::may_discard(const AbandonedWrites::Range& range, Proof proof, TimePoint now, Effects& out) {
+  const auto verdict = abandoned_.judge(range, proof, highest_epoch_);
   if (verdict == AbandonedWrites::Verdict::discard) return true;
   if (verdict == AbandonedWrites::Verdict::set_aside && abandoned_.begin(range, now, out)) {
     state_.phase = ReplicaPhase::cutting;
@@ -372,12 +389,14 @@ void ReplicaActor::on_turn_end(TimePoint now, Effects& out) {
   space_.tick(state_.is_following() && is_aligned(), now, out);
   log_.end_turn(now);
   state_.copy.room().disk().set_unapplied(log_.unapplied_bytes());
+  awaits_set_aside_ = awaits_set_aside_ && now < abandoned_.retry_at();
   if (abandoned_.is_active()) {
     abandoned_.end_turn(now, out);
     resume_after_set_aside(now);
   }
   if (may_ask_primary()) {
-    if (now >= puller_.due_at() && may_pull()) puller_.send(log_.head(), now, out);
+    if (now >= puller_.due_at() && may_pull())
+      puller_.send(log_.head(), named_epochs().name_of(log_.head().epoch), now, out);
     acknowledger_.tick(is_aligned() ? aligned_epoch_ : Epoch{}, now, out);
   }
   if (may_fetch_chunks()) state_.snapshot.end_turn(state_.primary, now, out);

@@ -39,8 +39,12 @@ class ReplicaActor : public Actor {
 
   /// It has opened its log, and what it has is a whole copy: it could be primary.
   bool can_lead() const {
-    return may_ask_primary() && !state_.snapshot.store_is_partial() && !state_.is_foreign;
+    return may_ask_primary() && !state_.snapshot.store_is_partial() && !state_.is_foreign &&
+           !awaits_set_aside_;
   }
+  /// N8: call before it leads. If the register may not know its migrations, it first sets aside the records
+  /// that a primary would delete as another shard's. Returns whether that is done or needless.
+  bool prepare_to_lead(TimePoint now, Effects& out);
   /// Since it began this process it has been level with the primary of the newest epoch that it knows.
   bool is_level() const { return can_lead() && reached_head_ && is_aligned(); }
   /// It has not read its log yet.
@@ -78,6 +82,10 @@ class ReplicaActor : public Actor {
   ShardCopy& copy() { return state_.copy; }
   const ReplicaLog& log() const { return log_; }
   Position head() const { return log_.head(); }
+  /// The highest that it has seen, in its log or from any primary.
+  Epoch highest_epoch() const { return highest_epoch_; }
+  /// The epochs of its log, as the log actor has just reported them, with their names and their ancestors.
+  std::vector<EpochRange> history(std::vector<EpochRange> log) const;
   /// What it knows to be committed.
   Seq commit() const { return log_.commit(); }
   bool answers_reads() const { return state_.answers_reads(); }
@@ -114,8 +122,10 @@ class ReplicaActor : public Actor {
   bool may_pull() const;
   void read_ahead(const peer::PullReply& reply, TimePoint now, Effects& out);
 
+  EpochList named_epochs() const { return state_.options.rules.compare_names ? log_.epochs() : EpochList{}; }
   void find_common(std::vector<EpochRange> theirs, Effects& out);
-  bool may_discard(std::optional<Position> after, TimePoint now, Effects& out);
+  void replace_copy(Proof proof, TimePoint now, Effects& out);
+  bool may_discard(const AbandonedWrites::Range& range, Proof proof, TimePoint now, Effects& out);
   void resume_after_set_aside(TimePoint now);
   bool counts() const;
   bool copy_counts() const;
@@ -150,6 +160,8 @@ class ReplicaActor : public Actor {
   bool reached_head_ = false;  // since alignment: has been level with the primary
   NodeId copied_from_;         // the source of the running snapshot; 0 if an earlier process began it
   std::vector<EpochRange> primary_epochs_;  // while cutting: to find where the histories part
+  bool awaits_set_aside_ = false;           // prepare_to_lead() has failed, and may be repeated later
+  bool is_too_old_ = false;                 // likewise: the primary's log starts after this one's end
   std::uint64_t gaps_repaired_ = 0;
 };
 

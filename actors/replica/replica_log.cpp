@@ -27,6 +27,21 @@ bool ReplicaLog::has_room() const {
          (unapplied_bytes_ < state_.copy.share().uncommitted.bytes() || durable_ == head_);
 }
 
+/// The newest list is in the frame that began the last epoch.
+EpochList ReplicaLog::epochs() const {
+  if (state_.snapshot.store_is_partial()) return {};
+  if (state_.copy.last().epoch != head_.epoch) {
+    const auto first =
+        std::ranges::find(unapplied_, head_.epoch, [](const Unapplied& frame) { return frame.last.epoch; });
+    if (first != unapplied_.end()) {
+      for (const Event& event : decode_checked(*first->bytes).events) {
+        if (event.key == kEpochsKey) return EpochList::decode(event.value);
+      }
+    }
+  }
+  return state_.copy.reserved().epochs();
+}
+
 void ReplicaLog::append(FrameBytes bytes, const FrameView& frame, Effects& out) {
   if (!has_room()) return;  // it is pulled later
   head_ = frame.last();

@@ -26,6 +26,8 @@ class ReplicaLog {
   /// The last event known to be committed. It may be beyond head().
   Seq commit() const { return commit_; }
   std::size_t unapplied_bytes() const { return unapplied_bytes_; }
+  /// The named epochs up to head(). A partial copy knows none.
+  EpochList epochs() const;
 
   /// Memory can take another frame.
   bool has_room() const;

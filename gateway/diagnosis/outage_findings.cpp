@@ -155,6 +155,8 @@ std::string await_promotion(const ClusterView& view, const ShardInfo& shard, con
   }
   if (const std::string histories = describe_histories(view, shard); !histories.empty() && !promote.empty()) {
     finding.details.push_back(histories + ".");
+    finding.details.emplace_back(
+        "Two histories have met: machines were rolled back, or old data folders have returned.");
     finding.actions.push_back({"Choose the same history for every shard; the other's writes are set aside."});
     advise_promotion(finding, "To keep the one with the highest epoch", promote);
     return "you promote a replica: its replicas have diverged";

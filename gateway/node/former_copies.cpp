@@ -7,6 +7,7 @@
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "gateway/node/folder/delete_copy.hpp"
 #include "gateway/node/folder/survey_log.hpp"
+#include "messages/reserved/epoch_list.hpp"
 #include "topology/cut.hpp"
 
 namespace dkv {
@@ -31,6 +32,16 @@ bool has_confirmed_copies(const ClusterView& view, const ShardInfo& shard) {
 bool are_records_confirmed(const ClusterView& view, const ShardInfo* shard) {
   const auto confirms = [&](const ShardInfo& one) { return has_confirmed_copies(view, one); };
   return shard != nullptr ? confirms(*shard) : std::ranges::all_of(view.topology->shards, confirms);
+}
+
+/// N7: whether the history of the shard's primary lacks this event. Nothing if the primary does not say.
+std::optional<bool> lacks(Observer& client, const ClusterView& view, const ShardInfo& shard, Position event) {
+  if (!view.topology->format_9) return false;
+  const auto primary =
+      std::ranges::find(view.answers, shard.primary, [](const Answer& one) { return one.node->id; });
+  const auto answers = client.maintain({{primary->node->rpc, {shard.id, rpc::Service::epochs, ""}}});
+  if (!answers.front()) return std::nullopt;
+  return EpochList::decode(*answers.front()).excludes(event, 0);
 }
 
 }  // namespace
@@ -59,8 +70,16 @@ void FormerCopies::tend(TimePoint now) {
 void FormerCopies::review() {
   for (auto& [folder, copy] : copies_) {
     if (copy.shard) continue;
-    const auto survey = survey_log(folder);
+    Seq commit;
+    std::map<Seq, Epoch> starts;  // the first event of each epoch
+    const auto survey = survey_log(folder, {}, [&](std::string_view, const FrameView& frame) {
+      commit = std::max(commit, frame.commit);
+      if (frame.epoch != frame.prev.epoch) starts.emplace(frame.after(1).seq, frame.epoch);
+    });
     if (!survey) continue;
+    commit = std::max(std::min(commit, survey->end.seq), survey->begin.seq);
+    const auto later = starts.upper_bound(commit);
+    copy.committed = {later == starts.begin() ? survey->begin.epoch : std::prev(later)->second, commit};
     const Position end = std::max(survey->end, survey->sealed_end);
     std::error_code code;
     const bool has_store = std::filesystem::exists(folder / "store/data.mdb", code) || code;
@@ -71,25 +90,30 @@ void FormerCopies::review() {
   Observer client(client_);
   const auto view = look_at_cluster(client);
   if (!view) return;
-  for (auto& [folder, copy] : copies_) dispose_of(folder, copy, *view);
+  for (auto& [folder, copy] : copies_) dispose_of(folder, copy, *view, client);
 }
 
-void FormerCopies::dispose_of(const std::filesystem::path& folder, Copy& copy,
-                              const ClusterView& view) const {
+void FormerCopies::dispose_of(const std::filesystem::path& folder, Copy& copy, const ClusterView& view,
+                              Observer& client) const {
   const auto log = [&](LogLevel level, const std::string& text) {
     log_(level, "shard " + copy.shard_name + ": " + text);
   };
   const Topology& topology = *view.topology;
   const ShardInfo* shard =
       copy.shard ? topology.find_shard(*copy.shard) : topology.find_shard(copy.shard_name);
-  const bool must_keep =
-      !copy.is_empty && may_hold_lost_writes(topology, shard != nullptr ? shard->id : ShardId{}, copy.head);
-  if (!must_keep && !copy.is_empty && !are_records_confirmed(view, shard)) {
+  const ShardId id = shard != nullptr ? shard->id : copy.shard.value_or(ShardId{});
+  std::optional<bool> must_keep;
+  if (copy.is_empty || may_hold_lost_writes(topology, id, copy.head)) {
+    must_keep = !copy.is_empty;
+  } else if (are_records_confirmed(view, shard)) {
+    must_keep = shard != nullptr ? lacks(client, view, *shard, copy.committed) : false;
+  }
+  if (!must_keep) {
     if (!std::exchange(copy.is_wait_logged, true))
       log(LogLevel::info, "the removed copy stays in " + folder.string() + " until the other copies serve");
     return;
   }
-  if (!must_keep) {
+  if (!*must_keep) {
     const auto deleted = delete_copy(folder);
     if (deleted) return log(LogLevel::info, "deleted the removed copy");
     if (deleted.error().code != Errc::in_use) return log(LogLevel::warning, deleted.error().message);

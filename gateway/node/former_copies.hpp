@@ -1,6 +1,7 @@
 // The folders `former-NAME-N`, of copies that the cluster has removed from this node. The node may learn of a
 // removal long after the other copies were lost. So a folder that may hold lost writes becomes `kept-NAME-N`,
-// for an operator (C6). Any other is deleted once the remaining copies have confirmed theirs anew (C1).
+// for an operator (C6). So does one whose committed events the primary's history lacks (N7). Any other is
+// deleted once the remaining copies have confirmed theirs anew (C1).
 #pragma once
 
 #include <filesystem>
@@ -16,6 +17,7 @@
 
 namespace dkv {
 
+class Observer;
 struct ClusterView;
 
 class FormerCopies {
@@ -32,12 +34,14 @@ class FormerCopies {
     std::string shard_name;
     std::optional<ShardId> shard{};  // nothing: no log is readable
     Epoch head{};                    // its log reaches at least this epoch
+    Position committed{};            // as far as its log knows
     bool is_empty = false;
     bool is_wait_logged = false;
   };
 
   void review();
-  void dispose_of(const std::filesystem::path& folder, Copy& copy, const ClusterView& view) const;
+  void dispose_of(const std::filesystem::path& folder, Copy& copy, const ClusterView& view,
+                  Observer& client) const;
 
   const DataFolder& data_;
   ClientOptions client_;

@@ -5,6 +5,7 @@
 #include <malloc.h>
 
 #include "actors/log/set_aside_file.hpp"
+#include "actors/member/member_actor.hpp"
 #include "actors/runtime/request_thread.hpp"
 #include "topology/cut.hpp"
 
@@ -182,11 +183,31 @@ void SimWorld::end_copy(NodeId id, ShardId shard) {
   Node& node = nodes_.at(id);
   if (has_copy(*node.told, id, shard)) return;  // it has one again
   const auto store = store_of(id, shard);
-  if (store && may_hold_lost_writes(*node.told, shard, store->reached().epoch)) {
+  const bool is_kept = store && may_hold_lost_writes(*node.told, shard, store->reached().epoch);
+  const bool needs_proof = store && node.told->format_9 && node.told->find_shard(shard) != nullptr;
+  if (is_kept || needs_proof) {
     std::vector<Folder>& kept = node.old_folders[shard].contents;
     kept.insert(kept.begin(), node.folders.at(shard));
   }
+  if (!is_kept && needs_proof) {
+    const auto* member = dynamic_cast<MemberActor*>(actor({id, Role::member, shard}));
+    ReplicaActor* replica = member != nullptr ? member->replica() : nullptr;
+    review_former_copy(id, shard, store.get(), replica != nullptr ? replica->copy().last() : store->reached());
+  }
   retire_copy(id, shard);
+}
+
+void SimWorld::review_former_copy(NodeId id, ShardId shard, const SimStore* store, Position committed) {
+  const TopologyPtr told = nodes_.at(id).told;
+  const ShardInfo* info = told ? told->find_shard(shard) : nullptr;
+  if (info == nullptr) return;
+  const bool is_up = nodes_.contains(info->primary) && nodes_.at(info->primary).up;
+  const auto* member = is_up ? dynamic_cast<MemberActor*>(actor({info->primary, Role::member, shard})) : nullptr;
+  if (member == nullptr || !member->holds_lease(now_at(info->primary)))
+    return at(now_ + 1s, [=, this] { review_former_copy(id, shard, store, committed); });
+  if (member->primary()->copy().reserved().epochs().excludes(committed, 0)) return;
+  std::erase_if(nodes_.at(id).old_folders[shard].contents,
+                [&](const Folder& folder) { return folder.store.get() == store; });
 }
 
 void SimWorld::end_actors(NodeId id, ShardId shard) {

@@ -302,6 +302,8 @@ class SimWorld {
   void follow(NodeId node, const TopologyPtr& topology);
   void start_copy(NodeId node, const ShardInfo& shard);
   void end_copy(NodeId node, ShardId shard);
+  /// Deletes a removed copy once its shard's primary shows that it has the `committed` event.
+  void review_former_copy(NodeId node, ShardId shard, const SimStore* store, Position committed);
   /// Its actors end, and its folder goes.
   void retire_copy(NodeId node, ShardId shard);
   void end_actors(NodeId node, ShardId shard);

@@ -41,7 +41,7 @@ class SimStore : public MemoryStore {
 
   Result<std::optional<StoredRecord>> get(std::string_view key, std::size_t most_bytes = SIZE_MAX) override {
     if (damage_ && damage_->covers(key)) return meet_damage();
-    if (key != kSlotsKey) cache_->touch(key);  // that one is read only when a role or the slots change
+    if (key != kSlotsKey && key != kEpochsKey) cache_->touch(key);  // those are read only when a role or the slots change
     return MemoryStore::get(key, most_bytes);
   }
 

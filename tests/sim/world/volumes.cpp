@@ -27,6 +27,26 @@ void rebuild_keepers(SimWorld& world, NodeId node) {
              ChangeLayout{0, {rpc::ControlAction::rebuild_keepers, "", ""}});
 }
 
+void resolve_conflicts(FailoverCluster& cluster) {
+  SimWorld& world = cluster.world();
+  const TopologyPtr newest = cluster.newest();
+  for (const NodeInfo& node : newest->nodes) rebuild_keepers(world, node.id);
+  for (const ShardInfo& shard : newest->shards) {
+    if (cluster.leader(shard.id) != NodeId{}) continue;
+    bool is_reported = false;
+    std::pair<Seq, NodeId> longest;
+    for (const NodeInfo& node : newest->nodes) {
+      MemberActor* member = cluster.member(node.id, shard.id);
+      if (member == nullptr) continue;
+      const MemberStatus status = status_of(*member, world.now_at(node.id));
+      is_reported = is_reported || !status.problem.empty();
+      if (member->replica() != nullptr && member->replica()->can_lead())
+        longest = std::max(longest, std::pair(status.durable, node.id));
+    }
+    if (is_reported && longest.second != NodeId{}) cluster.force_promotion(shard.id, longest.second);
+  }
+}
+
 std::set<std::string> keys_set_aside(FailoverCluster& cluster, NodeId node, ShardId shard) {
   Platter platter = cluster.world().copy_of_folders(node)[shard].platter;
   platter.files.merge(cluster.world().old_folders(node, shard).set_aside);

@@ -26,6 +26,10 @@ class Volumes {
 /// `distrikv rebuild-keepers`, at a running node. It changes nothing unless that node waits for it.
 void rebuild_keepers(SimWorld& world, NodeId node);
 
+/// An operator who acts only on the problems that the nodes report: rebuilds a stuck register, and promotes
+/// the longest complete copy of a shard that has no primary.
+void resolve_conflicts(FailoverCluster& cluster);
+
 /// The keys in the node's files of abandoned writes, as a power cut would leave them.
 std::set<std::string> keys_set_aside(FailoverCluster& cluster, NodeId node, ShardId shard);
 

@@ -1,0 +1,115 @@
+"""Machines are rolled back to older folders. No acknowledged write is deleted, and `status` says what to do."""
+
+import json
+import pathlib
+import re
+import shutil
+
+from nodes import eventually
+from system_test import SystemTest
+
+SMALL_LOGS = ["--memtable", "1MiB", "--log-segment", "1MiB", "--log-retain", "0"]
+
+
+class Rollbacks(SystemTest):
+    def three_nodes(self, options=()):
+        cluster = self.cluster({"s": list("abc")}, "abc", start=False)
+        cluster.options = list(options)
+        cluster.start(*"abc")
+        cluster.wait_healthy()
+        return cluster
+
+    def write(self, cluster, prefix, count, value="v"):
+        keys = {f"{prefix}{number}" for number in range(count)}
+        for key in sorted(keys):
+            eventually(lambda key=key: cluster.cli("set", key, value).returncode == 0, f"{key} is written")
+        return keys
+
+    def snapshot(self, cluster):
+        nodes = cluster.running()
+        cluster.kill(*nodes)
+        for node in nodes:
+            shutil.copytree(cluster.data(node), cluster.data(node).with_name("snapshot"))
+        cluster.start(*nodes)
+        cluster.wait_healthy()
+
+    def roll_back(self, cluster, nodes):
+        """The other nodes stay down."""
+        cluster.kill(*cluster.running())
+        for node in nodes:
+            cluster.wipe(node)
+            shutil.copytree(cluster.data(node).with_name("snapshot"), cluster.data(node))
+        cluster.start(*nodes)
+
+    def keys_in(self, result):
+        return {json.loads(line)["key"] for line in self.succeeds(result).splitlines()}
+
+    def follow_advice(self, cluster):
+        """Returns the files of writes that were set aside."""
+        def look():
+            report = cluster.cli("status").stdout
+            self.assertNotIn("All is well", report)
+            if advice := re.search(r"distrikv (promote s --to \S+ --force)", report):
+                cluster.cli(*advice[1].split(), "--yes")
+            return re.findall(r"distrikv export-set-aside (\S+)", report)
+
+        eventually(lambda: any("comparing all replicas" in cluster.log(node) for node in "abc"), "a replica finds the conflict")
+        eventually(look, "status names the writes that were set aside")
+        cluster.wait_ready(*"abc")
+        return [pathlib.Path(file) for file in set(look())]
+
+    def expect_kept(self, cluster, keys):
+        files = self.follow_advice(cluster)
+        found = self.keys_in(cluster.cli("export"))
+        for file in files:
+            found |= self.keys_in(cluster.cli("export-set-aside", str(file)))
+        self.assertEqual(keys - found, set())
+        self.succeeds(cluster.cli("verify"))
+
+    def test_both_sides_keep_their_writes(self):
+        cluster = self.three_nodes()
+        self.snapshot(cluster)
+        keys = self.write(cluster, "first/", 5)
+        self.write(cluster, "unneeded/", 1)  # its frame tells the replicas that the others are committed
+        self.roll_back(cluster, "ab")
+        keys |= self.write(cluster, "second/", 10)
+        cluster.start("c")
+        self.expect_kept(cluster, keys)
+
+    def test_a_trimmed_log_does_not_make_the_other_side_look_behind(self):
+        cluster = self.three_nodes(SMALL_LOGS)
+        self.snapshot(cluster)
+        self.succeeds(cluster.cli("import", "--new-versions", "--timeout", "30", text=""))  # c's topology will win
+        cluster.wait_healthy()
+        eventually(lambda: cluster.cli("failover", "s", "--to", "c").returncode == 0, "c leads")
+        keys = self.write(cluster, "first/", 50, "v" * 100_000)
+        self.write(cluster, "unneeded/", 1)
+        self.roll_back(cluster, "ab")
+        keys |= self.write(cluster, "second/", 5)
+        cluster.start("c")
+        self.expect_kept(cluster, keys)
+
+    def test_versions_do_not_repeat_after_all_nodes_were_rolled_back(self):
+        cluster = self.cluster({"s": ["a"]}, "a")
+        self.snapshot(cluster)
+        versions = set()
+        for _ in range(5):
+            self.roll_back(cluster, "a")
+            cluster.wait_ready("a")
+            versions.add(cluster.http("a", "PUT", "/v1/kv/k", b"v").headers["ETag"])
+        self.assertGreater(len(versions), 2, "one in a thousand is the same by chance")
+
+    def test_a_copy_that_the_rolled_back_topology_does_not_know_is_kept(self):
+        cluster = self.three_nodes()
+        cluster.join("d", "a")
+        cluster.wait_ready("d")
+        self.snapshot(cluster)
+        self.succeeds(cluster.cli("shard", "add-copy", "s", "d"))
+        keys = self.write(cluster, "first/", 5)
+        self.write(cluster, "unneeded/", 1)
+        self.roll_back(cluster, "abc")
+        cluster.wait_ready(*"abc")
+        self.succeeds(cluster.cli("import", "--new-versions", "--timeout", "30", text=""))  # their topology will win
+        cluster.start("d")
+        [kept] = eventually(lambda: list(cluster.data("d").glob("kept-s-*")), "d keeps its copy")
+        self.assertEqual(keys - self.keys_in(cluster.cli("export", "--data", str(kept))), set())
