@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <charconv>
+#include <tuple>
 
+#include "actors/log/set_aside_file.hpp"
 #include "tests/sim/world/volumes.hpp"
 
 namespace dkv::sim {
@@ -35,10 +37,26 @@ std::set<std::size_t> scan_unique_keys(Records&& records) {
   return numbers;
 }
 
-std::set<std::size_t> unique_keys_in(const Folder& folder) {
+/// In the copy as of its log's end, and in its files of abandoned writes.
+std::set<std::size_t> unique_keys_in(Folder folder) {
   if (!folder.store || folder.store->importing()) return {};
   std::set<std::size_t> numbers = scan_unique_keys(*folder.store);
-  for (const auto& [name, file] : folder.platter.files) find_unique_keys(file.content, numbers);
+  const auto replay = [&](std::string_view, const FrameView& frame) {
+    for (const Event& event : frame.events) {
+      std::set<std::size_t> named;
+      find_unique_keys(event.key, named);
+      for (const std::size_t number : named) numbers.erase(number);
+      if (event.type == EventType::put) numbers.merge(named);
+    }
+  };
+  Stopwatch watch;
+  Random random(1);
+  Log log(std::make_unique<SimDisk>(folder.platter, watch, random), LogOptions{});
+  std::ignore = log.verify(
+      std::nullopt, [](std::uint64_t) {}, replay);
+  for (const auto& [name, file] : folder.platter.files) {
+    if (name.ends_with(kSetAsideSuffix)) find_unique_keys(file.content, numbers);
+  }
   return numbers;
 }
 
@@ -69,6 +87,18 @@ void UniqueWrites::write() {
   });
 }
 
+void UniqueWrites::note_owners() {
+  const TopologyPtr newest = cluster_.newest();
+  for (Write& write : writes_) write.owner = {};
+  for (const NodeInfo& node : world_.topology().nodes) {
+    for (const auto& [shard, folder] : world_.copy_of_folders(node.id)) {
+      for (const std::size_t number : unique_keys_in(folder)) {
+        if (newest->owner_of(unique_key(number)) == shard) writes_.at(number).owner = shard;
+      }
+    }
+  }
+}
+
 void UniqueWrites::on_rollback() {
   Numbers committed;
   for (const NodeInfo& node : world_.topology().nodes) {
@@ -77,7 +107,10 @@ void UniqueWrites::on_rollback() {
       const Numbers held = unique_keys_in(folder);
       // The frame of a later write carries the commit position.
       for (const std::size_t number : held) {
-        if (writes_.at(number).acknowledged_at < writes_.at(*held.rbegin()).sent_at) committed.insert(number);
+        const Write& write = writes_.at(number);
+        if ((write.owner == ShardId{} || write.owner == shard) &&
+            write.acknowledged_at < writes_.at(*held.rbegin()).sent_at)
+          committed.insert(number);
       }
     }
   }

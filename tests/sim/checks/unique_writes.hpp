@@ -15,6 +15,9 @@ class UniqueWrites {
 
   /// Writes a new key to any node that holds its shard's lease. There may be several.
   void write();
+  /// Call before folders are replaced. A migration's source deletes its records, so from then on only the
+  /// copies of the destination count as holding them.
+  void note_owners();
   /// Call after folders were replaced. Excuses the writes that no remaining disk knows to be committed.
   void on_rollback();
   /// The violations. Requires a cluster at rest.
@@ -25,6 +28,7 @@ class UniqueWrites {
   struct Write {
     TimePoint sent_at;
     TimePoint acknowledged_at = kNever;
+    ShardId owner{};  // 0: any shard
   };
 
   Numbers readable_in(const ShardInfo& shard, const Topology& topology, std::vector<std::string>& problems);

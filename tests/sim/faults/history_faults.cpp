@@ -58,6 +58,7 @@ void HistoryFaults::snapshot_or_roll_back() {
 /// The other nodes are down for a while, or cut off, or keep running.
 void HistoryFaults::roll_back() {
   fork();
+  writes_.note_owners();
   const std::uint64_t fate = random_.below(3);
   const Duration apart = random_.between(kHistoryStep, 3 * kHistoryStep);
   for (const auto& [node, image] : std::exchange(snapshots_, {})) {
@@ -129,31 +130,12 @@ void HistoryFaults::finish(Duration rest) {
   world_.heal();
   cluster_.run_for(rest / 2);
   for (int attempt = 0; attempt < 2; ++attempt) {
-    resolve_conflicts();
+    has_consented_ = true;
+    resolve_conflicts(cluster_);
     cluster_.run_for(rest / 3);
   }
   for (std::string& problem : writes_.judge()) cluster_.result().violations.push_back(std::move(problem));
   cluster_.result().trace_hash = world_.trace_hash();
-}
-
-/// The operator acts only on problems that a node reports.
-void HistoryFaults::resolve_conflicts() {
-  has_consented_ = true;
-  const TopologyPtr newest = cluster_.newest();
-  for (const NodeInfo& node : newest->nodes) rebuild_keepers(world_, node.id);
-  for (const ShardInfo& shard : newest->shards) {
-    if (cluster_.leader(shard.id) != NodeId{}) continue;
-    bool is_reported = false;
-    std::pair<Seq, NodeId> longest;
-    for (const NodeInfo& node : newest->nodes) {
-      MemberActor* member = cluster_.member(node.id, shard.id);
-      if (member == nullptr) continue;
-      const MemberStatus status = status_of(*member, world_.now_at(node.id));
-      is_reported = is_reported || !status.problem.empty();
-      longest = std::max(longest, std::pair(status.durable, node.id));
-    }
-    if (is_reported) cluster_.force_promotion(shard.id, longest.second);
-  }
 }
 
 }  // namespace dkv::sim

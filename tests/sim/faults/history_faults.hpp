@@ -36,7 +36,6 @@ class HistoryFaults {
   void keep_down(NodeId node, Duration time);
   /// Skips the step if the faults have ended by then.
   void after(Duration time, const std::function<void()>& step);
-  void resolve_conflicts();
 
   Life& life_;
   FailoverCluster& cluster_ = life_.cluster();
