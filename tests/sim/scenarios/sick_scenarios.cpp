@@ -621,8 +621,11 @@ void starved_nodes_get_no_verdict(Trio& trio) {
   trio.enable_probes();
   Random& random = trio.cluster.random();
   const TimePoint end = trio.world.now() + 60s;
+  std::vector<NodeId> waiting;  // a fair scheduler pauses each node once before it pauses any again
   for (TimePoint at = trio.world.now(); at < end;) {
-    const NodeId node{static_cast<std::uint32_t>(1 + random.below(3))};
+    if (waiting.empty()) waiting = {kA, kB, kC};
+    const NodeId node = waiting[random.below(waiting.size())];
+    std::erase(waiting, node);
     const TimePoint until = at + random.between(Duration{10ms}, Duration{200ms});
     trio.world.at(at, [&world = trio.world, node, until] { world.freeze(node, until); });
     at = until + 20ms;
