@@ -9,11 +9,10 @@ namespace dkv::sim {
 
 namespace {
 
-TEST(EverythingSeeds, AllChecksHoldWithoutRollbacks) {
+TEST(EverythingSeeds, AllChecksHold) {
   FailoverResult total;
   for (std::uint64_t seed = 1; seed <= std::min(seed_count(), kManySeeds) / 4; ++seed) {
     const DrawnPlan drawn = draw_everything({.seed = seed});
-    if (drawn.plan.has(Fault::rollback) || drawn.plan.has(Fault::late_volume)) continue;
     const FailoverResult result = run_plan(drawn.plan);
     EXPECT_EQ(all_of(result.violations), "")
         << "distrikv-sim --everything --seed " << seed << ": " << drawn.summary;

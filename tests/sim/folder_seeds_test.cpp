@@ -35,6 +35,11 @@ TEST(Folders, Scenarios) {
     EXPECT_EQ(all_of(run_scenario(scenario).violations), "") << "distrikv-sim --scenario " << scenario.name;
 }
 
+TEST(Histories, EveryScenarioHolds) {
+  for (const Scenario& scenario : history_scenarios())
+    EXPECT_EQ(all_of(run_scenario(scenario).violations), "") << "distrikv-sim --scenario " << scenario.name;
+}
+
 TEST(Volumes, EveryScenarioHolds) {
   for (const Scenario& scenario : volume_scenarios())
     EXPECT_EQ(all_of(run_scenario(scenario).violations), "") << "distrikv-sim --scenario " << scenario.name;

@@ -101,10 +101,13 @@ bool run_one(const Options& asked, std::uint64_t seed) {
   return judge(result.violations);
 }
 
-bool run_one_scenario(const Scenario& scenario) {
+bool run_one_scenario(Scenario scenario, const Options& asked) {
+  scenario.prints_log = asked.log;
   const FailoverResult result = run_scenario(scenario);
-  std::printf("%-34s trace %016llx  %s\n", scenario.name, ull{result.trace_hash},
-              result.violations.empty() ? "holds" : "FAILED");
+  if (asked.only_failures && result.violations.empty()) return true;
+  const std::string seed = asked.count > 1 ? " with seed " + std::to_string(scenario.seed) : "";
+  std::printf("%-34s trace %016llx  %s%s\n", scenario.name, ull{result.trace_hash},
+              result.violations.empty() ? "holds" : "FAILED", seed.c_str());
   return judge(result.violations);
 }
 
@@ -181,10 +184,12 @@ int main(int argc, char** argv) {
   app.add_flag("--one-sick", options.one_sick, "the same on one of three nodes, and the others must serve");
   app.add_flag("--mixed", options.mixed, "every third seed is of the first kind, every fifth of the second");
   app.add_flag("--everything", options.everything,
-               "each seed draws a subset of all faults, commands and features; multiples of 4 draw rollbacks")
+               "each seed draws a subset of all faults, commands and features")
       ->excludes("--folders", "--layout", "--damage", "--min-in-sync", "--sick", "--one-sick", "--mixed");
-  app.add_flag("--log", options.log, "print the nodes' logs during a random run");
+  app.add_flag("--log", options.log, "print the nodes' logs");
   app.add_flag("--only-failures", options.only_failures, "say nothing of seeds that hold");
+  bool keeps_going = false;
+  app.add_flag("--keep-going", keeps_going, "run the remaining seeds after one has failed");
   bool mutations_wanted = false;
   app.add_flag("--mutations", mutations_wanted,
                "break each rule of actors/safety-rules.md, and print which seed or scenario notices it; "
@@ -211,14 +216,19 @@ int main(int argc, char** argv) {
     bool held = true;
     for (const Scenario* listed : all_scenarios()) {
       Scenario one = *listed;
-      one.seed = options.first;
-      if (scenario == "all" || scenario == one.name) held = run_one_scenario(one) && held;
+      if (scenario != "all" && scenario != one.name) continue;
+      for (std::uint64_t i = 0; i < options.count; ++i) {
+        one.seed = options.first + i * options.step;
+        held = run_one_scenario(one, options) && held;
+      }
     }
     return held ? 0 : 1;
   }
+  std::uint64_t held = 0;
   for (std::uint64_t i = 0; i < options.count; ++i) {
-    if (!run_one(options, options.first + i * options.step)) return 1;
+    held += run_one(options, options.first + i * options.step) ? 1U : 0U;
+    if (held <= i && !keeps_going) return 1;
   }
-  if (options.only_failures) std::printf("%llu seeds held\n", ull{options.count});
-  return 0;
+  if (options.only_failures) std::printf("%llu seeds held\n", ull{held});
+  return held == options.count ? 0 : 1;
 }

@@ -49,8 +49,9 @@ class PlanDraw {
     // The checks of these workloads follow a single history.
     if (options_.watches || options_.backups) return;
     pick("forced promotions", 10, {Fault::forced_promotion});
-    if (options_.seed % 4 == 0 && !pick("late volumes", 25, {Fault::late_volume, Fault::late_volume}))
-      pick("rollbacks", 100, {Fault::rollback, Fault::rollback});
+    // Older formats have no names for epochs.
+    if (!pick("late volumes", 6, {Fault::late_volume, Fault::late_volume}) && options_.newest_format)
+      pick("rollbacks", 22, {Fault::rollback, Fault::rollback});
   }
 
   void draw_faults() {

@@ -492,7 +492,7 @@ std::vector<const Scenario*> all_scenarios() {
        {&scenarios(), &sick_scenarios(), &folder_scenarios(), &move_scenarios(), &command_scenarios(),
         &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios(), &damage_scenarios(),
         &read_error_scenarios(), &transaction_scenarios(), &lease_scenarios(), &full_disk_scenarios(),
-        &volume_scenarios(), &quota_scenarios(), &heal_scenarios(), &stop_scenarios()}) {
+        &volume_scenarios(), &history_scenarios(), &quota_scenarios(), &heal_scenarios(), &stop_scenarios()}) {
     for (const Scenario& one : *group) all.push_back(&one);
   }
   return all;
@@ -525,6 +525,7 @@ FailoverResult run_scenario(const Scenario& scenario, const std::function<void(N
   }
   topology->slots.fill(kShard);
   topology->resilience = scenario.resilience;
+  if (scenario.format_8) topology->transactions = topology->resilience = topology->format_8 = true;
   if (scenario.spreads_slots) place_slots(*topology);
   NodeOptions options = small_limits(1);
   options.copy.has_readers = scenario.has_readers;
@@ -533,6 +534,7 @@ FailoverResult run_scenario(const Scenario& scenario, const std::function<void(N
   FailoverCluster cluster(scenario.seed, topology, options);
   cluster.backup_rules() = backup_rules;
   cluster.leases().rules = holder_rules;
+  if (scenario.prints_log) cluster.world().print_log();
   scenario.script(cluster);
   cluster.finish();
   return cluster.result();

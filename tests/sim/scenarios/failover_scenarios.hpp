@@ -25,6 +25,8 @@ struct Scenario {
   std::uint64_t seed = 1;
   bool spreads_primaries = false;  // the shared nodes take turns
   void (*set_limits)(NodeOptions& options) = nullptr;
+  bool format_8 = false;  // and no later one
+  bool prints_log = false;
 };
 
 const std::vector<Scenario>& scenarios();
@@ -32,6 +34,8 @@ const std::vector<Scenario>& scenarios();
 const std::vector<Scenario>& folder_scenarios();
 /// Of volumes that vanish and return.
 const std::vector<Scenario>& volume_scenarios();
+/// Of folders that are rolled back, and of registers that meet.
+const std::vector<Scenario>& history_scenarios();
 /// Of slots that move.
 const std::vector<Scenario>& move_scenarios();
 /// Of operators' commands.

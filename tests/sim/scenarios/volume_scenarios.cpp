@@ -222,7 +222,7 @@ void copy_from_before_a_cut_is_kept(FailoverCluster& cluster) {
     cluster.violated("a copy with a lost write would be deleted");
 }
 
-/// With the resilience rules, only the epochs tell a forced promotion from a failover.
+/// It has the newest topology format.
 template <void (*Script)(FailoverCluster&)>
 void in_a_new_cluster(FailoverCluster& cluster) {
   cluster.world().start_options().starts_with_transactions = true;
@@ -242,15 +242,23 @@ const std::vector<Scenario>& volume_scenarios() {
       {"late-volumes-keep-their-writes", in_a_new_cluster<late_volumes_keep_their_writes>, 3, StoreKind::lmdb,
        3, 1},
       {"patient-node-rebuilds-the-keepers", patient_node_rebuilds_the_keepers, 3, StoreKind::lmdb, 3, 1},
-      {"raised-volumes-overrule-a-rebuild", in_a_new_cluster<raised_volumes_overrule_a_rebuild>, 3,
-       StoreKind::lmdb, 3, 1},
+      {.name = "raised-volumes-overrule-a-rebuild",
+       .script = raised_volumes_overrule_a_rebuild,
+       .members = 3,
+       .first_keeper = 1,
+       .format_8 = true},
       {"forced-promotion-sets-the-tail-aside", in_a_new_cluster<forced_promotion_sets_the_tail_aside>, 3},
       {"trimmed-history-is-set-aside", trimmed_history_is_set_aside, 3},
       {"overtaken-history-is-set-aside", in_a_new_cluster<overtaken_history_is_set_aside>, 3},
+      {.name = "unnamed-overtaken-history-is-set-aside",
+       .script = overtaken_history_is_set_aside,
+       .members = 3,
+       .format_8 = true},
       {"copy-from-before-a-promotion-is-kept", in_a_new_cluster<copy_from_before_a_cut_is_kept<false>>, 3},
       {"copy-from-before-a-rebuild-is-kept", in_a_new_cluster<copy_from_before_a_cut_is_kept<true>>, 3,
        StoreKind::lmdb, 3, 1},
       {"failover-sets-nothing-aside", failover_sets_nothing_aside, 3},
+      {"named-failover-sets-nothing-aside", in_a_new_cluster<failover_sets_nothing_aside>, 3},
   };
   return kAll;
 }

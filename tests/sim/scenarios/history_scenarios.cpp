@@ -1,0 +1,337 @@
+// Two histories meet: after a rollback of machines, or when the folders of a rebuilt register return (N1 to
+// N8).
+#include <map>
+#include <memory>
+#include <utility>
+
+#include "tests/sim/checks/unique_writes.hpp"
+#include "tests/sim/scenarios/failover_scenarios.hpp"
+#include "tests/sim/scenarios/scenario_steps.hpp"
+#include "tests/sim/world/volumes.hpp"
+#include "topology/lineage.hpp"
+#include "topology/raise.hpp"
+
+namespace dkv::sim {
+
+namespace {
+
+constexpr NodeId kFourth{4};
+
+/// A new cluster whose history will fork. UniqueWrites replaces the usual checks.
+class Fork {
+ public:
+  explicit Fork(FailoverCluster& simulated) : cluster(simulated), world(simulated.world()) {
+    world.start_options().starts_with_transactions = true;
+    settle(cluster);
+    cluster.end_checks();
+    world.at(world.now() + 24h, [writes = writes_] {});  // replies may arrive after the script has ended
+    write(3);
+  }
+
+  void require(bool holds, const std::string& otherwise) const {
+    if (!holds) cluster.result().violations.push_back(otherwise);
+  }
+  void await(const std::string& what, const std::function<bool()>& holds) const {
+    cluster.run_until(what, 30s, holds);
+    require(holds(), "it did not come to this: " + what);
+  }
+  void await_leader() const {
+    await("a primary serves", [&] { return cluster.leader(kShard) != NodeId{}; });
+    cluster.run_for(2s);
+  }
+  void write(int keys) {
+    for (int i = 0; i < keys; ++i) {
+      writes_->write();
+      cluster.run_for(30ms);
+    }
+  }
+  void command(NodeId node, rpc::Control control) const {
+    world.tell({node, Role::router, {}}, {node, Role::steward, {}}, ChangeLayout{0, std::move(control)});
+    cluster.run_for(2s);
+  }
+  /// Each step is a topology version without an epoch.
+  void raise_version(NodeId node, std::uint64_t steps) const {
+    for (std::uint64_t i = 1; i <= steps; ++i)
+      command(node, {rpc::ControlAction::set_healing, "", "", {}, 3'600'000 + 1'000 * i});
+  }
+  void hand_over(NodeId to) const {
+    await("the successor is in sync", [&] { return in_sync(cluster, to) || cluster.leader(kShard) == to; });
+    cluster.hand_over(kShard, cluster.leader(kShard), to);
+    await("the successor leads", [&] { return cluster.leader(kShard) == to; });
+    cluster.run_for(1s);
+  }
+  void crash_all() const {
+    for (const NodeInfo& node : world.topology().nodes) cluster.crash(node.id);
+  }
+  void snapshot() {
+    for (const NodeInfo& node : world.topology().nodes) images_[node.id] = world.snapshot(node.id);
+  }
+  void roll_back(std::initializer_list<NodeId> nodes) {
+    for (const NodeId node : nodes) {
+      cluster.crash(node);
+      world.roll_back(node, images_.at(node));
+      world.start(node);
+    }
+    writes_->on_rollback();
+  }
+  void note_lost_volumes() { writes_->on_rollback(); }
+  /// All nodes meet, and an operator follows their advice. No write is gone, and the copies agree.
+  void reunite() {
+    world.heal();
+    for (int attempt = 0; attempt < 3; ++attempt) {
+      cluster.run_for(12s);
+      resolve_conflicts(cluster);
+    }
+    cluster.run_for(15s);
+    for (const std::string& problem : writes_->judge()) require(false, problem);
+  }
+
+  FailoverCluster& cluster;
+  SimWorld& world;
+
+ private:
+  std::shared_ptr<UniqueWrites> writes_ = std::make_shared<UniqueWrites>(cluster);
+  std::map<NodeId, MachineImage> images_;
+};
+
+/// Both histories then count their versions alike, as they otherwise do by rare chance.
+void skip_no_versions(NodeOptions& options) { options.member_rules.skip_versions = SafetyRule::disabled(); }
+
+void repeated_epoch_has_another_name(FailoverCluster& cluster) {
+  Fork fork(cluster);
+  fork.crash_all();
+  fork.snapshot();
+  fork.world.start_all();
+  fork.await_leader();
+  fork.write(5);
+  const Epoch first = cluster.newest_of(kShard).epoch;
+  fork.crash_all();
+  fork.roll_back({kA, kB});
+  fork.await_leader();
+  fork.cluster.run_for(2s);
+  fork.write(10);
+  fork.require(cluster.newest_of(kShard).epoch == first, "the epoch's number was not repeated");
+  fork.reunite();
+}
+
+/// C's topology wins. To its primary, A and B merely look far behind.
+void trimmed_log_proves_nothing(FailoverCluster& cluster) {
+  Fork fork(cluster);
+  fork.snapshot();
+  fork.raise_version(kA, 8);
+  fork.hand_over(kC);
+  for (int i = 0; i < 300; ++i) {
+    cluster.put(kC, "key-" + std::to_string(i % 8), std::string(200, 'v'));
+    cluster.run_for(10ms);
+  }
+  cluster.cut_off(kC, true);
+  fork.roll_back({kA, kB});
+  cluster.run_for(2s);
+  fork.await_leader();
+  cluster.run_for(2s);
+  fork.write(10);
+  fork.reunite();
+}
+
+void versions_do_not_repeat_after_a_rollback(FailoverCluster& cluster) {
+  Fork fork(cluster);
+  fork.crash_all();
+  fork.snapshot();
+  std::set<Epoch> epochs;
+  for (int history = 0; history < 4; ++history) {
+    fork.crash_all();
+    fork.roll_back({kA, kB, kC});
+    fork.await_leader();
+    epochs.insert(cluster.newest_of(kShard).epoch);
+  }
+  fork.require(epochs.size() >= 3, "the histories have the same epochs");
+}
+
+/// A and B win with a higher version, but a lower epoch than C's.
+void higher_epoch_is_outbid(FailoverCluster& cluster) {
+  Fork fork(cluster);
+  fork.snapshot();
+  for (const NodeId node : {kB, kC, kA}) fork.hand_over(node);
+  fork.write(5);
+  cluster.crash(kC);
+  fork.roll_back({kA, kB});
+  fork.await_leader();
+  fork.raise_version(kA, 8);
+  fork.write(5);
+  fork.reunite();
+}
+
+/// C misses that its seat has moved, and then forms a majority with B, which is rolled back. The keepers
+/// have no copies, so only the register can notice.
+void two_majorities_converge(FailoverCluster& cluster) {
+  constexpr NodeId kKeeperA{4};
+  constexpr NodeId kKeeperB{5};
+  constexpr NodeId kKeeperC{6};
+  Fork fork(cluster);
+  fork.raise_version(kA, 1);
+  fork.snapshot();
+  cluster.crash(kKeeperC);
+  cluster.run_for(3s);
+  fork.command(kA, {rpc::ControlAction::give_keepers, "", "", {"node-4", "node-5", "node-3"}});
+  fork.await("the seat has moved", [&] { return !is_keeper(*cluster.newest(), kKeeperC); });
+  for (int round = 0; round < 20; ++round) {  // each start raises the ballots
+    cluster.crash(kKeeperA);
+    fork.world.start(kKeeperA);
+    cluster.run_for(300ms);
+  }
+  for (const NodeId one : {kA, kB, kKeeperB, kKeeperC}) {
+    for (const NodeId other : {kC, kKeeperA}) cluster.set_cut(one, other, true, true, true);
+  }
+  fork.roll_back({kA, kB, kKeeperB});
+  fork.world.start(kKeeperC);
+  fork.await_leader();
+  fork.raise_version(kA, 6);
+  fork.write(5);
+  fork.world.heal();
+  cluster.run_for(20s);
+  const auto change_at = [&](NodeId node) { return cluster.member(node, kShard)->topology()->change; };
+  fork.require(change_at(kA) == change_at(kC), "the two registers stay apart");
+  fork.reunite();
+}
+
+/// C's new keeper misses its appointment and one more change. Then all restart, and B without its volume.
+void stuck_register_waits_for_consent(FailoverCluster& cluster) {
+  Fork fork(cluster);
+  cluster.crash(kC);
+  fork.world.put_back(kC, ShardId{}, {});
+  fork.world.hide_topologies(kC, fork.world.now() + 12s);
+  fork.world.start(kC);
+  cluster.run_for(5s);
+  fork.hand_over(kB);
+  fork.write(5);
+  fork.crash_all();
+  Volumes volumes(cluster);
+  volumes.unmount(kB);
+  fork.note_lost_volumes();
+  fork.world.start_all();
+  cluster.run_for(40s);
+  fork.require(!has_register_restarted(*cluster.newest()), "the register was rebuilt without consent");
+  fork.require(cluster.leader(kShard) == NodeId{}, "the register is not stuck");
+  fork.reunite();
+}
+
+/// A's seat moves while it is down. Then all nodes fail, and only A and B return.
+void missing_nodes_are_given_up_after_a_seat_has_moved(FailoverCluster& cluster) {
+  Fork fork(cluster);
+  cluster.crash(kA);
+  cluster.run_for(5s);
+  fork.command(kB, {rpc::ControlAction::give_keepers, "", "", {"node-4", "node-2", "node-3"}});
+  fork.await("the seat has moved", [&] { return is_keeper(*cluster.newest(), kFourth); });
+  cluster.run_for(2s);
+  fork.crash_all();
+  for (const NodeId node : {kA, kB}) fork.world.start(node);
+  cluster.run_for(5s);
+  const NodeId asked = cluster.random().chance(500'000) ? kA : kB;
+  fork.await("the promoted copy leads", [&] {
+    if (cluster.leader(kShard) == asked) return true;
+    fork.world.tell({asked, Role::router, {}}, {asked, Role::member, kShard}, ForcePromotion{0, true});
+    cluster.run_for(4s);
+    return false;
+  });
+}
+
+/// The old volumes of A and B return after C has rebuilt the register, with or without raised epochs.
+template <bool IsRaised>
+void replaced_register_stops(FailoverCluster& cluster) {
+  Fork fork(cluster);
+  if (IsRaised) fork.command(kA, {rpc::ControlAction::raise_epochs, "", "", {}, kFirstRaisedVersion});
+  cluster.run_for(3s);
+  cluster.crash(kC);
+  if (IsRaised) fork.command(kA, {rpc::ControlAction::raise_epochs, "", "", {}, 2 * kFirstRaisedVersion});
+  cluster.run_for(3s);
+  fork.write(5);
+  Volumes volumes(cluster);
+  for (const NodeId node : {kA, kB}) volumes.unmount(node);
+  fork.world.start_all();
+  cluster.run_for(5s);
+  rebuild_keepers(fork.world, kC);
+  fork.await_leader();
+  cluster.run_for(3s);
+  fork.write(5);
+  const std::uint64_t history = cluster.newest()->history;
+  cluster.crash(kC);
+  volumes.mount_all();
+  fork.note_lost_volumes();
+  fork.await_leader();
+  fork.write(5);
+  fork.world.start(kC);
+  cluster.run_for(20s);
+  fork.require(cluster.leader(kShard) == NodeId{}, "the replaced register still has a primary");
+  fork.require(cluster.newest()->history <= history, "the register was rebuilt without consent");
+  fork.reunite();
+  fork.require(cluster.newest()->history > history, "the later history has not won");
+}
+
+/// The fourth node has got a copy since the snapshot, and has the only one that was not rolled back.
+void removed_copy_is_kept_without_proof(FailoverCluster& cluster) {
+  Fork fork(cluster);
+  fork.raise_version(kA, 1);
+  fork.snapshot();
+  fork.command(kA, {rpc::ControlAction::add_copy, "shard-1", "node-4"});
+  fork.await("the new copy is in sync", [&] { return in_sync(cluster, kFourth); });
+  fork.write(5);
+  cluster.crash(kFourth);
+  fork.roll_back({kA, kB, kC});
+  fork.await_leader();
+  fork.raise_version(kA, 6);
+  fork.reunite();
+}
+
+/// The slots have moved to the second shard since the snapshot, and only its node is not rolled back.
+void forgotten_migration_is_set_aside(FailoverCluster& cluster) {
+  constexpr ShardId kDestination{2};
+  Fork fork(cluster);
+  fork.snapshot();
+  cluster.move_all(kShard, kDestination);
+  fork.await("the slots have moved", [&] { return cluster.newest()->slots[0] == kDestination; });
+  cluster.run_for(2s);
+  fork.write(10);
+  cluster.crash(kB);
+  fork.roll_back({kA, kC});
+  fork.await_leader();
+  fork.raise_version(kA, 8);
+  fork.reunite();
+}
+
+Scenario on_three_nodes(const char* name, void (*script)(FailoverCluster&), bool skips_versions = true) {
+  return {.name = name,
+          .script = script,
+          .members = 3,
+          .first_keeper = 1,
+          .set_limits = skips_versions ? nullptr : skip_no_versions};
+}
+
+}  // namespace
+
+const std::vector<Scenario>& history_scenarios() {
+  static const std::vector<Scenario> kAll = {
+      on_three_nodes("repeated-epoch-has-another-name", repeated_epoch_has_another_name, false),
+      on_three_nodes("trimmed-log-proves-nothing", trimmed_log_proves_nothing, false),
+      on_three_nodes("versions-do-not-repeat-after-a-rollback", versions_do_not_repeat_after_a_rollback),
+      on_three_nodes("higher-epoch-is-outbid", higher_epoch_is_outbid, false),
+      on_three_nodes("stuck-register-waits-for-consent", stuck_register_waits_for_consent),
+      on_three_nodes("replaced-register-stops", replaced_register_stops<false>),
+      on_three_nodes("replaced-register-stops-despite-higher-versions", replaced_register_stops<true>),
+      {.name = "two-majorities-converge", .script = two_majorities_converge, .members = 3},
+      {.name = "missing-nodes-are-given-up-after-a-seat-has-moved",
+       .script = missing_nodes_are_given_up_after_a_seat_has_moved,
+       .members = 4,
+       .first_keeper = 1},
+      {.name = "forgotten-migration-is-set-aside",
+       .script = forgotten_migration_is_set_aside,
+       .members = 1,
+       .keepers = 1,
+       .shards = 2},
+      {.name = "removed-copy-is-kept-without-proof",
+       .script = removed_copy_is_kept_without_proof,
+       .members = 3},
+  };
+  return kAll;
+}
+
+}  // namespace dkv::sim
