@@ -82,7 +82,7 @@ void KeeperActor::accept(const Ballot& ballot, std::string bytes, bool is_castin
                                           " proposed an invalid topology: " + decoded.error().message);
     }
     auto topology = std::make_shared<const Topology>(std::move(*decoded));
-    if (supersedes(accepted_, topology, options_.rules))
+    if (supersedes(accepted_, topology, options_.rules) || would_go_back(topology))
       return answer(from, peer::RegisterNack{ballot, state_.promised});
     // Registrars treat a topology as chosen if a node holds it without being one of its keepers. So a keeper
     // that is being replaced may vote only if its vote decides (C3).
@@ -155,6 +155,12 @@ void KeeperActor::describe_node(const peer::NodeQuery& message, const Address& f
   // The incarnation is on disk already, so only a keeper that cannot save waits for the turn's end.
   if (retry_at_ == kNever) return out.send(from, std::move(state));
   answers_.emplace_back(from, std::move(state));
+}
+
+/// N5: only a node that knows the other side of a rollback proposes a version below a chosen one.
+bool KeeperActor::would_go_back(const TopologyPtr& proposed) const {
+  return chosen_.topology && proposed->version < chosen_.topology->version && options_.rules.never_older &&
+         !supersedes(proposed, chosen_.topology, options_.rules);
 }
 
 /// By what it has accepted last.

@@ -64,6 +64,7 @@ class KeeperActor final : public Actor {
   void inform_silent_nodes();
   bool is_named_by(const Topology& topology) const;
   bool is_only_keeper() const;
+  bool would_go_back(const TopologyPtr& proposed) const;
   peer::KeeperIdentity identity() const { return {state_.incarnation, state_.since}; }
   std::string topology_unless(const Ballot& known) const;
   void answer(const Address& from, Message message);

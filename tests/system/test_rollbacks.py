@@ -105,6 +105,7 @@ class Rollbacks(SystemTest):
         cluster.wait_ready("d")
         self.snapshot(cluster)
         self.succeeds(cluster.cli("shard", "add-copy", "s", "d"))
+        cluster.wait_healthy()
         keys = self.write(cluster, "first/", 5)
         self.write(cluster, "unneeded/", 1)
         self.roll_back(cluster, "abc")
