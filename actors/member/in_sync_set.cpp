@@ -46,12 +46,12 @@ void InSyncSet::on_grant(NodeId node, const peer::LeaseGrant& grant, TimePoint n
   lease_.granted(node, view_.rules.lease_from_sending ? *sent : now);
 }
 
-bool InSyncSet::on_ack(NodeId node, const peer::ReplicaAck& ack) {
+bool InSyncSet::on_ack(NodeId node, const peer::ReplicaAck& ack, TimePoint now) {
   Replica& replica = replicas_[node];
   if (replica.incarnation == 0) replica.incarnation = ack.incarnation;
   if (replica.incarnation != ack.incarnation) return false;
   replica.acked_epoch = ack.epoch;
-  policy_.on_ack(node, ack.process);
+  policy_.on_ack(node, ack.process, now);
   return true;
 }
 
@@ -74,7 +74,10 @@ void InSyncSet::review(TimePoint now, Effects& out) {
   if (!primary_.moves(now) && primary_.waits_for_own_log() && view_.rules.quiet) return;
   for (const NodeId node : view_.shard->in_sync) {
     const char* reason = reason_to_drop(node, now);
-    if (reason != nullptr && !primary_.went_back(node) && policy_.give_way(now, out)) return;      // G2
+    if (reason != nullptr && !primary_.went_back(node)) {
+      if (policy_.give_way(now, out)) return;   // G2
+      if (policy_.doubts_cause(now)) continue;  // G10
+    }
     if (reason == nullptr && view_.rules.drop_early) reason = policy_.reason_to_leave(node, now);  // G3
     if (reason != nullptr) return drop(node, reason, now, out);
   }

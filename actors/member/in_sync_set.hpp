@@ -31,7 +31,7 @@ class InSyncSet {
 
   void on_grant(NodeId node, const peer::LeaseGrant& grant, TimePoint now);
   /// Returns false if the acknowledgement comes from a replaced folder and must be discarded.
-  bool on_ack(NodeId node, const peer::ReplicaAck& ack);
+  bool on_ack(NodeId node, const peer::ReplicaAck& ack, TimePoint now);
   /// A proposal to drop or admit `node` has settled. From now on the topology says whether it counts.
   void on_settled(NodeId node);
   /// Recomputes the counted set and gives it to the primary. Call after each change of the topology.

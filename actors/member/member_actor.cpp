@@ -312,8 +312,8 @@ bool MemberActor::handle(peer::CopyCondition& message, const Address& from, Time
   return true;
 }
 
-bool MemberActor::handle(peer::ReplicaAck& message, const Address& from, TimePoint, Effects&) {
-  return is_leading() && !in_sync_->on_ack(from.node, message);
+bool MemberActor::handle(peer::ReplicaAck& message, const Address& from, TimePoint now, Effects&) {
+  return is_leading() && !in_sync_->on_ack(from.node, message, now);
 }
 
 // ---- surveys

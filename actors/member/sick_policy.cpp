@@ -18,6 +18,8 @@ constexpr Duration kSuspicionPause = 10s;
 constexpr Duration kNetworkReviewPause = 10min;
 // Enough for a machine to restart. The shard serves no reads meanwhile.
 constexpr Duration kLongestTakeoverWait = 5min;
+// Much longer than a burst of writes, or than a healthy replica needs to catch up after a restart.
+constexpr Duration kLastingLag = 10s;
 
 using Blame = NodeVerdicts::Blame;
 }  // namespace
@@ -31,8 +33,9 @@ void SickPolicy::on_condition(NodeId node, const peer::CopyCondition& condition,
   if (condition.is_busy) pace_.on_busy(node, now);
 }
 
-void SickPolicy::on_ack(NodeId node, std::uint64_t process) {
+void SickPolicy::on_ack(NodeId node, std::uint64_t process, TimePoint now) {
   Replica& replica = replicas_[node];
+  replica.acked_at = now;
   const std::uint64_t before = std::exchange(replica.process, process);
   if (before == 0 || before == process) return;
   replica.probation = {};
@@ -62,6 +65,7 @@ void SickPolicy::tick(TimePoint now, Effects& out) {
     if (view_.rules.probation_ends) probation.relent(now);
   }
   suspected_at_ ? review_suspicion(now, out) : review_own_network(now, out);
+  review_lasting_lag(now, out);
   review_own_disk(now, out);
 }
 
@@ -104,14 +108,14 @@ bool SickPolicy::is_sound(NodeId node, bool needs_room, TimePoint now) const {
   return is_responsive(node, now) && !in_sync_.is_stopping(node) && !in_sync_.is_damaged(node, now);
 }
 
-/// Enough other copies are in sync and sound, and `node` is not the only one outside their zone.
-bool SickPolicy::may_spare(NodeId node, bool needs_room, TimePoint now) const {
+/// Enough other copies are in sync and count, and `node` is not the only one outside their zone.
+bool SickPolicy::may_spare(NodeId node, const auto& counts) const {
   if (!view_.rules.keep_two) return true;
   unsigned others = 0;
   const std::string* zone = nullptr;  // of the first other copy
   bool is_one_zone = true;
   const auto count = [&](NodeId other) {
-    if (other == node || !is_sound(other, needs_room, now)) return;
+    if (other == node || !counts(other)) return;
     const std::string& its_zone = view_.topology->find_node(other)->zone;
     if (others++ == 0) zone = &its_zone;
     is_one_zone = is_one_zone && its_zone == *zone;
@@ -120,6 +124,10 @@ bool SickPolicy::may_spare(NodeId node, bool needs_room, TimePoint now) const {
   count(view_.self.node);
   if (zone == nullptr || others < std::max(view_.topology->min_in_sync, 2U)) return false;
   return zone->empty() || !is_one_zone || view_.topology->find_node(node)->zone == *zone;
+}
+
+bool SickPolicy::may_spare(NodeId node, bool needs_room, TimePoint now) const {
+  return may_spare(node, [&](NodeId other) { return is_sound(other, needs_room, now); });
 }
 
 const char* SickPolicy::reason_to_leave(NodeId node, TimePoint now) const {
@@ -135,7 +143,12 @@ bool SickPolicy::holds_back(NodeId node, TimePoint now) const {
   if (rests_alone(node, now)) return true;
   const peer::CopyCondition condition = condition_of(node, now);
   // A restart or a checkpoint frees a little space on a full disk, and the next writes would fill it again.
-  if (condition.is_low && view_.rules.admit_with_room && may_spare(node, true, now)) return true;
+  // A hiccup of another copy is no reason to risk that. If that copy has failed, it is soon dropped.
+  const auto has_space = [&](NodeId other) {
+    return !condition_of(other, now).is_low && !in_sync_.is_stopping(other) &&
+           !in_sync_.is_damaged(other, now);
+  };
+  if (condition.is_low && view_.rules.admit_with_room && may_spare(node, has_space)) return true;
   const auto found = replicas_.find(node);
   const bool is_on_probation = found != replicas_.end() && found->second.probation.holds_back(now);
   return (is_on_probation || sickness_of(node, now) != nullptr) && may_spare(node, condition.is_full, now);
@@ -238,6 +251,21 @@ void SickPolicy::review_own_network(TimePoint now, Effects& out) {
   view_.log(LogLevel::warning, "this node's links to the other nodes lose packets: pausing heartbeats", out);
 }
 
+/// A link that is too thin may still carry each write in time, so that no replica is ever due to be dropped.
+/// But the last one in sync lags all the time, and the other one never catches up.
+void SickPolicy::review_lasting_lag(TimePoint now, Effects& out) {
+  const auto lags = [&](NodeId node) { return was_heard_lately(node, now) && pace_.is_delayed(node, now); };
+  const ShardInfo& shard = *view_.shard;
+  if (shard.in_sync.size() != 1 || !lags(shard.in_sync.front()) ||
+      std::ranges::count_if(shard.replicas, lags) < 2 || !needs_a_replica() || view_.isolated || is_quiet()) {
+    lagging_since_ = kNever;
+    return;
+  }
+  lagging_since_ = std::min(lagging_since_, now);
+  if (now - lagging_since_ >= kLastingLag && backoff_.allows_move(now) && do_all_replicas_fail(now))
+    give_way(now, out);
+}
+
 bool SickPolicy::has_own_cause(NodeId node, TimePoint now) const {
   const peer::CopyCondition condition = condition_of(node, now);
   return ((condition.is_busy || condition.is_slow) && view_.rules.blame_slow_disks) ||
@@ -247,6 +275,16 @@ bool SickPolicy::has_own_cause(NodeId node, TimePoint now) const {
 bool SickPolicy::was_heard_lately(NodeId node, TimePoint now) const {
   const auto found = replicas_.find(node);
   return found != replicas_.end() && now - found->second.heard_at < kWitnessLifetime;
+}
+
+/// On a bad link, heartbeats arrive late or never, but the replica's own messages still do.
+bool SickPolicy::is_running(NodeId node, TimePoint now) const {
+  if (has_fresh_grant(node, now)) return true;
+  const auto found = replicas_.find(node);
+  if (found == replicas_.end()) return false;
+  const Replica& replica = found->second;
+  return now - replica.heard_at < view_.timing.lease / 2 ||
+         replica.acked_at - replica.heard_at > 2 * view_.timing.heartbeat;
 }
 
 /// At least two replicas lag, are silent or have a bad link, none keeps up, and no in-sync one has a cause of
@@ -288,11 +326,26 @@ bool SickPolicy::is_last_chance(TimePoint now) const {
   if (!risks_dead_end() || !view_.rules.suspect_early) return false;
   const NodeId last = view_.shard->in_sync.front();
   if (view_.verdicts->blame_for_link(last) != Blame::neither) return may_strand_writes();
-  if (!has_fresh_grant(last, now)) return false;  // a plain death must not pause reads
-  // The fault may be too new for the probes. With a second witness, G2 decides.
-  const auto is_witness = [&](NodeId node) { return node != last && was_heard_lately(node, now); };
-  return !has_own_cause(last, now) && !condition_of(last, now).is_full && backoff_.allows_move(now) &&
-         std::ranges::none_of(view_.shard->replicas, is_witness);
+  return may_be_own_fault(now) && !has_own_cause(last, now);
+}
+
+/// Nothing shows that this node can reach its last in-sync replica. The probes may miss a new fault, and pass
+/// a link that is too thin. Another replica clears this node only if it has received more.
+bool SickPolicy::may_be_own_fault(TimePoint now) const {
+  const NodeId last = view_.shard->in_sync.front();
+  if (!is_running(last, now)) return false;  // a plain death must not pause reads
+  const auto is_ahead = [&](NodeId node) { return primary_.durable_on(node) > primary_.durable_on(last); };
+  return !condition_of(last, now).is_full && backoff_.allows_move(now) &&
+         std::ranges::none_of(view_.shard->replicas, is_ahead);
+}
+
+/// A disk that really hangs soon stops the replica's grants.
+bool SickPolicy::doubts_cause(TimePoint now) const {
+  if (!view_.avoids_sick_nodes() || view_.shard->in_sync.size() != 1 || !view_.rules.suspect_early)
+    return false;
+  const NodeId last = view_.shard->in_sync.front();
+  return condition_of(last, now).is_busy && has_fresh_grant(last, now) && !term_.is_stuck(now) &&
+         view_.verdicts->blame_for_link(last) == Blame::neither && risks_dead_end() && may_be_own_fault(now);
 }
 
 /// The last in-sync replica must stay, even if it is down.

@@ -37,7 +37,7 @@ class SickPolicy {
   void on_condition(NodeId node, const peer::CopyCondition& condition, TimePoint now);
   void on_grant(NodeId node, TimePoint now) { replicas_[node].heard_at = now; }
   /// A restart ends a probation: it is how operators fix a node.
-  void on_ack(NodeId node, std::uint64_t process);
+  void on_ack(NodeId node, std::uint64_t process, TimePoint now);
   void on_dropped(NodeId node, TimePoint now) { replicas_[node].probation.begin(now); }
   void on_admitted(NodeId node, TimePoint now);
   /// Call in each turn, before the questions below.
@@ -47,6 +47,9 @@ class SickPolicy {
   /// G2, G8, G10: call before a silent or blocking replica is dropped. True if the primary goes quiet
   /// instead.
   bool give_way(TimePoint now, Effects& out);
+  /// G10: call if it does not. True if the last in-sync replica must stay a little longer: it reports a busy
+  /// disk, which may be a hiccup that hides a fault of this node.
+  bool doubts_cause(TimePoint now) const;
   /// G10: one replica is in sync, and the probes say that this node may be unable to send it a large write.
   bool may_strand_writes() const;
   /// The primary must send no heartbeats and propose nothing, so that a replica takes over.
@@ -71,7 +74,8 @@ class SickPolicy {
   struct Replica {
     peer::CopyCondition condition{};
     TimePoint reported_at{};
-    TimePoint heard_at{};
+    TimePoint heard_at{};  // in answer to a heartbeat
+    TimePoint acked_at{};
     std::uint64_t process = 0;
     Probation probation{};
   };
@@ -82,10 +86,13 @@ class SickPolicy {
   bool misses_heartbeats(NodeId node, TimePoint now) const;
   bool is_responsive(NodeId node, TimePoint now) const;
   bool is_sound(NodeId node, bool needs_room, TimePoint now) const;
+  bool may_spare(NodeId node, const auto& counts) const;
   bool may_spare(NodeId node, bool needs_room, TimePoint now) const;
   bool is_slow_but_needed(NodeId node, TimePoint now) const;
   bool has_own_cause(NodeId node, TimePoint now) const;
   bool was_heard_lately(NodeId node, TimePoint now) const;
+  bool is_running(NodeId node, TimePoint now) const;
+  bool may_be_own_fault(TimePoint now) const;
   bool needs_a_replica() const;
   bool risks_dead_end() const;
   bool is_last_chance(TimePoint now) const;
@@ -93,6 +100,7 @@ class SickPolicy {
   bool rests_alone(NodeId node, TimePoint now) const;
   bool do_all_replicas_fail(TimePoint now) const;
   void review_own_network(TimePoint now, Effects& out);
+  void review_lasting_lag(TimePoint now, Effects& out);
   void review_suspicion(TimePoint now, Effects& out);
   void review_own_disk(TimePoint now, Effects& out);
 
@@ -106,6 +114,7 @@ class SickPolicy {
   std::map<NodeId, Replica> replicas_;
   std::optional<TimePoint> suspected_at_;  // G2
   TimePoint suspects_again_at_{};
+  TimePoint lagging_since_ = kNever;
   TimePoint awaits_again_at_{};  // G10
   TimePoint reviews_network_at_{};
   bool is_hung_ = false;

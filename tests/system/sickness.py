@@ -203,10 +203,10 @@ def missing_volume(folder: pathlib.Path) -> Iterator[None]:
 
 
 @contextlib.contextmanager
-def thin_link(node: str, inbound: bool = False) -> Iterator[None]:
-    """Limits what the node sends to 4 Mbit/s, or else what it receives."""
+def thin_link(node: str, inbound: bool = False, mbit_per_s: int = 4) -> Iterator[None]:
+    """Limits what the node sends, or else what it receives."""
     tc, device = ("tc", f"to-{node}") if inbound else (f"tc -n {node}", "eth0")
-    system(f"{tc} qdisc add dev {device} root tbf rate 4mbit burst 16kb latency 200ms")
+    system(f"{tc} qdisc add dev {device} root tbf rate {mbit_per_s}mbit burst 16kb latency 200ms")
     try:
         yield
     finally:

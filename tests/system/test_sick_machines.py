@@ -121,6 +121,16 @@ class BadLink(ThreeMachines):
         self.start(primary=SICK)
         self.expect_takeover(sickness.thin_link(SICK), size=1 << 20, pause_s=0.5)
 
+    def test_a_primary_with_a_thin_link_gives_way_while_a_replica_restarts(self):
+        self.start(primary=SICK)
+        with self.writing(size=100_000, pause_s=0.1):
+            self.assertEqual(self.nodes.stop(HEALTHY[1]), 0)
+            with sickness.thin_link(SICK, mbit_per_s=2):
+                self.nodes.start(HEALTHY[1])
+                self.expect_shards(lambda shard: shard["primary"] != SICK, "healthy nodes lead all shards")
+                self.expect_writes()
+        self.expect_nothing_lost()
+
     def test_an_idle_primary_that_loses_packets_gives_way(self):
         self.start(primary=SICK)
         with sickness.lost_packets(SICK):

@@ -15,7 +15,7 @@ Errc SteadyWriter::ask(OpCode code, const std::string& key, AckMode ack) {
   const ShardId shard = world.topology().owner_of(key);
   const NodeId primary = cluster_.newest_of(shard).primary;
   const auto bytes =
-      std::make_shared<std::string>(key + std::string(code == OpCode::put ? kValueBytes : 0, 'v'));
+      std::make_shared<std::string>(key + std::string(code == OpCode::put ? value_bytes_ : 0, 'v'));
   const std::string_view both = *bytes;
   rpc::Request request;
   request.type = rpc::Type::operations;

@@ -12,9 +12,6 @@ namespace dkv::sim {
 
 class SteadyWriter {
  public:
-  /// Its frames do not fit one packet.
-  static constexpr std::size_t kValueBytes = 2'000;
-
   struct Progress {
     std::uint64_t writes = 0;
     Duration longest_stall{};  // of one round over all shards
@@ -25,6 +22,7 @@ class SteadyWriter {
 
   /// Of each attempt.
   void set_timeout(Duration timeout) { timeout_ = timeout; }
+  void set_value_bytes(std::size_t bytes) { value_bytes_ = bytes; }
   /// Runs the world meanwhile. It retries a write until it is acknowledged.
   Progress write_for(Duration time);
   /// One attempt, at the registered primary.
@@ -37,6 +35,7 @@ class SteadyWriter {
 
   FailoverCluster& cluster_;
   Duration timeout_ = 3s;
+  std::size_t value_bytes_ = 2'000;  // its frames do not fit one packet
   std::vector<std::string> acknowledged_;
   std::uint64_t keys_ = 0;
 };

@@ -588,6 +588,68 @@ void any_restarts_beside_a_wrong_mtu(Trio& trio) {
   expect_recovery_without(trio, kA);
 }
 
+/// The link carries 2 Mbit/s, and clients write faster than that.
+void thin_primary_beside_a_restart(Trio& trio) {
+  trio.enable_probes();
+  Random& random = trio.cluster.random();
+  trio.writer.set_value_bytes(100'000);
+  trio.writer.set_timeout(200ms);
+  trio.stop(kC);
+  trio.writer.write_for(random.between(Duration{100ms}, Duration{1s}));
+  trio.world.set_sickness(kA, {.time_per_byte = 4us});
+  trio.writer.write_for(random.between(Duration{10ms}, Duration{3s}));
+  trio.world.start(kC);
+  for (int step = 0; step < 100 && !trio.leads_nothing(kA); ++step) {
+    for (const ShardInfo& shard : trio.world.topology().shards) {
+      if (trio.cluster.newest_of(shard.id).primary == kA) trio.writer.write(shard.id);
+    }
+    trio.cluster.run_for(100ms);
+  }
+  trio.expect(trio.leads_nothing(kA), "healthy nodes lead all shards");
+  trio.writer.set_value_bytes(2'000);
+  trio.writer.set_timeout(3s);
+  trio.writer.write_for(10s);
+  trio.expect_full_speed();
+  trio.writer.expect_no_loss();
+}
+
+/// A replica has just reported a slow sync, which seems to explain why it lags.
+void mtu_breaks_on_busy_machines(Trio& trio) {
+  trio.enable_probes();
+  Random& random = trio.cluster.random();
+  const std::uint64_t busy = 1 + random.below(3);
+  const auto set_disks = [&](Duration sync_time) {
+    if ((busy & 1) != 0) trio.world.set_sickness(kB, {.sync_time = sync_time});
+    if ((busy & 2) != 0) trio.world.set_sickness(kC, {.sync_time = sync_time});
+  };
+  trio.world.set_sickness(kA, {.sync_time = 450ms});
+  set_disks(450ms);
+  trio.writer.write_for(random.between(Duration{500ms}, Duration{1500ms}));
+  set_disks({});
+  trio.world.set_sickness(kA, kWrongMtu);
+  trio.writer.set_timeout(200ms);
+  trio.writer.write_for(10s);
+  trio.writer.set_timeout(3s);
+  trio.destroy(kA);
+}
+
+/// A hiccup of the healthy replica is no reason to admit a full one, which would make the shard refuse
+/// writes.
+void full_replica_restarts_on_busy_machines(Trio& trio) {
+  trio.volumes[kB]->leave_free(std::uint64_t{64} << 10);
+  trio.writer.write_for(8s);
+  trio.expect_out(kB);
+  trio.cluster.crash(kB);
+  trio.world.start(kB);
+  const std::uint64_t version = trio.cluster.newest()->version;
+  for (int hiccup = 0; hiccup < 5; ++hiccup) {
+    trio.world.freeze(kC, trio.world.now() + 700ms);
+    trio.writer.write_for(2s);
+  }
+  trio.expect(trio.cluster.newest()->version == version, "the full replica never joins");
+  trio.expect_full_speed();
+}
+
 void idle_primary_hangs(Trio& trio) {
   trio.cluster.run_for(1s);
   trio.world.set_sickness(kA, {.hangs_until = trio.world.now() + 10s});
@@ -693,6 +755,18 @@ Scenario on_trio(const char* name, std::size_t first_keeper = 1) {
       .set_limits = [](NodeOptions& options) { options.log_retain_bytes = NodeOptions().log_retain_bytes; }};
 }
 
+Scenario with_large_values(Scenario scenario) {
+  scenario.set_limits = [](NodeOptions& options) {
+    const NodeOptions usual;
+    options.copy.freeze_bytes = usual.copy.freeze_bytes;
+    options.copy.freeze_log_bytes = usual.copy.freeze_log_bytes;
+    options.copy.max_bytes = usual.copy.max_bytes;
+    options.log_segment_bytes = std::uint64_t{1} << 20;
+    options.log_retain_bytes = usual.log_retain_bytes;
+  };
+  return scenario;
+}
+
 }  // namespace
 
 const std::vector<Scenario>& sick_scenarios() {
@@ -752,6 +826,9 @@ const std::vector<Scenario>& sick_scenarios() {
       on_trio<mtu_breaks_while_a_node_is_down<1>>("primary-mtu-breaks-beside-a-dead-node"),
       on_trio<mtu_breaks_while_a_node_is_down<2>>("replica-mtu-breaks-beside-a-dead-node"),
       on_trio<any_restarts_beside_a_wrong_mtu>("any-restarts-beside-a-wrong-mtu"),
+      with_large_values(on_trio<thin_primary_beside_a_restart>("thin-primary-beside-a-restart")),
+      on_trio<mtu_breaks_on_busy_machines>("mtu-breaks-on-busy-machines"),
+      on_trio<full_replica_restarts_on_busy_machines>("full-replica-restarts-on-busy-machines"),
       on_trio<idle_primary_hangs>("idle-primary-hangs"),
       on_trio<shared_disk_hangs>("shared-disk-hangs"),
       on_trio<rpc_port_is_closed>("rpc-port-is-closed"),
