@@ -99,7 +99,7 @@ Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId no
   const Address clock{node, Role::clock, shard.id};
   if (options.shares_time) {
     actors.push_back(
-        {thread, clock, std::make_unique<ClockActor>(clock, options.copy.clock, shard, options.process)});
+        {thread, clock, std::make_unique<ClockActor>(clock, options.copy.clock, shard, options.process, options.measures->of(shard.name))});
   }
   if (!storage) {
     actors.push_back(unopened_member(shard, node, options, thread, storage.error()));

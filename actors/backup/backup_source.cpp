@@ -40,7 +40,7 @@ void BackupSource::on_query(CallPtr asker, Position committed, TimePoint now, Ef
   if (known != 0 && !history_->contains(known) && !std::holds_alternative<backup::CheckQuery>(step))  // B8
     return refuse(call, {Errc::condition_failed, "the primary does not know the backup's history"}, out);
   if (const auto* completed = std::get_if<backup::Completed>(&step)) {
-    state_.copy.measures().backed_up_ms.set(completed->unix_ms);
+    note_backup(completed->unix_ms, out);
     answer(call, {}, out);
   } else if (std::holds_alternative<backup::FramesQuery>(step)) {
     ask_for_frames(std::move(call), committed, out);
@@ -49,6 +49,15 @@ void BackupSource::on_query(CallPtr asker, Position committed, TimePoint now, Ef
   } else {
     (std::holds_alternative<backup::MarkQuery>(step) ? marks_ : checks_).push_back(std::move(call));
   }
+}
+
+/// The replicas would hear of it within a second anyway, but the primary may crash before that.
+void BackupSource::note_backup(std::uint64_t unix_ms, Effects& out) {
+  state_.copy.measures().backed_up_ms.set(unix_ms);
+  if (!state_.topology->format_9) return;
+  const ShardId shard = state_.self.shard;
+  for (const NodeId node : state_.shard->replicas)
+    out.send({node, Role::clock, shard}, peer::TimeReply{.shard = shard, .backed_up_ms = unix_ms});
 }
 
 bool BackupSource::admit(std::uint64_t run, TimePoint now) {

@@ -71,6 +71,7 @@ class BackupSource {
     TimePoint forgotten_at;
   };
 
+  void note_backup(std::uint64_t unix_ms, Effects& out);
   bool admit(std::uint64_t run, TimePoint now);
   void ask_for_frames(Question call, Position committed, Effects& out);
   const char* objection_to(const backup::Query& query, const Revealed& revealed) const;

@@ -14,8 +14,8 @@ std::uint64_t in_ms(TimePoint now) { return dkv::in_ms(now.time_since_epoch()); 
 }  // namespace
 
 ClockActor::ClockActor(Address self, std::shared_ptr<ShardClock> clock, const ShardInfo& shard,
-                       std::uint64_t process)
-    : self_(self), clock_(std::move(clock)), process_(process) {
+                       std::uint64_t process, std::shared_ptr<ShardMeasures> measures)
+    : self_(self), clock_(std::move(clock)), process_(process), measures_(std::move(measures)) {
   learn(shard);
 }
 
@@ -34,10 +34,12 @@ void ClockActor::on_start(TimePoint now, Effects& out) {
 void ClockActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
   if (const auto* changed = std::get_if<TopologyChanged>(&envelope.message)) {
     if (const ShardInfo* shard = changed->topology->find_shard(self_.shard)) learn(*shard);
+    tells_backups_ = changed->topology->format_9;
   } else if (const auto* request = std::get_if<peer::TimeRequest>(&envelope.message)) {
     if (!clock_->is_known()) return;
     out.send(envelope.from,
-             peer::TimeReply{self_.shard, request->process, request->sent_ms, dkv::in_ms(clock_->at(now))});
+             peer::TimeReply{self_.shard, request->process, request->sent_ms, dkv::in_ms(clock_->at(now)),
+                             tells_backups_ ? measures_->backed_up_ms.value() : 0});
   } else if (const auto* reply = std::get_if<peer::TimeReply>(&envelope.message)) {
     handle(*reply, envelope.from.node, now);
   }
@@ -45,6 +47,7 @@ void ClockActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
 
 /// It counts from when it comes: this clock may be late by its way then, and is never early.
 void ClockActor::handle(const peer::TimeReply& reply, NodeId from, TimePoint now) {
+  if (reply.backed_up_ms > measures_->backed_up_ms.value()) measures_->backed_up_ms.set(reply.backed_up_ms);
   // One that was never asked for is from the future, and took very long.
   if (reply.process != process_ || in_ms(now) - reply.sent_ms > dkv::in_ms(kLongestWay)) return;
   if (from == primary_ || !clock_->is_known()) clock_->learn(std::chrono::milliseconds(reply.time_ms), now);

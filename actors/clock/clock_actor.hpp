@@ -7,13 +7,16 @@
 
 #include "actors/clock/shard_clock.hpp"
 #include "actors/runtime/actor.hpp"
+#include "actors/runtime/measures.hpp"
 
 namespace dkv {
 
 class ClockActor final : public Actor {
  public:
   /// `process`: different in every run: an answer to an earlier run counts for nothing.
-  ClockActor(Address self, std::shared_ptr<ShardClock> clock, const ShardInfo& shard, std::uint64_t process);
+  /// `measures`: has the time of the shard's last backup, which travels with the shard's time.
+  ClockActor(Address self, std::shared_ptr<ShardClock> clock, const ShardInfo& shard, std::uint64_t process,
+             std::shared_ptr<ShardMeasures> measures);
 
   void on_start(TimePoint now, Effects& out) override;
   void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
@@ -27,6 +30,8 @@ class ClockActor final : public Actor {
   Address self_;
   std::shared_ptr<ShardClock> clock_;
   std::uint64_t process_;
+  std::shared_ptr<ShardMeasures> measures_;
+  bool tells_backups_ = false;  // every node can read them
   std::vector<NodeId> others_;  // members of the shard
   NodeId primary_;
   TimePoint ask_at_ = kNever;

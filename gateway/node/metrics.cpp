@@ -181,7 +181,7 @@ void add_measures(const Measures& measures, Page& page) {
   family("distrikv_scrub_bytes_total", "counter", "Bytes that scrubs have checked.",
          &ShardMeasures::scrub_bytes);
   page.family("distrikv_backup_age_seconds", "gauge",
-              "Time since the last restore point that was reported to this node as the shard's primary.");
+              "Time since the shard's last restore point that this copy knows of.");
   const double now = in_seconds(std::chrono::system_clock::now().time_since_epoch());
   for (const auto& [shard, one] : shards) {
     if (const std::uint64_t at_ms = one->backed_up_ms.value(); at_ms != 0)

@@ -23,6 +23,7 @@
 #include "gateway/node/bootstrap/new_clients.hpp"
 #include "gateway/node/bootstrap/registered_host.hpp"
 #include "gateway/node/copy_placement.hpp"
+#include "gateway/node/folder/backup_time_files.hpp"
 #include "gateway/node/folder/clock_files.hpp"
 #include "gateway/node/folder/data_folder.hpp"
 #include "gateway/node/folder/files_in_use.hpp"
@@ -196,6 +197,7 @@ class RunningNode final : public Node {
     if (const TopologyPtr newest = layout_.newest()) layout_.save(*newest);
     clocks_.keep_all();
     histories_.save_all();
+    backup_times_.save_all();
     repairs_.write_markers();
     http_.reset();
     foreign_.reset();
@@ -218,6 +220,7 @@ class RunningNode final : public Node {
     const NodeResources resources = resources_of(data_);
     options_.verdicts->note_space(resources.disk_bytes, resources.disk_free_bytes);
     clocks_.keep();
+    backup_times_.save(runtime::boot_now());
     memory_.tend();
     budget_monitor_.sample(runtime::boot_now());
     if (const TimePoint now = runtime::boot_now(); advisor_.is_due(now))
@@ -488,6 +491,7 @@ class RunningNode final : public Node {
     placement_.remove(id);
     clocks_.forget(data_.shard_paths(name).log + "/clock");
     histories_.forget(data_.shard_paths(name).log);
+    backup_times_.forget(data_.shard_paths(name).log);
     options_.measures->forget(name);
     setup_.log(LogLevel::info, "shard " + name + ": replica removed from this node");
   }
@@ -534,6 +538,7 @@ class RunningNode final : public Node {
     if (!storage) return recovery_.on_open_failed(shard, storage.error());
     for (const std::string& path : store_paths(shard.name)) in_use_.add(path);
     storage->history = histories_.open(data_.shard_paths(shard.name).log);
+    backup_times_.open(data_.shard_paths(shard.name).log, options_.measures->of(shard.name));
     const auto syncs = std::make_shared<CopyLatency>(setup_.options.slow.slow);
     options_.measures->of(shard.name)->show_latency({}, syncs);
     storage->log = with_timed_syncs(std::move(storage->log), syncs);
@@ -614,6 +619,7 @@ class RunningNode final : public Node {
   KnownIdentity identity_;
   ClockFiles clocks_;
   HistoryFiles histories_;
+  BackupTimeFiles backup_times_;
   Layout layout_;
   Repairs repairs_;
   DiskRecovery recovery_{data_, setup_.log};

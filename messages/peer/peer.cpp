@@ -84,7 +84,10 @@ void list_fields(auto& io, Is<CopyState> auto& m) {
 }
 void list_fields(auto& io, Is<TimeRequest> auto& m) { io(Feature{1}, m.shard, m.process, m.sent_ms); }
 void list_fields(auto& io, Is<TimeReply> auto& m) {
-  io(Feature{1}, m.shard, m.process, m.sent_ms, at_most(m.time_ms, kMaxTimeMs));
+  const std::size_t count = io.varying_array(m.backed_up_ms != 0 ? 5 : 4);
+  io.elements(Feature{1}, m.shard, m.process, m.sent_ms, at_most(m.time_ms, kMaxTimeMs));
+  if (count == 5) io.elements(at_most(m.backed_up_ms, kMaxTimeMs));
+  io.require(count == (m.backed_up_ms != 0 ? 5U : 4U));
 }
 void list_fields(auto& io, Is<NodeQuery> auto& m) {
   io(Feature{(m.request & compat::kAsksForUsers) != 0 ? 4U : 2U}, m.process, m.request);

@@ -209,12 +209,13 @@ struct TimeRequest {
   bool operator==(const TimeRequest&) const = default;
 };
 
-/// The answer of one who knows.
+/// The answer of one who knows. After a backup, the primary also sends one unasked, with process 0.
 struct TimeReply {
   ShardId shard;
   std::uint64_t process = 0;
   std::uint64_t sent_ms = 0;
-  std::uint64_t time_ms = 0;  // by the clock that records end by
+  std::uint64_t time_ms = 0;       // by the clock that records end by
+  std::uint64_t backed_up_ms = 0;  // Unix time of the shard's last backup; 0: none, or before format 9
   bool operator==(const TimeReply&) const = default;
 };
 

@@ -166,7 +166,7 @@ groups:
         annotations:
           summary: "The token of user {{ $labels.user }} expires within 14 days, or has expired. Run distrikv user list."
 
-      # The lowest age that any copy reports. Nodes forget it when they restart, so the last week's samples count too.
+      # The lowest age that any copy reports. Nodes before 0.5.0 forget it when they restart, so the last week's samples count too.
       - alert: DistrikvBackupIsOld
         expr: |
           time() - max by (job, shard) (max_over_time((time() - distrikv_backup_age_seconds)[7d:5m])) > 26 * 3600

@@ -17,6 +17,31 @@ def usages(cluster):
 
 
 class ClusterReport(SystemTest):
+    def test_the_time_of_the_last_backup_survives_failovers_and_restarts(self):
+        def backed_up_ms():
+            return [usage and usage["backed_up_ms"] for usage in usages(cluster)]
+
+        def reports_age(node):
+            return b"\ndistrikv_backup_age_seconds{" in cluster.http(node, "GET", "/metrics").body
+
+        cluster = self.cluster({"s": ["b", "c"]})
+        cluster.wait_healthy()
+        self.succeeds(cluster.cli("backup", str(cluster.folder / "backup"), "--timeout=60"))
+        first = eventually(lambda: all(times := backed_up_ms()) and times, "the report has the backup")
+        eventually(lambda: reports_age("c"), "the replica knows of it")
+        cluster.kill("b")
+        eventually(lambda: report(cluster).get("failovers") and backed_up_ms() == first, "the new primary knows the time")
+
+        cluster.wipe("b")
+        cluster.start("b")
+        eventually(lambda: reports_age("b"), "a new folder learns the time")
+        eventually(lambda: any(cluster.data("c").glob("shard-s/**/backed-up")), "the time is saved")
+        cluster.kill("b", "c")
+        cluster.start("c")
+        eventually(lambda: reports_age("c"), "a restarted node knows the time")
+        cluster.start("b")
+        eventually(lambda: backed_up_ms() == first, "the report has the same time")
+
     def test_usage_failovers_and_many_callers(self):
         cluster = self.cluster({"s": ["b", "c"]})
         for key in "xyz":

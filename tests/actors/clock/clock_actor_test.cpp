@@ -29,7 +29,8 @@ class SharedClock : public testing::Test {
 
   std::shared_ptr<ShardClock> clock_ =
       std::make_shared<ShardClock>(std::nullopt, MachineTime{"", TimePoint{}, 2h});
-  ClockActor actor_{kOwnClock, clock_, one_shard()->shards[0], kProcess};
+  std::shared_ptr<ShardMeasures> measures_ = std::make_shared<ShardMeasures>();
+  ClockActor actor_{kOwnClock, clock_, one_shard()->shards[0], kProcess, measures_};
   Conversation world_{actor_};
 };
 
@@ -80,6 +81,21 @@ TEST_F(SharedClock, TellsTheTimeIfItKnows) {
   world_.tell(request, kOtherClock);
   EXPECT_EQ(world_.said<peer::TimeReply>(), (peer::TimeReply{kShard, 99, 123, in_ms(time())}));
   EXPECT_EQ(world_.last_to(), kOtherClock);
+}
+
+TEST_F(SharedClock, KeepsTheLatestBackupTimeAndTellsItFromFormat9) {
+  for (const std::uint64_t time_ms : {500U, 300U, 0U})
+    world_.tell(peer::TimeReply{.shard = kShard, .backed_up_ms = time_ms}, kOtherClock);
+  EXPECT_EQ(measures_->backed_up_ms.value(), 500U);
+  EXPECT_FALSE(clock_->is_known());
+  clock_->lead();
+  for (const bool format_9 : {false, true}) {
+    Topology topology = *one_shard();
+    topology.format_9 = format_9;
+    world_.tell(TopologyChanged{std::make_shared<const Topology>(topology)});
+    world_.tell(peer::TimeRequest{kShard, 99, 123}, kOtherClock);
+    EXPECT_EQ(world_.said<peer::TimeReply>().backed_up_ms, format_9 ? 500U : 0U);
+  }
 }
 
 }  // namespace
