@@ -22,6 +22,11 @@ namespace dkv::compat {
 inline constexpr std::string_view kProgressPrefix = "under way: ";
 inline constexpr std::string_view kProgressSuffix = ". Send the command again to go on";
 
+/// The reply to a command that is complete in this version of the topology.
+inline std::string done_in(std::uint64_t version) {
+  return "done, in topology version " + std::to_string(version);
+}
+
 /// The reply to a command that was accepted and is waiting for `step`.
 inline Error in_progress(std::string_view step) {
   return {Errc::unavailable, std::string(kProgressPrefix).append(step).append(kProgressSuffix)};
@@ -145,6 +150,9 @@ enum class State : std::uint8_t {
 inline constexpr std::array<std::string_view, static_cast<std::size_t>(State::other)> kStateNames{
     "starting", "recovering", "copying", "comparing", "contradicted",   "empty",
     "replaced", "read_only",  "failed",  "stopped",   "too_few_copies", "damaged"};
+
+/// A replica fetches events from its primary's log. It reads as State::other.
+inline constexpr std::string_view kCatchingUp = "catching_up";
 
 inline State state_of(const MemberStatus& member) {
   return static_cast<State>(std::find(kStateNames.begin(), kStateNames.end(), member.state) -

@@ -102,6 +102,9 @@ struct MemberStatus {
   std::uint64_t scrubbed_ms = 0;        // Unix time of the last complete scrub; 0: none. Over rpc, likewise
   TransactionStatus transactions{};     // over rpc, likewise
   KeyLeaseStatus key_leases{};          // over rpc, likewise
+  /// How fast a replica catches up: the records of a snapshot, or else events. 0: unknown. On the wire it
+  /// has the place of a primary's `lease_ms`.
+  std::uint64_t fill_per_minute = 0;
   bool operator==(const MemberStatus&) const = default;
 };
 

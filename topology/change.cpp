@@ -6,6 +6,7 @@
 #include "topology/lineage.hpp"
 #include "topology/raise.hpp"
 #include "topology/stand_ins.hpp"
+#include "topology/zones.hpp"
 
 namespace dkv {
 
@@ -24,6 +25,15 @@ NodeId home_after(const ShardInfo& before, const ShardEdit& edit) {
   return contains(edit.next.replicas, home) ? home : NodeId{};
 }
 
+/// A copy is new until the register first names its folder.
+std::vector<NodeId> new_copies_after(const ShardInfo& before, const ShardInfo& after) {
+  std::vector<NodeId> nodes = members_of(after);
+  std::erase_if(nodes, [&](NodeId node) {
+    return folder_of(after, node) != nullptr || (is_member(before, node) && !contains(before.new_copies, node));
+  });
+  return nodes;
+}
+
 Result<void> make_edit(Topology& next, const ShardEdit& edit, std::uint64_t change) {
   ShardInfo* shard = find_shard(next, edit.next.id);
   if (shard == nullptr) return impossible("there is no such shard");
@@ -40,6 +50,7 @@ Result<void> make_edit(Topology& next, const ShardEdit& edit, std::uint64_t chan
   shard->gained_from = before.gained_from;
   shard->gained_upto = before.gained_upto;
   shard->home = next.format_8 ? home_after(before, edit) : NodeId{};
+  shard->new_copies = next.format_9 ? new_copies_after(before, *shard) : std::vector<NodeId>{};
   std::erase_if(shard->stand_ins, [&](const StandIn& pair) {
     return !is_member(*shard, pair.node) || !is_member(*shard, pair.original);
   });
@@ -96,6 +107,7 @@ Result<void> make_edit(Topology& next, const PlacementEdit& edit, std::uint64_t 
     next.shards.push_back(shard);
     next.shards.back().change = change;
     next.shards.back().since = next.version;
+    if (next.format_9) next.shards.back().new_copies = members_of(shard);
   }
   for (const ShardId id : edit.removed)
     std::erase_if(next.shards, [&](const ShardInfo& shard) { return shard.id == id; });

@@ -75,6 +75,9 @@ Result<void> check_register_part(const Topology& topology, const ShardInfo& shar
       return broken(who + " has an invalid or unsorted folder list");
     before = folder.node;
   }
+  for (const NodeId node : shard.new_copies) {
+    if (!topology.format_9 || !is_member(shard, node)) return broken(who + " has an invalid list of new copies");
+  }
   return {};
 }
 

@@ -30,7 +30,7 @@ constexpr std::uint64_t kFormat8 = 8;
 constexpr std::uint64_t kFormat9 = 9;
 /// What the cluster's id is made of.
 constexpr std::uint64_t kIdentityFormat = 1;
-constexpr std::size_t kMaxHealingTokens = 8 + kMaxNodes + kMaxShards * (3 + 2 * (kMaxReplicas + 1));
+constexpr std::size_t kMaxHealingTokens = 8 + kMaxNodes + kMaxShards * (4 + 3 * (kMaxReplicas + 1));
 constexpr std::size_t kMaxUserTokens = 7 + 3 * kMaxGrants;
 /// What the largest valid topology unpacks to, value by value: it bounds the memory of hostile input.
 constexpr std::size_t kMaxTokens = 32 + kMaxNodes * 10 + kMaxHealingTokens +
@@ -120,6 +120,8 @@ void list_topology(auto& io, Is<Topology> auto& m, std::uint64_t format, bool ha
   for (auto& shard : m.shards) io(shard.home, at_most(shard.stand_ins, kMaxReplicas));
   if (format < kFormat9) return;
   io.elements(m.history);
+  io.array(m.shards.size());
+  for (auto& shard : m.shards) io.elements(at_most(shard.new_copies, kMaxReplicas + 1));
 }
 
 std::uint64_t format_of(const Topology& topology) {
@@ -134,7 +136,7 @@ std::uint64_t format_of(const Topology& topology) {
 
 /// Without the optional last field of format 2.
 std::size_t fields_of(std::uint64_t format) {
-  if (format == kFormat9) return 24;
+  if (format == kFormat9) return 25;
   if (format == kFormat8) return 23;
   if (format == kResilienceFormat) return 19;
   return format == kFormatVersion ? 9 : format == kChangedFormat ? 13 : format == kUsersFormat ? 14 : 16;

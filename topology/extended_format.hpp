@@ -18,6 +18,7 @@ inline bool needs_extended_format(const Topology& topology) {
 inline void strip_format_9(Topology& topology) {
   topology.format_9 = false;
   topology.history = 0;
+  for (ShardInfo& shard : topology.shards) shard.new_copies.clear();
 }
 
 /// What 0.3.0 can read of it.

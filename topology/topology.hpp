@@ -88,6 +88,8 @@ struct ShardInfo {
   /// Format 8: the replica that is to lead again. 0: the primary is at home. A change of the primary records
   /// the old one here, unless the change names the new one as the home.
   NodeId home{};
+  /// Format 9: the members that were added and have never been in sync. make_change() maintains it.
+  std::vector<NodeId> new_copies{};
   bool operator==(const ShardInfo&) const = default;
 };
 

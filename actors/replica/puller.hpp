@@ -26,6 +26,7 @@ class Puller {
     } else {
       request_ = state_.next_request++;
       from_ = head;
+      asked_at_ = now;
       timeout_ = kFirstTimeout;
     }
     is_wanted_ = false;
@@ -41,6 +42,8 @@ class Puller {
   void close() { request_ = 0; }
   /// The position that the last pull named.
   Position from() const { return from_; }
+  /// When that pull was first sent.
+  TimePoint asked_at() const { return asked_at_; }
 
  private:
   static constexpr Duration kFirstTimeout = 300ms;
@@ -52,6 +55,7 @@ class Puller {
   bool is_wanted_ = false;
   std::uint64_t request_ = 0;
   Position from_;
+  TimePoint asked_at_{};
   Duration timeout_{};
   TimePoint due_at_{};
 };

@@ -4,6 +4,7 @@
 
 #include "actors/migration/slot_cleaner.hpp"
 #include "messages/compat.hpp"
+#include "topology/fills.hpp"
 #include "topology/members.hpp"
 
 namespace dkv {
@@ -47,10 +48,10 @@ void ReplicaActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) 
 
 TimePoint ReplicaActor::wake_at() const {
   TimePoint wake = std::min({state_.copy.wake_at(), reader_.wake_at(), space_.wake_at()});
-  if (may_fetch_chunks()) wake = std::min(wake, state_.snapshot.wake_at());
+  if (may_fetch_chunks()) wake = std::min(wake, std::max(state_.snapshot.wake_at(), pacer_.next_at()));
   if (awaits_set_aside_) wake = std::min(wake, abandoned_.retry_at());
   if (!may_ask_primary()) return wake;
-  if (may_pull()) wake = std::min(wake, puller_.due_at());
+  if (may_pull()) wake = std::min(wake, pull_due_at());
   return std::min(wake, acknowledger_.wake_at());
 }
 
@@ -64,6 +65,7 @@ void ReplicaActor::handle(TopologyChanged message, TimePoint now, Effects& out) 
   state_.topology = std::move(message.topology);
   const ShardInfo* shard = state_.topology->find_shard(state_.self.shard);
   DKV_ASSERT(shard != nullptr);
+  pacer_.set_rate(fill_rate(*state_.topology, *shard, state_.self.node));
   state_.is_known = state_.is_known || state_.is_folder_registered();
   if (state_.phase != ReplicaPhase::waiting) return follow(shard->primary, shard->epoch, now, out);
   state_.primary = {shard->primary, Role::member, state_.self.shard};
@@ -234,13 +236,26 @@ void ReplicaActor::handle(peer::PullReply message, TimePoint now, Effects& out) 
   log_.raise_commit(message.commit);
   primary_head_ = std::max(primary_head_, message.head.seq);
   if (space_.pauses_for(message, now)) return puller_.want();
-  log_.append_pulled(message.frames, aligned_epoch_, out);
+  append_pulled(message, now, out);
   append_stashed(out);
   log_.apply_committed();
   reached_head_ = reached_head_ || log_.head().seq >= message.head.seq;
   state_.is_known = state_.is_known || reached_head_;
   puller_.want(log_.head().seq < message.head.seq || !stash_.empty());
   if (!message.frames.empty()) puller_.schedule(now);
+}
+
+void ReplicaActor::append_pulled(const peer::PullReply& reply, TimePoint now, Effects& out) {
+  const Seq before = log_.head().seq;
+  log_.append_pulled(reply.frames, aligned_epoch_, out);
+  pacer_.on_pull(reply.head.seq);
+  if (state_.snapshot.active()) return;
+  const std::uint64_t events = log_.head().seq.value - before.value;
+  pacer_.on_piece({reply.frames.size(), events, puller_.asked_at(), reply.head.seq}, now);
+}
+
+TimePoint ReplicaActor::pull_due_at() const {
+  return has_paced_backlog() ? std::max(puller_.due_at(), pacer_.next_at()) : puller_.due_at();
 }
 
 void ReplicaActor::read_ahead(const peer::PullReply& reply, TimePoint now, Effects& out) {
@@ -380,6 +395,7 @@ bool ReplicaActor::makes_progress(TimePoint now) const {
   const bool follows =
       state_.is_following() || state_.phase == ReplicaPhase::cutting || state_.phase == ReplicaPhase::opening;
   // It may have to pause. A primary that had begun to admit it would hold up writes for a lease.
+  if (has_paced_backlog()) return false;
   if (follows && state_.copy.room().is_low() && !reached_head_ && !state_.is_in_sync()) return false;
   return follows && !state_.snapshot.active() && !space_.is_log_paused() &&
          !state_.copy.throttle().is_full_for_good() && log_.is_moving(now);
@@ -395,11 +411,11 @@ void ReplicaActor::on_turn_end(TimePoint now, Effects& out) {
     resume_after_set_aside(now);
   }
   if (may_ask_primary()) {
-    if (now >= puller_.due_at() && may_pull())
+    if (now >= pull_due_at() && may_pull())
       puller_.send(log_.head(), named_epochs().name_of(log_.head().epoch), now, out);
     acknowledger_.tick(is_aligned() ? aligned_epoch_ : Epoch{}, now, out);
   }
-  if (may_fetch_chunks()) state_.snapshot.end_turn(state_.primary, now, out);
+  if (may_fetch_chunks() && now >= pacer_.next_at()) state_.snapshot.end_turn(state_.primary, now, out);
   reader_.end_turn(now, out);
   // All chunks are in, and all events up to the latest: with them in the store it is whole.
   const bool completes_copy =
@@ -472,7 +488,7 @@ void ReplicaActor::begin_anew(Position at, Effects& out) {
 }
 
 void ReplicaActor::handle(RecordsImported message, TimePoint now, Effects& out) {
-  state_.snapshot.handle(message, fill_pace(*state_.topology, state_.shard(), state_.self.node), now);
+  state_.snapshot.handle(message, pacer_, now);
   if (!state_.snapshot.active()) say_copied(out);
 }
 
@@ -535,7 +551,7 @@ MemberStatus ReplicaActor::status(TimePoint now) const {
       if (status.problem.empty()) status.problem = recovery_.text();
       break;
     case ReplicaPhase::following:
-      status.state = status.ready ? "following" : "catching_up";
+      status.state = status.ready ? "following" : compat::kCatchingUp;
       break;
     case ReplicaPhase::resetting:
       break;
@@ -572,6 +588,7 @@ MemberStatus ReplicaActor::status(TimePoint now) const {
   status.applied = state_.copy.checkpoints().applied().seq;
   status.lag_events = lag();
   status.gaps_repaired = gaps_repaired_;
+  if (!status.ready) status.fill_per_minute = pacer_.items_per_minute();
   return status;
 }
 

@@ -120,6 +120,9 @@ class ReplicaActor : public Actor {
   void take_live(FrameBytes bytes, const FrameView& frame, Effects& out);
   void append_stashed(Effects& out);
   bool may_pull() const;
+  bool has_paced_backlog() const { return !state_.snapshot.active() && pacer_.paces_log_after(head().seq); }
+  TimePoint pull_due_at() const;
+  void append_pulled(const peer::PullReply& reply, TimePoint now, Effects& out);
   void read_ahead(const peer::PullReply& reply, TimePoint now, Effects& out);
 
   EpochList named_epochs() const { return state_.options.rules.compare_names ? log_.epochs() : EpochList{}; }
@@ -148,6 +151,7 @@ class ReplicaActor : public Actor {
   RecoveryProgress recovery_;
   FrameStash stash_;
   Puller puller_{state_};
+  FillPacer pacer_;
   Acknowledger acknowledger_{state_, log_};
   SpaceGuard space_{state_, log_};
   ReplicaReader reader_{state_};

@@ -9,6 +9,7 @@
 #include "topology/atomic_batch.hpp"
 #include "topology/codec.hpp"
 #include "topology/extended_format.hpp"
+#include "topology/fills.hpp"
 #include "topology/members.hpp"
 #include "topology/stand_ins.hpp"
 
@@ -401,9 +402,8 @@ void RouterActor::handle(StatusReport message, Effects& out) {
   NodeStatus& status = gathering->second.status;
   // One whose shard was removed ends soon, and concerns nobody.
   if (const ShardInfo* shard = topology_->find_shard(message.status.shard)) {
-    // Healing must not take a healthy node out of service while it fills a stand-in there.
-    const bool is_filling = is_stand_in(*shard, self_.node) && folder_of(*shard, self_.node) == nullptr;
-    status.ready = status.ready && (message.status.ready || is_filling);
+    // A new copy must not take a serving node out of service.
+    status.ready = status.ready && (message.status.ready || is_new_copy(*topology_, *shard, self_.node));
     // A member that has not learnt the topology does not know it.
     if (message.status.shard_name.empty()) message.status.shard_name = shard->name;
     status.members.push_back(std::move(message.status));

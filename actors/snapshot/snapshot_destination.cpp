@@ -13,12 +13,6 @@ constexpr Duration kMostPatience = 8s;
 // After a refusal, or when the store could not be written.
 constexpr Duration kRefusedPause = 100ms;
 constexpr Duration kFailedPause = 1s;
-// A paced snapshot rests so many times as long as each chunk took.
-constexpr int kRestFactor = 7;
-// The limit for a chunk and its rest together. A slow chunk has mostly waited for the clients' own writes.
-constexpr Duration kMaxChunkPeriod = 64ms;
-// A shard counts as being written for so long after its position has changed.
-constexpr Duration kWrittenFor = 250ms;
 }  // namespace
 
 SnapshotDestination::SnapshotDestination(Address self, std::uint64_t process, std::uint64_t chunk_bytes,
@@ -93,7 +87,7 @@ bool SnapshotDestination::take(peer::SnapshotReply message, Position oldest, Tim
     return false;
   }
   ask_at(now);
-  if (std::exchange(chunk_at_, message.at) != message.at && !is_first) written_until_ = now + kWrittenFor;
+  piece_ = {.bytes = message.records.size(), .asked_at = asked_at_, .source_head = message.at.seq};
   chunk_ = std::move(message);
   if (is_first) {
     step_ = Step::emptying;
@@ -119,15 +113,15 @@ void SnapshotDestination::hand_over(Effects& out) {
   chunk_ = {};
 }
 
-void SnapshotDestination::handle(const RecordsImported& message, FillPace pace, TimePoint now) {
+void SnapshotDestination::handle(const RecordsImported& message, FillPacer& pacer, TimePoint now) {
   if (step_ != Step::importing) return;
   problem_.clear();
   if (!message.progress) return end();
+  piece_.items = message.progress->records - std::min(progress_.records, message.progress->records);
+  pacer.on_piece(piece_, now);
   progress_ = *message.progress;
   step_ = progress_.ended ? Step::tail : Step::chunk;
-  const bool rests = pace == FillPace::always || (pace == FillPace::during_writes && now < written_until_);
-  const TimePoint rested_at = std::min(now + kRestFactor * (now - asked_at_), asked_at_ + kMaxChunkPeriod);
-  ask_at(rests ? std::max(now, rested_at) : now);
+  ask_at(now);
 }
 
 void SnapshotDestination::handle(const ImportFailed& message, TimePoint now) {

@@ -11,7 +11,7 @@
 #include <string>
 
 #include "actors/runtime/actor.hpp"
-#include "actors/snapshot/fill_pace.hpp"
+#include "actors/snapshot/fill_pacer.hpp"
 
 namespace dkv {
 
@@ -47,7 +47,7 @@ class SnapshotDestination {
   bool take(peer::SnapshotReply message, Position oldest, TimePoint now, Effects& out);
   bool emptied(const ImportBegun& message) const;
   void log_was_reset(Effects& out);
-  void handle(const RecordsImported& message, FillPace pace, TimePoint now);
+  void handle(const RecordsImported& message, FillPacer& pacer, TimePoint now);
   void handle(const ImportFailed& message, TimePoint now);
   /// Call after each checkpoint. Returns true if it completed the snapshot.
   bool checkpointed(Position applied);
@@ -84,8 +84,7 @@ class SnapshotDestination {
   std::uint64_t request_ = 0;  // the open one, or 0
   std::uint64_t next_request_ = 1;
   TimePoint asked_at_{};
-  Position chunk_at_;          // of the latest chunk
-  TimePoint written_until_{};  // the shard counts as being written
+  FillPacer::Piece piece_;  // the chunk that is being imported
   bool repeated_ = false;
   TimePoint due_at_{};
   Duration patience_;

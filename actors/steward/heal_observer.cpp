@@ -4,6 +4,7 @@
 
 #include "actors/steward/node_facts.hpp"
 #include "messages/compat.hpp"
+#include "topology/fills.hpp"
 #include "topology/stand_ins.hpp"
 #include "topology/zones.hpp"
 
@@ -57,9 +58,12 @@ void HealObserver::on_member(const MemberStatus& status, TimePoint now) {
     const NodeInfo* node = topology_->find_node(replica.node);
     if (node == nullptr || !shard.copies.contains(node->id)) continue;
     Copy& copy = shard.copies.at(node->id);
+    // A snapshot acknowledges nothing. The lag of a paced copy may grow until it has fetched the old events.
+    const bool fills = std::exchange(copy.durable, replica.durable) < replica.durable &&
+                       fill_rate(*topology_, *topology_->find_shard(status.shard), node->id).has_value();
     if (replica.in_sync || !replica.heard || replica.silent_ms > kChunkIntervalMs) {
       copy.least_lag = UINT64_MAX;
-    } else if (replica.durable == Seq{} || replica.lag_events < copy.least_lag) {  // a snapshot, or the log
+    } else if (replica.durable == Seq{} || replica.lag_events < copy.least_lag || fills) {
       copy.least_lag = replica.lag_events;
       copy.advances_until = now + kFactLifetime;
     }
@@ -121,6 +125,7 @@ void HealObserver::count_copies(const ShardInfo& info, Shard& shard, Duration el
     Attendance& attendance = copy.attendance;
     const auto known = facts_of(node, now);
     const bool is_healthy = known && known->fitness < Fitness::sick && !known->is_full;
+    if (is_healthy && is_fill_paused(*topology_, info, node)) continue;
     attendance.is_catching_up =
         attendance.is_missing && is_healthy && now < copy.advances_until && copy.excused < fill_time;
     if (!attendance.is_missing) copy.excused = {};

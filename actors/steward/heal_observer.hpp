@@ -42,6 +42,7 @@ class HealObserver {
   struct Copy {
     Attendance attendance{};
     std::uint64_t least_lag = UINT64_MAX;  // in events, since it last answered again
+    Seq durable{};
     TimePoint advances_until{};
     Duration excused{};  // as catching up
   };

@@ -197,7 +197,7 @@ StewardActor::Outcome StewardActor::await_register(Command& command, Error failu
 
 StewardActor::Outcome StewardActor::tend(Command& command, TimePoint now, Effects& out) {
   command.wake_at = command.began + kPatience;
-  const auto done = [&] { return "done, in topology version " + std::to_string(topology_->version); };
+  const auto done = [&] { return compat::done_in(topology_->version); };
   if (command.is_done) return done();
   if (command.change != 0) {
     return await_register(
@@ -332,9 +332,11 @@ Result<void> StewardActor::confirm_copies(Command& command, const TopologyChange
     return compat::in_progress("checking the remaining copy of shard " + removal->next.name + " on " +
                                node_names(*topology_, {removal->next.primary}));
   }
+  std::vector<NodeId> removed = topology_->find_shard(removal->next.id)->replicas;
+  std::erase_if(removed, [&](NodeId node) { return is_member(removal->next, node); });
   return Error{
       Errc::unavailable,
-      "the copy of shard " + removal->next.name + " on " + command.wanted.node +
+      "the copy of shard " + removal->next.name + " on " + node_names(*topology_, removed) +
           " is kept until a serving primary and its in-sync replicas confirm theirs; no confirmation from " +
           node_names(*topology_, command.copies->unconfirmed()) + " (a damaged copy gives none)"};
 }

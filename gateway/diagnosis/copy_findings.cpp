@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include "gateway/diagnosis/damage_findings.hpp"
+#include "gateway/diagnosis/fill_progress.hpp"
 #include "gateway/diagnosis/tolerance.hpp"
 #include "gateway/diagnosis/wire_problems.hpp"
 #include "messages/compat.hpp"
@@ -25,7 +26,8 @@ struct CopySymptom {
 };
 
 /// What a copy says of itself.
-std::optional<CopySymptom> own_symptom(const std::string& node, const MemberStatus& copy) {
+std::optional<CopySymptom> own_symptom(const std::string& node, const MemberStatus& copy,
+                                       const std::optional<FillProgress>& fill = {}) {
   const CopyProblem reported = problem_of(copy);
   const std::string& problem = reported.own;
   if (is_damaged(copy) || (copy.ready && (problem.empty() || compat::lacks_copies(copy)))) return {};
@@ -40,10 +42,9 @@ std::optional<CopySymptom> own_symptom(const std::string& node, const MemberStat
     finding.actions.push_back({"To see which prefixes use the space, run:", "distrikv usage"});
     if (!copy.is_volatile)
       finding.actions.push_back({.text = "Free disk space or delete keys.", .risk = Risk::lasting});
-  } else if (problem.empty() && compat::state_of(copy) == compat::State::copying) {
+  } else if (problem.empty() && fill && fill->is_snapshot) {
     finding.code = FindingCode::copy_filling;
-    finding.what += "receiving a snapshot from the primary: " + std::to_string(copy.copied_records) +
-                    " records so far, " + std::to_string(copy.copied_bytes >> 20) + " MiB.";
+    finding.what += "receiving a snapshot from the primary: " + describe(*fill) + ".";
     finding.automatic = {"It serves reads again when the snapshot is complete."};
   } else if (compat::state_of(copy) == compat::State::failed) {
     finding.code = FindingCode::copy_failed;
@@ -53,7 +54,7 @@ std::optional<CopySymptom> own_symptom(const std::string& node, const MemberStat
     }
   } else if (problem.empty()) {
     finding.code = FindingCode::copy_not_ready;
-    finding.what += "not ready yet (" + copy.state + ").";
+    finding.what += "not ready yet (" + copy.state + (fill ? "): " + describe(*fill) + "." : ").");
     finding.actions.push_back({"If this persists, check the node's log."});
   }
   return CopySymptom{node + (copy.primary ? ", primary of " : ", replica of "), std::move(finding)};
@@ -144,7 +145,8 @@ Findings copy_symptoms(const ClusterView& view, const Answer& answer, const Diag
   for (const MemberStatus& copy : answer.status->members) {
     const ShardInfo* shard = view.topology->find_shard(copy.shard);
     if (shard != nullptr && lags_for_another(view, *shard, node.id, copy, diagnosis)) continue;
-    add(own_symptom(node.name, copy), copy.shard_name);
+    const auto fill = shard != nullptr ? fill_progress(view, *shard, node.id) : std::nullopt;
+    add(own_symptom(node.name, copy, fill), copy.shard_name);
     if (shard != nullptr) add(replica_symptom(view, *shard, node.name, copy), shard->name);
   }
   const CopySymptom missing{node.name + " has not started its replica of ",

@@ -6,6 +6,7 @@
 #include <tuple>
 
 #include "gateway/diagnosis/damage_findings.hpp"
+#include "gateway/diagnosis/fill_progress.hpp"
 #include "gateway/diagnosis/finding.hpp"
 #include "gateway/diagnosis/tolerance.hpp"
 #include "topology/stand_ins.hpp"
@@ -33,17 +34,13 @@ const char* why_unattended(const ClusterView& view, const ShardInfo& shard) {
   return view.server_of(shard.id) == nullptr ? "there is no serving primary to copy from" : nullptr;
 }
 
-/// " (1200 of about 5000 records)", while the task's target receives a snapshot.
-std::string fill_progress(const ClusterView& view, const HealTask& task) {
+/// " (1200 of about 5000 records, about 40 s left)", while the task's target fills.
+std::string progress_of_task(const ClusterView& view, const HealTask& task) {
   const ShardInfo* shard = view.topology->find_shard(task.shard);
   const NodeInfo* target = view.topology->find_node(task.target);
-  const MemberStatus* copy =
-      shard != nullptr && target != nullptr ? view.member(target->id, shard->id) : nullptr;
-  if (copy == nullptr || copy->primary || copy->copied_records == 0) return {};
-  const MemberStatus* source = view.member(shard->primary, shard->id);
-  const std::uint64_t total = source != nullptr ? source->usage.keys : 0;
-  return " (" + std::to_string(copy->copied_records) +
-         (total > copy->copied_records ? " of about " + std::to_string(total) : "") + " records)";
+  if (shard == nullptr || target == nullptr) return {};
+  const auto fill = fill_progress(view, *shard, target->id);
+  return fill && fill->done != 0 ? " (" + describe(*fill) + ")" : "";
 }
 
 std::string describe_copy_task(const HealTask& task, const std::vector<std::string>& names,
@@ -154,7 +151,7 @@ std::vector<std::string> describe_heal_tasks(const ClusterView& view, const std:
     if (task.node != node) continue;
     Group& group = groups[{task.subject, task.state, task.target, task.reason}];
     if (task.due_ms >= group.latest.due_ms) group.latest = task;
-    group.shards.push_back(task.shard + fill_progress(view, task));
+    group.shards.push_back(task.shard + progress_of_task(view, task));
   }
   std::vector<std::string> sentences;
   for (auto& [key, group] : groups) {

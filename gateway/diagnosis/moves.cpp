@@ -54,10 +54,10 @@ std::string describe(const Move& move) {
   return text;
 }
 
-std::string describe_rate(const Topology& topology) {
-  if (topology.move_rate == 0) return "paused";
-  if (topology.move_rate == kAnyMoveRate) return {};
-  return "limited to " + std::to_string(topology.move_rate >> 10) + " MiB/s";
+std::string describe_rate(std::uint64_t rate_kib) {
+  if (rate_kib == 0) return "paused";
+  if (rate_kib == kAnyMoveRate) return {};
+  return "limited to " + std::to_string(rate_kib >> 10) + " MiB/s";
 }
 
 }  // namespace dkv

@@ -24,6 +24,7 @@ std::vector<Move> moves_of(const ClusterView& view);
 std::string describe(const Move& move);
 
 /// "paused", "limited to 10 MiB/s"; empty for the default pacing.
-std::string describe_rate(const Topology& topology);
+std::string describe_rate(std::uint64_t rate_kib);
+inline std::string describe_rate(const Topology& topology) { return describe_rate(topology.move_rate); }
 
 }  // namespace dkv

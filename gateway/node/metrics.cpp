@@ -361,7 +361,8 @@ void add_node(const NodeStatus& status, const NodeLevels& levels, Page& page) {
   };
   page.family("distrikv_build_info", "gauge", "The program's version.");
   page.sample("version=\"" + status.version + '"', std::uint64_t{1});
-  one("distrikv_ready", "gauge", "1 if every shard on this node is ready.", std::uint64_t{status.ready});
+  one("distrikv_ready", "gauge", "1 if every shard on this node is ready, apart from new copies.",
+      std::uint64_t{status.ready});
   one("distrikv_isolated", "gauge", "1 if this node cannot reach a majority of the keepers.",
       std::uint64_t{status.isolated});
   const auto reached = std::count_if(status.keepers.begin(), status.keepers.end(),

@@ -47,6 +47,7 @@
 #include "gateway/node/threads/thread_advisor.hpp"
 #include "messages/compat.hpp"
 #include "topology/endpoint.hpp"
+#include "topology/fills.hpp"
 #include "topology/inner.hpp"
 #include "topology/resolver.hpp"
 
@@ -309,7 +310,7 @@ class RunningNode final : public Node {
       missing.shard = shard.id;
       missing.shard_name = shard.name;
       compat::set_state(missing, compat::State::starting);
-      status.ready = false;
+      status.ready = status.ready && is_new_copy(*topology, shard, self_.id);
     }
   }
 

@@ -44,10 +44,11 @@ void list_fields(auto& io, Is<ReplicaStatus> auto& m) {
 }
 
 void list_fields(auto& io, Is<MemberStatus> auto& m) {
-  io(m.shard, wire_name(m.shard_name), m.primary, m.ready, wire_name(m.state),
-     text_of_at_most(m.problem, kMaxRequestBytes), m.epoch, m.head, m.durable, m.commit, m.applied,
-     m.lag_events, m.gaps_repaired, m.copied_records, m.copied_bytes, m.is_volatile, m.leased, m.lease_ms,
-     at_most(m.replicas, kAnyCount));
+  io.array(19);
+  io.elements(m.shard, wire_name(m.shard_name), m.primary, m.ready, wire_name(m.state),
+              text_of_at_most(m.problem, kMaxRequestBytes), m.epoch, m.head, m.durable, m.commit, m.applied,
+              m.lag_events, m.gaps_repaired, m.copied_records, m.copied_bytes, m.is_volatile, m.leased);
+  io.elements(m.primary ? m.lease_ms : m.fill_per_minute, at_most(m.replicas, kAnyCount));
 }
 
 void list_fields(auto& io, Is<ShardUsage> auto& m) {

@@ -114,10 +114,12 @@ TEST_F(Diagnose, ADeadNodeAndItsFillingStandInAreOneProblem) {
   node('a').healing->tasks = {{HealSubject::copy, HealState::working, "s1", "c", "d"},
                               {HealSubject::copy, HealState::blocked, "s2", "c", "", 0, "no room"}};
   node('a').members[0].usage.keys = 90;
+  node('d').members[0].state = "copying";
   node('d').members[0].copied_records = 30;
+  node('d').members[0].fill_per_minute = 120;
   judge('a', 'c', Ailment::bad_link);
   expect_one_problem({"c is unreachable", "(replica of shards s1 and s2)", "It is a keeper: 4 of 5 remain",
-                      "stand-in on d is filling for shard s1 (30 of about 90 records)",
+                      "stand-in on d is filling for shard s1 (30 of about 90 records, about 30 s left)",
                       "Shard s2 cannot heal: no room"});
 }
 

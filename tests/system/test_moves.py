@@ -67,7 +67,7 @@ class Moves(SystemTest):
         self.assertGreater(shutil.disk_usage(disk).free, 3 << 20, "the reserve is a 16th of the disk")
         self.put(cluster, ["other"])
         self.succeeds(cluster.cli("del-all", "k"))
-        cluster.wait_ready("c")
+        cluster.wait_for_successors("c")
         self.assertEqual(cluster.http("c", "GET", "/v1/kv/other?read=replica").body, b"v")
 
     def cluster_with_small_disk(self) -> tuple[Cluster, pathlib.Path]:

@@ -4,6 +4,8 @@
 #include <tuple>
 
 #include "messages/compat.hpp"
+#include "topology/fills.hpp"
+#include "topology/plan/cancel_fills.hpp"
 #include "topology/plan/plan_step.hpp"
 #include "topology/stand_ins.hpp"
 #include "topology/zones.hpp"
@@ -22,10 +24,11 @@ Planned set_healing(const Topology& topology, const rpc::Control& command) {
       return refusal("healing is off. To turn it on: distrikv heal after 10m");
     wanted = {topology.healing.after_ms, ms, ms == 0 ? 0 : topology.version};
   }
-  if (wanted == topology.healing) return Step{};
+  const bool turns_off = wanted.after_ms == 0;
+  if (wanted == topology.healing) return turns_off ? cancel_stand_in_fill(topology) : Step{};
   TopologyChange change = layout_of(topology);
   change.layout->healing = wanted;
-  return Step{std::move(change), "", true};
+  return Step{std::move(change), "", !turns_off};
 }
 
 Planned set_drained(const Topology& topology, NodeId node, bool drains) {
@@ -155,8 +158,11 @@ Planned rebalance_copies(const Topology& topology, const NodeSurvey& nodes) {
       return refusal("node " + node.name + " does not answer: start or remove it first");
   }
   for (const ShardInfo& shard : topology.shards) {
-    if (!shard.stand_ins.empty() && shard.stand_ins[0].is_move)
-      return Step{std::nullopt, describe_move(topology, shard, shard.stand_ins[0])};
+    if (!shard.stand_ins.empty() && shard.stand_ins[0].is_move) {
+      const bool is_paused = is_fill_paused(topology, shard, shard.stand_ins[0].node);
+      return Step{std::nullopt, (is_paused ? "moves are paused: " : "") +
+                                    describe_move(topology, shard, shard.stand_ins[0])};
+    }
     if (!shard.stand_ins.empty())
       return refusal("shard " + shard.name + " has a stand-in: see distrikv heal");
     if (!has_all_copies(shard))
@@ -205,6 +211,8 @@ std::size_t healing_steps_done(const Topology& topology, const rpc::Control& com
     const NodeInfo* node = topology.find_node(command.node);
     return node != nullptr && is_drained(topology, node->id) ? 1 : 0;
   }
+  if (command.action == rpc::ControlAction::set_healing && compat::heal_ms(command) == 0)
+    return topology.healing.after_ms == 0 ? 1 : 0;
   return command.action == rpc::ControlAction::rebalance_copies ? SIZE_MAX - unevenness(topology) : 0;
 }
 

@@ -6,6 +6,7 @@
 #include "topology/members.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/placement.hpp"
+#include "topology/plan/cancel_fills.hpp"
 #include "topology/plan/choose_place.hpp"
 #include "topology/plan/plan_step.hpp"
 #include "topology/zones.hpp"
@@ -298,7 +299,7 @@ Planned next_slots_step(const Topology& topology, const rpc::Control& command, c
     case rpc::ControlAction::limit_moves:
       return limit_moves(topology, command);
     case rpc::ControlAction::stop_moves:
-      return aim(topology, topology.slots);
+      return goal_of(topology) == topology.slots ? cancel_copy_move(topology) : aim(topology, topology.slots);
     default:
       return refusal("not a shard or rebalance command");
   }

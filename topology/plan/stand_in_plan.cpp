@@ -1,6 +1,7 @@
 // The part of heal_plan() that adds, replaces and removes the stand-ins of one shard.
 #include <algorithm>
 
+#include "topology/fills.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/plan/heal_step.hpp"
 #include "topology/plan/plan_step.hpp"
@@ -68,6 +69,8 @@ class StandInPlanner {
     if (contains(topology_.leaving, pair.original))  // the removal has added a copy elsewhere
       return is_filled ? HealProgress{HealState::covered} : abandon(pair.node, false);
     if (is_filled) return cover(pair);
+    if (is_fill_paused(topology_, shard_, pair.node))
+      return held_by_operator(topology_).value_or(HealProgress{});
     return is_filling(shard_, pair.node) ? HealProgress{} : replace(pair);
   }
 
@@ -128,6 +131,7 @@ class StandInPlanner {
   HealProgress tend_move(const StandIn& pair) {
     if (has_current_copy(shard_, pair.node)) return drop_in_favor_of(pair.original, pair.node);
     if (is_low(pair.node) || time_left(shard_, pair.node) <= HealTime{}) return drop(pair.node, true);
+    if (is_fill_paused(topology_, shard_, pair.node)) return {HealState::stopped, "moves are paused"};
     return {};
   }
 
@@ -264,12 +268,13 @@ class StandInPlanner {
   bool is_target_busy(NodeId node) const {
     return std::ranges::any_of(topology_.shards, [&](const ShardInfo& other) {
       return is_stand_in(other, node) && !has_current_copy(other, node) &&
-             facts_.nodes.contains(other.primary);
+             !is_fill_paused(topology_, other, node) && facts_.nodes.contains(other.primary);
     });
   }
 
   bool is_filling(const ShardInfo& led, NodeId stand_in) const {
-    return !has_current_copy(led, stand_in) && is_healthy(stand_in) && time_left(led, stand_in) > HealTime{};
+    return !has_current_copy(led, stand_in) && !is_fill_paused(topology_, led, stand_in) &&
+           is_healthy(stand_in) && time_left(led, stand_in) > HealTime{};
   }
 
   /// Until a copy that is out of sync is given up.

@@ -11,9 +11,11 @@
 
 #include "gateway/cli/cluster/spread_primaries.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/diagnosis/fill_progress.hpp"
 #include "gateway/diagnosis/moves.hpp"
 #include "messages/compat.hpp"
 #include "messages/compat_requests.hpp"
+#include "topology/fills.hpp"
 #include "topology/members.hpp"
 #include "topology/plan/plan.hpp"
 #include "topology/stand_ins.hpp"
@@ -70,8 +72,41 @@ std::string warning_for(const Topology& topology, const rpc::Control& command, b
          (is_volatile ? "without" : "with") + " --volatile";
 }
 
+/// Why a command that succeeds has changed nothing.
+const char* why_no_effect(rpc::ControlAction action) {
+  switch (action) {
+    case rpc::ControlAction::stop_moves:
+      return "there is no move of slots or copies to stop. To stop the copies of healing, run: distrikv heal "
+             "off";
+    case rpc::ControlAction::rebalance:
+      return "the slots and primaries are as even as they can be now";
+    case rpc::ControlAction::rebalance_copies:
+      return "no move would spread the copies more evenly";
+    default:
+      return "the cluster is already as this command asks";
+  }
+}
+
+/// Whether this value of Topology::move_rate would hold back anything that is moving now.
+bool would_slow_a_move(Topology topology, std::uint64_t rate) {
+  if (topology.placement != 0 && topology.goal != topology.slots) return true;
+  topology.move_rate = rate;
+  return std::ranges::any_of(topology.shards, [&](const ShardInfo& shard) {
+    return std::ranges::any_of(shard.replicas, [&](NodeId node) {
+      const bool is_move = is_stand_in(shard, node) && pair_of(shard, node)->is_move;
+      return fill_rate(topology, shard, node) == rate && (rate != 0 || is_move);
+    });
+  });
+}
+
 /// Empty, or what goes on after the command has succeeded.
 std::string sequel_of(const Topology& topology, const rpc::Control& command) {
+  if (command.action == rpc::ControlAction::limit_moves && !command.only_tells) {
+    const std::uint64_t rate = compat::move_rate_kib(command);
+    if (rate == kAnyMoveRate || would_slow_a_move(topology, rate)) return {};
+    return std::string("this affects nothing that is moving now. The ") + (rate == 0 ? "pause" : "limit") +
+           " applies to later moves, until you run: distrikv rebalance --resume";
+  }
   if (command.action != rpc::ControlAction::add_copy || command.only_tells) return {};
   const ShardInfo* shard = topology.find_shard(command.shard);
   const NodeInfo* node = topology.find_node(command.node);
@@ -101,6 +136,7 @@ class Sender {
         nothing_there_ = nothing_there(*topology, command);
         warning_ = warning_for(*topology, command, is_subject_running_);
         sequel_ = sequel_of(*topology, command);
+        first_version_ = topology->version;
       }
       // This node has not seen the earlier steps, and would repeat those that another command has undone.
       if (progress_) {
@@ -130,6 +166,9 @@ class Sender {
     if (!warning_.empty()) warn(warning_);
     if (!sequel_.empty()) print_escaped(sequel_, stderr);
   }
+
+  /// Whether this final answer shows that the topology is still the one from before the command.
+  bool had_no_effect(const std::string& answer) const { return answer == compat::done_in(first_version_); }
 
  private:
   /// Sets node_ and returns its topology. Prefers nodes that reach the keepers, have not failed this command,
@@ -178,6 +217,7 @@ class Sender {
   std::string nothing_there_;
   std::string warning_;
   std::string sequel_;
+  std::uint64_t first_version_ = 0;
   bool has_healing_ = false;
   bool is_subject_running_ = false;  // at its registered address
 };
@@ -200,6 +240,17 @@ std::vector<std::string> obstacles_in(const ClusterView& view) {
   return obstacles;
 }
 
+std::vector<std::string> fills_in(const ClusterView& view) {
+  std::vector<std::string> fills;
+  for (const ShardInfo& shard : view.topology->shards) {
+    for (const NodeId node : shard.replicas) {
+      if (const auto fill = fill_progress(view, shard, node); fill && !has_current_copy(shard, node))
+        fills.push_back("shard " + shard.name + " on " + view.name_of(node) + ": " + describe(*fill));
+    }
+  }
+  return fills;
+}
+
 /// A removal waits for the other copies of the node's shards, unless their nodes are being removed too.
 bool holds_up_removal(const ClusterView& view, NodeId other, const rpc::Control& command) {
   const Topology& topology = *view.topology;
@@ -217,7 +268,7 @@ bool holds_up_removal(const ClusterView& view, NodeId other, const rpc::Control&
 class LayoutProgress {
  public:
   std::string look(Observer& observer, const rpc::Control& command) {
-    const auto view = look_at_cluster(observer);
+    const auto view = look_at_cluster(observer, StatusDetail::usage);
     if (!view) return {};
     const auto now = std::chrono::steady_clock::now();
     std::string text;
@@ -236,6 +287,7 @@ class LayoutProgress {
         text += ", " + std::to_string(std::lround(to_come * seconds / came)) + " s left";
       before = {move.taker->copied_records, now};
     }
+    for (const std::string& fill : fills_in(*view)) say(fill);
     for (const std::string& obstacle : obstacles_in(*view)) say(obstacle);
     if (const auto silent = view->silent_nodes(); !silent.empty())
       say(list(silent) + (silent.size() == 1 ? " is unreachable" : " are unreachable"));
@@ -285,11 +337,16 @@ Result<std::string> run_layout_command(const GlobalOptions& options, rpc::Contro
   LayoutProgress progress;
   const bool is_rebalance = command.action == rpc::ControlAction::rebalance;
   while (true) {
-    const auto done = sender.send(observer, command);
+    auto done = sender.send(observer, command);
     if (done) sender.print_remarks();
     if (done && command.action == rpc::ControlAction::give_keepers && !command.only_tells)
       await_keepers(observer, patience);
-    if (done) return is_rebalance ? spread_primaries(*made, command.only_tells, *done) : done;
+    if (done) {
+      if (is_rebalance) done = spread_primaries(*made, command.only_tells, *done);
+      if (done && sender.had_no_effect(*done))
+        print_escaped(std::string("nothing was changed: ") + why_no_effect(command.action), stderr);
+      return done;
+    }
     const auto now = std::chrono::steady_clock::now();
     const Error& why = done.error();
     if (const auto step = compat::step_in_progress(why)) {

@@ -120,12 +120,13 @@ void declare_remove_copy(Usage& usage, LayoutInput& input) {
 
 void declare_rebalance(Usage& usage, LayoutInput& input) {
   const Option limit =
-      usage.option("--limit", "MIB", input.limit_mib, "Limit migration to MIB MiB/s per destination shard")
+      usage
+          .option("--limit", "MIB", input.limit_mib, "Limit each migration and each new replica to MIB MiB/s")
           .range(1, 1'000'000);
   Option::exclusive(
-      {limit, usage.flag("--pause", input.pauses, "Pause migration"),
-       usage.flag("--resume", input.resumes, "Resume migration and remove the limit"),
-       usage.flag("--stop", input.stops, "Cancel migration; slots stay where they are now"),
+      {limit, usage.flag("--pause", input.pauses, "Pause migration and the moves of --copies"),
+       usage.flag("--resume", input.resumes, "End the pause and remove the limit"),
+       usage.flag("--stop", input.stops, "Cancel migration and the moves of --copies"),
        usage.flag("--copies", input.moves_copies, "Move replicas instead, until each node has its share")});
 }
 

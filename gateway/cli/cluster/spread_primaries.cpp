@@ -8,6 +8,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/global_options.hpp"
 #include "gateway/diagnosis/primary_spread.hpp"
+#include "messages/compat.hpp"
 
 namespace dkv::cli {
 
@@ -41,8 +42,7 @@ class PrimarySpreader {
     for (unsigned plans = 0; plans < kMaxSpreadPlans; std::this_thread::sleep_for(kSpreadPause)) {
       const std::size_t before = handovers_;
       const auto version = step();
-      if (version)
-        return moved_.empty() ? slots_result : "done, in topology version " + std::to_string(*version);
+      if (version) return moved_.empty() ? slots_result : compat::done_in(*version);
       const auto now = std::chrono::steady_clock::now();
       if (handovers_ > before) {
         ++plans;

@@ -108,45 +108,6 @@ class SnapshotTaking : public testing::Test {
   std::unique_ptr<Conversation> world_;
 };
 
-TEST(SnapshotPace, RestsAfterEachChunkOnlyIfClientsNeedTheCapacity) {
-  const auto rest = [](FillPace pace, std::uint64_t written, Duration took = 5ms) {
-    SnapshotDestination destination({kReplicaNode, Role::member, kShard}, 1, 100, std::nullopt);
-    Effects out;
-    TimePoint now{1s};
-    destination.begin(now);
-    for (const std::uint64_t request : {1U, 2U}) {
-      now = destination.wake_at();
-      destination.end_turn({}, now, out);
-      destination.take({kShard, 1, request, peer::SnapshotOutcome::ok, Epoch{4}, at(9 + request * written), "k", {}},
-                       {}, now, out);
-      destination.log_was_reset(out);
-      destination.handle(RecordsImported{Import{}}, pace, now += took);
-    }
-    return destination.wake_at() - now;
-  };
-  EXPECT_EQ(rest(FillPace::always, 0), 35ms);
-  EXPECT_EQ(rest(FillPace::always, 0, 40ms), 24ms);
-  EXPECT_EQ(rest(FillPace::always, 0, 3s), 0ms);
-  EXPECT_EQ(rest(FillPace::during_writes, 1), 35ms);
-  EXPECT_EQ(rest(FillPace::during_writes, 0), 0ms);
-  EXPECT_EQ(rest(FillPace::never, 1), 0ms);
-}
-
-TEST(SnapshotPace, ACopyThatIsNeededSoonIsNotPaced) {
-  constexpr NodeId kNew{9};
-  Topology topology = *epoch_4();
-  topology.format_8 = true;
-  ShardInfo& shard = topology.shards[0];
-  shard.replicas = {kReplicaNode, kNew};
-  shard.in_sync = {kReplicaNode};
-  EXPECT_EQ(fill_pace(topology, shard, kNew), FillPace::during_writes);
-  EXPECT_EQ(fill_pace(topology, shard, kReplicaNode), FillPace::never);
-  shard.stand_ins = {{kNew, kReplicaNode}};
-  EXPECT_EQ(fill_pace(topology, shard, kNew), FillPace::always);
-  shard.in_sync.clear();
-  EXPECT_EQ(fill_pace(topology, shard, kNew), FillPace::never);
-}
-
 TEST_F(SnapshotTaking, KeepsWhatItHasUntilTheFirstChunkHasCome) {
   be_too_old();
   const auto request = world_->said<peer::SnapshotRequest>();
