@@ -438,6 +438,9 @@ TEST_F(Healing, ReplacingADeadNodeRestoresItsZone) {
             "node c is marked for removal; shard s gets a copy on f; shard t gets a copy on f");
   EXPECT_EQ(step(removal), "shard s is catching up on f; shard t is catching up on f");
   EXPECT_TRUE(plan().changes.empty()) << "the stand-ins stay meanwhile";
+  kill(id('d'));
+  age_ -= std::chrono::seconds(1);
+  EXPECT_TRUE(plan().changes.empty()) << "also one that restarts";
   finish(removal);
   EXPECT_EQ(members(0) + " " + members(1), "abf abf");
 }

@@ -67,7 +67,7 @@ class StandInPlanner {
       return pair.node == all.back() ? tend_successor(pair) : tend_outgoing(pair, all.back());
     if (is_back) return retire(pair);
     if (contains(topology_.leaving, pair.original))  // the removal has added a copy elsewhere
-      return is_filled ? HealProgress{HealState::covered} : abandon(pair.node, false);
+      return is_filled ? HealProgress{HealState::covered} : await_or_abandon(pair.node);
     if (is_filled) return cover(pair);
     if (is_fill_paused(topology_, shard_, pair.node))
       return held_by_operator(topology_).value_or(HealProgress{});
@@ -90,21 +90,27 @@ class StandInPlanner {
   }
 
   HealProgress tend_outgoing(const StandIn& pair, NodeId successor) {
-    if (!has_current_copy(shard_, pair.node)) return abandon(pair.node, true);
+    if (!has_current_copy(shard_, pair.node)) return await_or_abandon(pair.node);
     if (has_current_copy(shard_, successor) && may_go(pair.node)) return give_up(pair.node, successor);
     return {HealState::covered, "it is short of space, and moves to " + node_name(successor)};
   }
 
   HealProgress tend_successor(const StandIn& pair) {
     if (has_current_copy(shard_, pair.node)) return {HealState::covered};
-    return is_filling(shard_, pair.node) ? HealProgress{} : abandon(pair.node, true);
+    return is_filling(shard_, pair.node) ? HealProgress{} : abandon(pair.node);
+  }
+
+  /// H1: it may return before its replacement has filled.
+  HealProgress await_or_abandon(NodeId node) {
+    const HealTime left = time_left(shard_, node);
+    return left > HealTime{} ? HealProgress{HealState::retiring, "", left} : abandon(node);
   }
 
   /// Drops a stand-in that is not in sync, and is replaced by another copy.
-  HealProgress abandon(NodeId node, bool has_failed) {
+  HealProgress abandon(NodeId node) {
     if (auto held = held_by_operator(topology_))
       return {HealState::retiring, "it stays while " + held->reason};
-    return {HealState::retiring, drop(node, has_failed).reason};
+    return {HealState::retiring, drop(node, true).reason};
   }
 
   /// H8. If it is the primary, it first hands over, preferably to `heir`.
