@@ -39,7 +39,7 @@ def uncommitted_bytes(store):
     return store.stat().st_size - (last_page + 1) * PAGE
 
 
-class FullDisk(SystemTest):
+class SmallDiskTest(SystemTest):
     @classmethod
     def setUpClass(cls):
         if ctypes.CDLL(None).unshare(CLONE_NEWNS) != 0:
@@ -84,6 +84,8 @@ class FullDisk(SystemTest):
             self.sizes[key] = size
         return status
 
+
+class FullDisk(SmallDiskTest):
     def fill(self, cluster, largest=LARGEST, timeout_s=PATIENCE_S, ack="committed"):
         """Eight writers of mixed sizes go on until each gets 507."""
         def write(seed):

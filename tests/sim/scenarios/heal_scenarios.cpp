@@ -194,6 +194,8 @@ void stand_in_leaves_a_filling_disk(FailoverCluster& cluster) {
   HealingCluster healing(cluster);
   cluster.crash(kC);
   healing.await_copies_without({kC, kSecondSpare});
+  healing.writer().write_for(1s);  // the copy must be large enough to matter
+  cluster.run_for(1s);
   leave_one_part_in(first, 6);
   healing.await("the stand-in has moved", 2 * kHealAfter,
                 [&] { return !is_member(healing.shard(), kFirstSpare); });
