@@ -26,7 +26,7 @@ MAX_SECONDS = 300  # the data of a longer run outgrows the nodes' small disks
 SHAPES = {"cities": "no faults: grow and shrink the cluster of scripts/run-multi",
           "copied-folders": "drills with stale options beside the cluster, and rollbacks of one node and of most",
           "chart": "the Helm chart's options: --initial-hosts, three copies, --memory 1GiB",
-          "unattended": "seven nodes, of which some die for good; no operator helps",
+          "unattended": "nodes die for good while the data grows; no operator helps until they are replaced",
           "soak": "no faults: memory, descriptors and threads must stop growing; use --seconds 1800 or more"}
 
 
