@@ -41,6 +41,7 @@ class RandomRun {
     } else {
       life_.finish();
       if (quota_users_) quota_users_->expect_exact_counts();
+      expect_nothing_set_aside();
     }
     return cluster_.result();
   }
@@ -56,6 +57,18 @@ class RandomRun {
     if (plan_.may_fork()) history_.keep_writing();
     if (plan_.has_quotas) start_quota_users();
     if (plan_.heals) layout_.send({rpc::ControlAction::set_healing, "", "", {}, in_ms(kRandomHealAfter)});
+  }
+
+  /// Crashes, failovers and commands need no operator, as long as every folder survives.
+  void expect_nothing_set_aside() {
+    const FailoverResult& result = cluster_.result();
+    if (!plan_.options.newest_format || result.wiped + result.set_back + result.damaged != 0) return;
+    for (const NodeInfo& node : world_.topology().nodes) {
+      for (const ShardInfo& shard : world_.topology().shards) {
+        if (!keys_set_aside(cluster_, node.id, shard.id).empty())
+          cluster_.violated(node.name + " has set aside writes of " + shard.name);
+      }
+    }
   }
 
   void start_quota_users() {
