@@ -104,7 +104,7 @@ void MemberActor::review(TimePoint now, Effects& out) {
   view_.fitness = view_.fitness_of(view_.self.node, condition_.get(), now);
   if (replica_ && !repair_.is_released()) {
     const auto mandate = election_.tick(*replica_, now, out);
-    if (mandate && (!view_.rules.keep_moved || replica_->prepare_to_lead(now, out)))
+    if (mandate && (!view_.rules.keep_moved || replica_->prepare_to_lead(mandate->has_missed_epoch, now, out)))
       become_primary(*mandate, now, out);
   }
   if (is_leading()) tick_primary(now, out);

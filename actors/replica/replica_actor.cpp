@@ -93,8 +93,8 @@ void ReplicaActor::follow(NodeId primary, Epoch epoch, TimePoint now, Effects& o
   puller_.want();
 }
 
-bool ReplicaActor::prepare_to_lead(TimePoint now, Effects& out) {
-  if (state_.shard().cut <= log_.head().epoch ||
+bool ReplicaActor::prepare_to_lead(bool has_missed_epoch, TimePoint now, Effects& out) {
+  if ((state_.shard().cut <= log_.head().epoch && !has_missed_epoch) ||
       !may_hold_foreign_records(state_.copy, *state_.topology, state_.self.shard))
     return true;
   if (may_discard({std::nullopt, log_.head(), true}, Proof::missing, now, out)) return true;
