@@ -305,7 +305,7 @@ class StandInPlanner {
     return !is_covered(shard_, node) && !contains(topology_.leaving, node);
   }
   /// H6: it cannot write, or is down to its last copy.
-  bool is_urgent() const { return shard_.in_sync.empty() || has_too_few_in_sync(topology_, shard_); }
+  bool is_urgent() const { return needs_copy_urgently(topology_, shard_); }
   const std::string& node_name(NodeId node) const { return topology_.find_node(node)->name; }
 
   const Capacity& capacity_;
