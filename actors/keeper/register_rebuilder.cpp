@@ -223,8 +223,9 @@ std::string RegisterRebuilder::problem(TimePoint now) const {
   if (lost.empty()) return {};
   return std::string(kLostKeepers) + " (" + names_of(lost) +
          "). The remaining copies may be stale, so no shard gets a new primary. Check that the volumes are "
-         "mounted, and restart those nodes. Only if the folders are permanently lost, start all nodes and "
-         "run: distrikv rebuild-keepers";
+         "mounted, and restart those nodes. Only if the folders are permanently lost" +
+         (remembered().is_rebuilt ? ", or if these are from before the last rebuild" : "") +
+         ", start all nodes and run: distrikv rebuild-keepers";
 }
 
 void RegisterRebuilder::log_problem(TimePoint now, Effects& out) {

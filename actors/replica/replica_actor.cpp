@@ -360,8 +360,8 @@ void ReplicaActor::diverge(TimePoint now, Effects& out) {
   if (state_.problem.empty()) {  // else it is said already
     state_.problem =
         "this replica's history, up to " + to_string(log_.head()) +
-        ", is not in the primary's log: one of the two data folders is outdated or was emptied. Check "
-        "which one is correct; if it is the primary's, stop this node and move this shard's folder away";
+        ", is not in the primary's log: a data folder was rolled back or emptied. Keep this one, because it "
+        "may hold the only copy of some writes";
     state_.log(LogLevel::error, state_.problem, out);
   }
   ask_again_later(now);
