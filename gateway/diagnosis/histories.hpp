@@ -12,12 +12,17 @@ namespace dkv {
 /// the register trusts no folder, and releases before 0.3.0 never do.
 bool end_in_different_epochs(const ShardInfo& shard, const MemberStatus& one, const MemberStatus& other);
 
-/// Whether `one` is the better copy to promote. The later epoch wins, as it does where a shard needs no
-/// operator, so that all shards continue with the same history.
-bool is_ahead(const ShardInfo& shard, const MemberStatus& one, const MemberStatus& other);
+/// Whether the shard's copies differ because machines were rolled back. Their epochs then say nothing about
+/// which is newer, since each restart skips some at random.
+bool is_rollback(const ClusterView& view, const ShardInfo& shard);
+
+/// Whether `one` has the better copy to promote, so that all shards continue with the same history. Usually
+/// the later epoch wins, as it does where a shard needs no operator. After a rollback, the node wins that an
+/// operator has chosen for another shard, or else the one with the most events in all such shards.
+bool is_ahead(const ClusterView& view, const ShardInfo& shard, NodeId one, NodeId other);
 
 /// "a and b end at event 90 of epoch 5; c ends at event 7 of epoch 1000006". Empty unless two copies
-/// end_in_different_epochs().
+/// end_in_different_epochs(), or it is_rollback().
 std::string describe_histories(const ClusterView& view, const ShardInfo& shard);
 
 }  // namespace dkv

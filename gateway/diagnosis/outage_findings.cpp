@@ -72,7 +72,7 @@ Copies copies_of(const ClusterView& view, const ShardInfo& shard) {
     if (contains(shard.in_sync, node) && can_lead) copies.heirs.push_back(answer.node->name);
     const bool is_whole =
         compat::state_of(*copy) != compat::State::copying && compat::state_of(*copy) != compat::State::failed;
-    if (is_whole && (copies.best == nullptr || is_ahead(shard, *copy, *copies.most))) {
+    if (is_whole && (copies.best == nullptr || is_ahead(view, shard, node, copies.best->id))) {
       copies.best = answer.node;
       copies.most = copy;
     }
@@ -158,7 +158,10 @@ std::string await_promotion(const ClusterView& view, const ShardInfo& shard, con
     finding.details.emplace_back(
         "Two histories have met: machines were rolled back, or old data folders have returned.");
     finding.actions.push_back({"Choose the same history for every shard; the other's writes are set aside."});
-    advise_promotion(finding, "To keep the one with the highest epoch", promote);
+    advise_promotion(finding,
+                     is_rollback(view, shard) ? "To keep that of " + copies.best->name
+                                              : "To keep the one with the highest epoch",
+                     promote);
     return "you promote a replica: its replicas have diverged";
   }
   if (copies.best != nullptr) {

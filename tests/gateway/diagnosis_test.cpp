@@ -307,5 +307,47 @@ TEST(FindingCodes, TheManualListsEachUnderItsSeverity) {
   EXPECT_EQ(known.size(), static_cast<std::size_t>(FindingCode::one_copy_writes) + 1) << "a code has no name";
 }
 
+/// Both shards wait for an operator. Node c has the higher epoch only in the second one.
+class DiagnoseRollback : public Diagnose {
+ protected:
+  void look_at_conflicts(std::size_t shards) {
+    topology_.format_9 = true;
+    for (std::size_t i = 0; i < shards; ++i) {
+      topology_.shards[i].in_sync.clear();
+      topology_.shards[i].epoch = topology_.shards[i].cut = Epoch{2500};
+    }
+    look("");
+    for (Answer& answer : view_.answers) {
+      const bool is_survivor = answer.node->name == "c";
+      for (std::size_t i = 0; i < std::min(shards, answer.status->members.size()); ++i) {
+        MemberStatus& copy = answer.status->members[i];
+        copy.primary = copy.ready = copy.leased = false;
+        compat::set_state(copy, compat::State::contradicted);
+        copy.epoch = Epoch{!is_survivor ? 946U : i == 0 ? 3U : 2327U};
+        copy.durable = Seq{!is_survivor ? 20U : i == 0 ? 50U : 19U};
+      }
+    }
+  }
+
+  bool advises(const std::string& command) const {
+    return std::ranges::any_of(diagnose(view_, 0).findings, [&](const Finding& finding) {
+      return std::ranges::find(finding.actions, command, &Remedy::command) != finding.actions.end();
+    });
+  }
+};
+
+TEST_F(DiagnoseRollback, AdvisesTheSideWithMoreEventsForEveryShard) {
+  look_at_conflicts(2);
+  EXPECT_TRUE(advises("distrikv promote s1 --to c --force"));
+  EXPECT_TRUE(advises("distrikv promote s2 --to c --force"));
+}
+
+TEST_F(DiagnoseRollback, AdvisesTheSideThatAnotherShardHasTaken) {
+  topology_.shards[1].epoch = topology_.shards[1].cut = Epoch{3000};
+  topology_.shards[1].folders = {{id('a'), 1}};
+  look_at_conflicts(1);
+  EXPECT_TRUE(advises("distrikv promote s1 --to a --force"));
+}
+
 }  // namespace
 }  // namespace dkv
