@@ -10,7 +10,7 @@ namespace dkv {
 namespace {
 
 /// One shard is in sync on a, b and c. Node d is empty.
-class Fills : public testing::Test {
+class Fills : public ::testing::Test {
  protected:
   static constexpr NodeId kB{2};
   static constexpr NodeId kC{3};

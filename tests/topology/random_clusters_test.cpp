@@ -33,7 +33,7 @@ class RandomCluster : public ::testing::TestWithParam<unsigned> {
     std::vector<std::string> names;
     for (std::size_t i = 0; i < nodes; ++i) {
       const std::string& name = names.emplace_back("n" + std::to_string(100 + i));
-      text += "[[node]]\nname = '" + name + "'\nhost = '" + name + "'\n";
+      text.append("[[node]]\nname = '").append(name).append("'\nhost = '").append(name).append("'\n");
       const std::size_t zone = std::min(between(1, zones), between(1, 2 * zones));  // the first are larger
       if (zones > 1) text += "zone = 'z" + std::to_string(zone) + "'\n";
     }

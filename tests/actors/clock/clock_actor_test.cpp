@@ -5,7 +5,7 @@
 namespace dkv::test {
 namespace {
 
-constexpr std::uint64_t kProcess = 7;
+constexpr std::uint64_t kClockProcess = 7;
 constexpr Address kOwnClock{kReplicaNode, Role::clock, kShard};
 constexpr Address kOtherClock{kPrimaryNode, Role::clock, kShard};
 
@@ -30,7 +30,7 @@ class SharedClock : public testing::Test {
   std::shared_ptr<ShardClock> clock_ =
       std::make_shared<ShardClock>(std::nullopt, MachineTime{"", TimePoint{}, 2h});
   std::shared_ptr<ShardMeasures> measures_ = std::make_shared<ShardMeasures>();
-  ClockActor actor_{kOwnClock, clock_, one_shard()->shards[0], kProcess, measures_};
+  ClockActor actor_{kOwnClock, clock_, one_shard()->shards[0], kClockProcess, measures_};
   Conversation world_{actor_};
 };
 
@@ -55,7 +55,7 @@ TEST_F(SharedClock, AsksAgainSoonUntilItKnowsAndThenEverySecond) {
 
 TEST_F(SharedClock, TakesNoAnswerThatIsLateOrForAnotherProcess) {
   const auto request = asked_after(0s);
-  answer({kShard, kProcess + 1, request.sent_ms}, 5h);
+  answer({kShard, kClockProcess + 1, request.sent_ms}, 5h);
   EXPECT_FALSE(clock_->is_known());
   answer(request, 5h, 1001ms);
   EXPECT_FALSE(clock_->is_known());
@@ -69,7 +69,7 @@ TEST_F(SharedClock, OnceItKnowsOnlyThePrimaryIsAskedAndBelieved) {
   world_.tell(TopologyChanged{topology});
   world_.pass(1s);
   EXPECT_FALSE(world_.has_said<peer::TimeRequest>());
-  answer({kShard, kProcess, in_ms(world_.now().time_since_epoch())}, 9h);
+  answer({kShard, kClockProcess, in_ms(world_.now().time_since_epoch())}, 9h);
   EXPECT_EQ(time(), 5h + 1s);
 }
 

@@ -7,7 +7,7 @@
 namespace dkv {
 namespace {
 
-class FillPacing : public testing::Test {
+class FillPacing : public ::testing::Test {
  protected:
   /// Fetches 512 KiB as soon as the pacer allows it. Returns the rest that follows.
   Duration fetch(Duration took) {

@@ -204,7 +204,7 @@ void FailoverCluster::check_replica(NodeId node, ReplicaActor& replica, PrimaryA
       return violated(name + " cannot be read: " + (ours ? theirs : ours).error().message);
     const bool same = ours->has_value() == theirs->has_value() &&
                       (!ours->has_value() || (*ours)->version == (*theirs)->version);
-    if (!same) violated(name + " differs from its primary in " + key);
+    if (!same) violated(std::string(name).append(" differs from its primary in ").append(key));
   }
 }
 
