@@ -23,6 +23,10 @@ TEST(EverythingSeeds, AllChecksHold) {
   EXPECT_GT(total.take_overs, 0U);
 }
 
+TEST(EverythingSeeds, AForcedPrimaryInheritsNoCommitPositionBeyondItsLog) {
+  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'100'936}).plan).violations), "");
+}
+
 TEST(EverythingSeeds, DrawEveryFaultMostlyAtTheNewestFormat) {
   std::set<Fault> faults;
   std::uint64_t newest = 0;
