@@ -7,7 +7,7 @@ import unittest
 import uuid
 
 import distrikv
-from test_client import FakeNode, FakeNodeTest, one_shard
+from test_client import FakeNodeTest, one_shard
 
 NODES = os.environ.get("DISTRIKV_NODES", "")
 
@@ -81,14 +81,13 @@ class AsyncClientTest(FakeNodeTest, unittest.IsolatedAsyncioTestCase):
                 await later
 
     async def test_only_reads_and_idempotent_writes_are_repeated_at_a_new_primary(self):
-        old, new = FakeNode(lambda *_: []), self.node()
-        self.addCleanup(old.close)
+        old, new = self.node(lambda *_: []), self.node()
         old.topology = new.topology = one_shard(old)
         client = self.connect(new.endpoint)
         calls = asyncio.gather(client.put("a", "v"), client.increment("b", once="b"), client.get("c"),
                                return_exceptions=True)
         await until(lambda: old.requests >= 3)
-        old.close()
+        old.kill()
         new.topology = one_shard(new, 2)
         lost, *repeated = await calls
         self.assertIsInstance(lost, distrikv.UnknownOutcome)

@@ -21,6 +21,7 @@ from forked import in_child
 
 
 CONDITION_FAILED, NOT_A_COUNTER, ABORTED = 14, 15, 16
+ANSWER_TIMEOUT = 2.0  # for a test that needs answers, and also waits for a timeout
 
 
 class FakeNode:
@@ -51,12 +52,20 @@ class FakeNode:
         self._socket.linger = 0
         self._socket.ipv6 = host.startswith("[")
         before_bind(self._socket)
-        port = self._socket.bind_to_random_port(f"tcp://{host}")
-        self.endpoint = f"{host}:{port}"
+        self._reservation = socket.socket(socket.AF_INET6 if self._socket.ipv6 else socket.AF_INET)
+        self._reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        self._reservation.bind((host.strip("[]"), 0))
+        self.endpoint = f"{host}:{self._reservation.getsockname()[1]}"
+        self._socket.bind(f"tcp://{self.endpoint}")
         self._thread = threading.Thread(target=self._run)
         self._thread.start()
 
     def close(self):
+        self.kill()
+        self._reservation.close()
+
+    def kill(self):
+        """Refuses connections from now on, but keeps the port from other tests."""
         self._stop.set()
         self._thread.join()
         self._socket.close()
@@ -239,6 +248,14 @@ class FakeNodeTest(unittest.TestCase):
         self.addCleanup(client.close)
         return client
 
+    @contextlib.contextmanager
+    def short_timeout(self, client):
+        """For calls that get no answer. The client connects first, and afterwards the node has seen all its requests."""
+        client.count()
+        with mock.patch.multiple(client._cluster, timeout=0.4, try_time=0.1):
+            yield client
+        client.count()  # the node answers in order
+
     def after(self, times, first, then):
         """A script that answers by `first` so many times, then by `then`."""
         left = [times]
@@ -309,7 +326,7 @@ class ClientTest(FakeNodeTest):
         self.assertFalse(self.client("127.0.0.1:1")._cluster.network.connect("127.0.0.1:1").dialer.socket.ipv6)
         try:
             node = FakeNode(host="[::1]")
-        except zmq.ZMQError:
+        except OSError:
             return  # this machine has no IPv6
         self.addCleanup(node.close)
         node.topology = one_shard(node)
@@ -498,8 +515,8 @@ class ClientTest(FakeNodeTest):
 
     def test_the_outcome_of_an_atomic_batch_without_an_answer_is_unknown_as_a_whole(self):
         node = self.node(lambda operations, request_id: [])
-        with self.assertRaises(distrikv.UnknownOutcome):
-            self.client(node, timeout=0.4).execute_atomically([distrikv.get("{a}k"), distrikv.put("{a}k", "v")])
+        with self.short_timeout(self.client(node)) as client, self.assertRaises(distrikv.UnknownOutcome):
+            client.execute_atomically([distrikv.get("{a}k"), distrikv.put("{a}k", "v")])
         self.assertEqual(node.requests, 1)
         node = self.node(lambda operations, request_id: [msgpack.packb([1, 0, request_id, [8, "stepping down"]])])
         with self.assertRaisesRegex(distrikv.UnknownOutcome, "stepping down"):
@@ -619,7 +636,7 @@ class ClientTest(FakeNodeTest):
 
     def test_a_delete_of_many_that_was_not_answered_is_sent_again(self):
         node = self.node()
-        client = self.client(node, timeout=0.4)
+        client = self.client(node, timeout=ANSWER_TIMEOUT)
         client.execute([distrikv.put(b"k%d" % i, b"v") for i in range(5)])
         node.script = self.after(1, lambda operations, request_id: [], node.serve)
         self.assertEqual(client.delete_all("k"), 5)
@@ -679,7 +696,7 @@ class ClientTest(FakeNodeTest):
 
     def test_a_scan_ends_with_its_error(self):
         node = self.node()
-        client = self.client(node, timeout=0.3)
+        client = self.client(node, timeout=ANSWER_TIMEOUT)
         for type_, body, error in ((0, [7, "by script"], distrikv.Unavailable),
                                    (0, [10, "by script"], distrikv.IoError), (4, ["done"], distrikv.InternalError)):
             node.scan_script = lambda scan, request_id: [msgpack.packb([1, type_, request_id, body])]
@@ -730,7 +747,7 @@ class ClientTest(FakeNodeTest):
 
     def test_says_at_the_deadline_what_the_node_said(self):
         with self.assertRaisesRegex(distrikv.Overloaded, "by script"):
-            self.client(self.node(refuse(6)), timeout=0.3).put("k", "v")
+            self.client(self.node(refuse(6)), timeout=ANSWER_TIMEOUT).put("k", "v")
 
     def test_other_errors_are_final(self):
         for code, error in ((9, distrikv.DiskFull), (NOT_A_COUNTER, distrikv.NotACounter)):
@@ -744,8 +761,8 @@ class ClientTest(FakeNodeTest):
                       lambda client: client.increment("k"),
                       lambda client: client.put("k", "v", condition=distrikv.if_missing())):
             node = self.node(lambda operations, request_id: [])
-            with self.assertRaises(distrikv.UnknownOutcome):
-                write(self.client(node, timeout=0.4))
+            with self.short_timeout(self.client(node)) as client, self.assertRaises(distrikv.UnknownOutcome):
+                write(client)
             self.assertEqual(node.requests, 1)
 
     def test_a_write_that_is_to_be_done_once_is_sent_again_by_the_same_name(self):
@@ -898,11 +915,11 @@ class ClientTest(FakeNodeTest):
         self.assertEqual((client._submitted.get(), client._cluster.network.askers), ({}, {}))
 
     def test_a_submitted_write_without_an_answer_is_unknown(self):
-        client = self.client(self.node(lambda operations, request_id: []), timeout=0.4)
-        pending = client.submit([distrikv.put("k", "v"), distrikv.get("k")])
-        self.assertFalse(pending.done())
-        self.assertEqual([result.code for result in pending.result()], [8, 7])
-        self.assertEqual((client._submitted.get(), client._cluster.network.askers), ({}, {}))
+        with self.short_timeout(self.client(self.node(lambda operations, request_id: []))) as client:
+            pending = client.submit([distrikv.put("k", "v"), distrikv.get("k")])
+            self.assertFalse(pending.done())
+            self.assertEqual([result.code for result in pending.result()], [8, 7])
+            self.assertEqual((client._submitted.get(), client._cluster.network.askers), ({}, {}))
 
     def test_past_its_limit_the_oldest_is_waited_for(self):
         client = self.client(self.node())
@@ -988,9 +1005,9 @@ class ClientTest(FakeNodeTest):
         self.assertEqual(client.topology().version, 2)
 
     def test_what_was_not_sent_to_a_dead_primary_goes_to_the_new_one(self):
-        old, new = FakeNode(), self.node()
+        old, new = self.node(), self.node()
         new.topology = one_shard(old)
-        old.close()
+        old.kill()
         client = self.client(new)
         client.topology()
         threading.Timer(0.3, lambda: setattr(new, "topology", one_shard(new, 2))).start()
@@ -998,13 +1015,15 @@ class ClientTest(FakeNodeTest):
         self.assertEqual(new.records, {b"k": b"v"})
 
     def test_a_write_on_a_connection_that_is_lost_is_unknown_at_once(self):
-        old, other = FakeNode(), self.node()
+        old, other = self.node(), self.node()
         old.topology = other.topology = one_shard(old)
         came = threading.Event()
         old.script = lambda operations, request_id: came.set() or []
         client = self.client(other)
         client.topology()
-        threading.Thread(target=lambda: (came.wait(), old.close())).start()
+        killer = threading.Thread(target=lambda: (came.wait(60), old.kill()))
+        killer.start()
+        self.addCleanup(killer.join)
         with self.assertRaisesRegex(distrikv.UnknownOutcome, "connection .* was lost"):  # not ended by the deadline
             client.put("k", "v")
 
@@ -1103,13 +1122,13 @@ class ClientTest(FakeNodeTest):
         self.assertEqual(node.requests, 2)
 
     def test_one_living_node_is_enough(self):
-        dead = FakeNode()
-        dead.close()
+        dead = self.node()
+        dead.kill()
         self.client(dead.endpoint, self.node()).put("k", "v")
 
     def test_without_a_living_node_it_is_unavailable(self):
-        dead = FakeNode()
-        dead.close()
+        dead = self.node()
+        dead.kill()
         with self.assertRaises(distrikv.Unavailable):
             self.client(dead.endpoint, timeout=0.3).put("k", "v")
         with self.assertRaises(distrikv.Unavailable):
