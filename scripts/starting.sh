@@ -43,6 +43,37 @@ what_it_joins() {
   joining=(--join "${seeds#,}" --host "${http[$1]%:*}")
 }
 
+# machine_mib: prints the machine's memory, or the lowest limit of our cgroup and its ancestors under /sys/fs/cgroup.
+machine_mib() {
+  local mib controllers path file limit
+  mib=$(awk '$1 == "MemTotal:" { print int($2 / 1024) }' /proc/meminfo)
+  while IFS=: read -r _ controllers path; do
+    [[ -z $controllers || $controllers == memory ]] || continue  # v2, or v1
+    path=/sys/fs/cgroup/$controllers$path
+    while [[ $path == /sys/fs/cgroup* ]]; do
+      for file in "$path"/memory.{max,high,limit_in_bytes}; do
+        limit=''
+        read -r limit 2>/dev/null <"$file" || true
+        if [[ $limit =~ ^[0-9]{1,18}$ ]] && ((limit >> 20 < mib)); then mib=$((limit >> 20)); fi
+      done
+      path=${path%/*}
+    done
+  done < <(cat /proc/self/cgroup 2>/dev/null)
+  printf '%s\n' "$mib"
+}
+
+# share_memory: exports a node's part of the default budget, which is half of the machine. Does nothing if the user may
+# have set a budget or a size: a node refuses to start if a size does not fit an explicit budget.
+share_memory() {
+  local least_mib=256 half share  # below that, the fixed buffers leave little for the shards
+  [[ ! ${node_options[*]} =~ --(memory|config|memtable|in-flight|owed-replies) ]] || return 0
+  [[ ! ${!DISTRIKVD_*} =~ _(MEMORY|CONFIG|MEMTABLE|IN_FLIGHT|OWED_REPLIES) ]] || return 0
+  half=$(($(machine_mib) / 2))
+  share=$((half / ${#names[@]}))
+  ((share >= least_mib)) || share=$least_mib
+  if ((share < half)); then export DISTRIKVD_MEMORY=${share}MiB; fi
+}
+
 # start_node NAME: in a session of its own, with no terminal and no descriptor of ours. It writes its pid down before
 # it is a node: so whoever ends this script leaves no node that nobody knows of.
 start_node() {
@@ -51,6 +82,7 @@ start_node() {
   if [[ -n $credentials ]]; then security=(--credentials "$credentials/nodes/$node"); fi
   mkdir -p -- "$folder/data" || fail "cannot create the folder $folder/data." "Check its permissions, or choose another folder with --run-dir."
   what_it_joins "$node"
+  share_memory
   (
     printf '%s\n' "$BASHPID" >"$folder/pid"
     for fd in /proc/self/fd/*; do
