@@ -28,7 +28,9 @@ inline bool may_hold_lost_writes(const Topology& topology, ShardId shard, Epoch 
   if (current == nullptr)
     return (topology.format_9 && shard > topology.last_shard) ||
            std::ranges::any_of(topology.shards, was_cut_since);
-  return was_cut_since(*current) || head > current->epoch || may_be_overruled(head, current->epoch);
+  // From format 9, any restart may skip that many versions (N3), and the list of epochs decides (N7).
+  return was_cut_since(*current) || head > current->epoch ||
+         (!topology.format_9 && may_be_overruled(head, current->epoch));
 }
 
 }  // namespace dkv

@@ -60,6 +60,15 @@ TEST_F(Change, ACutIsRememberedThroughLaterEpochs) {
   EXPECT_TRUE(may_hold_lost_writes(first_, kShard, Epoch{10})) << "the register has forgotten that epoch";
 }
 
+TEST_F(Change, VersionsThatARestartSkipsAfterAnImportAreNoCut) {
+  const Epoch imported{kFirstRaisedVersion};
+  first_.format_8 = true;
+  first_.shards[0].epoch = Epoch{imported.value + 999};
+  EXPECT_TRUE(may_hold_lost_writes(first_, kShard, imported));
+  first_.format_9 = true;
+  EXPECT_FALSE(may_hold_lost_writes(first_, kShard, imported));
+}
+
 TEST_F(Change, EnablingFormat8DistrustsEarlierEpochs) {
   TopologyChange enable{80, {}};
   enable.layout = LayoutEdit{.nodes = first_.nodes, .seats = {}, .enables_format_9 = true};
