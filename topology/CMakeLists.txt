@@ -1,5 +1,5 @@
 dkv_library(dkv_topology
-  SOURCES atomic_batch.cpp topology.cpp placement.cpp endpoint.cpp inner.cpp lineage.cpp identity.cpp check.cpp codec.cpp toml.cpp generate.cpp change.cpp
+  SOURCES atomic_batch.cpp topology.cpp placement.cpp endpoint.cpp inner.cpp lineage.cpp identity.cpp check.cpp codec.cpp toml.cpp generate.cpp change.cpp last_moves.cpp
           plan/cancel_fills.cpp plan/capacity.cpp plan/choose_place.cpp plan/copy_edits.cpp
           plan/plan.cpp plan/shard_plan.cpp plan/heal_plan.cpp plan/stand_in_plan.cpp plan/heal_commands.cpp plan/user_plan.cpp plan/quota_plan.cpp
           access/access_control.cpp access/keys.cpp access/credentials.cpp resolver.cpp raise.cpp zones.cpp access/pem.cpp

@@ -67,6 +67,7 @@ struct OwnerEdit {
   ShardId from;
   ShardId to;
   Position last{};  // no later event of `from` concerns them
+  Position arrived{};  // a committed event of `to`, by which it had all their records
 };
 
 /// At least one part; all of it is done, or nothing.

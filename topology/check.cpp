@@ -217,7 +217,7 @@ Result<void> check_placement(const Topology& topology) {
   if (topology.placement == 0) {
     const bool has_any =
         topology.goal != SlotMap{} || topology.last_shard != ShardId{} ||
-        topology.move_rate != kAnyMoveRate ||
+        topology.move_rate != kAnyMoveRate || !topology.last_moves.empty() ||
         std::any_of(topology.shards.begin(), topology.shards.end(),
                     [](const ShardInfo& shard) { return shard.gained != Epoch{} || shard.since != 0; });
     if (has_any) return broken("migration state requires a placement id");

@@ -8,6 +8,7 @@
 #include "messages/limits.hpp"
 #include "topology/check.hpp"
 #include "topology/extended_format.hpp"
+#include "topology/last_moves.hpp"
 
 namespace dkv {
 
@@ -33,7 +34,7 @@ constexpr std::uint64_t kIdentityFormat = 1;
 constexpr std::size_t kMaxHealingTokens = 8 + kMaxNodes + kMaxShards * (4 + 3 * (kMaxReplicas + 1));
 constexpr std::size_t kMaxUserTokens = 7 + 3 * kMaxGrants;
 /// What the largest valid topology unpacks to, value by value: it bounds the memory of hostile input.
-constexpr std::size_t kMaxTokens = 32 + kMaxNodes * 10 + kMaxHealingTokens +
+constexpr std::size_t kMaxTokens = 32 + kMaxNodes * 10 + kMaxHealingTokens + 1 + kMaxLastMoves * 6 +
                                    kMaxShards * (14 + 2 * kMaxReplicas + 3 * (kMaxReplicas + 1)) + 5 * 4 +
                                    2 * kSlotCount * 4 + 1 + kMaxUsers * kMaxUserTokens + 1 + kMaxQuotas * 4;
 
@@ -83,13 +84,15 @@ void list_slots(FieldReader& io, SlotMap& slots) {
 }
 
 void list_placement(auto& io, Is<Topology> auto& m) {
-  const std::size_t count = io.varying_array(m.placement == 0 ? 0 : 5);
+  const std::size_t fields = m.format_9 ? 6 : 5;
+  const std::size_t count = io.varying_array(m.placement == 0 ? 0 : fields);
   if (count == 0) return;
   io.elements(m.placement, m.last_shard, at_most(m.move_rate, kAnyMoveRate));
   list_slots(io, m.goal);
   io.array(m.shards.size());
   for (auto& shard : m.shards) io(shard.since, shard.gained, shard.gained_from, shard.gained_upto);
-  io.require(count == 5 && m.placement != 0);
+  if (m.format_9) io.elements(at_most(m.last_moves, kMaxLastMoves));
+  io.require(count == fields && m.placement != 0);
 }
 
 /// What follows the format's number.
@@ -161,6 +164,8 @@ void list_fields(auto& io, Is<ShardInfo> auto& m) {
   list_members(io, m);
   io.elements(at_most(m.store, StoreKind::memory), m.epoch, m.change, at_most(m.folders, kMaxReplicas + 1));
 }
+
+void list_fields(auto& io, Is<LastMove> auto& m) { io(m.shard, m.at, m.gained); }
 
 void list_fields(auto& io, Is<Keeper> auto& m) { io(m.node, m.incarnation, m.since); }
 

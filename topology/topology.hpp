@@ -116,6 +116,14 @@ struct HealSettings {
   bool operator==(const HealSettings&) const = default;
 };
 
+/// When a shard last gained or lost slots. See last_moves.hpp.
+struct LastMove {
+  ShardId shard;
+  Position at;   // in that shard's log
+  Epoch gained;  // its ShardInfo::gained afterwards
+  bool operator==(const LastMove&) const = default;
+};
+
 struct Topology {
   std::uint64_t version = 1;
   std::uint64_t change = 0;  // id of the change that made it, unlike any other's; 0: the file's topology
@@ -161,6 +169,8 @@ struct Topology {
   bool format_9 = false;
   /// Format 9: names the register's history. Each rebuild draws a higher number. 0: there was none.
   std::uint64_t history = 0;
+  /// Format 9: oldest first, and at most one per shard. Those of removed shards stay.
+  std::vector<LastMove> last_moves{};
   /// Of the node that has reported this topology: see identity.hpp. Not encoded, and 0 in a node's actors.
   std::uint64_t site = 0;
 

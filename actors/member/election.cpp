@@ -7,7 +7,6 @@
 #include "actors/runtime/jitter.hpp"
 #include "messages/compat.hpp"
 #include "topology/era.hpp"
-#include "topology/raise.hpp"
 
 namespace dkv {
 
@@ -84,7 +83,6 @@ void Election::propose_to_lead(Proposal::Kind kind, Position head, TimePoint now
     next.primary = self;
   }
   proposed_.is_first = next.epoch == Epoch{};
-  proposed_.has_missed_epoch = unwitnessed_ > head.epoch;
   proposed_.is_forced = kind == Proposal::Kind::force;
   proposed_.restarts_empty =
       kind == Proposal::Kind::begin && !proposed_.is_first && now >= timer_.begin_empty_at();
@@ -168,15 +166,9 @@ void Election::on_settled(const ChangeSettled& settled, TimePoint now) {
 
 void Election::on_topology(const ShardInfo* before, TimePoint now) {
   const ShardInfo& shard = *view_.shard;
-  const std::uint64_t version = view_.topology->version;
-  const bool is_next = std::exchange(last_version_, version) + 1 == version;
-  if (shard.epoch != (before == nullptr ? Epoch{} : before->epoch)) {
-    timer_.restart(now);
-    const bool is_raise = before != nullptr && is_raised(version) && shard.epoch.value == version;
-    if (!is_next && !is_raise) unwitnessed_ = shard.epoch;
-  }
+  if (shard.epoch != (before == nullptr ? Epoch{} : before->epoch)) timer_.restart(now);
   if (before == nullptr) {
-    first_version_ = version;
+    first_version_ = view_.topology->version;
     return;
   }
   if (shard.change != before->change) surveyor_.cancel();  // its answers may be out of date

@@ -25,7 +25,6 @@ class Election {
     TimePoint serves_from;  // R10: no earlier primary has a lease from then on
     bool restarts_empty;    // a volatile shard has lost all its copies
     std::uint64_t name;     // of the epoch
-    bool has_missed_epoch;  // the register has had an epoch that this copy knows nothing of
   };
 
   Election(const ShardView& view, const LeaseGrantor& grantor, const PlannedStop& stop, Proposer& proposer,
@@ -67,7 +66,6 @@ class Election {
     bool is_first = false;  // the shard has never had a primary
     bool is_forced = false;
     bool restarts_empty = false;
-    bool has_missed_epoch = false;
   };
 
   TimePoint due_at(const ReplicaActor& replica) const;
@@ -79,7 +77,7 @@ class Election {
   void propose_epoch(Proposal::Kind kind, ShardInfo next, Position head, TimePoint expires, Effects& out);
   TimePoint may_serve_at(TimePoint now) const;
   Mandate mandate(TimePoint now) const {
-    return {won_.epoch, may_serve_at(now), won_.restarts_empty, won_.name, won_.has_missed_epoch};
+    return {won_.epoch, may_serve_at(now), won_.restarts_empty, won_.name};
   }
 
   const ShardView& view_;
@@ -90,10 +88,8 @@ class Election {
   ElectionTimer timer_;
   Candidacy proposed_;
   Candidacy won_;
-  std::uint64_t last_takeover_ = 0;  // the id of that proposal
-  std::uint64_t first_version_ = 0;  // of the first topology that this member saw
-  std::uint64_t last_version_ = 0;
-  Epoch unwitnessed_;  // the latest epoch that began in a version whose predecessor this member did not see
+  std::uint64_t last_takeover_ = 0;       // the id of that proposal
+  std::uint64_t first_version_ = 0;       // of the first topology that this member saw
   std::optional<TimePoint> ahead_since_;  // it knows of a higher epoch than the register's
   std::optional<TimePoint> handed_over_at_;
   Requester forced_by_{};

@@ -104,7 +104,7 @@ void MemberActor::review(TimePoint now, Effects& out) {
   view_.fitness = view_.fitness_of(view_.self.node, condition_.get(), now);
   if (replica_ && !repair_.is_released()) {
     const auto mandate = election_.tick(*replica_, now, out);
-    if (mandate && (!view_.rules.keep_moved || replica_->prepare_to_lead(mandate->has_missed_epoch, now, out)))
+    if (mandate && (!view_.rules.keep_moved || replica_->prepare_to_lead(now, out)))
       become_primary(*mandate, now, out);
   }
   if (is_leading()) tick_primary(now, out);
@@ -185,7 +185,8 @@ void MemberActor::propose_migration_step(TimePoint now, Effects& out) {
   const bool is_exact = options_.primary.moves.exact_change;
   if (source == nullptr || (source->change != arrived->change && is_exact)) return;
   TopologyChange change;
-  change.owners = OwnerEdit{view_.topology->placement, source->id, view_.self.shard, arrived->last};
+  change.owners = OwnerEdit{view_.topology->placement, source->id, view_.self.shard, arrived->last,
+                            Position{term_.epoch(), primary_->committed()}};
   if (is_exact) change.shards.push_back({source->change, *source, false});
   proposer_.propose(Proposal::Kind::acquire_slots, view_.self.node, *view_.shard, out, std::move(change));
 }

@@ -32,7 +32,7 @@ void PrimaryActor::begin_epoch(Epoch epoch, std::uint64_t name, const ShardInfo&
   core_.commits.begin_epoch(epoch, gained, out);
   if (name == 0 || !core_.state.topology->format_9 || shard.store == StoreKind::memory) return;
   EpochList epochs = copy().reserved().epochs();
-  epochs.add({epoch, name, after, shard.cut > after.epoch});
+  epochs.add({epoch, name, after, shard.cut > after.epoch, shard.gained > after.epoch});
   const std::string list = epochs.encode();
   core_.commits.append({EventType::put, kEpochsKey, list}, out);
 }

@@ -69,6 +69,7 @@ class PrimaryActor : public Actor {
   Position published() const { return core_.commits.published(); }
   /// The last event on the local disk.
   Seq durable() const { return core_.commits.durable().seq; }
+  Seq committed() const { return core_.commits.commit(); }
   std::uint64_t logged_bytes() const { return core_.commits.logged_bytes(); }
   std::size_t in_flight_bytes() const { return core_.commits.in_flight_bytes(); }
   bool has_failed() const { return core_.authority.phase() == Authority::Phase::failed; }

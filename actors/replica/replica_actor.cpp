@@ -5,6 +5,7 @@
 #include "actors/migration/slot_cleaner.hpp"
 #include "messages/compat.hpp"
 #include "topology/fills.hpp"
+#include "topology/last_moves.hpp"
 #include "topology/members.hpp"
 
 namespace dkv {
@@ -93,10 +94,10 @@ void ReplicaActor::follow(NodeId primary, Epoch epoch, TimePoint now, Effects& o
   puller_.want();
 }
 
-bool ReplicaActor::prepare_to_lead(bool has_missed_epoch, TimePoint now, Effects& out) {
-  if ((state_.shard().cut <= log_.head().epoch && !has_missed_epoch) ||
-      !may_hold_foreign_records(state_.copy, *state_.topology, state_.self.shard))
-    return true;
+bool ReplicaActor::prepare_to_lead(TimePoint now, Effects& out) {
+  const bool is_proven = state_.shard().cut <= log_.head().epoch &&
+                         has_same_moves(*state_.topology, state_.self.shard, log_.head(), log_.epochs());
+  if (is_proven || !may_hold_foreign_records(state_.copy, *state_.topology, state_.self.shard)) return true;
   if (may_discard({std::nullopt, log_.head(), true}, Proof::missing, now, out)) return true;
   awaits_set_aside_ = !abandoned_.is_active();
   return false;

@@ -4,11 +4,13 @@
 #include <utility>
 #include <vector>
 
+#include "actors/log/log_history.hpp"
+#include "actors/store/lmdb/lmdb_store.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "gateway/node/folder/delete_copy.hpp"
 #include "gateway/node/folder/survey_log.hpp"
-#include "messages/reserved/epoch_list.hpp"
 #include "topology/cut.hpp"
+#include "topology/last_moves.hpp"
 
 namespace dkv {
 
@@ -44,6 +46,14 @@ std::optional<bool> lacks(Observer& client, const ClusterView& view, const Shard
   return EpochList::decode(*answers.front()).excludes(event, 0);
 }
 
+/// Empty if they cannot be read.
+EpochList stored_epochs(const std::filesystem::path& folder, ShardId shard) {
+  const auto store = LmdbStore::open(folder / "store", shard);
+  if (!store) return {};
+  const auto list = (*store)->get(kEpochsKey);
+  return list && *list ? EpochList::decode((*list)->value) : EpochList{};
+}
+
 }  // namespace
 
 FormerCopies::FormerCopies(const DataFolder& data, ClientOptions client,
@@ -70,21 +80,17 @@ void FormerCopies::tend(TimePoint now) {
 void FormerCopies::review() {
   for (auto& [folder, copy] : copies_) {
     if (copy.shard) continue;
-    Seq commit;
-    std::map<Seq, Epoch> starts;  // the first event of each epoch
-    const auto survey = survey_log(folder, {}, [&](std::string_view, const FrameView& frame) {
-      commit = std::max(commit, frame.commit);
-      if (frame.epoch != frame.prev.epoch) starts.emplace(frame.after(1).seq, frame.epoch);
-    });
+    LogHistory history;
+    const auto survey =
+        survey_log(folder, {}, [&](std::string_view, const FrameView& frame) { history.add(frame); });
     if (!survey) continue;
-    commit = std::max(std::min(commit, survey->end.seq), survey->begin.seq);
-    const auto later = starts.upper_bound(commit);
-    copy.committed = {later == starts.begin() ? survey->begin.epoch : std::prev(later)->second, commit};
+    copy.committed = history.committed(*survey);
+    copy.epochs = history.epochs();
     const Position end = std::max(survey->end, survey->sealed_end);
     std::error_code code;
     const bool has_store = std::filesystem::exists(folder / "store/data.mdb", code) || code;
     copy.shard = survey->shard;
-    copy.head = end.epoch;
+    copy.head = end;
     copy.is_empty = survey->problems.count == 0 && end == Position{} && (survey->shard || !has_store);
   }
   Observer client(client_);
@@ -103,10 +109,12 @@ void FormerCopies::dispose_of(const std::filesystem::path& folder, Copy& copy, c
       copy.shard ? topology.find_shard(*copy.shard) : topology.find_shard(copy.shard_name);
   const ShardId id = shard != nullptr ? shard->id : copy.shard.value_or(ShardId{});
   std::optional<bool> must_keep;
-  if (copy.is_empty || may_hold_lost_writes(topology, id, copy.head)) {
+  if (copy.is_empty || may_hold_lost_writes(topology, id, copy.head.epoch)) {
     must_keep = !copy.is_empty;
   } else if (are_records_confirmed(view, shard)) {
-    must_keep = shard != nullptr ? lacks(client, view, *shard, copy.committed) : false;
+    if (shard == nullptr && topology.format_9 && copy.epochs.empty()) copy.epochs = stored_epochs(folder, id);
+    must_keep = shard != nullptr ? lacks(client, view, *shard, copy.committed)
+                                 : !were_writes_moved(topology, id, copy.head, copy.epochs);
   }
   if (!must_keep) {
     if (!std::exchange(copy.is_wait_logged, true))

@@ -1,7 +1,7 @@
 // The folders `former-NAME-N`, of copies that the cluster has removed from this node. The node may learn of a
 // removal long after the other copies were lost. So a folder that may hold lost writes becomes `kept-NAME-N`,
-// for an operator (C6). So does one whose committed events the primary's history lacks (N7). Any other is
-// deleted once the remaining copies have confirmed theirs anew (C1).
+// for an operator (C6). So does one whose events are not proven to be in the shard's history
+// (N7). Any other is deleted once the remaining copies have confirmed theirs anew (C1).
 #pragma once
 
 #include <filesystem>
@@ -14,6 +14,7 @@
 #include "actors/runtime/actor.hpp"
 #include "gateway/client/options.hpp"
 #include "gateway/node/folder/data_folder.hpp"
+#include "messages/reserved/epoch_list.hpp"
 
 namespace dkv {
 
@@ -33,7 +34,8 @@ class FormerCopies {
   struct Copy {
     std::string shard_name;
     std::optional<ShardId> shard{};  // nothing: no log is readable
-    Epoch head{};                    // its log reaches at least this epoch
+    Position head{};                 // its log reaches at least this far
+    EpochList epochs{};              // if its log has them
     Position committed{};            // as far as its log knows
     bool is_empty = false;
     bool is_wait_logged = false;

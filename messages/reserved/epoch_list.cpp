@@ -2,13 +2,23 @@
 
 #include <algorithm>
 #include <iterator>
+#include <type_traits>
 
 #include "messages/codec/fields.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv {
 
-void list_fields(auto& io, Is<NamedEpoch> auto& m) { io(m.epoch, m.name, m.after, m.is_cut); }
+void list_fields(auto& io, Is<NamedEpoch> auto& m) {
+  constexpr std::uint64_t kIsCut = 1;
+  constexpr std::uint64_t kHasGained = 2;
+  std::uint64_t flags = (m.is_cut ? kIsCut : 0) | (m.has_gained ? kHasGained : 0);
+  io(m.epoch, m.name, m.after, at_most(flags, kIsCut | kHasGained));
+  if constexpr (std::is_same_v<decltype(io), FieldReader&>) {
+    m.is_cut = (flags & kIsCut) != 0;
+    m.has_gained = (flags & kHasGained) != 0;
+  }
+}
 
 namespace {
 constexpr std::size_t kMaxEpochListTokens = 1 + 7 * EpochList::kMaxEpochs;
@@ -50,6 +60,11 @@ void EpochList::add(const NamedEpoch& next) {
 std::uint64_t EpochList::name_of(Epoch epoch) const {
   const auto found = std::ranges::find(epochs_, epoch, &NamedEpoch::epoch);
   return found == epochs_.end() ? 0 : found->name;
+}
+
+bool EpochList::has_gain_after(Epoch epoch) const {
+  return std::ranges::any_of(
+      epochs_, [&](const NamedEpoch& one) { return one.has_gained && one.after.epoch >= epoch; });
 }
 
 bool EpochList::starts_after(Position position) const {
