@@ -28,7 +28,7 @@ void RegisterActor::on_turn_end(TimePoint now, Effects& out) {
   if (now >= learner_.next_poll_at()) {
     judge_poll(now, out);
     learner_.begin_poll(now, out);
-    rebuilder_.recall(isolated_, now, out);
+    rebuilder_.recall(reach_.isolated, now, out);
   }
   watch_reach(now, out);
 }
@@ -49,12 +49,12 @@ void RegisterActor::handle(ReadRegister& message, const Address& from, TimePoint
 
 void RegisterActor::handle(Listen&, const Address& from, TimePoint, Effects& out) {
   learner_.add_listener(from);
-  if (!isolated_ || superseded_) out.send(from, RegisterReach{isolated_, superseded_});
+  if (!reach_.isolated || reach_.is_superseded) out.send(from, RegisterReach(reach_));
   if (learner_.is_ready()) out.send(from, TopologyChanged{learner_.with_addresses()});
 }
 
 void RegisterActor::handle(StatusQuery& message, const Address& from, TimePoint now, Effects& out) {
-  RegisterReport report{message.token, isolated_, {}, rebuilder_.problem(now)};
+  RegisterReport report{message.token, reach_.isolated, {}, rebuilder_.problem(now)};
   const Topology& seats = *learner_.seats();
   const KeeperContacts::Folders reached = reached_keepers(now);
   for (const Keeper& keeper : seats.keepers) {
@@ -214,9 +214,8 @@ KeeperContacts::Folders RegisterActor::reached_keepers(TimePoint now) const {
 
 void RegisterActor::watch_reach(TimePoint now, Effects& out) {
   const RegisterReach reach{reached_keepers(now).size() < learner_.majority(), learner_.is_superseded()};
-  if (reach.isolated == isolated_ && reach.is_superseded == superseded_) return;
-  isolated_ = reach.isolated;
-  superseded_ = reach.is_superseded;
+  if (reach.isolated == reach_.isolated && reach.is_superseded == reach_.is_superseded) return;
+  reach_ = reach;
   for (const Address& listener : learner_.listeners()) out.send(listener, RegisterReach(reach));
 }
 
@@ -229,7 +228,7 @@ void RegisterActor::handle(ChangeLayout& message, const Address& from, TimePoint
 }
 
 void RegisterActor::handle(BeginRegisterAnew&, const Address&, TimePoint now, Effects& out) {
-  if (!isolated_) return;  // nothing is lost
+  if (!reach_.isolated) return;  // nothing is lost
   rebuilder_.begin_roll_call(proposer_.keeper_times().patience(), now, out);
 }
 

@@ -37,7 +37,7 @@ class RegisterActor final : public Actor {
   /// For tests.
   const Balloted& known() const { return learner_.known(); }
   bool is_ready() const { return learner_.is_ready(); }
-  bool is_isolated() const { return isolated_; }
+  bool is_isolated() const { return reach_.isolated; }
   std::uint64_t rounds_begun() const { return proposer_.rounds_begun(); }
 
  private:
@@ -75,8 +75,7 @@ class RegisterActor final : public Actor {
   RegisterProposer proposer_;
   KeeperContacts contacts_{proposer_};
   RegisterRebuilder rebuilder_{options_, learner_, contacts_};
-  bool isolated_ = true;
-  bool superseded_ = false;  // as the listeners were told
+  RegisterReach reach_;  // as the listeners were told
 };
 
 }  // namespace dkv

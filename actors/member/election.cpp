@@ -120,12 +120,13 @@ bool Election::outbid(const ReplicaActor& replica, TimePoint now, Effects& out) 
     ahead_since_.reset();
     return false;
   }
-  if (now - ahead_since_.emplace(ahead_since_.value_or(now)) < 2 * view_.timing.grace) return false;
+  if (!ahead_since_) ahead_since_ = now;
+  if (now - *ahead_since_ < 2 * view_.timing.grace) return false;
   ahead_since_.reset();
   TopologyChange change;
   change.least_version = highest.value + 1;
-  proposer_.propose(Proposal::Kind::outbid, view_.self.node, shard, out, std::move(change), false, kNever,
-                    true);
+  proposer_.propose(Proposal::Kind::outbid, view_.self.node, shard, out, std::move(change),
+                    {.has_forgotten_epochs = true});
   return true;
 }
 
@@ -150,8 +151,8 @@ void Election::propose_epoch(Proposal::Kind kind, ShardInfo next, Position head,
   change.least_version = std::max(change.least_version, least_fresh_version(head));
   if ((kind == Proposal::Kind::force || kind == Proposal::Kind::contest) && view_.rules.new_era)  // R29
     change.least_version = std::max(change.least_version, next_era(std::max(newest, next.epoch)).value);
-  proposer_.propose(kind, view_.self.node, std::move(next), out, std::move(change), false, expires,
-                    head.epoch > view_.shard->epoch);
+  proposer_.propose(kind, view_.self.node, std::move(next), out, std::move(change),
+                    {.expires = expires, .has_forgotten_epochs = head.epoch > view_.shard->epoch});
 }
 
 void Election::on_settled(const ChangeSettled& settled, TimePoint now) {

@@ -134,8 +134,8 @@ void Handover::propose(const InSyncSet& in_sync, TimePoint now, Effects& out) {
     next.in_sync.pop_back();
   stop_.on_handover_proposed();
   const TimePoint expires = view_.rules.handover_expires ? now + kVoluntaryChangeLifetime : kNever;
-  proposer_.propose(Proposal::Kind::hand_over, attempt_->to, std::move(next), out, {}, attempt_->lends,
-                    expires);
+  proposer_.propose(Proposal::Kind::hand_over, attempt_->to, std::move(next), out, {},
+                    {.lends = attempt_->lends, .expires = expires});
 }
 
 /// The topology decides, not the proposal's outcome: the successor may already have begun another epoch.

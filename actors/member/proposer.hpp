@@ -38,15 +38,20 @@ constexpr bool is_loan(std::uint64_t change) { return change != 0 && change % 2 
 /// be healthy.
 inline constexpr Duration kVoluntaryChangeLifetime = 2s;
 
+struct ProposalOptions {
+  bool lends = false;                 // see is_loan()
+  TimePoint expires = kNever;         // see ProposeChange
+  bool has_forgotten_epochs = false;  // the register has, so the new epoch counts as a cut
+};
+
 class Proposer {
  public:
   explicit Proposer(const ShardView& view) : view_(view) {}
 
   /// Proposes `next` as the successor of the shard state in the view, atomically with the edits already in
-  /// `change`. `lends`: see is_loan(). `expires`: see ProposeChange. `has_forgotten_epochs`: the register
-  /// has, so the new one counts as a cut. Requires that nothing is pending.
+  /// `change`. Requires that nothing is pending.
   void propose(Proposal::Kind kind, NodeId node, ShardInfo next, Effects& out, TopologyChange change = {},
-               bool lends = false, TimePoint expires = kNever, bool has_forgotten_epochs = false);
+               const ProposalOptions& options = {});
   /// Clears and returns the pending proposal if it has this id.
   std::optional<Proposal> settle(std::uint64_t id);
 

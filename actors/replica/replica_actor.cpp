@@ -308,7 +308,9 @@ void ReplicaActor::handle(LogEpochs message, TimePoint now, Effects& out) {
 
 void ReplicaActor::replace_copy(Proof proof, TimePoint now, Effects& out) {
   if (!may_discard({std::nullopt, log_.head()}, proof, now, out)) return;
-  take_snapshot("the primary's log no longer holds the events after " + to_string(log_.head()), now, out);
+  const char* why = proof == Proof::missing ? "the primary's log does not continue this copy's history after "
+                                            : "the primary's log no longer holds the events after ";
+  take_snapshot(why + to_string(log_.head()), now, out);
 }
 
 /// N2 and R29. If not, the logs are compared again later.
