@@ -232,7 +232,7 @@ void ReplicaActor::handle(peer::PullReply message, TimePoint now, Effects& out) 
   state_.phase = ReplicaPhase::following;
   state_.is_foreign = false;
   state_.problem.clear();
-  aligned_epoch_ = message.epoch;
+  if (std::exchange(aligned_epoch_, message.epoch) != message.epoch) log_.limit_commit();
   acknowledger_.want();
   log_.raise_commit(message.commit);
   primary_head_ = std::max(primary_head_, message.head.seq);

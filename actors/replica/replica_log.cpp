@@ -113,8 +113,8 @@ void ReplicaLog::on_durable(Position last) {
 }
 
 Inheritance ReplicaLog::hand_over() {
-  // A forced copy may know of commits beyond its log. Its own events at those positions are not committed.
-  Inheritance all{std::move(state_.copy), head_, durable_, std::min(commit_, head_.seq), {}, state_.topology};
+  limit_commit();
+  Inheritance all{std::move(state_.copy), head_, durable_, commit_, {}, state_.topology};
   for (Unapplied& frame : unapplied_) all.unapplied.push_back(std::move(frame.bytes));
   return all;
 }

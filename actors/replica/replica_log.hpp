@@ -36,6 +36,8 @@ class ReplicaLog {
   /// Appends the frames that follow head(), up to the first gap, damage or epoch after `newest`.
   void append_pulled(std::string_view frames, Epoch newest, Effects& out);
   void raise_commit(Seq commit) { commit_ = std::max(commit_, commit); }
+  /// Call when a new epoch follows head(). After a forced promotion, other events take the later positions.
+  void limit_commit() { commit_ = std::min(commit_, head_.seq); }
   /// Call after appending, or raising the commit position.
   void apply_committed();
 
