@@ -1,0 +1,119 @@
+// What gateway/node does when commands add and remove nodes and copies.
+#include "actors/log/set_aside_file.hpp"
+#include "actors/member/member_actor.hpp"
+#include "tests/sim/world/sim_world.hpp"
+#include "topology/cut.hpp"
+
+namespace dkv::sim {
+
+namespace {
+// As in gateway/node: the shard's primary has heard by then that it is not to wait for the copy any longer.
+constexpr Duration kSimCopyEndsAfter = 3s;
+
+bool places_copy(const Topology& topology, NodeId node, ShardId id) {
+  const ShardInfo* shard = topology.find_shard(id);
+  return shard != nullptr && is_member(*shard, node);
+}
+}  // namespace
+
+void SimWorld::follow(NodeId id, const TopologyPtr& topology) {
+  Node& node = nodes_.at(id);
+  node.told = topology;
+  if (!topology->is_changed()) return;
+  const auto later = [&](Duration after, std::function<void()> what) {
+    at(now_ + after, [this, id, generation = node.generation, what = std::move(what)] {
+      if (nodes_.at(id).generation == generation) what();
+    });
+  };
+  if (is_removed(id)) return later({}, [this, id] { crash(id); });
+  for (const ShardInfo& shard : topology->shards) {
+    if (everyone_.find_shard(shard.id) == nullptr) everyone_.shards.push_back(shard);
+    const bool is_here = node.actors.contains({id, Role::member, shard.id});
+    if (is_member(shard, id) && !is_here) later({}, [this, id, shard] { start_copy(id, shard); });
+  }
+  for (const auto& [address, actor] : node.actors) {
+    if (address.role == Role::member && !places_copy(*topology, id, address.shard))
+      later(kSimCopyEndsAfter, [this, id, shard = address.shard] { end_copy(id, shard); });
+  }
+  for (const NodeInfo& other : topology->nodes) {
+    if (nodes_.contains(other.id)) continue;
+    everyone_.nodes.push_back(other);
+    nodes_[other.id].told = topology;  // by whoever it asks when it is first started
+    at(now_ + random_.between(Duration{10ms}, Duration{2s}), [this, added = other.id] {
+      if (!nodes_.at(added).up && !is_removed(added)) start(added);
+    });
+  }
+}
+
+void SimWorld::start_copy(NodeId id, const ShardInfo& shard) {
+  Node& node = nodes_.at(id);
+  if (node.actors.contains({id, Role::member, shard.id}) || !places_copy(*node.told, id, shard.id)) return;
+  auto copy = assemble_copy(*node.told->find_shard(shard.id), id, node.options, storage_of(id));
+  DKV_ASSERT(copy.has_value());
+  place(id, std::move(*copy));
+}
+
+void SimWorld::end_copy(NodeId id, ShardId shard) {
+  Node& node = nodes_.at(id);
+  if (places_copy(*node.told, id, shard)) return;  // it has one again
+  const auto store = store_of(id, shard);
+  const bool is_kept = store && may_hold_lost_writes(*node.told, shard, store->reached().epoch);
+  const bool needs_proof = store && node.told->format_9 && node.told->find_shard(shard) != nullptr;
+  if (is_kept || needs_proof) {
+    std::vector<Folder>& kept = node.old_folders[shard].contents;
+    kept.insert(kept.begin(), node.folders.at(shard));
+  }
+  if (!is_kept && needs_proof) {
+    const auto* member = dynamic_cast<MemberActor*>(actor({id, Role::member, shard}));
+    ReplicaActor* replica = member != nullptr ? member->replica() : nullptr;
+    review_former_copy(id, shard, store.get(),
+                       replica != nullptr ? replica->copy().last() : store->reached());
+  }
+  retire_copy(id, shard);
+}
+
+void SimWorld::review_former_copy(NodeId id, ShardId shard, const SimStore* store, Position committed) {
+  const TopologyPtr told = nodes_.at(id).told;
+  const ShardInfo* info = told ? told->find_shard(shard) : nullptr;
+  if (info == nullptr) return;
+  const bool is_up = nodes_.contains(info->primary) && nodes_.at(info->primary).up;
+  const auto* member =
+      is_up ? dynamic_cast<MemberActor*>(actor({info->primary, Role::member, shard})) : nullptr;
+  if (member == nullptr || !member->holds_lease(now_at(info->primary)))
+    return at(now_ + 1s, [=, this] { review_former_copy(id, shard, store, committed); });
+  if (member->primary()->copy().reserved().epochs().excludes(committed, 0)) return;
+  std::erase_if(nodes_.at(id).old_folders[shard].contents,
+                [&](const Folder& folder) { return folder.store.get() == store; });
+}
+
+void SimWorld::end_actors(NodeId id, ShardId shard) {
+  Node& node = nodes_.at(id);
+  const auto is_its = [&](const Address& address) {
+    return address.shard == shard && address.role != Role::client && address.role != Role::router;
+  };
+  for (auto& [name, thread] : node.threads) {
+    std::erase_if(thread.actors, [&](const auto& actor) { return is_its(actor.first); });
+    std::erase_if(thread.starting, is_its);
+    std::erase_if(thread.inbox, [&](const Envelope& envelope) { return is_its(envelope.to); });
+  }
+  std::erase_if(node.thread_of, [&](const auto& entry) { return is_its(entry.first); });
+  std::erase_if(node.actors, [&](const auto& entry) { return is_its(entry.first); });
+  std::erase_if(subscriptions_, [&](const auto& entry) {
+    return entry.first.first.node == id && entry.first.first.shard == shard;
+  });
+  node.healths.erase(shard);
+  node.clocks.erase(shard);
+}
+
+void SimWorld::retire_copy(NodeId id, ShardId shard) {
+  end_actors(id, shard);
+  Node& node = nodes_.at(id);
+  for (const auto& file : node.folders[shard].platter.files) {
+    if (file.first.ends_with(kSetAsideSuffix)) node.old_folders[shard].set_aside.insert(file);
+  }
+  node.folders.erase(shard);
+  node.disk_faults.erase(shard);
+  node.kept_times.erase(shard);
+}
+
+}  // namespace dkv::sim
