@@ -27,6 +27,11 @@ TEST(EverythingSeeds, AForcedPrimaryInheritsNoCommitPositionBeyondItsLog) {
   EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'100'936}).plan).violations), "");
 }
 
+TEST(EverythingSeeds, OrdinaryFaultsBesideAMigrationSetNothingAside) {
+  for (const std::uint64_t seed : {9'101'421U, 9'101'487U})
+    EXPECT_EQ(all_of(run_plan(draw_everything({.seed = seed}).plan).violations), "") << seed;
+}
+
 TEST(EverythingSeeds, DrawEveryFaultMostlyAtTheNewestFormat) {
   std::set<Fault> faults;
   std::uint64_t newest = 0;

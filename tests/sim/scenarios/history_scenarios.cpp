@@ -298,6 +298,29 @@ void forgotten_migration_is_set_aside(FailoverCluster& cluster) {
   fork.reunite();
 }
 
+/// The first shard is emptied, and perhaps removed. Rolled back with the keeper, it then takes more writes.
+/// But the topology that B remembers wins.
+template <bool IsRemoved>
+void migration_of_another_history_proves_nothing(FailoverCluster& cluster) {
+  Fork fork(cluster);
+  fork.snapshot();
+  // The winning epoch is the higher one, so no cut reveals the fork.
+  fork.command(kA, {rpc::ControlAction::raise_epochs, "", "", {}, kFirstRaisedVersion});
+  fork.await_leader();
+  IsRemoved ? fork.command(kB, {rpc::ControlAction::remove_shard, "shard-1", ""})
+            : cluster.move_all(kShard, ShardId{2});
+  fork.await("the slots have moved", [&] {
+    const TopologyPtr newest = cluster.newest();
+    return IsRemoved ? newest->find_shard(kShard) == nullptr : std::ranges::count(newest->slots, kShard) == 0;
+  });
+  cluster.run_for(2s);
+  cluster.cut_off(kB, true);
+  fork.roll_back({kA, kC});
+  cluster.run_for(5s);
+  fork.write(20);
+  fork.reunite();
+}
+
 Scenario on_three_nodes(const char* name, void (*script)(FailoverCluster&), bool skips_versions = true) {
   return {.name = name,
           .script = script,
@@ -324,6 +347,16 @@ const std::vector<Scenario>& history_scenarios() {
        .first_keeper = 1},
       {.name = "forgotten-migration-is-set-aside",
        .script = forgotten_migration_is_set_aside,
+       .members = 1,
+       .keepers = 1,
+       .shards = 2},
+      {.name = "foreign-migration-proves-nothing",
+       .script = migration_of_another_history_proves_nothing<false>,
+       .members = 1,
+       .keepers = 1,
+       .shards = 2},
+      {.name = "foreign-shard-removal-proves-nothing",
+       .script = migration_of_another_history_proves_nothing<true>,
        .members = 1,
        .keepers = 1,
        .shards = 2},

@@ -1,8 +1,10 @@
 // What gateway/node does when commands add and remove nodes and copies.
+#include "actors/log/log_history.hpp"
 #include "actors/log/set_aside_file.hpp"
 #include "actors/member/member_actor.hpp"
 #include "tests/sim/world/sim_world.hpp"
 #include "topology/cut.hpp"
+#include "topology/last_moves.hpp"
 
 namespace dkv::sim {
 
@@ -13,6 +15,28 @@ constexpr Duration kSimCopyEndsAfter = 3s;
 bool places_copy(const Topology& topology, NodeId node, ShardId id) {
   const ShardInfo* shard = topology.find_shard(id);
   return shard != nullptr && is_member(*shard, node);
+}
+
+struct FormerCopy {
+  Position head;
+  Position committed;
+  EpochList epochs;
+};
+
+FormerCopy read_former_copy(Folder folder) {
+  Stopwatch watch;
+  Random random(1);
+  Log log(std::make_unique<SimDisk>(folder.platter, watch, random), LogOptions{});
+  LogHistory history;
+  const auto survey = log.verify(
+      std::nullopt, [](std::uint64_t) {},
+      [&](std::string_view, const FrameView& frame) { history.add(frame); });
+  if (!survey) return {};
+  FormerCopy copy{survey->end, history.committed(*survey), history.epochs()};
+  if (!copy.epochs.empty()) return copy;
+  if (const auto list = folder.store->get(kEpochsKey); list && *list)
+    copy.epochs = EpochList::decode((*list)->value);
+  return copy;
 }
 }  // namespace
 
@@ -56,18 +80,18 @@ void SimWorld::start_copy(NodeId id, const ShardInfo& shard) {
 void SimWorld::end_copy(NodeId id, ShardId shard) {
   Node& node = nodes_.at(id);
   if (places_copy(*node.told, id, shard)) return;  // it has one again
-  const auto store = store_of(id, shard);
-  const bool is_kept = store && may_hold_lost_writes(*node.told, shard, store->reached().epoch);
-  const bool needs_proof = store && node.told->format_9 && node.told->find_shard(shard) != nullptr;
-  if (is_kept || needs_proof) {
+  if (const auto store = store_of(id, shard)) {
+    const FormerCopy copy = read_former_copy(node.folders.at(shard));
+    const bool is_shard_removed = node.told->find_shard(shard) == nullptr;
+    const bool keeps_unproven =
+        static_cast<bool>(node.options.replica_rules.need_proof);  // N7 is N2 for a whole folder
+    const bool is_kept =
+        may_hold_lost_writes(*node.told, shard, copy.head.epoch) ||
+        (is_shard_removed && keeps_unproven && !were_writes_moved(*node.told, shard, copy.head, copy.epochs));
+    const bool needs_proof = node.told->format_9 && !is_shard_removed && keeps_unproven;
     std::vector<Folder>& kept = node.old_folders[shard].contents;
-    kept.insert(kept.begin(), node.folders.at(shard));
-  }
-  if (!is_kept && needs_proof) {
-    const auto* member = dynamic_cast<MemberActor*>(actor({id, Role::member, shard}));
-    ReplicaActor* replica = member != nullptr ? member->replica() : nullptr;
-    review_former_copy(id, shard, store.get(),
-                       replica != nullptr ? replica->copy().last() : store->reached());
+    if (is_kept || needs_proof) kept.insert(kept.begin(), node.folders.at(shard));
+    if (!is_kept && needs_proof) review_former_copy(id, shard, store.get(), copy.committed);
   }
   retire_copy(id, shard);
 }
