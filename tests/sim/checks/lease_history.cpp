@@ -224,7 +224,10 @@ void LeaseHistory::check_queue(const Change& freed, const Put& winner, TimePoint
       ++cluster_.result().queued_hand_overs;
       if (other.counted_share * kNodeClockRate * (taken_at - other.invoked) >
           taken_at - winner.invoked + kClearlyEarlier)
-        violated("a later waiter gets " + other.key + " first", taken_at);
+        violated("a later waiter gets " + other.key + " first: it asked at " +
+                     std::to_string(in_ms(winner.invoked.time_since_epoch())) + " ms, and another at " +
+                     std::to_string(in_ms(other.invoked.time_since_epoch())) + " ms",
+                 taken_at);
     }
   }
 }

@@ -144,6 +144,7 @@ UniqueWrites::Numbers UniqueWrites::readable_in(const ShardInfo& shard, const To
   Numbers readable =
       scan_unique_keys(cluster_.member(cluster_.leader(shard.id), shard.id)->primary()->copy().records());
   for (const NodeId node : shard.replicas) {
+    if (world_.is_removed(node)) continue;  // by the other history, so it has exited
     const std::string name = "in the end " + shard.name + "'s replica on " + topology.find_node(node)->name;
     const MemberActor* member = cluster_.member(node, shard.id);
     if (member == nullptr || member->replica() == nullptr || !member->replica()->answers_reads()) {
@@ -165,8 +166,8 @@ UniqueWrites::Numbers UniqueWrites::set_aside() {
         find_unique_keys(key, numbers);
       for (const Folder& folder : world_.old_folders(node.id, shard.id).contents)
         numbers.merge(unique_keys_in(folder));
-      // A removed node exits, and leaves its folders.
-      if (world_.is_removed(node.id))
+      // A removed node exits, and leaves its folders. One that only the other history added never rejoins.
+      if (world_.is_removed(node.id) || cluster_.newest()->find_node(node.id) == nullptr)
         numbers.merge(unique_keys_in(world_.copy_of_folders(node.id)[shard.id]));
     }
   }

@@ -16,7 +16,10 @@ class ReplicaReads {
   /// From now on `key` may hold `value`.
   void asked_to_put(const std::string& key, const std::string& value) { ever_[key].insert(value); }
   /// An ok or not_found read; `reader` changes when its process does. Empty, or what cannot be true.
-  std::string problem_of(const std::string& reader, const std::string& key, const OperationResult& result);
+  std::string problem_of(const std::string& reader, const std::string& key, const OperationResult& result,
+                         Position seen_before);
+  /// For problem_of(). Call it when the read is sent, because concurrent reads may be answered in any order.
+  Position seen(const std::string& reader, const std::string& key) { return seen_[{reader, key}]; }
 
  private:
   std::map<std::string, std::set<std::string>> ever_;

@@ -1,5 +1,7 @@
 #include "tests/sim/clients/watchers.hpp"
 
+#include "topology/lineage.hpp"
+
 namespace dkv::sim {
 
 namespace {
@@ -63,6 +65,14 @@ void Watchers::open(Watcher& watcher) {
   world_.tell({watcher.node, Role::client, {}}, {watcher.node, Role::watcher, {}}, std::move(open));
 }
 
+namespace {
+/// A token without an event names a topology version. If a rebuilt register is lost before any log has an
+/// epoch of it, the next one starts below that version.
+bool is_of_lost_register(Position token, Position head) {
+  return token.seq == Seq{} && token.epoch.value / kRestartStep > head.epoch.value / kRestartStep;
+}
+}  // namespace
+
 void Watchers::take(NodeId node, const WatchNews& news) {
   for (Watcher& watcher : watchers_) {
     if (watcher.watch != news.watch || watcher.node != node) continue;
@@ -89,7 +99,8 @@ void Watchers::take(NodeId node, const WatchNews& news) {
       case WatchNews::Kind::too_old:
       case WatchNews::Kind::diverged:
         ++gaps_;
-        if (news.kind == WatchNews::Kind::diverged && !may_lose_(news.shard)) {
+        if (news.kind == WatchNews::Kind::diverged && !may_lose_(news.shard) &&
+            !is_of_lost_register(watcher.at[news.shard], news.upto)) {
           violated_(watcher.name + " was told that " + to_string(watcher.at[news.shard]) +
                     " is not in the history");
         }

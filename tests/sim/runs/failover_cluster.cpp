@@ -416,19 +416,20 @@ void FailoverCluster::read_at_replica(std::size_t client, const std::string& key
   add_type(request);
   const std::string before = name();
   const bool is_replica = member(node, shard.id) != nullptr && member(node, shard.id)->replica() != nullptr;
-  world_.ask(node, std::move(request), [this, key, name, before, is_replica](const rpc::Reply& reply) {
+  const Position seen = weak_reads_.seen(before, key);
+  world_.ask(node, std::move(request), [this, key, name, before, is_replica, seen](const rpc::Reply& reply) {
     const OperationResult result = single_result(reply);
     if (result.code != Errc::ok && result.code != Errc::not_found) return;
     ++result_.replica_reads;
     check_type(key, result);
-    if (is_replica && name() == before) note_weak_read(before, key, result);
+    if (is_replica && name() == before) note_weak_read(before, key, result, seen);
   });
   schedule_client(client);
 }
 
 void FailoverCluster::note_weak_read(const std::string& reader, const std::string& key,
-                                     const OperationResult& result) {
-  if (std::string problem = weak_reads_.problem_of(reader, key, result); !problem.empty())
+                                     const OperationResult& result, Position seen_before) {
+  if (std::string problem = weak_reads_.problem_of(reader, key, result, seen_before); !problem.empty())
     violated(std::move(problem));
 }
 

@@ -182,7 +182,8 @@ class FailoverCluster {
   void note_place(std::string_view key, const OperationResult& result);
   void add_type(rpc::Request& request) const;
   void check_type(std::string_view key, const OperationResult& result);
-  void note_weak_read(const std::string& reader, const std::string& key, const OperationResult& result);
+  void note_weak_read(const std::string& reader, const std::string& key, const OperationResult& result,
+                      Position seen_before = {});
   void read_at_replica(std::size_t client, const std::string& key);
   void write_pair(std::size_t client);
   void read_pair(std::size_t client);
