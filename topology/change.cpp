@@ -131,7 +131,7 @@ Result<void> make_edit(Topology& next, const OwnerEdit& edit) {
   to->gained = Epoch{next.version};
   to->gained_from = edit.from;
   to->gained_upto = edit.last;
-  record_move(next, edit.from, edit.last);
+  record_move(next, edit.from, edit.last, edit.epochs);
   record_move(next, edit.to, edit.arrived);
   for (std::size_t slot = 0; slot < kSlotCount; ++slot) {
     if (next.slots[slot] == edit.from && next.goal[slot] == edit.to) next.slots[slot] = edit.to;

@@ -68,6 +68,7 @@ struct OwnerEdit {
   ShardId to;
   Position last{};  // no later event of `from` concerns them
   Position arrived{};  // a committed event of `to`, by which it had all their records
+  std::string epochs{};  // see LastMove
 };
 
 /// At least one part; all of it is done, or nothing.

@@ -165,7 +165,9 @@ void list_fields(auto& io, Is<ShardInfo> auto& m) {
   io.elements(at_most(m.store, StoreKind::memory), m.epoch, m.change, at_most(m.folders, kMaxReplicas + 1));
 }
 
-void list_fields(auto& io, Is<LastMove> auto& m) { io(m.shard, m.at, m.gained); }
+void list_fields(auto& io, Is<LastMove> auto& m) {
+  io(m.shard, m.at, m.gained, at_most(m.epochs, EpochList::kMaxRecentBytes));
+}
 
 void list_fields(auto& io, Is<Keeper> auto& m) { io(m.node, m.incarnation, m.since); }
 

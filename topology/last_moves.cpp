@@ -1,6 +1,7 @@
 #include "topology/last_moves.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace dkv {
 
@@ -11,7 +12,7 @@ LastMove last_move_of(const Topology& topology, ShardId shard) {
 }
 }  // namespace
 
-void record_move(Topology& topology, ShardId shard, Position at) {
+void record_move(Topology& topology, ShardId shard, Position at, std::string epochs) {
   const ShardInfo* info = topology.find_shard(shard);
   if (!topology.format_9 || info == nullptr) return;
   std::vector<LastMove>& moves = topology.last_moves;
@@ -20,7 +21,10 @@ void record_move(Topology& topology, ShardId shard, Position at) {
     const auto is_live = [&](const LastMove& move) { return topology.find_shard(move.shard) != nullptr; };
     moves.erase(std::ranges::min_element(moves, {}, is_live));  // the oldest of a removed shard
   }
-  moves.push_back({shard, at, info->gained});
+  moves.push_back({shard, at, info->gained, std::move(epochs)});
+  const auto has_epochs = [](const LastMove& move) { return !move.epochs.empty(); };
+  if (std::cmp_greater(std::ranges::count_if(moves, has_epochs), kMaxLastMovesWithEpochs))
+    std::ranges::find_if(moves, has_epochs)->epochs.clear();
 }
 
 bool has_same_moves(const Topology& topology, ShardId shard, Position head, const EpochList& epochs) {
@@ -31,9 +35,13 @@ bool has_same_moves(const Topology& topology, ShardId shard, Position head, cons
   return !epochs.excludes(last.at, 0);
 }
 
-bool were_writes_moved(const Topology& topology, ShardId shard, Position head, const EpochList& epochs) {
-  return head.epoch == last_move_of(topology, shard).at.epoch ||
-         has_same_moves(topology, shard, head, epochs);
+bool were_writes_moved(const Topology& topology, ShardId shard, Position head, Position committed,
+                       const EpochList& epochs) {
+  if (has_same_moves(topology, shard, head, epochs)) return true;
+  const LastMove last = last_move_of(topology, shard);
+  const EpochList source = EpochList::decode(last.epochs);
+  if (source.empty()) return head.epoch == last.at.epoch;
+  return !source.starts_after(committed) && !source.excludes(committed, epochs.name_of(committed.epoch));
 }
 
 }  // namespace dkv

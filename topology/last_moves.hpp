@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <string>
 
 #include "messages/reserved/epoch_list.hpp"
 #include "topology/check.hpp"
@@ -13,17 +14,20 @@ namespace dkv {
 
 /// One for every shard, and as many for removed ones.
 inline constexpr std::size_t kMaxLastMoves = 2 * kMaxShards;
+/// Only the newest keep their list of epochs, so that the topology stays small.
+inline constexpr std::size_t kMaxLastMovesWithEpochs = 16;
 
 /// Records that `shard` has just gained or lost slots. `at` is a committed event of
 /// its log. Does nothing before format 9.
-void record_move(Topology& topology, ShardId shard, Position at);
+void record_move(Topology& topology, ShardId shard, Position at, std::string epochs = {});
 
 /// Whether a copy's history has the shard's last migration, and no later one that the topology lacks. `head`
 /// is the copy's last event, and `epochs` its list.
 bool has_same_moves(const Topology& topology, ShardId shard, Position head, const EpochList& epochs);
 
-/// For a copy of a removed shard: whether all its writes are proven to have reached other shards. A copy that
-/// missed the epoch of the last migration has no such proof.
-bool were_writes_moved(const Topology& topology, ShardId shard, Position head, const EpochList& epochs);
+/// For a copy of a removed shard: whether all its writes are proven to have reached other shards.
+/// `committed` is the last event that it knows to be committed.
+bool were_writes_moved(const Topology& topology, ShardId shard, Position head, Position committed,
+                       const EpochList& epochs);
 
 }  // namespace dkv

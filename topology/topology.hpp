@@ -121,6 +121,7 @@ struct LastMove {
   ShardId shard;
   Position at;   // in that shard's log
   Epoch gained;  // its ShardInfo::gained afterwards
+  std::string epochs{};  // if it was left without slots: its EpochList::recent(), encoded
   bool operator==(const LastMove&) const = default;
 };
 

@@ -186,7 +186,7 @@ void MemberActor::propose_migration_step(TimePoint now, Effects& out) {
   if (source == nullptr || (source->change != arrived->change && is_exact)) return;
   TopologyChange change;
   change.owners = OwnerEdit{view_.topology->placement, source->id, view_.self.shard, arrived->last,
-                            Position{term_.epoch(), primary_->committed()}};
+                            Position{term_.epoch(), primary_->committed()}, arrived->epochs};
   if (is_exact) change.shards.push_back({source->change, *source, false});
   proposer_.propose(Proposal::Kind::acquire_slots, view_.self.node, *view_.shard, out, std::move(change));
 }

@@ -150,6 +150,7 @@ void MigrationDestination::on_changes(const peer::SlotsReply& reply, std::uint64
   is_close_ = reply.last.seq.value <= reply.at.seq.value + kCloseEvents;
   if (has_all_chunks_ && reply.held != 0 && (followed_ >= reply.last || !rules_.last_first)) {  // M4
     held_change_ = reply.held;
+    source_epochs_ = reply.epochs;
     due_at_ = now + kOwnerChangePatience;
   } else if (rate == 0) {
     due_at_ = now + kFollowInterval;
@@ -166,7 +167,7 @@ std::uint64_t MigrationDestination::expiry_of(const Event& event) const {
 
 std::optional<MigrationDestination::Arrived> MigrationDestination::arrived(Seq commit) const {
   if (!is_active() || held_change_ == 0 || (commit < logged_ && rules_.last_first)) return std::nullopt;
-  return Arrived{source_, held_change_, rules_.last_told ? followed_ : Position{}};
+  return Arrived{source_, held_change_, rules_.last_told ? followed_ : Position{}, source_epochs_};
 }
 
 MigrationDestination::Progress MigrationDestination::progress() const {

@@ -56,6 +56,7 @@ class MigrationDestination {
     ShardId from;
     std::uint64_t change = 0;  // ShardInfo::change of the source during its hold
     Position last;             // in the source's log; no later event touches the slots
+    std::string epochs{};      // see SlotsReply
   };
   /// Set when the source holds the slots and all their events are committed here (M4).
   std::optional<Arrived> arrived(Seq commit) const;
@@ -85,8 +86,9 @@ class MigrationDestination {
   bool has_followed_ = false;      // changes have been fetched since the last chunk
   bool is_close_ = false;          // few changes were left at the last reply
   std::uint64_t held_change_ = 0;  // as Arrived::change, once the last change has arrived; otherwise 0
-  Seq logged_;                     // in this shard's log
-  TimePoint may_hold_from_{};      // after a hold that ended without a change of owner
+  std::string source_epochs_;
+  Seq logged_;                 // in this shard's log
+  TimePoint may_hold_from_{};  // after a hold that ended without a change of owner
   std::uint64_t records_ = 0;
   std::uint64_t bytes_ = 0;
   std::uint64_t estimated_records_ = 0;

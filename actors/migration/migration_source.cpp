@@ -228,6 +228,11 @@ bool MigrationSource::on_log_read(const LogRead& read, Position committed, TimeP
   if (const Hold* hold = hold_for(request.taker)) {
     reply.held = hold->change;
     reply.last = hold->last;
+    // N7: after its last slots the shard may be removed, and a copy that is down now has no primary to ask.
+    const EpochList& epochs = state_.copy.reserved().epochs();
+    if (!epochs.empty() && std::cmp_equal(std::ranges::count(state_.topology->slots, state_.self.shard),
+                                          count_slots_for(request.taker)))
+      reply.epochs = epochs.recent().encode();
   }
   reply.events = finish_events(packer, reply);
   send_to_destination(fetch->second.node, std::move(reply), out);

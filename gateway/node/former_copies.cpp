@@ -114,7 +114,7 @@ void FormerCopies::dispose_of(const std::filesystem::path& folder, Copy& copy, c
   } else if (are_records_confirmed(view, shard)) {
     if (shard == nullptr && topology.format_9 && copy.epochs.empty()) copy.epochs = stored_epochs(folder, id);
     must_keep = shard != nullptr ? lacks(client, view, *shard, copy.committed)
-                                 : !were_writes_moved(topology, id, copy.head, copy.epochs);
+                                 : !were_writes_moved(topology, id, copy.head, copy.committed, copy.epochs);
   }
   if (!must_keep) {
     if (!std::exchange(copy.is_wait_logged, true))

@@ -7,6 +7,7 @@
 #include "messages/codec/little_endian.hpp"
 #include "messages/compat.hpp"
 #include "messages/limits.hpp"
+#include "messages/reserved/epoch_list.hpp"
 
 namespace dkv::peer {
 
@@ -105,9 +106,12 @@ void list_fields(auto& io, Is<SlotsRequest> auto& m) {
      m.from, at_most(m.from_key, kMaxKeyBytes), m.max_bytes);
 }
 void list_fields(auto& io, Is<SlotsReply> auto& m) {
-  io(Feature{2}, m.shard, m.process, m.request, at_most(m.outcome, PullOutcome::too_old), m.at,
-     at_most(m.next_key, kMaxKeyBytes), at_most(m.time_ms, kMaxTimeMs), m.held, m.last, m.records,
-     at_most(m.events, kMaxMessageBytes));
+  const std::size_t count = io.varying_array(m.epochs.empty() ? 13 : 14);
+  io.elements(Feature{2}, m.shard, m.process, m.request, at_most(m.outcome, PullOutcome::too_old), m.at,
+              at_most(m.next_key, kMaxKeyBytes), at_most(m.time_ms, kMaxTimeMs), m.held, m.last, m.records,
+              at_most(m.events, kMaxMessageBytes));
+  if (count == 14) io.elements(at_most(m.epochs, EpochList::kMaxRecentBytes));
+  io.require(count == (m.epochs.empty() ? 13U : 14U));
 }
 void list_fields(auto& io, Is<ReplicaRoom> auto& m) {
   const std::size_t count = io.varying_array(m.headroom != Headroom{} ? 4 : 2);

@@ -254,6 +254,7 @@ struct SlotsReply {
   Position last;           // held: all that has happened is at or before it; else: the newest committed event
   std::uint64_t records = 0;  // that these slots have, about
   std::string events;         // a frame of what the taker is to log
+  std::string epochs{};       // format 9, while the source holds its last slots: its EpochList::recent(), encoded
   bool operator==(const SlotsReply&) const = default;
 };
 

@@ -57,6 +57,14 @@ void EpochList::add(const NamedEpoch& next) {
   epochs_.push_back(next);
 }
 
+EpochList EpochList::recent() const {
+  EpochList list;
+  list.epochs_.assign(
+      epochs_.size() > kRecentEpochs ? std::prev(epochs_.end(), kRecentEpochs) : epochs_.begin(),
+      epochs_.end());
+  return list;
+}
+
 std::uint64_t EpochList::name_of(Epoch epoch) const {
   const auto found = std::ranges::find(epochs_, epoch, &NamedEpoch::epoch);
   return found == epochs_.end() ? 0 : found->name;

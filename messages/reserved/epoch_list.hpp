@@ -30,6 +30,9 @@ class EpochList {
  public:
   /// A copy that has missed more epochs than these cannot prove that it belongs to the history.
   static constexpr std::size_t kMaxEpochs = 256;
+  /// The topology keeps these of a shard without slots, and is sent whole with every change.
+  static constexpr std::size_t kRecentEpochs = 32;
+  static constexpr std::size_t kMaxRecentBytes = 40 * kRecentEpochs;
 
   /// Malformed bytes give an empty list, which proves nothing.
   static EpochList decode(std::string_view bytes);
@@ -37,6 +40,8 @@ class EpochList {
 
   /// Drops the oldest epoch if the list is full, and all if `next` does not follow the newest.
   void add(const NamedEpoch& next);
+  /// The last kRecentEpochs.
+  EpochList recent() const;
   bool empty() const { return epochs_.empty(); }
   /// 0 if the list does not have that epoch.
   std::uint64_t name_of(Epoch epoch) const;

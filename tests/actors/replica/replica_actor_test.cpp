@@ -75,6 +75,17 @@ TEST_F(Replica, AppliesOnlyWhatIsCommittedAndOnItsDisk) {  // R17
   EXPECT_EQ(read("k"), Errc::ok);
 }
 
+TEST_F(Replica, ForgetsCommitsBeyondItsLogInANewEpoch) {  // R17, after a forced promotion
+  world_.tell(answer_to(start(), Epoch{1}, {Epoch{1}, Seq{9}}, Seq{9}));
+  world_.pass(100ms);
+  const Position head{Epoch{2}, Seq{1}};
+  world_.tell(answer_to(world_.said<peer::PullRequest>(), Epoch{2}, head, Seq{},
+                        *frame_of(Epoch{2}, {}, Seq{}, {{"k", "v"}})));
+  world_.tell(Durable{world_.said<AppendFrame>().last});
+  EXPECT_EQ(replica_.commit(), Seq{});
+  EXPECT_EQ(read("k"), Errc::not_found);
+}
+
 /// Slots that have moved: a replica's log and its topology may each be behind the other.
 class ReplicaOfMovedSlots : public Replica {
  protected:

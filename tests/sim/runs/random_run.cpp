@@ -67,6 +67,8 @@ class RandomRun {
       for (const ShardInfo& shard : world_.topology().shards) {
         if (!keys_set_aside(cluster_, node.id, shard.id).empty())
           cluster_.violated(node.name + " has set aside writes of " + shard.name);
+        if (world_.old_folders(node.id, shard.id).unproven != 0)
+          cluster_.violated(node.name + " has kept its removed copy of " + shard.name);
       }
     }
   }

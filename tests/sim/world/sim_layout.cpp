@@ -85,12 +85,13 @@ void SimWorld::end_copy(NodeId id, ShardId shard) {
     const bool is_shard_removed = node.told->find_shard(shard) == nullptr;
     const bool keeps_unproven =
         static_cast<bool>(node.options.replica_rules.need_proof);  // N7 is N2 for a whole folder
-    const bool is_kept =
-        may_hold_lost_writes(*node.told, shard, copy.head.epoch) ||
-        (is_shard_removed && keeps_unproven && !were_writes_moved(*node.told, shard, copy.head, copy.epochs));
+    const bool is_kept = may_hold_lost_writes(*node.told, shard, copy.head.epoch) ||
+                         (is_shard_removed && keeps_unproven &&
+                          !were_writes_moved(*node.told, shard, copy.head, copy.committed, copy.epochs));
     const bool needs_proof = node.told->format_9 && !is_shard_removed && keeps_unproven;
     std::vector<Folder>& kept = node.old_folders[shard].contents;
     if (is_kept || needs_proof) kept.insert(kept.begin(), node.folders.at(shard));
+    node.old_folders[shard].unproven += is_kept && copy.head != Position{};
     if (!is_kept && needs_proof) review_former_copy(id, shard, store.get(), copy.committed);
   }
   retire_copy(id, shard);
@@ -105,7 +106,10 @@ void SimWorld::review_former_copy(NodeId id, ShardId shard, const SimStore* stor
       is_up ? dynamic_cast<MemberActor*>(actor({info->primary, Role::member, shard})) : nullptr;
   if (member == nullptr || !member->holds_lease(now_at(info->primary)))
     return at(now_ + 1s, [=, this] { review_former_copy(id, shard, store, committed); });
-  if (member->primary()->copy().reserved().epochs().excludes(committed, 0)) return;
+  if (member->primary()->copy().reserved().epochs().excludes(committed, 0)) {
+    ++nodes_.at(id).old_folders[shard].unproven;
+    return;
+  }
   std::erase_if(nodes_.at(id).old_folders[shard].contents,
                 [&](const Folder& folder) { return folder.store.get() == store; });
 }

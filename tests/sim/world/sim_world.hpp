@@ -54,6 +54,7 @@ struct OldFolders {
   std::uint64_t waiting = 0;  // for the new copy
   std::uint64_t deleted = 0;
   std::uint64_t kept = 0;  // for an operator
+  std::uint64_t unproven = 0;  // removed copies that stay (C6, N7)
   std::map<std::string, FileState> set_aside{};  // the files of abandoned writes that they held
   std::vector<Folder> contents{};                // of those that are kept, and then of those that wait
 };
