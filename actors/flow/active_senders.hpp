@@ -3,16 +3,17 @@
 #pragma once
 
 #include <atomic>
+#include <chrono>
 #include <cstdint>
-
-#include "actors/runtime/time.hpp"
 
 namespace dkv {
 
 class ActiveSenders {
  public:
+  using Duration = std::chrono::nanoseconds;
+
   /// After a request of another sender, several count as active for half of this time at least.
-  static constexpr Duration kActiveTime = 2s;
+  static constexpr Duration kActiveTime = std::chrono::seconds(2);
 
   /// `now` is the time since the epoch of any one clock. The node itself is no sender.
   void note(std::uint64_t sender, Duration now) {

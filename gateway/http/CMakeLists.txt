@@ -9,12 +9,15 @@ dkv_library(dkv_http
     access/authenticator.cpp access/watch_cookie.cpp
     files/byte_range.cpp files/file_api.cpp files/file_lock.cpp files/file_read.cpp files/terraform.cpp files/terraform_classifier.cpp
     admin/handlers.cpp admin/layout.cpp admin/leases.cpp admin/quotas.cpp admin/users.cpp
-    kv/batch_request.cpp kv/conditions.cpp kv/handlers.cpp kv/initial_scan.cpp kv/json_check.cpp kv/key_api.cpp kv/key_request.cpp kv/prefix_listing.cpp kv/scan.cpp kv/shard_names.cpp kv/waiting.cpp kv/watch.cpp
-    server/answer.cpp server/call_queue.cpp server/checksums.cpp server/chunked_body.cpp server/connection.cpp server/connection_table.cpp
-    server/event_loop.cpp server/exchange.cpp server/head.cpp server/headers.cpp server/listener.cpp
-    server/httplib_server.cpp server/mailbox.cpp server/pages.cpp server/prefix_waits.cpp server/responder.cpp server/room_queue.cpp server/server.cpp
-    server/answer_writer.cpp server/body_space.cpp server/compression.cpp server/gate.cpp server/input_buffer.cpp server/peer.cpp server/pressure.cpp server/request_reader.cpp server/spool_folder.cpp
-    server/slow_requests.cpp server/spool.cpp server/stream_output.cpp server/streams.cpp server/target.cpp server/tls_context.cpp server/transport.cpp server/upload.cpp server/waits.cpp server/workers.cpp
+    kv/batch_request.cpp kv/handlers.cpp kv/initial_scan.cpp kv/json_check.cpp kv/key_api.cpp kv/key_request.cpp kv/prefix_listing.cpp kv/scan.cpp
+    kv/shard_names.cpp kv/waiting.cpp kv/watch.cpp
+    limits/body_space.cpp limits/gate.cpp limits/room_queue.cpp limits/spool.cpp limits/spool_folder.cpp
+    protocol/answer.cpp protocol/checksums.cpp protocol/chunked_body.cpp protocol/conditions.cpp protocol/head.cpp protocol/headers.cpp
+    protocol/pages.cpp protocol/target.cpp
+    server/answer_writer.cpp server/call_queue.cpp server/compression.cpp server/connection.cpp server/connection_table.cpp server/event_loop.cpp
+    server/exchange.cpp server/httplib_server.cpp server/input_buffer.cpp server/listener.cpp server/mailbox.cpp server/peer.cpp
+    server/prefix_waits.cpp server/pressure.cpp server/request_reader.cpp server/responder.cpp server/server.cpp server/slow_requests.cpp
+    server/stream_output.cpp server/streams.cpp server/tls_context.cpp server/transport.cpp server/upload.cpp server/waits.cpp server/workers.cpp
     ${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp admin/dashboard.cpp
   LINKS dkv_json dkv_messages dkv_topology dkv_runtime
   USES dkv_coordinator dkv_ui dkv_text PkgConfig::httplib PkgConfig::openssl PkgConfig::simdjson nlohmann_json::nlohmann_json)

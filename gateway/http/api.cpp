@@ -2,7 +2,7 @@
 
 #include "actors/runtime/traffic_sampler.hpp"
 #include "gateway/http/files/file_api.hpp"
-#include "gateway/http/server/checksums.hpp"
+#include "gateway/http/protocol/checksums.hpp"
 
 namespace dkv::http {
 

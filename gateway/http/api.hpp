@@ -5,8 +5,8 @@
 #include "gateway/http/context.hpp"
 #include "gateway/http/kv/batch_request.hpp"
 #include "gateway/http/kv/key_api.hpp"
+#include "gateway/http/protocol/pages.hpp"
 #include "gateway/http/routes.hpp"
-#include "gateway/http/server/pages.hpp"
 
 namespace dkv::http {
 

@@ -7,10 +7,10 @@
 #include <vector>
 
 #include "gateway/coordinator/authorized_backend.hpp"
-#include "gateway/http/server/answer.hpp"
-#include "gateway/http/server/gate.hpp"
-#include "gateway/http/server/head.hpp"
-#include "gateway/http/server/target.hpp"
+#include "gateway/http/limits/gate.hpp"
+#include "gateway/http/protocol/answer.hpp"
+#include "gateway/http/protocol/head.hpp"
+#include "gateway/http/protocol/target.hpp"
 
 namespace dkv::http {
 

@@ -17,7 +17,7 @@
 #include "actors/runtime/request_thread.hpp"
 #include "gateway/diagnosis/heal_findings.hpp"
 #include "gateway/diagnosis/tolerance.hpp"
-#include "gateway/http/server/target.hpp"
+#include "gateway/http/protocol/target.hpp"
 #include "gateway/node/threads/thread_advisor.hpp"
 #include "gateway/text/escaping.hpp"
 #include "messages/compat.hpp"

@@ -26,9 +26,9 @@ endforeach()
 set(http ${PROJECT_SOURCE_DIR}/gateway/http)
 set(json ${PROJECT_SOURCE_DIR}/gateway/json)
 set(actors ${PROJECT_SOURCE_DIR}/actors)
-decoders(head ${http}/server/head.cpp ${http}/server/target.cpp)
-decoders(checksums ${http}/server/checksums.cpp)
-decoders(http ${http}/kv/conditions.cpp ${http}/kv/scan.cpp
+decoders(head ${http}/protocol/head.cpp ${http}/protocol/target.cpp)
+decoders(checksums ${http}/protocol/checksums.cpp)
+decoders(http ${http}/protocol/conditions.cpp ${http}/kv/scan.cpp
   ${json}/batch.cpp ${json}/json.cpp ${json}/json_fields.cpp ${json}/json_writer.cpp ${json}/scan_page.cpp)
 decoders(shard ${actors}/log/log_segment.cpp ${actors}/store/lmdb/store_format.cpp ${actors}/runtime/memory_disk.cpp ${actors}/flow/budget.cpp)
 decoders(keeper ${actors}/keeper/keeper_file.cpp)

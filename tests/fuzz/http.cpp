@@ -1,8 +1,8 @@
 // What people write and what comes over HTTP.
-#include "gateway/http/kv/conditions.hpp"
 #include "gateway/http/kv/scan.hpp"
-#include "gateway/http/server/head.hpp"
-#include "gateway/http/server/target.hpp"
+#include "gateway/http/protocol/conditions.hpp"
+#include "gateway/http/protocol/head.hpp"
+#include "gateway/http/protocol/target.hpp"
 #include "gateway/json/batch.hpp"
 #include "tests/fuzz/target.hpp"
 #include "topology/codec.hpp"

@@ -4,7 +4,7 @@
 #include <charconv>
 #include <cstdint>
 
-#include "gateway/http/server/head.hpp"
+#include "gateway/http/protocol/head.hpp"
 
 namespace dkv::http {
 

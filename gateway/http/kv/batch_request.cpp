@@ -3,10 +3,10 @@
 #include <algorithm>
 
 #include "actors/runtime/traffic_sampler.hpp"
-#include "gateway/http/kv/conditions.hpp"
 #include "gateway/http/kv/prefix_listing.hpp"
 #include "gateway/http/kv/scan.hpp"
-#include "gateway/http/server/pages.hpp"
+#include "gateway/http/protocol/conditions.hpp"
+#include "gateway/http/protocol/pages.hpp"
 #include "gateway/json/batch.hpp"
 #include "gateway/json/json.hpp"
 #include "gateway/json/scan_page.hpp"

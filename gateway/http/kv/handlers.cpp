@@ -1,8 +1,8 @@
 #include "gateway/http/kv/handlers.hpp"
 
-#include "gateway/http/kv/conditions.hpp"
 #include "gateway/http/kv/scan.hpp"
 #include "gateway/http/kv/watch.hpp"
+#include "gateway/http/protocol/conditions.hpp"
 #include "gateway/json/json.hpp"
 #include "gateway/json/scan_page.hpp"
 

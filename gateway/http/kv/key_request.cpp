@@ -5,7 +5,7 @@
 #include <charconv>
 
 #include "gateway/http/kv/scan.hpp"
-#include "gateway/http/server/answer.hpp"
+#include "gateway/http/protocol/answer.hpp"
 #include "gateway/text/lease_text.hpp"
 #include "gateway/text/operation_text.hpp"
 

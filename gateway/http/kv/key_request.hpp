@@ -7,10 +7,10 @@
 #include <string>
 #include <string_view>
 
-#include "gateway/http/kv/conditions.hpp"
 #include "gateway/http/kv/waiting.hpp"
-#include "gateway/http/server/head.hpp"
-#include "gateway/http/server/target.hpp"
+#include "gateway/http/protocol/conditions.hpp"
+#include "gateway/http/protocol/head.hpp"
+#include "gateway/http/protocol/target.hpp"
 #include "messages/rpc.hpp"
 
 namespace dkv {

@@ -8,7 +8,7 @@
 #include <mutex>
 #include <string>
 
-#include "gateway/http/server/answer.hpp"
+#include "gateway/http/protocol/answer.hpp"
 
 namespace dkv::http {
 

@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "gateway/http/server/target.hpp"
+#include "gateway/http/protocol/target.hpp"
 #include "messages/scan.hpp"
 
 namespace dkv::http {

@@ -9,8 +9,8 @@
 #include <string_view>
 
 #include "actors/flow/revocable_budget.hpp"
-#include "gateway/http/kv/conditions.hpp"
-#include "gateway/http/server/target.hpp"
+#include "gateway/http/protocol/conditions.hpp"
+#include "gateway/http/protocol/target.hpp"
 #include "messages/rpc.hpp"
 
 namespace dkv::http {

@@ -2,8 +2,8 @@
 
 #include <algorithm>
 
-#include "gateway/http/kv/conditions.hpp"
 #include "gateway/http/kv/scan.hpp"
+#include "gateway/http/protocol/conditions.hpp"
 #include "gateway/json/json.hpp"
 #include "gateway/json/value_writer.hpp"
 #include "gateway/text/json_bytes.hpp"

@@ -9,8 +9,9 @@
 #include <utility>
 #include <vector>
 
-#include "gateway/http/server/head.hpp"
-#include "gateway/http/server/target.hpp"
+#include "gateway/http/protocol/answer.hpp"
+#include "gateway/http/protocol/head.hpp"
+#include "gateway/http/protocol/target.hpp"
 #include "messages/watch.hpp"
 
 namespace dkv::http {
@@ -34,7 +35,6 @@ struct WatchAsked {
 /// Errors: bad_request.
 Result<WatchAsked> read_watch(const Target& target, const Fields& fields);
 
-inline constexpr std::string_view kStreamType = "text/event-stream";
 /// The head of the answer, whose body ends with the connection.
 std::string stream_head(std::string_view date, std::string_view header_lines);
 

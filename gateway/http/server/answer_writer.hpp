@@ -7,8 +7,8 @@
 #include <string>
 #include <string_view>
 
-#include "gateway/http/server/body_space.hpp"
-#include "gateway/http/server/pace.hpp"
+#include "gateway/http/limits/body_space.hpp"
+#include "gateway/http/limits/pace.hpp"
 #include "gateway/http/server/transport.hpp"
 
 namespace dkv::http {

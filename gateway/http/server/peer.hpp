@@ -7,7 +7,7 @@
 #include "actors/flow/sender.hpp"
 #include "gateway/http/access/authenticator.hpp"
 #include "gateway/http/files/terraform_classifier.hpp"
-#include "gateway/http/server/connection_slots.hpp"
+#include "gateway/http/limits/connection_slots.hpp"
 
 namespace dkv::http {
 

@@ -22,7 +22,7 @@
 #include "actors/runtime/request_thread.hpp"
 #include "gateway/coordinator/backend.hpp"
 #include "gateway/http/kv/waiting.hpp"
-#include "gateway/http/server/room_queue.hpp"
+#include "gateway/http/limits/room_queue.hpp"
 
 namespace dkv::http {
 

@@ -8,8 +8,8 @@
 #include <string_view>
 #include <variant>
 
+#include "gateway/http/limits/pace.hpp"
 #include "gateway/http/server/input_buffer.hpp"
-#include "gateway/http/server/pace.hpp"
 #include "gateway/http/server/transport.hpp"
 #include "gateway/http/server/upload.hpp"
 

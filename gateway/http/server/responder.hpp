@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "gateway/http/api.hpp"
+#include "gateway/http/kv/watch.hpp"
 #include "gateway/http/server/connection.hpp"
 
 namespace dkv::http {

@@ -9,12 +9,12 @@
 
 #include "actors/runtime/request_thread.hpp"
 #include "actors/runtime/slow_log.hpp"
-#include "gateway/http/server/connection_slots.hpp"
-#include "gateway/http/server/head.hpp"
-#include "gateway/http/server/room_queue.hpp"
-#include "gateway/http/server/spool_folder.hpp"
+#include "gateway/http/limits/connection_slots.hpp"
+#include "gateway/http/limits/room_queue.hpp"
+#include "gateway/http/limits/spool_folder.hpp"
+#include "gateway/http/limits/wait_slots.hpp"
+#include "gateway/http/protocol/head.hpp"
 #include "gateway/http/server/tls_context.hpp"
-#include "gateway/http/server/wait_slots.hpp"
 #include "topology/access/access_control.hpp"
 
 namespace dkv::http {

@@ -21,9 +21,9 @@
 #include "actors/flow/fair_queue.hpp"
 #include "gateway/http/kv/initial_scan.hpp"
 #include "gateway/http/kv/watch.hpp"
+#include "gateway/http/limits/wait_slots.hpp"
 #include "gateway/http/server/connection.hpp"
 #include "gateway/http/server/stream_output.hpp"
-#include "gateway/http/server/wait_slots.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv::http {

@@ -11,9 +11,9 @@
 #include <string_view>
 #include <variant>
 
-#include "gateway/http/server/body_space.hpp"
-#include "gateway/http/server/chunked_body.hpp"
-#include "gateway/http/server/head.hpp"
+#include "gateway/http/limits/body_space.hpp"
+#include "gateway/http/protocol/chunked_body.hpp"
+#include "gateway/http/protocol/head.hpp"
 
 namespace dkv::http {
 

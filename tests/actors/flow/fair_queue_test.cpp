@@ -6,6 +6,7 @@
 #include <string>
 
 #include "actors/flow/sender_windows.hpp"
+#include "actors/runtime/time.hpp"
 
 namespace dkv::test {
 namespace {

@@ -1,5 +1,5 @@
 // The bytes of answers: those that are written without cpp-httplib are the same as it writes.
-#include "gateway/http/server/answer.hpp"
+#include "gateway/http/protocol/answer.hpp"
 
 #include <gtest/gtest.h>
 #include <set>

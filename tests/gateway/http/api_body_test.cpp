@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 #include <sstream>
 
-#include "gateway/http/server/target.hpp"
+#include "gateway/http/protocol/target.hpp"
 #include "tests/gateway/http/api_fixture.hpp"
 
 namespace dkv::testing {

@@ -1,4 +1,4 @@
-#include "gateway/http/server/chunked_body.hpp"
+#include "gateway/http/protocol/chunked_body.hpp"
 
 #include <gtest/gtest.h>
 

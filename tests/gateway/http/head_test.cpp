@@ -1,4 +1,4 @@
-#include "gateway/http/server/head.hpp"
+#include "gateway/http/protocol/head.hpp"
 
 #include <gtest/gtest.h>
 

@@ -1,5 +1,5 @@
 // The order in which waiting requests get room, in virtual time.
-#include "gateway/http/server/room_queue.hpp"
+#include "gateway/http/limits/room_queue.hpp"
 
 #include <gtest/gtest.h>
 #include <vector>

@@ -1,4 +1,4 @@
-#include "gateway/http/server/target.hpp"
+#include "gateway/http/protocol/target.hpp"
 
 #include <gtest/gtest.h>
 

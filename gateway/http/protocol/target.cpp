@@ -1,8 +1,8 @@
-#include "gateway/http/server/target.hpp"
+#include "gateway/http/protocol/target.hpp"
 
 #include <algorithm>
 
-#include "gateway/http/server/head.hpp"
+#include "gateway/http/protocol/head.hpp"
 
 namespace dkv::http {
 

@@ -1,4 +1,4 @@
-#include "gateway/http/server/room_queue.hpp"
+#include "gateway/http/limits/room_queue.hpp"
 
 namespace dkv::http {
 

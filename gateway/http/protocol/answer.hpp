@@ -8,13 +8,16 @@
 #include <string>
 #include <string_view>
 
-#include "gateway/http/kv/watch.hpp"
-#include "gateway/http/server/gate.hpp"
-#include "gateway/http/server/headers.hpp"
+#include "gateway/http/limits/gate.hpp"
+#include "gateway/http/protocol/headers.hpp"
 #include "messages/result.hpp"
 #include "messages/session.hpp"
 
 namespace dkv::http {
+
+struct WatchAsked;
+
+inline constexpr std::string_view kStreamType = "text/event-stream";
 
 struct Answer {
   int status = 200;

@@ -17,7 +17,7 @@
 #include <variant>
 
 #include "actors/flow/fair_queue.hpp"
-#include "gateway/http/server/gate.hpp"
+#include "gateway/http/limits/gate.hpp"
 
 namespace dkv::http {
 

@@ -7,8 +7,8 @@
 #include <optional>
 #include <string_view>
 
-#include "gateway/http/server/gate.hpp"
-#include "gateway/http/server/spool.hpp"
+#include "gateway/http/limits/gate.hpp"
+#include "gateway/http/limits/spool.hpp"
 
 namespace dkv::http {
 

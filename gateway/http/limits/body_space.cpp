@@ -1,4 +1,4 @@
-#include "gateway/http/server/body_space.hpp"
+#include "gateway/http/limits/body_space.hpp"
 
 namespace dkv::http {
 

@@ -10,7 +10,7 @@
 #include <string_view>
 #include <variant>
 
-#include "gateway/http/server/head.hpp"
+#include "gateway/http/protocol/head.hpp"
 
 namespace dkv::http {
 

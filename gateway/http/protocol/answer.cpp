@@ -1,10 +1,10 @@
-#include "gateway/http/server/answer.hpp"
+#include "gateway/http/protocol/answer.hpp"
 
 #include <algorithm>
 #include <array>
 #include <charconv>
 
-#include "gateway/http/kv/conditions.hpp"
+#include "gateway/http/protocol/conditions.hpp"
 #include "gateway/json/json.hpp"
 
 namespace dkv::http {

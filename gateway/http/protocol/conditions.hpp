@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "gateway/http/server/head.hpp"
+#include "gateway/http/protocol/head.hpp"
 #include "gateway/text/operation_text.hpp"
 #include "messages/once.hpp"
 #include "messages/operation.hpp"

@@ -1,4 +1,4 @@
-#include "gateway/http/kv/conditions.hpp"
+#include "gateway/http/protocol/conditions.hpp"
 
 #include <algorithm>
 #include <charconv>

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "actors/runtime/descriptor.hpp"
-#include "gateway/http/server/spool_folder.hpp"
+#include "gateway/http/limits/spool_folder.hpp"
 
 namespace dkv::http {
 

@@ -4,7 +4,7 @@
 
 #include <string_view>
 
-#include "gateway/http/server/head.hpp"
+#include "gateway/http/protocol/head.hpp"
 #include "messages/result.hpp"
 
 namespace dkv::http {

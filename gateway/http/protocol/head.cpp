@@ -1,11 +1,11 @@
-#include "gateway/http/server/head.hpp"
+#include "gateway/http/protocol/head.hpp"
 
 #include <algorithm>
 #include <array>
 #include <bit>
 #include <charconv>
 
-#include "gateway/http/server/checksums.hpp"
+#include "gateway/http/protocol/checksums.hpp"
 #include "messages/codec/little_endian.hpp"
 
 namespace dkv::http {

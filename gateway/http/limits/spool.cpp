@@ -1,4 +1,4 @@
-#include "gateway/http/server/spool.hpp"
+#include "gateway/http/limits/spool.hpp"
 
 #include <algorithm>
 #include <unistd.h>

@@ -8,9 +8,9 @@
 #include <string_view>
 #include <vector>
 
-#include "gateway/http/server/answer.hpp"
-#include "gateway/http/server/head.hpp"
-#include "gateway/http/server/target.hpp"
+#include "gateway/http/protocol/answer.hpp"
+#include "gateway/http/protocol/head.hpp"
+#include "gateway/http/protocol/target.hpp"
 
 namespace dkv::http {
 

@@ -1,4 +1,4 @@
-#include "gateway/http/server/pages.hpp"
+#include "gateway/http/protocol/pages.hpp"
 
 #include <algorithm>
 

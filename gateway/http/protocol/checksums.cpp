@@ -1,4 +1,4 @@
-#include "gateway/http/server/checksums.hpp"
+#include "gateway/http/protocol/checksums.hpp"
 
 #include <algorithm>
 #include <array>

@@ -1,4 +1,4 @@
-#include "gateway/http/server/gate.hpp"
+#include "gateway/http/limits/gate.hpp"
 
 #include <algorithm>
 

@@ -1,10 +1,10 @@
-#include "gateway/http/server/spool_folder.hpp"
+#include "gateway/http/limits/spool_folder.hpp"
 
 #include <algorithm>
 #include <fcntl.h>
 #include <sys/statvfs.h>
 
-#include "gateway/http/server/spool.hpp"
+#include "gateway/http/limits/spool.hpp"
 
 namespace dkv::http {
 

@@ -1,4 +1,4 @@
-#include "gateway/http/server/headers.hpp"
+#include "gateway/http/protocol/headers.hpp"
 
 namespace dkv::http {
 
