@@ -205,8 +205,12 @@ peer::PullOutcome outcome_of(const std::string& name) {
 
 std::vector<EpochRange> epochs_of(const json& message) {
   std::vector<EpochRange> epochs;
-  for (const json& range : message.value("epochs", json::array()))
+  for (const json& range : message.value("epochs", json::array())) {
     epochs.push_back({Epoch{range.at(0)}, Seq{range.at(1)}, Seq{range.at(2)}});
+    if (range.size() == 3) continue;
+    epochs.back().name = range.at(3);
+    epochs.back().is_cut = range.at(4);
+  }
   return epochs;
 }
 
@@ -228,7 +232,8 @@ peer::Body body_of(const json& meaning) {
                              pull.at("process"),
                              pull.at("request"),
                              {Epoch{pull.at("from_epoch")}, Seq{pull.at("from_seq")}},
-                             pull.at("max_bytes")};
+                             pull.at("max_bytes"),
+                             pull.value("name_of_epoch", std::uint64_t{0})};
   }
   if (meaning.contains("changes_request")) {
     const json& changes = meaning.at("changes_request");
@@ -384,7 +389,8 @@ peer::Body body_of(const json& meaning) {
                           identity.at("version"),
                           {{identity.at("keeper"), identity.at("since")}},
                           identity.at("echo"),
-                          identity.at("address")};
+                          identity.at("address"),
+                          identity.value("site", std::uint64_t{0})};
   }
   if (meaning.contains("slots_reply")) {
     const json& slots = meaning.at("slots_reply");
@@ -398,7 +404,8 @@ peer::Body body_of(const json& meaning) {
                             slots.at("held"),
                             {Epoch{slots.at("last_epoch")}, Seq{slots.at("last_seq")}},
                             slots.at("records"),
-                            from_hex(slots.at("events_hex"))};
+                            from_hex(slots.at("events_hex")),
+                            from_hex(slots.value("epochs_hex", std::string()))};
   }
   const json& reply = meaning.at("pull_reply");
   return peer::PullReply{ShardId{reply.at("shard")},
