@@ -20,7 +20,7 @@ RELEASES = ("b7c07b5", "670e94f", "1bbb26c", "2bd0112", "04e6016", "5e72d85")
 
 class SystemTest(unittest.TestCase):
     def cluster(self, shards=RING, keepers=("a", "b", "c"), start=True, **options):
-        """A cluster that ends with the test. The ends of its logs go to standard error."""
+        """A cluster that ends with the test. If the test fails, the ends of its logs go to standard error."""
         folder = self.enterContext(tempfile.TemporaryDirectory())
         cluster = Cluster(pathlib.Path(folder), shards, keepers, **options)
         self.addCleanup(self.print_logs, cluster)
@@ -40,7 +40,18 @@ class SystemTest(unittest.TestCase):
             cluster.wait_ready(*cluster.first_nodes)
         return cluster
 
+    def run(self, result=None):
+        self._result = result if result is not None else self.defaultTestResult()
+        self._problems_before = self._problems()
+        return super().run(self._result)
+
+    def _problems(self):
+        return len(self._result.failures) + len(self._result.errors)
+
     def print_logs(self, cluster):
+        """The logs of tests that passed would push those of a failed one out of the report."""
+        if self._problems() == self._problems_before:
+            return
         for node in cluster.processes:
             print(f"---- {node}", *cluster.log(node).splitlines()[-15:], sep="\n", file=sys.stderr)
 
