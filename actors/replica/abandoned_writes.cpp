@@ -45,7 +45,7 @@ bool AbandonedWrites::begin(const Range& range, TimePoint now, Effects& out) {
   is_first_ = true;
   has_more_records_ = !range.after;
   next_key_.clear();
-  log_after_ = range.is_foreign_only ? range.head : range.after.value_or(state_.copy.last());
+  log_after_ = range.with_unapplied ? range.after.value_or(state_.copy.last()) : range.head;
   return true;
 }
 

@@ -20,6 +20,7 @@ class AbandonedWrites {
     std::optional<Position> after;  // nothing: the whole copy
     Position head;
     bool is_foreign_only = false;  // of the whole copy, only the records of other shards' slots
+    bool with_unapplied = true;    // the log's frames that the whole copy does not have yet
     bool operator==(const Range&) const = default;
   };
   enum class Verdict : std::uint8_t { discard, await_topology, set_aside };

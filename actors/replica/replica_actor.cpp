@@ -95,10 +95,14 @@ void ReplicaActor::follow(NodeId primary, Epoch epoch, TimePoint now, Effects& o
 }
 
 bool ReplicaActor::prepare_to_lead(TimePoint now, Effects& out) {
-  const bool is_proven = state_.shard().cut <= log_.head().epoch &&
-                         has_same_moves(*state_.topology, state_.self.shard, log_.head(), log_.epochs());
-  if (is_proven || !may_hold_foreign_records(state_.copy, *state_.topology, state_.self.shard)) return true;
-  if (may_discard({std::nullopt, log_.head(), true}, Proof::missing, now, out)) return true;
+  const Topology& topology = *state_.topology;
+  const EpochList epochs = log_.epochs();
+  // Migrations from before format 9 are on no list, so only a cut tells that the register may lack them.
+  const bool is_cut = state_.shard().cut > log_.head().epoch && (epochs.empty() || topology.is_rebuilt);
+  if (!is_cut && has_same_moves(topology, state_.self.shard, log_.head(), epochs)) return true;
+  const bool has_foreign_tail = log_.has_foreign_tail();
+  if (!has_foreign_tail && !may_hold_foreign_records(state_.copy, topology, state_.self.shard)) return true;
+  if (may_discard({std::nullopt, log_.head(), true, has_foreign_tail}, Proof::missing, now, out)) return true;
   awaits_set_aside_ = !abandoned_.is_active();
   return false;
 }

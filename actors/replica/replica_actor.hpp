@@ -42,7 +42,7 @@ class ReplicaActor : public Actor {
     return may_ask_primary() && !state_.snapshot.store_is_partial() && !state_.is_foreign &&
            !awaits_set_aside_;
   }
-  /// N8: call before it leads. After a cut, or if the register has other migrations than this copy, it first sets
+  /// N8: call before it leads. If the register may have other migrations than this copy, it first sets
   /// aside the records that a primary would delete as another shard's. Returns whether that is done or needless.
   bool prepare_to_lead(TimePoint now, Effects& out);
   /// Since it began this process it has been level with the primary of the newest epoch that it knows.

@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "messages/reserved/kinds.hpp"
+
 namespace dkv {
 
 namespace {
@@ -40,6 +42,16 @@ EpochList ReplicaLog::epochs() const {
     }
   }
   return state_.copy.reserved().epochs();
+}
+
+bool ReplicaLog::has_foreign_tail() const {
+  const auto is_foreign = [&](const Event& event) {
+    return event.type == EventType::put && traits_of_key(event.key).migrates &&
+           state_.topology->owner_of(event.key) != state_.self.shard;
+  };
+  return std::ranges::any_of(unapplied_, [&](const Unapplied& frame) {
+    return std::ranges::any_of(decode_checked(*frame.bytes).events, is_foreign);
+  });
 }
 
 void ReplicaLog::append(FrameBytes bytes, const FrameView& frame, Effects& out) {

@@ -29,6 +29,9 @@ class ReplicaLog {
   /// The named epochs up to head(). A partial copy knows none.
   EpochList epochs() const;
 
+  /// Whether an unapplied frame puts a record of a slot that the topology gives to another shard.
+  bool has_foreign_tail() const;
+
   /// Memory can take another frame.
   bool has_room() const;
   /// Drops the frame unless has_room(). `frame` is the decoded `bytes`, and must follow head().

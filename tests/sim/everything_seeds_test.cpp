@@ -28,7 +28,7 @@ TEST(EverythingSeeds, AForcedPrimaryInheritsNoCommitPositionBeyondItsLog) {
 }
 
 TEST(EverythingSeeds, OrdinaryFaultsBesideAMigrationSetNothingAside) {
-  for (const std::uint64_t seed : {9'101'421U, 9'101'487U})
+  for (const std::uint64_t seed : {9'101'454U, 9'101'487U})
     EXPECT_EQ(all_of(run_plan(draw_everything({.seed = seed}).plan).violations), "") << seed;
 }
 

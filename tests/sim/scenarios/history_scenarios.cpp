@@ -276,7 +276,7 @@ void removed_copy_is_kept_without_proof(FailoverCluster& cluster) {
   fork.await("the new copy is in sync", [&] { return in_sync(cluster, kFourth); });
   fork.write(5);
   cluster.crash(kFourth);
-  fork.roll_back({kA, kB, kC});
+  fork.roll_back({kA, kB, kC, NodeId{5}, NodeId{6}});  // with most keepers
   fork.await_leader();
   fork.raise_version(kA, 6);
   fork.reunite();
