@@ -34,28 +34,6 @@ bool has_ended_lease(const PrimaryState& state, const Operation& put) {
 }
 }  // namespace
 
-/// A put's position in the queue of its key. Duplicates of the put share it. It is given up with the last of
-/// them, so it lasts while the put runs as a transaction.
-class QueuePosition : public std::enable_shared_from_this<QueuePosition> {
- public:
-  QueuePosition(KeyWaits& waits, std::string_view its_key, OnceId its_id, TimePoint began)
-      : key(its_key), id(its_id), since(began), number(++waits.last_number_), waits_(waits) {}
-  ~QueuePosition() { waits_.leave(*this); }
-  QueuePosition(const QueuePosition&) = delete;
-  QueuePosition& operator=(const QueuePosition&) = delete;
-
-  const std::string key;
-  const OnceId id;
-  const TimePoint since;
-  const std::uint64_t number;  // breaks ties, and is the subject of its WaitFor
-  LeaseId lease{};
-  TimePoint kept_until{};
-  bool has_left = false;
-
- private:
-  KeyWaits& waits_;
-};
-
 KeyWaits::~KeyWaits() { kept_.clear(); }
 
 KeyWaits::Decision KeyWaits::decide(ShardCall& call, bool is_locked, TimePoint now) {
@@ -119,7 +97,8 @@ KeyWaits::PositionPtr KeyWaits::join(const ShardCall& call) {
     return position;
   }
   const std::chrono::milliseconds waited(rules_.counts_waited ? call->request.wait->waited_ms : 0);
-  auto position = std::make_shared<QueuePosition>(*this, put.key, id, call.waits_since - waited);
+  auto position =
+      std::make_shared<QueuePosition>(*this, put.key, id, call.waits_since - waited, ++last_number_);
   if (put.attaches()) position->lease = put.lease();
   by_age_.emplace(std::tuple(std::string_view(position->key), position->since, position->number),
                   position.get());

@@ -13,13 +13,14 @@
 #include <vector>
 
 #include "actors/admission/admission_queue.hpp"
+#include "actors/admission/queue_position.hpp"
 #include "actors/execution/primary_state.hpp"
 #include "actors/primary/wait_rules.hpp"
 #include "messages/once.hpp"
 
 namespace dkv {
 
-class KeyWaits {
+class KeyWaits final : public QueuePosition::Queue {
  public:
   /// If neither field is set, the request runs now, like one that does not wait.
   struct Decision {
@@ -31,7 +32,7 @@ class KeyWaits {
   /// destroyed.
   KeyWaits(PrimaryState& state, AdmissionQueue& admission, const WaitRules& rules)
       : state_(state), admission_(admission), rules_(rules) {}
-  ~KeyWaits();
+  ~KeyWaits() override;
   KeyWaits(const KeyWaits&) = delete;
   KeyWaits& operator=(const KeyWaits&) = delete;
 
@@ -54,13 +55,12 @@ class KeyWaits {
   TimePoint wake_at() const;
 
  private:
-  friend class QueuePosition;
   using PositionPtr = std::shared_ptr<QueuePosition>;
 
   bool may_put(ShardCall& call, bool key_exists, bool is_over, bool is_locked, TimePoint now);
   PositionPtr join(const ShardCall& call);
-  void keep(const PositionPtr& position, TimePoint now);
-  void leave(QueuePosition& position);
+  void keep(const PositionPtr& position, TimePoint now) override;
+  void leave(QueuePosition& position) override;
   QueuePosition* first_of(std::string_view key) const;
   void wake_for(const Event& event);
   void wake_first(std::string_view key);

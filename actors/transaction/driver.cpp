@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/admission/queue_position.hpp"
 #include "actors/execution/operations.hpp"
 #include "actors/flow/price.hpp"
 #include "actors/flow/read_charge.hpp"
@@ -336,8 +337,10 @@ void TransactionDriver::commit(At at, std::vector<OperationResult> results, Time
 /// T10: a failed condition is recorded, so that a delayed duplicate cannot succeed after the client saw it.
 void TransactionDriver::fail(At at, MergedResults merged, TimePoint now, Effects& out) {
   Transaction& transaction = at->second;
-  if (transaction.call.position && merged.failure == Errc::condition_failed)  // a waiting put was overtaken
+  if (transaction.call.position && merged.failure == Errc::condition_failed) {  // a waiting put was overtaken
+    transaction.call.position->keep(now);
     return refuse(at, repeat_reply(transaction.call->request), out);
+  }
   const bool leaves_outcome = transaction.id && reveals_state(merged.failure) &&
                               merged.failure != Errc::reused && context_.rules.failure_outcomes;
   if (leaves_outcome) {

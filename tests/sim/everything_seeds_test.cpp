@@ -32,6 +32,10 @@ TEST(EverythingSeeds, OrdinaryFaultsBesideAMigrationSetNothingAside) {
     EXPECT_EQ(all_of(run_plan(draw_everything({.seed = seed}).plan).violations), "") << seed;
 }
 
+TEST(EverythingSeeds, AnOvertakenWaiterKeepsItsPosition) {
+  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'100'923}).plan).violations), "");
+}
+
 TEST(EverythingSeeds, DrawEveryFaultMostlyAtTheNewestFormat) {
   std::set<Fault> faults;
   std::uint64_t newest = 0;
