@@ -66,6 +66,7 @@ class Readiness(FillsTest):
     def test_the_survivors_stay_ready_while_a_dead_node_is_removed(self):
         self.start_with_bulk({"s1": "abc", "s2": "bcd"}, "abd")
         self.nodes.kill("c")
+        self.until(lambda: all("c" not in in_sync(shard) for shard in self.shards()), "c is dropped")
         self.until(lambda: all(self.is_ready(node) for node in "abd"), "the survivors serve")
         removal, output = self.in_background("node remove c")
         self.await_time_left(output, "events")

@@ -25,6 +25,12 @@ class Rollbacks(SystemTest):
             eventually(lambda key=key: cluster.cli("set", key, value).returncode == 0, f"{key} is written")
         return keys
 
+    def write_to_all_copies(self, cluster, prefix, count, value="v"):
+        keys = self.write(cluster, prefix, count, value)
+        cluster.wait_healthy()  # a slow replica may have left the in-sync set
+        self.write(cluster, "unneeded/", 1)  # its frame tells the replicas that the others are committed
+        return keys
+
     def snapshot(self, cluster):
         nodes = cluster.running()
         cluster.kill(*nodes)
@@ -69,8 +75,7 @@ class Rollbacks(SystemTest):
     def test_both_sides_keep_their_writes(self):
         cluster = self.three_nodes()
         self.snapshot(cluster)
-        keys = self.write(cluster, "first/", 5)
-        self.write(cluster, "unneeded/", 1)  # its frame tells the replicas that the others are committed
+        keys = self.write_to_all_copies(cluster, "first/", 5)
         self.roll_back(cluster, "ab")
         keys |= self.write(cluster, "second/", 10)
         cluster.start("c")
@@ -82,8 +87,7 @@ class Rollbacks(SystemTest):
         self.succeeds(cluster.cli("import", "--new-versions", "--timeout", "30", text=""))  # c's topology will win
         cluster.wait_healthy()
         eventually(lambda: cluster.cli("failover", "s", "--to", "c").returncode == 0, "c leads")
-        keys = self.write(cluster, "first/", 50, "v" * 100_000)
-        self.write(cluster, "unneeded/", 1)
+        keys = self.write_to_all_copies(cluster, "first/", 50, "v" * 100_000)
         self.roll_back(cluster, "ab")
         keys |= self.write(cluster, "second/", 5)
         cluster.start("c")
@@ -106,11 +110,27 @@ class Rollbacks(SystemTest):
         self.snapshot(cluster)
         self.succeeds(cluster.cli("shard", "add-copy", "s", "d"))
         cluster.wait_healthy()
-        keys = self.write(cluster, "first/", 5)
-        self.write(cluster, "unneeded/", 1)
+        keys = self.write_to_all_copies(cluster, "first/", 5)
         self.roll_back(cluster, "abc")
         cluster.wait_ready(*"abc")
         self.succeeds(cluster.cli("import", "--new-versions", "--timeout", "30", text=""))  # their topology will win
         cluster.start("d")
         [kept] = eventually(lambda: list(cluster.data("d").glob("kept-s-*")), "d keeps its copy")
+        self.assertEqual(keys - self.keys_in(cluster.cli("export", "--data", str(kept))), set())
+
+    def test_a_copy_is_kept_if_the_other_history_has_removed_its_shard(self):
+        cluster = self.cluster({"s": ["a"], "t": ["b"]}, "a")
+        self.succeeds(cluster.cli("heal", "after", "1h"))  # the first change needs every node
+        self.snapshot(cluster)
+        self.succeeds(cluster.cli("import", "--new-versions", "--timeout", "30", text=""))  # b's topology will win
+        cluster.wait_healthy()
+        self.succeeds(cluster.cli("shard", "remove", "s", "--timeout", "1m"))
+        self.wait_for_line(cluster, "a", "deleted the removed copy")
+        cluster.stop("b")
+        self.roll_back(cluster, "a")
+        cluster.wait_ready("a")
+        tag = next(tag for tag in range(100) if cluster.cli("set", f"{{{tag}}}", "v", "--timeout", "1").returncode == 0)
+        keys = self.write(cluster, f"{{{tag}}}/", 5)
+        cluster.start("b")
+        [kept] = eventually(lambda: list(cluster.data("a").glob("kept-s-*")), "a keeps its copy")
         self.assertEqual(keys - self.keys_in(cluster.cli("export", "--data", str(kept))), set())
