@@ -1,0 +1,109 @@
+#!/usr/bin/python3
+"""The newest release's own tests of public behaviour, against today's programs and client libraries: run.py [OPTION of unittest]...
+
+DKV_PROGRAMS names the folder of the programs. Each test here runs files of the release, after the edits of differences.toml."""
+
+import os
+import pathlib
+import shutil
+import subprocess
+import sys
+import tempfile
+import tomllib
+import unittest
+from collections.abc import Callable
+
+HERE = pathlib.Path(__file__).resolve().parent
+sys.path.append(str(HERE.parent / "system"))
+
+from nodes import PROGRAMS, ROOT, Cluster  # noqa: E402
+from system_test import RELEASES, SystemTest  # noqa: E402
+
+LIBRARIES = ("gateway/python", "gateway/typescript")
+DIFFERENCES = tomllib.loads((HERE / "differences.toml").read_text(encoding="utf-8"))
+checkout = pathlib.Path()  # of the release, with today's libraries
+
+
+def setUpModule() -> None:
+    global checkout
+    checkout = pathlib.Path(unittest.enterModuleContext(tempfile.TemporaryDirectory())) / "checkout"
+    (checkout / "build").mkdir(parents=True)
+    archive = subprocess.check_output(["git", "-C", ROOT, "archive", RELEASES[-1]])
+    subprocess.run(["tar", "--extract", "--directory", checkout], input=archive, check=True)
+    for library in LIBRARIES:
+        shutil.rmtree(checkout / library)
+        shutil.copytree(ROOT / library, checkout / library)
+    for folder in "build/tools", "build/released", "../shared":
+        (checkout / folder).symlink_to(ROOT / folder)
+    for edit in DIFFERENCES.get("intended", []) + DIFFERENCES.get("internal", []):
+        file = checkout / edit["file"]
+        text = file.read_text(encoding="utf-8")
+        assert edit["old"] in text, f"differences.toml: {edit['file']} of release {RELEASES[-1]} does not contain {edit['old']!r}"
+        file.write_text(text.replace(edit["old"], edit["new"]), encoding="utf-8")
+
+
+class ReleaseTest(SystemTest):
+    def passes(self, folder: str, *arguments: str | pathlib.Path, **variables: str) -> None:
+        """Runs Python in a folder of the release's tests."""
+        environment = {**os.environ, "DKV_PROGRAMS": str(PROGRAMS), "PYTHONPATH": f"{checkout}/gateway/python:{checkout}/tests/system",
+                       "DISTRIKV_NODES": "", "XDG_STATE_HOME": str(checkout.parent / "state"), **variables}
+        done = subprocess.run([sys.executable, *arguments], cwd=checkout / "tests" / folder, env=environment, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT, encoding="utf-8", errors="replace", check=False)
+        lines = done.stdout.splitlines()
+        if done.returncode != 0:
+            self.fail("\n  ".join(["", *lines]))  # indented, or scripts/test would count the inner summary
+        print(*(line for line in lines[-3:] if line.startswith(("Ran", "OK"))), end=" ", file=sys.stderr)
+
+
+def with_modules(folder: str, names: str) -> Callable[[type[ReleaseTest]], type[ReleaseTest]]:
+    """Adds a test for each file test_NAME.py."""
+    def add(tests: type[ReleaseTest]) -> type[ReleaseTest]:
+        for name in names.split():
+            setattr(tests, f"test_{name}", lambda self, name=name: self.passes(folder, "-m", "unittest", "--buffer", f"test_{name}"))
+        return tests
+    return add
+
+
+@with_modules("system", """abandoned_writes compression content_types eviction files lease_api local_copy openapi quotas reordered_retries
+                           requests transactions wait watches""")
+class Api(ReleaseTest):
+    def test_the_changelog_has_each_intended_difference(self) -> None:
+        newest = " ".join((ROOT / "CHANGELOG.md").read_text(encoding="utf-8").split("\n## ")[1].split())
+        self.assertEqual([edit["changelog"] for edit in DIFFERENCES.get("intended", []) if edit["changelog"] not in newest], [])
+
+
+@with_modules("gateway/cli", "cli import keys users")
+@with_modules("system", "command_conventions leased_keys lock_command node_options quota_admin restore undo")
+class Commands(ReleaseTest):
+    pass
+
+
+@with_modules("system", "client_locks secure_clients transact")
+class Libraries(ReleaseTest):
+    def healthy_cluster(self) -> Cluster:
+        cluster: Cluster = self.cluster({"s1": "ab", "s2": "bc", "s3": "ca", "s4": "ac"})
+        cluster.wait_healthy()
+        return cluster
+
+    def test_conformance(self) -> None:
+        cluster = self.healthy_cluster()
+        self.passes("conformance", "run.py", "--http", f"{cluster.hosts['b']}:8080", "--rpc", cluster.rpc("a"), "--programs", PROGRAMS)
+
+    def test_python(self) -> None:
+        cluster = self.healthy_cluster()
+        self.passes("gateway/python", "-m", "unittest", "discover", DISTRIKV_NODES=",".join(map(cluster.rpc, cluster.hosts)))
+
+    def test_typescript(self) -> None:
+        self.passes("clients/typescript", "run.py")
+
+
+class ThirdParty(ReleaseTest):
+    def test_http_clients(self) -> None:
+        self.passes("clients", "run.py", PROGRAMS, "Forwarding", "Redirecting", "Secure")
+
+    def test_tools(self) -> None:
+        self.passes("clients", "tools.py", PROGRAMS, "Open")
+
+
+if __name__ == "__main__":
+    unittest.main(verbosity=2)
