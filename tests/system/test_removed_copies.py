@@ -119,6 +119,20 @@ class Confirmation(CopiesTest):
         cluster.start("a")
         eventually(lambda: not self.copies_on(cluster, "b"), "b deletes its copy")
 
+    def test_the_copy_of_a_removed_shard_goes_although_it_missed_a_failover(self) -> None:
+        cluster = self.cluster({"s1": ["a", "b"], "s2": ["c"]}, ["c"])
+        cluster.wait_healthy()
+        self.store(cluster, LOST)
+        self.command(cluster, "node zone a first")
+        cluster.wait_healthy()
+        dead = cluster.primary("s1")
+        cluster.stop(dead)
+        self.command(cluster, "shard remove s1")
+        cluster.start(dead)
+        for node in "ab":
+            eventually(lambda: not self.copies_on(cluster, node), f"{node} deletes its copy")
+        self.assertEqual(records_in(self.succeeds(cluster.cli("export"))), LOST)
+
 
 class Export(CopiesTest):
     def test_it_equals_the_export_of_the_cluster(self) -> None:

@@ -279,6 +279,10 @@ void removed_copy_is_kept_without_proof(FailoverCluster& cluster) {
   fork.roll_back({kA, kB, kC, NodeId{5}, NodeId{6}});  // with most keepers
   fork.await_leader();
   fork.raise_version(kA, 6);
+  // If it reached the primary before it ends, it would set its writes aside (N2).
+  for (const NodeId node : {kA, kB, kC}) cluster.set_cut(node, kFourth, true, true, true);
+  fork.world.start(kFourth);
+  cluster.run_for(8s);
   fork.reunite();
 }
 
