@@ -66,7 +66,7 @@ class Writers:
     def __init__(self, cluster: Machines, seed: int) -> None:
         self.journal, self.history, self._stop = cluster.journal, History(), threading.Event()
         kinds = [doors.Python(cluster.rpc(NODES[0]), clients.TIMEOUT_S),
-                 clients.Forward(lambda: [cluster.hosts[node] for node in cluster.running()], random.Random(f"{seed} forward"))]
+                 clients.Forward(lambda: [cluster.hosts[node] for node in cluster.running() or cluster.hosts], random.Random(f"{seed} forward"))]
         self.workers = [Worker(number, client, random.Random(f"{seed} client {number}"), self.history, self.journal, (0, 0))
                         for number, client in enumerate(kinds, 1)]
         for worker in self.workers:
