@@ -11,6 +11,7 @@
 #include "messages/no_reply.hpp"
 #include "messages/repair.hpp"
 #include "messages/verify.hpp"
+#include "topology/last_moves.hpp"
 
 namespace dkv {
 
@@ -266,8 +267,10 @@ void MemberActor::learn(const TopologyPtr& newer, TimePoint now, Effects& out) {
   if (role() == nullptr)
     replica_ = std::make_unique<ReplicaActor>(self, store_, options_.copy, options_.replica);
   // M5: only the leading process can acquire slots, so the epoch that began with them is its own.
+  // N8: unless its folder was rolled back since, and it was an earlier process.
   if (is_leading() && view_.is_registered_primary() && shard->epoch == shard->gained &&
-      shard->epoch > term_.epoch()) {
+      shard->epoch > term_.epoch() &&
+      has_same_moves(*newer, self.shard, primary_->published(), copy().reserved().epochs())) {
     term_.advance(shard->epoch, now);
     primary_->enter(*shard, out);
   }

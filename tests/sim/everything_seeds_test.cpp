@@ -36,6 +36,10 @@ TEST(EverythingSeeds, AnOvertakenWaiterKeepsItsPosition) {
   EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'100'923}).plan).violations), "");
 }
 
+TEST(EverythingSeeds, APrimaryDoesNotTakeAnotherHistorysMigrationForItsOwn) {
+  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'300'365}).plan).violations), "");
+}
+
 TEST(EverythingSeeds, DrawEveryFaultMostlyAtTheNewestFormat) {
   std::set<Fault> faults;
   std::uint64_t newest = 0;
