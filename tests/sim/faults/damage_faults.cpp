@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <array>
 
-#include "topology/members.hpp"
+#include "messages/compat.hpp"
 
 namespace dkv::sim {
 
@@ -51,16 +51,19 @@ void DamageFaults::act_as_operator() {
     const auto is_damaged = [&](NodeId node) {
       return world_.is_damaged(node, shard.id) || world_.has_bad_log_sector(node, shard.id);
     };
-    // A copy that was rebuilt since its admission cannot lead (R14).
-    std::erase_if(trusted, [&](NodeId node) {
-      const MemberActor* member = cluster_.member(node, shard.id);
-      return !shard.folders.empty() && member != nullptr && !is_damaged(node) &&
-             !knows_folder(shard, node, member->incarnation());
-    });
+    // A sound copy is no help if it reports that it cannot lead (R14, R22).
+    const auto cannot_lead = [&](NodeId node) {
+      MemberActor* member = cluster_.member(node, shard.id);
+      if (member == nullptr || is_damaged(node)) return false;
+      const compat::State state = compat::state_of(status_of(*member, world_.now_at(node)));
+      return state == compat::State::replaced || state == compat::State::contradicted;
+    };
+    if (cluster_.leader(shard.id) == NodeId{} && std::ranges::any_of(trusted, is_damaged))
+      std::erase_if(trusted, cannot_lead);
     // Until the register names a folder, a primary needs an answer from every copy.
     const bool is_stuck = shard.folders.empty() ? std::ranges::any_of(trusted, is_damaged)
                                                 : std::ranges::all_of(trusted, is_damaged);
-    if (!is_stuck || trusted.empty() || world_.now() <= outage_ends_) continue;
+    if (!is_stuck || world_.now() <= outage_ends_) continue;
     const NodeId node = *std::ranges::find_if(trusted, is_damaged);
     life_.crash(node);
     world_.undo_damage(node, shard.id);

@@ -246,7 +246,10 @@ void promotion_loses_a_record_of_the_base(FailoverCluster& cluster) {
 /// The checks of one simulated cluster allow no position to repeat, so a twin plays the abandoned history.
 /// Both end with the same write at the same position.
 void another_history_repeats_the_positions(FailoverCluster& cluster) {
-  FailoverCluster abandoned(2, std::make_shared<const Topology>(cluster.world().topology()), small_limits(1));
+  constexpr std::uint64_t kTwinSeed =
+      UINT64_MAX;  // with the cluster's own, the epochs would have the same names
+  FailoverCluster abandoned(kTwinSeed, std::make_shared<const Topology>(cluster.world().topology()),
+                            small_limits(1));
   for (FailoverCluster* one : {&abandoned, &cluster}) {
     settle(*one);
     one->put(kA, "key-1", one == &abandoned ? "abandoned" : "current");

@@ -200,7 +200,11 @@ void change_of_an_earlier_process(FailoverCluster& cluster) {
   for (const NodeId keeper : three) world.cut(keeper, kB, true);
   cluster.run_for(300ms);  // had it been told, it would answer A by now
   for (const NodeId keeper : {three[0], three[1]}) world.cut(keeper, kB, false);  // the first one's is newer
-  cluster.run_until("it is chosen", 2s, [&] { return cluster.newest_of(kShard).primary == kB; });
+  // In some seeds, B's first round was quick enough to overwrite it.
+  const auto names_b = [](const ShardInfo& shard) { return shard.primary == kB; };
+  cluster.run_until("it is chosen or lost", 2s, [&] {
+    return names_b(cluster.newest_of(kShard)) || keepers_that_accepted(cluster, names_b) == 0;
+  });
   world.cut(kB, kA, true);
   ask_both(cluster, 2s);
 }

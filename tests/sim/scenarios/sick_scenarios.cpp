@@ -169,7 +169,7 @@ void both_replicas_have_hung_disks(Trio& trio) {
 template <std::uint32_t kNode, int kSyncMs>
 void disk_is_slow(Trio& trio) {
   trio.world.set_sickness(NodeId{kNode}, {.sync_time = kSyncMs * 1ms});
-  trio.writer.write_for(5s);
+  trio.writer.write_for(5s + kSyncMs * 1ms);  // a handover waits for the running sync
   trio.expect_at_most(trio.writer.write_for(15s).stalled, {});
   trio.expect_out(NodeId{kNode});
   const NodeId leader = trio.cluster.leader(kShard);
@@ -452,7 +452,7 @@ void node_loses_packets(Trio& trio) {
   trio.writer.write_for(15s);
   trio.expect_full_speed();
   trio.expect_out(node);
-  trio.expect_verdict(kC, node, Ailment::bad_link);
+  trio.expect_verdict(node == kA ? trio.cluster.newest_of(kShard).primary : kC, node, Ailment::bad_link);
   if (node != kA) trio.expect_no_failover();
   trio.world.set_sickness(node, {});
   trio.await_all_in_sync();
