@@ -108,9 +108,9 @@ void repeated_epoch_has_another_name(FailoverCluster& cluster) {
   fork.crash_all();
   fork.roll_back({kA, kB});
   fork.await_leader();
+  fork.require(cluster.newest_of(kShard).epoch == first, "the epoch's number was not repeated");
   fork.cluster.run_for(2s);
   fork.write(10);
-  fork.require(cluster.newest_of(kShard).epoch == first, "the epoch's number was not repeated");
   fork.reunite();
 }
 
