@@ -185,6 +185,7 @@ void stand_in_avoids_a_full_node(FailoverCluster& cluster) {
 
 /// The stand-in moves while another node can take it, and otherwise goes.
 void stand_in_leaves_a_filling_disk(FailoverCluster& cluster) {
+  cluster.world().never_cut_checkpoints();  // or the stand-in may stall, and count as failed
   Volume& first = cluster.world().mount(kFirstSpare, 1 << 30);
   Volume& second = cluster.world().mount(kSecondSpare, 1 << 30);
   const auto leave_one_part_in = [](Volume& volume, std::uint64_t parts) {
@@ -209,6 +210,7 @@ void stand_in_leaves_a_filling_disk(FailoverCluster& cluster) {
 
 /// Both stand-ins are on the first spare node. C is no keeper.
 void removal_prefers_a_better_place(FailoverCluster& cluster) {
+  cluster.world().never_cut_checkpoints();  // or the stand-in may stall, and count as failed
   HealingCluster healing(cluster);
   healing.order(rpc::ControlAction::drain_node, "node-5");
   cluster.crash(kC);
