@@ -17,6 +17,9 @@ inline constexpr std::size_t kMaxLastMoves = 2 * kMaxShards;
 /// Only the newest keep their list of epochs, so that the topology stays small.
 inline constexpr std::size_t kMaxLastMovesWithEpochs = 16;
 
+/// All zero if there is none.
+LastMove last_move_of(const Topology& topology, ShardId shard);
+
 /// Records that `shard` has just gained or lost slots. `at` is a committed event of
 /// its log. Does nothing before format 9.
 void record_move(Topology& topology, ShardId shard, Position at, std::string epochs = {});

@@ -120,7 +120,7 @@ struct HealSettings {
 struct LastMove {
   ShardId shard;
   Position at;   // in that shard's log
-  Epoch gained;  // its ShardInfo::gained afterwards
+  Epoch gained;  // the epoch that the destination began with that migration
   std::string epochs{};  // if it was left without slots: its EpochList::recent(), encoded
   bool operator==(const LastMove&) const = default;
 };

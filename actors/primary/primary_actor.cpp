@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "actors/primary/primary_status.hpp"
+#include "topology/last_moves.hpp"
 
 namespace dkv {
 
@@ -32,7 +33,10 @@ void PrimaryActor::begin_epoch(Epoch epoch, std::uint64_t name, const ShardInfo&
   core_.commits.begin_epoch(epoch, gained, out);
   if (name == 0 || !core_.state.topology->format_9 || shard.store == StoreKind::memory) return;
   EpochList epochs = copy().reserved().epochs();
-  epochs.add({epoch, name, after, shard.cut > after.epoch, shard.gained > after.epoch});
+  // enter() precedes the topology that has the migration.
+  const Epoch last_move =
+      epoch == shard.gained ? epoch : last_move_of(*core_.state.topology, shard.id).gained;
+  epochs.add({epoch, name, after, shard.cut > after.epoch, last_move});
   const std::string list = epochs.encode();
   core_.commits.append({EventType::put, kEpochsKey, list}, out);
 }

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <iterator>
-#include <type_traits>
 
 #include "messages/codec/fields.hpp"
 #include "messages/limits.hpp"
@@ -10,14 +9,10 @@
 namespace dkv {
 
 void list_fields(auto& io, Is<NamedEpoch> auto& m) {
-  constexpr std::uint64_t kIsCut = 1;
-  constexpr std::uint64_t kHasGained = 2;
-  std::uint64_t flags = (m.is_cut ? kIsCut : 0) | (m.has_gained ? kHasGained : 0);
-  io(m.epoch, m.name, m.after, at_most(flags, kIsCut | kHasGained));
-  if constexpr (std::is_same_v<decltype(io), FieldReader&>) {
-    m.is_cut = (flags & kIsCut) != 0;
-    m.has_gained = (flags & kHasGained) != 0;
-  }
+  const std::size_t count = io.varying_array(m.last_move != Epoch{} ? 6 : 5);
+  io.elements(m.epoch, m.name, m.after, m.is_cut);
+  if (count == 6) io.elements(m.last_move);
+  io.require(count == (m.last_move != Epoch{} ? 6U : 5U));
 }
 
 namespace {
@@ -54,6 +49,7 @@ std::string EpochList::encode() const {
 void EpochList::add(const NamedEpoch& next) {
   if (!epochs_.empty() && !follows(next, epochs_.back())) epochs_.clear();
   if (epochs_.size() == kMaxEpochs) epochs_.erase(epochs_.begin());
+  if (!epochs_.empty()) epochs_.back().last_move = {};
   epochs_.push_back(next);
 }
 
@@ -68,11 +64,6 @@ EpochList EpochList::recent() const {
 std::uint64_t EpochList::name_of(Epoch epoch) const {
   const auto found = std::ranges::find(epochs_, epoch, &NamedEpoch::epoch);
   return found == epochs_.end() ? 0 : found->name;
-}
-
-bool EpochList::has_gain_after(Epoch epoch) const {
-  return std::ranges::any_of(
-      epochs_, [&](const NamedEpoch& one) { return one.has_gained && one.after.epoch >= epoch; });
 }
 
 bool EpochList::starts_after(Position position) const {

@@ -4,7 +4,7 @@
 // the first event of its epoch. So it is replicated like any record, and outlasts the log.
 //
 //   list  = [epoch*]                                         oldest first
-//   epoch = [number, name, @position before it, flags]       1: is_cut; 2: has_gained
+//   epoch = [number, name, @position before it, is_cut:bool, last_move?]
 #pragma once
 
 #include <cstddef>
@@ -19,10 +19,10 @@ namespace dkv {
 
 struct NamedEpoch {
   Epoch epoch;
-  std::uint64_t name = 0;   // the id of the topology change that began it; never 0
-  Position after;           // the last event of the epoch before
-  bool is_cut = false;      // it may have begun without some acknowledged writes
-  bool has_gained = false;  // the shard has gained slots since the epoch before
+  std::uint64_t name = 0;  // the id of the topology change that began it; never 0
+  Position after;          // the last event of the epoch before
+  bool is_cut = false;     // it may have begun without some acknowledged writes
+  Epoch last_move{};       // LastMove::gained of its shard when it began; kept only for the newest
   bool operator==(const NamedEpoch&) const = default;
 };
 
@@ -48,8 +48,8 @@ class EpochList {
   /// Whether the list shows that its history lacks the event at `position`, whose epoch has this name. A name
   /// of 0 matches any. False also for an event from before the list.
   bool excludes(Position position, std::uint64_t name) const;
-  /// Whether the shard gained slots after this history had reached `epoch`.
-  bool has_gain_after(Epoch epoch) const;
+  /// That of the newest epoch.
+  Epoch last_move() const { return epochs_.empty() ? Epoch{} : epochs_.back().last_move; }
   /// Whether `position` is from before the list.
   bool starts_after(Position position) const;
 

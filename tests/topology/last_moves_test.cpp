@@ -12,6 +12,7 @@ class LastMoves : public testing::Test {
 
   LastMoves() {
     topology_.format_9 = true;
+    topology_.version = 6;
     topology_.shards.emplace_back().id = kSource;
     first_.add({Epoch{2}, 20, {}});
     second_ = after(first_, {Epoch{5}, 50, event(2, 10)});
@@ -43,22 +44,22 @@ class LastMoves : public testing::Test {
 
 TEST_F(LastMoves, AFailoverKeepsThem) {
   EXPECT_TRUE(has_same_moves(topology_, kSource, event(5, 30), second_));
-  EXPECT_TRUE(
-      has_same_moves(topology_, kSource, event(900, 40), after(second_, {Epoch{900}, 9, event(5, 30)})));
+  EXPECT_TRUE(has_same_moves(topology_, kSource, event(900, 40),
+                             after(second_, {Epoch{900}, 9, event(5, 30), false, Epoch{6}})));
 }
 
-TEST_F(LastMoves, AHistoryThatPartedEarlierLacksThem) {
-  const EpochList other = after(second_, {Epoch{900}, 9, event(5, 29)});
+TEST_F(LastMoves, AHistoryThatPartedAtTheSameEventLacksThem) {
+  const EpochList other = after(second_, {Epoch{900}, 9, event(5, 30)});
   EXPECT_FALSE(has_same_moves(topology_, kSource, event(900, 40), other));
   EXPECT_FALSE(may_delete(event(900, 40), other));
   EXPECT_FALSE(may_delete(event(900, 40), {})) << "an unreadable list proves nothing";
 }
 
 TEST_F(LastMoves, AGainThatTheTopologyLacksIsNoticed) {
-  const EpochList gained = after(second_, {Epoch{7}, 70, event(5, 35), false, true});
+  const EpochList gained = after(second_, {Epoch{7}, 70, event(5, 35), false, Epoch{7}});
   EXPECT_FALSE(has_same_moves(topology_, kSource, event(7, 40), gained));
   EXPECT_FALSE(may_delete(event(7, 40), gained));
-  topology_.shards.front().gained = Epoch{7};
+  topology_.version = 7;
   record_move(topology_, kSource, event(5, 34));
   EXPECT_TRUE(has_same_moves(topology_, kSource, event(7, 40), gained));
 }
@@ -86,7 +87,7 @@ TEST_F(LastMoves, RemovedShardsMakeWayFirst) {
 TEST_F(LastMoves, RecentEpochsFitTheirLimit) {
   EpochList list;
   for (std::uint64_t large = UINT64_MAX - 100; large < UINT64_MAX; ++large)
-    list.add({Epoch{large + 1}, large, event(large, large)});
+    list.add({Epoch{large + 1}, large, event(large, large), false, Epoch{large}});
   EXPECT_GT(list.encode().size(), EpochList::kMaxRecentBytes);
   EXPECT_LE(list.recent().encode().size(), EpochList::kMaxRecentBytes);
   EXPECT_NE(list.recent().name_of(Epoch{UINT64_MAX}), 0U);

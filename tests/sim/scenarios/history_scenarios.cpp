@@ -304,12 +304,15 @@ void forgotten_migration_is_set_aside(FailoverCluster& cluster) {
 
 /// The first shard is emptied, and perhaps removed. Rolled back with the keeper, it then takes more writes.
 /// But the topology that B remembers wins.
-template <bool IsRemoved>
+template <bool IsRemoved, bool IsIdle = false>
 void migration_of_another_history_proves_nothing(FailoverCluster& cluster) {
   Fork fork(cluster);
   fork.snapshot();
   // The winning epoch is the higher one, so no cut reveals the fork.
-  fork.command(kA, {rpc::ControlAction::raise_epochs, "", "", {}, kFirstRaisedVersion});
+  const auto raise_epochs = [&] {
+    fork.command(kB, {rpc::ControlAction::raise_epochs, "", "", {}, kFirstRaisedVersion});
+  };
+  if (!IsIdle) raise_epochs();
   fork.await_leader();
   IsRemoved ? fork.command(kB, {rpc::ControlAction::remove_shard, "shard-1", ""})
             : cluster.move_all(kShard, ShardId{2});
@@ -317,6 +320,7 @@ void migration_of_another_history_proves_nothing(FailoverCluster& cluster) {
     const TopologyPtr newest = cluster.newest();
     return IsRemoved ? newest->find_shard(kShard) == nullptr : std::ranges::count(newest->slots, kShard) == 0;
   });
+  if (IsIdle) raise_epochs();  // the source's log had not grown since the snapshot
   cluster.run_for(2s);
   cluster.cut_off(kB, true);
   fork.roll_back({kA, kC});
@@ -361,6 +365,11 @@ const std::vector<Scenario>& history_scenarios() {
        .shards = 2},
       {.name = "foreign-shard-removal-proves-nothing",
        .script = migration_of_another_history_proves_nothing<true>,
+       .members = 1,
+       .keepers = 1,
+       .shards = 2},
+      {.name = "foreign-migration-of-an-idle-shard-proves-nothing",
+       .script = migration_of_another_history_proves_nothing<false, true>,
        .members = 1,
        .keepers = 1,
        .shards = 2},
