@@ -59,6 +59,12 @@ void SimWorld::follow(NodeId id, const TopologyPtr& topology) {
     if (address.role == Role::member && !places_copy(*topology, id, address.shard))
       later(kSimCopyEndsAfter, [this, id, shard = address.shard] { end_copy(id, shard); });
   }
+  // N7 also judges a copy whose process ended before it did.
+  for (const auto& [shard, folder] : node.folders) {
+    if (topology->format_9 && folder.store && !places_copy(*topology, id, shard) &&
+        !node.actors.contains({id, Role::member, shard}))
+      later({}, [this, id, unused = shard] { end_copy(id, unused); });
+  }
   for (const NodeInfo& other : topology->nodes) {
     if (nodes_.contains(other.id)) continue;
     everyone_.nodes.push_back(other);
