@@ -106,6 +106,8 @@ void RegisterActor::handle(peer::RegisterAccepted& message, const Address& from,
   learn({round.ballot(), round.proposed()}, out);
   // The previous keepers cannot rule out what a minority of the new ones has accepted: the next round does.
   if (round.finishes()) return;
+  // N4: a later history appeared during the first round, so this node has still learned nothing.
+  if (!learner_.known().topology) return;
   learner_.become_ready(out);
   proposer_.answer_requests(round.proposed(), out);
 }

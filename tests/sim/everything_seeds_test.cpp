@@ -40,6 +40,10 @@ TEST(EverythingSeeds, APrimaryDoesNotTakeAnotherHistorysMigrationForItsOwn) {
   EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'300'365}).plan).violations), "");
 }
 
+TEST(EverythingSeeds, ANodeSurvivesARebuildDuringItsFirstRound) {
+  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'301'518}).plan).violations), "");
+}
+
 TEST(EverythingSeeds, DrawEveryFaultMostlyAtTheNewestFormat) {
   std::set<Fault> faults;
   std::uint64_t newest = 0;
