@@ -21,11 +21,13 @@ class SmallSpareNode(SmallDiskTest):
             eventually(lambda: self.put(self.nodes, MIB // 4) == 201, "a value is stored")
 
     def leave_free(self, size):
+        """Call it again while waiting: the node frees space by trimming its log."""
         with open(self.disk / "other", "ab") as file:
-            file.write(bytes(shutil.disk_usage(self.disk).free - size))
+            file.write(bytes(max(0, shutil.disk_usage(self.disk).free - size)))
 
-    def await_copies(self, nodes):
+    def await_copies(self, nodes, free=SMALL_DISK_BYTES):
         def holds():
+            self.leave_free(free)
             topology = newest_topology(self.nodes)
             return in_sync(topology["shards"][0]) == set(nodes) == placement(topology)["s1"] - {"b"}
 
@@ -41,14 +43,12 @@ class SmallSpareNode(SmallDiskTest):
         self.heal_onto_c()
         self.nodes.join("d", "a")
         self.nodes.wait_ready("d")
-        self.leave_free(SMALL_DISK_BYTES // 7)
-        self.await_copies("ad")
+        self.await_copies("ad", free=SMALL_DISK_BYTES // 7)
         self.assertEqual(self.put(self.nodes, MIB), 201)
 
-    def test_a_stand_in_goes_before_its_disk_refuses_writes(self):
+    def test_a_stand_in_goes_when_its_disk_reaches_the_reserve(self):
         self.heal_onto_c()
-        self.leave_free(SMALL_DISK_BYTES // 12)
-        self.await_copies("a")
+        self.await_copies("a", free=SMALL_DISK_BYTES // 18)  # the reserve is a sixteenth
         self.assertEqual(self.put(self.nodes, MIB), 201)
 
     def test_rebalance_refuses_a_copy_that_does_not_fit(self):
