@@ -92,10 +92,14 @@ class Store {
   virtual std::uint64_t checked_bytes() const { return 0; }
   /// Large records get a head checksum from now on, which 0.2.0 cannot read. Any thread.
   virtual void enable_head_checksums() {}
+  /// Whether values are compressed from now on, which 0.4.0 cannot read. A compaction converts those that are
+  /// stored. Any thread.
+  virtual void set_compression(bool /*is_on*/) {}
   enum class Step : std::uint8_t { show, show_head, skip, stop };
   /// What is to be done with a key's record: one that is skipped is not read. After `show_head` it is
   /// verified as by Check::record, and the visitor may use only the size of its value.
   using Chooser = std::function<Step(std::string_view key)>;
+  /// The record is valid only during the call.
   using Visitor = std::function<bool(const RecordView&)>;
   /// Goes through the records until `choose` says so or `visit` returns false: up from `from`, or down from
   /// before it (from the end if it is empty). On a snapshot of its own. It ends early, and without an error,
@@ -144,7 +148,7 @@ class Store {
 
   /// How many there are, about; 0 where that is not known. The reader's thread.
   virtual std::uint64_t records() { return 0; }
-  /// The space that they take, without free space. The reader's thread.
+  /// The space that they take, without free space and without compression. The reader's thread.
   virtual std::uint64_t bytes() { return 0; }
   /// What the outcomes of idempotent writes take from room(); 0 where that is not known.
   virtual std::uint64_t outcome_bytes() const { return 0; }

@@ -13,6 +13,7 @@ struct StoreSizes {
   std::uint64_t allocated = 0;
   bool is_importing = false;       // a snapshot is about to fill the free space
   bool holds_scarce_room = false;  // the disk is low, and only a compaction returns the free pages
+  std::uint64_t saved = 0;         // by compression: `live` would be so much larger without it
 };
 
 class StoreSpace {
@@ -21,6 +22,8 @@ class StoreSpace {
 
   /// May read a few hundred pages.
   virtual StoreSizes measure() = 0;
+  /// What `live` would be after a compaction with compression. It trains a dictionary on a sample.
+  virtual std::uint64_t estimate_compressed() { return measure().live; }
 
   /// Starts to copy the records to a new file. Errors: disk_full, which says how much room is needed;
   /// unavailable during an import; io_error.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "actors/runtime/posix_disk.hpp"
+#include "actors/store/lmdb/dictionary_file.hpp"
 #include "messages/reserved/keys.hpp"
 #include "messages/reserved/outcomes.hpp"
 
@@ -14,11 +15,13 @@ namespace {
 Result<StoreRemains> read_store_in(const std::string& folder, Seq log_begin, const SalvageSink& sink) {
   if (std::error_code code; !std::filesystem::exists(folder + "/store/data.mdb", code) && !code)
     return StoreRemains{.applied = std::nullopt, .reached = {}, .lost = {LostRange{}}};
-  const auto file = PosixDisk(folder + "/store", PosixDisk::Access::read_only).open("data.mdb", false);
+  PosixDisk disk(folder + "/store", PosixDisk::Access::read_only);
+  const auto file = disk.open("data.mdb", false);
   if (!file) return file.error();
-  return read_damaged_store(**file, log_begin, [&](const RecordView& record) {
+  const auto take = [&](const RecordView& record) {
     sink(record.key, {record.version, false, record.value, record.expires_ms});
-  });
+  };
+  return read_damaged_store(**file, log_begin, take, lmdb::read_dictionary_file(disk));
 }
 }  // namespace
 

@@ -17,12 +17,15 @@ struct Checkpoint {
   std::optional<Position> applied{};
   Position reached{};
   std::optional<Import> import{};
+  lmdb::DictionaryPtr dictionary{};
 
   /// Takes an entry of the database "meta".
   void learn(std::string_view key, std::string_view value) {
     if (key == "applied" && !applied) applied = decode_position(value);
     if (key == "reached") reached = decode_position(value).value_or(reached);
     if (key == "import" && !import) import = decode_import(value);
+    if (key != kDictionaryEntry || dictionary) return;
+    if (const auto bytes = decode_dictionary(value)) dictionary = lmdb::Dictionary::load(*bytes);
   }
   bool is_described() const { return records && applied; }
 };
@@ -80,19 +83,24 @@ class RangeTracker {
 }  // namespace
 
 StoreRemains read_damaged_store(const File& file, Seq log_begin,
-                                const std::function<void(const RecordView&)>& take) {
+                                const std::function<void(const RecordView&)>& take,
+                                const lmdb::DictionaryPtr& spare_dictionary) {
   auto checkpoint = choose_checkpoint(file, log_begin);
   if (!checkpoint) return {.applied = std::nullopt, .reached = {}, .lost = {LostRange{}}};
   RangeTracker ranges;
   std::uint64_t count = 0;
+  const lmdb::DictionaryPtr dictionary = checkpoint->dictionary ? checkpoint->dictionary : spare_dictionary;
+  std::string buffer;
+  const auto decode = [&](std::string_view key, std::string_view value) {
+    return decode_record(key, value, dictionary.get(), buffer);
+  };
   const SalvageWalker::Visitor visitor{
-      .accepts = [](std::string_view key,
-                    std::string_view value) { return decode_record(key, value).has_value(); },
+      .accepts = [&](std::string_view key, std::string_view value) { return decode(key, value).has_value(); },
       .take =
           [&](std::string_view key, std::string_view value, bool is_placed) {
             ++count;
             if (is_placed) ranges.intact(key);
-            take(*decode_record(key, value));
+            take(*decode(key, value));
           },
       .gap = [&] { ranges.gap(); }};
   checkpoint->records ? checkpoint->walker.walk(*checkpoint->records, visitor) : ranges.gap();

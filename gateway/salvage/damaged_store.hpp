@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "actors/runtime/disk.hpp"
+#include "actors/store/lmdb/dictionary.hpp"
 #include "messages/ids.hpp"
 #include "messages/peer/records.hpp"
 
@@ -29,8 +30,9 @@ struct StoreRemains {
 
 /// Calls `take` once with each record that is intact and current. `log_begin` is the position from which the
 /// log is readable to its end. If it reaches back to the previous checkpoint, that one can replace a damaged
-/// last one.
+/// last one. `spare_dictionary` replaces a dictionary that the file has lost.
 StoreRemains read_damaged_store(const File& file, Seq log_begin,
-                                const std::function<void(const RecordView&)>& take);
+                                const std::function<void(const RecordView&)>& take,
+                                const lmdb::DictionaryPtr& spare_dictionary = nullptr);
 
 }  // namespace dkv

@@ -11,6 +11,7 @@
 #include <utility>
 
 #include "actors/runtime/posix_disk.hpp"
+#include "actors/store/lmdb/dictionary_file.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
 #include "gateway/node/folder/clock_files.hpp"
 #include "gateway/node/folder/copy_markers.hpp"
@@ -53,6 +54,9 @@ void name_lost_ranges(const std::vector<LostRange>& lost, Salvaged& result) {
 Result<void> build_store(const SalvageJob& job, ShardId shard, const std::string& folder, Salvaged& result) {
   const auto store = LmdbStore::open(folder, shard);
   if (!store) return store.error();
+  // Plain values might not fit where compressed ones did.
+  PosixDisk damaged(job.data.shard_paths(job.report.name).store, PosixDisk::Access::read_only);
+  (*store)->set_compression(!job.report.store.dictionary.empty() || lmdb::read_dictionary_file(damaged));
   StoreBuilder builder(**store, job.progress);
   const auto take = [&](std::string_view key, const Record& record) {
     if (key != kSlotsKey || record.removed) return builder.set(key, record);

@@ -30,12 +30,12 @@ decoders(head ${http}/protocol/head.cpp ${http}/protocol/target.cpp)
 decoders(checksums ${http}/protocol/checksums.cpp)
 decoders(http ${http}/protocol/conditions.cpp ${http}/kv/scan.cpp
   ${json}/batch.cpp ${json}/json.cpp ${json}/json_fields.cpp ${json}/json_writer.cpp ${json}/scan_page.cpp)
-decoders(shard ${actors}/log/log_segment.cpp ${actors}/store/lmdb/store_format.cpp ${actors}/runtime/memory_disk.cpp ${actors}/flow/budget.cpp)
+decoders(shard ${actors}/log/log_segment.cpp ${actors}/store/lmdb/store_format.cpp ${actors}/store/lmdb/dictionary.cpp ${actors}/runtime/memory_disk.cpp ${actors}/flow/budget.cpp)
 decoders(keeper ${actors}/keeper/keeper_file.cpp)
 decoders(targets target.cpp messages.cpp http.cpp disk.cpp)
 
 dkv_library(dkv_fuzz_targets SOURCES ${decoders}
-  USES PkgConfig::unistring PkgConfig::openssl PkgConfig::simdjson PkgConfig::zmq PkgConfig::xxhash PkgConfig::tomlplusplus nlohmann_json::nlohmann_json)
+  USES PkgConfig::zstd PkgConfig::unistring PkgConfig::openssl PkgConfig::simdjson PkgConfig::zmq PkgConfig::xxhash PkgConfig::tomlplusplus nlohmann_json::nlohmann_json)
 set_target_properties(dkv_fuzz_targets PROPERTIES UNITY_BUILD_MODE GROUP)
 # Input that nobody looks at after it was refused is what all of this is about.
 target_compile_options(dkv_fuzz_targets PRIVATE -fsanitize-coverage=trace-pc,trace-cmp -Wno-unused-result)

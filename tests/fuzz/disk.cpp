@@ -48,12 +48,14 @@ void stored_record(std::string_view bytes) {
   head_in(rest);
   value_size(rest);
   expiry_in(rest);
-  decode_record(key, rest);
+  std::string buffer;
+  decode_record(key, rest, nullptr, buffer);
+  saved_bytes(key, rest, 4096);
   const RecordView record{key, Position{Epoch{7}, Seq{1042}}, rest, rest.size()};
   std::string packed(kRecordHeaderBytes + rest.size(), '\0');
-  fill_record(packed.data(), record);
+  EncodedRecord{record}.fill(packed.data());
   const Exact exact(packed);
-  const auto again = decode_record(key, exact);
+  const auto again = decode_record(key, exact, nullptr, buffer);
   require(again.has_value() && again->value == rest && again->version == record.version &&
               again->expires_ms == record.expires_ms,
           "a stored record is the same once more");
@@ -66,6 +68,9 @@ void stored_meta(std::string_view bytes) {
   for (const std::string_view one : {std::string_view(bytes), std::string_view(sealed)}) {
     if (const auto position = decode_position(Exact(one)))
       require(decode_position(encode_position(*position)) == position, "a position is the same once more");
+    decode_dictionary(Exact(one));
+    if (const auto saved = decode_saved(Exact(one)))
+      require(encode_saved(*saved) == one, "a count has one encoding");
     if (const auto import = decode_import(Exact(one)))
       require(decode_import(encode_import(*import)).has_value(), "an import can be read once more");
   }

@@ -4,10 +4,12 @@
 
 #include "actors/store/lmdb/data_file.hpp"
 #include "actors/store/lmdb/store_check.hpp"
+#include "actors/store/lmdb/store_format.hpp"
 
 namespace dkv::lmdb {
 
-Result<std::shared_ptr<const CommitView>> CommitView::of(MDB_env* env, const Trees& trees) {
+Result<std::shared_ptr<const CommitView>> CommitView::of(MDB_env* env, const Trees& trees,
+                                                         const CommitView* earlier) {
   const std::shared_ptr<CommitView> view(new CommitView(env));
   int code = view->for_reader_.code() != 0 ? view->for_reader_.code() : view->for_writer_.code();
   if (!trees.map.bytes().empty() && code != MDB_PANIC) {
@@ -20,7 +22,23 @@ Result<std::shared_ptr<const CommitView>> CommitView::of(MDB_env* env, const Tre
     }
   }
   if (code != 0) return failure("cannot start a read transaction", code);
+  if (auto read = view->read_compression(trees.meta, earlier); !read) return read.error();
   return std::shared_ptr<const CommitView>(view);
+}
+
+Result<void> CommitView::read_compression(MDB_dbi meta, const CommitView* earlier) {
+  const auto entry = [&](std::string_view name) {
+    MDB_val key = to_val(name);
+    MDB_val value{};
+    return mdb_get(for_writer(), meta, &key, &value) == 0 ? to_view(value) : std::string_view();
+  };
+  const std::string_view stored = entry(kDictionaryEntry);
+  const DictionaryPtr known = earlier != nullptr ? earlier->dictionary_ : nullptr;
+  saved_bytes_ = decode_saved(entry(kSavedEntry)).value_or(0);
+  if (stored.empty() && !known && saved_bytes_ == 0) return {};
+  if (const auto bytes = decode_dictionary(stored)) dictionary_ = known ? known : Dictionary::load(*bytes);
+  if (dictionary_) return {};
+  return Error{Errc::corrupt, "store: data.mdb: the compression dictionary is damaged"};
 }
 
 Result<void> CommitView::map_trees(MDB_env* env, const Map& map) {

@@ -12,10 +12,12 @@
 #include <sys/resource.h>
 #include <sys/statfs.h>
 #include <sys/statvfs.h>
+#include <tuple>
 #include <unistd.h>
 
 #include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/posix_disk.hpp"
+#include "actors/store/lmdb/dictionary_file.hpp"
 #include "actors/store/lmdb/foreign_format.hpp"
 #include "actors/store/lmdb/free_pages.hpp"
 #include "actors/store/lmdb/handles.hpp"
@@ -165,13 +167,21 @@ void Environment::close() {
 }
 
 Result<void> Environment::refresh() {
-  auto view = CommitView::of(env_, trees_);
+  auto view = CommitView::of(env_, trees_, latest_.get());
   if (!view) return view.error();
   if (latest_ && (*view)->contradicts(*latest_))
     return Error{Errc::corrupt, "store: data.mdb: the list of free pages has changed since it was written"};
   const std::lock_guard lock(mutex_);
   latest_.swap(*view);
   return {};
+}
+
+RecordEncoder Environment::encoder() const {
+  return {writes_head_checksums_, compresses_ ? latest_->dictionary().get() : nullptr};
+}
+
+void Environment::copy_dictionary() const {
+  if (latest_) std::ignore = update_dictionary_file(path_, latest_->dictionary());
 }
 
 /// A process must not open the file twice, so this waits for the end of the reader's batch.

@@ -15,6 +15,7 @@
 #include "actors/store/disk_level.hpp"
 #include "actors/store/lmdb/commit_view.hpp"
 #include "actors/store/lmdb/free_list_check.hpp"
+#include "actors/store/lmdb/record_encoder.hpp"
 #include "messages/result.hpp"
 
 namespace dkv::lmdb {
@@ -41,6 +42,9 @@ class Environment {
   /// See Store::enable_head_checksums(). Any thread.
   void enable_head_checksums() { writes_head_checksums_ = true; }
   bool writes_head_checksums() const { return writes_head_checksums_; }
+  /// See Store::set_compression(). Any thread.
+  void set_compression(bool is_on) { compresses_ = is_on; }
+  bool compresses() const { return compresses_; }
 
   // The reader's thread.
 
@@ -67,6 +71,10 @@ class Environment {
   Result<void> refresh();
   /// Null if get() is.
   const std::shared_ptr<const CommitView>& latest() const { return latest_; }
+  /// For the records that are written next. Requires latest().
+  RecordEncoder encoder() const;
+  /// Brings the dictionary's second copy up to date, if the disk allows it.
+  void copy_dictionary() const;
   /// The Error for the result `code` of a write inside attempt().
   Error write_failure(const std::string& what, int code);
   /// How many bytes one transaction may dirty, given the free disk space.
@@ -126,6 +134,7 @@ class Environment {
   std::weak_ptr<const CommitView> released_;                      // whose free pages are holes
   bool keeps_free_pages_ = false;
   std::atomic<bool> writes_head_checksums_{false};
+  std::atomic<bool> compresses_{false};
   FreeListCheck free_list_;
   std::optional<Error> free_list_damage_;  // any write could overwrite a live page
 };

@@ -17,6 +17,8 @@ constexpr std::uint64_t kOverheadPages = 16;
 struct LeafSample {
   double weight = 1;  // how many leaves it stands for
   double share = 1;   // of a packed page, that its nodes would take
+  double nodes = 0;
+  std::string first_key;
 };
 
 /// The leaf at `place`, from 0 to 1. It avoids the map, where a page that cannot be read ends the process.
@@ -36,6 +38,8 @@ std::optional<LeafSample> sample_leaf(int file, const MappedTree& tree, double p
       const double used = usable - (u16(page, kUpperAt) - u16(page, kLowerAt));
       if (used <= 0 || used > usable) break;
       sample.share = nodes / std::floor(usable * nodes / used);
+      sample.nodes = nodes;
+      if (const std::string_view first = node_at(page, 0); !first.empty()) sample.first_key = key_of(first);
       return sample;
     }
     double index = 0;
@@ -75,6 +79,25 @@ std::uint64_t estimate_live_bytes(MDB_env* env, const CommitView& view) {
     pages += static_cast<std::uint64_t>(std::ceil(share * unpacked)) + about.ms_overflow_pages;
   }
   return pages * view.sizes(Tree::records).ms_psize;
+}
+
+std::vector<SampledKey> sample_keys(MDB_env* env, const CommitView& view) {
+  const auto records = static_cast<double>(view.sizes(Tree::records).ms_entries);
+  const MappedTree* tree = view.mapped(Tree::records);
+  mdb_filehandle_t file = -1;
+  mdb_env_get_fd(env, &file);
+  std::vector<SampledKey> keys;
+  double sum = 0;
+  for (int i = 0; tree != nullptr && tree->depth > 0 && i < kSampledLeaves; ++i) {
+    const auto leaf = sample_leaf(file, *tree, static_cast<double>(i) / kSampledLeaves);
+    if (!leaf) continue;
+    if (keys.empty() || leaf->first_key > keys.back().key) keys.push_back({leaf->first_key});
+    keys.back().records += leaf->weight * leaf->nodes;
+    sum += leaf->weight * leaf->nodes;
+  }
+  for (SampledKey& key : keys) key.records *= records / sum;
+  if (keys.empty()) keys.push_back({"", records});
+  return keys;
 }
 
 }  // namespace dkv::lmdb

@@ -6,6 +6,8 @@
 
 #include <cstdint>
 #include <lmdb.h>
+#include <string>
+#include <vector>
 
 #include "actors/store/lmdb/commit_view.hpp"
 
@@ -13,5 +15,13 @@ namespace dkv::lmdb {
 
 /// UINT64_MAX if the environment cannot be read.
 std::uint64_t estimate_live_bytes(MDB_env* env, const CommitView& view);
+
+struct SampledKey {
+  std::string key;     // unchecked. Empty: the first
+  double records = 0;  // about so many lie between it and the next
+};
+
+/// At least one place among the records, in key order. It reads the same pages.
+std::vector<SampledKey> sample_keys(MDB_env* env, const CommitView& view);
 
 }  // namespace dkv::lmdb

@@ -4,6 +4,7 @@
 #include <atomic>
 
 #include "actors/store/checkpoint_turn.hpp"
+#include "actors/store/lmdb/dictionary_trainer.hpp"
 #include "actors/store/lmdb/environment.hpp"
 #include "actors/store/lmdb/handles.hpp"
 #include "actors/store/lmdb/lookup_guard.hpp"
@@ -34,6 +35,8 @@ constexpr std::size_t kPagesPerReaderMemo = std::size_t{1} << 20;
 // A smaller checkpoint may take the last bytes of the disk. It lets the log be trimmed.
 constexpr std::size_t kSmallCheckpointBytes = std::size_t{64} << 10;
 
+constexpr std::size_t kRecordsForTraining = 32'768;
+
 // Branches, the metadata and the free list, about.
 constexpr std::size_t kPagesPerCommit = 16;
 
@@ -54,8 +57,8 @@ lmdb_layout::Library loaded_library() {
 
 /// Writes the records of one transaction. Errors: disk_full if not even the first one fits.
 Result<void> write_some(lmdb::WriteTransaction& txn, Memtable::Cursor& at, const OutcomeExpiry& expired,
-                        lmdb::WriteLoader& loader, const WriteLimits& limits, bool with_head_checksums) {
-  lmdb::RecordWriter writer(txn, with_head_checksums);
+                        lmdb::WriteLoader& loader, const WriteLimits& limits, lmdb::RecordEncoder& encoder) {
+  lmdb::RecordWriter writer(txn, encoder);
   if (writer.code() != 0) return failure("cannot open a cursor", writer.code());
   const std::size_t page_bytes = txn.page_bytes();
   const MappedTree* committed = txn.committed().mapped(Tree::records);
@@ -90,8 +93,8 @@ Result<void> write_some(lmdb::WriteTransaction& txn, Memtable::Cursor& at, const
 }
 
 Result<void> write_all(lmdb::WriteTransaction& txn, const std::vector<RecordView>& all,
-                       bool with_head_checksums) {
-  lmdb::RecordWriter writer(txn, with_head_checksums);
+                       lmdb::RecordEncoder& encoder) {
+  lmdb::RecordWriter writer(txn, encoder);
   if (writer.code() != 0) return failure("cannot open a cursor", writer.code());
   for (const RecordView& record : all) {
     if (const int code = writer.put(record); code != 0) return txn.failure("cannot write a record", code);
@@ -115,6 +118,7 @@ struct LmdbStore::Databases {
   std::optional<Import> import;  // the writer's
   Position reached;              // likewise
   lmdb::Space space;             // likewise
+  lmdb::DictionaryTrainer trainer{env};  // likewise
 
   Databases(const std::string& path, ShardId of, const LmdbOptions& options)
       : shard(of),
@@ -139,7 +143,8 @@ struct LmdbStore::Databases {
   // The reader's thread.
   /// As it is stored, unchecked; of `data` null where there is none. Until end_batch().
   Result<std::string_view> find(std::string_view key);
-  Result<RecordView> decode(std::string_view key, std::string_view stored);
+  Result<RecordView> decode(const lmdb::CommitView& view, std::string_view key, std::string_view stored,
+                            std::string& buffer);
   Result<RecordHead> head_of(std::string_view key, std::string_view stored, Check check);
   void start_guard(std::optional<lmdb::ScanGuard>& guard, const MappedTree* tree, bool is_up,
                    Uncached* missing);
@@ -230,6 +235,7 @@ Result<std::unique_ptr<LmdbStore>> LmdbStore::open(const std::string& path, Shar
                                                    LmdbOptions options) {
   auto databases = std::make_unique<Databases>(path, shard, options);
   if (auto opened = databases->env.open(); !opened) return opened.error();
+  databases->env.copy_dictionary();
   return std::unique_ptr<LmdbStore>(new LmdbStore(std::move(databases), options));
 }
 
@@ -242,9 +248,12 @@ Result<std::optional<StoredRecord>> LmdbStore::get(std::string_view key, std::si
     if (!head) return head.error();
     return std::optional(StoredRecord{head->version, head->size, {}, head->expires_ms});
   }
-  const auto record = databases_->decode(key, *stored);
+  std::string value;
+  const auto record = databases_->decode(**databases_->env.read(), key, *stored, value);
   if (!record) return record.error();
-  return std::optional(StoredRecord::of(*record, most_bytes));
+  return std::optional(StoredRecord{record->version, record->value.size(),
+                                    value.empty() ? std::string(record->value) : std::move(value),
+                                    record->expires_ms});
 }
 
 Result<std::optional<RecordHead>> LmdbStore::head_of(std::string_view key, Check check) {
@@ -270,9 +279,10 @@ Result<std::string_view> LmdbStore::Databases::find(std::string_view key) {
   return to_view(found);
 }
 
-Result<RecordView> LmdbStore::Databases::decode(std::string_view key, std::string_view stored) {
-  memo.count_checked(stored.size());
-  auto record = decode_record(key, stored);
+Result<RecordView> LmdbStore::Databases::decode(const lmdb::CommitView& view, std::string_view key,
+                                                std::string_view stored, std::string& buffer) {
+  auto record = decode_record(key, stored, view.dictionary().get(), buffer);
+  memo.count_checked(std::max(stored.size(), record ? record->value.size() : 0));
   if (!record) record = env.trees().map.locate_error(stored, record.error());
   return record;
 }
@@ -283,10 +293,10 @@ Result<RecordHead> LmdbStore::Databases::head_of(std::string_view key, std::stri
   if (tree != nullptr) {
     lmdb::TreeChecker checker(*tree, memo);
     if (checker.check_head(key, stored, check) == lmdb::Reach::damaged) return checker.error();
-  } else if (const auto record = decode(key, stored); !record) {
-    return record.error();
+    return head_in(stored);
   }
-  return head_in(stored);
+  memo.count_checked(stored.size());
+  return verify_record(key, stored);
 }
 
 std::size_t LmdbStore::prefetch(std::span<const std::string_view> keys, std::size_t whole_records,
@@ -308,6 +318,8 @@ std::uint64_t LmdbStore::checked_bytes() const { return databases_->memo.checked
 
 void LmdbStore::enable_head_checksums() { databases_->env.enable_head_checksums(); }
 
+void LmdbStore::set_compression(bool is_on) { databases_->env.set_compression(is_on); }
+
 Result<void> LmdbStore::scan_cached(std::string_view from, bool is_up, const Chooser& choose,
                                     const Visitor& visit, Uncached* missing) {
   const MDB_cursor_op first = !from.empty() ? MDB_SET_RANGE : is_up ? MDB_FIRST : MDB_LAST;
@@ -326,6 +338,7 @@ Result<void> LmdbStore::scan_cached(std::string_view from, bool is_up, const Cho
   // Downwards it stands on what is not before `from` any more, or behind the last record.
   const bool overshot = next == MDB_PREV && first == MDB_SET_RANGE && (code == 0 || code == MDB_NOTFOUND);
   if (overshot) code = mdb_cursor_get(cursor.get(), &key, &value, code == 0 ? MDB_PREV : MDB_LAST);
+  std::string buffer;
   while (code == 0) {
     const Step step = choose(to_view(key));
     const Check check = step == Step::show_head ? Check::record : Check::header;
@@ -334,7 +347,7 @@ Result<void> LmdbStore::scan_cached(std::string_view from, bool is_up, const Cho
     if (step == Step::show_head && guard) {
       if (!visit(record_in(to_view(key), to_view(value)))) return {};
     } else if (step != Step::skip) {
-      const auto record = databases_->decode(to_view(key), to_view(value));
+      const auto record = databases_->decode(**view, to_view(key), to_view(value), buffer);
       if (!record) return record.error();
       if (!visit(*record)) return {};
     }
@@ -379,8 +392,8 @@ int LmdbStore::Databases::put_meta(MDB_txn* txn, std::string_view name, std::str
 Result<void> LmdbStore::Databases::commit(lmdb::WriteTransaction& txn, Position new_applied,
                                           std::optional<Import> new_import, Position new_reached) {
   if (new_import && new_import->complete(new_applied)) new_import.reset();
-  int code = put_meta(txn.get(), "applied", encode_position(new_applied));
-  if (code == 0 && new_import) code = put_meta(txn.get(), "import", encode_import(*new_import));
+  int code = txn.put_meta("applied", encode_position(new_applied));
+  if (code == 0 && new_import) code = txn.put_meta("import", encode_import(*new_import));
   MDB_val name = to_val("import");
   if (code == 0 && !new_import && import) code = mdb_del(txn.get(), env.trees().meta, &name, nullptr);
   if (code != 0) return txn.failure("cannot commit", code);
@@ -418,6 +431,13 @@ Result<void> LmdbStore::Databases::write(const Memtable& memtable, Position upto
   if (expired.horizon_ms != 0 && pass != CheckpointPass::missing) {
     if (auto purged = purge_outcomes(memtable, bytes); !purged) return purged;
   }
+  const auto offer = [&](lmdb::ValueSample& sample) {
+    for (const auto& [key, record] : memtable.sample(kRecordsForTraining)) sample.add(key, record->value);
+  };
+  if (pass != CheckpointPass::removals) {
+    if (auto trained = trainer.before_write(memtable.bytes(), offer); !trained) return trained;
+  }
+  lmdb::RecordEncoder encoder = env.encoder();
   const lmdb::ReadAhead ahead = read_ahead_for(memtable);
   lmdb::WriteLoader loader(env.trees().map.page_cache());
   auto at = memtable.seek();
@@ -427,11 +447,10 @@ Result<void> LmdbStore::Databases::write(const Memtable& memtable, Position upto
     WriteLimits limits{pass, std::min(bytes, env.transaction_room())};
     if (pass == CheckpointPass::missing && memtable.bytes() > kSmallCheckpointBytes)
       limits.value_bytes = env.value_room();
-    if (auto written = write_some(txn, at, expired, loader, limits, env.writes_head_checksums()); !written)
-      return written;
+    if (auto written = write_some(txn, at, expired, loader, limits, encoder); !written) return written;
     const bool is_complete = at.at_end() && pass != CheckpointPass::removals;
     if (!is_complete && reached < upto) {
-      if (const int code = put_meta(txn.get(), "reached", encode_position(upto)); code != 0)
+      if (const int code = txn.put_meta("reached", encode_position(upto)); code != 0)
         return txn.failure("cannot write a record", code);
     }
     if (auto committed = commit(txn, is_complete ? upto : applied(), import, upto); !committed)
@@ -499,8 +518,11 @@ MDB_stat LmdbStore::Databases::sizes_of_records() {
 std::uint64_t LmdbStore::records() { return databases_->sizes_of_records().ms_entries; }
 
 std::uint64_t LmdbStore::bytes() {
-  const MDB_stat about = databases_->sizes_of_records();
-  return (std::uint64_t{about.ms_leaf_pages} + about.ms_overflow_pages) * about.ms_psize;
+  const auto view = databases_->env.read();
+  if (!view) return 0;
+  const MDB_stat& about = (*view)->sizes(Tree::records);
+  return (std::uint64_t{about.ms_leaf_pages} + about.ms_overflow_pages) * about.ms_psize +
+         (*view)->saved_bytes();
 }
 
 std::uint64_t LmdbStore::shared_pages() {
@@ -511,6 +533,7 @@ std::uint64_t LmdbStore::shared_pages() {
 Result<ScrubStep> LmdbStore::scrub(std::string_view resume_at, ScrubReads reads) {
   if (!lmdb_layout::is_known(databases_->library))
     return Error{Errc::wrong_version, "store: cannot scrub the pages of this version of LMDB"};
+  if (resume_at.empty()) databases_->env.copy_dictionary();
   auto step = lmdb::scrub_some(databases_->env.folder(), resume_at, reads);
   if (!step && step.error().code == Errc::corrupt) databases_->env.keep_free_pages();
   return step;
@@ -528,7 +551,7 @@ Result<void> LmdbStore::Databases::begin_import(Position at) {
   for (const Tree tree : {Tree::records, Tree::expiry}) {
     if (const int code = txn.drop(tree); code != 0) return txn.failure("cannot delete all records", code);
   }
-  if (const int code = put_meta(txn.get(), "reached", encode_position(at)); code != 0)
+  if (const int code = txn.put_meta("reached", encode_position(at)); code != 0)
     return txn.failure("cannot delete all records", code);
   reached = at;
   return commit(txn, at, Import::starting_at(at));
@@ -544,9 +567,16 @@ Result<void> LmdbStore::Databases::add_chunk(const std::vector<RecordView>& chun
   // After an error the last one may turn out to have come to the disk.
   if (!import) return {};
   DKV_ASSERT(at >= applied());
+  std::size_t bytes = 0;
+  for (const RecordView& record : chunk) bytes += record.value.size();
+  const auto offer = [&](lmdb::ValueSample& sample) {
+    for (const RecordView& record : chunk) sample.add(record.key, record.value);
+  };
+  if (auto trained = trainer.before_write(bytes, offer); !trained) return trained;
+  lmdb::RecordEncoder encoder = env.encoder();
   lmdb::WriteTransaction txn(env);
   if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
-  if (auto written = write_all(txn, chunk, env.writes_head_checksums()); !written) return written;
+  if (auto written = write_all(txn, chunk, encoder); !written) return written;
   Import taken = *import;
   taken.add(chunk, next_key, at);
   return commit(txn, applied(), std::move(taken));

@@ -43,6 +43,7 @@ class LmdbStore : public Store {
   void end_batch() override;
   std::uint64_t checked_bytes() const override;
   void enable_head_checksums() override;
+  void set_compression(bool is_on) override;
   Result<void> scan_cached(std::string_view from, bool is_up, const Chooser& choose, const Visitor& visit,
                            Uncached* missing) override;
   Result<void> scan_expiries(const Expiry& after, const ExpiryVisitor& visit,

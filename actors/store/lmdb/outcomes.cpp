@@ -68,7 +68,7 @@ int put_outcome(WriteCursor& records, WriteCursor& index, const RecordView& outc
     value = {size, nullptr};
     code = records.put(outcome.key, value, MDB_RESERVE);
   }
-  if (code == 0) fill_record(static_cast<char*>(value.mv_data), outcome);
+  if (code == 0) EncodedRecord{outcome}.fill(static_cast<char*>(value.mv_data));
   return code;
 }
 

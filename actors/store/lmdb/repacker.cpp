@@ -75,7 +75,7 @@ using RepackedRecords = std::vector<std::pair<std::string, std::string>>;
 Result<RepackedRecords> verified_records_of(const AdjacentLeaves& leaves) {
   RepackedRecords records(leaves.records.begin(), leaves.records.end());
   for (const auto& [key, stored] : records) {
-    if (const auto record = decode_record(key, stored); !record) return record.error();
+    if (const auto record = verify_record(key, stored); !record) return record.error();
   }
   return records;
 }

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "actors/store/lmdb/dictionary_trainer.hpp"
 #include "actors/store/lmdb/handles.hpp"
 #include "actors/store/lmdb/record_writer.hpp"
 #include "actors/store/lmdb/scan_guard.hpp"
@@ -50,6 +51,12 @@ Rewrite::Rewrite(Environment& source, std::string folder, const RewriteOptions& 
       env_(std::move(folder), options.library, options.min_map_bytes,
            [this](MDB_txn* txn) { return write_format(txn); }) {}
 
+Result<void> Rewrite::open(const DictionaryPtr& dictionary) {
+  encoder_ = RecordEncoder(source_.writes_head_checksums(), dictionary.get());
+  if (auto opened = env_.open(); !opened || !dictionary) return opened;
+  return env_.attempt([&] { return commit_dictionary(env_, *dictionary); });
+}
+
 Result<void> Rewrite::write_format(MDB_txn* txn) {
   MDB_val name = to_val("format");
   MDB_val format = to_val(kStoreFormat);
@@ -93,19 +100,14 @@ Result<void> Rewrite::copy_some(WriteTransaction& to, Progress& progress) {
        code = mdb_cursor_get(source.get(), &key, &value, MDB_NEXT)) {
     if (loader) loader->at_record(to_view(key));
     if (guard && !guard->read()) return guard->result();
-    std::string upgraded;
+    bytes += lmdb_layout::kNodeHeaderBytes + key.mv_size;
     if (progress.tree == Tree::records) {
-      const auto record = decode_record(to_view(key), to_view(value));
-      if (!record) return source_.trees().map.locate_error(to_view(value), record.error());
-      if (const std::size_t size = record_bytes(*record, source_.writes_head_checksums());
-          size > value.mv_size) {
-        upgraded.resize(size);
-        fill_record(upgraded.data(), *record, true);
-        value = to_val(upgraded);
-      }
+      const auto converted = convert(to, to_view(key), to_view(value));
+      if (!converted) return converted.error();
+      value = to_val(*converted);
+      bytes += kRecordHeaderBytes + value_size(*converted);
     }
     progress.next_key.assign(to_view(key)).push_back('\0');
-    bytes += lmdb_layout::kNodeHeaderBytes + key.mv_size + value.mv_size;
     int put = mdb_cursor_put(target.get(), &key, &value, MDB_APPEND);
     // follow() may have added later entries to the expiry index.
     if (put == MDB_KEYEXIST) put = mdb_cursor_put(target.get(), &key, &value, 0);
@@ -117,7 +119,21 @@ Result<void> Rewrite::copy_some(WriteTransaction& to, Progress& progress) {
   return {};
 }
 
-/// Copies "meta", and checks that nothing is missing.
+/// Verifies a record, and returns it as the new file stores it. The result is valid until the next call.
+Result<std::string_view> Rewrite::convert(WriteTransaction& to, std::string_view key,
+                                          std::string_view stored) {
+  const auto record = decode_record(key, stored, source_.latest()->dictionary().get(), plain_);
+  if (!record) return source_.trees().map.locate_error(stored, record.error());
+  const EncodedRecord encoded = encoder_.encode(*record);
+  // A value that was compressed, or that gains a head checksum, has grown.
+  if (encoded.plain_bytes == 0 && encoded.size() <= stored.size()) return stored;
+  to.add_saved(encoded.saved_bytes(env_.page_bytes()));
+  converted_.resize(encoded.size());
+  encoded.fill(converted_.data());
+  return std::string_view(converted_);
+}
+
+/// Copies "meta", except what describes the old file's compression. Checks that nothing is missing.
 Result<void> Rewrite::finish(WriteTransaction& to) {
   if (auto checked = source_.refresh(); !checked) return checked;
   const CommitView& from = *source_.latest();
@@ -125,10 +141,10 @@ Result<void> Rewrite::finish(WriteTransaction& to) {
   MDB_val key{};
   MDB_val value{};
   int code = source.code();
-  if (code == 0) code = mdb_drop(to.get(), env_.trees().meta, 0);
   while (code == 0) {
     code = mdb_cursor_get(source.get(), &key, &value, MDB_NEXT);
-    if (code == 0) code = mdb_put(to.get(), env_.trees().meta, &key, &value, 0);
+    if (code == 0 && to_view(key) != kDictionaryEntry && to_view(key) != kSavedEntry)
+      code = to.put_meta(to_view(key), to_view(value));
   }
   if (code != MDB_NOTFOUND) return to.failure("cannot copy the metadata", code);
   for (const Tree tree : {Tree::records, Tree::expiry}) {
@@ -157,7 +173,7 @@ Result<void> Rewrite::follow(const Memtable& memtable) {
 }
 
 Result<void> Rewrite::follow_some(WriteTransaction& txn, Memtable::Cursor& at) {
-  RecordWriter writer(txn, source_.writes_head_checksums());
+  RecordWriter writer(txn, encoder_);
   if (writer.code() != 0) return failure("cannot open a cursor", writer.code());
   WriteLoader loader(env_.trees().map.page_cache());
   const MappedTree* committed = txn.committed().mapped(Tree::records);

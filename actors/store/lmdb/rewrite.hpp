@@ -24,8 +24,9 @@ class Rewrite {
   /// `folder` must exist and be empty. The source must outlive this.
   Rewrite(Environment& source, std::string folder, const RewriteOptions& options);
 
-  /// Call once. Errors: io_error, disk_full.
-  Result<void> open() { return env_.open(); }
+  /// Call once. The new file compresses its values with `dictionary`, unless that is null. Errors: io_error,
+  /// disk_full.
+  Result<void> open(const DictionaryPtr& dictionary);
   /// True when the new environment durably equals the source. Errors: io_error, disk_full, corrupt.
   Result<bool> step();
   /// Call after the source has taken all of `memtable`. Errors as step().
@@ -43,6 +44,7 @@ class Rewrite {
 
   Result<void> write_format(MDB_txn* txn);
   Result<void> copy_some(WriteTransaction& to, Progress& progress);
+  Result<std::string_view> convert(WriteTransaction& to, std::string_view key, std::string_view stored);
   Result<void> finish(WriteTransaction& to);
   Result<void> follow_some(WriteTransaction& txn, Memtable::Cursor& at);
   bool is_copied(const Memtable::Cursor& at) const;
@@ -53,6 +55,9 @@ class Rewrite {
   Progress records_{Tree::records};
   Progress expiry_{Tree::expiry};
   ScanStreams streams_;
+  RecordEncoder encoder_{false, nullptr};
+  std::string plain_;  // of the record that is being copied
+  std::string converted_;
 };
 
 }  // namespace dkv::lmdb

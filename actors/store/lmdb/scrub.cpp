@@ -70,7 +70,7 @@ Descriptor open_for_scrub(const std::string& path, Store::ScrubReads reads) {
 /// Entries of the index have no checksum. A damaged one shows as a record without its entry.
 bool scrub_records(StoreOutline& outline, LmdbPages::Walked& walked, std::uint64_t bytes) {
   const auto visit = [&](std::string_view key, const LmdbPages::Value& value) {
-    const auto record = decode_record(key, value.bytes);
+    const auto record = verify_record(key, value.bytes);
     if (!record) return outline.add_problem(value.offset, record.error().message);
     if (record->expires_ms != 0 &&
         !outline.pages().contains(outline.expiry(), kExpiryTreeName, encode_expiry(record->expires_ms, key)))

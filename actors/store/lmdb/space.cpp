@@ -14,6 +14,7 @@
 
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/lmdb/live_bytes.hpp"
+#include "actors/store/lmdb/value_sample.hpp"
 
 namespace dkv::lmdb {
 
@@ -25,6 +26,7 @@ constexpr std::uint64_t kLeastRoomForClients = kSpaceMiB;
 constexpr std::uint64_t kMostRoomForClients = 256 * kSpaceMiB;
 // Unmapping or freeing a large file in one call would stall other threads' page faults and syncs.
 constexpr std::uint64_t kReleasedBytesPerCall = 64 * kSpaceMiB;
+constexpr double kMaxSampleError = 1.05;
 constexpr std::size_t kKeptDirtyBytes = 4 * kSpaceMiB;
 
 Error import_under_way() { return {Errc::unavailable, "the replica is receiving a snapshot"}; }
@@ -59,12 +61,32 @@ StoreSizes Space::measure() {
   const std::uint64_t allocated = data_file_bytes(env_.folder());
   live_bytes_ = env_.get() == nullptr ? allocated
                                       : std::min(allocated, estimate_live_bytes(env_.get(), *env_.latest()));
-  return {live_bytes_, allocated, import_.has_value(), !env_.can_punch() && env_.is_room_scarce()};
+  return {live_bytes_, allocated, import_.has_value(), !env_.can_punch() && env_.is_room_scarce(),
+          env_.latest() ? env_.latest()->saved_bytes() : 0};
 }
 
+Space::Conversion Space::plan_conversion(bool compresses) {
+  const StoreSizes sizes = measure();
+  const std::uint64_t plain = sizes.live + sizes.saved;
+  if (!compresses || !env_.latest()) return {nullptr, plain};
+  ValueSample sample(env_);
+  sample.add_stored();
+  auto [dictionary, bytes_now, bytes_then] = sample.train();
+  // The sample may have missed the few large values that make up most of a store.
+  if (!dictionary && sizes.saved > kSpaceMiB) return {env_.latest()->dictionary(), sizes.live};
+  if (!dictionary) return {nullptr, plain};
+  // The sample's ratio is more exact than its sizes. It applies only to the part that the sample explains.
+  const auto live = static_cast<double>(sizes.live);
+  const double explained = std::min(live, bytes_now * kMaxSampleError);
+  return {std::move(dictionary), static_cast<std::uint64_t>(live - explained * (1 - bytes_then / bytes_now))};
+}
+
+std::uint64_t Space::estimate_compressed() { return plan_conversion(true).live_bytes; }
+
 Result<void> Space::check_room() const {
-  const std::uint64_t needed = live_bytes_ - std::min<std::uint64_t>(live_bytes_, compacted_bytes_) +
-                               std::clamp(live_bytes_, kLeastRoomForClients, kMostRoomForClients);
+  const auto expected = static_cast<std::uint64_t>(growth_ * static_cast<double>(live_bytes_));
+  const std::uint64_t needed = expected - std::min<std::uint64_t>(expected, compacted_bytes_) +
+                               std::clamp(expected, kLeastRoomForClients, kMostRoomForClients);
   // Without holes, nothing else returns space. So it may borrow most of the reserve.
   const std::uint64_t room = env_.can_punch() ? env_.room() : env_.free_disk_bytes() / 4 * 3;
   if (needed <= room) return {};
@@ -78,10 +100,17 @@ Result<void> Space::begin_compaction() {
   if (import_) return import_under_way();
   // This also reopens a store that the last compaction has left closed.
   if (auto opened = env_.attempt([] { return Result<void>{}; }); !opened) return opened;
-  measure();
+  compresses_ = env_.compresses();
+  Conversion conversion = plan_conversion(compresses_);
+  growth_ = static_cast<double>(conversion.live_bytes) /
+            static_cast<double>(std::max<std::uint64_t>(live_bytes_, 1));
+  if (growth_ > 1 && !check_room()) {  // the free pages can still be returned
+    conversion.dictionary = env_.latest()->dictionary();
+    growth_ = 1;
+  }
   if (auto room = check_room(); !room) return room;
   if (::mkdir(new_folder_.c_str(), 0750) != 0) return system_error(errno, "cannot create", new_folder_);
-  auto opened = rewrite_.emplace(env_, new_folder_, options_).open();
+  auto opened = rewrite_.emplace(env_, new_folder_, options_).open(conversion.dictionary);
   if (!opened) remove_new_file();
   return opened;
 }
@@ -124,6 +153,7 @@ void Space::on_checkpoint(const Memtable& memtable, const Result<void>& written)
 }
 
 Result<void> Space::rewrite_some() {
+  if (compresses_ != env_.compresses()) return begin_compaction();
   if (auto room = check_room(); !room) return room;
   const auto is_complete = rewrite_->step();
   if (!is_complete) return is_complete.error();
@@ -160,6 +190,7 @@ Result<void> Space::sync_name() {
   if (!is_name_unsynced_) return {};
   auto synced = sync_folder(env_.folder());
   is_name_unsynced_ = !synced;
+  if (synced) env_.copy_dictionary();
   return synced;
 }
 

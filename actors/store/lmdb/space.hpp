@@ -33,6 +33,7 @@ class Space final : public StoreSpace {
   void on_import();
 
   StoreSizes measure() override;
+  std::uint64_t estimate_compressed() override;
   Result<void> begin_compaction() override;
   Result<bool> continue_compaction() override;
   void cancel_compaction() override;
@@ -42,6 +43,12 @@ class Space final : public StoreSpace {
   void release_memory() override;
 
  private:
+  struct Conversion {
+    DictionaryPtr dictionary;
+    std::uint64_t live_bytes = 0;  // with it
+  };
+
+  Conversion plan_conversion(bool compresses);
   Result<void> check_room() const;
   Result<void> rewrite_some();
   Result<void> replace_file();
@@ -58,6 +65,8 @@ class Space final : public StoreSpace {
   bool is_name_unsynced_ = false;
   Descriptor old_file_;  // replaced, and not empty yet
   std::uint64_t live_bytes_ = 0;
+  double growth_ = 1;                 // of the live bytes, by the running compaction
+  bool compresses_ = false;           // the setting when it began
   std::size_t most_dirty_bytes_ = 0;  // at most, by one checkpoint since the environment was replaced
   std::atomic<std::uint64_t> compacted_bytes_{0};
 };

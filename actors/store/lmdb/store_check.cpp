@@ -6,6 +6,7 @@
 #include <utility>
 #include <xxhash.h>
 
+#include "actors/store/lmdb/dictionary_file.hpp"
 #include "actors/store/lmdb/foreign_format.hpp"
 #include "actors/store/lmdb/store_format.hpp"
 
@@ -19,9 +20,10 @@ constexpr const char* kFile = "data.mdb";
 using Digest = std::uint64_t;
 Digest digest_of(std::string_view expiry) { return XXH3_64bits(expiry.data(), expiry.size()); }
 
-void check_record(std::string_view key, const LmdbPages::Value& value, Digest& expiries,
-                  StoreSurvey& survey) {
-  const auto record = decode_record(key, value.bytes);
+void check_record(std::string_view key, const LmdbPages::Value& value, const lmdb::Dictionary* dictionary,
+                  Digest& expiries, StoreSurvey& survey) {
+  std::string buffer;
+  const auto record = decode_record(key, value.bytes, dictionary, buffer);
   if (!record) return survey.problems.add({kFile, value.offset, record.error().message});
   if (record->expires_ms != 0) expiries += digest_of(encode_expiry(record->expires_ms, key));
   ++survey.records;
@@ -71,22 +73,31 @@ void read_description(const Entries& entries, StoreSurvey& survey) {
     } else if (name == "import") {
       survey.import = decode_import(entry.bytes);
       if (!survey.import) refuse(entry, "the snapshot progress is damaged");
+    } else if (name == kDictionaryEntry) {
+      survey.dictionary = decode_dictionary(entry.bytes).value_or("");
+      if (survey.dictionary.empty()) refuse(entry, "the compression dictionary is damaged");
+    } else if (name == kSavedEntry) {
+      if (!decode_saved(entry.bytes)) refuse(entry, "the count of bytes that compression saves is damaged");
     } else if (name != "format") {
       refuse(entry, "the store's metadata has an unknown entry");
     }
   }
 }
 
-StoreSurvey check_file(const File& file, const CheckProgress& progress) {
+StoreSurvey check_file(const File& file, Disk& folder, const CheckProgress& progress) {
   StoreOutline outline(file, progress);
   StoreSurvey& survey = outline.survey();
+  const lmdb::DictionaryPtr dictionary = !survey.dictionary.empty()
+                                             ? lmdb::Dictionary::load(survey.dictionary)
+                                         : survey.problems.count != 0 ? lmdb::read_dictionary_file(folder)
+                                                                      : nullptr;
   Digest of_records = 0;
   Digest of_expiry = 0;
   outline.pages().walk(outline.expiry(), kExpiryTreeName,
                        [&](std::string_view key, const LmdbPages::Value&) { of_expiry += digest_of(key); });
   outline.pages().walk(outline.records(), kRecordsTreeName,
                        [&](std::string_view key, const LmdbPages::Value& value) {
-                         check_record(key, value, of_records, survey);
+                         check_record(key, value, dictionary.get(), of_records, survey);
                        });
   if (survey.problems.count == 0 && of_records != of_expiry) {
     outline.add_problem(std::nullopt,
@@ -147,7 +158,7 @@ Result<StoreSurvey> check_store(Disk& folder, const CheckProgress& progress) {
   if (!file) return file.error();
   if (auto known = refuse_foreign_format(**file); !known) return known.error();
   // LMDB makes an empty file first.
-  return (*file)->size() == 0 ? survey : check_file(**file, progress);
+  return (*file)->size() == 0 ? survey : check_file(**file, folder, progress);
 }
 
 }  // namespace dkv

@@ -22,6 +22,7 @@ struct StoreSurvey {
   std::uint64_t records = 0;        // that are as they were written
   std::uint64_t bytes = 0;          // of their keys and values
   std::uint64_t file_bytes = 0;
+  std::string dictionary;  // empty: there is none, or it is damaged
   Problems problems;
 };
 

@@ -5,6 +5,7 @@
 #include <cstring>
 
 #include "actors/runtime/fast_xxhash.hpp"
+#include "actors/store/lmdb/layout.hpp"
 #include "messages/codec/little_endian.hpp"
 
 namespace dkv {
@@ -13,19 +14,54 @@ namespace {
 
 constexpr char kRecordVersion = 1;
 constexpr char kVersionWithHeadChecksum = 2;
+constexpr char kCompressedVersion = 3;
+constexpr std::size_t kCompressedHeaderBytes = kRecordHeaderBytes + sizeof(std::uint16_t);
 constexpr std::size_t kHeadChecksumBytes = sizeof(std::uint64_t);
 constexpr std::size_t kExpiresOffset = 2 + 2 * sizeof(std::uint64_t);
 constexpr std::size_t kChecksumOffset = kExpiresOffset + sizeof(std::uint64_t);
 static_assert(kRecordHeaderBytes == kChecksumOffset + sizeof(std::uint64_t));
 
-std::uint64_t checksum_of(std::string_view key, std::string_view header, std::string_view value) {
-  const std::uint64_t seed =
-      XXH3_64bits_withSeed(header.data(), header.size(), XXH3_64bits(key.data(), key.size()));
-  return XXH3_64bits_withSeed(value.data(), value.size(), seed);
+bool is_compressed(std::string_view stored) {
+  return stored.size() > kCompressedHeaderBytes && stored[0] == kCompressedVersion;
+}
+
+std::size_t header_bytes_of(std::string_view stored) {
+  return is_compressed(stored) ? kCompressedHeaderBytes : kRecordHeaderBytes;
+}
+
+/// The value or its zstd frame.
+std::string_view body_of(std::string_view stored) {
+  const std::size_t before = header_bytes_of(stored) + (has_head_checksum(stored) ? kHeadChecksumBytes : 0);
+  return stored.substr(std::min(stored.size(), before));
+}
+
+std::uint64_t checksum_of(std::string_view key, std::string_view stored, std::string_view body) {
+  std::uint64_t seed =
+      XXH3_64bits_withSeed(stored.data(), kChecksumOffset, XXH3_64bits(key.data(), key.size()));
+  if (is_compressed(stored)) seed += value_size(stored);
+  return XXH3_64bits_withSeed(body.data(), body.size(), seed);
+}
+
+/// A record's share of full pages, if its neighbors have the same size.
+std::size_t footprint_of(std::size_t key_bytes, std::size_t stored_bytes, std::size_t page_bytes) {
+  const std::size_t usable = page_bytes - lmdb_layout::kPageHeaderBytes;
+  const std::size_t node = sizeof(std::uint16_t) + lmdb_layout::kNodeHeaderBytes + key_bytes;
+  if (node + stored_bytes <= usable / 2) return page_bytes / (usable / (node + stored_bytes));
+  return node + (lmdb_layout::kPageHeaderBytes + stored_bytes + page_bytes - 1) / page_bytes * page_bytes;
+}
+
+std::size_t footprint_saved(std::size_t key_bytes, std::size_t plain_bytes, std::size_t stored_bytes,
+                            std::size_t page_bytes) {
+  const std::size_t plain = plain_footprint(key_bytes, plain_bytes, page_bytes);
+  return plain - std::min(plain, footprint_of(key_bytes, stored_bytes, page_bytes));
+}
+
+Error damaged_record(std::string_view key, const char* what) {
+  return {Errc::corrupt, "the record of a " + std::to_string(key.size()) + "-byte key is damaged: " + what};
 }
 
 std::uint64_t head_checksum_of(std::string_view key, std::string_view stored) {
-  return XXH3_64bits_withSeed(stored.data(), kRecordHeaderBytes,
+  return XXH3_64bits_withSeed(stored.data(), header_bytes_of(stored),
                               XXH3_64bits_withSeed(key.data(), key.size(), stored.size()));
 }
 
@@ -75,25 +111,45 @@ std::optional<std::string_view> unsealed(std::string_view bytes) {
 
 }  // namespace
 
-std::size_t record_bytes(const RecordView& record, bool with_head_checksum) {
-  const std::size_t size = kRecordHeaderBytes + record.value.size();
-  return with_head_checksum && size > kMaxSmallRecordBytes ? size + kHeadChecksumBytes : size;
+std::size_t plain_footprint(std::size_t key_bytes, std::size_t value_bytes, std::size_t page_bytes) {
+  return footprint_of(key_bytes, kRecordHeaderBytes + value_bytes, page_bytes);
 }
 
-void fill_record(char* header, const RecordView& record, bool with_head_checksum) {
-  const std::string_view stored(header, record_bytes(record, with_head_checksum));
-  const bool is_large = stored.size() > kMaxSmallRecordBytes;
+std::size_t EncodedRecord::size() const {
+  const std::size_t size =
+      (plain_bytes != 0 ? kCompressedHeaderBytes : kRecordHeaderBytes) + view.value.size();
+  const bool has_checksum = size > kMaxSmallRecordBytes && (with_head_checksum || plain_bytes != 0);
+  return has_checksum ? size + kHeadChecksumBytes : size;
+}
+
+void EncodedRecord::fill(char* header) const {
+  const std::string_view stored(header, size());
   std::memset(header, 0, kRecordHeaderBytes);
-  header[0] = is_large && with_head_checksum ? kVersionWithHeadChecksum : kRecordVersion;
-  put_little_endian(header + 2, record.version.epoch.value);
-  put_little_endian(header + 10, record.version.seq.value);
-  put_little_endian(header + kExpiresOffset, record.expires_ms);
-  if (is_large && !with_head_checksum) header[1] = static_cast<char>(head_check_of(record.key, stored));
-  put_little_endian(header + kChecksumOffset,
-                    checksum_of(record.key, {header, kChecksumOffset}, record.value));
+  header[0] = kRecordVersion;
+  put_little_endian(header + 2, view.version.epoch.value);
+  put_little_endian(header + 10, view.version.seq.value);
+  put_little_endian(header + kExpiresOffset, view.expires_ms);
+  if (plain_bytes != 0) {
+    header[0] = kCompressedVersion;
+    put_little_endian(header + kRecordHeaderBytes, static_cast<std::uint16_t>(plain_bytes - 1));
+  } else if (stored.size() > kMaxSmallRecordBytes && with_head_checksum) {
+    header[0] = kVersionWithHeadChecksum;
+  } else if (stored.size() > kMaxSmallRecordBytes) {
+    header[1] = static_cast<char>(head_check_of(view.key, stored));
+  }
+  put_little_endian(header + kChecksumOffset, checksum_of(view.key, stored, view.value));
   if (has_head_checksum(stored))
-    put_little_endian(header + kRecordHeaderBytes, head_checksum_of(record.key, stored));
-  record.value.copy(header + stored.size() - record.value.size(), record.value.size());
+    put_little_endian(header + header_bytes_of(stored), head_checksum_of(view.key, stored));
+  view.value.copy(header + stored.size() - view.value.size(), view.value.size());
+}
+
+std::size_t EncodedRecord::saved_bytes(std::size_t page_bytes) const {
+  return plain_bytes == 0 ? 0 : footprint_saved(view.key.size(), plain_bytes, size(), page_bytes);
+}
+
+std::size_t saved_bytes(std::string_view key, std::string_view stored, std::size_t page_bytes) {
+  return is_compressed(stored) ? footprint_saved(key.size(), value_size(stored), stored.size(), page_bytes)
+                               : 0;
 }
 
 RecordHead head_in(std::string_view stored) {
@@ -103,43 +159,56 @@ RecordHead head_in(std::string_view stored) {
 }
 
 std::size_t value_size(std::string_view stored) {
-  if (has_head_checksum(stored)) return stored.size() - kRecordHeaderBytes - kHeadChecksumBytes;
-  return stored.size() - std::min(stored.size(), kRecordHeaderBytes);
+  return is_compressed(stored) ? std::size_t{get_little_endian<std::uint16_t>(stored, kRecordHeaderBytes)} + 1
+                               : body_of(stored).size();
 }
 
 bool has_head_checksum(std::string_view stored) {
-  return stored.size() > kMaxSmallRecordBytes && stored[0] == kVersionWithHeadChecksum;
+  return stored.size() > kMaxSmallRecordBytes &&
+         (stored[0] == kVersionWithHeadChecksum || stored[0] == kCompressedVersion);
 }
 
 RecordView record_in(std::string_view key, std::string_view stored) {
+  static constexpr std::array<char, kMaxCompressedValueBytes> kBlank{};
   const RecordHead head = head_in(stored);
-  return {key, head.version, stored.substr(stored.size() - head.size), head.expires_ms};
+  return {key, head.version,
+          is_compressed(stored) ? std::string_view(kBlank.data(), head.size) : body_of(stored),
+          head.expires_ms};
 }
 
 bool passes_head_check(std::string_view key, std::string_view stored) {
   if (has_head_checksum(stored))
-    return get_little_endian<std::uint64_t>(stored, kRecordHeaderBytes) == head_checksum_of(key, stored);
+    return get_little_endian<std::uint64_t>(stored, header_bytes_of(stored)) == head_checksum_of(key, stored);
   return stored[0] == kRecordVersion && stored[1] != 0 &&
          static_cast<std::uint8_t>(stored[1]) == head_check_of(key, stored);
 }
 
 bool is_intact_record(std::string_view key, std::string_view stored) {
   if (stored.size() < kRecordHeaderBytes) return false;
-  if (stored[0] != kRecordVersion && !(has_head_checksum(stored) && passes_head_check(key, stored)))
+  if (stored[0] != kRecordVersion &&
+      !(has_head_checksum(stored) ? passes_head_check(key, stored) : is_compressed(stored)))
     return false;
   return get_little_endian<std::uint64_t>(stored, kChecksumOffset) ==
-         checksum_of(key, stored.substr(0, kChecksumOffset), stored.substr(stored.size() - value_size(stored)));
+         checksum_of(key, stored, body_of(stored));
 }
 
-Result<RecordView> decode_record(std::string_view key, std::string_view stored) {
-  if (!is_intact_record(key, stored)) {
-    const char* const what = stored.size() < kRecordHeaderBytes                         ? "too short"
-                             : stored[0] == kRecordVersion || has_head_checksum(stored) ? "wrong checksum"
-                                                                                        : "unknown version";
-    return Error{Errc::corrupt,
-                 "the record of a " + std::to_string(key.size()) + "-byte key is damaged: " + what};
-  }
-  return record_in(key, stored);
+Result<RecordHead> verify_record(std::string_view key, std::string_view stored) {
+  if (is_intact_record(key, stored)) return head_in(stored);
+  if (stored.size() < kRecordHeaderBytes) return damaged_record(key, "too short");
+  const bool is_known = stored[0] == kRecordVersion || has_head_checksum(stored) || is_compressed(stored);
+  return damaged_record(key, is_known ? "wrong checksum" : "unknown version");
+}
+
+Result<RecordView> decode_record(std::string_view key, std::string_view stored,
+                                 const lmdb::Dictionary* dictionary, std::string& buffer) {
+  if (!is_intact_record(key, stored)) return verify_record(key, stored).error();
+  RecordView record = record_in(key, stored);
+  if (!is_compressed(stored)) return record;
+  if (dictionary == nullptr) return damaged_record(key, "its compression dictionary is missing");
+  buffer.resize(record.value.size());
+  if (!dictionary->decompress(body_of(stored), buffer)) return damaged_record(key, "it does not decompress");
+  record.value = buffer;
+  return record;
 }
 
 void fill_expiry(char* bytes, std::uint64_t at_ms) {
@@ -194,6 +263,22 @@ std::optional<Import> decode_import(std::string_view stored) {
   import.bytes = get_little_endian<std::uint64_t>(*bytes, 26);
   import.next_key = bytes->substr(kFixedBytes);
   return import;
+}
+
+std::string encode_dictionary(const lmdb::Dictionary& dictionary) { return sealed(dictionary.bytes()); }
+
+std::optional<std::string_view> decode_dictionary(std::string_view stored) { return unsealed(stored); }
+
+std::string encode_saved(std::uint64_t bytes) {
+  std::string out;
+  append_little_endian(out, bytes);
+  return sealed(std::move(out));
+}
+
+std::optional<std::uint64_t> decode_saved(std::string_view stored) {
+  const auto bytes = unsealed(stored);
+  if (!bytes || bytes->size() != sizeof(std::uint64_t)) return std::nullopt;
+  return get_little_endian<std::uint64_t>(*bytes);
 }
 
 std::string encode_scrub_progress(const ScrubProgress& progress) {

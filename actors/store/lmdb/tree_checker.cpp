@@ -123,7 +123,7 @@ Reach TreeChecker::check_head(std::string_view key, std::string_view stored, Sto
     memo_.count_checked(stored.size());
     return is_intact_record(key, stored)
                ? Reach::found
-               : fail(offset_of(stored), decode_record(key, stored).error().message);
+               : fail(offset_of(stored), verify_record(key, stored).error().message);
   };
   if (stored.size() <= kMaxSmallRecordBytes) return check_whole();
   const bool is_sufficient = check == Store::Check::header || has_head_checksum(stored);

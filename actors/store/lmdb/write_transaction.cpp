@@ -17,7 +17,14 @@ int WriteTransaction::note_damage(const WriteGuard& guard) {
   return MDB_CORRUPTED;
 }
 
+int WriteTransaction::put_meta(std::string_view name, std::string_view bytes) {
+  MDB_val key = to_val(name);
+  MDB_val value = to_val(bytes);
+  return mdb_put(txn_.get(), env_.trees().meta, &key, &value, 0);
+}
+
 int WriteTransaction::drop(Tree tree) {
+  if (tree == Tree::records) saved_bytes_ = 0;
   WriteGuard* guard = guard_of(tree);
   if (guard != nullptr && !guard->before_drop(committed_->sizes(tree).ms_overflow_pages != 0))
     return note_damage(*guard);
@@ -29,7 +36,10 @@ Error WriteTransaction::failure(const std::string& what, int code) {
 }
 
 Result<void> WriteTransaction::commit(const std::function<void()>& on_durable) {
-  if (const int code = txn_.commit(); code != 0) return failure("cannot commit", code);
+  int code =
+      saved_bytes_ == committed_->saved_bytes() ? 0 : put_meta(kSavedEntry, encode_saved(saved_bytes_));
+  if (code == 0) code = txn_.commit();
+  if (code != 0) return failure("cannot commit", code);
   if (on_durable) on_durable();
   return env_.refresh();
 }

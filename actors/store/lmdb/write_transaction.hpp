@@ -1,6 +1,7 @@
 // A write transaction whose cursors check each page before LMDB uses it. Private to the LMDB store.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstddef>
 #include <functional>
@@ -27,6 +28,11 @@ class WriteTransaction {
   const CommitView& committed() const { return *committed_; }
   std::size_t page_bytes() const { return env_.page_bytes(); }
 
+  /// Returns LMDB's result.
+  int put_meta(std::string_view name, std::string_view bytes);
+  /// Keeps CommitView::saved_bytes() true. Call them for each record that comes or goes.
+  void add_saved(std::size_t bytes) { saved_bytes_ += bytes; }
+  void remove_saved(std::size_t bytes) { saved_bytes_ -= std::min<std::uint64_t>(saved_bytes_, bytes); }
   /// Removes all entries of a tree. No cursor may use it afterwards. Returns LMDB's result.
   int drop(Tree tree);
   /// The Error for a result of this transaction or its cursors.
@@ -44,6 +50,7 @@ class WriteTransaction {
 
   Environment& env_;
   std::shared_ptr<const CommitView> committed_;
+  std::uint64_t saved_bytes_ = committed_->saved_bytes();
   Transaction txn_;
   std::array<std::optional<WriteGuard>, kTreeCount> guards_;
   std::optional<Error> damage_;

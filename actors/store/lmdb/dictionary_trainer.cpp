@@ -1,0 +1,45 @@
+#include "actors/store/lmdb/dictionary_trainer.hpp"
+
+#include <algorithm>
+#include <tuple>
+
+#include "actors/store/lmdb/dictionary_file.hpp"
+#include "actors/store/lmdb/store_format.hpp"
+#include "actors/store/lmdb/write_transaction.hpp"
+
+namespace dkv::lmdb {
+
+namespace {
+// An attempt takes about a tenth of a second, so they become rarer while the values do not compress.
+constexpr std::uint64_t kMaxBytesBetweenAttempts = std::uint64_t{256} << 20;
+// With less, the space belongs to the checkpoint.
+constexpr std::uint64_t kLeastRoomForDictionary = std::uint64_t{1} << 20;
+}  // namespace
+
+Result<void> DictionaryTrainer::before_write(std::size_t bytes,
+                                             const std::function<void(ValueSample&)>& add_values) {
+  if (!env_.compresses() || env_.latest()->dictionary()) return {};
+  written_bytes_ += bytes;
+  if (written_bytes_ < next_attempt_bytes_ || env_.room() < kLeastRoomForDictionary) return {};
+  ValueSample sample(env_);
+  add_values(sample);
+  sample.add_stored();
+  const DictionaryPtr dictionary = sample.train().dictionary;
+  if (!dictionary) {
+    next_attempt_bytes_ = written_bytes_ + std::min(written_bytes_, kMaxBytesBetweenAttempts);
+    return {};
+  }
+  std::ignore = update_dictionary_file(env_.folder(), dictionary);  // each scrub repeats it
+  return commit_dictionary(env_, *dictionary);
+}
+
+Result<void> commit_dictionary(Environment& env, const Dictionary& dictionary) {
+  DKV_ASSERT(!env.latest()->dictionary());
+  WriteTransaction txn(env);
+  if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
+  if (const int code = txn.put_meta(kDictionaryEntry, encode_dictionary(dictionary)); code != 0)
+    return txn.failure("cannot write the compression dictionary", code);
+  return txn.commit();
+}
+
+}  // namespace dkv::lmdb
