@@ -4,13 +4,24 @@
 
 namespace dkv::compact {
 
-void list_fields(auto& io, Is<Query> auto& m) { io(m.run); }
+void list_fields(auto& io, Is<Query> auto& m) {
+  const auto fields = [&] { return m.compression ? 3U : m.only_estimates ? 2U : 1U; };
+  const std::size_t count = io.varying_array(fields());
+  io.elements(m.run);
+  if (count >= 2) io.elements(m.only_estimates);
+  if (count == 3) io.elements(present(m.compression));
+  io.require(count == fields());
+}
+
 void list_fields(auto& io, Is<Answer> auto& m) {
-  io(m.is_done, m.bytes_before, m.bytes_after, m.bytes_written);
+  const std::size_t count = io.varying_array(m.plain_bytes != 0 ? 5 : 4);
+  io.elements(m.is_done, m.bytes_before, m.bytes_after, m.bytes_written);
+  if (count == 5) io.elements(m.plain_bytes);
+  io.require(count == (m.plain_bytes != 0 ? 5 : 4));
 }
 
 namespace {
-constexpr std::size_t kMaxCompactTokens = 5;
+constexpr std::size_t kMaxCompactTokens = 6;
 }  // namespace
 
 std::string encode(const Query& query) { return encode_fields(query); }

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -12,6 +13,11 @@ namespace dkv::compact {
 
 struct Query {
   std::uint64_t run = 0;  // random for each run of the command
+  // Releases before 0.5.0 reject the next two.
+  /// Nothing is compacted. The answer has the live bytes now, and after a compaction with compression.
+  bool only_estimates = false;
+  /// A node that has not learned this setting yet answers `unavailable`.
+  std::optional<bool> compression{};
 };
 
 struct Answer {
@@ -19,6 +25,7 @@ struct Answer {
   std::uint64_t bytes_before = 0;  // of the store's file
   std::uint64_t bytes_after = 0;   // an estimate until it is done
   std::uint64_t bytes_written = 0;
+  std::uint64_t plain_bytes = 0;  // only of an estimate: the live bytes without compression
   bool operator==(const Answer&) const = default;
 };
 

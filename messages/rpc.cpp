@@ -277,6 +277,8 @@ bool is_complete(const Control& control) {
     case ControlAction::pause_healing:
     case ControlAction::rebalance_copies:
     case ControlAction::set_homes:
+    case ControlAction::compression_on:
+    case ControlAction::compression_off:
       return true;
     case ControlAction::add_user:
     case ControlAction::grant:

@@ -125,8 +125,10 @@ enum class ControlAction : std::uint8_t {
   undrain_node = 34,
   rebalance_copies = 35,  ///< moves copies until the nodes have equal shares
   set_homes = 36,         ///< the current primary of `shard`, or of every shard, becomes its home
+  compression_on = 37,    ///< sets Topology::compression
+  compression_off = 38,
 };
-inline constexpr ControlAction kLastControlAction = ControlAction::set_homes;
+inline constexpr ControlAction kLastControlAction = ControlAction::compression_off;
 
 inline constexpr std::size_t kNodeAddresses = 5;
 /// More than the copies of a shard.
@@ -158,6 +160,9 @@ constexpr bool concerns_quotas(ControlAction action) {
 }
 constexpr bool concerns_healing(ControlAction action) {
   return action >= ControlAction::set_healing && action <= ControlAction::set_homes;
+}
+constexpr bool concerns_compression(ControlAction action) {
+  return action == ControlAction::compression_on || action == ControlAction::compression_off;
 }
 constexpr bool concerns_slots(ControlAction action) {
   return action >= ControlAction::add_shard && action <= ControlAction::stop_moves;

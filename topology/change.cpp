@@ -73,6 +73,7 @@ Result<void> make_edit(Topology& next, const LayoutEdit& edit, std::uint64_t cha
   if (edit.users) next.users = *edit.users;
   if (edit.quotas) next.quotas = *edit.quotas;
   if (edit.healing) next.healing = *edit.healing;
+  if (edit.compression) next.compression = *edit.compression;
   if (edit.drained) next.drained = *edit.drained;
   std::erase_if(next.drained, [&](NodeId node) { return next.find_node(node) == nullptr; });
   if (edit.min_in_sync) {

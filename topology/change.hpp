@@ -49,6 +49,7 @@ struct LayoutEdit {
   bool enables_format_9 = false;               // and all earlier formats
   std::optional<HealSettings> healing{};
   std::optional<std::vector<NodeId>> drained{};  // all of them, if they change
+  std::optional<bool> compression{};
 };
 
 /// Which shards there are, how much each is to hold, and so where slots are to be.

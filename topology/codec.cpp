@@ -125,6 +125,7 @@ void list_topology(auto& io, Is<Topology> auto& m, std::uint64_t format, bool ha
   io.elements(m.history);
   io.array(m.shards.size());
   for (auto& shard : m.shards) io.elements(at_most(shard.new_copies, kMaxReplicas + 1));
+  io.elements(m.compression);
 }
 
 std::uint64_t format_of(const Topology& topology) {
@@ -139,7 +140,7 @@ std::uint64_t format_of(const Topology& topology) {
 
 /// Without the optional last field of format 2.
 std::size_t fields_of(std::uint64_t format) {
-  if (format == kFormat9) return 25;
+  if (format == kFormat9) return 26;
   if (format == kFormat8) return 23;
   if (format == kResilienceFormat) return 19;
   return format == kFormatVersion ? 9 : format == kChangedFormat ? 13 : format == kUsersFormat ? 14 : 16;

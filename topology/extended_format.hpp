@@ -16,7 +16,7 @@ inline bool needs_extended_format(const Topology& topology) {
 
 /// What 0.4.0 can read of it.
 inline void strip_format_9(Topology& topology) {
-  topology.format_9 = false;
+  topology.format_9 = topology.compression = false;
   topology.last_moves.clear();
   topology.history = 0;
   for (ShardInfo& shard : topology.shards) shard.new_copies.clear();

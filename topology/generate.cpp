@@ -135,6 +135,7 @@ std::string cluster_table(const Topology& topology, const GenerateOptions& optio
   if (options.failover != Failover::standard)
     table += "failover = \"" + std::string(name_of(options.failover)) + "\"\n";
   if (options.min_in_sync) table += "min_in_sync = " + std::to_string(*options.min_in_sync) + "\n";
+  if (options.compression) table += "compression = true\n";
   return table;
 }
 

@@ -34,6 +34,7 @@ struct GenerateOptions {
   std::string name = "cluster";
   std::vector<GenerateHost> hosts{};  // instead of `base` and `zones`
   ServicePorts ports{};
+  bool compression = false;
 };
 
 /// One shard per host, each with three copies if there are that many hosts. Errors: bad_request, for no host,

@@ -71,6 +71,7 @@ struct File {
   std::string cluster;
   Failover failover = Failover::standard;
   std::uint32_t min_in_sync = 0;  // not given
+  bool compression = false;
   std::optional<std::vector<At<std::string>>> keepers;
   Place keepers_place;
   std::vector<FileNode> nodes;
@@ -229,6 +230,16 @@ class TableReader {
     return {otherwise, {}};
   }
 
+  /// False where the key is absent.
+  bool flag(std::string_view key) {
+    const toml::node* node = table_.get(key);
+    if (node == nullptr) return false;
+    if (const auto* value = node->as_boolean()) return value->get();
+    mistakes_.add(place_of(*node), std::string(key) + " must be true or false without quotes, not " +
+                                       std::string(kind_of(*node)));
+    return false;
+  }
+
   /// One of `choices`, by its place among them; the first one where the key is absent.
   std::size_t choice(std::string_view key, Keys choices) {
     const toml::node* node = table_.get(key);
@@ -314,7 +325,7 @@ FileShard read_shard(const toml::table& table, Mistakes& mistakes) {
 }
 
 void read_cluster(const toml::table& root, File& file, Mistakes& mistakes) {
-  constexpr std::array<std::string_view, 4> keys{"name", "keepers", "failover", "min_in_sync"};
+  constexpr std::array<std::string_view, 5> keys{"name", "keepers", "failover", "min_in_sync", "compression"};
   constexpr std::array<std::string_view, 2> failovers{"standard", "fast"};
   const toml::node* node = root.get("cluster");
   if (node == nullptr) {
@@ -331,6 +342,7 @@ void read_cluster(const toml::table& root, File& file, Mistakes& mistakes) {
   file.keepers_place = in.place("keepers");
   file.failover = in.choice("failover", failovers) == 0 ? Failover::standard : Failover::fast;
   file.min_in_sync = static_cast<std::uint32_t>(in.number("min_in_sync", kMaxMinInSync, 0).value);
+  file.compression = in.flag("compression");
 }
 
 /// Reads the tables [[key]] by `read`; there are 1 to `max` of them.
@@ -484,6 +496,7 @@ Topology make_topology(File file) {
   topology.failover = file.failover;
   topology.min_in_sync = std::max(file.min_in_sync, 1U);
   topology.allows_one_copy = file.min_in_sync == 1;
+  topology.compression = file.compression;
   sort_by_name(file.nodes);
   sort_by_name(file.shards);
   std::map<std::string, NodeId> ids;

@@ -172,6 +172,8 @@ struct Topology {
   std::uint64_t history = 0;
   /// Format 9: oldest first, and at most one per shard. Those of removed shards stay.
   std::vector<LastMove> last_moves{};
+  /// Stores compress their values. Part of the layout. Only format 9 stores it.
+  bool compression = false;
   /// Of the node that has reported this topology: see identity.hpp. Not encoded, and 0 in a node's actors.
   std::uint64_t site = 0;
 

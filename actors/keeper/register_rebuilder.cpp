@@ -64,6 +64,7 @@ Topology RegisterRebuilder::first_topology(const Round& round, Effects& out) con
   first.format_8 = first.format_8 || all_read(compat::kAsksForFormat8);
   first.format_9 = first.format_9 || all_read(compat::kAsksForFormat9);
   first.allows_one_copy = first.allows_one_copy && first.resilience;
+  first.compression = first.compression && first.format_9;
   const TopologyPtr& newest =
       round.newest() || learner_.file()->change == 0 ? round.newest() : learner_.file();
   if (newest) {

@@ -3,7 +3,6 @@
 #include <algorithm>
 
 #include "actors/store/store_space.hpp"
-#include "messages/compact.hpp"
 
 namespace dkv {
 
@@ -14,19 +13,21 @@ constexpr std::size_t kRememberedCompactRuns = 16;
 constexpr Duration kFlushPatience = 10s;
 }  // namespace
 
-Result<std::string> CompactionRequests::answer(std::string_view query, ShardCopy& copy, TimePoint now) {
-  const auto asked = compact::decode_query(query);
-  if (!asked) return asked.error();
+Result<std::string> CompactionRequests::answer(const compact::Query& query, bool compresses, ShardCopy& copy,
+                                               TimePoint now) {
   const StoreSpace* const space = copy.store().space();
   if (space == nullptr) return Error{Errc::bad_request, "the shard is volatile, and has no file to compact"};
-  const auto run = std::ranges::find(runs_, asked->run, &Run::id);
+  const auto run = std::ranges::find(runs_, query.run, &Run::id);
   if (run == runs_.end()) {
+    if (query.compression.value_or(compresses) != compresses)
+      return Error{Errc::unavailable, "the node has another setting of compression; run the command again"};
     if (runs_.size() == kRememberedCompactRuns) runs_.pop_front();
-    runs_.push_back({asked->run});
+    runs_.push_back({query.run});
     flush_ = Flush{copy.last().seq, flush_ ? flush_->deadline : now + kFlushPatience};
   } else if (const std::optional<CompactionEnded>& ended = run->ended) {
     if (ended->error) return *ended->error;
-    return encode(compact::Answer{true, ended->bytes_before, ended->bytes_after, ended->bytes_after});
+    return encode(compact::Answer{true, ended->bytes_before, ended->bytes_after, ended->bytes_after,
+                                  ended->plain_bytes});
   }
   const ShardMeasures& measures = copy.measures();
   return encode(compact::Answer{false, measures.allocated_bytes.value(), measures.live_bytes.value(),
@@ -41,7 +42,7 @@ void CompactionRequests::tick(ShardCopy& copy, TimePoint now, Effects& out) {
   flush_.reset();
   is_asking_ = true;
   for (Run& run : runs_) run.is_asked = true;
-  out.send(checkpoint_, CompactStore{});
+  out.send(checkpoint_, CompactStore{only_estimates_});
 }
 
 void CompactionRequests::on_ended(const CompactionEnded& ended) {

@@ -88,6 +88,7 @@ void MemberActor::on_turn_end(TimePoint now, Effects& out) {
     if (is_leading()) in_sync_->policy().tick(now, out);  // it times each copy's syncs
   }
   compactions_.tick(copy(), now, out);
+  estimates_.tick(copy(), now, out);
   role()->on_turn_end(now, out);
   if (is_leading()) propose_migration_step(now, out);
   if (replica_ && replica_->is_level()) surveyor_.mark_complete();
@@ -264,6 +265,7 @@ void MemberActor::learn(const TopologyPtr& newer, TimePoint now, Effects& out) {
   repair_.on_topology();
   if (store_ == nullptr) return;
   if (newer->resilience) store_->enable_head_checksums();
+  store_->set_compression(newer->compression && newer->format_9);
   if (role() == nullptr)
     replica_ = std::make_unique<ReplicaActor>(self, store_, options_.copy, options_.replica);
   // M5: only the leading process can acquire slots, so the epoch that began with them is its own.
@@ -466,7 +468,7 @@ bool MemberActor::handle(ForcePromotion& message, const Address& from, TimePoint
 }
 
 bool MemberActor::handle(CompactionEnded& message, const Address&, TimePoint, Effects&) {
-  compactions_.on_ended(message);
+  (message.is_estimate ? estimates_ : compactions_).on_ended(message);
   return true;
 }
 
@@ -562,8 +564,12 @@ std::optional<Error> MemberActor::refusal_of(const rpc::Request& request, TimePo
 std::optional<Result<std::string>> MemberActor::maintain(const rpc::Maintenance& request, TimePoint now,
                                                          Effects& out) {
   steady_until_ = {};
-  if (request.service == rpc::Service::compact && role() != nullptr)
-    return compactions_.answer(request.query, copy(), now);
+  if (request.service == rpc::Service::compact && role() != nullptr) {
+    const auto asked = compact::decode_query(request.query);
+    if (!asked) return asked.error();
+    return (asked->only_estimates ? estimates_ : compactions_)
+        .answer(*asked, view_.topology->compression, copy(), now);
+  }
   if (request.service == rpc::Service::epochs && is_leading()) return copy().reserved().epochs().encode();
   if (request.service != rpc::Service::verify || view_.shard == nullptr) return std::nullopt;
   const auto query = verify::decode_query(request.query);

@@ -142,7 +142,8 @@ class MemberActor final : public Actor {
   MoveBackoff backoff_{view_};
   OwnCondition condition_{view_, backoff_};
   Handover handover_{view_, proposer_, stop_, backoff_};
-  CompactionRequests compactions_{view_.self};
+  CompactionRequests compactions_{view_.self, false};
+  CompactionRequests estimates_{view_.self, true};
   Repair repair_{view_};
   SourceCheck sources_{view_};
 

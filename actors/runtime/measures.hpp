@@ -88,6 +88,7 @@ struct ShardMeasures {
   Tally backed_up_ms;  // Unix time of the last backup that was reported to this copy; 0: none
   Tally live_bytes;    // see ShardUsage
   Tally allocated_bytes;
+  Tally compression_saved_bytes;
   Tally log_bytes;
   Tally compacting;  // 1 while a compaction runs
   Tally compactions;

@@ -282,13 +282,17 @@ struct ImportFailed {
 };
 
 /// member -> checkpoint: compact the store now. Answered by CompactionEnded.
-struct CompactStore {};
+struct CompactStore {
+  bool only_estimates = false;  // see compact::Query
+};
 
 /// checkpoint -> member: a compaction is complete, has failed or was refused.
 struct CompactionEnded {
   std::optional<Error> error;
   std::uint64_t bytes_before = 0;  // of the store's file
   std::uint64_t bytes_after = 0;
+  bool is_estimate = false;
+  std::uint64_t plain_bytes = 0;  // see compact::Answer
 };
 
 /// member -> checkpoint: the shard has had no writes for a while, and the store has all of them.

@@ -7,6 +7,7 @@ add_library(dkv_cli_control OBJECT command_index.cpp console.cpp global_options.
   cluster/layout_change.cpp cluster/layout_commands.cpp cluster/primary_commands.cpp cluster/promotion_risk.cpp cluster/spread_primaries.cpp
   cluster/rebuild_keepers_command.cpp cluster/status_command.cpp cluster/table.cpp cluster/top_command.cpp cluster/topology_commands.cpp
   cluster/comparison.cpp cluster/comparison_report.cpp cluster/verify_command.cpp cluster/compact_command.cpp
+  cluster/compaction_run.cpp cluster/compression_command.cpp
   cluster/check_command.cpp cluster/offline_report.cpp cluster/slow_command.cpp cluster/salvage_command.cpp
   cluster/await_copy.cpp cluster/heal_command.cpp cluster/prose.cpp cluster/finding_view.cpp
   cluster/quota_change.cpp cluster/quota_commands.cpp data/usage_command.cpp lock/lease_report.cpp

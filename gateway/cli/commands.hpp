@@ -35,6 +35,7 @@ void add_check_command(Commands& commands);
 void add_salvage_command(Commands& commands);
 void add_verify_command(Commands& commands);
 void add_compact_command(Commands& commands);
+void add_compression_command(Commands& commands);
 void add_slow_command(Commands& commands);
 void add_top_command(Commands& commands);
 

@@ -27,6 +27,7 @@ int main(int argc, char** argv) {
   add_rebuild_keepers_command(commands);
   add_set_aside_command(commands);
   add_heal_command(commands);
+  add_compression_command(commands);
   add_layout_commands(commands);
   add_quota_commands(commands);
   add_topology_commands(commands);

@@ -94,6 +94,7 @@ Route key_route(std::string_view path, std::vector<std::string_view> methods, Ac
       {"/v1/drains/", {"PUT", "DELETE"}, kAdmins, handle_layout<read_drain>},
       {"/v1/heal", {"PUT", "DELETE"}, kAdmins, handle_layout<read_heal>},
       {"/v1/heal/pause", {"PUT", "DELETE"}, kAdmins, handle_layout<read_heal_pause>},
+      {"/v1/compression", {"PUT", "DELETE"}, kAdmins, handle_layout<read_compression>},
       {"/v1/min-in-sync", {"PUT"}, kAdmins, handle_layout<read_min_in_sync>},
       {"/v1/enable", {"PUT"}, kAdmins, handle_layout<read_enable_all>},
       {"/v1/enable/transactions", {"PUT"}, kAdmins, handle_layout<read_enable_transactions>},

@@ -332,6 +332,7 @@ std::string topology_json(const Topology& topology) {
                {"move_rate", topology.move_rate}};
   if (topology.site != 0) json["site"] = hex_id(topology.site);
   if (topology.min_in_sync > 1) json["min_in_sync"] = topology.min_in_sync;
+  if (topology.compression) json["compression"] = true;
   if (!topology.drained.empty()) json["drained"] = names(topology, topology.drained);
   for (const auto& node : topology.nodes) json["nodes"].push_back(node_json(node));
   for (const auto& shard : topology.shards) json["shards"].push_back(shard_json(topology, shard));

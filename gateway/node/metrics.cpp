@@ -172,6 +172,9 @@ void add_measures(const Measures& measures, Page& page) {
          &ShardMeasures::checkpoints_failed);
   family("distrikv_store_live_bytes", "gauge", "Estimated size of the store's file after a compaction.",
          &ShardMeasures::live_bytes);
+  family("distrikv_store_compression_saved_bytes", "gauge",
+         "How much larger the live bytes would be without compression.",
+         &ShardMeasures::compression_saved_bytes);
   family("distrikv_store_allocated_bytes", "gauge", "Size of the store's file, including unused space.",
          &ShardMeasures::allocated_bytes);
   family("distrikv_compacting", "gauge", "1 while the store is being compacted.", &ShardMeasures::compacting);

@@ -202,6 +202,7 @@ struct InitialInput {
   std::vector<std::string> hosts;
   std::uint32_t shards = 0;  // 0: one per host
   std::optional<std::uint32_t> min_in_sync;
+  bool compression = false;
 };
 
 void add_initial_options(CLI::App& app, DaemonOptions& options, InitialInput& input) {
@@ -222,6 +223,9 @@ void add_initial_options(CLI::App& app, DaemonOptions& options, InitialInput& in
   app.add_option("--initial-min-in-sync", input.min_in_sync, "Copies that must be in sync for a write")
       ->transform(decimal_option())
       ->option_text("N")
+      ->needs(hosts)
+      ->group(group);
+  app.add_flag("--initial-compression", input.compression, "The new cluster compresses values on disk")
       ->needs(hosts)
       ->group(group);
   app.add_option("--cluster-name", options.cluster_name,
@@ -248,6 +252,7 @@ void choose_initial_cluster(const InitialInput& input, DaemonOptions& options) {
   if (input.shards != 0) initial->shards = input.shards;
   if (!options.cluster_name.empty()) initial->name = options.cluster_name;
   initial->min_in_sync = input.min_in_sync;
+  initial->compression = input.compression;
   initial->ports = options.ports;
   if (const auto valid = generate_toml(*initial); !valid)
     throw CLI::ValidationError("the cluster of --initial-hosts", valid.error().message);

@@ -141,6 +141,7 @@ TEST(TopologyCodec, FormatNineNamesTheHistory) {
   Topology nine = eight;
   nine.format_9 = true;
   nine.history = 5;
+  nine.compression = true;
   const std::string bytes = encode(nine);
   EXPECT_EQ(bytes.substr(3, 1), "\x09");
   EXPECT_NE(bytes.find(encode(eight).substr(4) + "\x05"), std::string::npos);

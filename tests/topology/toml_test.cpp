@@ -262,10 +262,12 @@ INSTANTIATE_TEST_SUITE_P(
              "unknown key \"colour\" in [[shard]]; allowed are name, primary, replicas, weight, store"},
         Case{0, "[extra]", "19:2", "unknown key \"extra\" in the file; allowed are cluster, node, shard"},
         Case{7, "htp = 8081", "7:1",
-             "unknown key \"htp\" in [[node]]; allowed are name, host, clients, http, rpc, events, peer, watch, "
+             "unknown key \"htp\" in [[node]]; allowed are name, host, clients, http, rpc, events, peer, "
+             "watch, "
              "zone"},
         Case{3, "keeper = []", "3:1",
-             "unknown key \"keeper\" in [cluster]; allowed are name, keepers, failover, min_in_sync"},
+             "unknown key \"keeper\" in [cluster]; allowed are name, keepers, failover, min_in_sync, "
+             "compression"},
         Case{7, "http.port = 1", "7:1", "http must be a whole number from 1 to 65535, not a table"},
         Case{7, "\"a\\u0007b\" = 1", "7:1", "unknown key \"a?b\""},
         // A misspelt key is reported, not that the right one is missing.

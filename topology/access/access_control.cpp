@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "messages/backup.hpp"
+#include "messages/compact.hpp"
 #include "messages/lease_admin.hpp"
 #include "messages/verify.hpp"
 #include "topology/access/token_expiry.hpp"
@@ -54,7 +55,9 @@ constexpr std::array<std::string_view, static_cast<std::size_t>(rpc::kLastContro
     "node drain",
     "node undrain",
     "rebalance --copies",
-    "set homes"};
+    "set homes",
+    "compression on",
+    "compression off"};
 static_assert(!kCommandNames.back().empty(), "every ControlAction needs a name");
 
 /// Arguments come from the network, and must not start a line of their own.
@@ -264,7 +267,8 @@ void AccessControl::log_maintenance(const Caller& caller, std::string_view addre
                              (query->step == verify::Step::overwrite ? " --overwrite" : ""));
       break;
     case rpc::Service::compact:  // a run repeats the same query until it is done
-      sent(std::hash<std::string>{}(request.query), "compact " + quoted_for_log(shard));
+      if (const auto query = compact::decode_query(request.query); query && !query->only_estimates)
+        sent(query->run, "compact " + quoted_for_log(shard));
       break;
     case rpc::Service::leases:
       if (const auto query = lease_admin::decode_query(request.query);

@@ -134,6 +134,15 @@ Planned set_zone(const Topology& topology, const rpc::Control& command) {
   return checked(topology, std::move(change));
 }
 
+Planned set_compression(const Topology& topology, bool is_on) {
+  if (is_on == topology.compression) return Step{};
+  if (!topology.format_9)
+    return refusal("this needs the features of 0.5.0. Upgrade every node, and first run: distrikv enable");
+  TopologyChange change = layout_of(topology);
+  change.layout->compression = is_on;
+  return Step{std::move(change), "", true};
+}
+
 /// A higher minimum waits until every shard meets it, so that the command itself stops no writes.
 Planned set_min_in_sync(const Topology& topology, const rpc::Control& command) {
   const std::uint64_t wanted = compat::min_in_sync(command);
@@ -576,6 +585,8 @@ std::string describe(const Topology& topology, const TopologyChange& change, std
     return "shards with three copies need two for a write, and no node can be downgraded";
   if (change.layout->enables_transactions)
     return "transactions are enabled, after which no node can be downgraded";
+  if (const auto is_on = change.layout->compression)
+    return *is_on ? "compression is turned on" : "compression is turned off";
   if (change.layout->min_in_sync) return "min_in_sync becomes " + std::to_string(*change.layout->min_in_sync);
   std::string text;
   const auto say = [&](const std::string& what) { text += (text.empty() ? "" : "; ") + what; };
@@ -642,6 +653,9 @@ Planned next_step(const Topology& topology, const rpc::Control& command, const K
       return set_zone(topology, command);
     case rpc::ControlAction::set_min_in_sync:
       return set_min_in_sync(topology, command);
+    case rpc::ControlAction::compression_on:
+    case rpc::ControlAction::compression_off:
+      return set_compression(topology, command.action == rpc::ControlAction::compression_on);
     case rpc::ControlAction::enable_transactions:
       return enable_transactions(topology);
     case rpc::ControlAction::enable_resilience:

@@ -52,8 +52,8 @@ void CheckpointActor::on_message(Envelope&& envelope, TimePoint now, Effects& ou
     if (finish_write<ImportFailed>(imported, 0, out)) out.send(member_, RecordsImported{store_->importing()});
   } else if (const auto* scrub = std::get_if<ScrubStore>(&message)) {
     scrubber_.on_request(scrub->token);
-  } else if (compactor_ && std::holds_alternative<CompactStore>(message)) {
-    compactor_->on_request(now);
+  } else if (const auto* asked = std::get_if<CompactStore>(&message); asked != nullptr && compactor_) {
+    asked->only_estimates ? compactor_->estimate(out) : compactor_->on_request(now);
   } else if (compactor_ && std::holds_alternative<ShardIdle>(message)) {
     compactor_->on_idle(now);
   }

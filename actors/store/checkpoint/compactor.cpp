@@ -38,6 +38,7 @@ void Compactor::measure() {
   sizes_ = space_.measure();
   options_.measures->live_bytes.set(sizes_.live);
   options_.measures->allocated_bytes.set(sizes_.allocated);
+  options_.measures->compression_saved_bytes.set(sizes_.saved);
 }
 
 /// At least 60% is unused. Half would be too little: a few inserts split all packed pages in two.
@@ -80,6 +81,12 @@ void Compactor::on_idle(TimePoint now) {
 void Compactor::on_request(TimePoint now) {
   is_requested_ = true;
   due_at_ = now;
+}
+
+void Compactor::estimate(Effects& out) {
+  measure();
+  out.send(member_, CompactionEnded{std::nullopt, sizes_.live, space_.estimate_compressed(), true,
+                                    sizes_.live + sizes_.saved});
 }
 
 void Compactor::tick(TimePoint now, Effects& out) {

@@ -36,6 +36,8 @@ class Compactor {
   void on_idle(TimePoint now);
   /// Leads to one CompactionEnded for the member.
   void on_request(TimePoint now);
+  /// Sends a CompactionEnded with an estimate, at once.
+  void estimate(Effects& out);
   /// Does what is due. Call it at the end of each turn.
   void tick(TimePoint now, Effects& out);
   TimePoint wake_at() const { return is_running_ ? TimePoint{} : due_at_; }

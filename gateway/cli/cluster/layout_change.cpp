@@ -107,6 +107,8 @@ std::string sequel_of(const Topology& topology, const rpc::Control& command) {
     return std::string("this affects nothing that is moving now. The ") + (rate == 0 ? "pause" : "limit") +
            " applies to later moves, until you run: distrikv rebalance --resume";
   }
+  if (rpc::concerns_compression(command.action) && !command.only_tells)
+    return "this applies to new writes. To convert the stored values, run: distrikv compact";
   if (command.action != rpc::ControlAction::add_copy || command.only_tells) return {};
   const ShardInfo* shard = topology.find_shard(command.shard);
   const NodeInfo* node = topology.find_node(command.node);
@@ -152,6 +154,9 @@ class Sender {
     // An older node would only say that it does not know the command.
     if (rpc::concerns_healing(command.action) && !has_healing_ && compat::lacks_request(answer.error()))
       return Error{Errc::bad_request, "healing is not enabled. Upgrade every node, and run: distrikv enable"};
+    if (rpc::concerns_compression(command.action) && compat::lacks_request(answer.error()))
+      return Error{Errc::bad_request,
+                   "compression needs 0.5.0. Upgrade every node, and run: distrikv enable"};
     if (!compat::step_in_progress(answer.error())) {
       ++failures_[std::exchange(node_, {})];
     } else if (const auto topology = observer.whole_topology_of(node_)) {

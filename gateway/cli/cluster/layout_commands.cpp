@@ -1,5 +1,5 @@
-// `distrikv node`, `shard`, `rebalance`, `min-in-sync`, `enable` and the settings of `heal`. Each builds a
-// control request for run_layout_command().
+// `distrikv node`, `shard`, `rebalance`, `min-in-sync`, `enable` and the settings of `heal` and
+// `compression`. Each builds a control request for run_layout_command().
 
 #include "gateway/cli/cluster/await_copy.hpp"
 #include "gateway/cli/cluster/layout_change.hpp"
@@ -19,6 +19,7 @@ namespace {
 constexpr CommandGroup kNodeGroup{"node", "Add, move, drain or remove nodes, or choose the keepers"};
 constexpr CommandGroup kShardGroup{"shard", "Add, resize or remove shards and their replicas"};
 constexpr CommandGroup kHealGroup{"heal", ""};  // heal_command.cpp has its summary
+constexpr CommandGroup kCompressionGroup{"compression", ""};  // and compression_command.cpp this one
 
 /// What a command line gives. Each command declares some of the fields.
 struct LayoutInput {
@@ -233,6 +234,12 @@ constexpr LayoutKind kLayoutKinds[] = {
      "Pause healing for this long, such as during maintenance", "distrikv heal pause 2h\n"},
     {&kHealGroup, "off", rpc::ControlAction::set_healing, [](Usage&, LayoutInput&) {},
      "Turn healing off, until the next heal after", "distrikv heal off\n"},
+    {&kCompressionGroup, "on", rpc::ControlAction::compression_on, [](Usage&, LayoutInput&) {},
+     "Compress new values on disk; compact converts the others",
+     "distrikv compression on\ndistrikv compact\n"},
+    {&kCompressionGroup, "off", rpc::ControlAction::compression_off, [](Usage&, LayoutInput&) {},
+     "Store new values as they are; compact converts the others",
+     "distrikv compression off\ndistrikv compact\n"},
     {nullptr, "min-in-sync", rpc::ControlAction::set_min_in_sync, declare_min_in_sync,
      "Refuse writes to a shard that has fewer than N copies in sync", "distrikv min-in-sync 2\n"},
     {nullptr, "enable", rpc::ControlAction::enable_all, declare_enable,

@@ -75,6 +75,7 @@ std::string share_of(std::size_t slots) {
 void print_tables(const Topology& topology) {
   std::string settings = topology.failover == Failover::standard ? "" : ", fast failover";
   if (topology.min_in_sync > 1) settings += ", min_in_sync " + std::to_string(topology.min_in_sync);
+  if (topology.compression) settings += ", compression";
   std::printf("cluster %s, topology version %llu, keepers %s%s\n\n", topology.name.c_str(),
               static_cast<unsigned long long>(topology.version), keepers_of(topology).c_str(),
               settings.c_str());
@@ -187,6 +188,7 @@ class TopologyNewCommand final : public Command {
         .not_empty();
     usage.option("--min-in-sync", "N", min_in_sync_,
                  "Copies that must be in sync for a write (default: 2 of 3, else 1)");
+    usage.flag("--compression", compression_, "Compress values on disk");
   }
 
   Result<int> run(const GlobalOptions& /*options*/) override {
@@ -195,6 +197,7 @@ class TopologyNewCommand final : public Command {
     wanted->store = store_;
     wanted->failover = failover_;
     if (min_in_sync_ != kNotGiven) wanted->min_in_sync = min_in_sync_;
+    wanted->compression = compression_;
     wanted->name = name_;
     const auto text = generate_toml(*wanted);
     if (!text) return report(text.error(), false);
@@ -233,6 +236,7 @@ class TopologyNewCommand final : public Command {
   std::string zones_;
   static constexpr std::uint32_t kNotGiven = UINT32_MAX;
   std::uint32_t min_in_sync_ = kNotGiven;
+  bool compression_ = false;
 };
 
 }  // namespace

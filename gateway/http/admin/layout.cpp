@@ -217,6 +217,12 @@ Result<rpc::Control> read_enable_resilience(const Request&, const Target& target
   return read_action(rpc::ControlAction::enable_resilience, target, parameters);
 }
 
+Result<rpc::Control> read_compression(const Request& request, const Target& target, const std::string&,
+                                      Parameters& parameters) {
+  using enum rpc::ControlAction;
+  return read_action(request.method == "DELETE" ? compression_off : compression_on, target, parameters);
+}
+
 Result<rpc::Control> read_heal(const Request& request, const Target& target, const std::string&,
                                Parameters& parameters) {
   return read_heal_setting(rpc::ControlAction::set_healing, "after", request, target, parameters);
