@@ -1,5 +1,7 @@
 #include "actors/store/checkpoints.hpp"
 
+#include <algorithm>
+
 namespace dkv {
 
 namespace {
@@ -28,6 +30,14 @@ bool Checkpoints::is_due() const {
   return memtables_.active_bytes() >= memtables_.limits().freeze_bytes() ||
          active_.log_bytes >= options_.freeze_log_bytes ||
          memtables_.active().outcomes().horizons >= kMaxHorizons;
+}
+
+double Checkpoints::fill() const {
+  const auto share = [](std::uint64_t bytes, std::uint64_t limit) {
+    return static_cast<double>(bytes) / (static_cast<double>(limit) + 1);
+  };
+  return std::max(share(memtables_.active_bytes(), memtables_.limits().freeze_bytes()),
+                  share(active_.log_bytes, options_.freeze_log_bytes));
 }
 
 void Checkpoints::freeze(Position last, TimePoint now, Effects& out) {

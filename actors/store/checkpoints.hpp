@@ -72,6 +72,8 @@ class Checkpoints {
   void tick(TimePoint now);
   bool take_request() { return applied_.seq < std::exchange(requested_upto_, {}); }
   bool is_due() const;
+  /// Of the active memtable. At 1 its checkpoint is due.
+  double fill() const;
   void freeze(Position last, TimePoint now, Effects& out);
   void unfreeze(Effects& out);
   bool may_write(Seq commit, TimePoint now) const;

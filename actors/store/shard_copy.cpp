@@ -160,6 +160,8 @@ void ShardCopy::tend_checkpoints(Seq commit, TimePoint now, bool now_please, Eff
     checkpoints_->freeze(last_, now, out);
     room_->disk().on_freeze(checkpoints_->frozen_log_bytes(), now);
   }
+  if (std::exchange(last_at_turn_end_, last_.seq) != last_.seq && checkpoints_->is_frozen())
+    store_->note_writes(throttle_->answer_at() > now ? 1 : checkpoints_->fill());
   if (!checkpoints_->may_write(commit, now)) return;
   // F4: otherwise the deletes that make room would wait for the checkpoint that needs it. The next turn
   // freezes the merged memtable.

@@ -82,6 +82,7 @@ class ShardCopy {
   std::unique_ptr<CopyRoom> room_;
   std::unique_ptr<WriteThrottle> throttle_;
   Position last_;
+  Seq last_at_turn_end_;
   IdleTimer idle_{options_->idle_after};
   bool is_cache_unused_ = false;                           // in the period that made the shard idle
   std::size_t memtable_share_ = share().memtable.bytes();  // at the last turn

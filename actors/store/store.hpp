@@ -135,6 +135,9 @@ class Store {
   /// It also drops the outcomes up to the memtable's horizon: several million at most, and none
   /// during a compaction.
   virtual Result<void> write(const Memtable& memtable, Position applied) = 0;
+  /// Writes are arriving, and the next checkpoint is due when `fill` reaches 1. Only speed depends on it. The
+  /// reader's thread.
+  virtual void note_writes(double /*fill*/) {}
 
   /// Null for a store without a file. Any thread.
   virtual StoreSpace* space() { return nullptr; }

@@ -53,6 +53,7 @@ Result<void> CommitView::map_trees(MDB_env* env, const Map& map) {
   transaction_ = outline.pages().transaction();
   free_digest_ = outline.pages().free_digest();
   foreign_pages_ = outline.pages().claimed();
+  cost_bytes_ = outline.pages().bytes_read() + foreign_pages_.size() / 8;
   const std::size_t page_bytes = outline.pages().page_bytes();
   const std::uint64_t pages = std::min<std::uint64_t>(foreign_pages_.size(), outline.pages().last_page() + 1);
   for (const Tree tree : {Tree::records, Tree::expiry}) {

@@ -37,6 +37,8 @@ class CommitView {
   const DictionaryPtr& dictionary() const { return dictionary_; }
   /// How much larger the file would be without compression, both after a compaction.
   std::uint64_t saved_bytes() const { return saved_bytes_; }
+  /// What it took to make this view. It grows with the free list and the file.
+  std::size_t cost_bytes() const { return cost_bytes_; }
   /// Both show the same commit, but with different free pages. So the disk has changed that list.
   bool contradicts(const CommitView& other) const {
     return transaction_ == other.transaction_ && free_digest_ != other.free_digest_;
@@ -51,6 +53,7 @@ class CommitView {
   Transaction for_writer_;
   std::uint64_t transaction_ = 0;
   std::uint64_t free_digest_ = 0;
+  std::size_t cost_bytes_ = 0;
   DictionaryPtr dictionary_;
   std::uint64_t saved_bytes_ = 0;
   std::vector<bool> foreign_pages_;

@@ -4,6 +4,7 @@
 #include <atomic>
 
 #include "actors/store/checkpoint_turn.hpp"
+#include "actors/store/lmdb/commit_pacer.hpp"
 #include "actors/store/lmdb/dictionary_trainer.hpp"
 #include "actors/store/lmdb/environment.hpp"
 #include "actors/store/lmdb/handles.hpp"
@@ -35,6 +36,9 @@ constexpr std::size_t kPagesPerReaderMemo = std::size_t{1} << 20;
 // A smaller checkpoint may take the last bytes of the disk. It lets the log be trimmed.
 constexpr std::size_t kSmallCheckpointBytes = std::size_t{64} << 10;
 
+// Its headers in a half-empty page, and its place in a run.
+constexpr std::size_t kBytesPerRecord = 160;
+
 constexpr std::size_t kRecordsForTraining = 32'768;
 
 // Branches, the metadata and the free list, about.
@@ -55,15 +59,22 @@ lmdb_layout::Library loaded_library() {
   return library;
 }
 
-/// Writes the records of one transaction. Errors: disk_full if not even the first one fits.
-Result<void> write_some(lmdb::WriteTransaction& txn, Memtable::Cursor& at, const OutcomeExpiry& expired,
-                        lmdb::WriteLoader& loader, const WriteLimits& limits, lmdb::RecordEncoder& encoder) {
+/// Writes the records of one transaction, and returns how many it has passed. Errors: disk_full if not even
+/// the first one fits.
+Result<std::size_t> write_some(lmdb::WriteTransaction& txn, Memtable::Cursor& at,
+                               const OutcomeExpiry& expired, lmdb::WriteLoader& loader,
+                               const WriteLimits& limits, lmdb::RecordEncoder& encoder) {
   lmdb::RecordWriter writer(txn, encoder);
   if (writer.code() != 0) return failure("cannot open a cursor", writer.code());
   const std::size_t page_bytes = txn.page_bytes();
   const MappedTree* committed = txn.committed().mapped(Tree::records);
   std::vector<RecordView> outcomes;
-  for (std::size_t dirty = 0; !at.at_end() && dirty < limits.dirty_bytes; at.next()) {
+  // Where space is short, each record is taken to change a page of its own.
+  const bool counts_pages = committed != nullptr && limits.pass == CheckpointPass::all;
+  const auto copied_bytes = [&] { return counts_pages ? txn.changed_pages() * page_bytes : 0; };
+  std::size_t passed = 0;
+  for (std::size_t dirty = 0; !at.at_end() && dirty + copied_bytes() < limits.dirty_bytes;
+       at.next(), ++passed) {
     if (committed != nullptr) loader.before_write(*committed, at);
     const Record& record = at.record();
     const RecordView view{at.key(), record.version, record.value, record.expires_ms};
@@ -84,12 +95,15 @@ Result<void> write_some(lmdb::WriteTransaction& txn, Memtable::Cursor& at, const
     }
     if (const int code = is_gone ? writer.remove(view.key) : writer.put(view); code != 0)
       return txn.failure("cannot write a record", code);
-    dirty += page_bytes + record.value.size() + (record.expires_ms != 0 ? page_bytes : 0);
+    // Splits may leave its page half empty.
+    const std::size_t beside_value = kBytesPerRecord + 2 * view.key.size() + view.value.size();
+    dirty += (counts_pages ? std::min(beside_value, page_bytes) : page_bytes) + view.value.size() +
+             (record.expires_ms != 0 ? page_bytes : 0);
   }
   if (const int code = writer.flush(); code != 0) return txn.failure("cannot write a record", code);
   if (const int code = lmdb::put_outcomes(txn, outcomes); code != 0)
     return txn.failure("cannot write a record", code);
-  return {};
+  return passed;
 }
 
 Result<void> write_all(lmdb::WriteTransaction& txn, const std::vector<RecordView>& all,
@@ -110,6 +124,7 @@ struct LmdbStore::Databases {
   const ShardId shard;
   const lmdb_layout::Library library;
   lmdb::Environment env;
+  lmdb::CommitPacer pacer;
   ScanStreams scan_streams;                   // the reader's
   lmdb::CheckMemo memo{kPagesPerReaderMemo};  // likewise
   lmdb::LookupGuard lookups{memo};            // likewise
@@ -441,13 +456,20 @@ Result<void> LmdbStore::Databases::write(const Memtable& memtable, Position upto
   const lmdb::ReadAhead ahead = read_ahead_for(memtable);
   lmdb::WriteLoader loader(env.trees().map.page_cache());
   auto at = memtable.seek();
+  double progress = 0;
   do {
     lmdb::WriteTransaction txn(env);
     if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
     WriteLimits limits{pass, std::min(bytes, env.transaction_room())};
+    if (pass == CheckpointPass::all) {
+      limits.dirty_bytes = pacer.next_bytes(progress, txn.committed().cost_bytes(), limits.dirty_bytes,
+                                            std::chrono::steady_clock::now());
+    }
     if (pass == CheckpointPass::missing && memtable.bytes() > kSmallCheckpointBytes)
       limits.value_bytes = env.value_room();
-    if (auto written = write_some(txn, at, expired, loader, limits, encoder); !written) return written;
+    const auto passed = write_some(txn, at, expired, loader, limits, encoder);
+    if (!passed) return passed.error();
+    progress += static_cast<double>(*passed) / static_cast<double>(memtable.size() + 1);
     const bool is_complete = at.at_end() && pass != CheckpointPass::removals;
     if (!is_complete && reached < upto) {
       if (const int code = txn.put_meta("reached", encode_position(upto)); code != 0)
@@ -500,6 +522,10 @@ Result<void> LmdbStore::write(const Memtable& memtable, Position applied) {
                                                   : databases_->attempt(write_at_once);
   databases_->space.on_checkpoint(memtable, written);
   return written;
+}
+
+void LmdbStore::note_writes(double fill) {
+  databases_->pacer.note_writes(fill, std::chrono::steady_clock::now());
 }
 
 StoreSpace* LmdbStore::space() { return &databases_->space; }

@@ -51,6 +51,7 @@ class LmdbStore : public Store {
   Position applied() const override;
   Position reached() const override;
   Result<void> write(const Memtable& memtable, Position applied) override;
+  void note_writes(double fill) override;
   StoreSpace* space() override;
   std::uint64_t room() const override;
   DiskLevel disk_level() const override;

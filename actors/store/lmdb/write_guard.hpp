@@ -35,6 +35,8 @@ class WriteGuard {
   /// Before mdb_drop(), which reads the leaves only if there are large values.
   bool before_drop(bool has_large_values);
 
+  /// How many committed pages the transaction changes, about.
+  std::size_t changed_pages() const { return changes_.size(); }
   const Error& error() const { return checker_.error(); }
 
  private:

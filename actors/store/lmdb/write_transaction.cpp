@@ -12,6 +12,12 @@ WriteGuard* WriteTransaction::guard_of(Tree tree) {
   return guard ? &*guard : &guard.emplace(*mapped);
 }
 
+std::size_t WriteTransaction::changed_pages() const {
+  std::size_t pages = 0;
+  for (const std::optional<WriteGuard>& guard : guards_) pages += guard ? guard->changed_pages() : 0;
+  return pages;
+}
+
 int WriteTransaction::note_damage(const WriteGuard& guard) {
   damage_ = guard.error();
   return MDB_CORRUPTED;

@@ -27,6 +27,8 @@ class WriteTransaction {
   /// The state that it starts from.
   const CommitView& committed() const { return *committed_; }
   std::size_t page_bytes() const { return env_.page_bytes(); }
+  /// See WriteGuard::changed_pages(). 0 if the page format is unknown.
+  std::size_t changed_pages() const;
 
   /// Returns LMDB's result.
   int put_meta(std::string_view name, std::string_view bytes);
