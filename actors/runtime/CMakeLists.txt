@@ -6,6 +6,6 @@ dkv_library(dkv_runtime
           zmq/rpc/scan_guard.cpp zmq/time_slice.cpp zmq/watch/watch_port.cpp
           zmq/socket/authenticator.cpp zmq/peer/dialer.cpp zmq/socket/port_guard.cpp zmq/watch/watch_guard.cpp node_usage.cpp
           zmq/rpc/range_deletes.cpp zmq/socket/paused_input.cpp disk_faults.cpp failed_reads.cpp
-          copy_latency.cpp request_trace.cpp slow_log.cpp timed_disk.cpp traffic_sampler.cpp
+          copy_latency.cpp request_trace.cpp slow_log.cpp timed_disk.cpp traffic_sampler.cpp frame_pieces.cpp
   LINKS dkv_messages dkv_topology
   USES PkgConfig::zmq ${CMAKE_DL_LIBS})

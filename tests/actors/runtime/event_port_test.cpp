@@ -5,6 +5,7 @@
 
 #include "messages/frame.hpp"
 #include "messages/limits.hpp"
+#include "tests/actors/runtime/slow_link.hpp"
 #include "tests/actors/runtime/world_kit.hpp"
 
 namespace dkv::test {
@@ -185,17 +186,37 @@ TEST(EventPort, IgnoresTheFramesOfAnotherClusterAtThePrimarysAddress) {
   }
 }
 
-TEST(EventPort, TellsWhereALargeFrameEndsInsteadOfSendingIt) {
+TEST(EventPort, SendsALargeFrameInPieces) {
   const auto topology = make_topology(2);
   TestWorld one(topology, kOne);
   TestWorld two(topology, kTwo);
+  one.spawn(kMainThread, member_of(kOne), publisher(kWorldShard, 600'000));
+  const auto frames = std::make_shared<Seen<std::string>>();
+  two.spawn(kMainThread, member_of(kTwo), follower(kOne, frames));
+  one.start();
+  two.start();
+  EXPECT_TRUE(eventually([&] {
+    return std::ranges::any_of(frames->now(), [](const std::string& bytes) {
+      return bytes == *frame(kWorldShard, decode_frame(bytes)->prev.seq.value, 600'000);
+    });
+  }));
+}
+
+TEST(EventPort, OnlyAnnouncesLargeFramesOnASlowLink) {
+  const auto topology = make_topology(2);
+  const SlowLink link(topology->find_node(kOne)->events, 600'000);
+  const auto seen_by_two = std::make_shared<Topology>(*topology);
+  seen_by_two->nodes[0].events = link.endpoint();
+  TestWorld one(topology, kOne);
+  TestWorld two(seen_by_two, kTwo);
   one.spawn(kMainThread, member_of(kOne), publisher(kWorldShard, 16'000'000));
   const auto frames = std::make_shared<Seen<std::string>>();
   two.spawn(kMainThread, member_of(kTwo), follower(kOne, frames));
   one.start();
   two.start();
-  const auto seen = frames->wait_for(1);
-  ASSERT_GE(seen.size(), 1U);
+  const auto seen = frames->wait_for(5);
+  ASSERT_GE(seen.size(), 5U);
+  for (const std::string& bytes : seen) EXPECT_LT(bytes.size(), 100U);
   const auto told = decode_frame(seen[0]);
   ASSERT_TRUE(told);
   EXPECT_TRUE(told->events.empty());

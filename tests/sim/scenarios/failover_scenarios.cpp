@@ -458,6 +458,21 @@ void watches_meet_within_a_batch(FailoverCluster& cluster) {
   if (groups != std::vector<std::size_t>{2}) cluster.violated("a watch did not get a batch in one group");
 }
 
+/// Most frames have two or three pieces. Those of different frames mix, also across a failover.
+void pieces_are_lost_and_reordered(FailoverCluster& cluster) {
+  settle(cluster);
+  cluster.world().set_faults({.drop_per_million = 20'000,
+                              .duplicate_per_million = 20'000,
+                              .corrupt_per_million = 5'000,
+                              .piece_bytes = 40});
+  cluster.start_clients(4, 10, cluster.world().now() + 10s);
+  cluster.run_for(4s);
+  cluster.crash(kA);
+  cluster.run_for(3s);
+  cluster.world().start(kA);
+  cluster.run_for(3s);
+}
+
 }  // namespace
 
 const std::vector<Scenario>& scenarios() {
@@ -485,6 +500,7 @@ const std::vector<Scenario>& scenarios() {
       {"forced-promotion-during-a-copy", forced_promotion_during_a_copy, 3},
       {"promotion-of-a-partial-copy", promotion_of_a_partial_copy},
       {"volatile-restarts-in-turn", volatile_restarts_in_turn, 2, StoreKind::memory},
+      {"pieces-are-lost-and-reordered", pieces_are_lost_and_reordered, 3},
       {"volatile-loses-all", volatile_loses_all, 2, StoreKind::memory},
   };
   return kAll;

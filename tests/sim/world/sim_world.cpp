@@ -593,20 +593,29 @@ void SimWorld::connect_subscription(const std::pair<Address, NodeId>& key, Subsc
   subscription.connected_at = now_ + random_.between(Duration{1ms}, Duration{300ms});
 }
 
+void SimWorld::send_frame(const Address& from, const Address& to, const Subscription& subscription,
+                          const FrameBytes& frame) {
+  const auto send = [&](const FrameBytes& sent, const std::string& piece_header) {
+    through_network(from.node, to.node, sent->size(), [=, this](bool corrupt) {
+      if (nodes_.at(to.node).generation != subscription.subscriber_generation) return;
+      auto bytes = corrupt ? std::make_shared<const std::string>(with_flipped_bit(*sent)) : sent;
+      if (!piece_header.empty()) bytes = subscription.assembler->add(piece_header, *bytes);
+      if (bytes) deliver({from, to, EventFrame{std::move(bytes)}});
+    });
+  };
+  if (frame->size() <= faults_.piece_bytes) return send(frame, "");
+  for (const FramePiece& piece : pieces_of_frame(*frame, faults_.piece_bytes))
+    send(std::make_shared<const std::string>(piece.bytes), piece.header);
+  send(announcement_of(frame), "");
+}
+
 void SimWorld::publish(const Address& from, const FrameBytes& frame) {
   for (auto& [key, subscription] : subscriptions_) {
     if (key.second != from.node || key.first.shard != from.shard) continue;
     if (subscription.publisher_generation != nodes_.at(from.node).generation)
       connect_subscription(key, subscription);
     if (subscription.connected_at > now_ || !is_known(key.first.node, from.node)) continue;
-    const Address to = key.first;
-    through_network(from.node, to.node, frame->size(),
-                    [this, from, to, frame, generation = subscription.subscriber_generation](bool corrupt) {
-                      if (nodes_.at(to.node).generation != generation) return;
-                      auto bytes =
-                          corrupt ? std::make_shared<const std::string>(with_flipped_bit(*frame)) : frame;
-                      deliver({from, to, EventFrame{std::move(bytes)}});
-                    });
+    send_frame(from, key.first, subscription, frame);
   }
   for (const Published& callback : on_publish_) callback(*decode_frame(*frame));
 }

@@ -19,6 +19,7 @@
 #include "actors/assembly.hpp"
 #include "actors/member/link_probe.hpp"
 #include "actors/runtime/disk_faults.hpp"
+#include "actors/runtime/frame_pieces.hpp"
 #include "tests/sim/world/disk.hpp"
 #include "tests/sim/world/random.hpp"
 #include "tests/sim/world/store.hpp"
@@ -32,6 +33,7 @@ struct NetworkFaults {
   std::uint64_t corrupt_per_million = 0;  // one bit of it is flipped
   Duration usual_most = 1ms;
   Duration slow_most = 700ms;  // beyond every time-out that asks again
+  std::size_t piece_bytes = SIZE_MAX;  // a larger frame is published in pieces
 };
 
 /// Of a reply to a single operation.
@@ -277,6 +279,7 @@ class SimWorld {
     TimePoint connected_at{};
     std::uint64_t publisher_generation = 0;
     std::uint64_t subscriber_generation = 0;
+    std::shared_ptr<FrameAssembler> assembler = std::make_shared<FrameAssembler>(make_budget());
   };
   /// Most of what happens: the turn of a thread, if it is still due then.
   struct Turn {
@@ -341,6 +344,8 @@ class SimWorld {
   /// How long sick links delay a message. Nothing if they lose it.
   std::optional<Duration> time_on_links(NodeId from, NodeId to, std::size_t bytes);
   std::string with_flipped_bit(std::string bytes);
+  void send_frame(const Address& from, const Address& to, const Subscription& subscription,
+                  const FrameBytes& frame);
   void connect_subscription(const std::pair<Address, NodeId>& key, Subscription& subscription);
   void trace(const Envelope& envelope);
   void log(NodeId node, const std::string& text) const;

@@ -9,10 +9,14 @@ namespace dkv::runtime {
 
 namespace {
 
-/// A larger frame would take so long on a slow link that heartbeats were missed.
-/// Subscribers are told of it, and pull it: that goes in pieces. Only a frame with a large event in it can be
-/// larger.
+/// A larger frame would take so long on a slow link that heartbeats were missed. Only a frame with a large
+/// event in it can be larger.
 constexpr std::size_t kMaxPublishedBytes = 2 * kTargetFrameBytes;
+/// From the first piece of a frame to its last.
+constexpr Duration kLongestFrameTransfer = 300ms;
+/// The pause doubles if the link is slow again within the longest one.
+constexpr Duration kFirstPiecePause = 10s;
+constexpr Duration kLongestPiecePause = 1h;
 /// Frames queued for one subscriber, for each shard. One that is further behind pulls from the log.
 constexpr std::size_t kFramesPerShard = 256;
 /// The frames of more shards do not come any faster.
@@ -45,13 +49,6 @@ int frame_queue_for(const Topology& topology) {
   return static_cast<int>(kFramesPerShard * std::clamp<std::size_t>(shards, 1, kMaxQueuedShards));
 }
 
-/// A heartbeat that makes subscribers pull the frame.
-FrameBytes announcement_of(const FrameBytes& bytes) {
-  const auto frame = decode_frame(*bytes);
-  DKV_ASSERT(frame.has_value());
-  return FramePacker().finish(frame->shard, frame->epoch, frame->last(), frame->commit);
-}
-
 }  // namespace
 
 EventPort::EventPort(zmq::context_t& context, Shared& shared, const PeerAdmission& admission)
@@ -70,13 +67,16 @@ EventPort::EventPort(zmq::context_t& context, Shared& shared, const PeerAdmissio
 Result<void> EventPort::bind() { return bind_socket(publisher_, shared_.self().events, "events"); }
 
 void EventPort::publish(const FrameBytes& frame) {
-  if (frame->size() > kMaxPublishedBytes) return publish(announcement_of(frame));
+  const FrameBytes announcement = frame->size() > kMaxPublishedBytes ? announcement_of(frame) : nullptr;
   const std::lock_guard lock(publishing_);
   // PUB never reports a full queue: it drops the frame for that subscriber.
   if (frame->size() < kMinCountedBytes) {
     send_part(publisher_, copied_message(*frame));
+  } else if (announcement) {
+    if (frame->size() <= unread_->available() / 2) publish_pieces(frame);  // the rest is for small frames
+    send_part(publisher_, copied_message(*announcement));
   } else if (frame->size() <= unread_->available()) {
-    send_part(publisher_, counted_message(frame, unread_));
+    send_part(publisher_, counted_message(frame, *frame, unread_));
   } else {
     // One slow subscriber can fill the queue. The others must not wait for the next heartbeat.
     send_part(publisher_, copied_message(*announcement_of(frame)));
@@ -85,16 +85,48 @@ void EventPort::publish(const FrameBytes& frame) {
   }
 }
 
+void EventPort::publish_pieces(const FrameBytes& frame) {
+  for (const FramePiece& piece : pieces_of_frame(*frame, kTargetFrameBytes)) {
+    send_part(publisher_, copied_message(piece.header), true);
+    send_part(publisher_, counted_message(frame, piece.bytes, unread_));
+  }
+}
+
+void EventPort::set_topic(Subscription& subscription, auto option, const std::string& topic) {
+  if (!subscription.reader) return;
+  subscription.connection->socket().set(option, topic);
+  if (subscription.takes_pieces) subscription.connection->socket().set(option, piece_topic_of(topic));
+  subscription.reader->awaited().touched();
+}
+
+/// A new connection drops the pieces that are queued.
+void EventPort::pause_pieces(Subscription& subscription) {
+  const TimePoint now = boot_now();
+  if (now > subscription.pause_ends_at + kLongestPiecePause) subscription.pause = {};
+  subscription.pause = std::clamp(2 * subscription.pause, kFirstPiecePause, kLongestPiecePause);
+  subscription.pause_ends_at = now + subscription.pause;
+  subscription.takes_pieces = false;
+  subscription.reader.reset();
+  subscription.connection.reset();
+  connect(subscription);
+}
+
+void EventPort::resume_pieces(Subscription& subscription) {
+  if (subscription.takes_pieces || !subscription.reader || boot_now() < subscription.pause_ends_at) return;
+  subscription.takes_pieces = true;
+  for (const auto& [topic, member] : subscription.members)
+    subscription.connection->socket().set(zmq::sockopt::subscribe, piece_topic_of(topic));
+  subscription.reader->awaited().touched();
+}
+
 void EventPort::subscribe(const Address& member, NodeId node) {
   auto found = std::ranges::find(subscriptions_, node, &Subscription::node);
   if (found == subscriptions_.end())
-    found = subscriptions_.insert(found, Subscription{node, Dialer(context_, shared_, cannot_connect_)});
+    found = subscriptions_.insert(
+        found, Subscription{node, Dialer(context_, shared_, cannot_connect_), FrameAssembler(unread_)});
   const std::string topic = topic_of(member.shard);
   if (!found->members.emplace(topic, member).second) return;
-  if (found->reader) {
-    found->connection->socket().set(zmq::sockopt::subscribe, topic);
-    found->reader->awaited().touched();
-  }
+  set_topic(*found, zmq::sockopt::subscribe, topic);
   connect(*found);
 }
 
@@ -102,9 +134,7 @@ void EventPort::end_subscriptions(const Address& member) {
   if (member.role != Role::member) return;
   const std::string topic = topic_of(member.shard);
   for (Subscription& one : subscriptions_) {
-    if (one.members.erase(topic) == 0 || !one.reader) continue;
-    one.connection->socket().set(zmq::sockopt::unsubscribe, topic);
-    one.reader->awaited().touched();
+    if (one.members.erase(topic) != 0) set_topic(one, zmq::sockopt::unsubscribe, topic);
   }
   std::erase_if(subscriptions_, [](const Subscription& one) { return one.members.empty(); });
 }
@@ -125,6 +155,7 @@ void EventPort::connect(Subscription& subscription) {
     subscription.dialer.try_next(*connection);
   }
   subscription.reader.reset();
+  subscription.end_frame();
   subscription.endpoint = endpoint;
   subscription.dialed_at = now;
   subscription.process = kOlderRelease;
@@ -133,9 +164,9 @@ void EventPort::connect(Subscription& subscription) {
   connection = endpoint.empty() ? nullptr : subscription.dialer.dial(options, endpoint, now);
   if (!connection) return;
   connection->socket().set(zmq::sockopt::subscribe, topic_of(kWelcomeShard));
+  subscription.reader.emplace(connection->socket(), std::size_t{2});
   for (const auto& [topic, member] : subscription.members)
-    connection->socket().set(zmq::sockopt::subscribe, topic);
-  subscription.reader.emplace(connection->socket(), std::size_t{1});
+    set_topic(subscription, zmq::sockopt::subscribe, topic);
 }
 
 void EventPort::follow_connection(Subscription& subscription) {
@@ -153,7 +184,10 @@ void EventPort::follow_connection(Subscription& subscription) {
 
 void EventPort::tidy() {
   if (guard_ != nullptr) guard_->disconnect_dropped_keys();
-  for (Subscription& one : subscriptions_) connect(one);
+  for (Subscription& one : subscriptions_) {
+    connect(one);
+    resume_pieces(one);
+  }
   const std::lock_guard lock(publishing_);
   poll_events(publisher_);
 }
@@ -176,24 +210,37 @@ void EventPort::drain(std::vector<Envelope>& arrived) {
   for (Subscription& one : subscriptions_) {
     if (one.reader && one.reader->awaited().is_ready())
       one.reader->read_burst([&](MessageParts parts) { take(one, parts, arrived); });
+    if (std::exchange(one.is_too_slow, false)) pause_pieces(one);
     if (shared_.options.access) follow_connection(one);
   }
 }
 
+FrameBytes EventPort::take_piece(Subscription& subscription, MessageParts parts) {
+  const TimePoint now = boot_now();
+  subscription.frame_due_at = std::min(subscription.frame_due_at, now + kLongestFrameTransfer);
+  if (now > subscription.frame_due_at) subscription.is_too_slow = true;
+  return subscription.assembler.add(parts[0].to_string_view(), parts[1].to_string_view());
+}
+
 void EventPort::take(Subscription& subscription, MessageParts parts, std::vector<Envelope>& arrived) {
   const std::string_view bytes = parts[0].to_string_view();
-  if (parts.size() != 1) {
+  const bool is_piece = parts.size() == 2 && is_piece_header(bytes);
+  if (!is_piece && subscription.frame_due_at != kNever) subscription.end_frame();
+  if (parts.size() != 1 && !is_piece) {
     ++shared_.counters.frames_refused;
     refused_.say(shared_, "ignored a multipart replication message from node " +
                               std::to_string(subscription.node.value));
   } else if (bytes.starts_with(topic_of(kWelcomeShard))) {
     if (const auto welcome = decode_frame(bytes)) subscription.process = welcome->epoch.value;
   } else if (admission_.admits_frames(subscription.node, subscription.process)) {
-    const auto found = subscription.members.find(bytes.substr(0, kTopicBytes));
+    FrameBytes frame =
+        is_piece ? take_piece(subscription, parts) : std::make_shared<const std::string>(bytes);
+    if (!frame) return;
+    const auto found = subscription.members.find(std::string_view(*frame).substr(0, kTopicBytes));
     if (found == subscription.members.end()) return;  // it has just left
     const Address& member = found->second;
-    arrived.push_back({Address{subscription.node, Role::member, member.shard}, member,
-                       EventFrame{std::make_shared<const std::string>(bytes)}});
+    arrived.push_back(
+        {Address{subscription.node, Role::member, member.shard}, member, EventFrame{std::move(frame)}});
   } else {
     ++shared_.counters.frames_refused;
     if (boot_now() < subscription.dialed_at + kAdmittedWithin) return;

@@ -2,6 +2,9 @@
 // SUB) to each node with a primary that a replica here follows. The shards share that connection, so libzmq
 // can send several frames in one write. A subscriber that is behind loses frames, and notices by `prev`.
 //
+// Large frames come in pieces. On a slow link they would hold up the other shards' frames and heartbeats. So
+// a subscriber that waits too long for one reconnects without the pieces, and pulls such frames for a while.
+//
 // Another cluster may publish at a primary's address. So each connection starts with a welcome frame that has
 // the publisher's process number, and frames count only if the peer port has admitted that process.
 #pragma once
@@ -14,6 +17,7 @@
 #include <string>
 #include <vector>
 
+#include "actors/runtime/frame_pieces.hpp"
 #include "actors/runtime/zmq/peer/dialer.hpp"
 #include "actors/runtime/zmq/peer/peer_admission.hpp"
 #include "actors/runtime/zmq/shared.hpp"
@@ -51,14 +55,31 @@ class EventPort {
   struct Subscription {
     NodeId node;
     Dialer dialer;
+    FrameAssembler assembler;
     std::map<std::string, Address, std::less<>> members{};  // by topic
     std::string endpoint{};  // of its publisher; empty while the node is not in the topology
     std::unique_ptr<OutgoingSocket> connection{};
     std::optional<MessageReader> reader{};  // of the connection
     TimePoint dialed_at{};
     std::uint64_t process = kOlderRelease;  // of the publisher, from its welcome
+    TimePoint frame_due_at = kNever;        // of the frame whose pieces are arriving
+    bool is_too_slow = false;
+    bool takes_pieces = true;
+    Duration pause{};  // of the pieces, the last time
+    TimePoint pause_ends_at{};
+
+    void end_frame() {
+      assembler.clear();
+      frame_due_at = kNever;
+    }
   };
 
+  void publish_pieces(const FrameBytes& frame);
+  /// `option` subscribes or unsubscribes.
+  static void set_topic(Subscription& subscription, auto option, const std::string& topic);
+  void pause_pieces(Subscription& subscription);
+  static void resume_pieces(Subscription& subscription);
+  static FrameBytes take_piece(Subscription& subscription, MessageParts parts);
   void connect(Subscription& subscription);
   /// On a secure node, which reconnects without waiting for tidy().
   void follow_connection(Subscription& subscription);

@@ -12,8 +12,9 @@ struct LentBytes {
   std::shared_ptr<const std::string> shared;
   Reservation of_socket;
   Reservation of_connection{};
+  std::string_view part{};  // of `shared`
 
-  const std::string& bytes() const { return shared ? *shared : owned; }
+  std::string_view bytes() const { return shared ? part : owned; }
 };
 
 /// libzmq calls this on any thread.
@@ -24,7 +25,7 @@ void release_lent(void* /*data*/, void* hint) {
 
 zmq::message_t lend(LentBytes&& source) {
   auto lent = std::make_unique<LentBytes>(std::move(source));
-  const std::string& bytes = lent->bytes();
+  const std::string_view bytes = lent->bytes();
   // libzmq does not modify the bytes, but its interface has no const.
   zmq::message_t message(const_cast<char*>(bytes.data()), bytes.size(), &release_lent, lent.get());
   before_hand_over(lent.release());
@@ -38,9 +39,10 @@ zmq::message_t counted_message(std::string bytes, BudgetPtr queued) {
   return lend({std::move(bytes), nullptr, std::move(held)});
 }
 
-zmq::message_t counted_message(std::shared_ptr<const std::string> bytes, BudgetPtr queued) {
-  Reservation held(std::move(queued), 0, bytes->size());
-  return lend({{}, std::move(bytes), std::move(held)});
+zmq::message_t counted_message(std::shared_ptr<const std::string> whole, std::string_view part,
+                               BudgetPtr queued) {
+  Reservation held(std::move(queued), 0, part.size());
+  return lend({{}, std::move(whole), std::move(held), {}, part});
 }
 
 zmq::message_t counted_message(std::string bytes, Reservation of_socket, Reservation of_connection) {

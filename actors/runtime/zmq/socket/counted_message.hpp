@@ -23,7 +23,9 @@ inline constexpr std::size_t kMinCountedBytes = 256;
 
 /// A message that adds its size to `queued`, until it is sent to all receivers or dropped.
 zmq::message_t counted_message(std::string bytes, BudgetPtr queued);
-zmq::message_t counted_message(std::shared_ptr<const std::string> bytes, BudgetPtr queued);
+/// `part` lies within `whole`, which the message keeps alive.
+zmq::message_t counted_message(std::shared_ptr<const std::string> whole, std::string_view part,
+                               BudgetPtr queued);
 /// A message that keeps two reservations for that time.
 zmq::message_t counted_message(std::string bytes, Reservation of_socket, Reservation of_connection);
 
