@@ -178,6 +178,7 @@ void ReplicaActor::take_live(FrameBytes bytes, const FrameView& frame, Effects& 
   if (frame.events.empty()) {
     // A head that is not ours: something was lost, or is still on its way, or the primary went back.
     if (frame.last() != log_.head()) puller_.want();
+    announced_ = frame.last();
     return;
   }
   if (frame.last() <= log_.head()) return;  // seen before
@@ -246,7 +247,8 @@ void ReplicaActor::handle(peer::PullReply message, TimePoint now, Effects& out) 
   log_.apply_committed();
   reached_head_ = reached_head_ || log_.head().seq >= message.head.seq;
   state_.is_known = state_.is_known || reached_head_;
-  puller_.want(log_.head().seq < message.head.seq || !stash_.empty());
+  const bool is_outdated = std::exchange(announced_, {}) > log_.head();
+  puller_.want(log_.head().seq < message.head.seq || !stash_.empty() || is_outdated);
   if (!message.frames.empty()) puller_.schedule(now);
 }
 

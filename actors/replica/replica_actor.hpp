@@ -160,6 +160,7 @@ class ReplicaActor : public Actor {
   std::optional<Epoch> overwrite_epoch_;
   Epoch aligned_epoch_;  // 0: in none
   Seq primary_head_;     // as far as we heard
+  Position announced_;   // by a heartbeat since the last reply to a pull
   std::optional<TimePoint> heard_;  // from the primary, by any way
   bool reached_head_ = false;  // since alignment: has been level with the primary
   NodeId copied_from_;         // the source of the running snapshot; 0 if an earlier process began it

@@ -230,6 +230,18 @@ TEST_F(Replica, NoticesTheLossOfTheLastEvent) {
   EXPECT_TRUE(world_.has_said<peer::PullRequest>());
 }
 
+TEST_F(Replica, PullsAFrameThatWasAnnouncedDuringAPull) {
+  align();
+  world_.pass(60ms);
+  world_.forget();
+  world_.tell(EventFrame{frame_of(Epoch{1}, {Epoch{1}, Seq{1}}, Seq{0}, {})});
+  const auto pull = world_.said<peer::PullRequest>();
+  world_.tell(EventFrame{frame_of(Epoch{1}, {Epoch{1}, Seq{2}}, Seq{0}, {})});
+  world_.tell(
+      answer_to(pull, Epoch{1}, {Epoch{1}, Seq{1}}, Seq{0}, *frame_of(Epoch{1}, {}, Seq{0}, {{"a", "1"}})));
+  EXPECT_EQ(world_.said<peer::PullRequest>().from.seq, Seq{1});
+}
+
 TEST_F(Replica, RepeatsItsQuestionUntilThereIsAnAnswerHoweverLate) {
   const auto first = start();
   world_.pass(350ms);
