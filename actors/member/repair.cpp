@@ -141,9 +141,7 @@ void Repair::observe(const ReplicaActor* replica, TimePoint now) {
   withdraw_from_node();
 }
 
-bool Repair::lacks_room() const {
-  return need_ == Need::room || (obstacle_ && obstacle_->starts_with(kNoRoomForBoth));
-}
+bool Repair::lacks_room() const { return need_ == Need::room || (obstacle_ && obstacle_->lacks_space); }
 
 Replacement Repair::replacement() const {
   const Epoch epoch = view_.shard->epoch;
@@ -168,7 +166,8 @@ void Repair::tick(bool may_leave, TimePoint now, Effects& out) {
   }
   if (need_ != Need::room) follow_node();
   if (requested_in_) review_request(now, out);
-  const bool is_node_able = (obstacle_ == "" || lacks_room()) && !view_.health->is_in_doubt();
+  const bool is_node_able =
+      (obstacle_ == CopyHealth::Obstacle{} || lacks_room()) && !view_.health->is_in_doubt();
   const Disposal disposal = is_node_able ? disposal_of(replacement(), view_.rules) : Disposal::wait;
   is_leaving_ = is_wanted() && disposal != Disposal::wait && may_leave && !view_.is_registered_primary();
   if (is_leaving_ && !view_.isolated && (!view_.is_in_sync(view_.self.node) || !view_.rules.leave_first))
@@ -178,8 +177,8 @@ void Repair::tick(bool may_leave, TimePoint now, Effects& out) {
 
 void Repair::follow_node() {
   if (!std::exchange(is_node_asked_, true)) view_.health->set_wants_rebuild(true);
-  const std::optional<std::string> before = std::exchange(obstacle_, view_.health->obstacle());
-  if (obstacle_ == "" && !before.value_or("").empty()) restart_checks();
+  const auto before = std::exchange(obstacle_, view_.health->obstacle());
+  if (obstacle_ == CopyHealth::Obstacle{} && before && before != obstacle_) restart_checks();
 }
 
 void Repair::withdraw_from_node() {
@@ -192,7 +191,7 @@ void Repair::review_request(TimePoint now, Effects& out) {
   const Epoch epoch = view_.shard->epoch;
   const std::string reason = requested_in_ != epoch ? "the shard has entered a new epoch"
                              : refused_in_ == epoch ? "the primary is damaged"
-                             : !lacks_room()        ? obstacle_.value_or("")
+                             : !lacks_room()        ? obstacle_.value_or(CopyHealth::Obstacle{}).text
                              : ordered_in_ == epoch ? ""
                                                     : room_advice();
   if (reason.empty()) return;
@@ -255,7 +254,7 @@ std::string Repair::room_advice() const {
   const std::string& shard = view_.shard->name;
   const bool may_be_unique = replacement().may_be_unique;
   const bool awaits_replica = !may_be_unique && view_.shard->replicas.size() > 1;
-  return obstacle_.value_or(std::string(kNoRoomForBoth) + ". Free some space") +
+  return (obstacle_ ? obstacle_->text : std::string(kNoRoomForBoth) + ". Free some space") +
          (awaits_replica ? ". Or wait for another replica to pass a scrub, and start its node if that is down"
                          : "") +
          (may_be_unique
@@ -279,7 +278,7 @@ std::string Repair::next_step(bool has_successor) const {
   if (refused_in_ == shard.epoch && shard.epoch != Epoch{})
     return "The primary " + primary + (need_ == Need::none ? " is damaged too, " : " is damaged, ") + salvage;
   if (lacks_room() && !is_leaving_ && ordered_in_ != shard.epoch) return kNotRebuilt + room_advice();
-  if (!lacks_room() && !obstacle_.value_or("").empty()) return kNotRebuilt + *obstacle_;
+  if (!lacks_room() && obstacle_ && !obstacle_->text.empty()) return kNotRebuilt + obstacle_->text;
   if (is_leaving_) return "It is leaving the in-sync set, and will then be rebuilt";
   return "It will be rebuilt once the primary " + primary + " has scrubbed its own store" +
          (view_.topology->resilience ? "" : ". A primary older than 0.2.0 cannot do that; upgrade it");

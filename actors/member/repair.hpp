@@ -89,7 +89,7 @@ class Repair {
   TimePoint cancellation_shown_until_{};
   bool is_damage_logged_ = false;
   bool is_node_asked_ = false;
-  std::optional<std::string> obstacle_;  // see CopyHealth
+  std::optional<CopyHealth::Obstacle> obstacle_;
   std::uint64_t attempt_ = 0;            // each needs a new scrub of the primary
   TimePoint report_at_{};
   Epoch checked_in_;  // the epoch whose primary has passed its scrub

@@ -56,7 +56,7 @@ void CopyHealth::set_wants_rebuild(bool wants) {
   });
 }
 
-std::optional<std::string> CopyHealth::obstacle() const {
+std::optional<CopyHealth::Obstacle> CopyHealth::obstacle() const {
   const std::lock_guard lock(mutex_);
   return obstacle_;
 }
@@ -98,7 +98,7 @@ CopyHealth::State CopyHealth::poll() {
   return state;
 }
 
-void CopyHealth::set_obstacle(std::string obstacle) {
+void CopyHealth::set_obstacle(Obstacle obstacle) {
   const std::lock_guard lock(mutex_);
   obstacle_ = std::move(obstacle);
 }

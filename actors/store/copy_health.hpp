@@ -29,6 +29,13 @@ class CopyHealth {
     bool discards_old_files = false;  // D8: the files that wait for the new copy must go now
   };
 
+  /// Why the node cannot rebuild the copy now.
+  struct Obstacle {
+    std::string text{};        // empty: it can
+    bool lacks_space = false;  // for a second copy
+    bool operator==(const Obstacle&) const = default;
+  };
+
   /// `wake` is called when the node has something to do. It must not wait.
   explicit CopyHealth(std::function<void()> wake = {});
 
@@ -42,8 +49,8 @@ class CopyHealth {
   bool is_in_doubt() const;
   DiskFaults& faults() const { return *faults_; }
   void set_wants_rebuild(bool wants);
-  /// Why the node cannot rebuild the copy now. Empty if it can, and nothing until it has looked.
-  std::optional<std::string> obstacle() const;
+  /// Nothing until the node has looked.
+  std::optional<Obstacle> obstacle() const;
   /// Files of an earlier copy wait until this one is in sync.
   bool has_old_files() const { return has_old_files_; }
   /// With `discards_files`, the node deletes them instead of setting them aside.
@@ -62,7 +69,7 @@ class CopyHealth {
   void set_faults(std::shared_ptr<DiskFaults> faults) { faults_ = std::move(faults); }
   /// Clears is_history_cut, which otherwise stays set.
   State poll();
-  void set_obstacle(std::string obstacle);
+  void set_obstacle(Obstacle obstacle);
   void set_has_old_files(bool has_old_files) { has_old_files_ = has_old_files; }
 
  private:
@@ -76,7 +83,7 @@ class CopyHealth {
   std::atomic<bool> has_old_files_ = false;
   mutable std::mutex mutex_;
   State state_;
-  std::optional<std::string> obstacle_;
+  std::optional<Obstacle> obstacle_;
 };
 
 }  // namespace dkv

@@ -85,20 +85,20 @@ void Repairs::mark(Copy& copy, const CopyHealth::State& state) const {
 }
 
 void Repairs::assess(Copy& copy, const CopyHealth::State& state) const {
-  std::string obstacle = obstacle_to(copy, !state.damage.empty());
-  if (!std::exchange(copy.is_blocked, !obstacle.empty()) && copy.is_blocked)
+  CopyHealth::Obstacle obstacle = obstacle_to(copy, !state.damage.empty());
+  if (!std::exchange(copy.is_blocked, !obstacle.text.empty()) && copy.is_blocked)
     log(state.damage.empty() ? LogLevel::warning : LogLevel::error, copy.name,
-        "this copy cannot be set aside and rebuilt: " + obstacle);
-  copy.is_approved = obstacle.empty();
+        "this copy cannot be set aside and rebuilt: " + obstacle.text);
+  copy.is_approved = obstacle.text.empty();
   copy.health->set_obstacle(std::move(obstacle));
 }
 
-std::string Repairs::obstacle_to(const Copy& copy, bool is_damaged) const {
+CopyHealth::Obstacle Repairs::obstacle_to(const Copy& copy, bool is_damaged) const {
   if (const std::size_t count = history_.count_of(copy.name);
       is_damaged && count >= RepairHistory::kFailingRepairs) {
-    return "it was rebuilt " + std::to_string(count) +
-           " times in the last week, so the disk is probably failing. Replace the disk, or delete " +
-           history_.file() + " to try again";
+    return {"it was rebuilt " + std::to_string(count) +
+            " times in the last week, so the disk is probably failing. Replace the disk, or delete " +
+            history_.file() + " to try again"};
   }
   std::error_code code;
   const std::uintmax_t stored = store_bytes_in(data_.shard_paths(copy.name).log);
@@ -108,8 +108,9 @@ std::string Repairs::obstacle_to(const Copy& copy, bool is_damaged) const {
                                 DiskLevel::of(space.available, space.capacity).reserve;
   // Some file systems do not report their size.
   if (code || space.capacity == 0 || space.available >= needed) return {};
-  return std::string(kNoRoomForBoth) + ", which needs " + std::to_string(needed >> 20) +
-         " MiB. Free some space";
+  return {
+      std::string(kNoRoomForBoth) + ", which needs " + std::to_string(needed >> 20) + " MiB. Free some space",
+      true};
 }
 
 /// What the rebuilds of the other copies have yet to write.

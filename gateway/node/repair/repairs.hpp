@@ -58,7 +58,7 @@ class Repairs {
 
   void mark(Copy& copy, const CopyHealth::State& state) const;
   void assess(Copy& copy, const CopyHealth::State& state) const;
-  std::string obstacle_to(const Copy& copy, bool is_damaged) const;
+  CopyHealth::Obstacle obstacle_to(const Copy& copy, bool is_damaged) const;
   std::uintmax_t bytes_promised_beside(const Copy& copy) const;
   void rebuild(ShardId id, const CopyHealth::State& state, RepairHistory::Time now);
   void keep_old_folders(Copy& copy) const;

@@ -37,7 +37,9 @@ class NodeRepairs : public ::testing::Test {
   std::string ask_for_rebuild() {
     health_->set_wants_rebuild(true);
     tend();
-    if (std::string obstacle = health_->obstacle().value_or("none yet"); !obstacle.empty()) return obstacle;
+    if (std::string obstacle = health_->obstacle().value_or(CopyHealth::Obstacle{"none yet"}).text;
+        !obstacle.empty())
+      return obstacle;
     health_->release();
     tend();
     start_copy();

@@ -1,6 +1,7 @@
 // Damage in a SimWorld, and what gateway/node/repair/repairs.cpp does about it.
 #include <algorithm>
 
+#include "messages/repair.hpp"
 #include "tests/sim/world/sim_world.hpp"
 
 namespace dkv::sim {
@@ -60,7 +61,7 @@ void SimWorld::tend_repairs(NodeId id) {
       old.deleted += std::exchange(old.waiting, 0);
     }
     health->set_has_old_files(old.waiting > 0);
-    if (state.wants_rebuild) health->set_obstacle(node.obstacle);
+    if (state.wants_rebuild) health->set_obstacle({node.obstacle, node.obstacle == kNoRoomForBoth});
     if (state.is_released) released.emplace(shard, state);
   }
   for (const auto& [shard, state] : released) rebuild(id, shard, state);
