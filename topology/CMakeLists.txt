@@ -1,8 +1,14 @@
 dkv_library(dkv_topology
   SOURCES atomic_batch.cpp topology.cpp placement.cpp endpoint.cpp inner.cpp lineage.cpp identity.cpp check.cpp codec.cpp toml.cpp generate.cpp change.cpp last_moves.cpp
-          plan/cancel_fills.cpp plan/capacity.cpp plan/choose_place.cpp plan/copy_edits.cpp
-          plan/plan.cpp plan/shard_plan.cpp plan/heal_plan.cpp plan/stand_in_plan.cpp plan/heal_commands.cpp plan/user_plan.cpp plan/quota_plan.cpp
-          access/access_control.cpp access/keys.cpp access/credentials.cpp resolver.cpp raise.cpp zones.cpp access/pem.cpp
+          access/access_control.cpp access/keys.cpp access/credentials.cpp resolver.cpp zones.cpp access/pem.cpp
           access/tls.cpp access/token_expiry.cpp
   LINKS dkv_messages
   USES PkgConfig::xxhash PkgConfig::tomlplusplus PkgConfig::zmq PkgConfig::openssl nlohmann_json::nlohmann_json)
+
+if(DKV_PROGRAMS)
+  dkv_library(dkv_planners
+    SOURCES plan/cancel_fills.cpp plan/capacity.cpp plan/choose_place.cpp plan/copy_edits.cpp plan/plan.cpp plan/shard_plan.cpp
+            plan/heal_plan.cpp plan/stand_in_plan.cpp plan/heal_commands.cpp plan/user_plan.cpp plan/quota_plan.cpp raise.cpp
+    LINKS dkv_topology)
+  dkv_cold(dkv_planners -Og)
+endif()

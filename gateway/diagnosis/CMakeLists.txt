@@ -4,4 +4,4 @@ dkv_library(dkv_diagnosis
           heal_findings.cpp node_findings.cpp sick_findings.cpp tolerance.cpp finding.cpp finding_codes.cpp outage_findings.cpp copy_findings.cpp
           wire_problems.cpp
   LINKS dkv_client
-  USES dkv_json dkv_text nlohmann_json::nlohmann_json)
+  USES dkv_planners dkv_json dkv_text nlohmann_json::nlohmann_json)

@@ -14,5 +14,5 @@ target_link_libraries(dkv_node_main PRIVATE dkv_options
 dkv_cold(dkv_node_main -Og)
 # main() is in a library, because a program's own sources are linked before the HOT libraries.
 dkv_program(distrikvd SOURCES memory/large_blocks.cpp USES dkv_node_main
-  HOT dkv_messages dkv_topology dkv_runtime dkv_store dkv_shard_parts dkv_shard_roles dkv_node_actors dkv_client dkv_coordinator dkv_http dkv_json)
+  HOT dkv_messages dkv_topology dkv_runtime dkv_store dkv_shard_parts dkv_shard_roles dkv_client dkv_coordinator dkv_http dkv_json)
 install(TARGETS distrikvd)
