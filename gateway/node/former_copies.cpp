@@ -5,12 +5,12 @@
 #include <vector>
 
 #include "actors/log/log_history.hpp"
+#include "actors/replica/former_copy.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
+#include "actors/store/reserved/reserved_summary.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "gateway/node/folder/delete_copy.hpp"
 #include "gateway/node/folder/survey_log.hpp"
-#include "topology/cut.hpp"
-#include "topology/last_moves.hpp"
 
 namespace dkv {
 
@@ -38,7 +38,6 @@ bool are_records_confirmed(const ClusterView& view, const ShardInfo* shard) {
 
 /// N7: whether the history of the shard's primary lacks this event. Nothing if the primary does not say.
 std::optional<bool> lacks(Observer& client, const ClusterView& view, const ShardInfo& shard, Position event) {
-  if (!view.topology->format_9) return false;
   const auto primary =
       std::ranges::find(view.answers, shard.primary, [](const Answer& one) { return one.node->id; });
   const auto answers = client.maintain({{primary->node->rpc, {shard.id, rpc::Service::epochs, ""}}});
@@ -49,9 +48,8 @@ std::optional<bool> lacks(Observer& client, const ClusterView& view, const Shard
 /// Empty if they cannot be read.
 EpochList stored_epochs(const std::filesystem::path& folder, ShardId shard) {
   const auto store = LmdbStore::open(folder / "store", shard);
-  if (!store) return {};
-  const auto list = (*store)->get(kEpochsKey);
-  return list && *list ? EpochList::decode((*list)->value) : EpochList{};
+  const auto list = store ? read_epochs(**store) : store.error();
+  return list ? *list : EpochList{};
 }
 
 }  // namespace
@@ -108,13 +106,17 @@ void FormerCopies::dispose_of(const std::filesystem::path& folder, Copy& copy, c
   const ShardInfo* shard =
       copy.shard ? topology.find_shard(*copy.shard) : topology.find_shard(copy.shard_name);
   const ShardId id = shard != nullptr ? shard->id : copy.shard.value_or(ShardId{});
+  const FormerVerdict verdict = judge_former_copy(topology, id, copy.head, copy.committed, [&] {
+    if (copy.epochs.empty() && !copy.is_empty) copy.epochs = stored_epochs(folder, id);
+    return copy.epochs;
+  });
   std::optional<bool> must_keep;
-  if (copy.is_empty || may_hold_lost_writes(topology, id, copy.head.epoch)) {
+  if (copy.is_empty || verdict == FormerVerdict::cut) {
     must_keep = !copy.is_empty;
   } else if (are_records_confirmed(view, shard)) {
-    if (shard == nullptr && topology.format_9 && copy.epochs.empty()) copy.epochs = stored_epochs(folder, id);
-    must_keep = shard != nullptr ? lacks(client, view, *shard, copy.committed)
-                                 : !were_writes_moved(topology, id, copy.head, copy.committed, copy.epochs);
+    must_keep = verdict == FormerVerdict::ask_primary && shard != nullptr
+                    ? lacks(client, view, *shard, copy.committed)
+                    : verdict != FormerVerdict::covered;
   }
   if (!must_keep) {
     if (!std::exchange(copy.is_wait_logged, true))

@@ -54,11 +54,17 @@ void ReservedSummary::load_note(Store& store) {
 }
 
 /// A list that was applied since the last checkpoint is newer than the store's.
+Result<EpochList> read_epochs(Store& store) {
+  const auto list = store.get(kEpochsKey);
+  if (!list) return list.error();
+  return *list ? EpochList::decode((*list)->value) : EpochList{};
+}
+
 void ReservedSummary::load_epochs(Store& store) {
   if (!epochs_.empty()) return;
-  const auto list = store.get(kEpochsKey);
+  auto list = read_epochs(store);
   if (!list) note_error_ = list.error();
-  if (list && *list) epochs_ = EpochList::decode((*list)->value);
+  if (list) epochs_ = std::move(*list);
 }
 
 void ReservedSummary::observe_reserved(const Event& event, Position position) {

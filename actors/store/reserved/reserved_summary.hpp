@@ -82,4 +82,7 @@ class ReservedSummary {
   LeaseIndex leases_;
 };
 
+/// Empty if the store has no list. Errors: those of Store::get().
+Result<EpochList> read_epochs(Store& store);
+
 }  // namespace dkv

@@ -2,9 +2,8 @@
 #include "actors/log/log_history.hpp"
 #include "actors/log/set_aside_file.hpp"
 #include "actors/member/member_actor.hpp"
+#include "actors/replica/former_copy.hpp"
 #include "tests/sim/world/sim_world.hpp"
-#include "topology/cut.hpp"
-#include "topology/last_moves.hpp"
 
 namespace dkv::sim {
 
@@ -34,8 +33,7 @@ FormerCopy read_former_copy(Folder folder) {
   if (!survey) return {};
   FormerCopy copy{survey->end, history.committed(*survey), history.epochs()};
   if (!copy.epochs.empty()) return copy;
-  if (const auto list = folder.store->get(kEpochsKey); list && *list)
-    copy.epochs = EpochList::decode((*list)->value);
+  if (const auto list = read_epochs(*folder.store)) copy.epochs = *list;
   return copy;
 }
 }  // namespace
@@ -88,17 +86,15 @@ void SimWorld::end_copy(NodeId id, ShardId shard) {
   if (places_copy(*node.told, id, shard)) return;  // it has one again
   if (const auto store = store_of(id, shard)) {
     const FormerCopy copy = read_former_copy(node.folders.at(shard));
-    const bool is_shard_removed = node.told->find_shard(shard) == nullptr;
-    const bool keeps_unproven =
-        static_cast<bool>(node.options.replica_rules.need_proof);  // N7 is N2 for a whole folder
-    const bool is_kept = may_hold_lost_writes(*node.told, shard, copy.head.epoch) ||
-                         (is_shard_removed && keeps_unproven &&
-                          !were_writes_moved(*node.told, shard, copy.head, copy.committed, copy.epochs));
-    const bool needs_proof = node.told->format_9 && !is_shard_removed && keeps_unproven;
+    const FormerVerdict verdict = judge_former_copy(
+        *node.told, shard, copy.head, copy.committed, [&] { return copy.epochs; },
+        node.options.replica_rules.need_proof);
+    const bool is_kept = verdict == FormerVerdict::cut || verdict == FormerVerdict::unmoved;
+    const bool needs_proof = verdict == FormerVerdict::ask_primary;
     std::vector<Folder>& kept = node.old_folders[shard].contents;
     if (is_kept || needs_proof) kept.insert(kept.begin(), node.folders.at(shard));
     node.old_folders[shard].unproven += is_kept && copy.head != Position{};
-    if (!is_kept && needs_proof) review_former_copy(id, shard, store.get(), copy.committed);
+    if (needs_proof) review_former_copy(id, shard, store.get(), copy.committed);
   }
   retire_copy(id, shard);
 }

@@ -1,0 +1,32 @@
+// Whether the folder of a removed copy may be deleted (C6, N7). A node and the simulator both ask here.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+
+#include "actors/safety_rule.hpp"
+#include "messages/reserved/epoch_list.hpp"
+#include "topology/cut.hpp"
+#include "topology/last_moves.hpp"
+
+namespace dkv {
+
+enum class FormerVerdict : std::uint8_t {
+  cut,          ///< keep it: the shard's history was cut since
+  unmoved,      ///< keep it: its shard is gone, and the last migration did not take all of its writes
+  ask_primary,  ///< keep it if the primary's epochs exclude its last committed event
+  covered,      ///< other copies have its writes
+};
+
+/// `epochs` returns the copy's own list. Only a copy of a removed shard needs it.
+inline FormerVerdict judge_former_copy(const Topology& topology, ShardId shard, Position head,
+                                       Position committed, const std::function<EpochList()>& epochs,
+                                       SafetyRule need_proof = {}) {
+  if (may_hold_lost_writes(topology, shard, head.epoch)) return FormerVerdict::cut;
+  if (!topology.format_9 || !need_proof) return FormerVerdict::covered;
+  if (topology.find_shard(shard) != nullptr) return FormerVerdict::ask_primary;
+  return were_writes_moved(topology, shard, head, committed, epochs()) ? FormerVerdict::covered
+                                                                       : FormerVerdict::unmoved;
+}
+
+}  // namespace dkv
