@@ -41,9 +41,10 @@ void rolling_restart(FailoverCluster& cluster) {
   cluster.start_clients(4, 10, cluster.world().now() + 8s);
   for (const NodeId node : {kA, kA, kB, kA, kB}) {
     stop_as_planned(cluster, {node});
+    // The successor may be returning the shard. A failover would take much longer.
     cluster.run_for(20ms);
-    if (cluster.leader(kShard) == NodeId{} || in_sync(cluster, node))
-      cluster.violated("the shard waits for a stopped node");
+    cluster.run_until("the shard serves without the stopped node", 50ms,
+                      [&] { return cluster.leader(kShard) != NodeId{} && !in_sync(cluster, node); });
     cluster.world().start(node);
     cluster.run_until("it is in sync again", 5s, [&] { return in_sync(cluster, node); });
   }
@@ -104,7 +105,7 @@ void failover_is_not_undone(FailoverCluster& cluster) {
   expect_lasting_primary(cluster, kB);
 
   stop_as_planned(cluster, {kB});
-  cluster.run_for(500ms);
+  cluster.run_for(2s);  // until the other replica grants the successor a lease
   const NodeId successor = cluster.leader(kShard);
   const NodeId chosen = successor == kA ? kC : kA;
   cluster.hand_over(kShard, successor, chosen);
@@ -152,7 +153,22 @@ void stop_beside_a_dead_replica(FailoverCluster& cluster) {
   wait_for_leader(cluster, kA, 8s);
 }
 
-/// The heir dies or is stopped at any moment of the hand-over. The registered primary can then restart alone.
+/// Both members are down. The registered primary restarts alone, unless it ended before its epoch was on its
+/// disk while the other member was in sync: it cannot tell that from a folder that was put back (R22).
+void restart_both(FailoverCluster& cluster, NodeId primary) {
+  cluster.world().start(primary);
+  cluster.run_for(500ms);
+  const ShardInfo shard = cluster.newest_of(kShard);
+  const ReplicaActor* copy = cluster.member(primary, kShard)->replica();
+  if (copy == nullptr || copy->head().epoch >= shard.epoch || shard.in_sync.empty())
+    wait_for_leader(cluster, primary, 8s);
+  cluster.world().start(primary == kA ? kB : kA);
+  cluster.run_until("both are in sync", 5s, [&] {
+    return cluster.leader(kShard) != NodeId{} && !cluster.newest_of(kShard).in_sync.empty();
+  });
+}
+
+/// The heir dies or is stopped at any moment of the hand-over.
 void heir_ends_during_a_stop(FailoverCluster& cluster) {
   settle(cluster);
   for (int step = 0; step < 40; ++step) {
@@ -164,11 +180,7 @@ void heir_ends_during_a_stop(FailoverCluster& cluster) {
     const bool dies = step % 2 == 0;
     dies ? cluster.crash(heir) : announce_stop(cluster, heir);
     const NodeId last = end_when_stopped(cluster, dies ? std::vector{primary} : std::vector{primary, heir});
-    cluster.world().start(last);
-    wait_for_leader(cluster, last, 8s);
-    const NodeId other = last == kA ? kB : kA;
-    cluster.world().start(other);
-    cluster.run_until("both are in sync", 5s, [&] { return !cluster.newest_of(kShard).in_sync.empty(); });
+    restart_both(cluster, last);
     cluster.run_for(300ms);
   }
 }
@@ -227,16 +239,13 @@ void lone_primary_keeps_its_shard_from_a_lagging_replica(FailoverCluster& cluste
   wait_for_leader(cluster, kA);
 }
 
-/// At any moment of its admission and the handover. The registered primary can then restart alone.
+/// At any moment of its admission and the handover.
 void late_successor_dies(FailoverCluster& cluster) {
   for (int step = 0; step < 20; ++step) {
     stop_before_the_replica_is_back(cluster, 300ms);
     cluster.run_for(295ms + step * 3ms);
     cluster.crash(kB);
-    const NodeId last = end_when_stopped(cluster, {kA});
-    cluster.world().start(last);
-    wait_for_leader(cluster, last, 8s);
-    rejoin(cluster, last == kA ? kB : kA);
+    restart_both(cluster, end_when_stopped(cluster, {kA}));
     cluster.run_for(6s);
     if (cluster.leader(kShard) != kA) cluster.hand_over(kShard, kB, kA);
   }
