@@ -2,7 +2,10 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <chrono>
+#include <csignal>
 #include <cstdio>
+#include <tuple>
+#include <unistd.h>
 
 #include "gateway/program/decimal_option.hpp"
 #include "tests/sim/clients/traffic.hpp"
@@ -50,6 +53,20 @@ bool judge(const std::vector<std::string>& violations) {
   for (const std::string& violation : violations) std::printf("  %s\n", violation.c_str());
   std::fflush(stdout);
   return violations.empty();
+}
+
+/// A crash ends even a run with --keep-going.
+void name_seed_on_crash(std::uint64_t seed) {
+  static std::string line;
+  line = "seed " + std::to_string(seed) + " has crashed\n";
+  std::fflush(stdout);
+  for (const int number : {SIGSEGV, SIGABRT}) {
+    std::signal(number, [](int caught) {
+      std::ignore = ::write(STDERR_FILENO, line.data(), line.size());
+      std::signal(caught, SIG_DFL);
+      std::raise(caught);
+    });
+  }
 }
 
 bool run_one(const Options& asked, std::uint64_t seed) {
@@ -226,6 +243,7 @@ int main(int argc, char** argv) {
   }
   std::uint64_t held = 0;
   for (std::uint64_t i = 0; i < options.count; ++i) {
+    name_seed_on_crash(options.first + i * options.step);
     held += run_one(options, options.first + i * options.step) ? 1U : 0U;
     if (held <= i && !keeps_going) return 1;
   }
