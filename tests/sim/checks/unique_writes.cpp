@@ -99,6 +99,13 @@ void UniqueWrites::note_owners() {
   }
 }
 
+void UniqueWrites::excuse_moved(const Topology& accepted) {
+  const TopologyPtr newest = cluster_.newest();
+  std::erase_if(required_, [&](std::size_t number) {
+    return accepted.owner_of(unique_key(number)) != newest->owner_of(unique_key(number));
+  });
+}
+
 void UniqueWrites::on_rollback() {
   Numbers committed;
   for (const NodeInfo& node : world_.topology().nodes) {

@@ -18,6 +18,9 @@ class UniqueWrites {
   /// Call before folders are replaced. A migration's source deletes its records, so from then on only the
   /// copies of the destination count as holding them.
   void note_owners();
+  /// Call it then too, with each newer topology that a keeper has accepted. It excuses the writes whose slots
+  /// that topology moves: their source cannot know that the destination is rolled back at this moment.
+  void excuse_moved(const Topology& accepted);
   /// Call after folders were replaced. Excuses the writes that no remaining disk knows to be committed.
   void on_rollback();
   /// The violations. Requires a cluster at rest.

@@ -1,5 +1,6 @@
 #include "tests/sim/faults/history_faults.hpp"
 
+#include "topology/codec.hpp"
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
 
@@ -59,6 +60,11 @@ void HistoryFaults::snapshot_or_roll_back() {
 void HistoryFaults::roll_back() {
   fork();
   writes_.note_owners();
+  for (const NodeInfo& node : world_.topology().nodes) {
+    const KeeperState* keeper = life_.keeper_of(node.id);
+    if (keeper != nullptr && accepted_version(*keeper) > cluster_.newest()->version)
+      writes_.excuse_moved(*decode_topology(keeper->topology));
+  }
   const std::uint64_t fate = random_.below(3);
   const Duration apart = random_.between(kHistoryStep, 3 * kHistoryStep);
   for (const auto& [node, image] : std::exchange(snapshots_, {})) {
