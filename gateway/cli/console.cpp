@@ -1,15 +1,21 @@
 #include "gateway/cli/console.hpp"
 
 #include <array>
+#include <atomic>
 #include <cerrno>
 #include <cstdio>
 #include <cstring>
 #include <iostream>
+#include <unistd.h>
 
 #include "gateway/text/escaping.hpp"
 #include "topology/access/keys.hpp"
 
 namespace dkv::cli {
+
+namespace {
+std::atomic<bool> has_progress_line = false;
+}  // namespace
 
 Result<std::string> read_stdin(std::size_t most_bytes) {
   std::string text;
@@ -52,7 +58,18 @@ int exit_code_of(Errc code) {
   }
 }
 
+void show_progress_line(const std::string& text) {
+  if (isatty(STDERR_FILENO) == 0) return;
+  std::fprintf(stderr, "\r\033[K%s", text.c_str());
+  has_progress_line = true;
+}
+
+void erase_progress_line() {
+  if (has_progress_line.exchange(false)) std::fputs("\r\033[K", stderr);
+}
+
 void print_escaped(std::string_view text, std::FILE* stream) {
+  erase_progress_line();
   std::fprintf(stream, "%s\n", escape_controls(text, "\n\t").c_str());
 }
 
@@ -68,6 +85,7 @@ int conclude(const Result<int>& result, bool json) { return result ? *result : r
 
 void print(const Json& json) {
   const std::string text = json.dump(2, ' ', false, Json::error_handler_t::replace);
+  erase_progress_line();
   std::puts(escape_json_controls(text).c_str());
 }
 

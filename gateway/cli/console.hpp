@@ -28,6 +28,10 @@ Result<void> write_stdout(std::string_view bytes);
 
 int exit_code_of(Errc code);
 
+/// Replaces the current line of stderr, if that is a terminal. print() and print_escaped() erase it first.
+void show_progress_line(const std::string& text);
+void erase_progress_line();
+
 /// Prints the text and a newline, with control characters other than newlines and tabs escaped. Use it for
 /// all text that comes from a user, a node or a file.
 void print_escaped(std::string_view text, std::FILE* stream = stdout);

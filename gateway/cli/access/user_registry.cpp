@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <map>
 #include <optional>
-#include <thread>
 
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/printable.hpp"
+#include "gateway/cli/wait.hpp"
 #include "gateway/coordinator/errors.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "topology/access/credentials.hpp"
@@ -18,7 +18,6 @@ namespace dkv::cli {
 namespace {
 
 using namespace std::chrono_literals;
-using Steady = std::chrono::steady_clock;
 
 /// A dead node delays a revocation by this much.
 constexpr std::chrono::milliseconds kObserverDeadline = 2s;
@@ -39,12 +38,9 @@ Result<UserRegistry> UserRegistry::open(const GlobalOptions& options) {
   if (!made) return made.error();
   UserRegistry registry(*made);
   registry.credentials_path_ = credentials_path(options);
-  const auto until = Steady::now() + made->deadline;
+  const Wait wait("a node", made->deadline);
   Result<void> read = registry.read_users();
-  while (!read && is_transient(read.error()) && Steady::now() < until) {
-    std::this_thread::sleep_for(kRetryPause);
-    read = registry.read_users();
-  }
+  while (!read && is_transient(read.error()) && wait.try_pause(kRetryPause)) read = registry.read_users();
   if (!read && read.error().code == Errc::forbidden)  // the status that it asked for needs only a monitor
     return Error{Errc::forbidden, "user commands need the role admin"};
   if (!read) return read.error();
@@ -141,28 +137,28 @@ Result<void> UserRegistry::send(const rpc::Control& command) {
   // An older node would only call the command malformed.
   if (auto enabled = check_expiry_enabled(topology_, command); !enabled) return enabled;
   std::optional<Error> undecided;
-  std::optional<Steady::time_point> until;  // from the first failure, which may itself take the whole timeout
+  std::optional<Wait> wait;  // from the first failure, which may itself take the whole timeout
   while (true) {
     const auto answer = commander_.control(endpoints_.front(), command);
     if (answer) return {};
     // A missing user is a usage error, unlike a missing key.
     if (answer.error().code == Errc::not_found) return Error{Errc::bad_request, answer.error().message};
     if (answer.error().code == Errc::unknown_outcome) undecided = answer.error();
-    if (!until) until = Steady::now() + options_.deadline;
-    if (!is_transient(answer.error()) || Steady::now() >= *until) return undecided.value_or(answer.error());
+    if (!wait) wait.emplace("the cluster", options_.deadline);
+    if (!is_transient(answer.error()) || !wait->try_pause(kRetryPause))
+      return undecided.value_or(answer.error());
     std::rotate(endpoints_.begin(), endpoints_.begin() + 1, endpoints_.end());
-    std::this_thread::sleep_for(kRetryPause);
   }
 }
 
 /// So that the next command sees the change at any node.
 std::vector<std::string> UserRegistry::await_nodes(bool ends_own_token) {
-  const auto until = Steady::now() + kSpreadsWithin;
+  const Wait wait("the nodes to confirm", kSpreadsWithin);
   std::map<std::string, std::string> behind = names_;
   std::vector<std::string> awaited = endpoints_;
   std::uint64_t newest = 0;
   bool ends_own_rights = ends_own_token;
-  while (!awaited.empty() && Steady::now() < until) {
+  while (!awaited.empty() && wait.has_time()) {
     const auto statuses = observer_.status(awaited);
     for (const auto& status : statuses) {
       if (status) newest = std::max(newest, status->topology_version);
@@ -179,7 +175,7 @@ std::vector<std::string> UserRegistry::await_nodes(bool ends_own_token) {
       }
     }
     awaited = std::move(still_awaited);
-    if (!awaited.empty()) std::this_thread::sleep_for(kRetryPause);
+    if (!awaited.empty()) wait.pause(kRetryPause);
   }
   std::vector<std::string> names;
   names.reserve(behind.size());

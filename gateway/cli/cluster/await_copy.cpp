@@ -1,9 +1,9 @@
 #include "gateway/cli/cluster/await_copy.hpp"
 
 #include <chrono>
-#include <thread>
 
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "gateway/diagnosis/fill_progress.hpp"
 #include "messages/compat.hpp"
@@ -53,16 +53,17 @@ Result<void> await_copy(const GlobalOptions& options, const std::string& shard, 
   Observer observer(with_deadline(*made, kFillStatusTimeout));
   std::string noted;
   auto note_at = std::chrono::steady_clock::now();
-  for (auto filling_at = std::chrono::steady_clock::now();; std::this_thread::sleep_for(kFillPause)) {
-    const auto asked_at = std::chrono::steady_clock::now();
+  for (Wait wait("the copy", options.timeout.value_or(kDefaultTimeout));; wait.pause(kFillPause)) {
+    const bool had_time = wait.has_time();
     const auto fill = look_at_fill(observer, shard, node);
-    if (!fill && asked_at - filling_at >= options.timeout.value_or(kDefaultTimeout)) return fill.error();
+    if (!fill && !had_time) return fill.error();
     if (!fill) continue;
     if (fill->is_in_sync) return {};
-    filling_at = std::chrono::steady_clock::now();
-    if (fill->note.empty() || fill->note == noted || filling_at < note_at) continue;
+    wait.restart();
+    const auto now = std::chrono::steady_clock::now();
+    if (fill->note.empty() || fill->note == noted || now < note_at) continue;
     noted = fill->note;
-    note_at = filling_at + kFillNoteInterval;
+    note_at = now + kFillNoteInterval;
     print_escaped(std::string("shard ").append(shard).append(" on ").append(node).append(": ").append(noted),
                   stderr);
   }

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <cstdint>
 #include <set>
-#include <thread>
 #include <utility>
 
 #include "gateway/cli/cluster/table.hpp"
+#include "gateway/cli/wait.hpp"
 #include "gateway/node/folder/data_folder.hpp"
 #include "messages/compat_requests.hpp"
 #include "topology/members.hpp"
@@ -77,6 +77,7 @@ std::vector<CompactedCopy*> CompactionRun::active_copies() {
 Result<void> CompactionRun::run(Observer& client) {
   const std::string query = encode(query_);
   ProgressMeter meter("Compacting", ProgressMeter::Unit::bytes);
+  const Wait wait(Wait::kSilent);
   for (auto active = active_copies(); !active.empty(); active = active_copies()) {
     std::vector<MaintenanceCall> calls;
     calls.reserve(active.size());
@@ -90,8 +91,7 @@ Result<void> CompactionRun::run(Observer& client) {
       if (auto taken = take(answers[i], *active[i]); !taken) return taken;
     }
     if (!query_.only_estimates) show_progress(meter);
-    if (std::ranges::none_of(active, &CompactedCopy::is_over))
-      std::this_thread::sleep_for(kCompactPollInterval);
+    if (std::ranges::none_of(active, &CompactedCopy::is_over)) wait.pause(kCompactPollInterval);
   }
   return {};
 }

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <map>
-#include <thread>
 #include <utility>
 
 #include "gateway/node/folder/data_folder.hpp"
@@ -58,7 +57,7 @@ std::uint64_t Comparison::estimate_keys(const std::vector<ShardId>& shards) {
 Result<ShardFindings> Comparison::compare(ShardId shard) {
   findings_ = {shard, {}};
   restarts_ = 0;
-  progressed_at_ = std::chrono::steady_clock::now();
+  wait_.restart();
   while (follow_topology()) {
     const Replies range = compare_range();
     if (range.failures.empty()) {
@@ -119,7 +118,7 @@ bool Comparison::follow_topology() {
       copies.front().problem = "the shard changes its primary too often";
       return false;
     }
-    progressed_at_ = std::chrono::steady_clock::now();
+    wait_.restart();
   }
   std::erase_if(copies, [&](const CopyFindings& copy) { return !is_member(*shard, copy.id); });
   return true;
@@ -163,12 +162,12 @@ Comparison::Replies Comparison::await_replicas(const verify::Query& query) {
       if (!answer) continue;
       if (answer->at != query.at) {
         behind.push_back(copy);
-        if (last && last->at < answer->at) progressed_at_ = std::chrono::steady_clock::now();
+        if (last && last->at < answer->at) wait_.restart();
       }
       last = std::move(answer);
     }
     if (behind.empty() || is_stalled()) break;
-    std::this_thread::sleep_for(pause);
+    wait_.pause(pause);
   }
   for (const std::size_t copy : behind)
     range.failures.push_back({copy, {Errc::unavailable, "it is behind the primary and is not catching up"}});
@@ -198,7 +197,7 @@ void Comparison::take(const Replies& range) {
     from_ = expected->end.empty() ? std::nullopt : std::optional(expected->end);
   }
   options_.on_range(is_settled ? expected->user_keys : 0, expected->bytes);
-  progressed_at_ = std::chrono::steady_clock::now();
+  wait_.restart();
 }
 
 /// Such as in the log or the expiry index. A copy may have been repaired since the view was taken.
@@ -218,7 +217,7 @@ void Comparison::add_known_damage() {
 void Comparison::search_for_damage(std::size_t replica) {
   CopyFindings& copy = findings_.copies[replica];
   verify::Query query{.run = run_, .from = from_.value_or(""), .max_bytes = options_.range_bytes};
-  progressed_at_ = std::chrono::steady_clock::now();
+  wait_.restart();
   while (!is_stalled()) {
     const ShardInfo* shard = view_.topology->find_shard(findings_.id);
     if (shard == nullptr || !is_member(*shard, copy.id)) return;
@@ -230,12 +229,12 @@ void Comparison::search_for_damage(std::size_t replica) {
       options_.on_range(answer->user_keys, answer->bytes);
       if (answer->end.empty()) return;
       query.from = answer->end;
-      progressed_at_ = std::chrono::steady_clock::now();
+      wait_.restart();
     } else if (const Error& error = replies.failures.front().error; error.code == Errc::corrupt) {
       copy.damage = copy.problem = error.message;
       return;
     } else {
-      std::this_thread::sleep_for(kComparisonRetryPause);
+      wait_.pause(kComparisonRetryPause);
       if (auto view = look_at_cluster(client_)) view_ = std::move(*view);
     }
   }
@@ -248,7 +247,7 @@ Result<void> Comparison::recover(const std::vector<Failure>& failures) {
     const Errc code = failure.error.code;
     if (code == Errc::forbidden || code == Errc::unauthenticated) return failure.error;
   }
-  std::this_thread::sleep_for(kComparisonRetryPause);
+  wait_.pause(kComparisonRetryPause);
   if (auto view = look_at_cluster(client_)) view_ = std::move(*view);
   const ShardInfo* shard = view_.topology->find_shard(findings_.id);
   if (shard == nullptr || shard->primary != findings_.copies.front().id) return {};
@@ -263,7 +262,7 @@ Result<void> Comparison::recover(const std::vector<Failure>& failures) {
     copy.problem = is_old      ? "its release does not support verify; upgrade the node"
                    : is_silent ? "the node is unreachable"
                                : error.message;
-    progressed_at_ = std::chrono::steady_clock::now();
+    wait_.restart();
   }
   return {};
 }

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "messages/verify.hpp"
 
@@ -92,7 +93,7 @@ class Comparison {
   std::vector<std::size_t> active_replicas() const;
   Replies ask(const std::vector<std::size_t>& copies, const verify::Query& query);
   MaintenanceCall call(ShardId shard, NodeId node, const verify::Query& query) const;
-  bool is_stalled() const { return std::chrono::steady_clock::now() - progressed_at_ >= options_.patience; }
+  bool is_stalled() const { return !wait_.has_time(); }
 
   Observer& client_;
   ClusterView view_;
@@ -105,7 +106,7 @@ class Comparison {
   std::optional<std::string> from_;  // the next range; nothing at the end
   bool lists_keys_ = false;          // set while ranges differ
   int restarts_ = 0;
-  std::chrono::steady_clock::time_point progressed_at_;
+  Wait wait_{Wait::kSilent, options_.patience};
 };
 
 }  // namespace dkv::cli

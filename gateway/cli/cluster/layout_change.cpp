@@ -6,11 +6,11 @@
 #include <cstdio>
 #include <map>
 #include <optional>
-#include <thread>
 #include <tuple>
 
 #include "gateway/cli/cluster/spread_primaries.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/fill_progress.hpp"
 #include "gateway/diagnosis/moves.hpp"
 #include "messages/compat.hpp"
@@ -312,11 +312,9 @@ class LayoutProgress {
 };
 
 /// New keepers vote only once they have been admitted. Until then the cluster may have no majority.
-void await_keepers(Observer& observer, std::chrono::duration<double> patience) {
-  const auto until = std::chrono::steady_clock::now() + patience;
-  while (std::chrono::steady_clock::now() < until) {
+void await_keepers(Observer& observer, std::chrono::milliseconds patience) {
+  for (const Wait wait("the keepers", patience); wait.has_time(); wait.pause(kBetweenQuestions)) {
     if (const auto view = look_at_cluster(observer); view && view->has_register_majority()) return;
-    std::this_thread::sleep_for(kBetweenQuestions);
   }
 }
 
@@ -330,8 +328,8 @@ Result<std::string> run_layout_command(const GlobalOptions& options, rpc::Contro
   Sender sender(with_deadline(*made, kLayoutAnswersWithin));
   const auto patience = options.timeout.value_or(kDefaultTimeout);
   // The timeout runs from the first failure, because waiting for one dead node can use all of it.
-  constexpr auto kNotFailing = std::chrono::steady_clock::time_point::max();
-  auto failing_since = kNotFailing;
+  Wait wait("the change", patience);
+  bool is_failing = false;
   std::optional<Error> undecided;  // an attempt that may still take effect
   std::string told, shown;         // last
   const auto tell = [](std::string text, std::string& last) {
@@ -352,10 +350,9 @@ Result<std::string> run_layout_command(const GlobalOptions& options, rpc::Contro
         print_escaped(std::string("nothing was changed: ") + why_no_effect(command.action), stderr);
       return done;
     }
-    const auto now = std::chrono::steady_clock::now();
     const Error& why = done.error();
     if (const auto step = compat::step_in_progress(why)) {
-      failing_since = kNotFailing;
+      is_failing = false;
       undecided.reset();
       tell(*step, told);
       tell(progress.look(observer, command), shown);
@@ -365,10 +362,10 @@ Result<std::string> run_layout_command(const GlobalOptions& options, rpc::Contro
       return why;
     } else {
       if (why.code == Errc::unknown_outcome) undecided = why;
-      failing_since = std::min(failing_since, now);
-      if (now - failing_since >= patience) return undecided.value_or(why);
+      if (!std::exchange(is_failing, true)) wait.restart();
+      if (!wait.has_time()) return undecided.value_or(why);
     }
-    std::this_thread::sleep_for(kBetweenQuestions);
+    wait.pause(kBetweenQuestions);
   }
 }
 

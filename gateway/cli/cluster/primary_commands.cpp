@@ -4,11 +4,11 @@
 #include <algorithm>
 #include <cstdio>
 #include <optional>
-#include <thread>
 
 #include "gateway/cli/cluster/promotion_risk.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "gateway/diagnosis/keeper_findings.hpp"
 #include "topology/members.hpp"
@@ -51,7 +51,7 @@ class Attempt {
     Client client(with_deadline(options_, std::max(std::min(kLastCommandTime, options_.deadline), left())));
     return client.control(node.rpc, std::move(control));
   }
-  void pause() const { std::this_thread::sleep_for(std::min(kPause, left())); }
+  std::chrono::milliseconds interval() const { return std::min(kPause, left()); }
 
  private:
   std::chrono::milliseconds left() const {
@@ -85,7 +85,7 @@ Result<const ShardInfo*> find(const ClusterView& view, const std::string& shard_
 
 /// The view in which the shard is served in a later epoch. Errors: unavailable when time was up before.
 Result<ClusterView> await_new_primary(const Attempt& attempt, const ShardInfo& before) {
-  while (true) {
+  for (const Wait wait("the new primary");; wait.pause(attempt.interval())) {
     auto view = attempt.look();
     if (!view && !attempt.has_time()) return view.error();
     if (view) {
@@ -97,12 +97,12 @@ Result<ClusterView> await_new_primary(const Attempt& attempt, const ShardInfo& b
                                             " does not serve the shard yet: see distrikv status"};
       }
     }
-    attempt.pause();
   }
 }
 
 int report_leader(const GlobalOptions& options, const Attempt& attempt, const ShardInfo& shard,
                   const std::string& leader, const std::string& before, const std::string& done) {
+  erase_progress_line();  // a failover may still be in its Wait
   if (options.json) {
     print({{"shard", shard.name},
            {"from", before},
@@ -167,7 +167,7 @@ Result<ClusterView> begin_register_anew(const Attempt& attempt, const ShardInfo&
                                         const NodeInfo& node) {
   Error last{Errc::unavailable, "the keepers have not recovered yet"};
   Clock::time_point ask_at{};
-  while (attempt.has_time()) {
+  for (const Wait wait("the keepers"); attempt.has_time(); wait.pause(attempt.interval())) {
     auto view = attempt.look();
     if (view && !is_isolated(*view, node)) return view;
     if (Clock::now() >= ask_at) {
@@ -177,7 +177,6 @@ Result<ClusterView> begin_register_anew(const Attempt& attempt, const ShardInfo&
       if (last.code != Errc::unavailable && last.code != Errc::overloaded) return last;
       ask_at = Clock::now() + kBeginAnew;
     }
-    attempt.pause();
   }
   last.message += ". Timed out; run the command again to continue";
   return last;
@@ -192,26 +191,23 @@ bool is_led_anew(const ClusterView& view, const ShardInfo& before) {
 /// Members that all answer find out who of them has everything, and that one leads. Waits for it, or until it
 /// is clear that nobody will.
 Result<ClusterView> await_a_leader(const Attempt& attempt, const ShardInfo& shard, const NodeInfo& node) {
-  const Clock::time_point until = Clock::now() + kFindPrimary;
-  while (true) {
+  for (const Wait wait("a primary", kFindPrimary);; wait.pause(attempt.interval())) {
     auto view = attempt.look();
     const MemberStatus* copy = view ? view->member(node.id, shard.id) : nullptr;
     const bool all_answer =
         view && std::all_of(view->answers.begin(), view->answers.end(),
                             [&](const Answer& one) { return one.status || !is_member(shard, one.node->id); });
     const bool is_clear = copy != nullptr && is_known(*copy) && !all_answer;
-    if (is_clear || (view && is_led_anew(*view, shard)) || Clock::now() >= until || !attempt.has_time())
+    if (is_clear || (view && is_led_anew(*view, shard)) || !wait.has_time() || !attempt.has_time())
       return view;
-    attempt.pause();
   }
 }
 
 /// Tries again while nothing was done: the copy may still be opening its log.
 Result<std::string> force(const Attempt& attempt, const ShardInfo& shard, const NodeInfo& node) {
-  while (true) {
+  for (const Wait wait("the promotion");; wait.pause(attempt.interval())) {
     auto done = attempt.ask(node, {rpc::ControlAction::promote, shard.name, node.name});
     if (done || done.error().code != Errc::unavailable || !attempt.has_time()) return done;
-    attempt.pause();
   }
 }
 
@@ -302,13 +298,12 @@ class FailoverCommand final : public Command {
     const Attempt attempt(std::move(*made));
     std::optional<Error> last;
     // Who is primary may change between being told and being asked.
-    while (true) {
+    for (const Wait wait("the handover");; wait.pause(attempt.interval())) {
       Error why;
       if (const auto code = try_failover(options, attempt, shard_name_, to_, why)) return *code;
       // A try that time cut short says only that.
       if (!last || attempt.has_time()) last = std::move(why);
       if (!attempt.has_time()) return *last;
-      attempt.pause();
     }
   }
 
@@ -382,8 +377,9 @@ class PromoteCommand final : public Command {
   Result<ClusterView> await_open_replica(const Attempt& looking) const {
     auto view = looking.look();
     if (!view && view.error().code == Errc::forbidden) return view;
+    const Wait wait("the replica");
     while ((!view || is_opening_copy(*view, shard_name_, to_)) && looking.has_time()) {
-      looking.pause();
+      wait.pause(looking.interval());
       // An answer that the deadline has cut short would show nodes as down.
       if (auto next = looking.look(); !view || looking.has_time()) view = std::move(next);
     }

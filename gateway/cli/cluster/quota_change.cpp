@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <chrono>
 #include <functional>
-#include <thread>
 
 #include "gateway/cli/cluster/layout_change.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/quota_findings.hpp"
 #include "gateway/text/quota_text.hpp"
 #include "gateway/text/quota_warnings.hpp"
@@ -96,13 +96,12 @@ Result<ClusterView> look_at_quotas(const GlobalOptions& options) {
   const auto made = quota_observer_options(options);
   if (!made) return made.error();
   Observer observer(*made);
-  const auto until = std::chrono::steady_clock::now() + options.timeout.value_or(kDefaultTimeout);
-  for (;; std::this_thread::sleep_for(kQuotaLookInterval)) {
+  const Wait wait("a node", options.timeout.value_or(kDefaultTimeout));
+  while (true) {
     auto view = look_at_cluster(observer);
     if (view && view->silent_nodes().size() == view->answers.size())
       view = Error{Errc::unavailable, "no node is reachable"};
-    if (view || view.error().code != Errc::unavailable || std::chrono::steady_clock::now() >= until)
-      return view;
+    if (view || view.error().code != Errc::unavailable || !wait.try_pause(kQuotaLookInterval)) return view;
   }
 }
 
@@ -117,9 +116,9 @@ Result<ClusterView> set_quotas(const GlobalOptions& options, const std::vector<Q
   const auto enforces_all = [&](const NodeStatus& node) {
     return std::ranges::all_of(quotas, [&](const Quota& one) { return counted_quota(node, one); });
   };
-  auto counting_at = std::chrono::steady_clock::now();  // when nothing was last known to be in the way
-  auto report_at = counting_at + kQuotaProgressInterval;
-  for (;; std::this_thread::sleep_for(kQuotaLookInterval)) {
+  Wait wait("the quota to take effect", options.timeout.value_or(kDefaultTimeout));
+  auto report_at = std::chrono::steady_clock::now() + kQuotaProgressInterval;
+  for (;; wait.pause(kQuotaLookInterval)) {
     auto view = look_at_cluster(observer);
     std::string obstacle = quota_obstacle(view);
     if (obstacle.empty() && holds_at_nodes(*view, enforces_all)) return view;
@@ -129,8 +128,9 @@ Result<ClusterView> set_quotas(const GlobalOptions& options, const std::vector<Q
     if (obstacle.empty() && !std::ranges::all_of(quotas, is_stored))
       obstacle = "another command has changed it";
     const auto now = std::chrono::steady_clock::now();
-    if (obstacle.empty()) counting_at = now;
-    if (now - counting_at > options.timeout.value_or(kDefaultTimeout)) {
+    if (obstacle.empty()) {
+      wait.restart();
+    } else if (!wait.has_time()) {
       return Error{Errc::unavailable, "the quota was stored, but is not in force everywhere: " + obstacle +
                                           ". See distrikv status and distrikv quota list"};
     }
@@ -150,11 +150,10 @@ Result<void> remove_quota(const GlobalOptions& options, const std::string& prefi
   const auto lacks_it = [&](const NodeStatus& node) {
     return std::ranges::count(node.quotas, prefix, &QuotaStatus::prefix) == 0;
   };
-  const auto until = std::chrono::steady_clock::now() + options.timeout.value_or(kDefaultTimeout);
-  for (;; std::this_thread::sleep_for(kQuotaLookInterval)) {
+  const Wait wait("the nodes to confirm", options.timeout.value_or(kDefaultTimeout));
+  do {
     if (const auto view = look_at_quotas(options); view && holds_at_nodes(*view, lacks_it)) return {};
-    if (std::chrono::steady_clock::now() >= until) break;
-  }
+  } while (wait.try_pause(kQuotaLookInterval));
   warn("a node may enforce the quota until it reaches the keepers. See distrikv status");
   return {};
 }

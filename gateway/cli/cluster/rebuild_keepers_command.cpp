@@ -2,11 +2,11 @@
 #include <algorithm>
 #include <chrono>
 #include <cstdio>
-#include <thread>
 
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
+#include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/keeper_findings.hpp"
 
 namespace dkv::cli {
@@ -83,8 +83,7 @@ class RebuildKeepersCommand final : public Command {
   }
 
   static Result<void> await_rebuild(const ClientOptions& client, std::uint64_t old_version) {
-    const auto deadline = std::chrono::steady_clock::now() + client.deadline;
-    for (; std::chrono::steady_clock::now() < deadline; std::this_thread::sleep_for(kKeeperSurveyPause)) {
+    for (const Wait wait("the keepers", client.deadline); wait.has_time(); wait.pause(kKeeperSurveyPause)) {
       const auto view = survey(client);
       if (view && view->topology->version > old_version && view->has_register_majority() &&
           !find_lost_keepers(*view))

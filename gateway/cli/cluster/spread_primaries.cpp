@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <chrono>
 #include <set>
-#include <thread>
 
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/global_options.hpp"
+#include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/primary_spread.hpp"
 #include "messages/compat.hpp"
 
@@ -38,17 +38,16 @@ class PrimarySpreader {
   }
 
   Result<std::string> run(const std::string& slots_result, std::chrono::milliseconds patience) {
-    auto deadline = std::chrono::steady_clock::now() + patience;
-    for (unsigned plans = 0; plans < kMaxSpreadPlans; std::this_thread::sleep_for(kSpreadPause)) {
+    Wait wait("the primaries", patience);
+    for (unsigned plans = 0; plans < kMaxSpreadPlans; wait.pause(kSpreadPause)) {
       const std::size_t before = handovers_;
       const auto version = step();
       if (version) return moved_.empty() ? slots_result : compat::done_in(*version);
-      const auto now = std::chrono::steady_clock::now();
       if (handovers_ > before) {
         ++plans;
-        deadline = now + patience;
+        wait.restart();
       }
-      if (now >= deadline || exit_code_of(version.error().code) == kUsage) return version.error();
+      if (!wait.has_time() || exit_code_of(version.error().code) == kUsage) return version.error();
     }
     return Error{Errc::unavailable, "the primaries keep changing: see distrikv status"};
   }

@@ -1,13 +1,13 @@
 // `distrikv top`: has the nodes sample their requests, and prints the busiest shards, clients and keys.
 #include <algorithm>
 #include <cmath>
-#include <thread>
 
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/long_task.hpp"
+#include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/traffic.hpp"
 
 namespace dkv::cli {
@@ -104,7 +104,7 @@ class TopCommand final : public Command {
     auto nodes = ask_for_traffic(client, *view, true);
     const auto has_report = [](const NodeTraffic& node) { return node.report.has_value(); };
     if (sampled_time(nodes) < kTopSampleTime && std::ranges::any_of(nodes, has_report)) {
-      std::this_thread::sleep_for(kTopSampleTime - sampled_time(nodes));
+      Wait("a traffic sample").pause(kTopSampleTime - sampled_time(nodes));
       nodes = ask_for_traffic(client, *view, true);
     }
     const bool with_keys = std::ranges::any_of(

@@ -3,13 +3,13 @@
 #include <chrono>
 #include <cstdio>
 #include <string>
-#include <thread>
 #include <utility>
 #include <vector>
 
 #include "gateway/cli/cluster/comparison_report.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/long_task.hpp"
+#include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/wire_problems.hpp"
 #include "messages/release_number.hpp"
 #include "messages/repair.hpp"
@@ -184,9 +184,8 @@ class VerifyReplicasCommand final : public Command {
   void await_rebuild(Observer& client, const ShardFindings& shard, NodeId node) const {
     ProgressMeter meter("Rebuilding", ProgressMeter::Unit::records);
     meter.set_total(shard.keys);
-    auto progressed_at = std::chrono::steady_clock::now();
-    while (std::chrono::steady_clock::now() - progressed_at < patience_) {
-      std::this_thread::sleep_for(kRebuildPollInterval);
+    for (Wait wait(Wait::kSilent, patience_); wait.has_time();) {
+      wait.pause(kRebuildPollInterval);
       const auto view = look_at_cluster(client);
       const MemberStatus* copy = view ? view->member(node, shard.id) : nullptr;
       if (copy == nullptr) continue;
@@ -196,10 +195,10 @@ class VerifyReplicasCommand final : public Command {
       }
       // The scrub of a large store takes long. The replica gives up by itself if it fails.
       if (copy->state == kAwaitingRepair && copy->damage.empty() && view->answers_at(shard.copies.front().id))
-        progressed_at = std::chrono::steady_clock::now();
+        wait.restart();
       if (copy->copied_records == 0 || copy->copied_records == meter.done()) continue;
       meter.set_done(copy->copied_records);
-      progressed_at = std::chrono::steady_clock::now();
+      wait.restart();
     }
   }
 

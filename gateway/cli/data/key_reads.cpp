@@ -1,11 +1,11 @@
 #include "gateway/cli/data/key_reads.hpp"
 
 #include <algorithm>
-#include <thread>
 #include <vector>
 
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
+#include "gateway/cli/wait.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv::cli {
@@ -53,11 +53,11 @@ Result<void> read_keys(Client& client, std::span<const std::string_view> keys,
   std::vector<UnreadKey> unread(keys.size());
   for (std::size_t i = 0; i < keys.size(); ++i)
     unread[i] = {i, needs_value ? std::uint32_t{kMaxKeyBytes} : kFirstReadBytes};
-  for (auto until = std::chrono::steady_clock::now() + patience; !unread.empty();) {
+  for (Wait wait(Wait::kSilent, patience); !unread.empty();) {
     const std::vector<UnreadKey> round = next_round(unread);
     auto results = read_round(client, keys, round);
-    const auto now = std::chrono::steady_clock::now();
-    if (std::ranges::any_of(results, is_answer, &OperationResult::code)) until = now + patience;
+    if (std::ranges::any_of(results, is_answer, &OperationResult::code)) wait.restart();
+    const bool has_time = wait.has_time();
     std::size_t failures = 0;
     for (std::size_t i = 0; i < round.size(); ++i) {
       const UnreadKey& key = round[i];
@@ -66,14 +66,14 @@ Result<void> read_keys(Client& client, std::span<const std::string_view> keys,
           found.code == Errc::bad_request && key.limit_bytes != UINT32_MAX;  // before 0.3.0
       if (lacks_limits || (found.omitted_bytes != 0 && (!needs_value || needs_value(key.index, found)))) {
         unread.push_back({.index = key.index, .known_bytes = found.omitted_bytes});
-      } else if ((found.code == Errc::too_large || passes_with_time(found.code)) && now < until) {
+      } else if ((found.code == Errc::too_large || passes_with_time(found.code)) && has_time) {
         unread.push_back(key);
         ++failures;
       } else if (auto taken = take(key.index, found); !taken) {
         return taken;
       }
     }
-    if (failures == round.size()) std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    if (failures == round.size()) wait.pause(std::chrono::milliseconds(100));
   }
   return {};
 }

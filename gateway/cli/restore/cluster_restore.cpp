@@ -3,7 +3,6 @@
 #include <cstdio>
 #include <memory>
 #include <numeric>
-#include <thread>
 #include <tuple>
 #include <utility>
 
@@ -15,6 +14,7 @@
 #include "gateway/cli/restore/restore_check.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/cli/restore/restore_marker.hpp"
+#include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "topology/plan/quota_plan.hpp"
 
@@ -81,12 +81,10 @@ class ClusterRestore {
   /// Repeats a call through a failover.
   template <class Call>
   auto patiently(const Call& call) const {
-    const auto until = Steady::now() + job_.patience;
+    const Wait wait(Wait::kSilent, job_.patience);
     auto result = call();
-    while (!result && passes_with_time(result.error().code) && Steady::now() < until) {
-      std::this_thread::sleep_for(std::chrono::milliseconds(100));
+    while (!result && passes_with_time(result.error().code) && wait.try_pause(std::chrono::milliseconds(100)))
       result = call();
-    }
     return result;
   }
 

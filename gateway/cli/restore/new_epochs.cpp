@@ -1,10 +1,10 @@
 #include "gateway/cli/restore/new_epochs.hpp"
 
 #include <string>
-#include <thread>
 #include <utility>
 
 #include "gateway/cli/global_options.hpp"
+#include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "messages/compat.hpp"
 #include "messages/compat_requests.hpp"
@@ -35,7 +35,8 @@ Result<std::uint64_t> version_above(std::uint64_t old_version) {
                                         " s behind the backup's topology version, so record versions could "
                                         "repeat. Set the clock"};
   }
-  for (; now <= old_version; now = unix_time_us()) std::this_thread::sleep_for(kRaisePause);
+  for (const Wait wait("this machine's clock"); now <= old_version; now = unix_time_us())
+    wait.pause(kRaisePause);
   return now;
 }
 
@@ -91,7 +92,7 @@ Result<void> raise_epochs(ClientOptions options, std::uint64_t old_version,
   if (!version) return version.error();
   Observer observer(with_deadline(options, kRaiseStatusTime));
   Client commander(with_deadline(std::move(options), kRaiseAnswerTime));
-  const auto until = std::chrono::steady_clock::now() + patience;
+  const Wait wait("new epochs", patience);
   bool is_chosen = false;
   while (true) {
     const auto view = look_at_cluster(observer);
@@ -104,8 +105,7 @@ Result<void> raise_epochs(ClientOptions options, std::uint64_t old_version,
     if (done) return {};
     if (done.error().code == Errc::forbidden)
       return Error{Errc::forbidden, "raising the epochs needs the role admin"};
-    if (done.error().code != Errc::unavailable || std::chrono::steady_clock::now() >= until) return done;
-    std::this_thread::sleep_for(kRaisePause);
+    if (done.error().code != Errc::unavailable || !wait.try_pause(kRaisePause)) return done;
   }
 }
 

@@ -1,12 +1,12 @@
 #include "gateway/cli/restore/rollback_plan.hpp"
 
 #include <algorithm>
-#include <thread>
 #include <utility>
 
 #include "gateway/cli/data/key_reads.hpp"
 #include "gateway/cli/data/leased_keys.hpp"
 #include "gateway/cli/restore/lmdb_scratch.hpp"
+#include "gateway/cli/wait.hpp"
 #include "gateway/text/file_lock_keys.hpp"
 
 namespace dkv::cli {
@@ -95,11 +95,11 @@ Result<void> RollbackPlan::inspect_extra_keys(std::vector<rpc::ScanItem>& items,
 
 /// Only a rollback waits for a shard. Any other restore can do without the scan.
 Result<ScanResult> RollbackPlan::scan(const ScanOptions& range) const {
-  const auto until = std::chrono::steady_clock::now() + job_.patience;
-  for (;; std::this_thread::sleep_for(kRollbackRetry)) {
+  const Wait wait(Wait::kSilent, job_.patience);
+  while (true) {
     auto page = job_.client.scan(range);
     if (page || !job_.settings.is_exact || !passes_with_time(page.error().code) ||
-        std::chrono::steady_clock::now() >= until)
+        !wait.try_pause(kRollbackRetry))
       return page;
   }
 }
@@ -146,7 +146,7 @@ Result<void> RollbackPlan::save_batch(const std::vector<Operation>& removes) {
 Result<void> RollbackPlan::delete_batch(std::vector<Operation> removes, KeyGroup& kept) {
   if (auto saved = save_batch(removes); !saved) return saved;
   std::vector<std::string_view> refused;
-  for (const auto until = std::chrono::steady_clock::now() + job_.patience; !removes.empty();) {
+  for (const Wait wait(Wait::kSilent, job_.patience); !removes.empty();) {
     const std::vector<Operation> sent = std::exchange(removes, {});
     const auto results = job_.client.execute(sent);
     for (std::size_t i = 0; i < sent.size(); ++i) {
@@ -154,13 +154,13 @@ Result<void> RollbackPlan::delete_batch(std::vector<Operation> removes, KeyGroup
       if (is_answer(code)) continue;
       if (code == Errc::condition_failed) {
         refused.push_back(sent[i].key);
-      } else if (passes_with_time(code) && std::chrono::steady_clock::now() < until) {
+      } else if (passes_with_time(code) && wait.has_time()) {
         removes.push_back(sent[i]);
       } else {
         return Error{code, "cannot delete " + printable(sent[i].key) + ": " + results[i].message};
       }
     }
-    if (!removes.empty()) std::this_thread::sleep_for(kRollbackRetry);
+    if (!removes.empty()) wait.pause(kRollbackRetry);
   }
   return read_keys(job_.client, refused, job_.patience, [&](std::size_t i, OperationResult& found) {
     if (found.code == Errc::ok) kept.add(refused[i]);
