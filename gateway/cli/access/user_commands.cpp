@@ -1,6 +1,7 @@
 // `distrikv user`: the users of a secure cluster and their grants.
 #include <algorithm>
 
+#include "gateway/admin/user_rules.hpp"
 #include "gateway/cli/access/new_token.hpp"
 #include "gateway/cli/access/user_registry.hpp"
 #include "gateway/cli/cluster/table.hpp"
@@ -98,10 +99,8 @@ void warn_of_surprises(const UserInput& input, const User& before) {
   const UserRole role = input.command.user.role;
   if (action == rpc::ControlAction::grant && before.role == UserRole::admin && role != UserRole::admin)
     warn("user " + before.name + " is still an admin and may do everything, until you revoke that role");
-  // A misspelt prefix would leave the access in place.
   for (const std::string& prefix : input.revoked) {
-    const auto matches = [&](const Grant& grant) { return grant.prefix.starts_with(prefix); };
-    if (std::none_of(before.grants.begin(), before.grants.end(), matches))
+    if (!has_grant_under(before, prefix))
       warn("user " + before.name + " had no grant that starts with " + printable(prefix));
   }
   if (action == rpc::ControlAction::revoke && role > before.role)
@@ -123,13 +122,13 @@ Result<int> run_user_command(const GlobalOptions& options, UserInput& input) {
   if (const auto valid = complete_grants(input); !valid) return valid.error();
   if (input.expires_at_s) set_expiry(input.command, *input.expires_at_s);
   const User& user = input.command.user;
-  const bool names_rights = !user.grants.empty() || user.role != UserRole::user;
   switch (input.command.action) {
     case rpc::ControlAction::grant:
-      if (!names_rights) return Error{Errc::bad_request, "nothing to grant: use --read, --write or --role"};
+      if (!names_rights(user))
+        return Error{Errc::bad_request, "nothing to grant: use --read, --write or --role"};
       return change_user(options, input, "updated user " + user.name);
     case rpc::ControlAction::revoke:
-      if (!names_rights)
+      if (!names_rights(user))
         return Error{Errc::bad_request, "nothing to revoke: use --prefix, --all-prefixes or --role"};
       return change_user(options, input, "user " + user.name + " does not have these rights now");
     case rpc::ControlAction::remove_user:

@@ -4,6 +4,7 @@
 #include <map>
 #include <optional>
 
+#include "gateway/admin/user_rules.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/wait.hpp"
@@ -97,10 +98,9 @@ Result<void> UserRegistry::read_users() {
 }
 
 Result<User> UserRegistry::find(const std::string& name) const {
-  for (const User& user : users_) {
-    if (user.name == name) return user;
-  }
-  return Error{Errc::bad_request, "there is no user \"" + name + '"'};
+  auto user = find_user(users_, name);
+  if (!user) return Error{Errc::bad_request, user.error().message};
+  return user;
 }
 
 Result<void> UserRegistry::rehearse(rpc::Control command) {

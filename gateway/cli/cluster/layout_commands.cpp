@@ -1,6 +1,7 @@
 // `distrikv node`, `shard`, `rebalance`, `min-in-sync`, `enable` and the settings of `heal` and
 // `compression`. Each builds a control request for run_layout_command().
 
+#include "gateway/admin/layout_requests.hpp"
 #include "gateway/cli/cluster/await_copy.hpp"
 #include "gateway/cli/cluster/layout_change.hpp"
 #include "gateway/cli/commands.hpp"
@@ -31,11 +32,7 @@ struct LayoutInput {
   bool clears_zone = false;
   std::uint64_t weight = 0;  // 0: not given
   std::uint64_t copies = 0;
-  std::uint64_t limit_mib = 0;
-  bool pauses = false;
-  bool resumes = false;
-  bool stops = false;
-  bool moves_copies = false;
+  RebalanceOptions rebalance;
   bool waits = false;
   std::chrono::milliseconds duration{};
 };
@@ -120,15 +117,16 @@ void declare_remove_copy(Usage& usage, LayoutInput& input) {
 }
 
 void declare_rebalance(Usage& usage, LayoutInput& input) {
-  const Option limit =
-      usage
-          .option("--limit", "MIB", input.limit_mib, "Limit each migration and each new replica to MIB MiB/s")
-          .range(1, 1'000'000);
+  const Option limit = usage
+                           .option("--limit", "MIB", input.rebalance.limit_mib,
+                                   "Limit each migration and each new replica to MIB MiB/s")
+                           .range(1, 1'000'000);
   Option::exclusive(
-      {limit, usage.flag("--pause", input.pauses, "Pause migration and the moves of --copies"),
-       usage.flag("--resume", input.resumes, "End the pause and remove the limit"),
-       usage.flag("--stop", input.stops, "Cancel migration and the moves of --copies"),
-       usage.flag("--copies", input.moves_copies, "Move replicas instead, until each node has its share")});
+      {limit, usage.flag("--pause", input.rebalance.pauses, "Pause migration and the moves of --copies"),
+       usage.flag("--resume", input.rebalance.resumes, "End the pause and remove the limit"),
+       usage.flag("--stop", input.rebalance.stops, "Cancel migration and the moves of --copies"),
+       usage.flag("--copies", input.rebalance.moves_copies,
+                  "Move replicas instead, until each node has its share")});
 }
 
 void declare_heal_after(Usage& usage, LayoutInput& input) {
@@ -172,13 +170,8 @@ Result<void> complete_request(LayoutInput& input) {
     compat::set_min_in_sync(request, input.copies);
   } else if (action == set_healing || action == pause_healing) {
     compat::set_heal_ms(request, static_cast<std::uint64_t>(input.duration.count()));
-  } else if (input.moves_copies) {
-    request.action = rebalance_copies;
-  } else if (input.stops) {
-    request.action = stop_moves;
-  } else if (input.pauses || input.resumes || input.limit_mib != 0) {
-    request.action = limit_moves;
-    compat::set_move_rate_kib(request, input.resumes ? kAnyMoveRate : input.limit_mib << 10);  // 0 pauses
+  } else if (action == rebalance) {
+    apply_rebalance_options(input.rebalance, request);
   }
   return {};
 }

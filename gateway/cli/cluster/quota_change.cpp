@@ -4,12 +4,12 @@
 #include <chrono>
 #include <functional>
 
+#include "gateway/admin/quota_warnings.hpp"
 #include "gateway/cli/cluster/layout_change.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/quota_findings.hpp"
 #include "gateway/text/quota_text.hpp"
-#include "gateway/text/quota_warnings.hpp"
 #include "topology/plan/quota_plan.hpp"
 
 namespace dkv::cli {

@@ -1,6 +1,7 @@
 // `distrikv quota set`, `quota list` and `quota remove`.
 #include <algorithm>
 
+#include "gateway/admin/quota_warnings.hpp"
 #include "gateway/cli/cluster/quota_change.hpp"
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/commands.hpp"
@@ -9,7 +10,6 @@
 #include "gateway/diagnosis/quota_findings.hpp"
 #include "gateway/json/json.hpp"
 #include "gateway/text/quota_text.hpp"
-#include "gateway/text/quota_warnings.hpp"
 
 namespace dkv::cli {
 

@@ -2,8 +2,9 @@
 
 #include <algorithm>
 #include <array>
-#include <tuple>
+#include <utility>
 
+#include "gateway/admin/layout_requests.hpp"
 #include "gateway/http/admin/ask_node.hpp"
 #include "gateway/http/kv/scan.hpp"
 #include "gateway/text/heal_text.hpp"
@@ -153,30 +154,26 @@ Result<rpc::Control> read_rebalance(const Request&, const Target& target, const 
                                     Parameters& parameters) {
   const auto added = parameters.add(target.query, {"pause", "resume", "stop", "copies", "limit", "dry-run"});
   if (!added) return added.error();
-  rpc::Control command{rpc::ControlAction::rebalance, "", "", {}, 0};
-  const std::tuple<const char*, rpc::ControlAction, std::uint64_t> flags[] = {
-      {"pause", rpc::ControlAction::limit_moves, 0},
-      {"resume", rpc::ControlAction::limit_moves, kAnyMoveRate},
-      {"stop", rpc::ControlAction::stop_moves, 0},
-      {"copies", rpc::ControlAction::rebalance_copies, 0}};
+  RebalanceOptions options;
+  const std::pair<const char*, bool*> flags[] = {{"pause", &options.pauses},
+                                                 {"resume", &options.resumes},
+                                                 {"stop", &options.stops},
+                                                 {"copies", &options.moves_copies}};
   int chosen = 0;
-  for (const auto& [name, action, amount] : flags) {
+  for (const auto& [name, flag] : flags) {
     const auto is_set = read_confirmation(parameters, name);
     if (!is_set) return is_set.error();
-    if (!*is_set) continue;
-    command.action = action;
-    compat::set_move_rate_kib(command, amount);
-    ++chosen;
+    *flag = *is_set;
+    if (*is_set) ++chosen;
   }
   const auto mib = read_positive(parameters, "limit", UINT32_MAX);
   if (!mib) return mib.error();
-  if (*mib > 0) {
-    command.action = rpc::ControlAction::limit_moves;
-    compat::set_move_rate_kib(command, std::min<std::uint64_t>(*mib << 10, kAnyMoveRate));
-    ++chosen;
-  }
+  options.limit_mib = *mib;
+  if (*mib > 0) ++chosen;
   if (chosen > 1)
     return Error{Errc::bad_request, "give only one of 'pause', 'resume', 'stop', 'copies' and 'limit'"};
+  rpc::Control command{rpc::ControlAction::rebalance, "", ""};
+  apply_rebalance_options(options, command);
   return command;
 }
 

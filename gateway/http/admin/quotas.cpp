@@ -5,12 +5,12 @@
 #include <nlohmann/json.hpp>
 #include <thread>
 
+#include "gateway/admin/quota_warnings.hpp"
 #include "gateway/http/admin/ask_node.hpp"
 #include "gateway/http/kv/scan.hpp"
 #include "gateway/json/json.hpp"
 #include "gateway/json/prefix_usage.hpp"
 #include "gateway/text/quota_text.hpp"
-#include "gateway/text/quota_warnings.hpp"
 #include "messages/compat.hpp"
 #include "topology/codec.hpp"
 #include "topology/plan/quota_plan.hpp"

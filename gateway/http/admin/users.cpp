@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <nlohmann/json.hpp>
 
+#include "gateway/admin/user_rules.hpp"
 #include "gateway/http/admin/ask_node.hpp"
 #include "gateway/http/kv/scan.hpp"
 #include "gateway/json/json.hpp"
@@ -20,15 +21,6 @@ struct UserCommand {
   rpc::Control control;
   std::string token;  // of a new or rotated user
 };
-
-Answer missing_user(const std::string& name) {
-  return answer_to(Error{Errc::not_found, "there is no user \"" + name + '"'});
-}
-
-const User* user_named(const std::vector<User>& users, std::string_view name) {
-  const auto found = std::ranges::find(users, name, &User::name);
-  return found == users.end() ? nullptr : &*found;
-}
 
 Result<ControlAction> user_action(std::string_view method, std::string_view suffix) {
   if (suffix.empty()) return method == "DELETE" ? ControlAction::remove_user : ControlAction::add_user;
@@ -99,7 +91,7 @@ Result<void> read_rights(std::string_view query, rpc::Control& command) {
   // Of two grants on one prefix the last counts, and that must be the write.
   std::stable_partition(user.grants.begin(), user.grants.end(),
                         [](const Grant& grant) { return grant.access == Access::read; });
-  if (command.action != ControlAction::add_user && user.grants.empty() && user.role == UserRole::user)
+  if (command.action != ControlAction::add_user && !names_rights(user))
     return Error{Errc::bad_request, "name at least one prefix, or the role monitor or admin"};
   return {};
 }
@@ -141,16 +133,6 @@ Result<UserCommand> read_user_command(const Request& request, const Target& targ
   return command;
 }
 
-/// A misspelt prefix would leave the access in place.
-bool has_unmatched_revocation(const rpc::Control& command, const User& before) {
-  const auto matches_none = [&](const Grant& revoked) {
-    return std::none_of(before.grants.begin(), before.grants.end(),
-                        [&](const Grant& grant) { return grant.prefix.starts_with(revoked.prefix); });
-  };
-  return command.action == ControlAction::revoke &&
-         std::any_of(command.user.grants.begin(), command.user.grants.end(), matches_none);
-}
-
 /// The nodes that get no topology changes, as far as this one can tell.
 std::vector<std::string> cut_off_nodes(const Context& context) {
   const auto report = context.backend.cluster_report();
@@ -164,12 +146,12 @@ std::vector<std::string> cut_off_nodes(const Context& context) {
 }
 
 std::vector<std::string> user_warnings(const Context& context, const rpc::Control& command,
-                                       const std::vector<User>& users) {
-  const User* before = user_named(users, command.user.name);
+                                       const Result<User>& before) {
+  const auto matches = [&](const Grant& revoked) { return has_grant_under(*before, revoked.prefix); };
   std::vector<std::string> warnings;
-  if (before != nullptr && has_unmatched_revocation(command, *before))
+  if (before && command.action == ControlAction::revoke && !std::ranges::all_of(command.user.grants, matches))
     warnings.emplace_back("a prefix matched none of the user's grants");
-  if (!writable_read_grants(before != nullptr ? *before : User{}, command).empty())
+  if (!writable_read_grants(before ? *before : User{}, command).empty())
     warnings.emplace_back(
         "a read grant restricts nothing: the user may also write there. Grants only add rights");
   if (const auto nodes = cut_off_nodes(context); !nodes.empty())
@@ -194,8 +176,8 @@ Answer handle_show_users(const Context& context, const Request& request, const T
   if (!users) return answer_to(users.error());
   if (!target.path.starts_with(kUserPrefix)) return json_answer(users_json(*users));
   const std::string name(target.path.substr(kUserPrefix.size()));
-  const User* user = user_named(*users, name);
-  return user != nullptr ? json_answer(user_json(*user)) : missing_user(name);
+  const auto user = find_user(*users, name);
+  return user ? json_answer(user_json(*user)) : answer_to(user.error());
 }
 
 Answer handle_change_user(const Context& context, const Request& request, const Target& target) {
@@ -204,7 +186,8 @@ Answer handle_change_user(const Context& context, const Request& request, const 
   const auto before = context.backend.users();
   if (!before) return answer_to(before.error());
   const std::string& name = command->control.user.name;
-  if (const User* user = user_named(*before, name)) {
+  const auto user = find_user(*before, name);
+  if (user) {
     if (const auto works = check_new_token_works(command->control, *user, unix_seconds()); !works)
       return answer_to(works.error());
   }
@@ -212,8 +195,8 @@ Answer handle_change_user(const Context& context, const Request& request, const 
   const auto done = send_command(context, command->control);
   if (!done) return user_failure(*command, done.error());
   const ControlAction action = command->control.action;
-  if (action == ControlAction::remove_user && user_named(*before, name) == nullptr) return missing_user(name);
-  const auto warnings = user_warnings(context, command->control, *before);
+  if (action == ControlAction::remove_user && !user) return answer_to(user.error());
+  const auto warnings = user_warnings(context, command->control, user);
   if (command->token.empty()) {
     std::string text = done->text + '\n';
     for (const std::string& warning : warnings) text += "warning: " + warning + '\n';

@@ -1,4 +1,4 @@
-#include "gateway/text/quota_warnings.hpp"
+#include "gateway/admin/quota_warnings.hpp"
 
 #include <algorithm>
 #include <cctype>
