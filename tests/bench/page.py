@@ -1,6 +1,7 @@
 """The generated parts of gateway/docs/benchmarks.md, which --write replaces."""
 
 import argparse
+import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
@@ -9,6 +10,8 @@ from rounds import Figures
 PAGE = "gateway/docs/benchmarks.md"
 END = "<!-- until here -->"
 BUSY = 0.2  # a warning appears above this share
+# The lines of conditions(): the first, the second if it is there, and of that the machine without its sync time.
+CONDITIONS = re.compile(r"^(?P<measured>Measured on .*; rounds: .*\n)(?:(?P<machine>Hardware: .*, Linux [^,\n]*)(?:,.*)?\.\n)?", re.MULTILINE)
 
 
 def add_write(parser: argparse.ArgumentParser) -> None:
@@ -37,7 +40,18 @@ class Part:
     def write(self, root: Path, *paragraphs: str) -> None:
         before, after = self.around(root)
         text = "\n\n".join(paragraphs)
-        (root / PAGE).write_text(f"{before}\n{text}\n{after}", encoding="utf-8")
+        # If this part has the first results, the later ones must not inherit its new hardware.
+        if (first := CONDITIONS.search((root / PAGE).read_text(encoding="utf-8"))) and (machine := first["machine"]):
+            after = CONDITIONS.sub(lambda found: found[0] if found["machine"] else f"{found[0]}{machine}.\n", after)
+        (root / PAGE).write_text(without_repeated_hardware(f"{before}\n{text}\n{after}"), encoding="utf-8")
+
+
+def without_repeated_hardware(text: str) -> str:
+    """The page names its hardware under the first results, and again only where it differs."""
+    if not (first := CONDITIONS.search(text)):
+        return text
+    machine, end = first["machine"], first.end()
+    return text[:end] + CONDITIONS.sub(lambda found: found["measured"] if found["machine"] == machine else found[0], text[end:])
 
 
 def markdown(lines: Sequence[Sequence[str]]) -> str:
