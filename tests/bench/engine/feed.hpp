@@ -95,7 +95,12 @@ class Feed {
         mix_ == Mix::gets || mix_ == Mix::misses || (mix_ == Mix::both && (random_.next() & 1) != 0);
     operations_[place] = {gets ? OpCode::get : OpCode::put,
                           {key, kKeyBytes + (is_between ? 1 : 0)},
-                          gets ? std::string_view{} : values_.next()};
+                          gets ? std::string_view{} : next_value()};
+  }
+
+  std::string_view next_value() {
+    if (space_.samples.empty()) return values_.next();
+    return space_.samples[next_sample_++ % space_.samples.size()];
   }
 
   KeySpace space_;
@@ -107,12 +112,13 @@ class Feed {
   std::vector<Operation> operations_;
   std::vector<std::uint32_t> order_;  // empty: ascending
   std::uint64_t next_ = 0;
+  std::size_t next_sample_ = 0;
 };
 
 /// Whether a result's value has the length that one of such a load may have.
 inline bool has_length(std::size_t bytes, Mix mix, std::size_t value_bytes) {
-  return bytes == (mix == Mix::gets || mix == Mix::both ? value_bytes : 0) ||
-         (mix == Mix::both && bytes == 0);
+  if (bytes == 0) return mix != Mix::gets;
+  return (mix == Mix::gets || mix == Mix::both) && is_value_length(bytes, value_bytes);
 }
 
 }  // namespace dkv::bench

@@ -2,6 +2,7 @@
 
 #include <cstring>
 #include <deque>
+#include <nlohmann/json.hpp>
 #include <random>
 #include <vector>
 
@@ -28,6 +29,19 @@ bool is_refused_for_now(const HttpAnswer& answer) {
          has_text(answer.body, R"("status":503)");
 }
 
+/// The samples as a request has them. Those of a batch are escaped here, before the measurement.
+std::vector<std::string> samples_to_send(const HttpLoad& load) {
+  std::vector<std::string> samples;
+  if (load.gets) return samples;
+  samples.assign(load.space.samples.begin(), load.space.samples.end());
+  if (load.batch == 1) return samples;
+  for (std::string& sample : samples) {
+    const std::string quoted = nlohmann::json(sample).dump();
+    sample = quoted.substr(1, quoted.size() - 2);
+  }
+  return samples;
+}
+
 /// One caller's connection to one node.
 struct HttpLink {
   HttpLink(const std::string& endpoint, const HttpsLogin* login)
@@ -43,8 +57,9 @@ class HttpDriver {
   HttpDriver(const HttpLoad& load, const Topology& topology, const HttpsLogin* login)
       : load_(load),
         nodes_(topology.nodes.size()),
-        feed_({load.space.keys, load.space.value_bytes, true}, load.gets ? Mix::gets : Mix::puts, load.batch,
-              std::random_device{}()),
+        samples_(samples_to_send(load)),
+        feed_({load.space.keys, load.space.value_bytes, true, samples_}, load.gets ? Mix::gets : Mix::puts,
+              load.batch, std::random_device{}()),
         callers_(load.callers) {
     for (const ShardId shard : topology.slots) {
       const NodeInfo* primary = topology.find_node(topology.find_shard(shard)->primary);
@@ -116,7 +131,7 @@ class HttpDriver {
     return send(id);
   }
 
-  /// Neither keys nor values need escapes.
+  /// Neither keys nor values need further escapes.
   Result<void> send_batch(std::size_t caller, std::span<const Operation> operations) {
     using namespace std::string_view_literals;
     for (const Operation& operation : operations) {
@@ -150,7 +165,8 @@ class HttpDriver {
       return answer.status == 200 && answer.body.starts_with(R"({"done":true)") &&
              !(load_.gets && has_text(answer.body, R"("status":404)"));
     }
-    if (load_.gets) return answer.status == 200 && answer.body.size() == load_.space.value_bytes;
+    if (load_.gets)
+      return answer.status == 200 && is_value_length(answer.body.size(), load_.space.value_bytes);
     return answer.status == 200 || answer.status == 201;
   }
 
@@ -173,6 +189,7 @@ class HttpDriver {
 
   const HttpLoad& load_;
   std::size_t nodes_;
+  std::vector<std::string> samples_;
   Feed feed_;
   std::vector<Caller> callers_;
   std::vector<std::uint16_t> node_of_slot_;

@@ -2,6 +2,7 @@
 // JSON.
 #include <CLI/CLI.hpp>
 #include <cstdio>
+#include <fstream>
 #include <nlohmann/json.hpp>
 
 #include "gateway/program/decimal_option.hpp"
@@ -58,6 +59,7 @@ struct Arguments {
   bool shuffled = false;
   bool between = false;
   std::string folder;
+  std::vector<std::string> samples;
   int code = 0;
 };
 
@@ -72,6 +74,18 @@ CLI::App& add_command(CLI::App& app, const char* name, const char* summary, std:
   command.add_option("--endpoint", endpoint, "The server, as HOST:PORT")->required();
   add_space(command, space);
   return command;
+}
+
+void add_samples(CLI::App& command, KeySpace& space, std::vector<std::string>& samples) {
+  const auto read = [&space, &samples](const std::string& path) {
+    std::ifstream file(path);
+    for (std::string line; std::getline(file, line);) samples.push_back(line);
+    if (samples.empty()) throw CLI::ValidationError("--values", "cannot read a line from " + path);
+    space.samples = samples;
+    space.value_bytes = kAnyLength;
+  };
+  command.add_option_function<std::string>("--values", read, "A UTF-8 file with one value per line")
+      ->excludes("--value-bytes");
 }
 
 void add_count(CLI::App& command, const char* name, std::size_t& count, const char* summary) {
@@ -101,6 +115,7 @@ CLI::Option* add_mix(CLI::App& command, Mix& mix) {
 void add_cluster_commands(CLI::App& app, Arguments& given) {
   Load& load = given.load;
   CLI::App& loads = add_command(app, "load", "Run random operations on a cluster", load.endpoint, load.space);
+  add_samples(loads, load.space, given.samples);
   CLI::Option* mixed = add_mix(loads, load.mix);
   loads.add_flag("--between", given.between, "Use keys between the stored ones: misses or inserts")
       ->excludes(mixed);
@@ -125,6 +140,7 @@ void add_cluster_commands(CLI::App& app, Arguments& given) {
   });
 
   CLI::App& fills = add_command(app, "fill", "Write every key once, in order", load.endpoint, load.space);
+  add_samples(fills, load.space, given.samples);
   fills.add_flag("--shuffled", given.shuffled, "In random order instead");
   fills.add_flag("--text", load.space.text, "Values of letters, which a JSON batch returns without base64");
   fills.callback([&] { given.code = report(fill(load.endpoint, load.space, given.shuffled)); });
@@ -160,6 +176,7 @@ void add_http_command(CLI::App& app, Arguments& given) {
                                   http.endpoint, http.space);
   command.add_option("--credentials", http.credentials, "A user's file, for a secure cluster")
       ->envname("DISTRIKV_CREDENTIALS");
+  add_samples(command, http.space, given.samples);
   command.add_flag("--gets", http.gets, "Read instead of write");
   add_count(command, "--callers", http.callers, "Concurrent callers, each with a connection to every node");
   add_count(command, "--batch", http.batch, "Keys per call; more than one make it a JSON batch");
@@ -187,6 +204,7 @@ void add_redis_command(CLI::App& app, Arguments& given) {
   RedisLoad& redis = given.redis;
   CLI::App& command =
       add_command(app, "redis", "Run random operations on Redis or Valkey", redis.endpoint, redis.space);
+  add_samples(command, redis.space, given.samples);
   CLI::Option* mixed = add_mix(command, redis.mix);
   command.add_flag("--multi", redis.multi, "Send a batch as MSET or MGET, not as a pipeline")
       ->excludes(mixed);

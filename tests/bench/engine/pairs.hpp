@@ -1,8 +1,9 @@
 // The keys and values that every system in the benchmark is given: "key:000000000042", as redis-benchmark
-// makes them, uniform over a range, and values of one length.
+// makes them, uniform over a range, and values of one length or from a file.
 #pragma once
 
 #include <cstdint>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -13,7 +14,16 @@ struct KeySpace {
   std::uint64_t keys = 1'000'000;
   std::size_t value_bytes = 100;
   bool text = false;  // values have only characters that JSON need not escape
+  /// If not empty, a Feed writes these in turn, and value_bytes is kAnyLength. They must outlive the load.
+  std::span<const std::string> samples{};
 };
+
+inline constexpr std::size_t kAnyLength = 0;
+
+/// Whether a stored value may have this length.
+inline bool is_value_length(std::size_t bytes, std::size_t value_bytes) {
+  return value_bytes == kAnyLength ? bytes > 0 : bytes == value_bytes;
+}
 
 inline constexpr std::size_t kKeyBytes = 16;
 

@@ -106,7 +106,7 @@ class RedisConnection {
     const bool has_value =
         is_value && std::from_chars(bytes.data() + 1, bytes.data() + line, size).ec == std::errc();
     const bool is_expected =
-        is_value ? has_value && size == value_bytes_ : bytes[0] == '+' || bytes[0] == '*';
+        is_value ? has_value && is_value_length(size, value_bytes_) : bytes[0] == '+' || bytes[0] == '*';
     if (calls_.empty() || !is_expected)
       return Error{Errc::corrupt, "unexpected reply: " + std::string(bytes.substr(0, line))};
     const std::size_t whole = line + kEnd.size() + (is_value ? size + kEnd.size() : 0);
