@@ -7,9 +7,9 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
-from engine_servers import PEERS, ZEROMQ, EtcdCluster, OurCluster, Ours, Peer, Redis, Work
+from engine_servers import PEERS, ZEROMQ, EtcdCluster, Kvrocks, OurCluster, Ours, Peer, Redis, Work, await_checkpoints
 from rounds import RATE, Figures, in_turn, ratio, summarize
-from servers import measure_command
+from servers import measure_command, run
 from session import say
 from threads import with_threads
 
@@ -17,6 +17,7 @@ OURS = "ours"
 NOT_INSTALLED = "not installed"
 CLUSTERS = {OURS: OurCluster, "etcd": EtcdCluster}
 CLUSTER_FOLDER = "cluster"
+WARM_UP_SECONDS = 2
 
 
 @dataclass(frozen=True)
@@ -42,6 +43,25 @@ class Schedule:
     cross_check: bool = False  # also run redis-benchmark or valkey-benchmark
     apis: tuple[str, ...] = (ZEROMQ,)  # of distri-kv
     restart_keys: int = 0  # time a restart of distri-kv when it has this many keys
+    settle: bool = False  # wait for each store's background work after the fill
+
+
+def data_of(work: Work) -> tuple[int, int, str]:
+    """Works that agree in this share a fill."""
+    return work.nodes, work.keys, str(work.values or "")
+
+
+def settle(server: Ours | Peer | OurCluster | EtcdCluster, work: Work) -> None:
+    """Waits for the background work of a fill, and leaves the caches warm. The fills of Redis and etcd leave no such work."""
+    reads = (*replace(work, operation="get").options(WARM_UP_SECONDS), "--batch", 64)
+    if isinstance(server, Ours):
+        command = server.load(*reads)
+        await_checkpoints([server], lambda: run(command))  # a shard that nobody reads drops its record cache
+    elif isinstance(server, OurCluster):
+        await_checkpoints(list(server.nodes.values()))
+    elif isinstance(server, Kvrocks):
+        server.settle()
+        run(server.load(*reads, "--multi"))
 
 
 class Contest:
@@ -52,20 +72,22 @@ class Contest:
         self.restarts: list[Figures] = []
 
     def run_round(self, number: int) -> None:
-        for nodes, keys in sorted({(row.work.nodes, row.work.keys) for row in self.rows}):
+        for data in sorted({data_of(row.work) for row in self.rows}):
             for system in in_turn([OURS, *self.peers], number):
                 works = dict.fromkeys(row.work_of(system) for row in self.rows
-                                      if (row.work.nodes, row.work.keys) == (nodes, keys) and system in (OURS, *row.peers))
+                                      if data_of(row.work) == data and system in (OURS, *row.peers))
                 if works:
                     self.run_turn(number, system, sorted(works, key=lambda work: work.operation != "get"))
 
     def run_turn(self, number: int, system: str, works: list[Work]) -> None:
-        """The works have the same nodes and keys."""
+        """The works have the same nodes, keys and values."""
         nodes, keys = works[0].nodes, works[0].keys
         say(f"[round {number} of {self.schedule.rounds}] {system}{f', {nodes} nodes' if nodes > 1 else ''}: writing {keys:,} keys")
         kind, folder = (CLUSTERS[system], self.folder / CLUSTER_FOLDER) if nodes > 1 else (PEERS.get(system, Ours), self.folder)
         with kind(folder / system, self.programs) as server:
-            server.fill(keys)
+            server.fill(keys, *works[0].value_options())
+            if self.schedule.settle:
+                settle(server, works[0])
             for work in works:
                 for form, found in self.measure_forms(server, work, number).items():
                     self.found.setdefault((system, work), {}).setdefault(form, []).append(found)
@@ -85,7 +107,7 @@ class Contest:
         for form, command in in_turn(commands.items(), number):
             measure = partial(measure_command, server, command)
             found[form] = with_threads(server, measure) if isinstance(server, Ours) else measure()
-        if self.schedule.cross_check and isinstance(server, Redis):
+        if self.schedule.cross_check and isinstance(server, Redis) and not work.values:
             found[server.benchmark] = server.run_own_benchmark(work, seconds * min(one[RATE] for one in found.values()))
         return found
 

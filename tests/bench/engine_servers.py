@@ -10,7 +10,7 @@ import re
 import shutil
 import socket
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -23,6 +23,7 @@ HOST = "127.0.0.1"
 VALUE_BYTES = 100
 RECORD_BYTES = 16 + VALUE_BYTES  # keys look like "key:000000000042"
 REWRITE_SECONDS = 3600
+SETTLE_SECONDS = 600
 PIPELINE = "pipeline"
 HTTP, ZEROMQ = "HTTP", "C++ client"  # our forms
 APIS = {HTTP: "HTTP", ZEROMQ: "ZeroMQ"}
@@ -39,9 +40,13 @@ class Work:
     keys: int
     separate: bool = False  # each caller has its own client
     nodes: int = 1  # or 3, for a cluster
+    values: Path | None = None  # a file with one per line, instead of generated ones; not for etcd
+
+    def value_options(self) -> tuple[object, ...]:
+        return ("--values", self.values) if self.values else ()
 
     def options(self, seconds: float) -> tuple[object, ...]:
-        return ("--keys", self.keys, "--seconds", seconds, *MIX_OPTIONS[self.operation])
+        return ("--keys", self.keys, "--seconds", seconds, *MIX_OPTIONS[self.operation], *self.value_options())
 
 
 def free_ports(count: int) -> list[int]:
@@ -66,6 +71,16 @@ def our_commands(node: Node, work: Work, seconds: float) -> dict[str, list[str]]
     return {HTTP: node.bench("http", *each), ZEROMQ: node.bench("load", *each, *(["--separate"] if work.separate else []))}
 
 
+def await_checkpoints(nodes: Sequence[Node], meanwhile: Callable[[], object] = lambda: None) -> None:
+    """Waits until all memtables are written, which begins --idle-after the last write."""
+    def is_written() -> bool:
+        meanwhile()
+        return not any(float(size) for node in nodes for size in re.findall(rb"\ndistrikv_memtable_bytes\S* (\S+)", node.ask("/metrics")))
+
+    if not poll(is_written, SETTLE_SECONDS, interval_s=0.1):
+        raise Failed(f"the checkpoints did not finish in {SETTLE_SECONDS} s")
+
+
 class Ours(Node):
     """One distrikvd with all the shards."""
 
@@ -82,8 +97,8 @@ class Ours(Node):
         shards = "".join(f'[[shard]]\nname = "{name}"\nprimary = "solo"\n' for name in self.shards)
         return f'[cluster]\nname = "bench"\n{self.table()}{shards}'
 
-    def fill(self, keys: int) -> None:
-        run(self.bench("fill", "--keys", keys, "--text"))
+    def fill(self, keys: int, *options: object) -> None:
+        run(self.bench("fill", "--keys", keys, "--text", *options))
 
     def commands(self, work: Work, seconds: float) -> dict[str, list[str]]:
         return our_commands(self, work, seconds)
@@ -138,8 +153,8 @@ class Peer(Server):
     def load(self, *options: object) -> list[str]:
         return [str(self.programs / "distrikv-bench"), self.subcommand, "--endpoint", f"{HOST}:{self.port}", *map(str, options)]
 
-    def fill(self, keys: int) -> None:
-        run(self.load("--fill", "--keys", keys))
+    def fill(self, keys: int, *options: object) -> None:
+        run(self.load("--fill", "--keys", keys, *options))
 
 
 class Redis(Peer):
@@ -166,10 +181,10 @@ class Redis(Peer):
         except Failed:
             return False
 
-    def fill(self, keys: int) -> None:
+    def fill(self, keys: int, *options: object) -> None:
         """Ends with a rewrite of the append-only file, so that every round starts equally far from the next one."""
         self.ask("CONFIG", "SET", "appendonly", "no")
-        super().fill(keys)
+        super().fill(keys, *options)
         self.ask("CONFIG", "SET", "appendonly", "yes")
         done = {"aof_enabled:1", "aof_rewrite_scheduled:0", "aof_rewrite_in_progress:0"}
         if not poll(lambda: done <= set(self.ask("INFO", "persistence").split()), REWRITE_SECONDS, interval_s=0.1):
@@ -266,9 +281,9 @@ class Etcd(Peer):
         except (OSError, http.client.HTTPException):
             return False
 
-    def fill(self, keys: int) -> None:
+    def fill(self, keys: int, *options: object) -> None:
         """Also restarts it: etcd 3.4 copies a buffer for each read, and that buffer stays large after many writes."""
-        super().fill(keys)
+        super().fill(keys, *options)
         self.stop()
         self.start()
 

@@ -4,7 +4,6 @@ Each data set is written once, and then the stores take turns. tests/bench/READM
 
 import argparse
 import base64
-import json
 import random
 import sys
 import time
@@ -18,6 +17,7 @@ from engine_servers import Kvrocks, Work, version_of
 from kvrocks_stores import MEMORY_MIB, KvrocksStore, OurStore, Records
 from large_node import VALUE_BYTES
 from large_peers import kept_in_memory
+from orders import JSON_RECORDS, QUICK_JSON_RECORDS, json_records
 from page import Part, add_write, conditions, markdown
 from rounds import RATE, Figures, number_text, ratio_text, spread_text, turns
 from servers import Failed, machine, measure_command, run
@@ -29,7 +29,6 @@ PEER, DISK_ROW = "kvrocks", "json"
 SYSTEMS = {OURS: "distri-kv", PEER: "Kvrocks"}
 KEYS, QUICK_KEYS = 4_000_000, 5_000
 LARGE_BYTES, LARGE_KEYS, QUICK_LARGE_KEYS = 1_000_000, 500, 8
-JSON_RECORDS, QUICK_JSON_RECORDS = 50_000, 5_000
 MOST_READ_SECONDS = 1  # longer reads would warm a cold store
 
 Stores = dict[str, OurStore | KvrocksStore]
@@ -59,23 +58,6 @@ ROWS = {"cached-get": Row("Cached GET", "get"),
 
 def large_records(count: int) -> Records:
     return [(f"key:{number:012}", base64.b64encode(random.randbytes(LARGE_BYTES * 3 // 4)).decode()) for number in range(count)]
-
-
-def json_records(count: int) -> Records:
-    """The same in every run: orders with repeated field names, a few common words, and random numbers."""
-    pick = random.Random(1)
-
-    def order(number: int) -> Figures:
-        customer = pick.randrange(1_000_000)
-        return {"id": number, "status": pick.choice(("open", "paid", "shipped", "returned")),
-                "created_at": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(1_700_000_000 + 60 * number + pick.randrange(60))),
-                "customer": {"id": customer, "email": f"customer{customer}@example.com",
-                             "city": pick.choice(("Delhi", "Mumbai", "Pune", "Chennai")), "postal_code": pick.randrange(100_000, 999_999)},
-                "payment": {"method": pick.choice(("card", "transfer", "cash")), "reference": pick.randbytes(8).hex()},
-                "items": [{"product": f"product-{pick.randrange(10_000)}", "quantity": pick.randint(1, 5),
-                           "unit_price": pick.randrange(100, 10_000), "currency": "INR"} for _ in range(pick.randint(1, 6))]}
-
-    return [(f"order:{number:010}", json.dumps(order(number), separators=(",", ":"))) for number in range(count)]
 
 
 @contextmanager

@@ -10,6 +10,7 @@ import race_latency
 import race_report as report
 from contest import CLUSTER_FOLDER, OURS, Contest, Row, Schedule
 from engine_servers import APIS, PEERS, VALUE_BYTES, Kvrocks, Valkey, Work, version_of
+from orders import ORDERS_FOLDER, write_orders
 from page import add_write
 from rounds import Figures
 from servers import append_command, machine, run
@@ -17,15 +18,19 @@ from session import add_keys, add_only, conduct, parser_of, say
 
 MOST_READ_SECONDS = 5
 MOST_CLUSTER_KEYS = 100_000  # three etcd members take long to fill
+MOST_JSON_KEYS = 100_000  # they fit in the caches of every store
 WORKS = {"1 client": (1, 1), "32 clients": (32, 1), "32 clients, batches of 64": (32, 64)}
 
 
-def rows(keys: int, peers: tuple[str, ...]) -> list[Row]:
+def rows(keys: int, peers: tuple[str, ...], orders: Path) -> list[Row]:
     def name(group: str, clients: int, batch: int) -> str:
         return f"{group}-{clients}" + (f"x{batch}" if batch > 1 else "")
 
     single = [Row(name(operation, clients, batch), title, Work(operation, clients, batch, keys, True), peers)
               for operation in ("set", "get") for title, (clients, batch) in WORKS.items()]
+    single += [Row(f"{name(operation, clients, batch)}-json", f"{title}, JSON",
+                   Work(operation, clients, batch, min(keys, MOST_JSON_KEYS), True, values=orders), tuple(peer for peer in peers if peer != "etcd"))
+               for operation in ("set", "get") for title, (clients, batch) in WORKS.items() if clients > 1]
     return single + [Row(name(report.CLUSTER, clients, batch), title, Work("set", clients, batch, min(keys, MOST_CLUSTER_KEYS), True, 3), ("etcd",))
                      for title, (clients, batch) in WORKS.items() if clients > 1]
 
@@ -35,10 +40,11 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
         part.check(options.write)
     redis = "valkey" if Valkey.is_installed() else "redis"
     stores = (redis, "kvrocks", "etcd") if Kvrocks.is_installed() else (redis, "etcd")
-    wanted = [row for row in rows(options.keys, stores) if not options.only or row.name in options.only]
+    wanted = [row for row in rows(options.keys, stores, write_orders(run_dir, options.quick)) if not options.only or row.name in options.only]
     has_latency = not options.only or race_latency.NAME in options.only
     peers = dict.fromkeys([*([redis] if has_latency else []), *(name for row in wanted for name in row.peers)])
-    schedule = Schedule(options.rounds, options.seconds, min(options.seconds, MOST_READ_SECONDS), cross_check=True, apis=tuple(APIS))
+    schedule = Schedule(options.rounds, options.seconds, min(options.seconds, MOST_READ_SECONDS), cross_check=True, apis=tuple(APIS),
+                        settle=not options.quick)
     contest = Contest(run_dir, options.programs, wanted, schedule)
     versions = {OURS: version_of(str(options.programs / "distrikvd"))}
     for name in peers:
@@ -51,6 +57,7 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
         contest.run_round(number)
     found = {"bench": "race", "date": time.strftime("%Y-%m-%d"), "rounds": options.rounds, "seconds": options.seconds,
              "keys": options.keys, "cluster_keys": min(options.keys, MOST_CLUSTER_KEYS), "value_bytes": VALUE_BYTES,
+             "json_keys": min(options.keys, MOST_JSON_KEYS),
              "machine": machine() | {"sync_ms": sync_ms}, "versions": versions, "rows": [contest.compare(row) for row in wanted]}
     if has_latency:
         found["latency"] = race_latency.measure(run_dir, options.programs, redis, options.keys, options.rounds, options.seconds)
@@ -62,12 +69,12 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
 def main(arguments: list[str]) -> int:
     parser = parser_of("scripts/race", arguments, rounds=(3, 1), seconds=(15, 0.25))
     add_keys(parser, arguments)
-    add_only(parser, [*(row.name for row in rows(1, ())), race_latency.NAME], [])
+    add_only(parser, [*(row.name for row in rows(1, (), Path())), race_latency.NAME], [])
     add_write(parser)
     options = parser.parse_args(arguments)
     if options.write and options.only:
         parser.error("--write cannot be combined with --only")
-    return conduct(options, (OURS, *PEERS, CLUSTER_FOLDER, "appended"), lambda run_dir: measure(options, run_dir), report.details)
+    return conduct(options, (OURS, *PEERS, CLUSTER_FOLDER, ORDERS_FOLDER, "appended"), lambda run_dir: measure(options, run_dir), report.details)
 
 
 if __name__ == "__main__":

@@ -96,7 +96,8 @@ def cpu_lines(report: Figures) -> Lines:
 
 def conditions(report: Figures) -> str:
     versions = ", ".join(f"{SYSTEMS[system]} {version}" for system, version in report["versions"].items())
-    return page.conditions(report, f"{versions}; {report['keys']:,} keys, and {report['cluster_keys']:,} on three nodes", summaries(report))
+    keys = f"{report['keys']:,} keys, {report['json_keys']:,} with JSON, and {report['cluster_keys']:,} on three nodes"
+    return page.conditions(report, f"{versions}; {keys}", summaries(report))
 
 
 def details(report: Figures) -> str:

@@ -581,8 +581,9 @@ TEST_F(Bench, RaceGivesThreeStoresTheSameWork) {
   const std::string written = written_by("race.py", {});
   const Json report = found();
   const auto rows = checked_rows(report);
-  ASSERT_EQ(keys_of(rows), (Names{"get-1", "get-32", "get-32x64", "set-1", "set-32", "set-32x64",
-                                  "cluster-32", "cluster-32x64"}));
+  ASSERT_EQ(keys_of(rows),
+            (Names{"get-1", "get-32", "get-32x64", "set-1", "set-32", "set-32x64", "cluster-32",
+                   "cluster-32x64", "get-32-json", "get-32x64-json", "set-32-json", "set-32x64-json"}));
   const std::string redis = report["versions"].contains("valkey") ? "valkey" : "redis";
   expect_forms(rows.at("set-32x64"), redis, {"pipeline", "MSET", redis + "-benchmark"});
   expect_forms(rows.at("get-32x64"), redis, {"pipeline", "MGET", redis + "-benchmark"});
