@@ -36,13 +36,17 @@ def under_load(server: Server, command: list[str], seconds: float, finished: Cal
     return meter.finish(found) | {"p999_ms": found["p999_ms"], "checkpoints": count}
 
 
+def across_checkpoints(node: LargeNode, keys: int, seconds: float, writes_between: int) -> Figures:
+    node.restart("--memtable-log", str(writes_between * OUR_LOG_BYTES))
+    return under_load(node, node.bench("http", "--keys", keys, "--callers", CONNECTIONS), seconds,
+                      lambda: int(re.search(rb"\ndistrikv_checkpoints_total\S* (\d+)", node.ask("/metrics"))[1]))
+
+
 def measure_ours(folder: Path, programs: Path, keys: int, seconds: float, writes_between: int) -> Figures:
     with LargeNode(folder, programs, keys, VALUE_BYTES) as node:
         node.fill(keys)
         node.flush_memtable()
-        node.restart("--memtable-log", str(writes_between * OUR_LOG_BYTES))
-        return under_load(node, node.bench("http", "--keys", keys, "--callers", CONNECTIONS), seconds,
-                          lambda: int(re.search(rb"\ndistrikv_checkpoints_total\S* (\d+)", node.ask("/metrics"))[1]))
+        return across_checkpoints(node, keys, seconds, writes_between)
 
 
 def measure_peer(server: Redis, keys: int, seconds: float, writes_between: int) -> Figures:

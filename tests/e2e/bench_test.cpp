@@ -487,6 +487,12 @@ TEST_F(Bench, KvrocksGetsTheSameDataAndWork) {
   EXPECT_NE(written.find("MB of JSON records"), std::string::npos) << written;
 }
 
+TEST_F(Bench, ValuesComparesWithABaselineAndWithoutCompression) {
+  const std::string written = written_by("values.py", {"--baseline", test::programs_folder()});
+  for (const char* row : {"| HTTP batch reads of JSON", "| Three copies, 1 MB", "| Compressed JSON: disk"})
+    EXPECT_NE(written.find(row), std::string::npos) << written;
+}
+
 TEST_F(Bench, GatewayComparesForwardedAndHttpsGetsWithABaseline) {
   const std::string written = written_by("gateway.py", {"--baseline", test::programs_folder()});
   const Json rows = found()["rows"];
