@@ -1,4 +1,4 @@
-// Which answers are compressed. tests/system/test_compression.py decodes them.
+// Which answers are compressed. tests/system/test_gzip.py decodes them.
 #include "gateway/http/server/compression.hpp"
 
 #include <gtest/gtest.h>

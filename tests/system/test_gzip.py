@@ -5,7 +5,7 @@ import gzip
 from system_test import SystemTest
 
 
-class Compression(SystemTest):
+class Gzip(SystemTest):
     def test_answers_decode_to_their_text(self) -> None:
         cluster = self.cluster({"s": ["a"]}, keepers=["a"])
         self.assertEqual(cluster.http("a", "PUT", "/v1/kv/k", b"text " * 1000).status, 201)
