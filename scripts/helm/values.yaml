@@ -13,6 +13,8 @@ image:
 replicas: 3
 # How many of them form the cluster at its first start. Never change it afterwards.
 initialNodes: 3
+# If true, the new cluster compresses its values on disk. To change that later, run `distrikv compression on` or `off`.
+initialCompression: false
 # If true, nodes with empty volumes never form a new cluster. `auto` becomes true 24 hours after the install, or with
 # a `helm upgrade` that finds a ready pod. With tools that only render the chart, such as Argo CD, set true once the cluster runs.
 existingCluster: auto

@@ -77,6 +77,9 @@ spec:
             - --node=$(POD_NAME)
             - --host=$(POD_NAME).{{ include "distrikv.domain" . }}
             - --initial-hosts={{ include "distrikv.initialHosts" . }}
+            {{- if .Values.initialCompression }}
+            - --initial-compression
+            {{- end }}
             # Leads to all pods, so that initial nodes that have lost their volumes find the later ones.
             - --join={{ include "distrikv.domain" . }}:7001
             - --cluster-name={{ .Release.Name }}

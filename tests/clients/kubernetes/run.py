@@ -40,7 +40,8 @@ class Chart(ShellTest):
         for options, cause in (("image.repository=", "image.repository is required"), ("replicas=2", "at least initialNodes (3)"),
                                ("replica=5", "replica"), ("security.enabled=no", "boolean"), ("options.data=/tmp", "options.data"),
                                ("restore.folder=kv", "backup.claimName is required"), ("backup.folder=../kv", "pattern"),
-                               ("threads=0", "threads"), ("threads=65", "threads"), ("threads=all", "threads")):
+                               ("threads=0", "threads"), ("threads=65", "threads"), ("threads=all", "threads"),
+                               ("initialCompression=zstd", "initialCompression")):
             with self.subTest(options):
                 done = self.attempt(f"{TEMPLATE} --set {options}")
                 self.assertNotEqual(done.returncode, 0)
@@ -60,6 +61,11 @@ class Chart(ShellTest):
         for option, value in ("", "1"), ("--set threads=null", "1"), ("--set threads=12", "12"), ("--set threads=auto", "auto"):
             [container] = self.render(option)["StatefulSet"]["spec"]["template"]["spec"]["containers"]
             self.assertIn({"name": "DISTRIKVD_THREADS", "value": value}, container["env"])
+
+    def test_a_new_cluster_compresses_only_on_request(self):
+        for option, is_on in ("", False), ("--set initialCompression=null", False), ("--set initialCompression=true", True):
+            [container] = self.render(option)["StatefulSet"]["spec"]["template"]["spec"]["containers"]
+            self.assertEqual("--initial-compression" in container["args"], is_on, option)
 
     def test_the_alert_rules_are_those_of_prometheus_and_match_the_job(self):
         objects = self.render("--set monitoring.scrape=true,monitoring.alerts=true")
