@@ -44,6 +44,22 @@ class ScriptStarts(SystemTest):
         self.assertIn("Node b was removed from the cluster", self.succeeds(script("run-multi")))
         self.assertFalse((run / "b").exists())
 
+    def test_the_nodes_share_half_of_the_memory_unless_the_user_has_set_a_size(self) -> None:
+        def budget(machine_mib: int, nodes: int, *options: str, **variables: str) -> str:
+            script = (f'source "$0"; machine_mib() {{ echo {machine_mib}; }}; names=({"n " * nodes}); node_options=("$@"); '
+                      'share_memory; share_memory; printenv DISTRIKVD_MEMORY || true')
+            return subprocess.check_output(["bash", "-euo", "pipefail", "-c", script, ROOT / "scripts/starting.sh", *options],
+                                           env={"PATH": os.environ["PATH"], **variables}, text=True).strip()
+
+        self.assertEqual(budget(16384, 8, "--threads", "2", DISTRIKVD_LOG_LEVEL="debug"), "1024MiB")
+        self.assertEqual(budget(2048, 8), "256MiB")  # the least
+        self.assertEqual(budget(400, 8), "")  # the default is lower still
+        self.assertEqual(budget(16384, 1), "")
+        for option in "--memory=1GiB", "--config", "--memtable-max", "--in-flight", "--owed-replies":
+            self.assertEqual(budget(16384, 8, option), "", option)
+        self.assertEqual(budget(16384, 8, DISTRIKVD_MEMTABLE="1GiB"), "")
+        self.assertEqual(budget(16384, 8, DISTRIKVD_MEMORY="3GiB"), "3GiB")
+
     def test_an_empty_run_folder_is_a_usage_error(self) -> None:
         for words in (["add-shard"], ["bench", "engine"], ["load-test"], ["namespaces", "down"], ["race"], ["remove-all"], ["remove-shard"],
                       ["run-multi"], ["stop"]):
