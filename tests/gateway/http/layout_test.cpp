@@ -44,6 +44,8 @@ TEST_F(LayoutPaths, ControlHealing) {
   expect("DELETE", "/v1/heal", {ControlAction::set_healing, "", ""});
   expect("PUT", "/v1/heal/pause?for=2s", {ControlAction::pause_healing, "", "", {}, 2000});
   expect("DELETE", "/v1/heal/pause", {ControlAction::pause_healing, "", ""});
+  expect("PUT", "/v1/compression", {ControlAction::compression_on, "", ""});
+  expect("DELETE", "/v1/compression", {ControlAction::compression_off, "", ""});
   expect("PUT", "/v1/drains/pune", {ControlAction::drain_node, "", "pune"});
   expect("DELETE", "/v1/drains/pune", {ControlAction::undrain_node, "", "pune"});
   expect("POST", "/v1/rebalance?copies=true", {ControlAction::rebalance_copies, "", ""});
