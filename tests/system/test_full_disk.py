@@ -19,6 +19,7 @@ import unittest
 import sickness
 from named_machines import CLONE_NEWNS
 from nodes import NO_ANSWER, PATIENCE_S, PROGRAMS, eventually, poll, request
+from orders import SAVED_METRIC, order
 from system_test import SystemTest
 
 MIB = 1 << 20
@@ -26,6 +27,7 @@ PAGE, LAST_PAGE_OFFSET = os.sysconf("SC_PAGESIZE"), 136
 DISK_BYTES = int(os.environ.get("DKV_DISK_MIB", "128")) * MIB
 LARGEST = min(16 * MIB, DISK_BYTES // 64)
 VALUE = random.Random(1).randbytes(16 * MIB)
+ORDERS = [order(str(number), 4000) for number in range(256)]
 ONE_NODE = {"s1": ["a"], "s2": ["a"], "s3": ["a"]}
 FALLOCATE = {"x86_64": 285, "aarch64": 47}.get(platform.machine())
 THREE_NODES = {"s1": ["a", "b", "c"], "s2": ["b", "c", "a"], "s3": ["c", "a", "b"]}
@@ -254,6 +256,53 @@ class FullDisk(SmallDiskTest):
         self.assertEqual([key for key in stored() if key not in self.sizes], keys)
         cluster.kill("a")
         self.succeeds(cluster.cli("check", str(cluster.data("a"))))
+
+    def compressing_cluster(self, free_mib):
+        cluster = self.small_cluster({"s1": ["a"]})
+        (cluster.data("a").parent / "other").write_bytes(bytes(DISK_BYTES - DISK_BYTES // 16 - free_mib * MIB))
+        self.succeeds(cluster.cli("--timeout=60", "compression", "on"))
+        return cluster
+
+    def put_orders(self, cluster, batch):
+        """About 1 MiB. Returns the statuses."""
+        body = json.dumps({"operations": [{"op": "put", "key": f"o/{batch}/{number}", "value": value} for number, value in enumerate(ORDERS)]})
+        reply = cluster.http("a", "POST", "/v1/batch", body.encode())
+        return {result["status"] for result in reply.json().get("results", [{"status": reply.status}])}
+
+    def store_orders(self, cluster, batches):
+        for batch in batches:
+            eventually(lambda batch=batch: self.put_orders(cluster, batch) <= {200, 201, 204}, f"batch {batch} fits")
+
+    def expect_orders(self, cluster, batches):
+        """Stops the node."""
+        records = {one["key"]: one["value"] for one in map(json.loads, self.succeeds(cluster.cli("--timeout=60", "export", "o/")).splitlines())}
+        for batch in batches:
+            self.assertTrue([records.get(f"o/{batch}/{number}") for number in range(len(ORDERS))] == ORDERS, f"batch {batch}")
+        self.assertNotIn("No space left", cluster.log("a"))
+        cluster.kill("a")
+        self.succeeds(cluster.cli("check", str(cluster.data("a"))))
+
+    def test_deletes_of_compressed_values_end_a_full_disk(self):
+        cluster = self.compressing_cluster(free_mib=12)
+        self.store_orders(cluster, range(20))
+        eventually(lambda: 507 in self.put_orders(cluster, f"more/{next(self.numbers)}"), "the disk is full", 3 * PATIENCE_S)
+        for prefix in "o/more/", "o/1":
+            self.succeeds(cluster.cli("--timeout=60", "del-all", prefix))
+        self.store_orders(cluster, range(10, 15))
+        self.expect_orders(cluster, range(2, 15))
+
+    def test_a_compaction_keeps_values_compressed_until_plain_ones_fit(self):
+        cluster = self.compressing_cluster(free_mib=DISK_BYTES // MIB // 4)
+        batches = range(DISK_BYTES // MIB // 6)
+        self.store_orders(cluster, batches)
+        for setting in "on", "off":
+            self.succeeds(cluster.cli("--timeout=60", "compression", setting))
+            eventually(lambda: cluster.cli("--timeout=60", "compact").returncode == 0, f"a compaction succeeds with compression {setting}")
+            self.assertGreater(cluster.metric("a", SAVED_METRIC), len(batches) * MIB / 2)
+        self.assertIn("still compressed", self.succeeds(cluster.cli("--timeout=60", "compression")))
+        (cluster.data("a").parent / "other").unlink()
+        eventually(lambda: cluster.cli("--timeout=60", "compact").returncode == 0 and cluster.metric("a", SAVED_METRIC) == 0, "the values are plain")
+        self.expect_orders(cluster, batches)
 
     def test_an_emptied_shard_is_compacted_in_the_reserve_without_holes(self):
         cluster = self.without_holes({"s1": ["a"]})
