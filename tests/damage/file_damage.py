@@ -11,7 +11,7 @@ from collections.abc import Sequence
 BLOCK = 4096  # what a disk zeroes or misplaces, in files without pages of their own
 KINDS = ("flip", "zero", "swap", "truncate")
 WEIGHTS = {"store leaf": 25, "store branch": 12, "store overflow": 8, "store meta": 8, "store free list": 6,
-           "store catalog": 4, "store unused": 1, "log": 20}
+           "store catalog": 4, "store dictionary": 8, "store unused": 1, "log": 20}
 OTHER_FILE_WEIGHT = 2
 NO_PAGE = 2**64 - 1
 
@@ -101,7 +101,8 @@ class StorePages:
             elif node_flags & 2:  # a named tree
                 self._walk(*self._read("Q", value + 40))
             elif node_flags & 1:
-                self._add_overflow(*self._read("Q", value), low, part or "store overflow")
+                is_dictionary = self._data[value - key_size:value] == b"dictionary"
+                self._add_overflow(*self._read("Q", value), low, "store dictionary" if is_dictionary else part or "store overflow")
         spans = [range(16), range(16, lower), range(upper, self._size), random.Random(number).choice(heads)]
         self._add(part or ("store branch" if is_branch else "store leaf"), number, spans)
 

@@ -20,7 +20,7 @@ sys.path[1:1] = [str(ROOT / "tests/system"), str(ROOT / "gateway/python")]
 from case import Case
 from file_damage import KINDS
 from model import Failure
-from templates import SHAPES, Template
+from templates import COMPRESSED_SHAPES, SHAPES, Template
 
 TMPFS = pathlib.Path("/dev/shm")
 KEPT_PER_TEMPLATE = 3
@@ -46,7 +46,8 @@ def run_case(case: Case) -> tuple[str, str]:
 
 def run_cases(numbers: list[int], options: argparse.Namespace) -> list[Result]:
     """All of one template."""
-    shape, results = SHAPES[numbers[0] % len(SHAPES)], []
+    shape, results = options.shapes[numbers[0] % len(options.shapes)], []
+    mode = "--compression " if shape in COMPRESSED_SHAPES else ""
     has_tmpfs = os.access(TMPFS, os.W_OK) and shutil.disk_usage(TMPFS).free > 1 << 30
     with tempfile.TemporaryDirectory(prefix="damage-sweep-", dir=TMPFS if has_tmpfs else None) as folder:
         template = Template(shape, pathlib.Path(folder), options.programs, options.seed)
@@ -56,7 +57,7 @@ def run_cases(numbers: list[int], options: argparse.Namespace) -> list[Result]:
                 case, began = Case(template, options.seed, number, options.patience), time.monotonic()
                 outcome, problem = run_case(case)
                 results.append(Result(shape.copies, case.damage.part, case.damage.kind, outcome))
-                text = f"{outcome} in {time.monotonic() - began:.1f} s: --seed {options.seed} --case {number}: {case}"
+                text = f"{outcome} in {time.monotonic() - began:.1f} s: {mode}--seed {options.seed} --case {number}: {case}"
                 if problem:
                     text += f"\n  {problem.strip()}"
                 if problem and sum(result.outcome.isupper() for result in results) <= KEPT_PER_TEMPLATE:
@@ -89,6 +90,8 @@ def parse_options() -> argparse.Namespace:
     parser.add_argument("--cases", type=int, default=2000, metavar="N", help="how many to run (default: 2000)")
     parser.add_argument("--case", type=int, action="append", metavar="NUMBER", help="run only this one; may be repeated")
     parser.add_argument("--seed", type=int, default=1, help="fixes the data and the damage (default: 1)")
+    parser.add_argument("--compression", dest="shapes", action="store_const", const=COMPRESSED_SHAPES, default=SHAPES,
+                        help="use stores with compressed values, and also damage their dictionaries")
     parser.add_argument("--jobs", type=int, default=len(SHAPES), metavar="N", help=f"cases at once (default and most: {len(SHAPES)})")
     parser.add_argument("--patience", type=float, default=60, metavar="SECONDS", help="time for a repair (default: 60)")
     parser.add_argument("--programs", type=pathlib.Path, default=os.environ.get("DISTRIKV_BIN"), metavar="DIR",
@@ -111,7 +114,7 @@ def main() -> int:
     os.environ.pop("DISTRIKV_CREDENTIALS", None)
     by_template = collections.defaultdict(list)
     for number in options.case or range(options.cases):
-        by_template[number % len(SHAPES)].append(number)
+        by_template[number % len(options.shapes)].append(number)
     with concurrent.futures.ProcessPoolExecutor(min(options.jobs, len(by_template))) as pool:
         runs = [pool.submit(run_cases, numbers, options) for numbers in by_template.values()]
         results = [result for run in runs for result in run.result()]

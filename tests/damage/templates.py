@@ -12,15 +12,17 @@ import distrikv
 from file_damage import BLOCK, parts_of
 from model import TTL_S, Model, Record
 from nodes import PATIENCE_S, Cluster, eventually
+from orders import SAVED_METRIC, order
 
 SHARD = "s"
 ROUNDS = 4  # each ends with a checkpoint, which leaves stale versions in free pages
 SCRUB = ["--scrub-interval", "1s"]
+JSON_SIZES = {"json": (40, 128, 300, 600, 1000, 2500), "large-json": (2100, 9000, 65_536, 65_536, 70_000)}
 
 
 @dataclasses.dataclass(frozen=True)
 class Shape:
-    values: str  # small, large or mixed
+    values: str  # small, large or mixed; or one of JSON_SIZES, with compression
     log: str  # checkpointed, or a tail that is only in the log
     copies: int
 
@@ -28,7 +30,11 @@ class Shape:
         return f"{self.values}-{self.log}-{self.copies}"
 
 
-SHAPES = [Shape(*fields) for fields in itertools.product(("small", "large", "mixed"), ("checkpointed", "tail"), (1, 2))]
+def shapes_of(*values: str) -> list[Shape]:
+    return [Shape(*fields) for fields in itertools.product(values, ("checkpointed", "tail"), (1, 2))]
+
+
+SHAPES, COMPRESSED_SHAPES = shapes_of("small", "large", "mixed"), shapes_of(*JSON_SIZES)
 
 
 def key_of(number: int) -> bytes:
@@ -39,9 +45,12 @@ def key_of(number: int) -> bytes:
 def random_record(values: str, choice: random.Random) -> Record:
     if values == "small" or choice.random() < 0.3:
         return Record(b"%d" % choice.randrange(100, 1000))  # also a counter
-    size = choice.choice((2100, 4080, 5000, 9000, 70_000) if values == "large" else (0, 10, 40, 40, 300, 300, 2500))
-    return Record(choice.randbytes(size // 2).hex().encode(), choice.choice((None, None, "text/css")),
-                  choice.choice((None, None, time.monotonic() + TTL_S)))
+    if values in JSON_SIZES:
+        value = order(choice.randbytes(8).hex(), choice.choice(JSON_SIZES[values]))
+    else:
+        size = choice.choice((2100, 4080, 5000, 9000, 70_000) if values == "large" else (0, 10, 40, 40, 300, 300, 2500))
+        value = choice.randbytes(size // 2).hex()
+    return Record(value.encode(), choice.choice((None, None, "text/css")), choice.choice((None, None, time.monotonic() + TTL_S)))
 
 
 def put_of(key: bytes, record: Record, condition: distrikv.Condition | None = None) -> distrikv.Operation:
@@ -68,7 +77,9 @@ class Template:
     def build(self) -> None:
         cluster = self.cluster
         text = cluster.topology_file.read_text(encoding="utf-8")
-        cluster.topology_file.write_text(text.replace("[cluster]\n", '[cluster]\nfailover = "fast"\n'), encoding="utf-8")
+        compresses = self.shape.values in JSON_SIZES
+        settings = 'failover = "fast"\n' + ("compression = true\n" if compresses else "")
+        cluster.topology_file.write_text(text.replace("[cluster]\n", f"[cluster]\n{settings}"), encoding="utf-8")
         if (self.shape.values, self.shape.log) == ("mixed", "checkpointed"):
             cluster.secure()
         self._start("--idle-after", "0.1", *(SCRUB if self.can_scrub else []))
@@ -78,6 +89,7 @@ class Template:
         for round_ in range(ROUNDS):
             self._write(share=0.05 if round_ else 1)
             eventually(lambda: all(copy["applied"] == copy["head"] for copy in self.copies()), "all is checkpointed")
+        eventually(lambda: not compresses or all(cluster.metric(node, SAVED_METRIC) for node in self.holders), "values are compressed")
         eventually(lambda: not self.can_scrub or all("scrubbed_ms" in copy for copy in self.copies()), "all is scrubbed")
         if self.shape.log == "tail":
             self._stop()
@@ -133,7 +145,7 @@ class Template:
 
     def _write(self, share: float) -> None:
         """Overwrites or deletes that share of the keys, in runs, so that most pages stay as they are."""
-        keys, choice = {"small": 3000, "large": 150, "mixed": 1200}[self.shape.values], self._choice
+        keys, choice = {"small": 3000, "large": 150, "mixed": 1200, "json": 1200, "large-json": 90}[self.shape.values], self._choice
         runs = choice.sample(range(0, keys, 3), int(share * keys / 3))
         changes = {key_of(first + i): None if share < 1 and choice.random() < 0.3 else random_record(self.shape.values, choice)
                    for first in sorted(runs) for i in range(3)}
