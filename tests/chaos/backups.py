@@ -13,6 +13,7 @@ from collections.abc import Callable
 from typing import Any
 
 import isolation
+from compression_load import ORDERS, intact_serial
 from history import LINEAR, Call
 from killed_rollback import KilledRollback, has_undo_files
 from load import Load, has_command
@@ -191,6 +192,8 @@ class Backups:
                 balances[key[:-1]] += int(record["value"])
         problems = [f"{account!r} has half of an atomic batch" for account, total in balances.items() if total]
         problems += [f"{key!r} has lost its TTL" for key, record in records.items() if key.startswith(EXPIRING) and "ttl_ms" not in record]
+        problems += [f"{key!r} has a value that was never written" for key, record in records.items()
+                     if key.startswith(ORDERS.encode()) and intact_serial(key.decode(), record["value"].encode()) is None]
         least = LONG_TTL_S - (aged_until - self.load.fixed_at[0]) - TTL_TOLERANCE_S
         most = LONG_TTL_S - (aged_from - self.load.fixed_at[1]) + TTL_TOLERANCE_S
         for key, value in FIXED.items():

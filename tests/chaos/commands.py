@@ -83,12 +83,15 @@ class Commands:
         return is_enabled
 
     def give_one(self, choice: random.Random) -> None:
+        self.unless_paused(lambda: self._give_one(choice))
+
+    def unless_paused(self, work: Callable[[], object]) -> None:
         with self._turns:
             if self._is_paused:
                 return
             self._busy_operators += 1
         try:
-            self._give_one(choice)
+            work()
         finally:
             with self._turns:
                 self._busy_operators -= 1

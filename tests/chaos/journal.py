@@ -12,7 +12,8 @@ TOTALS = ("operations", "transactions", "leases", "revocations", "locked updates
           "drills", "rolled-back folders", "conflicts", "files set aside",
           "commands", "faults", "damaged files", "takeovers", "progress checks", "missing volumes", "forced promotions", "restores",
           "listed changes", "rollbacks", "undone records", "deaths", "replacements",
-          "flood requests", "quota changes", "quota refusals", "cache writes", "visits", "failed visits")
+          "flood requests", "quota changes", "quota refusals", "cache writes", "orders", "large orders", "compression commands",
+          "visits", "failed visits")
 
 
 class Journal:

@@ -17,6 +17,7 @@ import sickness
 import typescript_door
 from backups import Backups
 from commands import Commands, can_enable
+from compression_load import CompressionLoad
 from copied_folders import copied_folders
 from faults import Faults
 from flooder import Flooder
@@ -74,8 +75,16 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
     if secure:
         os.environ["DISTRIKV_CREDENTIALS"] = str(add_client_user(cluster))
     cluster.look(timeout_s=10)
-    load = Load(lambda: [cluster.hosts[node] for node in cluster.nodes() if node != cluster.taken_over], tools, seed, journal,
-                cluster.credentials)
+    commands, stop = Commands(cluster), threading.Event()
+
+    def hosts() -> list[str]:
+        return [cluster.hosts[node] for node in cluster.nodes() if node != cluster.taken_over]
+
+    def store_orders() -> CompressionLoad | None:
+        return CompressionLoad(hosts, commands, choice("compression")) if has_command("compression") else None
+
+    compression = None if release else store_orders()
+    load = Load(hosts, tools, seed, journal, cluster.credentials)
     for worker in load.workers:
         worker.has_current_nodes = is_current
     if not release:
@@ -83,7 +92,6 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
     if is_current and load.coordination:
         load.coordination.write_pairs()
     backups = Backups(cluster, load, choice) if has_command("restore") else None
-    commands, stop = Commands(cluster), threading.Event()
     faults = Faults(cluster, commands, choice("faults"), strangers)
     flooder = Flooder(load.hosts, choice("flood"), journal, flooding_user) if has_command("quota") else None
 
@@ -102,17 +110,22 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
     if release:
         finish_upgrade(cluster, commands, load)
         quotas = start_quotas()
+        compression = store_orders()
+    if compression:
+        compression.start()
     time.sleep(seconds * 0.6 if release else seconds)
     faults.rest_s = OVERTIME_REST_S
     load.await_progress()
     stop.set()
+    if compression:
+        compression.stop()
     for thread in threads:
         thread.join()
     try:
         recovery.heal(cluster, commands)
         if backups:
             backups.stop()
-        sharing = journal.spawn(lambda: [user.finish() for user in (quotas, flooder) if user])
+        sharing = journal.spawn(lambda: [user.finish() for user in (quotas, flooder, compression) if user])
         load.finish(folder, allows_gaps=True, allows_refused_deletes=cluster.disk_was_exhausted)
         sharing.join()
         faults.sick.progress.check_nothing_is_lost()
