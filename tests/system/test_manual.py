@@ -126,7 +126,7 @@ class Examples(SystemTest):
             text = subprocess.check_output([PROGRAMS / "distrikv", *group, "--help"], text=True)
             return re.findall(r"(?m)^  ([a-z-]+)  ", "\n".join(re.findall(r"(?s)commands:\n(.*?)\n\n", text)))
 
-        offered = {f"{group} {command}".strip() for group in commands() for command in commands(group) or [""]} | {"backup", "heal"}
+        offered = {f"{group} {command}".strip() for group in commands() for command in commands(group) or [""]} | {"backup", "compression", "heal"}
         table = Page(DOCS / "cli.md").text.partition("\n## Commands\n")[2].partition("\n## ")[0]
         self.assertEqual(offered, set(re.findall(r"`([^`]+)`", " ".join(re.findall(r"(?m)^\|[^|]+", table)))))
 
