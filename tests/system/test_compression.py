@@ -1,7 +1,9 @@
 """Compression of stored values: its setting, what clients see, and damage. test_full_disk.py has it on small disks."""
 
+import base64
 import json
 import pathlib
+import random
 import subprocess
 from typing import Any
 
@@ -234,6 +236,17 @@ class Values(CompressionTest):
         self.wait_for_line(cluster, "b", "fetching a snapshot")
         self.await_compressed(cluster, "b")
         self.assertIn("All is well", self.run_cli(cluster, "verify"))
+
+    def test_a_new_replica_trains_again_if_later_values_differ(self) -> None:
+        cluster = self.compressed(ONE_NODE)
+        preamble = base64.b85encode(random.Random(1).randbytes(1000)).decode()  # only a dictionary compresses it
+        self.store(cluster, {f"user/{number}": f"{preamble} {number}" for number in range(4000)})
+        self.trim_log(cluster)
+        cluster.join("b", "a")
+        cluster.wait_ready("b")
+        self.run_cli(cluster, "shard", "add-copy", "s1", "b", "--wait")
+        self.wait_for_line(cluster, "b", "compacted the store")
+        self.assertGreater(cluster.metric("b", SAVED_METRIC), 4000 * 1000)
 
     def test_a_kill_loses_nothing_in_a_store_with_both_forms(self) -> None:
         cluster = self.compressed(ONE_NODE)

@@ -15,6 +15,9 @@ constexpr std::uint64_t kLeastUnusedWhileIdle = std::uint64_t{16} << 20;
 // A checkpoint that frees this part of the live bytes belongs to a mass delete. A compaction waits for its
 // end, to avoid copying records that are about to go.
 constexpr std::uint64_t kMassDeleteShare = 16;
+// A new dictionary must save this part of the live bytes, and this much more.
+constexpr std::uint64_t kRetrainingGainShare = 4;
+constexpr std::uint64_t kLeastRetrainingGain = std::uint64_t{1} << 20;
 constexpr Duration kMassDeletePause = 30s;
 constexpr Duration kCompactionTurnPoll = 200ms;
 constexpr Duration kFirstCompactionRetry = 10s;
@@ -43,6 +46,7 @@ void Compactor::measure() {
 
 /// At least 60% is unused. Half would be too little: a few inserts split all packed pages in two.
 bool Compactor::is_wasteful(std::uint64_t least_unused_bytes) const {
+  if (has_poor_dictionary_) return !sizes_.is_importing;
   if (sizes_.holds_scarce_room) least_unused_bytes = std::min(least_unused_bytes, kLeastUnusedWhileIdle);
   return !sizes_.is_importing &&
          sizes_.allocated >= sizes_.live + std::max(sizes_.live + sizes_.live / 2, least_unused_bytes);
@@ -63,7 +67,14 @@ void Compactor::on_written(std::size_t bytes) {
 
 void Compactor::review_writes(TimePoint now) {
   const std::uint64_t live_before = sizes_.live;
+  const bool was_importing = sizes_.is_importing;
   measure();
+  // A snapshot arrives in key order, so the dictionary knows only its first values.
+  if (was_importing && !sizes_.is_importing && sizes_.saved > 0) {
+    const std::uint64_t least_gain = sizes_.live / kRetrainingGainShare + kLeastRetrainingGain;
+    has_poor_dictionary_ = space_.estimate_compressed() + least_gain < sizes_.live;
+    if (has_poor_dictionary_) due_at_ = now;
+  }
   if (is_requested_ || is_idle_) return;
   if (sizes_.live < live_before - live_before / kMassDeleteShare) {
     due_at_ = now + kMassDeletePause;
@@ -123,6 +134,7 @@ void Compactor::begin(TimePoint now, Effects& out) {
 
 void Compactor::end(const std::optional<Error>& error, TimePoint now, Effects& out) {
   is_running_ = false;
+  if (!error) has_poor_dictionary_ = false;
   options_.node_is_compacting->store(false);
   measure();
   ShardMeasures& measures = *options_.measures;

@@ -61,6 +61,7 @@ class Compactor {
   bool is_running_ = false;
   bool was_written_ = false;  // since the last tick
   bool is_idle_ = false;
+  bool has_poor_dictionary_ = false;
   bool is_requested_ = false;
   bool runs_on_request_ = false;
 };
