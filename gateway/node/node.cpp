@@ -564,10 +564,12 @@ class RunningNode final : public Node {
     options.open_clock = [this](const ShardInfo& shard) { return clocks_.open(clock_file(shard)); };
     options.place_copy = [this](const ShardInfo& shard) { return placement_.place(shard); };
     options.disk_health = [this] { return disk_health(); };
-    options.copy_sizes = [measures = options.measures] {
+    options.copy_sizes = [this, measures = options.measures] {
+      const bool expands = !known()->compression;  // a new copy would
       std::vector<peer::CopySize> sizes;
       for (const auto& [shard, copy] : measures->shards())
-        sizes.push_back({shard, copy->live_bytes.value() + copy->log_bytes.value()});
+        sizes.push_back({shard, copy->live_bytes.value() + copy->log_bytes.value() +
+                                    (expands ? copy->compression_saved_bytes.value() : 0)});
       return sizes;
     };
     options.problems = [this] {
