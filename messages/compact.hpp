@@ -25,7 +25,9 @@ struct Answer {
   std::uint64_t bytes_before = 0;  // of the store's file
   std::uint64_t bytes_after = 0;   // an estimate until it is done
   std::uint64_t bytes_written = 0;
-  std::uint64_t plain_bytes = 0;  // only of an estimate: the live bytes without compression
+  /// The live bytes without compression. Only in an estimate, or if they should have been expanded and were
+  /// not.
+  std::uint64_t plain_bytes = 0;
   bool operator==(const Answer&) const = default;
 };
 

@@ -27,7 +27,7 @@ Result<std::string> CompactionRequests::answer(const compact::Query& query, bool
   } else if (const std::optional<CompactionEnded>& ended = run->ended) {
     if (ended->error) return *ended->error;
     return encode(compact::Answer{true, ended->bytes_before, ended->bytes_after, ended->bytes_after,
-                                  ended->plain_bytes});
+                                  only_estimates_ || query.compression == false ? ended->plain_bytes : 0});
   }
   const ShardMeasures& measures = copy.measures();
   return encode(compact::Answer{false, measures.allocated_bytes.value(), measures.live_bytes.value(),

@@ -300,6 +300,7 @@ class FullDisk(SmallDiskTest):
             eventually(lambda: cluster.cli("--timeout=60", "compact").returncode == 0, f"a compaction succeeds with compression {setting}")
             self.assertGreater(cluster.metric("a", SAVED_METRIC), len(batches) * MIB / 2)
         self.assertIn("still compressed", self.succeeds(cluster.cli("--timeout=60", "compression")))
+        eventually(lambda: "stays compressed" in cluster.cli("--timeout=60", "compact").stderr, "compact warns of it")
         (cluster.data("a").parent / "other").unlink()
         eventually(lambda: cluster.cli("--timeout=60", "compact").returncode == 0 and cluster.metric("a", SAVED_METRIC) == 0, "the values are plain")
         self.expect_orders(cluster, batches)

@@ -154,7 +154,8 @@ void Compactor::end(const std::optional<Error>& error, TimePoint now, Effects& o
   // A request that came late has not seen its deletes compacted yet.
   if (is_requested_ && !runs_on_request_ && !error && is_wasteful(kLeastUnusedWhileIdle)) return;
   if (std::exchange(is_requested_, false))
-    out.send(member_, CompactionEnded{error, bytes_before_, sizes_.allocated});
+    out.send(member_, CompactionEnded{error, bytes_before_, sizes_.allocated, false,
+                                      sizes_.saved == 0 ? 0 : sizes_.live + sizes_.saved});
   bytes_before_ = 0;
 }
 

@@ -49,6 +49,12 @@ class CompactCommand final : public Command {
     if (auto chosen = run.choose_copies(shard_name_, node_name_); !chosen) return chosen.error();
     if (auto ran = run.run(client); !ran) return explained(ran.error());
     options.json ? print(copies_json(run)) : print_copies(run);
+    for (const CompactedCopy& copy : run.copies()) {
+      if (copy.progress.plain_bytes == 0) continue;
+      warn("shard " + copy.shard->name + " on " + copy.node->node->name +
+           " stays compressed: the disk has no space for " + format_size(copy.progress.plain_bytes) +
+           " of plain values");
+    }
     return run.has_failures() ? kUnavailable : kOk;
   }
 
