@@ -274,7 +274,9 @@ std::size_t most_result_bytes(const std::vector<Operation>& operations, std::siz
 std::string batch_json(const std::vector<Operation>& operations, std::span<const OperationResult> results) {
   std::size_t expected_bytes = kUsualResultBytes;
   for (const OperationResult& result : results) expected_bytes += kUsualResultBytes + result.value.size();
-  JsonWriter json(expected_bytes);
+  // Escapes add about a fifth to values that are JSON. A large reply reserves no more than its budget.
+  constexpr std::size_t kMaxSpareBytes = std::size_t{32} << 10;
+  JsonWriter json(expected_bytes + std::min(expected_bytes / 4, kMaxSpareBytes));
   json.boolean("done", std::all_of(results.begin(), results.end(),
                                    [](const OperationResult& result) { return is_answer(result.code); }));
   json.open_array("results");

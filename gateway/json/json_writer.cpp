@@ -1,10 +1,14 @@
 #include "gateway/json/json_writer.hpp"
 
 #include <array>
+#include <bit>
 #include <charconv>
 #include <cstring>
 #include <nlohmann/json.hpp>
 #include <utility>
+#if defined(__x86_64__)
+#include <tmmintrin.h>
+#endif
 
 #include "gateway/text/utf8.hpp"
 #include "messages/codec/base64.hpp"
@@ -49,7 +53,7 @@ constexpr auto kEscapedBytes = [] {
 
 /// Returns the end of the output, which needs an EscapedByte of capacity for each byte. Adds the bits of the
 /// bytes to `bits`.
-char* escape_json(std::string_view text, char* out, unsigned& bits) {
+char* escape_each_byte(std::string_view text, char* out, unsigned& bits) {
   unsigned seen = 0;
 #pragma GCC unroll 4
   for (const char c : text) {
@@ -60,6 +64,54 @@ char* escape_json(std::string_view text, char* out, unsigned& bits) {
   }
   bits |= seen;
   return out;
+}
+
+#if defined(__x86_64__)
+constexpr std::size_t kShuffledBytes = 8;
+
+/// Spreads eight bytes, with a backslash before each one in a mask. The backslash is input byte 8.
+struct EscapeShuffle {
+  std::array<std::uint8_t, 2 * kShuffledBytes> from;
+  std::uint8_t size;
+};
+
+constexpr auto kEscapeShuffles = [] {
+  std::array<EscapeShuffle, 256> table{};
+  for (std::size_t mask = 0; mask < table.size(); ++mask) {
+    EscapeShuffle& shuffle = table[mask];
+    for (std::size_t i = 0; i < kShuffledBytes; ++i) {
+      if ((mask >> i & 1) != 0) shuffle.from[shuffle.size++] = kShuffledBytes;
+      shuffle.from[shuffle.size++] = static_cast<std::uint8_t>(i);
+    }
+  }
+  return table;
+}();
+
+/// As escape_each_byte(). A value that is JSON itself has a quote in almost every block.
+[[gnu::target("ssse3")]] char* escape_by_shuffles(std::string_view text, char* out, unsigned& bits) {
+  const __m128i backslashes = _mm_set1_epi8('\\');
+  for (; text.size() >= kShuffledBytes; text.remove_prefix(kShuffledBytes)) {
+    const __m128i bytes = _mm_unpacklo_epi64(_mm_loadu_si64(text.data()), backslashes);
+    if (_mm_movemask_epi8(_mm_cmplt_epi8(bytes, _mm_set1_epi8(' '))) != 0) {  // signed, so also above 0x7F
+      out = escape_each_byte(text.substr(0, kShuffledBytes), out, bits);
+      continue;
+    }
+    const __m128i marked =
+        _mm_or_si128(_mm_cmpeq_epi8(bytes, _mm_set1_epi8('"')), _mm_cmpeq_epi8(bytes, backslashes));
+    const EscapeShuffle& shuffle = kEscapeShuffles[static_cast<std::uint8_t>(_mm_movemask_epi8(marked))];
+    const __m128i escaped = _mm_shuffle_epi8(bytes, std::bit_cast<__m128i>(shuffle.from));
+    std::memcpy(out, &escaped, sizeof(escaped));
+    out += shuffle.size;
+  }
+  return escape_each_byte(text, out, bits);
+}
+#endif
+
+char* escape_json(std::string_view text, char* out, unsigned& bits) {
+#if defined(__x86_64__)
+  if (__builtin_cpu_supports("ssse3")) return escape_by_shuffles(text, out, bits);
+#endif
+  return escape_each_byte(text, out, bits);
 }
 
 /// The length of a start of the text that is ASCII and needs no escapes.
