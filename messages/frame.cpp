@@ -7,6 +7,10 @@
 #include "messages/codec/unpack.hpp"
 #include "messages/limits.hpp"
 
+// The same hash, with the widest instructions that the processor has. Null unless xxHash has it: see
+// actors/runtime/fast_xxhash.hpp.
+extern "C" [[gnu::weak]] XXH64_hash_t XXH3_64bits_dispatch(const void* input, size_t length);
+
 namespace dkv {
 
 namespace {
@@ -18,13 +22,17 @@ constexpr std::size_t kTokensPerEvent = 5;
 constexpr std::size_t kMinEventBytes = 4;
 constexpr std::size_t kHeadTokens = 6;
 
+std::uint64_t frame_checksum(std::string_view body) {
+  return (XXH3_64bits_dispatch != nullptr ? XXH3_64bits_dispatch : XXH3_64bits)(body.data(), body.size());
+}
+
 std::uint32_t body_size_of(std::string_view bytes) {
   return get_little_endian<std::uint32_t>(bytes, kTopicBytes);
 }
 
 bool checksum_holds(std::string_view frame) {
   const std::string_view body = frame.substr(kFrameHeaderBytes);
-  return get_little_endian<std::uint64_t>(frame, kTopicBytes + 4) == XXH3_64bits(body.data(), body.size());
+  return get_little_endian<std::uint64_t>(frame, kTopicBytes + 4) == frame_checksum(body);
 }
 
 std::size_t fields_of(const Event& event) { return event.is_of_move() ? 6 : event.expires_ms != 0 ? 4 : 3; }
@@ -141,7 +149,7 @@ FrameBytes FramePacker::finish(ShardId shard, Epoch epoch, Position prev, Seq co
   std::string header;
   const std::size_t body_size = out.size() - kFrameHeaderBytes;
   append_little_endian(header, static_cast<std::uint32_t>(body_size));
-  append_little_endian(header, std::uint64_t{XXH3_64bits(out.data() + kFrameHeaderBytes, body_size)});
+  append_little_endian(header, frame_checksum({out.data() + kFrameHeaderBytes, body_size}));
   out.replace(kTopicBytes, header.size(), header);
   events_.clear();
   // Each shard has a packer, so none may keep the memory of a large value.

@@ -3,8 +3,8 @@
 #include <algorithm>
 #include <charconv>
 #include <cstdio>
-#include <xxhash.h>
 
+#include "actors/runtime/fast_xxhash.hpp"
 #include "messages/codec/little_endian.hpp"
 #include "messages/limits.hpp"
 
