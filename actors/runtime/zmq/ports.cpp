@@ -28,6 +28,7 @@ bool Ports::add_awaited(std::vector<Awaited*>& all) {
 void Ports::drain(std::vector<Envelope>& arrived) {
   peer_.follow_handshakes();
   if (peer_.awaited().is_ready()) peer_.drain(arrived);
+  for (const NodeId node : peer_.take_fast_senders()) events_.allow_pieces(node);
   if (rpc_.awaited().is_ready()) rpc_.drain();
   events_.drain(arrived);
 }

@@ -186,42 +186,70 @@ TEST(EventPort, IgnoresTheFramesOfAnotherClusterAtThePrimarysAddress) {
   }
 }
 
-TEST(EventPort, SendsALargeFrameInPieces) {
-  const auto topology = make_topology(2);
-  TestWorld one(topology, kOne);
-  TestWorld two(topology, kTwo);
-  one.spawn(kMainThread, member_of(kOne), publisher(kWorldShard, 600'000));
-  const auto frames = std::make_shared<Seen<std::string>>();
-  two.spawn(kMainThread, member_of(kTwo), follower(kOne, frames));
-  one.start();
-  two.start();
+class LargeFrames : public ::testing::Test {
+ protected:
+  /// A large message on the peer port precedes each frame, while `proves_speed_` is set.
+  void start(std::size_t frame_bytes, const std::string& events_endpoint = "") {
+    const auto seen_by_two = std::make_shared<Topology>(*topology_);
+    if (!events_endpoint.empty()) seen_by_two->nodes[0].events = events_endpoint;
+    Script primary;
+    primary.wake_at = [this] { return next_; };
+    primary.on_wake = [this, frame_bytes, number = std::uint64_t{0}](TimePoint now, Effects& out) mutable {
+      out.publish(frame(kWorldShard, ++number, frame_bytes));
+      next_ = now + 50ms;
+      if (!proves_speed_) return;
+      out.send(member_of(kTwo), peer::PullReply{kWorldShard,
+                                                5,
+                                                number,
+                                                peer::PullOutcome::ok,
+                                                Epoch{1},
+                                                {},
+                                                Seq{1},
+                                                std::string(530'000, 'f')});
+    };
+    one_.spawn(kMainThread, member_of(kOne), primary);
+    two_.emplace(seen_by_two, kTwo).spawn(kMainThread, member_of(kTwo), follower(kOne, frames_));
+    one_.start();
+    two_->start();
+  }
+  void expect_announcements(std::size_t count) const {
+    const auto seen = frames_->wait_for(count);
+    ASSERT_GE(seen.size(), count);
+    for (const std::string& bytes : seen) {
+      const auto told = decode_frame(bytes);
+      ASSERT_TRUE(told && told->events.empty());
+      // The publisher's frames commit what came before their one event.
+      EXPECT_EQ(told->last(), (Position{Epoch{1}, Seq{told->commit.value + 1}}));
+    }
+  }
+
+  const TopologyPtr topology_ = make_topology(2);
+  const Frames frames_ = std::make_shared<Seen<std::string>>();
+  std::atomic<bool> proves_speed_ = false;
+  TimePoint next_{};
+  TestWorld one_{topology_, kOne};
+  std::optional<TestWorld> two_;
+};
+
+TEST_F(LargeFrames, ComeInPiecesOnlyOnceTheLinkHasProvedFast) {
+  start(600'000);
+  expect_announcements(3);
+  proves_speed_ = true;
   EXPECT_TRUE(eventually([&] {
-    return std::ranges::any_of(frames->now(), [](const std::string& bytes) {
-      return bytes == *frame(kWorldShard, decode_frame(bytes)->prev.seq.value, 600'000);
+    return std::ranges::any_of(frames_->now(), [](const std::string& bytes) {
+      return bytes.size() > 600'000 &&
+             bytes == *frame(kWorldShard, decode_frame(bytes)->prev.seq.value, 600'000);
     });
   }));
 }
 
-TEST(EventPort, OnlyAnnouncesLargeFramesOnASlowLink) {
-  const auto topology = make_topology(2);
-  const SlowLink link(topology->find_node(kOne)->events, 600'000);
-  const auto seen_by_two = std::make_shared<Topology>(*topology);
-  seen_by_two->nodes[0].events = link.endpoint();
-  TestWorld one(topology, kOne);
-  TestWorld two(seen_by_two, kTwo);
-  one.spawn(kMainThread, member_of(kOne), publisher(kWorldShard, 16'000'000));
-  const auto frames = std::make_shared<Seen<std::string>>();
-  two.spawn(kMainThread, member_of(kTwo), follower(kOne, frames));
-  one.start();
-  two.start();
-  const auto seen = frames->wait_for(5);
-  ASSERT_GE(seen.size(), 5U);
-  for (const std::string& bytes : seen) EXPECT_LT(bytes.size(), 100U);
-  const auto told = decode_frame(seen[0]);
-  ASSERT_TRUE(told);
-  EXPECT_TRUE(told->events.empty());
-  // The publisher's frames commit what came before their one event.
-  EXPECT_EQ(told->last(), (Position{Epoch{1}, Seq{told->commit.value + 1}}));
+TEST_F(LargeFrames, AreAnnouncedAgainIfTheirPiecesAreSlow) {
+  const SlowLink link(topology_->find_node(kOne)->events, 600'000);
+  proves_speed_ = true;
+  start(4'000'000, link.endpoint());
+  std::this_thread::sleep_for(1s);  // not needed for the result, only to get some pieces
+  proves_speed_ = false;
+  expect_announcements(frames_->now().size() + 10);
 }
 
 TEST(EventPort, BoundsTheBytesThatSubscribersLeaveUnread) {

@@ -14,9 +14,8 @@ namespace {
 constexpr std::size_t kMaxPublishedBytes = 2 * kTargetFrameBytes;
 /// From the first piece of a frame to its last.
 constexpr Duration kLongestFrameTransfer = 300ms;
-/// The pause doubles if the link is slow again within the longest one.
-constexpr Duration kFirstPiecePause = 10s;
-constexpr Duration kLongestPiecePause = 1h;
+/// After this long without a large frame, the link must prove its speed again.
+constexpr Duration kFastLinkMemory = 10s;
 /// Frames queued for one subscriber, for each shard. One that is further behind pulls from the log.
 constexpr std::size_t kFramesPerShard = 256;
 /// The frames of more shards do not come any faster.
@@ -95,28 +94,30 @@ void EventPort::publish_pieces(const FrameBytes& frame) {
 void EventPort::set_topic(Subscription& subscription, auto option, const std::string& topic) {
   if (!subscription.reader) return;
   subscription.connection->socket().set(option, topic);
-  if (subscription.takes_pieces) subscription.connection->socket().set(option, piece_topic_of(topic));
+  if (subscription.takes_pieces_until) subscription.connection->socket().set(option, piece_topic_of(topic));
   subscription.reader->awaited().touched();
 }
 
-/// A new connection drops the pieces that are queued.
-void EventPort::pause_pieces(Subscription& subscription) {
-  const TimePoint now = boot_now();
-  if (now > subscription.pause_ends_at + kLongestPiecePause) subscription.pause = {};
-  subscription.pause = std::clamp(2 * subscription.pause, kFirstPiecePause, kLongestPiecePause);
-  subscription.pause_ends_at = now + subscription.pause;
-  subscription.takes_pieces = false;
+void EventPort::set_piece_topics(Subscription& subscription, auto option) {
+  if (!subscription.reader) return;
+  for (const auto& [topic, member] : subscription.members)
+    subscription.connection->socket().set(option, piece_topic_of(topic));
+  subscription.reader->awaited().touched();
+}
+
+void EventPort::allow_pieces(NodeId node) {
+  const auto found = std::ranges::find(subscriptions_, node, &Subscription::node);
+  if (found != subscriptions_.end() &&
+      !std::exchange(found->takes_pieces_until, boot_now() + kFastLinkMemory))
+    set_piece_topics(*found, zmq::sockopt::subscribe);
+}
+
+/// The link has become slow. A new connection drops the pieces that are queued.
+void EventPort::drop_pieces(Subscription& subscription) {
+  subscription.takes_pieces_until.reset();
   subscription.reader.reset();
   subscription.connection.reset();
   connect(subscription);
-}
-
-void EventPort::resume_pieces(Subscription& subscription) {
-  if (subscription.takes_pieces || !subscription.reader || boot_now() < subscription.pause_ends_at) return;
-  subscription.takes_pieces = true;
-  for (const auto& [topic, member] : subscription.members)
-    subscription.connection->socket().set(zmq::sockopt::subscribe, piece_topic_of(topic));
-  subscription.reader->awaited().touched();
 }
 
 void EventPort::subscribe(const Address& member, NodeId node) {
@@ -186,7 +187,9 @@ void EventPort::tidy() {
   if (guard_ != nullptr) guard_->disconnect_dropped_keys();
   for (Subscription& one : subscriptions_) {
     connect(one);
-    resume_pieces(one);
+    if (boot_now() < one.takes_pieces_until.value_or(kNever)) continue;
+    one.takes_pieces_until.reset();
+    set_piece_topics(one, zmq::sockopt::unsubscribe);
   }
   const std::lock_guard lock(publishing_);
   poll_events(publisher_);
@@ -210,7 +213,7 @@ void EventPort::drain(std::vector<Envelope>& arrived) {
   for (Subscription& one : subscriptions_) {
     if (one.reader && one.reader->awaited().is_ready())
       one.reader->read_burst([&](MessageParts parts) { take(one, parts, arrived); });
-    if (std::exchange(one.is_too_slow, false)) pause_pieces(one);
+    if (std::exchange(one.is_too_slow, false)) drop_pieces(one);
     if (shared_.options.access) follow_connection(one);
   }
 }
@@ -219,6 +222,7 @@ FrameBytes EventPort::take_piece(Subscription& subscription, MessageParts parts)
   const TimePoint now = boot_now();
   subscription.frame_due_at = std::min(subscription.frame_due_at, now + kLongestFrameTransfer);
   if (now > subscription.frame_due_at) subscription.is_too_slow = true;
+  if (subscription.takes_pieces_until) subscription.takes_pieces_until = now + kFastLinkMemory;
   return subscription.assembler.add(parts[0].to_string_view(), parts[1].to_string_view());
 }
 

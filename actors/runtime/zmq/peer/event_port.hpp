@@ -2,8 +2,8 @@
 // SUB) to each node with a primary that a replica here follows. The shards share that connection, so libzmq
 // can send several frames in one write. A subscriber that is behind loses frames, and notices by `prev`.
 //
-// Large frames come in pieces. On a slow link they would hold up the other shards' frames and heartbeats. So
-// a subscriber that waits too long for one reconnects without the pieces, and pulls such frames for a while.
+// Large frames come in pieces, but only over a link that has just proved fast. On a slow one they would hold
+// up the other shards, and the primary would see no progress. There, replicas pull such frames.
 //
 // Another cluster may publish at a primary's address. So each connection starts with a welcome frame that has
 // the publisher's process number, and frames count only if the peer port has admitted that process.
@@ -42,6 +42,8 @@ class EventPort {
   /// topology says that they are published. Asking again changes nothing.
   void subscribe(const Address& member, NodeId node);
   void end_subscriptions(const Address& member);
+  /// A large message from `node` has arrived quickly, so its large frames may come in pieces.
+  void allow_pieces(NodeId node);
   void learn(TopologyPtr topology);
 
   /// Every second or so.
@@ -64,9 +66,7 @@ class EventPort {
     std::uint64_t process = kOlderRelease;  // of the publisher, from its welcome
     TimePoint frame_due_at = kNever;        // of the frame whose pieces are arriving
     bool is_too_slow = false;
-    bool takes_pieces = true;
-    Duration pause{};  // of the pieces, the last time
-    TimePoint pause_ends_at{};
+    std::optional<TimePoint> takes_pieces_until{};
 
     void end_frame() {
       assembler.clear();
@@ -77,8 +77,8 @@ class EventPort {
   void publish_pieces(const FrameBytes& frame);
   /// `option` subscribes or unsubscribes.
   static void set_topic(Subscription& subscription, auto option, const std::string& topic);
-  void pause_pieces(Subscription& subscription);
-  static void resume_pieces(Subscription& subscription);
+  static void set_piece_topics(Subscription& subscription, auto option);
+  void drop_pieces(Subscription& subscription);
   static FrameBytes take_piece(Subscription& subscription, MessageParts parts);
   void connect(Subscription& subscription);
   /// On a secure node, which reconnects without waiting for tidy().

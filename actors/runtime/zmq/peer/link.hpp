@@ -67,6 +67,7 @@ class Link {
 
   Greeting greeting{};
   PieceSender pieces{};
+  TimePoint arrival_began{};  // of the message in `arriving`
   PieceReceiver arriving{};
 
  private:

@@ -18,6 +18,10 @@ namespace dkv::runtime {
 
 namespace {
 
+/// A link that carries a message of this size in this time has at least 28 Mbit/s.
+constexpr std::size_t kSpeedProofBytes = std::size_t{512} << 10;
+constexpr Duration kSpeedProofTime = 150ms;
+
 constexpr SocketOptions kPeerSocket{.type = zmq::socket_type::router, .max_part_bytes = kMaxMessageBytes};
 /// So few nodes greet each other at once: the first message between any two finds an open link.
 constexpr std::size_t kFewNodes = 8;
@@ -369,9 +373,13 @@ void PeerPort::take(Link& link, const peer::Piece& piece, TimePoint now, std::ve
   std::optional<peer::PieceReceipt> receipt;
   const auto whole = link.arriving.take(piece, receipt);
   if (receipt) send_whole(link, *receipt, now);
+  if (piece.offset == 0) link.arrival_began = now;
   if (!whole) return;
-  if (auto message = open(*whole); message && outgoing_.contains(message->from))
-    deliver(std::move(*message), arrived);
+  auto message = open(*whole);
+  if (!message || !outgoing_.contains(message->from)) return;
+  if (whole->size() >= kSpeedProofBytes && now - link.arrival_began <= kSpeedProofTime)
+    fast_senders_.push_back(message->from);
+  deliver(std::move(*message), arrived);
 }
 
 std::optional<peer::Message> PeerPort::open(std::string_view bytes) {

@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "actors/runtime/zmq/peer/link.hpp"
@@ -29,6 +30,8 @@ class PeerPort {
 
   /// One burst of messages, appended to `arrived`.
   void drain(std::vector<Envelope>& arrived);
+  /// The nodes from which a large message has arrived quickly, since the last call.
+  std::vector<NodeId> take_fast_senders() { return std::exchange(fast_senders_, {}); }
   /// After each wait: a link whose handshake was refused tries its next candidate.
   void follow_handshakes();
   /// `message` must be one of peer::Body's. One that the other node may not know is lost.
@@ -92,6 +95,7 @@ class PeerPort {
   std::string introduction_;
   std::vector<NodeId> always_called_;  // so that every node gets an introduction
   std::map<NodeId, Link> outgoing_;
+  std::vector<NodeId> fast_senders_;
   std::vector<Link*> unflushed_;  // into outgoing_
   Complaint refused_;
   Complaint strangers_;
