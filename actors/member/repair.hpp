@@ -90,7 +90,7 @@ class Repair {
   bool is_damage_logged_ = false;
   bool is_node_asked_ = false;
   std::optional<CopyHealth::Obstacle> obstacle_;
-  std::uint64_t attempt_ = 0;            // each needs a new scrub of the primary
+  std::uint64_t attempt_ = 0;  // each needs a new scrub of the primary
   TimePoint report_at_{};
   Epoch checked_in_;  // the epoch whose primary has passed its scrub
   Epoch refused_in_;  // the epoch whose primary is damaged

@@ -49,7 +49,7 @@ class RecordWriter {
   bool any_expire_;
   std::deque<std::string> frames_;  // the compressed values of the run
   std::vector<EncodedRecord> run_;  // only the first is written yet; at most the transaction's records
-  std::optional<TreeGap> gap_;   // set while there is a run
+  std::optional<TreeGap> gap_;      // set while there is a run
 };
 
 }  // namespace dkv::lmdb

@@ -15,7 +15,7 @@ namespace dkv::lmdb {
 class ValueSample {
  public:
   struct Trained {
-    DictionaryPtr dictionary;       // null: the values are too few, or do not compress
+    DictionaryPtr dictionary;  // null: the values are too few, or do not compress
     // Estimates of the stored records' size, now and with this dictionary.
     double bytes_now = 0;
     double bytes_then = 0;

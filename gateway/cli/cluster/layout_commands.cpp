@@ -19,7 +19,7 @@ namespace {
 
 constexpr CommandGroup kNodeGroup{"node", "Add, move, drain or remove nodes, or choose the keepers"};
 constexpr CommandGroup kShardGroup{"shard", "Add, resize or remove shards and their replicas"};
-constexpr CommandGroup kHealGroup{"heal", ""};  // heal_command.cpp has its summary
+constexpr CommandGroup kHealGroup{"heal", ""};                // heal_command.cpp has its summary
 constexpr CommandGroup kCompressionGroup{"compression", ""};  // and compression_command.cpp this one
 
 /// What a command line gives. Each command declares some of the fields.
