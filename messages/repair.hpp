@@ -25,13 +25,23 @@ inline constexpr const char* kNotRebuilt = "It is not rebuilt: ";
 inline constexpr const char* kNoRoomForBoth = "the disk has no room for a second copy";
 
 /// The command that saves a shard whose copies are all damaged. `others` are the nodes with its other copies.
-inline std::string salvage_advice(const std::string& shard, const std::vector<std::string>& others) {
+inline std::string salvage_command_line(const std::string& shard, const std::vector<std::string>& others) {
   std::string command = "distrikv salvage DATA_DIR --shard " + shard;
   if (others.empty()) return command;
   command += " --force";
   for (const std::string& node : others) command += " --from COPY_OF_" + node;
-  return command + ". Each COPY_OF is that node's data folder, or just shard-" + shard +
+  return command;
+}
+
+/// Explains that command's placeholders, if it has any. It follows a sentence without a full stop.
+inline std::string salvage_explanation(const std::string& shard, const std::vector<std::string>& others) {
+  if (others.empty()) return "";
+  return ". Each COPY_OF is that node's data folder, or just shard-" + shard +
          " from it, copied to this machine. Stop this machine's node last, and start it first";
+}
+
+inline std::string salvage_advice(const std::string& shard, const std::vector<std::string>& others) {
+  return salvage_command_line(shard, others) + salvage_explanation(shard, others);
 }
 
 }  // namespace dkv

@@ -62,16 +62,11 @@ Remedy salvage_remedy(const ClusterView& view, const ShardInfo& shard, const Nod
   for (const NodeInfo& node : view.topology->nodes) {
     if (node.id != target.id && is_member(shard, node.id)) others.push_back(node.name);
   }
-  std::string command = salvage_advice(shard.name, {}) + (others.empty() ? "" : " --force");
-  for (const std::string& node : others) command += " --from COPY_OF_" + node;
-  return {
-      condition + ", stop the shard's nodes, and on " + target.name + " run:", command,
-      "keeps what is readable and names the lost key ranges, which you can restore from a backup" +
-          (others.empty()
-               ? ""
-               : ". Each COPY_OF is that node's data folder, or just shard-" + shard.name +
-                     " from it, copied to this machine. Stop this machine's node last, and start it first"),
-      Risk::data_loss};
+  return {condition + ", stop the shard's nodes, and on " + target.name + " run:",
+          salvage_command_line(shard.name, others),
+          "keeps what is readable and names the lost key ranges, which you can restore from a backup" +
+              salvage_explanation(shard.name, others),
+          Risk::data_loss};
 }
 
 /// Requires a damaged copy, and no sound one in sync.
