@@ -140,10 +140,22 @@ int refuse_usage(const std::string& problem) {
   return kUsage;
 }
 
-/// CLI11 says only that a command is required. This names the first of `words`, and what `at` has instead.
-int report_no_command(const CLI::App& at, const std::vector<std::string>& words) {
+std::vector<std::string> command_names(const CLI::App& at) {
   std::vector<std::string> names;
   for (const CLI::App* command : at.get_subcommands({})) names.push_back(command->get_name());
+  return names;
+}
+
+/// The end of a message. Empty if `at` has no commands.
+std::string list_commands(const CLI::App& at) {
+  const std::vector<std::string> names = command_names(at);
+  const std::string whose = at.get_parent() == nullptr ? "" : " of " + at.get_name();
+  return names.empty() ? "" : "; the commands" + whose + " are " + CLI::detail::join(names, ", ");
+}
+
+/// CLI11 says only that a command is required. This names the first of `words`, and what `at` has instead.
+int report_no_command(const CLI::App& at, const std::vector<std::string>& words) {
+  const std::vector<std::string> names = command_names(at);
   std::string problem = "distrikv: a command is required";
   if (!words.empty()) {
     const bool is_option = words.front().starts_with('-');
@@ -151,8 +163,7 @@ int report_no_command(const CLI::App& at, const std::vector<std::string>& words)
     if (const std::string meant = is_option ? "" : suggest_command(words.front(), names); !meant.empty())
       return refuse_usage(problem + "; did you mean \"" + meant + "\"?");
   }
-  const std::string whose = at.get_parent() == nullptr ? "" : " of " + at.get_name();
-  return refuse_usage(problem + "; the commands" + whose + " are " + CLI::detail::join(names, ", "));
+  return refuse_usage(problem + list_commands(at));
 }
 
 /// `distrikv help [COMMAND...]`. Ignores options, and the arguments of the command.
@@ -198,7 +209,7 @@ int report_usage(const CLI::App& app, const CLI::ParseError& error) {
     problem += " is not an option of " + command->get_name() + (takes_values ? kBehind : "");
   }
   if (problem.empty()) {
-    problem = error.what();
+    problem = error.what() + list_commands(*command);
     const auto is_missing = [](const CLI::Option* option) {
       return option->get_positional() && option->get_required() && option->count() == 0;
     };

@@ -78,7 +78,7 @@ class LayoutTest(ScriptedTest):
                 (["enable", "resilence"], "is not one of"), (["enable", ""], "is not one of"),
                 (["heal", "after"], "DURATION is required"), (["heal", "after", "0s"], "from 1s to 30d"), (["heal", "after", "10"], "units"),
                 (["heal", "of"], "not expected"), (["heal", "off", "after", "1m"], "not expected"),
-                (["rebalance", "--copies", "--stop"], "excludes"),
+                (["rebalance", "--copies", "--stop"], "excludes"), (["compression", "enable"], "the commands of compression are on, off"),
                 (["shard", "add"], "SHARD is required"), (["shard", "weigh", "city"], "WEIGHT is required"),
                 (["shard", "weigh", "city", "0"], "range 1 to 1000"), (["node", "add", "pune"], "--host is required"),
                 (["node", "add", "pune", "--host", "0.0.0.0"], "use distrikvd --listen"),
