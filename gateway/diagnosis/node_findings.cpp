@@ -276,7 +276,7 @@ void add_node_findings(const ClusterView& view, Diagnosis& diagnosis) {
     } else if (!healing.empty()) {
       diagnosis.add({.code = FindingCode::healing_pending,
                      .subject = {name},
-                     .what = "Node " + name + " is running, and has changes pending.",
+                     .what = "Node " + name + " is running. Healing has not finished.",
                      .automatic = std::move(healing)});
     }
   }
