@@ -531,6 +531,15 @@ Result<Topology> understand(const toml::table& root, const std::string& file_nam
   return make_topology(std::move(file));
 }
 
+/// toml++ takes text without quotes for a value of another type, by its first character.
+std::string explain_syntax_error(std::string_view description) {
+  for (const char* type : {"value", "boolean", "floating-point", "decimal integer"}) {
+    if (description.starts_with(std::string("Error while parsing ") + type + ':'))
+      return std::string(description) + "; put text in double quotes, and write a switch as true or false";
+  }
+  return std::string(description);
+}
+
 }  // namespace
 
 Result<Topology> parse_topology(std::string_view text, const std::string& file_name) {
@@ -549,7 +558,7 @@ Result<Topology> parse_topology(std::string_view text, const std::string& file_n
   try {
     return understand(toml::parse(text, file_name), file_name);
   } catch (const toml::parse_error& error) {
-    return mistake_at(file_name, error.source().begin, std::string(error.description()));
+    return mistake_at(file_name, error.source().begin, explain_syntax_error(error.description()));
   }
 }
 

@@ -345,6 +345,10 @@ INSTANTIATE_TEST_SUITE_P(
 INSTANTIATE_TEST_SUITE_P(Syntax, TopologyFileErrors,
                          testing::Values(Case{2, "name = \"c", "2:10", "string"}, Case{2, "name", "2:5", "="},
                                          Case{5, "name = \"a\"\nname = \"b\"", "6:", "redefine"},
+                                         Case{2, "name = delhi", "2:", "double quotes"},
+                                         Case{2, "name = north", "2:", "double quotes"},
+                                         Case{2, "name = 127.0.0.2", "2:", "double quotes"},
+                                         Case{2, "compression = True", "2:", "true or false"},
                                          Case{0, "[cluster]", "19:", "redefine"},
                                          Case{0, "[[cluster]]", "19:", "redefine"},
                                          Case{5, "name = \"\xff\"", "5:", "utf-8"}));
