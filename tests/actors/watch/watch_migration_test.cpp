@@ -1,0 +1,368 @@
+// Watches while slots move, and shards come and go.
+#include <map>
+
+#include "tests/actors/watch/watch_kit.hpp"
+#include "topology/token_scope.hpp"
+
+namespace dkv::test {
+namespace {
+
+/// Slots of the first shard have come to a second one, which began epoch 9 with them.
+class WatcherOfTwoShards : public Watcher {
+ protected:
+  static constexpr ShardId kTaker{2};
+  static constexpr const char* kCame = "9;1:3-12";
+
+  WatcherOfTwoShards() { learn(two_shards()); }
+
+  static std::shared_ptr<Topology> two_shards() {
+    auto topology = std::make_shared<Topology>(*one_shard());
+    topology->version = 9;
+    topology->shards[0].epoch = Epoch{3};
+    topology->shards.push_back({kTaker, "other", 1, kReplicaNode, {}, {}});
+    topology->shards[1].epoch = Epoch{9};
+    return topology;
+  }
+  void learn(std::shared_ptr<const Topology> topology) { world_.tell(TopologyChanged{std::move(topology)}); }
+  /// The newest question to that shard.
+  peer::ChangesRequest asked_of(ShardId shard) {
+    while (world_.has_said<peer::ChangesRequest>()) {
+      auto question = asked();
+      questions_[question.shard] = std::move(question);
+    }
+    return questions_.at(shard);
+  }
+  void answer_for(ShardId shard, Position upto, std::string frames = {},
+                  peer::PullOutcome outcome = peer::PullOutcome::ok) {
+    const auto question = asked_of(shard);
+    world_.tell(
+        peer::ChangesReply{shard, question.process, question.request, outcome, upto, std::move(frames)});
+  }
+  /// Of the second shard: how it began its epoch, and a change of "a" there.
+  static std::string taken(Position prev) {
+    FramePacker packer;
+    packer.add({EventType::epoch_start, "", kCame});
+    packer.add({EventType::put, "a", "new"});
+    return *packer.finish(kTaker, Epoch{9}, prev, {});
+  }
+  /// Of a watch of "{t}", which is in the first shard.
+  static ShardPositions tagged_token() {
+    return {{kTokenScopeShard, token_scope({"{t}"})}, {kShard, at(3, 10)}, {kTaker, at(10, 0)}};
+  }
+  /// After that token, a migration has left `tag` in `owner`.
+  void migrate(const std::string& tag, ShardId owner) {
+    auto topology = two_shards();
+    topology->resilience = true;
+    topology->version = 10;
+    topology->shards[owner.value - 1].epoch = topology->shards[owner.value - 1].gained = Epoch{10};
+    topology->slots[slot_of(tag).value] = owner;
+    learn(topology);
+  }
+
+  std::map<ShardId, peer::ChangesRequest> questions_;
+};
+
+TEST_F(WatcherOfTwoShards, ATaggedWatchAsksAnotherShardOnlyOnceThatGainsSlots) {
+  auto topology = two_shards();
+  topology->resilience = true;
+  learn(topology);
+  open(1, "{t}");
+  answer_for(kShard, at(3, 10));
+  EXPECT_EQ(world_.said<WatchNews>().positions, tagged_token());
+  asked_of(kShard);
+  EXPECT_FALSE(questions_.contains(kTaker));
+
+  topology = std::make_shared<Topology>(*topology);
+  topology->version = 10;
+  topology->shards[1].epoch = topology->shards[1].gained = Epoch{10};
+  topology->slots[slot_of("{t}").value] = kTaker;
+  learn(topology);
+  answer_for(kTaker, at(10, 900));
+  EXPECT_EQ(asked_of(kTaker).from, at(10, 0));
+  FramePacker packer;
+  packer.add({EventType::epoch_start, "", "10;1:3-12"});
+  packer.add({EventType::put, "{t}new", ""});
+  const std::string gained = *packer.finish(kTaker, Epoch{10}, at(9, 800), {});
+  answer_for(kTaker, at(10, 900), gained);
+  EXPECT_FALSE(world_.has_said<WatchNews>());  // M12
+  answer_for(kShard, at(3, 12), frame(at(3, 10), 3, {"{t}old"}));
+  EXPECT_EQ(keys(1), Keys{"{t}old"});
+  answer_for(kTaker, at(10, 900), gained);
+  EXPECT_EQ(keys(1), Keys{"{t}new"});
+}
+
+TEST_F(WatcherOfTwoShards, AShardThatATokenOmitsIsFollowedFromItsFirstEvent) {
+  world_.tell(OpenWatch{1, {""}, {{kTaker, at(9, 6)}}});
+  EXPECT_EQ(asked_of(kShard).from, peer::kBeginning);
+}
+
+TEST_F(WatcherOfTwoShards, ATaggedWatchNeedsAnOmittedShardOnlyIfItsSlotMayHaveBeenThere) {
+  auto topology = two_shards();
+  topology->resilience = true;
+  topology->shards[0].gained = Epoch{3};
+  learn(topology);
+  world_.tell(RegisterReach{false});
+  world_.tell(OpenWatch{1, {"{t}"}, {{kShard, at(3, 10)}}});
+  EXPECT_EQ(world_.said<WatchNews>().positions, tagged_token());
+  world_.tell(OpenWatch{2, {"{t}"}, {{kShard, at(2, 5)}}});
+  EXPECT_EQ(world_.said<WatchNews>().positions, (ShardPositions{{kShard, at(2, 5)}, {kTaker, {}}}));
+  world_.pass(3s);
+  EXPECT_EQ(world_.said<WatchNews>().shard_name, "city");
+  EXPECT_EQ(world_.said<WatchNews>().shard_name, "city other");
+}
+
+TEST_F(WatcherOfTwoShards, ABoundaryIsNoPositionInAShardThatHadTheKeys) {
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(10, 0)}, {kTaker, at(9, 6)}}});
+  answer_for(kShard, at(3, 10));
+  EXPECT_EQ(asked_of(kShard).from, peer::kBeginning);
+}
+
+TEST_F(WatcherOfTwoShards, TheTokenOfAnotherTagIsAGapIfTheSlotMayHaveMoved) {
+  for (const ShardId owner : {kShard, kTaker}) {
+    migrate("{u}", owner);
+    world_.tell(OpenWatch{owner.value, {"{u}"}, tagged_token()});
+    EXPECT_EQ(world_.said<WatchNews>().positions, (ShardPositions{{kShard, at(3, 10)}, {kTaker, {}}}));
+    answer_for(kTaker, at(10, 900));
+    EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::diverged);
+    world_.tell(CloseWatch{owner.value});
+  }
+}
+
+TEST_F(WatcherOfTwoShards, TheTokenOfTheSameTagStaysExactAfterAMigration) {
+  migrate("{t}", kTaker);
+  world_.tell(OpenWatch{1, {"other/{t}"}, tagged_token()});
+  EXPECT_EQ(world_.said<WatchNews>().positions, tagged_token());
+  answer_for(kTaker, at(10, 900));
+  EXPECT_EQ(asked_of(kTaker).from, at(10, 0));
+}
+
+TEST_F(WatcherOfTwoShards, AProbeWaitsOnlyForTheShardsOfItsKeysAndReadsNoEvents) {
+  world_.tell(OpenWatch{1, {""}, {}, {}, true});
+  answer_for(kShard, at(3, 10));
+  world_.tell(OpenWatch{2, {"{t}"}, {}, {}, true});
+  answer_for(kShard, at(3, 10));
+  EXPECT_EQ(world_.said<WatchNews>().watch, 2U);
+  EXPECT_FALSE(world_.has_said<WatchNews>());
+  EXPECT_FALSE(world_.has_said<peer::ChangesRequest>());
+}
+
+TEST_F(WatcherOfTwoShards, TheWatchPortHasAGapIfAShardIsRemovedBeforeItsLastEventsAreRead) {
+  world_.tell(WatchSubscription{"a", true});
+  answer_for(kShard, at(3, 10));
+  answer_for(kTaker, at(4, 5));
+  answer_for(kTaker, at(9, 7), taken(at(4, 5)));
+  auto changed = two_shards();
+  ++changed->version;
+  changed->shards.erase(changed->shards.begin());
+  changed->slots.fill(kTaker);
+  learn(changed);
+  EXPECT_TRUE(world_.said<WatchBroadcast>().events.empty());
+  answer_for(kTaker, at(9, 7), taken(at(4, 5)));
+  EXPECT_EQ(world_.said<WatchBroadcast>().events.size(), 1U);
+}
+
+TEST_F(WatcherOfTwoShards, AKeysChangesAreToldInOrderWhenItHasMoved) {  // M12
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
+  answer_for(kTaker, at(9, 7), taken(at(4, 5)));
+  EXPECT_FALSE(world_.has_said<WatchNews>());
+  answer_for(kShard, at(3, 12), frame(at(3, 10), 3, {"a", "a"}));
+  EXPECT_EQ(keys(1), (Keys{"a", "a"}));
+  answer_for(kTaker, at(9, 7), taken(at(4, 5)));
+  const auto news = world_.said<WatchNews>();
+  ASSERT_EQ(news.events.size(), 1U);
+  EXPECT_EQ(news.events[0].value, "new");
+}
+
+TEST_F(WatcherOfTwoShards, WaitsForAScannedShardThatItDoesNotKnowYetButNotForARemovedOne) {
+  const ShardPositions from{{kShard, at(3, 10)}, {kTaker, at(4, 5)}};
+  world_.tell(OpenWatch{1, {""}, from, {{ShardId{9}, at(10, 4)}}});
+  EXPECT_FALSE(world_.has_said<WatchNews>());
+  world_.tell(OpenWatch{2, {""}, from, {{ShardId{9}, at(8, 4)}, {kTaker, at(10, 0)}}});
+  EXPECT_EQ(world_.said<WatchNews>().watch, 2U);
+}
+
+TEST_F(WatcherOfTwoShards, WhoIsNotBehindWaitsForNobody) {
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
+  world_.tell(OpenWatch{2, {""}, {{kShard, at(3, 12)}, {kTaker, at(4, 5)}}});
+  world_.said<WatchNews>();
+  world_.said<WatchNews>();
+  answer_for(kTaker, at(9, 7), taken(at(4, 5)));
+  EXPECT_EQ(keys(2), Keys{"a"});
+  EXPECT_EQ(world_.said<WatchNews>().positions, (ShardPositions{{kShard, at(3, 12)}, {kTaker, at(9, 7)}}));
+  EXPECT_FALSE(world_.has_said<WatchNews>());
+}
+
+TEST_F(WatcherOfTwoShards, WhoBeginsDuringAMoveIsToldInOrder) {  // M12
+  auto changed = two_shards();
+  ++changed->version;
+  changed->shards[1].gained = Epoch{9};
+  changed->shards[1].gained_from = kShard;
+  changed->shards[1].gained_upto = at(3, 12);
+  learn(changed);
+  world_.tell(OpenWatch{1, {""}, {}});
+  answer_for(kShard, at(3, 10));  // before the last event there
+  answer_for(kTaker, at(9, 6));
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
+  world_.forget();
+  answer_for(kShard, at(3, 12), frame(at(3, 10), 3, {"a", "a"}));
+  EXPECT_EQ(keys(1), (Keys{"a", "a"}));
+  EXPECT_EQ(asked_of(kTaker).from, at(9, 6));
+}
+
+TEST_F(WatcherOfTwoShards, AGapThatSkipsAMoveStillWaitsForTheSource) {  // M12
+  auto changed = two_shards();
+  ++changed->version;
+  changed->shards[1].gained = Epoch{9};
+  changed->shards[1].gained_from = kShard;
+  changed->shards[1].gained_upto = at(3, 12);
+  learn(changed);
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
+  answer_for(kTaker, at(9, 6), {}, peer::PullOutcome::too_old);
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::too_old);
+  EXPECT_EQ(asked_of(kTaker).from, at(4, 5)) << "it has asked for changes that follow those of the source";
+  answer_for(kShard, at(3, 12), frame(at(3, 10), 3, {"a", "a"}));
+  EXPECT_EQ(keys(1), (Keys{"a", "a"}));
+  EXPECT_EQ(asked_of(kTaker).from, at(9, 6));
+}
+
+TEST_F(WatcherOfTwoShards, WhereTheShardIsGoneWithWhatWasNotToldThatIsAGap) {
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
+  answer_for(kTaker, at(9, 7), taken(at(4, 5)));
+  auto changed = two_shards();
+  ++changed->version;
+  changed->shards.erase(changed->shards.begin());
+  changed->slots.fill(kTaker);
+  learn(changed);
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::too_old);
+  answer_for(kTaker, at(9, 7), taken(at(4, 5)));
+  EXPECT_EQ(keys(1), Keys{"a"});
+  world_.pass(11s);
+  // Who goes on elsewhere from here is not told of the gap once more.
+  EXPECT_EQ(world_.said<WatchNews>().positions, (ShardPositions{{kShard, at(3, 12)}, {kTaker, at(9, 7)}}));
+}
+
+// Its slots may have come from any shard before: what is older than the gap may still be there.
+TEST_F(WatcherOfTwoShards, AGapOfAShardThatIsGoneIsOneInAllShards) {
+  constexpr ShardId kThird{3};
+  auto three = two_shards();
+  ++three->version;
+  three->shards.push_back({kThird, "third", 1, kReplicaNode, {}, {}});
+  learn(three);
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}, {kThird, at(5, 1)}}});
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
+  EXPECT_EQ(asked_of(kThird).from, at(5, 1));
+  answer_for(kTaker, at(9, 7), taken(at(4, 5)));
+  auto changed = std::make_shared<Topology>(*three);
+  ++changed->version;
+  changed->shards.erase(changed->shards.begin());
+  changed->slots.fill(kTaker);
+  learn(changed);
+  EXPECT_EQ(world_.said<WatchNews>().shard, kTaker);
+  answer_for(kThird, at(5, 9));  // where it is
+  const auto news = world_.said<WatchNews>();
+  EXPECT_EQ(news.kind, WatchNews::Kind::too_old);
+  EXPECT_EQ(news.shard, kThird);
+  EXPECT_EQ(news.upto, at(5, 9));
+}
+
+TEST_F(WatcherOfTwoShards, AShardThatIsAddedIsFollowedFromItsFirstEvent) {
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
+  world_.forget();
+  auto changed = two_shards();
+  ++changed->version;
+  constexpr ShardId kAdded{3};
+  changed->shards.push_back({kAdded, "added", 1, kReplicaNode, {}, {}});
+  changed->shards.back().epoch = Epoch{10};
+  changed->shards.back().since = changed->version;
+  learn(changed);
+  const auto news = world_.said<WatchNews>();  // so that it names the shard when it comes back
+  EXPECT_EQ(news.kind, WatchNews::Kind::progress);
+  EXPECT_EQ(news.positions.back(), (std::pair{kAdded, Position{}}));
+  EXPECT_EQ(asked_of(kAdded).from, peer::kBeginning);
+  // Who was elsewhere then does not name it, and misses nothing either.
+  world_.tell(OpenWatch{2, {""}, {{kShard, at(3, 10)}, {kTaker, at(9, 6)}}});
+  EXPECT_EQ(world_.said<WatchNews>().positions.back(), (std::pair{kAdded, Position{}}));
+}
+
+TEST_F(WatcherOfTwoShards, GoesOnWhereItWasInAShardThatThisNodeHearsOfLater) {
+  constexpr ShardId kAdded{3};
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}, {kAdded, at(10, 4)}}});
+  auto changed = two_shards();
+  ++changed->version;
+  changed->shards.push_back({kAdded, "added", 1, kReplicaNode, {}, {}});
+  changed->shards.back().epoch = Epoch{10};
+  changed->shards.back().since = changed->version;
+  learn(changed);
+  EXPECT_EQ(asked_of(kAdded).from, at(10, 4));
+}
+
+TEST_F(WatcherOfTwoShards, ARemovedShardThatAWatchNeverSawIsAGap) {  // M16
+  auto changed = two_shards();
+  changed->shards.erase(changed->shards.begin());
+  learn(changed);
+  world_.tell(OpenWatch{1, {""}, {{kTaker, at(4, 5)}}});
+  world_.said<WatchNews>();
+  answer_for(kTaker, at(9, 7), taken(at(4, 5)));
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::too_old);
+}
+
+TEST_F(WatcherOfTwoShards, AWatchThatResumesAheadOfTheSourceWaitsForIt) {  // M12
+  auto changed = two_shards();
+  changed->shards[1].gained = Epoch{9};
+  changed->shards[1].gained_from = kShard;
+  changed->shards[1].gained_upto = at(3, 12);
+  learn(changed);
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(9, 6)}}});
+  asked_of(kShard);
+  EXPECT_FALSE(questions_.contains(kTaker));
+  answer_for(kShard, at(3, 12), frame(at(3, 10), 3, {"a", "a"}));
+  EXPECT_EQ(asked_of(kTaker).from, at(9, 6));
+}
+
+TEST_F(WatcherOfTwoShards, AShardWithoutSlotsDelaysNoWatch) {
+  auto changed = two_shards();
+  changed->placement = 1;
+  learn(changed);
+  world_.tell(OpenWatch{1, {""}, {}});
+  answer_for(kShard, at(3, 10));
+  const auto news = world_.said<WatchNews>();
+  EXPECT_EQ(news.kind, WatchNews::Kind::opened);
+  EXPECT_EQ(news.positions.back(), (std::pair{kTaker, at(10, 0)}));
+  answer_for(kTaker, at(9, 7));
+  EXPECT_EQ(asked_of(kTaker).from, at(9, 7)) << "its old log is not needed";
+}
+
+TEST_F(WatcherOfTwoShards, AWatchDoesNotStartInAnEpochThatMayHideAMove) {  // M12
+  auto changed = two_shards();
+  changed->placement = 1;
+  learn(changed);
+  world_.tell(OpenWatch{1, {""}, {}});
+  answer_for(kShard, at(10, 20));
+  EXPECT_FALSE(world_.has_said<WatchNews>());
+  changed = std::make_shared<Topology>(*changed);
+  changed->shards[0].epoch = Epoch{++changed->version};
+  learn(changed);
+  answer_for(kShard, at(10, 20));
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
+}
+
+TEST_F(WatcherOfTwoShards, AWatchFromABoundaryGetsExactlyTheLaterEpochs) {
+  auto changed = two_shards();
+  changed->shards[1].gained = Epoch{9};
+  learn(changed);
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 12)}, {kTaker, at(8, 0)}}});
+  world_.said<WatchNews>();
+  answer_for(kTaker, at(9, 4));
+  FramePacker earlier;
+  earlier.add({EventType::epoch_start, "", "4;7:2-5"});  // slots of a shard that is gone
+  earlier.add({EventType::put, "old", "v"});
+  answer_for(kTaker, at(9, 4), *earlier.finish(kTaker, Epoch{4}, {}, {}) + taken(at(4, 2)));
+  EXPECT_EQ(keys(1), Keys{"a"});
+}
+
+}  // namespace
+}  // namespace dkv::test
