@@ -70,6 +70,13 @@ void Backlog::count(const Event& event, ShardCopy& copy) {
   memory_.set(growth_by_key_.size() * kBacklogKeyBytes);
 }
 
-bool Backlog::shrinks_copy() const { return is_complete_ && growth_bytes_ <= -kLeastGainBytes; }
+/// The events are counted by their plain size.
+bool Backlog::shrinks_copy(const ShardMeasures& sizes, bool compresses) const {
+  const auto live = static_cast<double>(sizes.live_bytes.value());
+  const auto saved = static_cast<double>(sizes.compression_saved_bytes.value());
+  const auto plain_gain = static_cast<double>(-growth_bytes_);
+  const double gain = compresses && saved > 0 ? plain_gain * live / (live + saved) : plain_gain - saved;
+  return is_complete_ && gain >= kLeastGainBytes;
+}
 
 }  // namespace dkv

@@ -24,7 +24,7 @@ class Backlog {
   /// Counts the committed events of a successful reply. `copy` gives the sizes of the records they replace.
   void take(const peer::PullReply& reply, ShardCopy& copy, TimePoint now);
   /// All committed events are counted, and they free enough that a snapshot fits where the replica is now.
-  bool shrinks_copy() const;
+  bool shrinks_copy(const ShardMeasures& sizes, bool compresses) const;
   /// What the events up to last() add to the replica, or 0. Nothing until all committed events are counted.
   std::optional<std::uint64_t> growth() const {
     if (!is_complete_) return std::nullopt;

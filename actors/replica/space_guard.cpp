@@ -126,7 +126,8 @@ bool SpaceGuard::read_ahead(const peer::PullReply& reply, TimePoint now) {
     return false;
   }
   // Those events were committed without this replica, so no commit depends on what it gives up.
-  return backlog_->shrinks_copy() && (is_checkpointed() || state_.copy.room().is_full());
+  return backlog_->shrinks_copy(state_.copy.measures(), state_.topology->compression) &&
+         (is_checkpointed() || state_.copy.room().is_full());
 }
 
 std::string SpaceGuard::problem(TimePoint now) const {

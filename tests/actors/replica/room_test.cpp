@@ -124,6 +124,14 @@ TEST_F(ReplicaWithoutRoom, TakesASnapshotIfTheShardHasShrunk) {
   EXPECT_TRUE(world_.has_said<BeginImport>());
 }
 
+TEST_F(ReplicaWithoutRoom, KeepsItsDataIfASnapshotWouldExpandTheValues) {
+  options_.measures->compression_saved_bytes.set(kPlenty);
+  pause_log();
+  answer_pull({kPut});
+  answer_pull({kDelete});
+  EXPECT_FALSE(world_.has_said<peer::SnapshotRequest>());
+}
+
 TEST_F(ReplicaWithoutRoom, KeepsItsDataIfTheDeleteIsNotCommitted) {
   pause_log();
   answer_pull({kPut});
