@@ -49,6 +49,7 @@
 #include "topology/endpoint.hpp"
 #include "topology/fills.hpp"
 #include "topology/inner.hpp"
+#include "topology/members.hpp"
 #include "topology/resolver.hpp"
 
 namespace dkv {
@@ -89,9 +90,13 @@ class RunningNode final : public Node {
                 {.start = [this](const ShardInfo& shard) { return start_copy(shard); },
                  .end = [this](ShardId id, const std::string& name) { end_copy(id, name); },
                  .warn = [this](const std::string& why) { setup_.log(LogLevel::warning, why); }}),
-        repairs_(
-            data_,
-            {.suspend = [this](ShardId id) { layout_.suspend(id); }, .log = setup.log, .wake = setup.wake}),
+        repairs_(data_, {.suspend = [this](ShardId id) { layout_.suspend(id); },
+                         .log = setup.log,
+                         .wake = setup.wake,
+                         .expansion_bytes =
+                             [this](const std::string& shard) {
+                               return expansion_bytes(shard, *options_.measures->of(shard));
+                             }}),
         world_({.self = self_.id,
                 .topology = setup.first.topology,
                 .log = setup.log,
@@ -497,6 +502,14 @@ class RunningNode final : public Node {
     setup_.log(LogLevel::info, "shard " + name + ": replica removed from this node");
   }
 
+  /// What a new copy would need beyond this one, while compression is off. A removed copy gets no successor.
+  std::uint64_t expansion_bytes(const std::string& name, const ShardMeasures& copy) {
+    const TopologyPtr topology = known();
+    const ShardInfo* shard = topology->find_shard(name);
+    const bool expands = !topology->compression && shard != nullptr && is_member(*shard, self_.id);
+    return expands ? copy.compression_saved_bytes.value() : 0;
+  }
+
   /// Only those of the HTTP server watch, and it lives as long as the world runs.
   void tell(const WatchNews& news) {
     if (http_) http_->tell(news);
@@ -565,11 +578,10 @@ class RunningNode final : public Node {
     options.place_copy = [this](const ShardInfo& shard) { return placement_.place(shard); };
     options.disk_health = [this] { return disk_health(); };
     options.copy_sizes = [this, measures = options.measures] {
-      const bool expands = !known()->compression;  // a new copy would
       std::vector<peer::CopySize> sizes;
       for (const auto& [shard, copy] : measures->shards())
-        sizes.push_back({shard, copy->live_bytes.value() + copy->log_bytes.value() +
-                                    (expands ? copy->compression_saved_bytes.value() : 0)});
+        sizes.push_back(
+            {shard, copy->live_bytes.value() + copy->log_bytes.value() + expansion_bytes(shard, *copy)});
       return sizes;
     };
     options.problems = [this] {

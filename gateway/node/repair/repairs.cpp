@@ -104,8 +104,8 @@ CopyHealth::Obstacle Repairs::obstacle_to(const Copy& copy, bool is_damaged) con
   const std::uintmax_t stored = store_bytes_in(data_.shard_paths(copy.name).log);
   if (stored == 0) return {};
   const fs::space_info space = fs::space(data_.path(), code);
-  const std::uintmax_t needed = stored + bytes_promised_beside(copy) + kRebuildReserveBytes +
-                                DiskLevel::of(space.available, space.capacity).reserve;
+  const std::uintmax_t needed = stored + actions_.expansion_bytes(copy.name) + bytes_promised_beside(copy) +
+                                kRebuildReserveBytes + DiskLevel::of(space.available, space.capacity).reserve;
   // Some file systems do not report their size.
   if (code || space.capacity == 0 || space.available >= needed) return {};
   return {
@@ -119,7 +119,8 @@ std::uintmax_t Repairs::bytes_promised_beside(const Copy& copy) const {
   for (const auto& [id, other] : copies_) {
     if (&other == &copy || (!other.is_approved && other.old_folders.empty())) continue;
     const std::uintmax_t stored = store_bytes_in(data_.shard_paths(other.name).log);
-    bytes += other.is_approved ? stored : std::max(stored, store_bytes_in(other.old_folders.back())) - stored;
+    bytes += other.is_approved ? stored + actions_.expansion_bytes(other.name)
+                               : std::max(stored, store_bytes_in(other.old_folders.back())) - stored;
   }
   return bytes;
 }

@@ -30,6 +30,8 @@ class Repairs {
     std::function<void(LogLevel, std::string_view)> log;
     /// From any thread: tend() should be called now. May be empty.
     std::function<void()> wake{};
+    /// By how much a new copy of that shard would exceed the present one.
+    std::function<std::uint64_t(const std::string& shard)> expansion_bytes;
   };
 
   Repairs(const DataFolder& data, Actions actions);

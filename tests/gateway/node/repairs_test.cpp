@@ -24,7 +24,9 @@ class NodeRepairs : public ::testing::Test {
 
   void restart() {
     repairs_.emplace(*data_, Repairs::Actions{[this](ShardId id) { repairs_->forget(id); },
-                                              [](LogLevel, std::string_view) {}});
+                                              [](LogLevel, std::string_view) {},
+                                              {},
+                                              [this](const std::string&) { return expansion_bytes_; }});
     start_copy();
   }
   void start_copy() {
@@ -61,11 +63,20 @@ class NodeRepairs : public ::testing::Test {
 
   std::string base_;
   ShardInfo shard_;
+  std::uint64_t expansion_bytes_ = 0;
   std::optional<DataFolder> data_;
   std::optional<Repairs> repairs_;
   std::shared_ptr<CopyHealth> health_;
   RepairHistory::Time now_ = std::chrono::system_clock::now();
 };
+
+TEST_F(NodeRepairs, ARebuildNeedsSpaceForTheExpandedValues) {
+  write("shard-s/store/data.mdb", "compressed");
+  expansion_bytes_ = std::filesystem::space(base_).capacity;
+  EXPECT_TRUE(damage_and_rebuild().starts_with("the disk has no room"));
+  expansion_bytes_ = 0;
+  EXPECT_EQ(ask_for_rebuild(), "");
+}
 
 TEST_F(NodeRepairs, DamageOutlastsARestart) {
   health_->note_damage("a page is damaged");
