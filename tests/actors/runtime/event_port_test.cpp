@@ -244,11 +244,15 @@ TEST_F(LargeFrames, ComeInPiecesOnlyOnceTheLinkHasProvedFast) {
 }
 
 TEST_F(LargeFrames, AreAnnouncedAgainIfTheirPiecesAreSlow) {
-  const SlowLink link(topology_->find_node(kOne)->events, 600'000);
+  std::optional<SlowLink> link;
+  const auto shares_port = [&](const NodeInfo& node) {
+    return link->endpoint() == node.rpc || link->endpoint() == node.peer || link->endpoint() == node.events;
+  };
+  while (!link || std::ranges::any_of(topology_->nodes, shares_port))
+    link.emplace(topology_->find_node(kOne)->events, 600'000);
   proves_speed_ = true;
-  start(4'000'000, link.endpoint());
-  std::this_thread::sleep_for(1s);  // not needed for the result, only to get some pieces
-  proves_speed_ = false;
+  start(2'000'000, link->endpoint());
+  ASSERT_TRUE(eventually([&] { return two_->logged("arrive slowly"); }));
   expect_announcements(frames_->now().size() + 10);
 }
 

@@ -16,6 +16,8 @@ constexpr std::size_t kMaxPublishedBytes = 2 * kTargetFrameBytes;
 constexpr Duration kLongestFrameTransfer = 300ms;
 /// After this long without a large frame, the link must prove its speed again.
 constexpr Duration kFastLinkMemory = 10s;
+/// A link may be fast enough for the proof, but not for the largest frames.
+constexpr Duration kSlowLinkMemory = 1min;
 /// Frames queued for one subscriber, for each shard. One that is further behind pulls from the log.
 constexpr std::size_t kFramesPerShard = 256;
 /// The frames of more shards do not come any faster.
@@ -107,13 +109,16 @@ void EventPort::set_piece_topics(Subscription& subscription, auto option) {
 
 void EventPort::allow_pieces(NodeId node) {
   const auto found = std::ranges::find(subscriptions_, node, &Subscription::node);
-  if (found != subscriptions_.end() &&
-      !std::exchange(found->takes_pieces_until, boot_now() + kFastLinkMemory))
+  if (found == subscriptions_.end() || boot_now() < found->refuses_pieces_until) return;
+  if (!std::exchange(found->takes_pieces_until, boot_now() + kFastLinkMemory))
     set_piece_topics(*found, zmq::sockopt::subscribe);
 }
 
 /// The link has become slow. A new connection drops the pieces that are queued.
 void EventPort::drop_pieces(Subscription& subscription) {
+  shared_.log(LogLevel::info, "large writes from " + subscription.endpoint +
+                                  " arrive slowly; fetching them on request for a minute");
+  subscription.refuses_pieces_until = boot_now() + kSlowLinkMemory;
   subscription.takes_pieces_until.reset();
   subscription.reader.reset();
   subscription.connection.reset();

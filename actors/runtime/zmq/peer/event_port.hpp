@@ -67,6 +67,7 @@ class EventPort {
     TimePoint frame_due_at = kNever;        // of the frame whose pieces are arriving
     bool is_too_slow = false;
     std::optional<TimePoint> takes_pieces_until{};
+    TimePoint refuses_pieces_until{};
 
     void end_frame() {
       assembler.clear();
