@@ -67,9 +67,15 @@ class Files(SystemTest):
             replies = list(pool.map(lambda n: cluster.http("abc"[n % 3], "LOCK", STATE, info(str(n))), range(12)))
         [winner] = [str(n) for n, reply in enumerate(replies) if reply.status == 200]
         self.assertEqual({reply.body for reply in replies}, {b"", info(winner)})
+        self.assertEqual(cluster.http("a", "POST", f"{STATE}?ID={winner}", b"won").status, 201)
+
+    def test_a_locked_state_may_have_the_largest_size(self):
+        # No replicas: on a busy machine, this value stalls a node for long enough to cause a failover.
+        cluster = self.cluster({"s1": ["a"], "s2": ["b"], "s3": ["c"]})
+        self.assertEqual(cluster.http("a", "LOCK", STATE, info("ada")).status, 200)
         largest = b"s" * (16 << 20)
-        self.assertEqual(cluster.http("a", "POST", f"{STATE}?ID={winner}", largest).status, 201)
-        self.assertEqual(cluster.http("a", "POST", f"{STATE}?ID={winner}", largest + b"s").status, 413)
+        self.assertEqual(cluster.http("a", "POST", f"{STATE}?ID=ada", largest).status, 201)
+        self.assertEqual(cluster.http("a", "POST", f"{STATE}?ID=ada", largest + b"s").status, 413)
         part = cluster.http("b", "GET", STATE, headers={"Range": "bytes=-2"})
         self.assertEqual((part.body, part.headers["Content-Range"]), (b"ss", "bytes 16777214-16777215/16777216"))
 
