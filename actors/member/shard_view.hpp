@@ -72,7 +72,11 @@ struct ShardView {
     std::erase(nodes, self.node);
     return nodes;
   }
-  const std::string& node_name(NodeId node) const { return topology->find_node(node)->name; }
+  /// A report, handover or survey may outlast the removal of its node.
+  std::string node_name(NodeId node) const {
+    const NodeInfo* found = topology->find_node(node);
+    return found != nullptr ? found->name : "removed node " + std::to_string(node.value);
+  }
 
   void tell_routers(const Message& message, Effects& out) const {
     for (std::size_t i = 0; i < routers; ++i) out.send(router_address(self.node, i), Message(message));
