@@ -48,6 +48,10 @@ TEST(EverythingSeeds, APrimarySurvivesTheRemovalOfANodeThatReportedDamage) {
   EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'400'149}).plan).violations), "");
 }
 
+TEST(EverythingSeeds, APromotionEndsARollbackToARemovedPrimary) {
+  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'400'207}).plan).violations), "");
+}
+
 TEST(EverythingSeeds, DrawEveryFaultMostlyAtTheNewestFormat) {
   std::set<Fault> faults;
   std::uint64_t newest = 0;

@@ -33,7 +33,7 @@ void resolve_conflicts(FailoverCluster& cluster) {
   for (const NodeInfo& node : newest->nodes) rebuild_keepers(world, node.id);
   for (const ShardInfo& shard : newest->shards) {
     if (cluster.leader(shard.id) != NodeId{}) continue;
-    bool is_reported = false;
+    bool is_reported = world.is_removed(shard.primary);  // `status` finds it unreachable
     std::pair<Seq, NodeId> longest;
     for (const NodeInfo& node : newest->nodes) {
       MemberActor* member = cluster.member(node.id, shard.id);
