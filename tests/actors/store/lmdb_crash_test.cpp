@@ -165,7 +165,7 @@ class LmdbCrash : public testing::Test {
     recorder.on = true;
     Content content;
     // Few records in a transaction, so that a checkpoint takes several.
-    auto store = LmdbStore::open(folder_ / "live", ShardId{1}, {.transaction_bytes = 40'000});
+    auto store = LmdbStore::open(folder_ / "live", ShardId{1}, {.transaction_bytes = 12'000});
     ASSERT_TRUE(store.has_value());
     recorder.steps.push_back({Step::Kind::acknowledged, 0, {}, false});
     states_.push_back(content);
@@ -441,7 +441,7 @@ class LmdbError : public LmdbCrash {
       take(states_.back(), checkpoint(n));
     }
     const std::string when = std::to_string(fails) + " failing from call " + std::to_string(first);
-    auto opened = LmdbStore::open(place, ShardId{1}, {.transaction_bytes = 40'000});
+    auto opened = LmdbStore::open(place, ShardId{1}, {.transaction_bytes = 12'000});
     EXPECT_TRUE(opened.has_value());
     LmdbStore& store = **opened;
     recorder.calls = 0;
