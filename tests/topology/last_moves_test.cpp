@@ -6,7 +6,7 @@ namespace dkv {
 namespace {
 
 /// The shard had the epochs 2 and 5, and lost its last slots at 5-30.
-class LastMoves : public testing::Test {
+class LastMoves : public ::testing::Test {
  protected:
   static constexpr ShardId kSource{1};
 
