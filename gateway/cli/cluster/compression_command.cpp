@@ -51,7 +51,7 @@ CompressionSizes total_of(const CompactionRun& run) {
 
 std::string compression_summary(bool is_on, const CompressionSizes& total) {
   const bool may_gain = total.estimated < total.stored - total.stored / kNotableGainShare;
-  const std::string state = is_on ? "Compression is on." : "Compression is off.";
+  std::string state = is_on ? "Compression is on." : "Compression is off.";
   if (total.plain == 0) return state;
   if (total.stored == total.plain && !may_gain)
     return state + " The stored values are too few, too small, too large or too random to gain much.";
