@@ -27,6 +27,11 @@ CLOCK_TOLERANCE_S = 0.1  # between the wall clock of a point and the monotonic c
 Records = dict[bytes, dict[str, Any]]
 
 
+def clock_offset() -> float:
+    """Changes when the wall clock is stepped, as after a pause of the virtual machine."""
+    return time.time() - time.monotonic()
+
+
 def linear_values(export: str) -> dict[bytes, bytes]:
     return {one["key"].encode(): one["value"].encode() for one in map(json.loads, export.splitlines())}
 
@@ -56,7 +61,7 @@ class Backups:
         self._stop = threading.Event()
         self.followed, self.repeated = cluster.folder / "backup-followed", cluster.folder / "backup-repeated"
         self._began: dict[tuple[pathlib.Path, int], float] = {}  # when the command that took a point was started
-        self._unix_time_at_zero = time.time() - time.monotonic()
+        self._clock_offsets = [clock_offset()]
         self._run(self.followed, 10, stop=self._stop)  # the faults may leave no time for a first point
         self._threads = [self.journal.repeat(functools.partial(self._follow, choice("follow")), 0.3, self._stop),
                          self.journal.repeat(functools.partial(self._take_one, choice("backup")), 1.5, self._stop)]
@@ -76,6 +81,7 @@ class Backups:
         while process.poll() is None and time.monotonic() < began + seconds and not stop.wait(0.05):
             pass
         process.kill()
+        self._clock_offsets.append(clock_offset())
         self.journal.note(f"distrikv backup {folder.name}: exit {process.wait()}")
         if process.returncode not in (0, 2, 3, -9):
             self.journal.violation("crash", f"distrikv backup exited with {process.returncode}: see {err.name}")
@@ -111,11 +117,16 @@ class Backups:
                 self._check_point(target, folder, choice.choice(under_faults), "--prefix", isolation.KEYS, "--yes")
         target.close()
 
+    def _time_bounds(self, point: dict[str, Any]) -> tuple[float, float]:
+        """The earliest and the latest monotonic time that the point's time can mean."""
+        unix_time = point["time_ms"] / 1000
+        return unix_time - max(self._clock_offsets), unix_time - min(self._clock_offsets)
+
     def _cut_times(self, folder: pathlib.Path, points: list[dict[str, Any]]) -> dict[int, tuple[float, float]]:
         """Each cut began after the previous point's time."""
-        times = [point["time_ms"] / 1000 - self._unix_time_at_zero for point in points]
+        earliest, latest = zip(*map(self._time_bounds, points))
         return {point["number"]: (self._began.get((folder, point["number"]), previous - CLOCK_TOLERANCE_S), own + CLOCK_TOLERANCE_S)
-                for point, previous, own in zip(points, [self.load.fixed_at[1], *times], times)}
+                for point, previous, own in zip(points, [self.load.fixed_at[1], *earliest], latest)}
 
     def _check_past(self, target: Cluster, folder: pathlib.Path, points: list[dict[str, Any]], choice: random.Random) -> None:
         """`history`, --at and --exact. The target holds another point."""
@@ -154,7 +165,7 @@ class Backups:
         began = time.monotonic()
         self._succeed(target, "restore", str(folder), "--at", point["time"], *only_transactions)
         records = {one["key"].encode(): one for one in map(json.loads, self._succeed(target, "export").splitlines())}
-        aged_s, taken_at = time.monotonic() - began, point["time_ms"] / 1000 - self._unix_time_at_zero
+        aged_s, taken_at = time.monotonic() - began, self._time_bounds(point)[1]
         values = {key: record["value"].encode() for key, record in records.items() if key.startswith(LINEAR)}
         earliest = self._began.get((folder, point["number"]), self.load.fixed_at[1])
         problems = self._transaction_problems(records, earliest, taken_at + CLOCK_TOLERANCE_S)
