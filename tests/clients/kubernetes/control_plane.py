@@ -55,7 +55,8 @@ class ControlPlane(contextlib.ExitStack):
         eventually(self._is_ready, "the API server is ready", START_SECONDS)
         common = (f"--kubeconfig={self.kubeconfig}", "--leader-elect=false", "--secure-port=0")
         self._run("kube-controller-manager", *common, f"--controllers={CONTROLLERS}")
-        self._run("kube-scheduler", *common)
+        # By default, a pod waits five minutes if the scheduler misses that its claim was bound.
+        self._run("kube-scheduler", *common, "--pod-max-in-unschedulable-pods-duration=1s")
 
     def _is_ready(self):
         for program, process in self._processes.items():

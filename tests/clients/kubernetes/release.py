@@ -84,7 +84,10 @@ class ShellTest(unittest.TestCase):
         return {item["kind"]: item for item in yaml.safe_load_all(self.shell(f"{TEMPLATE} {options}")) if item}
 
     def logs(self):
-        return "".join(f"\n== {log.parent.name}\n{log.read_text()[-1500:]}" for log in sorted(self.api.folder.glob(f"{self.namespace}.*/log")))
+        """The events tell why a pod has no log."""
+        events = self.attempt("kubectl get pods,persistentvolumeclaims,events --namespace shop").stdout
+        logs = sorted(self.api.folder.glob(f"{self.namespace}.*/log"))
+        return events + "".join(f"\n== {log.parent.name}\n{log.read_text()[-1500:]}" for log in logs)
 
 
 class ReleaseTest(ShellTest):
