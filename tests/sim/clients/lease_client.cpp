@@ -126,12 +126,17 @@ std::function<void(const OperationResult&)> LeaseClient::record_wait(const Call&
     call.acquisition->counted_share = 0;
     return {};
   }
-  return [&queued = call.acquisition->queued, &world = world_, sent](const OperationResult& result) {
+  // A put that has timed out leaves the queue. It can still succeed, if its transaction restarts.
+  const TimePoint ends_at =
+      sent +
+      std::chrono::milliseconds(call.wait->wait_ms - std::min(call.wait->waited_ms, call.wait->wait_ms));
+  return [&queued = call.acquisition->queued, &world = world_, sent, ends_at](const OperationResult& result) {
     const bool continues = !queued.empty() && sent <= queued.back().until;
     if (continues) queued.back().until = sent;
     if (result.code != Errc::repeat && result.code != Errc::ok) return;
     if (!continues) queued.push_back({sent});
-    queued.back().until = std::min(world.now(), sent + kLongestParking) + kKeepsPositionFor;
+    queued.back().until =
+        std::min(std::min(world.now(), sent + kLongestParking) + kKeepsPositionFor, ends_at);
   };
 }
 
