@@ -55,6 +55,8 @@ void MigrationSource::on_request(NodeId node, peer::SlotsRequest request, bool m
     return refuse(node, request, out);
   if (request.wanted == peer::SlotsWanted::records && now < retries_at_[destination])
     return refuse(node, request, out);
+  // R25: an outcome or a decision that moves would confirm the writes of its batch that stay here.
+  if (request.wanted == peer::SlotsWanted::rest && state_.lacks_copies()) return refuse(node, request, out);
   if (request.wanted == peer::SlotsWanted::rest && !hold_ && may_hold)
     hold_ = Hold{destination, placement, state_.shard->change, state_.head, now + kMaxHold};
   log_pins_[destination] = {request.from == Position{} ? state_.head.seq : request.from.seq, now};

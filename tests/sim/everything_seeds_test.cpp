@@ -52,6 +52,10 @@ TEST(EverythingSeeds, APromotionEndsARollbackToARemovedPrimary) {
   EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'400'207}).plan).violations), "");
 }
 
+TEST(EverythingSeeds, AMigratedOutcomeDoesNotConfirmAWriteOnOneDisk) {
+  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'501'486}).plan).violations), "");
+}
+
 TEST(EverythingSeeds, DrawEveryFaultMostlyAtTheNewestFormat) {
   std::set<Fault> faults;
   std::uint64_t newest = 0;

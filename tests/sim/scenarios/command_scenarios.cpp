@@ -253,6 +253,18 @@ void slots_wait_for_enough_copies(FailoverCluster& cluster) {
   cluster.put(kA, "key-0", "second");
 }
 
+void slots_stay_without_enough_copies(FailoverCluster& cluster) {
+  constexpr ShardId kDestination{2};
+  require_two_copies(cluster);
+  cluster.crash(kB);
+  cluster.run_until("B is dropped", 5s, [&] { return !in_sync(cluster, kB); });
+  cluster.move_all(kShard, kDestination);
+  cluster.run_for(15s);  // longer than the source retains its log for the destination
+  if (cluster.newest()->slots[0] != kShard) cluster.violated("slots left a shard with one copy in sync");
+  cluster.world().start(kB);
+  cluster.run_until("the slots move", 15s, [&] { return cluster.newest()->slots[0] == kDestination; });
+}
+
 }  // namespace
 
 const std::vector<Scenario>& command_scenarios() {
@@ -273,6 +285,7 @@ const std::vector<Scenario>& command_scenarios() {
       {"writes-stop-without-enough-copies", writes_stop_without_enough_copies},
       {"lone-successor-only-reads", lone_successor_only_reads},
       {"slots-wait-for-enough-copies", slots_wait_for_enough_copies, 2, StoreKind::lmdb, 3, 0, 2},
+      {"slots-stay-without-enough-copies", slots_stay_without_enough_copies, 2, StoreKind::lmdb, 3, 0, 2},
   };
   return kAll;
 }
