@@ -86,8 +86,14 @@ void SimWorld::end_copy(NodeId id, ShardId shard) {
   if (places_copy(*node.told, id, shard)) return;  // it has one again
   if (const auto store = store_of(id, shard)) {
     const FormerCopy copy = read_former_copy(node.folders.at(shard));
+    // A real node asks the others. The copy may have followed its primary into an epoch that is new here.
+    TopologyPtr view = node.told;
+    for (const auto& [other_id, other] : nodes_) {
+      if (other.up && other.told && view->version < std::min(other.told->version, copy.head.epoch.value))
+        view = other.told;
+    }
     const FormerVerdict verdict = judge_former_copy(
-        *node.told, shard, copy.head, copy.committed, [&] { return copy.epochs; },
+        *view, shard, copy.head, copy.committed, [&] { return copy.epochs; },
         node.options.replica_rules.need_proof);
     const bool is_kept = verdict == FormerVerdict::cut || verdict == FormerVerdict::unmoved;
     const bool needs_proof = verdict == FormerVerdict::ask_primary;
