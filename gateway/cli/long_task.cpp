@@ -3,9 +3,10 @@
 #include <algorithm>
 #include <array>
 #include <cstdio>
-#include <thread>
 #include <unistd.h>
 #include <utility>
+
+#include "gateway/cli/wait.hpp"
 
 namespace dkv::cli {
 
@@ -98,6 +99,6 @@ std::chrono::nanoseconds RateLimit::charge(std::uint64_t bytes) {
   return std::max(paid_until_, now) - now;
 }
 
-void RateLimit::wait(std::uint64_t bytes) { std::this_thread::sleep_for(charge(bytes)); }
+void RateLimit::wait(std::uint64_t bytes) { Wait(Wait::kSilent).pause(charge(bytes)); }
 
 }  // namespace dkv::cli

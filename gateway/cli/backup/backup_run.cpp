@@ -4,11 +4,11 @@
 #include <cstdio>
 #include <cstdlib>
 #include <random>
-#include <thread>
 #include <utility>
 
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/wait.hpp"
 #include "messages/limits.hpp"
 #include "topology/lineage.hpp"
 
@@ -373,7 +373,7 @@ Result<void> BackupRun::endure(const Error& setback) {
   if (signals_) {
     signals_->sleep(pause);
   } else {
-    std::this_thread::sleep_for(pause);
+    Wait(Wait::kSilent).pause(pause);
   }
   return {};
 }

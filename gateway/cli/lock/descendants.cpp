@@ -7,8 +7,9 @@
 #include <map>
 #include <sstream>
 #include <sys/wait.h>
-#include <thread>
 #include <unistd.h>
+
+#include "gateway/cli/wait.hpp"
 
 namespace dkv::cli {
 
@@ -55,7 +56,7 @@ void kill_descendants(const std::vector<pid_t>& spared) {
   // A process may fork between the search and the signal, so search again.
   for (auto left = descendants(spared); !left.empty(); left = descendants(spared)) {
     for (const pid_t pid : left) ::kill(pid, SIGKILL);
-    std::this_thread::sleep_for(kKillRoundPause);
+    Wait(Wait::kSilent).pause(kKillRoundPause);
     for (const pid_t pid : left) ::waitpid(pid, nullptr, WNOHANG);
   }
 }

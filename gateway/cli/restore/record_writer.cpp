@@ -5,10 +5,10 @@
 #include <deque>
 #include <map>
 #include <optional>
-#include <thread>
 #include <utility>
 
 #include "gateway/cli/data/printable.hpp"
+#include "gateway/cli/wait.hpp"
 #include "messages/quota_refusal.hpp"
 
 namespace dkv::cli {
@@ -72,7 +72,7 @@ class RecordWriter {
   }
 
   Result<void> take_answers() {
-    if (in_flight_.empty()) std::this_thread::sleep_for(kPollTime);
+    if (in_flight_.empty()) Wait(Wait::kSilent).pause(kPollTime);
     for (auto wait = kPollTime; !in_flight_.empty() && client_.wait_any(wait, answer_); wait = {}) {
       if (auto settled = settle(std::move(in_flight_.extract(answer_.ticket).mapped())); !settled)
         return settled;
