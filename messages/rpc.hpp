@@ -198,6 +198,7 @@ struct Wait {
   std::uint64_t park_ms = kMaxParkMs;  // at the latest then, the primary answers Errc::repeat
   bool withdraws = false;              // the put leaves the queue, and gets its outcome or Errc::repeat
   Position known{};                    // zero: the key is missing
+  std::uint64_t remaining_ms() const { return wait_ms > waited_ms ? wait_ms - waited_ms : 0; }
   bool operator==(const Wait&) const = default;
 };
 

@@ -42,8 +42,7 @@ KeyWaits::Decision KeyWaits::decide(ShardCall& call, bool is_locked, TimePoint n
   if (!state_.owns(operation.key)) return {};
   const bool is_new = call.waits_since == kNever;
   if (is_new) call.waits_since = now;
-  const TimePoint ends_at =
-      call.waits_since + std::chrono::milliseconds(wait.wait_ms - std::min(wait.waited_ms, wait.wait_ms));
+  const TimePoint ends_at = call.waits_since + std::chrono::milliseconds(wait.remaining_ms());
   const bool is_over = now >= ends_at;
   const auto found = state_.copy.records().look_up(operation.key, Store::Check::header);
   if (!found) return {.repeats = wait.withdraws};  // the executor reports the damage

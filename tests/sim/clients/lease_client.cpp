@@ -127,9 +127,7 @@ std::function<void(const OperationResult&)> LeaseClient::record_wait(const Call&
     return {};
   }
   // A put that has timed out leaves the queue. It can still succeed, if its transaction restarts.
-  const TimePoint ends_at =
-      sent +
-      std::chrono::milliseconds(call.wait->wait_ms - std::min(call.wait->waited_ms, call.wait->wait_ms));
+  const TimePoint ends_at = sent + std::chrono::milliseconds(call.wait->remaining_ms());
   return [&queued = call.acquisition->queued, &world = world_, sent, ends_at](const OperationResult& result) {
     const bool continues = !queued.empty() && sent <= queued.back().until;
     if (continues) queued.back().until = sent;
