@@ -1,6 +1,7 @@
 #include "actors/clock/shard_clock.hpp"
 
 #include <algorithm>
+#include <utility>
 
 namespace dkv {
 
@@ -28,8 +29,11 @@ bool is_close(Duration a, Duration b) { return a - b < kTolerance && b - a < kTo
 
 }  // namespace
 
-ShardClock::ShardClock(const std::optional<KeptTime>& kept, const MachineTime& now)
-    : known_(kept && is_same_boot(kept->machine, now)) {
+ShardClock::ShardClock(const std::optional<KeptTime>& kept, const MachineTime& now,
+                       std::function<void()> request_save)
+    : known_(kept && is_same_boot(kept->machine, now)),
+      saved_(kept || !request_save),
+      request_save_(std::move(request_save)) {
   const Duration time = known_ ? by_steady(*kept, now) : kept ? by_system(*kept, now) : now.system;
   ahead_ = (time - now.steady.time_since_epoch()).count();
 }
@@ -38,6 +42,7 @@ void ShardClock::learn(Duration time, TimePoint now) {
   if (leads_) return;
   ahead_ = (time - now.time_since_epoch()).count();
   known_ = true;
+  if (!saved_) request_save_();
 }
 
 void ShardClock::lead() { leads_ = known_ = true; }

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <atomic>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -26,14 +27,16 @@ struct KeptTime {
   Duration shard{};
 };
 
-/// Used by the thread of its member; is_known() and to_keep() by any.
+/// Used by the thread of its member; is_known(), to_keep() and note_saved() by any.
 class ShardClock {
  public:
   /// Of a world that has one time for all.
   ShardClock() = default;
   /// Goes on from what was kept: exactly, unless the machine was booted since. Then, and where nothing was
   /// kept, it is what the system clock makes of it, until somebody who knows is heard.
-  ShardClock(const std::optional<KeptTime>& kept, const MachineTime& now);
+  /// If nothing was kept, learn() calls `request_save`, whose receiver must answer with note_saved().
+  ShardClock(const std::optional<KeptTime>& kept, const MachineTime& now,
+             std::function<void()> request_save = {});
 
   /// Since 1970, or about that.
   Duration at(TimePoint now) const { return std::max(now.time_since_epoch() + ahead(), Duration{}); }
@@ -48,6 +51,9 @@ class ShardClock {
   }
   /// This is the shard's time, and not a guess.
   bool is_known() const { return known_; }
+  /// It is known, and a restart would not fall back to this machine's system time.
+  bool is_durable() const { return known_ && saved_; }
+  void note_saved() { saved_ = true; }
 
   /// It was `time` just now, by one who knows. A node that leads knows best.
   void learn(Duration time, TimePoint now);
@@ -63,7 +69,9 @@ class ShardClock {
 
   std::atomic<Duration::rep> ahead_{0};  // of the world's time
   std::atomic<bool> known_{true};
+  std::atomic<bool> saved_{true};
   bool leads_ = false;
+  std::function<void()> request_save_;
 };
 
 }  // namespace dkv

@@ -25,7 +25,7 @@ bool LeaseGrantor::accept(const peer::Heartbeat& heartbeat, const Address& from,
 
 void LeaseGrantor::grant(TimePoint now, Effects& out) {
   // A replica that grants leases may be the next primary, and must then continue the shard's time.
-  if (!clock_.is_known() && now - highest_epoch_since_ < kShardTimeTimeout) return;
+  if (!clock_.is_durable() && now - highest_epoch_since_ < kShardTimeTimeout) return;
   granted_at_ = now;
   const auto& [primary, heartbeat] = *last_accepted_;
   out.send(primary, peer::LeaseGrant{heartbeat.shard, heartbeat.epoch, heartbeat.process, heartbeat.sent_ns,

@@ -574,7 +574,9 @@ class RunningNode final : public Node {
       health->set_faults(recovery_.on_opened(shard));
       return health;
     };
-    options.open_clock = [this](const ShardInfo& shard) { return clocks_.open(clock_file(shard)); };
+    options.open_clock = [this](const ShardInfo& shard) {
+      return clocks_.open(clock_file(shard), setup_.wake);
+    };
     options.place_copy = [this](const ShardInfo& shard) { return placement_.place(shard); };
     options.disk_health = [this] { return disk_health(); };
     options.copy_sizes = [this, measures = options.measures] {

@@ -72,10 +72,10 @@ void hand_down_clock(const std::string& from, const std::vector<std::string>& fi
   std::filesystem::remove(from, ignored);
 }
 
-std::shared_ptr<ShardClock> ClockFiles::open(std::string file) {
+std::shared_ptr<ShardClock> ClockFiles::open(std::string file, std::function<void()> wake) {
   const auto found = read_protected(file, kClockFormat);
   auto last = found && found->text ? decode(*found->text) : std::nullopt;
-  auto clock = std::make_shared<ShardClock>(last, machine_time());
+  auto clock = std::make_shared<ShardClock>(last, machine_time(), std::move(wake));
   all_.push_back({std::move(file), clock, std::move(last)});
   return clock;
 }
@@ -88,7 +88,9 @@ void ClockFiles::keep() {
   const MachineTime now = machine_time();
   for (Kept& one : all_) {
     const auto next = one.clock->to_keep(one.last, now);
-    if (next && write_protected(one.file, encode(*next))) one.last = next;
+    if (!next) continue;
+    if (write_protected(one.file, encode(*next))) one.last = next;
+    one.clock->note_saved();  // even after a failure, so that a full disk delays no failover
   }
 }
 

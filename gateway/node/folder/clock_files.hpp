@@ -3,6 +3,7 @@
 // serving.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -24,8 +25,8 @@ void hand_down_clock(const std::string& from, const std::vector<std::string>& fi
 
 class ClockFiles {
  public:
-  /// The clock that is kept in `file`, or a new one.
-  std::shared_ptr<ShardClock> open(std::string file);
+  /// The clock that is kept in `file`, or a new one. `wake` asks for a call of keep(), from any thread.
+  std::shared_ptr<ShardClock> open(std::string file, std::function<void()> wake = {});
   /// The clock of a copy that has ended.
   void forget(const std::string& file);
   /// Every second: writes what has changed.

@@ -214,6 +214,7 @@ TEST_F(Guessing, LeadsAtOnceWhenItIsTold) {
 
 class GuessingReplica : public Guessing {
  protected:
+  GuessingReplica() : Guessing(std::make_shared<ShardClock>(std::nullopt, MachineTime{}, [] {})) {}
   void SetUp() override {
     ShardInfo now = shard();
     now.primary = kReplicaNode;
@@ -229,9 +230,11 @@ class GuessingReplica : public Guessing {
   }
 };
 
-TEST_F(GuessingReplica, IsNotCountedBeforeItKnowsTheShardsTime) {
+TEST_F(GuessingReplica, IsNotCountedBeforeItHasSavedTheShardsTime) {
   EXPECT_FALSE(grants_a_lease()) << "or it could lead by its own clock";
   clock_->learn(5h, world_.now());
+  EXPECT_FALSE(grants_a_lease()) << "or it could do so after a restart";
+  clock_->note_saved();
   EXPECT_TRUE(grants_a_lease());
 }
 

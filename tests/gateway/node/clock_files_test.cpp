@@ -24,6 +24,19 @@ class ClockFile : public ::testing::Test {
       std::filesystem::temp_directory_path() / ("distrikv-clock-" + std::to_string(::getpid()));
 };
 
+TEST_F(ClockFile, IsRequestedAsSoonAsANewCopyKnowsTheTime) {
+  ClockFiles files;
+  bool is_woken = false;
+  const auto clock = files.open(file_, [&] { is_woken = true; });
+  files.keep();
+  clock->learn(5h, machine_time().steady);
+  EXPECT_TRUE(is_woken);
+  EXPECT_FALSE(clock->is_durable());
+  files.keep();
+  EXPECT_TRUE(clock->is_durable());
+  EXPECT_TRUE(ClockFiles().open(file_, [] {})->is_durable());
+}
+
 TEST_F(ClockFile, IsGoneOnWithByTheNextProcess) {
   const TimePoint then = machine_time().steady;
   {

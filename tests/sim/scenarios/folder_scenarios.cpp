@@ -303,6 +303,25 @@ void shorter_copy_waits_for_the_others(FailoverCluster& cluster) {
   ask_both(cluster, 4s);
 }
 
+/// B's system clock is hours ahead. Both nodes crash as soon as B's new copy is in sync.
+void new_copy_keeps_the_shards_time(FailoverCluster& cluster) {
+  SimWorld& world = cluster.world();
+  settle(cluster);
+  const std::string key = cluster.put_new_key(1h);
+  cluster.run_for(2s);
+  world.set_system_clock(kB, 5h);
+  cluster.crash(kB);
+  world.wipe(kB);
+  cluster.run_until("B is dropped", 5s, [&] { return !in_sync(cluster, kB); });
+  world.start(kB);
+  cluster.run_until("B is in sync", 10s, [&] { return in_sync(cluster, kB); });
+  for (const NodeId node : {kA, kB}) cluster.crash(node);
+  world.start(kB);
+  wait_for_leader(cluster, kB);
+  cluster.get(kB, key);
+  cluster.run_for(2s);
+}
+
 }  // namespace
 
 const std::vector<Scenario>& folder_scenarios() {
@@ -322,6 +341,7 @@ const std::vector<Scenario>& folder_scenarios() {
       {"forgotten-epoch-is-not-used-again", forgotten_epoch_is_not_used_again},
       {"lost-register-waits-for-all-nodes", lost_register_waits_for_all_nodes, 2, StoreKind::memory},
       {"shorter-copy-waits-for-the-others", shorter_copy_waits_for_the_others},
+      {"new-copy-keeps-the-shards-time", new_copy_keeps_the_shards_time},
       {"one-whole-copy-is-enough", one_whole_copy_is_enough, 3, StoreKind::lmdb, 3, 1},
   };
   return kAll;

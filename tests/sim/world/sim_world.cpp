@@ -89,7 +89,14 @@ void SimWorld::start(NodeId id) {
   options.scrub.turns = std::make_shared<ScrubTurns>();
   options.track_health = [this, id](const ShardInfo& shard) { return track_health(id, shard.id); };
   options.open_clock = [this, &node](const ShardInfo& shard) {
-    return node.clocks[shard.id] = std::make_shared<ShardClock>(node.kept_times[shard.id], machine_time(node));
+    const auto save = [this, &node, copy = shard.id] {
+      ShardClock& clock = *node.clocks.at(copy);
+      node.kept_times[copy] = clock.to_keep(std::nullopt, machine_time(node));
+      node.new_clocks.insert(copy);
+      clock.note_saved();
+    };
+    return node.clocks[shard.id] =
+               std::make_shared<ShardClock>(node.kept_times[shard.id], machine_time(node), save);
   };
   options.copy_sizes = [this, id] { return copy_sizes(id); };
   node.started_at = now_;
@@ -341,7 +348,9 @@ void SimWorld::keep_times(NodeId id, std::uint64_t generation) {
     tend_probes(id);
     for (const auto& [shard, clock] : node.clocks) {
       auto& kept = node.kept_times[shard];
-      if (const auto next = clock->to_keep(kept, machine_time(node))) kept = next;
+      const bool is_new = node.new_clocks.erase(shard) != 0;
+      if (const auto next = clock->to_keep(is_new ? std::nullopt : kept, machine_time(node))) kept = next;
+      if (kept) clock->note_saved();
     }
   }
   review_disk_faults(id);

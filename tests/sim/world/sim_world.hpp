@@ -199,6 +199,8 @@ class SimWorld {
   /// The actor at an address, or nullptr when its node is down.
   Actor* actor(const Address& address);
 
+  /// The newest topology on the node's disk. May be null.
+  TopologyPtr topology_at(NodeId id) const { return nodes_.at(id).told; }
   /// Calls back with what watches are told, on which node.
   using Watcher = std::function<void(NodeId, const WatchNews&)>;
   void on_news(Watcher watcher) { on_news_ = std::move(watcher); }
@@ -260,6 +262,7 @@ class SimWorld {
     TimePoint time_kept{};  // when its process has kept the time of all its shards last
     std::map<ShardId, std::shared_ptr<ShardClock>> clocks;
     std::map<ShardId, std::optional<KeptTime>> kept_times;  // on disk
+    std::set<ShardId> new_clocks;                           // saved on request, and not yet by keep_times()
     std::map<Address, std::unique_ptr<Actor>> actors;
     std::map<Address, Thread*> thread_of;
     std::map<std::string, Thread> threads;
