@@ -34,7 +34,8 @@ constexpr std::uint64_t kIdentityFormat = 1;
 constexpr std::size_t kMaxHealingTokens = 8 + kMaxNodes + kMaxShards * (4 + 3 * (kMaxReplicas + 1));
 constexpr std::size_t kMaxUserTokens = 7 + 3 * kMaxGrants;
 /// What the largest valid topology unpacks to, value by value: it bounds the memory of hostile input.
-constexpr std::size_t kMaxTokens = 32 + kMaxNodes * 10 + kMaxHealingTokens + 1 + kMaxLastMoves * 6 +
+constexpr std::size_t kMaxTokens = 32 + kMaxNodes * 10 + kMaxHealingTokens + 1 +
+                                   kMaxLastMoves * (8 + kMaxReplicas) +
                                    kMaxShards * (14 + 2 * kMaxReplicas + 3 * (kMaxReplicas + 1)) + 5 * 4 +
                                    2 * kSlotCount * 4 + 1 + kMaxUsers * kMaxUserTokens + 1 + kMaxQuotas * 4;
 
@@ -167,7 +168,10 @@ void list_fields(auto& io, Is<ShardInfo> auto& m) {
 }
 
 void list_fields(auto& io, Is<LastMove> auto& m) {
-  io(m.shard, m.at, m.gained, at_most(m.epochs, EpochList::kMaxRecentBytes));
+  const std::size_t count = io.varying_array(m.holders.empty() ? 5 : 6);
+  io.elements(m.shard, m.at, m.gained, at_most(m.epochs, EpochList::kMaxRecentBytes));
+  if (count == 6) io.elements(at_most(m.holders, kMaxReplicas + 1));
+  io.require(count == (m.holders.empty() ? 5 : 6));
 }
 
 void list_fields(auto& io, Is<Keeper> auto& m) { io(m.node, m.incarnation, m.since); }

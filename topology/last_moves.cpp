@@ -19,6 +19,10 @@ void record_move(Topology& topology, ShardId shard, Position at, std::string epo
     moves.erase(std::ranges::min_element(moves, {}, is_live));  // the oldest of a removed shard
   }
   moves.push_back({shard, at, Epoch{topology.version}, std::move(epochs)});
+  if (const ShardInfo* info = topology.find_shard(shard)) {
+    moves.back().holders = info->in_sync;
+    moves.back().holders.push_back(info->primary);
+  }
   const auto has_epochs = [](const LastMove& move) { return !move.epochs.empty(); };
   if (std::cmp_greater(std::ranges::count_if(moves, has_epochs), kMaxLastMovesWithEpochs))
     std::ranges::find_if(moves, has_epochs)->epochs.clear();

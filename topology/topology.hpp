@@ -122,6 +122,7 @@ struct LastMove {
   Position at;   // in that shard's log
   Epoch gained;  // the epoch that the destination began with that migration
   std::string epochs{};  // if it was left without slots: its EpochList::recent(), encoded
+  std::vector<NodeId> holders{};  // its primary and in-sync replicas of that time, which all had `at`
   bool operator==(const LastMove&) const = default;
 };
 

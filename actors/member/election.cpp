@@ -56,6 +56,7 @@ TimePoint Election::due_at(const ReplicaActor& replica) const {
 std::optional<Election::Mandate> Election::campaign(const ReplicaActor& replica, TimePoint now,
                                                     Effects& out) {
   const Position head = replica.head();
+  lacks_move_ = view_.rules.cut_lost_move && !view_.is_volatile() && !replica.has_registered_moves();
   if (!surveyor_.verify(head, now, out)) {
     const bool is_last_eligible = view_.is_eligible() && now >= timer_.takeovers_end_at();
     if (is_last_eligible && surveyor_.is_surpassed())
@@ -126,7 +127,7 @@ bool Election::outbid(const ReplicaActor& replica, TimePoint now, Effects& out) 
   TopologyChange change;
   change.least_version = highest.value + 1;
   proposer_.propose(Proposal::Kind::outbid, view_.self.node, shard, out, std::move(change),
-                    {.has_forgotten_epochs = true});
+                    {.has_other_history = true});
   return true;
 }
 
@@ -151,8 +152,9 @@ void Election::propose_epoch(Proposal::Kind kind, ShardInfo next, Position head,
   change.least_version = std::max(change.least_version, least_fresh_version(head));
   if ((kind == Proposal::Kind::force || kind == Proposal::Kind::contest) && view_.rules.new_era)  // R29
     change.least_version = std::max(change.least_version, next_era(std::max(newest, next.epoch)).value);
-  proposer_.propose(kind, view_.self.node, std::move(next), out, std::move(change),
-                    {.expires = expires, .has_forgotten_epochs = head.epoch > view_.shard->epoch});
+  proposer_.propose(
+      kind, view_.self.node, std::move(next), out, std::move(change),
+      {.expires = expires, .has_other_history = head.epoch > view_.shard->epoch || lacks_move_});
 }
 
 void Election::on_settled(const ChangeSettled& settled, TimePoint now) {

@@ -92,6 +92,7 @@ class Election {
   std::uint64_t first_version_ = 0;       // of the first topology that this member saw
   std::optional<TimePoint> ahead_since_;  // it knows of a higher epoch than the register's
   std::optional<TimePoint> handed_over_at_;
+  bool lacks_move_ = false;  // N10: as of the last campaign
   Requester forced_by_{};
 };
 

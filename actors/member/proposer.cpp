@@ -15,7 +15,7 @@ void Proposer::propose(Proposal::Kind kind, NodeId node, ShardInfo next, Effects
   pending_ = Proposal{kind, change.id, node};
   const bool begins_epoch =
       kind != Proposal::Kind::drop && kind != Proposal::Kind::admit && kind != Proposal::Kind::resume_slots;
-  const bool cuts_history = options.has_forgotten_epochs || kind == Proposal::Kind::force ||
+  const bool cuts_history = options.has_other_history || kind == Proposal::Kind::force ||
                             kind == Proposal::Kind::contest ||
                             (view_.health->is_salvaged() && view_.rules.keep_after_salvage);
   change.shards.push_back(

@@ -41,7 +41,7 @@ inline constexpr Duration kVoluntaryChangeLifetime = 2s;
 struct ProposalOptions {
   bool lends = false;                 // see is_loan()
   TimePoint expires = kNever;         // see ProposeChange
-  bool has_forgotten_epochs = false;  // the register has, so the new epoch counts as a cut
+  bool has_other_history = false;     // than the register, so the new epoch counts as a cut
 };
 
 class Proposer {

@@ -5,6 +5,7 @@
 
 #include "actors/migration/moving_slots.hpp"
 #include "messages/reserved/values.hpp"
+#include "topology/last_moves.hpp"
 
 namespace dkv {
 
@@ -29,11 +30,21 @@ bool may_hold_foreign_records(const ShardCopy& copy, const Topology& topology, S
   return !stored || !*stored || SlotsNote::of((*stored)->value).only != hash_of_slots(topology, shard);
 }
 
+bool has_forgotten_migration(const ShardCopy& copy, const Topology& topology, ShardId shard) {
+  if (copy.reserved().moved_by() == 0) return false;
+  const auto stored = copy.records().get(kSlotsKey);
+  return stored && *stored &&
+         SlotsNote::of((*stored)->value).last_move > last_move_of(topology, shard).gained;
+}
+
 SlotCleaner::SlotCleaner(PrimaryState& state, Journal& journal, SafetyRule empty_first)
     : state_(state),
       journal_(journal),
       empty_first_(empty_first),
-      is_clean_(!empty_first || !may_hold_foreign_records(state.copy, *state.topology, state.self.shard)) {}
+      is_clean_(!empty_first || !may_hold_foreign_records(state.copy, *state.topology, state.self.shard)) {
+  // A pass ends with a new note. Otherwise every later epoch would report that migration again.
+  if (has_forgotten_migration(state.copy, *state.topology, state.self.shard)) is_clean_ = false;
+}
 
 void SlotCleaner::restart() {
   is_clean_ = !empty_first_;
@@ -95,7 +106,8 @@ void SlotCleaner::write_note(bool has_only_own, Effects& out) {
   noted_ = has_only_own;
   const bool keeps_version = has_only_own && state_.copy.reserved().knows_moves();
   const SlotsNote note{has_only_own ? hash_of_slots(*state_.topology, state_.self.shard) : "",
-                       keeps_version ? state_.copy.reserved().moved_by() : state_.topology->version};
+                       keeps_version ? state_.copy.reserved().moved_by() : state_.topology->version,
+                       last_move_of(*state_.topology, state_.self.shard).gained};
   const std::string text = note.text();
   const auto stored = state_.copy.records().get(kSlotsKey);
   if (text != (stored && *stored ? (*stored)->value : ""))

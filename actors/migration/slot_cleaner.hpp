@@ -19,6 +19,8 @@ namespace dkv {
 /// False if the copy has never migrated a record, or its note says that it has only those of the shard's
 /// slots.
 bool may_hold_foreign_records(const ShardCopy& copy, const Topology& topology, ShardId shard);
+/// Whether the copy's note names a migration that the topology lacks, because the register was rolled back.
+bool has_forgotten_migration(const ShardCopy& copy, const Topology& topology, ShardId shard);
 
 class SlotCleaner {
  public:

@@ -52,7 +52,7 @@ class LogReaders {
  private:
   PrimaryCore& core_;
   LogHold log_hold_{core_.state, core_.commits, core_.replicas, core_.options.log_hold};
-  PullServer pulls_{core_.state, core_.commits};
+  PullServer pulls_{core_.state, core_.commits, core_.options.keep_migrated};
   SnapshotSource snapshots_{core_.commits, core_.options.sound_source};
   BackupSource backups_{core_.state, core_.commits, core_.options.history, core_.options.cuts};
   std::uint64_t next_token_ = 1;  // of a log read

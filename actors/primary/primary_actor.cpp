@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/migration/slot_cleaner.hpp"
 #include "actors/primary/primary_status.hpp"
 #include "topology/last_moves.hpp"
 
@@ -36,7 +37,8 @@ void PrimaryActor::begin_epoch(Epoch epoch, std::uint64_t name, const ShardInfo&
   // enter() precedes the topology that has the migration.
   const Epoch last_move =
       epoch == shard.gained ? epoch : last_move_of(*core_.state.topology, shard.id).gained;
-  epochs.add({epoch, name, after, shard.cut > after.epoch, last_move});
+  epochs.add({epoch, name, after, shard.cut > after.epoch, last_move,
+              has_forgotten_migration(copy(), *core_.state.topology, shard.id)});
   const std::string list = epochs.encode();
   core_.commits.append({EventType::put, kEpochsKey, list}, out);
 }

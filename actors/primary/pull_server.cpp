@@ -4,6 +4,8 @@
 
 #include "actors/reply.hpp"
 #include "messages/limits.hpp"
+#include "topology/last_moves.hpp"
+#include "topology/members.hpp"
 
 namespace dkv {
 
@@ -27,6 +29,9 @@ void PullServer::on_request(const Address& from, const peer::PullRequest& reques
     reply.epochs = epochs.history_with({{state_.head.epoch, state_.head.seq, state_.head.seq}});
     return out.send(from, std::move(reply));
   }
+  // This reply has no epochs as proof, so the replica sets its copy aside and takes a snapshot.
+  if (may_hold_migrated_records(from.node, request))
+    return out.send(from, reply_to(request, peer::PullOutcome::too_old));
   const auto max_bytes = std::min<std::uint64_t>(request.max_bytes, kMaxPullBytes);
   if (auto frames = commits_.frames_after(request.from, max_bytes)) {  // the log may not have them yet
     peer::PullReply reply = reply_to(request, peer::PullOutcome::ok);
@@ -37,6 +42,20 @@ void PullServer::on_request(const Address& from, const peer::PullRequest& reques
   const std::uint64_t token = next_token++;
   reading_.emplace(token, Pull{from, request});
   out.send(state_.log_address(), ReadLog{token, request.from, max_bytes});
+}
+
+/// N9: after a rollback, the replica may have the last copy of records that a migration has deleted here.
+bool PullServer::may_hold_migrated_records(NodeId replica, const peer::PullRequest& request) const {
+  const EpochList& epochs = state_.copy.reserved().epochs();
+  // A partial snapshot sends no name. An empty copy would replay the log, and meet this rule halfway.
+  if (!keep_migrated_ || epochs.empty() || (request.name == 0 && request.from != Position{})) return false;
+  const bool is_forgotten = epochs.has_lost_move_after(request.from);
+  // A registered folder must learn that it has diverged, so that it can contest (R23).
+  if (epochs.excludes(request.from, request.name))
+    return is_forgotten && folder_of(*state_.shard, replica) == nullptr;
+  const LastMove last = last_move_of(*state_.topology, state_.self.shard);
+  const bool is_rolled_back = request.from < last.at && contains(last.holders, replica);
+  return is_forgotten || (is_rolled_back && !epochs.excludes(last.at, 0));
 }
 
 bool PullServer::on_log_read(LogRead& read, Effects& out) {

@@ -13,7 +13,8 @@ namespace dkv {
 
 class PullServer {
  public:
-  PullServer(const PrimaryState& state, const CommitQueue& commits) : state_(state), commits_(commits) {}
+  PullServer(const PrimaryState& state, const CommitQueue& commits, SafetyRule keep_migrated)
+      : state_(state), commits_(commits), keep_migrated_(keep_migrated) {}
 
   /// Ignores a repeat of a request that is being read. Refuses a replica that has seen a later epoch (R4),
   /// and requests beyond the limit. `next_token` numbers all of the primary's log reads.
@@ -33,9 +34,11 @@ class PullServer {
   };
 
   peer::PullReply reply_to(const peer::PullRequest& request, peer::PullOutcome outcome) const;
+  bool may_hold_migrated_records(NodeId replica, const peer::PullRequest& request) const;
 
   const PrimaryState& state_;
   const CommitQueue& commits_;
+  SafetyRule keep_migrated_;
   std::map<std::uint64_t, Pull> reading_;  // by token
 };
 

@@ -35,7 +35,7 @@ AbandonedWrites::Verdict AbandonedWrites::judge(const Range& range, Proof proof,
 
 bool AbandonedWrites::begin(const Range& range, TimePoint now, Effects& out) {
   if (now < retry_at_) return false;
-  if (!range.after && !range.is_foreign_only && store_->room() < store_->bytes()) {
+  if (!range.after && range.part == Part::all && store_->room() < store_->bytes()) {
     fail("the disk has no room for a second copy", now, out);
     return false;
   }
@@ -45,7 +45,7 @@ bool AbandonedWrites::begin(const Range& range, TimePoint now, Effects& out) {
   is_first_ = true;
   has_more_records_ = !range.after;
   next_key_.clear();
-  log_after_ = range.with_unapplied ? range.after.value_or(state_.copy.last()) : range.head;
+  log_after_ = range.part != Part::foreign ? range.after.value_or(state_.copy.last()) : range.head;
   return true;
 }
 
@@ -68,7 +68,7 @@ void AbandonedWrites::send_records(TimePoint now, Effects& out) {
   if (records->empty()) return;
   FramePacker packer;
   for (const RecordView& record : *records) {
-    if (!range_.is_foreign_only || state_.topology->owner_of(record.key) != state_.self.shard)
+    if (range_.part == Part::all || state_.topology->owner_of(record.key) != state_.self.shard)
       packer.add({EventType::put, record.key, record.value, record.expires_ms, record.version});
   }
   step_ = Step::writing_records;

@@ -15,12 +15,16 @@ namespace dkv {
 
 class AbandonedWrites {
  public:
+  enum class Part : std::uint8_t {
+    all,
+    foreign,                ///< only the records of other shards' slots
+    foreign_and_unapplied,  ///< those, and the frames that are only in the log
+  };
   /// What the replica is about to discard.
   struct Range {
     std::optional<Position> after;  // nothing: the whole copy
     Position head;
-    bool is_foreign_only = false;  // of the whole copy, only the records of other shards' slots
-    bool with_unapplied = true;    // the log's frames that the whole copy does not have yet
+    Part part = Part::all;  // of the whole copy
     bool operator==(const Range&) const = default;
   };
   enum class Verdict : std::uint8_t { discard, await_topology, set_aside };

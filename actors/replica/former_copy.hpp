@@ -15,6 +15,7 @@ enum class FormerVerdict : std::uint8_t {
   cut,          ///< keep it: the shard's history was cut since
   unmoved,      ///< keep it: its shard is gone, and the last migration did not take all of its writes
   ask_primary,  ///< keep it if the primary's epochs exclude its last committed event
+  ahead,        ///< keep it, unless a serving primary shows that the topology was merely stale
   covered,      ///< other copies have its writes
 };
 
@@ -22,9 +23,11 @@ enum class FormerVerdict : std::uint8_t {
 inline FormerVerdict judge_former_copy(const Topology& topology, ShardId shard, Position head,
                                        Position committed, const std::function<EpochList()>& epochs,
                                        SafetyRule need_proof = {}) {
+  const ShardInfo* current = topology.find_shard(shard);
+  if (topology.format_9 && current != nullptr && head.epoch > current->epoch) return FormerVerdict::ahead;
   if (may_hold_lost_writes(topology, shard, head.epoch)) return FormerVerdict::cut;
   if (!topology.format_9 || !need_proof) return FormerVerdict::covered;
-  if (topology.find_shard(shard) != nullptr) return FormerVerdict::ask_primary;
+  if (current != nullptr) return FormerVerdict::ask_primary;
   return were_writes_moved(topology, shard, head, committed, epochs()) ? FormerVerdict::covered
                                                                        : FormerVerdict::unmoved;
 }

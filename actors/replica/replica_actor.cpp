@@ -94,15 +94,21 @@ void ReplicaActor::follow(NodeId primary, Epoch epoch, TimePoint now, Effects& o
   puller_.want();
 }
 
+bool ReplicaActor::has_registered_moves() const {
+  return has_same_moves(*state_.topology, state_.self.shard, log_.head(), log_.epochs());
+}
+
 bool ReplicaActor::prepare_to_lead(TimePoint now, Effects& out) {
   const Topology& topology = *state_.topology;
   const EpochList epochs = log_.epochs();
   // Migrations from before format 9 are on no list, so only a cut tells that the register may lack them.
   const bool is_cut = state_.shard().cut > log_.head().epoch && (epochs.empty() || topology.is_rebuilt);
-  if (!is_cut && has_same_moves(topology, state_.self.shard, log_.head(), epochs)) return true;
+  if (!is_cut && has_registered_moves()) return true;
   const bool has_foreign_tail = log_.has_foreign_tail();
   if (!has_foreign_tail && !may_hold_foreign_records(state_.copy, topology, state_.self.shard)) return true;
-  if (may_discard({std::nullopt, log_.head(), true, has_foreign_tail}, Proof::missing, now, out)) return true;
+  using Part = AbandonedWrites::Part;
+  const Part part = has_foreign_tail ? Part::foreign_and_unapplied : Part::foreign;
+  if (may_discard({std::nullopt, log_.head(), part}, Proof::missing, now, out)) return true;
   awaits_set_aside_ = !abandoned_.is_active();
   return false;
 }
@@ -217,8 +223,10 @@ void ReplicaActor::handle(peer::PullReply message, TimePoint now, Effects& out) 
   heard_ = now;
   if (message.epoch > highest_epoch_) raise_epoch(message.epoch, now);
   const bool is_comparable = holds_data() && !message.epochs.empty() && state_.options.rules.need_proof;
-  if (message.outcome == peer::PullOutcome::too_old && !is_comparable)
+  if (message.outcome == peer::PullOutcome::too_old && !is_comparable) {
+    if (holds_data() && puller_.from() != log_.head()) return puller_.want();  // the request was outdated
     return replace_copy(named_epochs().empty() ? Proof::unnamed : Proof::missing, now, out);
+  }
   if (message.outcome != peer::PullOutcome::ok) {
     // Only the primary's list of epochs tells whether its own began with a cut. Its log may not have that yet.
     const bool lacks_own_epoch = !message.epochs.empty() && message.epochs.back().epoch < message.epoch;
@@ -301,7 +309,9 @@ void ReplicaActor::handle(LogEpochs message, TimePoint now, Effects& out) {
     if (counts()) return diverge(now, out);
     state_.is_foreign = true;
     const bool is_in_log = common && common->seq >= message.epochs.front().first;
-    if (!may_discard({is_in_log ? common : std::nullopt, log_.head()}, Proof::missing, now, out)) return;
+    // N9: a migration of the primary's history may also have deleted records that both had.
+    const bool is_tail_enough = is_in_log && has_registered_moves();
+    if (!may_discard({is_tail_enough ? common : std::nullopt, log_.head()}, Proof::missing, now, out)) return;
     state_.log(LogLevel::warning,
                "discarding its history up to " + to_string(log_.head()) +
                    ": it was not in sync when another replica became primary, by force or "

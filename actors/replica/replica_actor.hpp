@@ -42,6 +42,8 @@ class ReplicaActor : public Actor {
     return may_ask_primary() && !state_.snapshot.store_is_partial() && !state_.is_foreign &&
            !awaits_set_aside_;
   }
+  /// Whether its history and the register have the same last migration.
+  bool has_registered_moves() const;
   /// N8: call before it leads. If the register may have other migrations than this copy, it first sets
   /// aside the records that a primary would delete as another shard's. Returns whether that is done or needless.
   bool prepare_to_lead(TimePoint now, Effects& out);

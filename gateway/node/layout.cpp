@@ -44,7 +44,10 @@ bool Layout::save(const Topology& topology) {
 bool Layout::follow(TimePoint now) {
   const TopologyPtr topology = newest();
   if (topology == nullptr) return true;
-  if (!topology->is_changed()) {
+  // N7: a register that was rolled back to its first layout lacks the copies that were added since.
+  const bool may_be_rolled_back =
+      topology->format_9 && topology->change != 0 && topology->find_node(self_) != nullptr;
+  if (!topology->is_changed() && !may_be_rolled_back) {
     start_copies(*topology);
     return true;
   }

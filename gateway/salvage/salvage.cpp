@@ -61,7 +61,8 @@ Result<void> build_store(const SalvageJob& job, ShardId shard, const std::string
   const auto take = [&](std::string_view key, const Record& record) {
     if (key != kSlotsKey || record.removed) return builder.set(key, record);
     // The next primary then searches for records of other shards, whose removal may be lost.
-    const std::string note = SlotsNote{"", SlotsNote::of(record.value).moved_by}.text();
+    const SlotsNote old = SlotsNote::of(record.value);
+    const std::string note = SlotsNote{"", old.moved_by, old.last_move}.text();
     builder.set(key, {record.version, false, note});
   };
   auto merged = merge_copies(job.data.shard_paths(job.report.name).log, job.others, take);

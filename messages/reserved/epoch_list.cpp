@@ -9,14 +9,19 @@
 namespace dkv {
 
 void list_fields(auto& io, Is<NamedEpoch> auto& m) {
-  const std::size_t count = io.varying_array(m.last_move != Epoch{} ? 6 : 5);
+  const auto fields = [&]() -> std::size_t {
+    if (m.follows_lost_move) return 7;
+    return m.last_move != Epoch{} ? 6 : 5;
+  };
+  const std::size_t count = io.varying_array(fields());
   io.elements(m.epoch, m.name, m.after, m.is_cut);
-  if (count == 6) io.elements(m.last_move);
-  io.require(count == (m.last_move != Epoch{} ? 6U : 5U));
+  if (count >= 6) io.elements(m.last_move);
+  if (count == 7) io.elements(m.follows_lost_move);
+  io.require(count == fields());
 }
 
 namespace {
-constexpr std::size_t kMaxEpochListTokens = 1 + 7 * EpochList::kMaxEpochs;
+constexpr std::size_t kMaxEpochListTokens = 1 + 8 * EpochList::kMaxEpochs;
 
 bool follows(const NamedEpoch& next, const NamedEpoch& before) {
   return next.after.epoch == before.epoch && next.after.seq > before.after.seq;
@@ -64,6 +69,12 @@ EpochList EpochList::recent() const {
 std::uint64_t EpochList::name_of(Epoch epoch) const {
   const auto found = std::ranges::find(epochs_, epoch, &NamedEpoch::epoch);
   return found == epochs_.end() ? 0 : found->name;
+}
+
+bool EpochList::has_lost_move_after(Position position) const {
+  return std::ranges::any_of(epochs_, [&](const NamedEpoch& one) {
+    return one.follows_lost_move && one.epoch > position.epoch && one.after != position;
+  });
 }
 
 bool EpochList::starts_after(Position position) const {

@@ -23,13 +23,19 @@ std::optional<UserWrite> user_write(const FrameView& frame, std::size_t index) {
   return write;
 }
 
-std::string SlotsNote::text() const { return moved_by == 0 ? only : only + ' ' + std::to_string(moved_by); }
+std::string SlotsNote::text() const {
+  if (last_move != Epoch{})
+    return only + ' ' + std::to_string(moved_by) + ' ' + std::to_string(last_move.value);
+  return moved_by == 0 ? only : only + ' ' + std::to_string(moved_by);
+}
 
 SlotsNote SlotsNote::of(std::string_view text) {
   const std::size_t end = std::min(text.find(' '), text.size());
   SlotsNote note{std::string(text.substr(0, end)), 0};
   text.remove_prefix(std::min(end + 1, text.size()));
   std::from_chars(text.data(), text.data() + text.size(), note.moved_by);
+  if (const std::size_t space = text.find(' '); space != text.npos)
+    std::from_chars(text.data() + space + 1, text.data() + text.size(), note.last_move.value);
   return note;
 }
 

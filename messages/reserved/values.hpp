@@ -41,8 +41,10 @@ struct SlotsNote {
   /// The newest topology version under which records migrated in or out. A node with an older topology cannot
   /// tell which of the shard's records are visible.
   std::uint64_t moved_by = 0;
+  /// LastMove::gained of the shard when the note was written. 0 before topology format 9.
+  Epoch last_move{};
 
-  /// "<only>", or "<only> <moved_by>".
+  /// "<only>", "<only> <moved_by>" or "<only> <moved_by> <last_move>".
   std::string text() const;
   /// The inverse of text(). A missing or malformed version reads as 0.
   static SlotsNote of(std::string_view text);

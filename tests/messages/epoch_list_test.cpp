@@ -21,6 +21,17 @@ TEST(EpochList, SurvivesItsEncoding) {
   EXPECT_EQ(EpochList::decode(two_named_epochs().encode()), two_named_epochs());
 }
 
+TEST(EpochList, RemembersALostMoveThroughLaterEpochs) {
+  EpochList list = two_named_epochs();
+  EXPECT_FALSE(list.has_lost_move_after({}));
+  list.add({Epoch{11}, 111, event_at(9, 40), true, Epoch{10}, true});
+  list.add({Epoch{12}, 122, event_at(11, 50)});
+  EXPECT_EQ(EpochList::decode(list.encode()), list);
+  EXPECT_TRUE(list.has_lost_move_after(event_at(9, 39)));
+  EXPECT_FALSE(list.has_lost_move_after(event_at(9, 40)));
+  EXPECT_FALSE(list.has_lost_move_after(event_at(11, 41)));
+}
+
 TEST(EpochList, IsEmptyIfItsBytesAreMalformed) {
   const std::string bytes = two_named_epochs().encode();
   for (std::size_t size = 0; size < bytes.size(); ++size)

@@ -108,6 +108,10 @@ TEST(Reserved, MigrationStateKeepsItsText) {
   EXPECT_EQ((SlotsNote{"", 12}.text()), " 12");
   EXPECT_EQ(SlotsNote::of("hash 12").only, "hash");
   EXPECT_EQ(SlotsNote::of("hash 12").moved_by, 12U);
+  EXPECT_EQ(SlotsNote::of("hash 12").last_move, Epoch{});
+  EXPECT_EQ((SlotsNote{"", 12, Epoch{7}}.text()), " 12 7");
+  EXPECT_EQ(SlotsNote::of(" 12 7").moved_by, 12U);
+  EXPECT_EQ(SlotsNote::of(" 12 7").last_move, Epoch{7});
   EXPECT_EQ(SlotsNote::of("hash").moved_by, 0U);
 
   FrameView frame;

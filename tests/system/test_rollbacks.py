@@ -42,6 +42,9 @@ class Rollbacks(SystemTest):
     def roll_back(self, cluster, nodes):
         """The other nodes stay down."""
         cluster.kill(*cluster.running())
+        self.restore_snapshot(cluster, nodes)
+
+    def restore_snapshot(self, cluster, nodes):
         for node in nodes:
             cluster.wipe(node)
             shutil.copytree(cluster.data(node).with_name("snapshot"), cluster.data(node))
@@ -49,6 +52,13 @@ class Rollbacks(SystemTest):
 
     def keys_in(self, result):
         return {json.loads(line)["key"] for line in self.succeeds(result).splitlines()}
+
+    def keys_set_aside(self, cluster):
+        files = eventually(lambda: re.findall(r"distrikv export-set-aside (\S+)", cluster.cli("status").stdout), "status names a file")
+        return {key for file in files for key in self.keys_in(cluster.cli("export-set-aside", file))}
+
+    def version_at(self, cluster, node):
+        return json.loads(cluster.http(node, "GET", "/v1/topology").body)["version"]
 
     def follow_advice(self, cluster):
         """Returns the files of writes that were set aside."""
@@ -134,3 +144,59 @@ class Rollbacks(SystemTest):
         cluster.start("b")
         [kept] = eventually(lambda: list(cluster.data("a").glob("kept-s-*")), "a keeps its copy")
         self.assertEqual(keys - self.keys_in(cluster.cli("export", "--data", str(kept))), set())
+
+    def test_a_migration_that_the_rolled_back_topology_lacks_empties_no_replica(self):
+        cluster = self.cluster({"s": ["a", "b"]}, "c")
+        self.succeeds(cluster.cli("heal", "off"))
+        keys = self.write_to_all_copies(cluster, "first/", 30)
+        self.snapshot(cluster)
+        self.succeeds(cluster.cli("shard", "add", "t", "c", "--timeout", "1m"))
+        self.write_to_all_copies(cluster, "unneeded/", 10)
+        self.roll_back(cluster, "c")
+
+        def raise_version():  # so that c's topology wins. The command itself fails, because s is down
+            cluster.cli("import", "--new-versions", "--timeout", "2", text="")
+            return self.version_at(cluster, "c") > 10**12
+
+        cluster.wait_ready("c")
+        eventually(raise_version, "the version is raised")
+        cluster.start("a")
+        self.restore_snapshot(cluster, "b")
+        self.assertEqual(keys - self.keys_set_aside(cluster), set())
+
+    def test_a_rolled_back_replica_saves_the_keys_that_have_migrated(self):
+        cluster = self.cluster({"s": ["a", "b"]}, "c")
+        keys = self.write_to_all_copies(cluster, "first/", 30)
+        self.snapshot(cluster)
+        self.succeeds(cluster.cli("min-in-sync", "2"))  # b is in sync during the migration
+        self.succeeds(cluster.cli("shard", "add", "t", "b", "c", "--timeout", "1m"))
+        cluster.kill("b")
+        self.restore_snapshot(cluster, "b")
+        self.assertEqual(keys - self.keys_set_aside(cluster), set())
+
+    def test_a_removed_shard_is_kept_if_its_destination_was_rolled_back(self):
+        cluster = self.cluster({"s": ["a"], "t": ["a"]}, "b")
+        keys = self.write_to_all_copies(cluster, "first/", 30)
+        self.snapshot(cluster)
+        self.succeeds(cluster.cli("shard", "remove", "t", "--timeout", "1m"))
+        self.roll_back(cluster, "a")
+        cluster.start("b")
+        [kept] = eventually(lambda: list(cluster.data("a").glob("kept-t-*")), "a keeps its copy")
+        cluster.wait_ready("a")
+        self.assertEqual(keys - self.keys_in(cluster.cli("export")) - self.keys_in(cluster.cli("export", "--data", str(kept))), set())
+
+    def test_a_new_shard_is_kept_if_the_topology_returns_to_the_file(self):
+        cluster = self.cluster({"s": ["a"], "t": ["b"]}, "a")
+        self.snapshot(cluster)
+        self.succeeds(cluster.cli("shard", "add", "u", "b", "--timeout", "1m"))
+        self.write_to_all_copies(cluster, "first/", 30)
+        version = self.version_at(cluster, "a")
+        cluster.stop("b")
+        self.roll_back(cluster, "a")
+        cluster.wait_ready("a")
+        while self.version_at(cluster, "a") <= version:  # each start skips versions, and leaves the layout as it is
+            cluster.kill("a")
+            cluster.start("a")
+            cluster.wait_ready("a")
+        cluster.start("b")
+        eventually(lambda: "kept-u-" in cluster.cli("status").stdout, "status names b's copy")

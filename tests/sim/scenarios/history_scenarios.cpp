@@ -1,5 +1,5 @@
 // Two histories meet: after a rollback of machines, or when the folders of a rebuilt register return (N1 to
-// N8).
+// N10).
 #include <map>
 #include <memory>
 #include <utility>
@@ -329,6 +329,51 @@ void migration_of_another_history_proves_nothing(FailoverCluster& cluster) {
   fork.reunite();
 }
 
+/// A has deleted the records that migrated since the snapshot, and only A is not rolled back. If `BServes`, B
+/// takes writes before A's topology wins. Otherwise A leads under a register that has forgotten the
+/// migration.
+template <bool BServes>
+void deletes_of_a_lost_migration_prove_nothing(FailoverCluster& cluster) {
+  constexpr NodeId kKeeper{5};
+  Fork fork(cluster);
+  fork.write(10);
+  cluster.run_for(1s);
+  fork.snapshot();
+  if (BServes) fork.command(kC, {rpc::ControlAction::raise_epochs, "", "", {}, kFirstRaisedVersion});
+  fork.await_leader();
+  cluster.move_all(kShard, ShardId{2});
+  fork.await("the slots have moved",
+             [&] { return std::ranges::count(cluster.newest()->slots, kShard) == 0; });
+  cluster.run_for(2s);
+  cluster.crash(kA);
+  fork.roll_back({kB, kC, kFourth, kKeeper});
+  if (!BServes) cluster.crash(kB);
+  cluster.run_for(5s);
+  fork.raise_version(kC, 6);
+  fork.write(5);
+  cluster.crash(kB);
+  fork.world.start(kA);
+  fork.await_leader();
+  fork.reunite();
+}
+
+/// All copies of the destination are rolled back, but not the keeper. If `IsRemoved`, the source
+/// is gone, and B's old copy must stay. Otherwise B follows A, which has deleted the records.
+template <bool IsRemoved>
+void destination_is_rolled_back(FailoverCluster& cluster) {
+  Fork fork(cluster);
+  fork.write(10);
+  cluster.run_for(1s);
+  fork.snapshot();
+  IsRemoved ? fork.command(kC, {rpc::ControlAction::remove_shard, "shard-1", ""})
+            : cluster.move_all(kShard, ShardId{2});
+  fork.await("the slots have moved",
+             [&] { return std::ranges::count(cluster.newest()->slots, kShard) == 0; });
+  cluster.run_for(8s);
+  fork.roll_back({kB, kC, kFourth});
+  fork.reunite();
+}
+
 Scenario on_three_nodes(const char* name, void (*script)(FailoverCluster&), bool skips_versions = true) {
   return {.name = name,
           .script = script,
@@ -371,6 +416,24 @@ const std::vector<Scenario>& history_scenarios() {
       {.name = "foreign-migration-of-an-idle-shard-proves-nothing",
        .script = migration_of_another_history_proves_nothing<false, true>,
        .members = 1,
+       .keepers = 1,
+       .shards = 2},
+      {.name = "deletes-of-a-forgotten-migration-prove-nothing",
+       .script = deletes_of_a_lost_migration_prove_nothing<false>,
+       .members = 2,
+       .keepers = 1,
+       .shards = 2},
+      {.name = "deletes-of-a-foreign-migration-prove-nothing",
+       .script = deletes_of_a_lost_migration_prove_nothing<true>,
+       .members = 2,
+       .keepers = 1,
+       .shards = 2},
+      {.name = "rolled-back-replica-keeps-migrated-records",
+       .script = destination_is_rolled_back<false>,
+       .keepers = 1,
+       .shards = 2},
+      {.name = "rolled-back-copy-of-a-removed-shard-is-kept",
+       .script = destination_is_rolled_back<true>,
        .keepers = 1,
        .shards = 2},
       {.name = "removed-copy-is-kept-without-proof",

@@ -41,7 +41,9 @@ FormerCopy read_former_copy(Folder folder) {
 void SimWorld::follow(NodeId id, const TopologyPtr& topology) {
   Node& node = nodes_.at(id);
   node.told = topology;
-  if (!topology->is_changed()) return;
+  node.has_changed = node.has_changed || topology->is_changed();
+  const bool is_rolled_back = node.has_changed && topology->format_9 && topology->find_node(id) != nullptr;
+  if (!topology->is_changed() && !is_rolled_back) return;
   const auto later = [&](Duration after, std::function<void()> what) {
     at(now_ + after, [this, id, generation = node.generation, what = std::move(what)] {
       if (nodes_.at(id).generation == generation) what();
@@ -85,41 +87,40 @@ void SimWorld::end_copy(NodeId id, ShardId shard) {
   Node& node = nodes_.at(id);
   if (places_copy(*node.told, id, shard)) return;  // it has one again
   if (const auto store = store_of(id, shard)) {
-    const FormerCopy copy = read_former_copy(node.folders.at(shard));
-    // A real node asks the others. The copy may have followed its primary into an epoch that is new here.
-    TopologyPtr view = node.told;
-    for (const auto& [other_id, other] : nodes_) {
-      if (other.up && other.told && view->version < std::min(other.told->version, copy.head.epoch.value))
-        view = other.told;
-    }
-    const FormerVerdict verdict = judge_former_copy(
-        *view, shard, copy.head, copy.committed, [&] { return copy.epochs; },
-        node.options.replica_rules.need_proof);
-    const bool is_kept = verdict == FormerVerdict::cut || verdict == FormerVerdict::unmoved;
-    const bool needs_proof = verdict == FormerVerdict::ask_primary;
     std::vector<Folder>& kept = node.old_folders[shard].contents;
-    if (is_kept || needs_proof) kept.insert(kept.begin(), node.folders.at(shard));
-    node.old_folders[shard].unproven += is_kept && copy.head != Position{};
-    if (needs_proof) review_former_copy(id, shard, store.get(), copy.committed);
+    kept.insert(kept.begin(), node.folders.at(shard));
+    review_former_copy(id, shard, store.get());
   }
   retire_copy(id, shard);
 }
 
-void SimWorld::review_former_copy(NodeId id, ShardId shard, const SimStore* store, Position committed) {
-  const TopologyPtr told = nodes_.at(id).told;
-  const ShardInfo* info = told ? told->find_shard(shard) : nullptr;
-  if (info == nullptr) return;
-  const bool is_up = nodes_.contains(info->primary) && nodes_.at(info->primary).up;
-  const auto* member =
-      is_up ? dynamic_cast<MemberActor*>(actor({info->primary, Role::member, shard})) : nullptr;
-  if (member == nullptr || !member->holds_lease(now_at(info->primary)))
-    return at(now_ + 1s, [=, this] { review_former_copy(id, shard, store, committed); });
-  if (member->primary()->copy().reserved().epochs().excludes(committed, 0)) {
-    ++nodes_.at(id).old_folders[shard].unproven;
-    return;
-  }
-  std::erase_if(nodes_.at(id).old_folders[shard].contents,
-                [&](const Folder& folder) { return folder.store.get() == store; });
+void SimWorld::review_former_copy(NodeId id, ShardId shard, const SimStore* store) {
+  Node& node = nodes_.at(id);
+  OldFolders& old = node.old_folders[shard];
+  const auto folder =
+      std::ranges::find(old.contents, store, [](const Folder& one) { return one.store.get(); });
+  if (folder == old.contents.end() || !node.told) return;
+  const auto serving_primary = [&](const ShardInfo& one) -> PrimaryActor* {
+    if (!nodes_.contains(one.primary) || !is_up(one.primary)) return nullptr;
+    const auto* member = dynamic_cast<MemberActor*>(actor({one.primary, Role::member, one.id}));
+    const bool serves = member != nullptr && member->holds_lease(now_at(one.primary));
+    return serves && member->primary()->published().epoch == one.epoch ? member->primary() : nullptr;
+  };
+  const ShardInfo* info = node.told->find_shard(shard);
+  PrimaryActor* primary = info != nullptr ? serving_primary(*info) : nullptr;
+  const bool is_confirmed =
+      info != nullptr ? primary != nullptr : std::ranges::all_of(node.told->shards, serving_primary);
+  if (node.told->format_9 && !is_confirmed)
+    return at(now_ + 1s, [=, this] { review_former_copy(id, shard, store); });
+  const FormerCopy copy = read_former_copy(*folder);
+  const FormerVerdict verdict = judge_former_copy(
+      *node.told, shard, copy.head, copy.committed, [&] { return copy.epochs; },
+      node.options.replica_rules.need_proof);
+  const bool must_keep = verdict == FormerVerdict::ask_primary && primary != nullptr
+                             ? primary->copy().reserved().epochs().excludes(copy.committed, 0)
+                             : verdict != FormerVerdict::covered;
+  old.unproven += must_keep && copy.head != Position{};
+  if (!must_keep) old.contents.erase(folder);
 }
 
 void SimWorld::end_actors(NodeId id, ShardId shard) {

@@ -270,6 +270,7 @@ class SimWorld {
     std::shared_ptr<Volume> volume;
     std::map<std::string, Done> waiting;  // by connection
     TopologyPtr told;                     // the newest that it was told, which its disk remembers
+    bool has_changed = false;             // it was told of a layout other than the first
     NodeOptions options;                  // of this process
     std::map<ShardId, std::shared_ptr<CopyHealth>> healths;  // of the copies that run
     std::map<ShardId, OldFolders> old_folders;
@@ -310,7 +311,7 @@ class SimWorld {
   void start_copy(NodeId node, const ShardInfo& shard);
   void end_copy(NodeId node, ShardId shard);
   /// Deletes a removed copy once its shard's primary shows that it has the `committed` event.
-  void review_former_copy(NodeId node, ShardId shard, const SimStore* store, Position committed);
+  void review_former_copy(NodeId node, ShardId shard, const SimStore* store);
   /// Its actors end, and its folder goes.
   void retire_copy(NodeId node, ShardId shard);
   void end_actors(NodeId node, ShardId shard);
