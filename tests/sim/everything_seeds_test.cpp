@@ -56,6 +56,22 @@ TEST(EverythingSeeds, AMigratedOutcomeDoesNotConfirmAWriteOnOneDisk) {
   EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'501'486}).plan).violations), "");
 }
 
+TEST(EverythingSeeds, AStaleTopologyKeepsNoRemovedCopy) {
+  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'600'083}).plan).violations), "");
+}
+
+TEST(EverythingSeeds, ATimedOutPutIsNoWaiter) {
+  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'501'933}).plan).violations), "");
+}
+
+TEST(EverythingSeeds, ARebuiltCopyKeepsTheShardsTimeAcrossARestart) {
+  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'601'332}).plan).violations), "");
+}
+
+TEST(EverythingSeeds, AForgottenMigrationEmptiesNoReplica) {
+  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'601'905}).plan).violations), "");
+}
+
 TEST(EverythingSeeds, DrawEveryFaultMostlyAtTheNewestFormat) {
   std::set<Fault> faults;
   std::uint64_t newest = 0;

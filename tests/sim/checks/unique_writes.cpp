@@ -87,18 +87,6 @@ void UniqueWrites::write() {
   });
 }
 
-void UniqueWrites::note_owners() {
-  const TopologyPtr newest = cluster_.newest();
-  for (Write& write : writes_) write.owner = {};
-  for (const NodeInfo& node : world_.topology().nodes) {
-    for (const auto& [shard, folder] : world_.copy_of_folders(node.id)) {
-      for (const std::size_t number : unique_keys_in(folder)) {
-        if (newest->owner_of(unique_key(number)) == shard) writes_.at(number).owner = shard;
-      }
-    }
-  }
-}
-
 void UniqueWrites::excuse_moved(const Topology& accepted) {
   const TopologyPtr newest = cluster_.newest();
   std::erase_if(required_, [&](std::size_t number) {
@@ -110,14 +98,15 @@ void UniqueWrites::on_rollback() {
   Numbers committed;
   for (const NodeInfo& node : world_.topology().nodes) {
     if (world_.is_removed(node.id)) continue;
+    const TopologyPtr known = world_.topology_at(node.id);
     for (const auto& [shard, folder] : world_.copy_of_folders(node.id)) {
       const Numbers held = unique_keys_in(folder);
       // The frame of a later write carries the commit position.
       for (const std::size_t number : held) {
         const Write& write = writes_.at(number);
-        if ((write.owner == ShardId{} || write.owner == shard) &&
-            write.acknowledged_at < writes_.at(*held.rbegin()).sent_at)
-          committed.insert(number);
+        // Until a migration is complete, the destination's records are provisional.
+        const bool is_owner = !known || known->owner_of(unique_key(number)) == shard;
+        if (is_owner && write.acknowledged_at < writes_.at(*held.rbegin()).sent_at) committed.insert(number);
       }
     }
   }
@@ -129,6 +118,9 @@ std::vector<std::string> UniqueWrites::judge() {
   const TopologyPtr newest = cluster_.newest();
   Numbers found = set_aside();
   for (const ShardInfo& shard : newest->shards) {
+    // The other history has removed all of its nodes, so they have exited. set_aside() reads their folders.
+    const auto has_exited = [&](NodeId node) { return world_.is_removed(node); };
+    if (has_exited(shard.primary) && std::ranges::all_of(shard.replicas, has_exited)) continue;
     if (cluster_.leader(shard.id) == NodeId{}) return {"in the end nobody leads " + shard.name};
     found.merge(readable_in(shard, *newest, problems));
   }

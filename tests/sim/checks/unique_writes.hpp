@@ -15,10 +15,7 @@ class UniqueWrites {
 
   /// Writes a new key to any node that holds its shard's lease. There may be several.
   void write();
-  /// Call before folders are replaced. A migration's source deletes its records, so from then on only the
-  /// copies of the destination count as holding them.
-  void note_owners();
-  /// Call it then too, with each newer topology that a keeper has accepted. It excuses the writes whose slots
+  /// Call before folders are replaced, with each newer topology that a keeper has accepted. It excuses the writes whose slots
   /// that topology moves: their source cannot know that the destination is rolled back at this moment.
   void excuse_moved(const Topology& accepted);
   /// Call after folders were replaced. Excuses the writes that no remaining disk knows to be committed.
@@ -31,7 +28,6 @@ class UniqueWrites {
   struct Write {
     TimePoint sent_at;
     TimePoint acknowledged_at = kNever;
-    ShardId owner{};  // 0: any shard
   };
 
   Numbers readable_in(const ShardInfo& shard, const Topology& topology, std::vector<std::string>& problems);

@@ -59,7 +59,6 @@ void HistoryFaults::snapshot_or_roll_back() {
 /// The other nodes are down for a while, or cut off, or keep running.
 void HistoryFaults::roll_back() {
   fork();
-  writes_.note_owners();
   for (const NodeInfo& node : world_.topology().nodes) {
     const KeeperState* keeper = life_.keeper_of(node.id);
     if (keeper != nullptr && accepted_version(*keeper) > cluster_.newest()->version)
