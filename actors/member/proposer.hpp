@@ -39,9 +39,9 @@ constexpr bool is_loan(std::uint64_t change) { return change != 0 && change % 2 
 inline constexpr Duration kVoluntaryChangeLifetime = 2s;
 
 struct ProposalOptions {
-  bool lends = false;                 // see is_loan()
-  TimePoint expires = kNever;         // see ProposeChange
-  bool has_other_history = false;     // than the register, so the new epoch counts as a cut
+  bool lends = false;              // see is_loan()
+  TimePoint expires = kNever;      // see ProposeChange
+  bool has_other_history = false;  // than the register, so the new epoch counts as a cut
 };
 
 class Proposer {

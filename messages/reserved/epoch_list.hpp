@@ -19,10 +19,10 @@ namespace dkv {
 
 struct NamedEpoch {
   Epoch epoch;
-  std::uint64_t name = 0;  // the id of the topology change that began it; never 0
-  Position after;          // the last event of the epoch before
-  bool is_cut = false;     // it may have begun without some acknowledged writes
-  Epoch last_move{};       // LastMove::gained of its shard when it began; kept only for the newest
+  std::uint64_t name = 0;          // the id of the topology change that began it; never 0
+  Position after;                  // the last event of the epoch before
+  bool is_cut = false;             // it may have begun without some acknowledged writes
+  Epoch last_move{};               // LastMove::gained of its shard when it began; only the newest has it
   bool follows_lost_move = false;  // its history has a migration that the register had forgotten
   bool operator==(const NamedEpoch&) const = default;
 };

@@ -15,8 +15,9 @@ class UniqueWrites {
 
   /// Writes a new key to any node that holds its shard's lease. There may be several.
   void write();
-  /// Call before folders are replaced, with each newer topology that a keeper has accepted. It excuses the writes whose slots
-  /// that topology moves: their source cannot know that the destination is rolled back at this moment.
+  /// Call before folders are replaced, with each newer topology that a keeper has accepted. It excuses the
+  /// writes whose slots that topology moves: their source cannot know that the destination is rolled back at
+  /// this moment.
   void excuse_moved(const Topology& accepted);
   /// Call after folders were replaced. Excuses the writes that no remaining disk knows to be committed.
   void on_rollback();
