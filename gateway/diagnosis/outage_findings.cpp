@@ -175,7 +175,9 @@ std::string await_service(const ClusterView& view, const ShardInfo& shard, Findi
   if (lacks_repair_source(view, shard)) return "it has a sound copy";
   const Copies copies = copies_of(view, shard);
   const MemberStatus* primary = view.member(shard.primary, shard.id);
-  const bool has_primary = primary != nullptr && !is_damaged(*primary) && !waits_for_operator(*primary);
+  // A primary that was rolled back to a partial snapshot has no source to finish it from.
+  const bool has_primary = primary != nullptr && !is_damaged(*primary) && !waits_for_operator(*primary) &&
+                           compat::state_of(*primary) != compat::State::copying;
   const bool is_starting = has_primary && compat::state_of(*primary) != compat::State::comparing;
   if (is_starting || (!has_primary && !copies.heirs.empty())) {
     if (has_running_current_copy(view, shard))

@@ -342,6 +342,14 @@ TEST_F(DiagnoseRollback, AdvisesTheSideWithMoreEventsForEveryShard) {
   EXPECT_TRUE(advises("distrikv promote s2 --to c --force"));
 }
 
+TEST_F(DiagnoseRollback, AdvisesAWholeCopyIfThePrimaryHasAPartialSnapshot) {
+  look("", "bc");
+  MemberStatus& primary = view_.answers[0].status->members[0];
+  primary.primary = primary.ready = primary.leased = false;
+  compat::set_state(primary, compat::State::copying);
+  EXPECT_TRUE(advises("distrikv promote s1 --to b --force"));
+}
+
 TEST_F(DiagnoseRollback, AdvisesTheSideThatAnotherShardHasTaken) {
   topology_.shards[1].epoch = topology_.shards[1].cut = Epoch{3000};
   topology_.shards[1].folders = {{id('a'), 1}};

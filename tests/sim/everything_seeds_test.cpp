@@ -64,8 +64,8 @@ TEST(EverythingSeeds, ATimedOutPutIsNoWaiter) {
   EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'501'933}).plan).violations), "");
 }
 
-TEST(EverythingSeeds, ARebuiltCopyKeepsTheShardsTimeAcrossARestart) {
-  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'601'332}).plan).violations), "");
+TEST(EverythingSeeds, APromotionEndsARollbackToAPartialSnapshot) {
+  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'900'040}).plan).violations), "");
 }
 
 TEST(EverythingSeeds, AForgottenMigrationEmptiesNoReplica) {

@@ -39,7 +39,8 @@ void resolve_conflicts(FailoverCluster& cluster) {
       MemberActor* member = cluster.member(node.id, shard.id);
       if (member == nullptr) continue;
       const MemberStatus status = status_of(*member, world.now_at(node.id));
-      is_reported = is_reported || !status.problem.empty();
+      const bool is_partial_primary = node.id == shard.primary && status.state == "copying";
+      is_reported = is_reported || !status.problem.empty() || is_partial_primary;
       if (member->replica() != nullptr && member->replica()->can_lead())
         longest = std::max(longest, std::pair(status.durable, node.id));
     }
