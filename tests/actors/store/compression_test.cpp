@@ -6,6 +6,7 @@
 #include <iterator>
 #include <map>
 #include <random>
+#include <unistd.h>
 
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/lmdb/dictionary_file.hpp"
@@ -160,7 +161,7 @@ TEST_F(Compression, TheSavingFollowsOverwritesAndDeletes) {
       2000, [&] { return text(600); }, 5);
   write(1999, [] { return ""; });
   EXPECT_GT(sizes().saved, 0U);
-  EXPECT_LT(sizes().saved, 600U);
+  EXPECT_LT(sizes().saved, plain_footprint(8, 600, static_cast<std::size_t>(getpagesize())));
   write(2000, [] { return ""; });
   EXPECT_EQ(sizes().saved, 0U);
 }
