@@ -183,18 +183,6 @@ if(DKV_PROGRAMS)
   add_subdirectory(tests/bench)
 endif()
 
-# What every actor includes is parsed once. Only with GCC, because ccache cannot share clang's precompiled headers.
-if(DKV_PROGRAMS AND CMAKE_UNITY_BUILD AND NOT DKV_SANITIZE AND CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
-  file(CONFIGURE OUTPUT actor_headers.cpp CONTENT "")
-  add_library(dkv_actor_headers OBJECT ${PROJECT_BINARY_DIR}/actor_headers.cpp)
-  target_link_libraries(dkv_actor_headers PRIVATE dkv_options)
-  target_precompile_headers(dkv_actor_headers PRIVATE <charconv> <deque> <filesystem> <mutex> <set> <thread> actors/runtime/actor.hpp)
-  foreach(target dkv_runtime dkv_store dkv_shard_parts dkv_shard_roles dkv_node_actors dkv_coordinator dkv_http dkv_salvage
-      dkv_node_parts dkv_node_main dkv_cli_control distrikv)
-    target_precompile_headers(${target} REUSE_FROM dkv_actor_headers)
-  endforeach()
-endif()
-
 if(DKV_TESTS)
   enable_testing()
   add_subdirectory(tests)
