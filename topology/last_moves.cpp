@@ -5,9 +5,10 @@
 
 namespace dkv {
 
-LastMove last_move_of(const Topology& topology, ShardId shard) {
+const LastMove& last_move_of(const Topology& topology, ShardId shard) {
+  static const LastMove kNoMove{};
   const auto found = std::ranges::find(topology.last_moves, shard, &LastMove::shard);
-  return found == topology.last_moves.end() ? LastMove{} : *found;
+  return found == topology.last_moves.end() ? kNoMove : *found;
 }
 
 void record_move(Topology& topology, ShardId shard, Position at, std::string epochs) {
@@ -29,7 +30,7 @@ void record_move(Topology& topology, ShardId shard, Position at, std::string epo
 }
 
 bool has_same_moves(const Topology& topology, ShardId shard, Position head, const EpochList& epochs) {
-  const LastMove last = last_move_of(topology, shard);
+  const LastMove& last = last_move_of(topology, shard);
   // The event alone proves nothing for later epochs: the histories may have parted just after it.
   return head.epoch == last.at.epoch ? head >= last.at : epochs.last_move() == last.gained;
 }
@@ -37,7 +38,7 @@ bool has_same_moves(const Topology& topology, ShardId shard, Position head, cons
 bool were_writes_moved(const Topology& topology, ShardId shard, Position head, Position committed,
                        const EpochList& epochs) {
   if (has_same_moves(topology, shard, head, epochs)) return true;
-  const LastMove last = last_move_of(topology, shard);
+  const LastMove& last = last_move_of(topology, shard);
   const EpochList source = EpochList::decode(last.epochs);
   if (source.empty()) return head.epoch == last.at.epoch;
   return !source.starts_after(committed) && !source.excludes(committed, epochs.name_of(committed.epoch));

@@ -18,7 +18,7 @@ inline constexpr std::size_t kMaxLastMoves = 2 * kMaxShards;
 inline constexpr std::size_t kMaxLastMovesWithEpochs = 16;
 
 /// All zero if there is none.
-LastMove last_move_of(const Topology& topology, ShardId shard);
+const LastMove& last_move_of(const Topology& topology, ShardId shard);
 
 /// Records that `shard` has just gained or lost slots. `at` is a committed event of
 /// its log. Does nothing before format 9.

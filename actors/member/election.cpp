@@ -26,7 +26,7 @@ std::optional<Election::Mandate> Election::tick(const ReplicaActor& replica, Tim
     const bool is_newest = won_.epoch == view_.shard->epoch && won_.epoch >= grantor_.highest_epoch();
     if (view_.is_registered_primary() && is_newest && won_.epoch != Epoch{}) return mandate(now);
     if (replica.is_contradicted() && view_.has_registered_folder()) {
-      contest("the primary lacks acknowledged writes that this replica has", replica.head(), out);
+      contest("the primary lacks acknowledged writes that this replica has", replica, out);
       return std::nullopt;
     }
     if (now >= due_at(replica)) return campaign(replica, now, out);
@@ -55,18 +55,16 @@ TimePoint Election::due_at(const ReplicaActor& replica) const {
 
 std::optional<Election::Mandate> Election::campaign(const ReplicaActor& replica, TimePoint now,
                                                     Effects& out) {
-  const Position head = replica.head();
-  lacks_move_ = view_.rules.cut_lost_move && !view_.is_volatile() && !replica.has_registered_moves();
-  if (!surveyor_.verify(head, now, out)) {
+  if (!surveyor_.verify(replica.head(), now, out)) {
     const bool is_last_eligible = view_.is_eligible() && now >= timer_.takeovers_end_at();
     if (is_last_eligible && surveyor_.is_surpassed())
-      contest("no in-sync replica can become primary, and another replica has a longer log", head, out);
+      contest("no in-sync replica can become primary, and another replica has a longer log", replica, out);
   } else if (!view_.is_registered_primary()) {
     view_.log(LogLevel::warning,
               "no heartbeat from primary " + view_.node_name(view_.shard->primary) + ": taking over", out);
-    propose_to_lead(Proposal::Kind::take_over, head, now, out);
+    propose_to_lead(Proposal::Kind::take_over, replica, now, out);
   } else if (view_.rules.fresh_epoch) {
-    propose_to_lead(Proposal::Kind::begin, head, now, out);
+    propose_to_lead(Proposal::Kind::begin, replica, now, out);
   } else {
     won_.epoch = std::max(view_.shard->epoch, Epoch{1});
     return mandate(now);
@@ -74,7 +72,8 @@ std::optional<Election::Mandate> Election::campaign(const ReplicaActor& replica,
   return std::nullopt;
 }
 
-void Election::propose_to_lead(Proposal::Kind kind, Position head, TimePoint now, Effects& out) {
+void Election::propose_to_lead(Proposal::Kind kind, const ReplicaActor& replica, TimePoint now,
+                               Effects& out) {
   const NodeId self = view_.self.node;
   ShardInfo next = *view_.shard;
   if (next.primary != self) {
@@ -96,19 +95,19 @@ void Election::propose_to_lead(Proposal::Kind kind, Position head, TimePoint now
   }
   if (proposed_.is_forced) next.writes_alone = true;  // G1
   set_folder(next, self, view_.incarnation);
-  propose_epoch(kind, std::move(next), head, proposed_.is_forced ? now + kVoluntaryChangeLifetime : kNever,
+  propose_epoch(kind, std::move(next), replica, proposed_.is_forced ? now + kVoluntaryChangeLifetime : kNever,
                 out);
   if (proposer_.is_taking_over()) last_takeover_ = proposer_.pending()->id;
 }
 
 /// R23: an eligible copy lacks events that another one has. With no copy eligible, the members compare their
 /// logs.
-void Election::contest(const std::string& reason, Position head, Effects& out) {
+void Election::contest(const std::string& reason, const ReplicaActor& replica, Effects& out) {
   view_.log(LogLevel::error, reason + "; comparing all replicas to choose a primary", out);
   ShardInfo next = *view_.shard;
   next.in_sync.clear();
   next.folders.clear();
-  propose_epoch(Proposal::Kind::contest, std::move(next), head, kNever, out);
+  propose_epoch(Proposal::Kind::contest, std::move(next), replica, kNever, out);
 }
 
 /// N6: an epoch above the register's belongs to another history, and would make this copy ignore the primary
@@ -143,8 +142,9 @@ std::uint64_t Election::least_fresh_version(Position head) const {
 }
 
 /// The new epoch must exceed those in all logs, even if the register has lost its state.
-void Election::propose_epoch(Proposal::Kind kind, ShardInfo next, Position head, TimePoint expires,
-                             Effects& out) {
+void Election::propose_epoch(Proposal::Kind kind, ShardInfo next, const ReplicaActor& replica,
+                             TimePoint expires, Effects& out) {
+  const Position head = replica.head();
   const Epoch newest = std::max(head.epoch, surveyor_.newest_epoch());
   const bool is_forgotten = newest != Epoch{} && view_.shard->epoch == Epoch{};
   TopologyChange change;
@@ -152,9 +152,10 @@ void Election::propose_epoch(Proposal::Kind kind, ShardInfo next, Position head,
   change.least_version = std::max(change.least_version, least_fresh_version(head));
   if ((kind == Proposal::Kind::force || kind == Proposal::Kind::contest) && view_.rules.new_era)  // R29
     change.least_version = std::max(change.least_version, next_era(std::max(newest, next.epoch)).value);
-  proposer_.propose(
-      kind, view_.self.node, std::move(next), out, std::move(change),
-      {.expires = expires, .has_other_history = head.epoch > view_.shard->epoch || lacks_move_});
+  const bool lacks_move =
+      view_.rules.cut_lost_move && !view_.is_volatile() && !replica.has_registered_moves();  // N10
+  proposer_.propose(kind, view_.self.node, std::move(next), out, std::move(change),
+                    {.expires = expires, .has_other_history = head.epoch > view_.shard->epoch || lacks_move});
 }
 
 void Election::on_settled(const ChangeSettled& settled, TimePoint now) {
@@ -202,7 +203,7 @@ void Election::force(const Requester& requester, const ReplicaActor& replica, Ti
                 "; acknowledged writes that this replica lacks will be lost",
             out);
   forced_by_ = requester;
-  propose_to_lead(Proposal::Kind::force, replica.head(), now, out);
+  propose_to_lead(Proposal::Kind::force, replica, now, out);
 }
 
 void Election::report_forced(ChangeOutcome outcome, const ReplicaActor& replica, Effects& out) const {

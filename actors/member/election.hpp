@@ -70,11 +70,12 @@ class Election {
 
   TimePoint due_at(const ReplicaActor& replica) const;
   std::optional<Mandate> campaign(const ReplicaActor& replica, TimePoint now, Effects& out);
-  void propose_to_lead(Proposal::Kind kind, Position head, TimePoint now, Effects& out);
-  void contest(const std::string& reason, Position head, Effects& out);
+  void propose_to_lead(Proposal::Kind kind, const ReplicaActor& replica, TimePoint now, Effects& out);
+  void contest(const std::string& reason, const ReplicaActor& replica, Effects& out);
   bool outbid(const ReplicaActor& replica, TimePoint now, Effects& out);
   std::uint64_t least_fresh_version(Position head) const;
-  void propose_epoch(Proposal::Kind kind, ShardInfo next, Position head, TimePoint expires, Effects& out);
+  void propose_epoch(Proposal::Kind kind, ShardInfo next, const ReplicaActor& replica, TimePoint expires,
+                     Effects& out);
   TimePoint may_serve_at(TimePoint now) const;
   Mandate mandate(TimePoint now) const {
     return {won_.epoch, may_serve_at(now), won_.restarts_empty, won_.name};
@@ -92,7 +93,6 @@ class Election {
   std::uint64_t first_version_ = 0;       // of the first topology that this member saw
   std::optional<TimePoint> ahead_since_;  // it knows of a higher epoch than the register's
   std::optional<TimePoint> handed_over_at_;
-  bool lacks_move_ = false;  // N10: as of the last campaign
   Requester forced_by_{};
 };
 
