@@ -31,10 +31,7 @@ bool may_hold_foreign_records(const ShardCopy& copy, const Topology& topology, S
 }
 
 bool has_forgotten_migration(const ShardCopy& copy, const Topology& topology, ShardId shard) {
-  if (copy.reserved().moved_by() == 0) return false;
-  const auto stored = copy.records().get(kSlotsKey);
-  return stored && *stored &&
-         SlotsNote::of((*stored)->value).last_move > last_move_of(topology, shard).gained;
+  return copy.reserved().last_move() > last_move_of(topology, shard).gained;
 }
 
 SlotCleaner::SlotCleaner(PrimaryState& state, Journal& journal, SafetyRule empty_first)

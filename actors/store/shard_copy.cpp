@@ -205,7 +205,7 @@ void ShardCopy::drop(Effects& out) {
   memtables_->clear(out);
   reserved_->set_transactions(TransactionRecords{});
   reserved_->set_leases(LeaseIndex());
-  reserved_->forget_epochs();
+  reserved_->forget_history();
   throttle_->charge_overdraft();
 }
 

@@ -50,7 +50,10 @@ void ReservedSummary::look_for_outcomes(Store& store) {
 void ReservedSummary::load_note(Store& store) {
   const auto note = store.get(kSlotsKey);
   note_error_ = note ? std::nullopt : std::optional(note.error());
-  if (note && *note) raise_moved_by(SlotsNote::of((*note)->value).moved_by);
+  if (!note || !*note) return;
+  const SlotsNote stored = SlotsNote::of((*note)->value);
+  raise_moved_by(stored.moved_by);
+  if (!last_move_) last_move_ = stored.last_move;  // a note that was applied is newer
 }
 
 /// A list that was applied since the last checkpoint is newer than the store's.
@@ -77,9 +80,12 @@ void ReservedSummary::observe_reserved(const Event& event, Position position) {
     return;
   }
   switch (reserved_kind(event.key)) {
-    case RecordKind::slots_note:
-      raise_moved_by(SlotsNote::of(event.value).moved_by);
+    case RecordKind::slots_note: {
+      const SlotsNote note = SlotsNote::of(event.value);
+      raise_moved_by(note.moved_by);
+      last_move_ = note.last_move;
       break;
+    }
     case RecordKind::epoch_list:
       epochs_ = EpochList::decode(event.value);
       break;

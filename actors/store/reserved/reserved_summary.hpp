@@ -45,6 +45,8 @@ class ReservedSummary {
 
   /// See SlotsNote::moved_by.
   std::uint64_t moved_by() const { return moved_by_; }
+  /// See SlotsNote::last_move.
+  Epoch last_move() const { return last_move_.value_or(Epoch{}); }
   /// Why the store's note could not be read the last time.
   const std::optional<Error>& note_error() const { return note_error_; }
   /// False if the note could not be read. Then moved_by() may be too low.
@@ -52,7 +54,10 @@ class ReservedSummary {
   /// Up to the last event that was applied. Empty if the store's list could not be read.
   const EpochList& epochs() const { return epochs_; }
   /// The store is being emptied.
-  void forget_epochs() { epochs_ = {}; }
+  void forget_history() {
+    epochs_ = {};
+    last_move_.reset();
+  }
   /// False only if no record has a content type.
   bool has_types() const { return *has_types_; }
   /// A content type is about to be written.
@@ -74,6 +79,7 @@ class ReservedSummary {
   void raise_moved_by(std::uint64_t version) { moved_by_ = std::max(moved_by_, version); }
 
   std::uint64_t moved_by_ = 0;
+  std::optional<Epoch> last_move_;
   std::optional<Error> note_error_;
   EpochList epochs_;
   std::shared_ptr<bool> has_types_;
