@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 
 #include "actors/safety_rule.hpp"
 #include "messages/reserved/epoch_list.hpp"
@@ -10,6 +11,13 @@
 #include "topology/last_moves.hpp"
 
 namespace dkv {
+
+/// Whether `node` may have copies that `topology` does not give it. A register that was rolled back to its
+/// first layout lacks the copies that were added since.
+inline bool may_remove_copies(const Topology& topology, NodeId node) {
+  return topology.is_changed() ||
+         (topology.format_9 && topology.change != 0 && topology.find_node(node) != nullptr);
+}
 
 enum class FormerVerdict : std::uint8_t {
   cut,          ///< keep it: the shard's history was cut since
@@ -30,6 +38,15 @@ inline FormerVerdict judge_former_copy(const Topology& topology, ShardId shard, 
   if (current != nullptr) return FormerVerdict::ask_primary;
   return were_writes_moved(topology, shard, head, committed, epochs()) ? FormerVerdict::covered
                                                                        : FormerVerdict::unmoved;
+}
+
+/// Nothing: ask again later. `is_confirmed`: the copies that should have its records serve. `primary_lacks`
+/// asks the shard's primary about the copy's last committed event.
+inline std::optional<bool> must_keep_former_copy(FormerVerdict verdict, bool is_confirmed,
+                                                 const std::function<std::optional<bool>()>& primary_lacks) {
+  if (verdict == FormerVerdict::cut) return true;
+  if (!is_confirmed) return std::nullopt;
+  return verdict == FormerVerdict::ask_primary ? primary_lacks() : verdict != FormerVerdict::covered;
 }
 
 }  // namespace dkv

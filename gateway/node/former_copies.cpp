@@ -110,14 +110,10 @@ void FormerCopies::dispose_of(const std::filesystem::path& folder, Copy& copy, c
     if (copy.epochs.empty() && !copy.is_empty) copy.epochs = stored_epochs(folder, id);
     return copy.epochs;
   });
-  std::optional<bool> must_keep;
-  if (copy.is_empty || verdict == FormerVerdict::cut) {
-    must_keep = !copy.is_empty;
-  } else if (are_records_confirmed(view, shard)) {
-    must_keep = verdict == FormerVerdict::ask_primary && shard != nullptr
-                    ? lacks(client, view, *shard, copy.committed)
-                    : verdict != FormerVerdict::covered;
-  }
+  const auto primary_lacks = [&] { return lacks(client, view, *shard, copy.committed); };
+  const std::optional<bool> must_keep =
+      copy.is_empty ? false
+                    : must_keep_former_copy(verdict, are_records_confirmed(view, shard), primary_lacks);
   if (!must_keep) {
     if (!std::exchange(copy.is_wait_logged, true))
       log(LogLevel::info, "the removed copy stays in " + folder.string() + " until the other copies serve");

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "actors/replica/former_copy.hpp"
 #include "gateway/node/folder/saved_state.hpp"
 #include "gateway/node/shard_storage.hpp"
 
@@ -44,10 +45,7 @@ bool Layout::save(const Topology& topology) {
 bool Layout::follow(TimePoint now) {
   const TopologyPtr topology = newest();
   if (topology == nullptr) return true;
-  // N7: a register that was rolled back to its first layout lacks the copies that were added since.
-  const bool may_be_rolled_back =
-      topology->format_9 && topology->change != 0 && topology->find_node(self_) != nullptr;
-  if (!topology->is_changed() && !may_be_rolled_back) {
+  if (!may_remove_copies(*topology, self_)) {
     start_copies(*topology);
     return true;
   }

@@ -41,9 +41,7 @@ FormerCopy read_former_copy(Folder folder) {
 void SimWorld::follow(NodeId id, const TopologyPtr& topology) {
   Node& node = nodes_.at(id);
   node.told = topology;
-  node.has_changed = node.has_changed || topology->is_changed();
-  const bool is_rolled_back = node.has_changed && topology->format_9 && topology->find_node(id) != nullptr;
-  if (!topology->is_changed() && !is_rolled_back) return;
+  if (!may_remove_copies(*topology, id)) return;
   const auto later = [&](Duration after, std::function<void()> what) {
     at(now_ + after, [this, id, generation = node.generation, what = std::move(what)] {
       if (nodes_.at(id).generation == generation) what();
@@ -110,17 +108,15 @@ void SimWorld::review_former_copy(NodeId id, ShardId shard, const SimStore* stor
   PrimaryActor* primary = info != nullptr ? serving_primary(*info) : nullptr;
   const bool is_confirmed =
       info != nullptr ? primary != nullptr : std::ranges::all_of(node.told->shards, serving_primary);
-  if (node.told->format_9 && !is_confirmed)
-    return at(now_ + 1s, [=, this] { review_former_copy(id, shard, store); });
   const FormerCopy copy = read_former_copy(*folder);
   const FormerVerdict verdict = judge_former_copy(
       *node.told, shard, copy.head, copy.committed, [&] { return copy.epochs; },
       node.options.replica_rules.need_proof);
-  const bool must_keep = verdict == FormerVerdict::ask_primary && primary != nullptr
-                             ? primary->copy().reserved().epochs().excludes(copy.committed, 0)
-                             : verdict != FormerVerdict::covered;
-  old.unproven += must_keep && copy.head != Position{};
-  if (!must_keep) old.contents.erase(folder);
+  const auto must_keep = must_keep_former_copy(
+      verdict, is_confirmed, [&] { return primary->copy().reserved().epochs().excludes(copy.committed, 0); });
+  if (!must_keep) return at(now_ + 1s, [=, this] { review_former_copy(id, shard, store); });
+  old.unproven += *must_keep && copy.head != Position{};
+  if (!*must_keep) old.contents.erase(folder);
 }
 
 void SimWorld::end_actors(NodeId id, ShardId shard) {

@@ -92,7 +92,6 @@ void SimWorld::start(NodeId id) {
     const auto save = [this, &node, copy = shard.id] {
       ShardClock& clock = *node.clocks.at(copy);
       node.kept_times[copy] = clock.to_keep(std::nullopt, machine_time(node));
-      node.new_clocks.insert(copy);
       clock.note_saved();
     };
     return node.clocks[shard.id] =
@@ -348,8 +347,7 @@ void SimWorld::keep_times(NodeId id, std::uint64_t generation) {
     tend_probes(id);
     for (const auto& [shard, clock] : node.clocks) {
       auto& kept = node.kept_times[shard];
-      const bool is_new = node.new_clocks.erase(shard) != 0;
-      if (const auto next = clock->to_keep(is_new ? std::nullopt : kept, machine_time(node))) kept = next;
+      if (const auto next = clock->to_keep(kept, machine_time(node))) kept = next;
       if (kept) clock->note_saved();
     }
   }

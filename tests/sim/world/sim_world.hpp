@@ -262,7 +262,6 @@ class SimWorld {
     TimePoint time_kept{};  // when its process has kept the time of all its shards last
     std::map<ShardId, std::shared_ptr<ShardClock>> clocks;
     std::map<ShardId, std::optional<KeptTime>> kept_times;  // on disk
-    std::set<ShardId> new_clocks;                           // saved on request, and not yet by keep_times()
     std::map<Address, std::unique_ptr<Actor>> actors;
     std::map<Address, Thread*> thread_of;
     std::map<std::string, Thread> threads;
@@ -270,7 +269,6 @@ class SimWorld {
     std::shared_ptr<Volume> volume;
     std::map<std::string, Done> waiting;  // by connection
     TopologyPtr told;                     // the newest that it was told, which its disk remembers
-    bool has_changed = false;             // it was told of a layout other than the first
     NodeOptions options;                  // of this process
     std::map<ShardId, std::shared_ptr<CopyHealth>> healths;  // of the copies that run
     std::map<ShardId, OldFolders> old_folders;
@@ -310,7 +308,7 @@ class SimWorld {
   void follow(NodeId node, const TopologyPtr& topology);
   void start_copy(NodeId node, const ShardInfo& shard);
   void end_copy(NodeId node, ShardId shard);
-  /// Deletes a removed copy once its shard's primary shows that it has the `committed` event.
+  /// Keeps or deletes the removed copy that has `store`, as FormerCopies does.
   void review_former_copy(NodeId node, ShardId shard, const SimStore* store);
   /// Its actors end, and its folder goes.
   void retire_copy(NodeId node, ShardId shard);
