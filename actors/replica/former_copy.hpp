@@ -1,6 +1,7 @@
 // Whether the folder of a removed copy may be deleted (C6, N7). A node and the simulator both ask here.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -47,6 +48,15 @@ inline std::optional<bool> must_keep_former_copy(FormerVerdict verdict, bool is_
   if (verdict == FormerVerdict::cut) return true;
   if (!is_confirmed) return std::nullopt;
   return verdict == FormerVerdict::ask_primary ? primary_lacks() : verdict != FormerVerdict::covered;
+}
+
+/// For a copy that must be kept: whether keys may be missing although nobody has forced that. A cut alone
+/// does not tell, unless it follows the removal of the shard (N10), or the register never removed the shard.
+inline bool is_of_other_history(const Topology& topology, ShardId shard, FormerVerdict verdict) {
+  if (verdict != FormerVerdict::cut) return true;
+  const Epoch emptied = last_move_of(topology, shard).gained;
+  return topology.format_9 && topology.find_shard(shard) == nullptr &&
+         std::ranges::any_of(topology.shards, [&](const ShardInfo& one) { return one.cut >= emptied; });
 }
 
 }  // namespace dkv

@@ -71,7 +71,7 @@ Finding finding_from(const std::string& node_problem) {
     return finding;
   }
   const bool is_kept = node_problem.starts_with(kKeptFolder);
-  if (!is_kept && node_problem.find(": distrikv export-set-aside ") == std::string::npos)
+  if (!is_kept && node_problem.find("run on that node: distrikv export") == std::string::npos)
     return finding_from(FindingCode::node_problem, node_problem);
   // "Delete the file once you have what you need" must not be a step before the one that reads it.
   Finding finding =

@@ -1,14 +1,17 @@
 #include "gateway/node/former_copies.hpp"
 
 #include <algorithm>
+#include <fstream>
 #include <utility>
 #include <vector>
 
 #include "actors/log/log_history.hpp"
 #include "actors/replica/former_copy.hpp"
+#include "actors/runtime/posix_disk.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
 #include "actors/store/reserved/reserved_summary.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/node/folder/copy_markers.hpp"
 #include "gateway/node/folder/delete_copy.hpp"
 #include "gateway/node/folder/survey_log.hpp"
 
@@ -123,6 +126,9 @@ void FormerCopies::dispose_of(const std::filesystem::path& folder, Copy& copy, c
     const auto deleted = delete_copy(folder);
     if (deleted) return log(LogLevel::info, "deleted the removed copy");
     if (deleted.error().code != Errc::in_use) return log(LogLevel::warning, deleted.error().message);
+  } else if (is_of_other_history(topology, id, verdict)) {
+    const bool is_marked = std::ofstream(folder / kDivergedFile).is_open() && sync_folder(folder);
+    if (!is_marked) log(LogLevel::warning, "cannot create " + (folder / kDivergedFile).string());
   }
   const auto kept = data_.rename_aside(folder, DataFolder::kKeptPrefix + copy.shard_name);
   log(LogLevel::warning,

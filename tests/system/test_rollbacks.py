@@ -57,6 +57,17 @@ class Rollbacks(SystemTest):
         files = eventually(lambda: re.findall(r"distrikv export-set-aside (\S+)", cluster.cli("status").stdout), "status names a file")
         return {key for file in files for key in self.keys_in(cluster.cli("export-set-aside", file))}
 
+    def keys_kept(self, cluster, node, shard):
+        """Those of a removed copy. Its folder is a problem until it is deleted."""
+        kept = cluster.data(node) / f"kept-{shard}-1"
+        eventually(lambda: f"distrikv export --data {kept}" in cluster.cli("status").stdout, f"status names {kept}")
+        findings = json.loads(cluster.cli("status", "--json").stdout)["findings"]
+        self.assertEqual([one["code"] for one in findings if str(kept) in json.dumps(one)], ["writes_set_aside"])
+        keys = self.keys_in(cluster.cli("export", "--data", str(kept)))
+        shutil.rmtree(kept)
+        eventually(lambda: str(kept) not in cluster.cli("status").stdout, "the problem ends")
+        return keys
+
     def version_at(self, cluster, node):
         return json.loads(cluster.http(node, "GET", "/v1/topology").body)["version"]
 
@@ -125,8 +136,8 @@ class Rollbacks(SystemTest):
         cluster.wait_ready(*"abc")
         self.succeeds(cluster.cli("import", "--new-versions", "--timeout", "30", text=""))  # their topology will win
         cluster.start("d")
-        [kept] = eventually(lambda: list(cluster.data("d").glob("kept-s-*")), "d keeps its copy")
-        self.assertEqual(keys - self.keys_in(cluster.cli("export", "--data", str(kept))), set())
+        kept = self.keys_kept(cluster, "d", "s")
+        self.assertEqual(keys - kept, set())
 
     def test_a_copy_is_kept_if_the_other_history_has_removed_its_shard(self):
         cluster = self.cluster({"s": ["a"], "t": ["b"]}, "a")
@@ -142,8 +153,8 @@ class Rollbacks(SystemTest):
         tag = next(tag for tag in range(100) if cluster.cli("set", f"{{{tag}}}", "v", "--timeout", "1").returncode == 0)
         keys = self.write(cluster, f"{{{tag}}}/", 5)
         cluster.start("b")
-        [kept] = eventually(lambda: list(cluster.data("a").glob("kept-s-*")), "a keeps its copy")
-        self.assertEqual(keys - self.keys_in(cluster.cli("export", "--data", str(kept))), set())
+        kept = self.keys_kept(cluster, "a", "s")
+        self.assertEqual(keys - kept, set())
 
     def test_a_migration_that_the_rolled_back_topology_lacks_empties_no_replica(self):
         cluster = self.cluster({"s": ["a", "b"]}, "c")
@@ -181,9 +192,9 @@ class Rollbacks(SystemTest):
         self.succeeds(cluster.cli("shard", "remove", "t", "--timeout", "1m"))
         self.roll_back(cluster, "a")
         cluster.start("b")
-        [kept] = eventually(lambda: list(cluster.data("a").glob("kept-t-*")), "a keeps its copy")
+        kept = self.keys_kept(cluster, "a", "t")
         cluster.wait_ready("a")
-        self.assertEqual(keys - self.keys_in(cluster.cli("export")) - self.keys_in(cluster.cli("export", "--data", str(kept))), set())
+        self.assertEqual(keys - self.keys_in(cluster.cli("export")) - kept, set())
 
     def test_a_new_shard_is_kept_if_the_topology_returns_to_the_file(self):
         cluster = self.cluster({"s": ["a"], "t": ["b"]}, "a")
@@ -194,9 +205,13 @@ class Rollbacks(SystemTest):
         cluster.stop("b")
         self.roll_back(cluster, "a")
         cluster.wait_ready("a")
-        while self.version_at(cluster, "a") <= version:  # each start skips versions, and leaves the layout as it is
+
+        def restart():  # each start skips versions, and leaves the layout as it is
             cluster.kill("a")
             cluster.start("a")
             cluster.wait_ready("a")
+            return self.version_at(cluster, "a") > version
+
+        eventually(restart, "a's topology is the newer one")
         cluster.start("b")
-        eventually(lambda: "kept-u-" in cluster.cli("status").stdout, "status names b's copy")
+        self.assertNotEqual(self.keys_kept(cluster, "b", "u"), set())

@@ -14,6 +14,8 @@ inline constexpr const char* kDamagedFile = "damaged";
 inline constexpr const char* kKeptMarkerFile = "damaged.kept";
 /// In a shard's folder: it was salvaged, the shard has other copies, and it has not led since.
 inline constexpr const char* kSalvagedFile = "salvaged";
+/// In the folder of a removed copy: it has another history than the cluster, so `status` reports a problem.
+inline constexpr const char* kDivergedFile = "diverged";
 
 /// The folders KIND + SHARD + "-N" in the data folder `data`, such as damaged-delhi-1. Those of one kind
 /// ascend by N.

@@ -73,10 +73,14 @@ void SetAsideFolder::collect() {
     if (std::ranges::find(before, found.back()) == before.end()) warn_(found.back());
   }
   for (const std::filesystem::path& kept : kept_folders_in(data, *shards)) {
-    found.push_back(std::string(kKeptFolder) + kept.string() +
-                    ". They may hold records that the cluster lacks. Delete the folder when you no longer "
-                    "need it. To read "
-                    "it, run on that node: distrikv export --data " +
+    const std::string what =
+        std::filesystem::exists(kept / kDivergedFile, code)
+            ? "a removed copy has another history than the cluster, as after a rollback of machines. Keys "
+              "may be missing that only this copy has"
+            : std::string(kKeptFolder) + kept.string() + ". They may hold records that the cluster lacks";
+    found.push_back(what +
+                    ". Delete the folder when you no longer need it. To read it, run on that node: distrikv "
+                    "export --data " +
                     kept.string());
   }
   const std::lock_guard lock(mutex_);
