@@ -26,9 +26,13 @@ namespace {
 class Importer {
  public:
   /// `prepare` is called before the first write, or at the end if there is none.
-  Importer(Client& client, std::chrono::milliseconds patience, ProgressMeter& progress,
+  Importer(Client& client, bool only_missing, std::chrono::milliseconds patience, ProgressMeter& progress,
            std::function<Result<void>()> prepare)
-      : client_(client), patience_(patience), progress_(progress), prepare_(std::move(prepare)) {}
+      : client_(client),
+        only_missing_(only_missing),
+        patience_(patience),
+        progress_(progress),
+        prepare_(std::move(prepare)) {}
 
   Result<void> add(Record record) {
     bytes_ += record.key.size() + record.value.size();
@@ -47,9 +51,10 @@ class Importer {
     for (const Record& record : records_) {
       const auto [entry, is_new] = put_of.emplace(record.key, puts.size());
       if (is_new) puts.emplace_back();
-      puts[entry->second] = record.put();
+      if (is_new || !only_missing_) puts[entry->second] = record.put();
     }
-    const auto results = put_unless_leased(client_, puts, patience_);
+    const auto results =
+        only_missing_ ? put_missing(std::move(puts)) : put_unless_leased(client_, puts, patience_);
     std::optional<Error> failure;
     for (const Record& record : records_) {
       const auto& outcome = results[put_of[record.key]];
@@ -60,6 +65,8 @@ class Importer {
       const OperationResult& result = *outcome;
       if (result.code == Errc::ok) {
         ++(record.is_repeat ? repeated_ : done_);
+      } else if (result.code == Errc::condition_failed) {
+        ++(record.is_repeat ? repeated_ : existing_);
       } else if (!failure || result.code == Errc::unknown_outcome) {
         const bool is_mistake = exit_code_of(result.code) == kUsage;
         failure = Error{result.code, (is_mistake ? record.place + ": " : "") + result.message};
@@ -74,16 +81,25 @@ class Importer {
 
   /// The keys that were stored.
   std::uint64_t done() const { return done_; }
-  /// The records that a later one with the same key replaced.
+  /// The records that gave way to another one with the same key.
   std::uint64_t repeated() const { return repeated_; }
-  /// The keys that were skipped.
+  /// The keys that were skipped because they exist.
+  std::uint64_t existing() const { return existing_; }
+  /// The keys that were skipped because they have a lease.
   const KeyGroup& leased() const { return leased_; }
 
  private:
   static constexpr std::size_t kTogether = 1000;
   static constexpr std::size_t kTogetherBytes = std::size_t{4} << 20;
 
+  std::vector<std::optional<OperationResult>> put_missing(std::vector<Operation> puts) {
+    for (Operation& put : puts) put.condition = {Condition::Kind::missing};
+    const auto results = client_.execute(puts);
+    return {results.begin(), results.end()};
+  }
+
   Client& client_;
+  bool only_missing_;
   std::chrono::milliseconds patience_;
   ProgressMeter& progress_;
   std::function<Result<void>()> prepare_;
@@ -91,6 +107,7 @@ class Importer {
   std::size_t bytes_ = 0;
   std::uint64_t done_ = 0;
   std::uint64_t repeated_ = 0;
+  std::uint64_t existing_ = 0;
   KeyGroup leased_;
 };
 
@@ -111,23 +128,28 @@ Result<void> start_new_versions(Client& client, const GlobalOptions& options, bo
 }
 
 /// Of an import: what has become of the records, and how to go on.
-int report_stopped(Error error, std::uint64_t stored, bool json) {
+int report_stopped(Error error, std::uint64_t stored, bool only_missing, bool json) {
   const int code = exit_code_of(error.code);
   if (code == kUsage && stored == 0) {
     error.message += "; nothing was stored";
   } else {
     error.message += "; " + std::to_string(stored) +
-                     " records were stored. Import the whole input again; those records will be overwritten";
+                     " records were stored. Import the whole input again; those records will be " +
+                     (only_missing ? "skipped" : "overwritten");
   }
   report(error, json);
   return code == kUsage && stored > 0 ? kPartly : code;
 }
 
 int report_imported(const Importer& importer, bool json) {
-  if (importer.done() + importer.leased().count == 0)
+  if (importer.done() + importer.existing() + importer.leased().count == 0)
     warn("the input has no records; check the program that wrote it");
   Json result = {{"imported", importer.done()}};
   std::string text = "imported " + std::to_string(importer.done()) + " records";
+  if (importer.existing() > 0) {
+    result["existing"] = importer.existing();
+    text += "; skipped " + std::to_string(importer.existing()) + " keys that exist";
+  }
   if (importer.repeated() > 0) {
     result["repeated"] = importer.repeated();
     text += "; " + std::to_string(importer.repeated()) + " more had a repeated key";
@@ -171,6 +193,8 @@ class ImportCommand final : public Command {
                  "Input format (default: detected)");
     usage.option("--encoding", "NAME", source_.encoding,
                  "Text encoding, such as windows-1252 (default: UTF-8, UTF-16 or UTF-32)");
+    usage.flag("--if-missing", source_.only_missing,
+               "Skip keys that exist; of a repeated key, store the first record");
     usage.flag("--new-versions", new_versions_,
                "Raise the epochs even if the cluster has keys; each shard pauses briefly (needs an admin)");
     settings_.declare_ack(usage);
@@ -188,13 +212,13 @@ class ImportCommand final : public Command {
     settings_.mark_as_bulk();
     return settings_.with_client(options, [&](Client& client, const CallOptions&) -> Result<int> {
       ProgressMeter progress("Importing", ProgressMeter::Unit::records);
-      Importer importer(client, options.timeout.value_or(kDefaultTimeout), progress,
+      Importer importer(client, source_.only_missing, options.timeout.value_or(kDefaultTimeout), progress,
                         [&] { return start_new_versions(client, options, new_versions_); });
       const auto read = read_records(source_, [&](Record record) { return importer.add(std::move(record)); });
       const Result<void> done = read ? importer.flush() : read.error();
       progress.clear();
       warn_of_skipped_leases(importer.leased());
-      if (!done) return report_stopped(done.error(), importer.done(), options.json);
+      if (!done) return report_stopped(done.error(), importer.done(), source_.only_missing, options.json);
       return report_imported(importer, options.json);
     });
   }

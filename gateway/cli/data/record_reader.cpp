@@ -42,7 +42,7 @@ Result<void> read_text_records(TextInput& text, Format format, RecordSink& sink)
 
 Result<void> read_records(const Source& source, const TakeRecord& take) {
   TextInput text(source.file);
-  RecordSink sink(text, take);
+  RecordSink sink(text, take, source.only_missing);
   const auto foreign = describe_foreign_format(text.beginning());
   // A record in msgpack is an array of five or six. No text begins like that.
   const bool looks_packed = text.beginning().starts_with('\x95') || text.beginning().starts_with('\x96');

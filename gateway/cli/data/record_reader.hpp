@@ -35,6 +35,7 @@ struct Source {
   std::FILE* file = nullptr;
   Format format = Format::detect;
   std::string encoding;  // of text, as iconv calls it; empty: by the first bytes
+  bool only_missing = false;  // existing keys are skipped, so the first record of a key counts
 };
 
 using TakeRecord = std::function<Result<void>(Record)>;

@@ -14,7 +14,8 @@ Result<void> RecordSink::take(Record record) {
   record.place = place();
   record.is_repeat = is_repeated(record.key);
   if (record.is_repeat && !std::exchange(has_repeats_, true))
-    warn("the key " + quoted_name(record.key) + " is repeated; the last record of each key is stored");
+    warn("the key " + quoted_name(record.key) + " is repeated; the " + kept_record_ +
+         " record of each key is stored");
   ++count_;
   line_ = 0;
   return take_(std::move(record));
@@ -28,7 +29,8 @@ bool RecordSink::is_repeated(const std::string& key) {
   const std::size_t hash = std::hash<std::string>{}(key);
   if (key_hashes_.size() < kMaxRememberedKeys) return !key_hashes_.insert(hash).second;
   if (is_sorted_) return repeats_last;
-  warn("from here on, a repeated key may go unnoticed and be counted twice; its last record is stored");
+  warn("from here on, a repeated key may go unnoticed and be counted twice; its " + kept_record_ +
+       " record is stored");
   return repeats_last || key_hashes_.contains(hash);
 }
 

@@ -17,8 +17,9 @@ class RecordSink {
   /// How messages name a position.
   enum class Numbering { lines, records, both };
 
-  /// Both arguments must outlive it.
-  RecordSink(TextInput& text, const TakeRecord& take) : text_(text), take_(take) {}
+  /// `text` and `take` must outlive it.
+  RecordSink(TextInput& text, const TakeRecord& take, bool keeps_first)
+      : text_(text), take_(take), kept_record_(keeps_first ? "first" : "last") {}
 
   void number_by(Numbering numbering) { numbering_ = numbering; }
   /// A record begins at the next character.
@@ -39,6 +40,7 @@ class RecordSink {
 
   TextInput& text_;
   const TakeRecord& take_;
+  std::string kept_record_;  // of a repeated key
   Numbering numbering_ = Numbering::lines;
   std::uint64_t line_ = 0;   // where the current record begins; 0 between records
   std::uint64_t count_ = 0;  // records taken

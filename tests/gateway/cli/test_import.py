@@ -356,6 +356,18 @@ class ImportTest(OneNodeTest):
         told = self.refused("\n".join([*lines[:999], json.dumps({"key": "k" * 481, "value": ""})]).encode())
         self.assertIn("line 1000", told)
 
+    def test_if_missing_changes_no_existing_key(self):
+        self.distrikv("set", "old", "newer")
+        filler = {f"k{number}": "v" for number in range(1500)}  # more than one batch
+        rows = [("old", "older"), ("near", "1"), ("near", "2"), ("far", "1"), *filler.items(), ("far", "2"), ("old", "again")]
+        text = "".join(f"{key},{value}\n" for key, value in [("key", "value"), *rows]).encode()
+        first = self.distrikv("import", "--if-missing", "--json", text=text)
+        self.assertEqual(json.loads(first.stdout), {"imported": 1502, "existing": 1, "repeated": 3})
+        self.assertIn(b"the first record of each key", first.stderr)
+        second = self.distrikv("import", "--if-missing", text=b"key,value\nold,older\nfar,3\n")
+        self.assertEqual((second.returncode, second.stdout, second.stderr), (0, b"imported 0 records; skipped 2 keys that exist\n", b""))
+        self.assertEqual(self.stored(), {"old": "newer", "near": "1", "far": "1", **filler})
+
     def test_a_stdin_that_cannot_be_read_is_no_empty_one(self):
         finished = subprocess.run(["sh", "-c", 'exec "$@" </tmp', "sh", os.path.join(PROGRAMS, "distrikv"), "import",
                                    "--node", self.node],
