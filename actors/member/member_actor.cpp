@@ -272,7 +272,8 @@ void MemberActor::learn(const TopologyPtr& newer, TimePoint now, Effects& out) {
   // N8: unless its folder was rolled back since, and it was an earlier process.
   if (is_leading() && view_.is_registered_primary() && shard->epoch == shard->gained &&
       shard->epoch > term_.epoch() &&
-      has_same_moves(*newer, self.shard, primary_->published(), copy().reserved().epochs())) {
+      (!view_.rules.own_move ||
+       has_same_moves(*newer, self.shard, primary_->published(), copy().reserved().epochs()))) {
     term_.advance(shard->epoch, now);
     primary_->enter(*shard, out);
   }

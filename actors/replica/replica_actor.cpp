@@ -310,7 +310,7 @@ void ReplicaActor::handle(LogEpochs message, TimePoint now, Effects& out) {
     state_.is_foreign = true;
     const bool is_in_log = common && common->seq >= message.epochs.front().first;
     // N9: a migration of the primary's history may also have deleted records that both had.
-    const bool is_tail_enough = is_in_log && has_registered_moves();
+    const bool is_tail_enough = is_in_log && (has_registered_moves() || !state_.options.rules.keep_whole);
     if (!may_discard({is_tail_enough ? common : std::nullopt, log_.head()}, Proof::missing, now, out)) return;
     state_.log(LogLevel::warning,
                "discarding its history up to " + to_string(log_.head()) +

@@ -29,6 +29,7 @@ struct ReplicaRules {
   SafetyRule distrust_raised{};  // R29: also those that a register with raised epochs may know nothing of
   SafetyRule compare_names{};    // N1: two epochs are the same only if their names are
   SafetyRule need_proof{};   // N2: a copy is replaced only on proof that the primary's history contains it
+  SafetyRule keep_whole{};   // N9: a diverged copy with other migrations saves more than its tail
   SafetyRule owner_check{};  // M6: it answers for slots that are its shard's, by its topology and its log
 };
 

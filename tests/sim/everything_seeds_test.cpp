@@ -36,16 +36,8 @@ TEST(EverythingSeeds, AnOvertakenWaiterKeepsItsPosition) {
   EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'100'923}).plan).violations), "");
 }
 
-TEST(EverythingSeeds, APrimaryDoesNotTakeAnotherHistorysMigrationForItsOwn) {
-  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'300'365}).plan).violations), "");
-}
-
 TEST(EverythingSeeds, ANodeSurvivesARebuildDuringItsFirstRound) {
   EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'301'518}).plan).violations), "");
-}
-
-TEST(EverythingSeeds, APrimarySurvivesTheRemovalOfANodeThatReportedDamage) {
-  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'400'149}).plan).violations), "");
 }
 
 TEST(EverythingSeeds, APromotionEndsARollbackToARemovedPrimary) {

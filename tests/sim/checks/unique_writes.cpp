@@ -113,10 +113,10 @@ void UniqueWrites::on_rollback() {
   std::erase_if(required_, [&](std::size_t number) { return !committed.contains(number); });
 }
 
-std::vector<std::string> UniqueWrites::judge() {
+std::vector<std::string> UniqueWrites::judge(OldFolders old) {
   std::vector<std::string> problems;
   const TopologyPtr newest = cluster_.newest();
-  Numbers found = set_aside();
+  Numbers found = set_aside(old);
   for (const ShardInfo& shard : newest->shards) {
     // The other history has removed all of its nodes, so they have exited. set_aside() reads their folders.
     const auto has_exited = [&](NodeId node) { return world_.is_removed(node); };
@@ -157,12 +157,13 @@ UniqueWrites::Numbers UniqueWrites::readable_in(const ShardInfo& shard, const To
   return readable;
 }
 
-UniqueWrites::Numbers UniqueWrites::set_aside() {
+UniqueWrites::Numbers UniqueWrites::set_aside(OldFolders old) {
   Numbers numbers;
   for (const NodeInfo& node : world_.topology().nodes) {
     for (const ShardInfo& shard : world_.topology().shards) {
       for (const std::string& key : keys_set_aside(cluster_, node.id, shard.id))
         find_unique_keys(key, numbers);
+      if (old == OldFolders::ignored) continue;
       for (const Folder& folder : world_.old_folders(node.id, shard.id).contents)
         numbers.merge(unique_keys_in(folder));
       // A removed node exits, and leaves its folders. One that only the other history added never rejoins.

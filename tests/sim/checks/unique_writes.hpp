@@ -11,6 +11,9 @@ namespace dkv::sim {
 
 class UniqueWrites {
  public:
+  /// Whether the files of a replaced or removed copy count as set aside.
+  enum class OldFolders : bool { ignored, counted };
+
   explicit UniqueWrites(FailoverCluster& cluster) : cluster_(cluster), world_(cluster.world()) {}
 
   /// Writes a new key to any node that holds its shard's lease. There may be several.
@@ -22,7 +25,7 @@ class UniqueWrites {
   /// Call after folders were replaced. Excuses the writes that no remaining disk knows to be committed.
   void on_rollback();
   /// The violations. Requires a cluster at rest.
-  std::vector<std::string> judge();
+  std::vector<std::string> judge(OldFolders old = OldFolders::counted);
 
  private:
   using Numbers = std::set<std::size_t>;
@@ -32,7 +35,7 @@ class UniqueWrites {
   };
 
   Numbers readable_in(const ShardInfo& shard, const Topology& topology, std::vector<std::string>& problems);
-  Numbers set_aside();
+  Numbers set_aside(OldFolders old);
 
   FailoverCluster& cluster_;
   SimWorld& world_;

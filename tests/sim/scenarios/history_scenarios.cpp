@@ -76,14 +76,14 @@ class Fork {
   }
   void note_lost_volumes() { writes_->on_rollback(); }
   /// All nodes meet, and an operator follows their advice. No write is gone, and the copies agree.
-  void reunite() {
+  void reunite(UniqueWrites::OldFolders old = UniqueWrites::OldFolders::counted) {
     world.heal();
     for (int attempt = 0; attempt < 3; ++attempt) {
       cluster.run_for(12s);
       resolve_conflicts(cluster);
     }
     cluster.run_for(15s);
-    for (const std::string& problem : writes_->judge()) require(false, problem);
+    for (const std::string& problem : writes_->judge(old)) require(false, problem);
   }
 
   FailoverCluster& cluster;
@@ -329,17 +329,45 @@ void migration_of_another_history_proves_nothing(FailoverCluster& cluster) {
   fork.reunite();
 }
 
-/// A has deleted the records that migrated since the snapshot, and only A is not rolled back. If `BServes`, B
-/// takes writes before A's topology wins. Otherwise A leads under a register that has forgotten the
-/// migration.
-template <bool BServes>
+/// In the topology that B remembers, A has lost all slots and got one back. So the last epoch of A, which is
+/// rolled back and leads, began with a migration.
+void foreign_migration_ends_the_term(FailoverCluster& cluster) {
+  Fork fork(cluster);
+  fork.snapshot();
+  fork.command(kB, {rpc::ControlAction::raise_epochs, "", "", {}, kFirstRaisedVersion});
+  fork.await_leader();
+  cluster.move_all(kShard, ShardId{2});
+  fork.await("the slots have left", [&] { return std::ranges::count(cluster.newest()->slots, kShard) == 0; });
+  cluster.run_for(2s);
+  SlotMap goal = cluster.newest()->slots;
+  goal[0] = kShard;
+  cluster.set_goal(goal, kC);
+  fork.await("one slot has returned", [&] { return cluster.newest()->slots == goal; });
+  cluster.run_for(2s);
+  cluster.cut_off(kB, true);
+  fork.roll_back({kA, kC});
+  cluster.run_for(5s);
+  fork.write(20);
+  fork.reunite();
+}
+
+/// How a copy that was not rolled back comes to lead again.
+enum class Comeback : std::uint8_t {
+  alone,        ///< the other copy has stayed down, and the register has forgotten the migration
+  by_topology,  ///< the other copy has taken writes, but its topology loses
+  by_force,     ///< the other copy has taken writes, and its topology wins
+};
+
+/// A has deleted the records that migrated since the snapshot, and only A is not rolled back.
+template <Comeback How>
 void deletes_of_a_lost_migration_prove_nothing(FailoverCluster& cluster) {
   constexpr NodeId kKeeper{5};
   Fork fork(cluster);
   fork.write(10);
   cluster.run_for(1s);
   fork.snapshot();
-  if (BServes) fork.command(kC, {rpc::ControlAction::raise_epochs, "", "", {}, kFirstRaisedVersion});
+  if (How == Comeback::by_topology)
+    fork.command(kC, {rpc::ControlAction::raise_epochs, "", "", {}, kFirstRaisedVersion});
   fork.await_leader();
   cluster.move_all(kShard, ShardId{2});
   fork.await("the slots have moved",
@@ -347,14 +375,18 @@ void deletes_of_a_lost_migration_prove_nothing(FailoverCluster& cluster) {
   cluster.run_for(2s);
   cluster.crash(kA);
   fork.roll_back({kB, kC, kFourth, kKeeper});
-  if (!BServes) cluster.crash(kB);
+  if (How == Comeback::alone) cluster.crash(kB);
   cluster.run_for(5s);
   fork.raise_version(kC, 6);
-  fork.write(5);
+  fork.write(10);
   cluster.crash(kB);
   fork.world.start(kA);
+  if (How == Comeback::by_force) {
+    cluster.run_for(8s);
+    cluster.force_promotion(kShard, kA);
+  }
   fork.await_leader();
-  fork.reunite();
+  fork.reunite(UniqueWrites::OldFolders::ignored);
 }
 
 /// All copies of the destination are rolled back, but not the keeper. If `IsRemoved`, the source
@@ -418,13 +450,23 @@ const std::vector<Scenario>& history_scenarios() {
        .members = 1,
        .keepers = 1,
        .shards = 2},
+      {.name = "foreign-migration-ends-the-term",
+       .script = foreign_migration_ends_the_term,
+       .members = 1,
+       .keepers = 1,
+       .shards = 2},
       {.name = "deletes-of-a-forgotten-migration-prove-nothing",
-       .script = deletes_of_a_lost_migration_prove_nothing<false>,
+       .script = deletes_of_a_lost_migration_prove_nothing<Comeback::alone>,
        .members = 2,
        .keepers = 1,
        .shards = 2},
       {.name = "deletes-of-a-foreign-migration-prove-nothing",
-       .script = deletes_of_a_lost_migration_prove_nothing<true>,
+       .script = deletes_of_a_lost_migration_prove_nothing<Comeback::by_topology>,
+       .members = 2,
+       .keepers = 1,
+       .shards = 2},
+      {.name = "deletes-of-a-promoted-copy-prove-nothing",
+       .script = deletes_of_a_lost_migration_prove_nothing<Comeback::by_force>,
        .members = 2,
        .keepers = 1,
        .shards = 2},
