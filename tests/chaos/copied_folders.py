@@ -6,6 +6,7 @@ import json
 import pathlib
 import random
 import re
+import shutil
 import subprocess
 import time
 
@@ -20,7 +21,9 @@ NODES = ["n1", "n2", "n3"]
 RESOLVE_S = 150
 ADVICE_S = 8  # advice that goes sooner was about a node that was starting
 ADVICE = re.compile(r"distrikv (rebuild-keepers|promote s\d --to n\d)((?: --[a-z-]+)*)")
+MIGRATIONS = ["shard weigh s1 3", "shard add s3 n1 n2 n3", "shard remove s2"]
 KEYS_PER_BATCH = 20
+REMOVAL_S = 6  # by then a node has judged a copy that the topology has removed
 WRITE_S = 10  # the time for a batch of writes that may fail
 
 
@@ -51,6 +54,11 @@ class Rollbacks:
         common = self._write(NODES, must_succeed=True)
         self._save(self._choice.choice([others, NODES]))
         self._change_topology()
+        migration = self._choice.choice([None, None, *MIGRATIONS])
+        if migration:
+            self._journal.count("rolled-back migrations")
+            self.resolve()
+            eventually(lambda: self._commands.run(migration, RESOLVE_S), "the slots migrate")
         either = self._write(NODES, must_succeed=True)
         self._write(NODES, must_succeed=True)  # so that the survivor knows that the earlier writes are committed
         self.resolve()
@@ -67,7 +75,7 @@ class Rollbacks:
             cluster.reconnect(node)
         self._revive(NODES)
         self.resolve()
-        self._check(common, either)
+        self._check({} if migration else common, common | either)
 
     def resolve(self) -> None:
         """Does what `status` advises, until it reports no problem."""
@@ -124,25 +132,43 @@ class Rollbacks:
     def _take_set_aside(self, report: str) -> None:
         for file in self._cluster.folder.glob("n?/data/set-aside/*"):
             if str(file) in report:
-                records = self._records(subprocess.check_output([self._cluster.programs / "distrikv", "export-set-aside", file], text=True))
-                self._journal.note(f"delete {file}, which has {len(records)} records")
-                self._journal.count("files set aside")
-                self._set_aside |= records
+                self._read_set_aside(["export-set-aside"], file)
                 file.unlink()
+        for folder in self._cluster.folder.glob("n?/data/kept-*"):
+            if str(folder) in report:
+                self._read_set_aside(["export", "--data"], folder)
+                shutil.rmtree(folder)
+
+    def _read_set_aside(self, command: list[str], path: pathlib.Path) -> None:
+        records = self._records(subprocess.check_output([self._cluster.programs / "distrikv", *command, path], text=True))
+        self._journal.note(f"delete {path}, which has {len(records)} records")
+        self._journal.count("files set aside")
+        self._set_aside |= records
 
     @staticmethod
     def _records(export: str) -> dict[str, str]:
         return {record.get("key"): record.get("value") for record in map(json.loads, export.splitlines())}
 
-    def _check(self, common: dict[str, str], either: dict[str, str]) -> None:
-        """`common` was written before the histories parted. `verify` shows whether "All is well" is true."""
+    def _readable(self) -> dict[str, str]:
+        export = eventually(lambda: (done := self._cluster.cli("export", "rollback/")).returncode == 0 and [done.stdout], "the export succeeds")
+        return self._records("".join(export or []))
+
+    def _check(self, common: dict[str, str], written: dict[str, str]) -> None:
+        """Both histories have `common` in the same shard. `verify` shows whether "All is well" is true."""
         eventually(lambda: self._commands.run("verify", 30) or self._journal.violations, "the copies are compared")
+        time.sleep(REMOVAL_S)
         self.resolve()
-        export = eventually(lambda: (done := self._cluster.cli("export", "rollback/")).returncode == 0 and done.stdout, "the export succeeds")
-        readable = self._records(str(export))
+        readable = self._readable()
         assert not (missing := sorted(common.items() - readable.items())), f"writes of both histories are missing: {missing[:3]}"
-        lost = sorted(either.items() - readable.items() - self._set_aside.items())
-        assert not lost, f"{len(lost)} acknowledged writes are neither readable nor set aside: {lost[:3]}"
+        newer = dict.fromkeys(readable.keys() & self._set_aside.keys(), "newer")
+        self._import(newer)
+        self._import({key: value for key, value in self._set_aside.items() if key in written}, "--if-missing")
+        lost = sorted((written | newer).items() - self._readable().items())
+        assert not lost, f"{len(lost)} acknowledged writes are missing after the import of those set aside: {lost[:3]}"
+
+    def _import(self, records: dict[str, str], *options: str) -> None:
+        text = json.dumps([{"key": key, "value": value} for key, value in records.items()])
+        eventually(lambda: self._cluster.cli("import", *options, text=text).returncode == 0, "the import succeeds")
 
 
 def copied_folders(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal, _secure: bool, seconds: float) -> None:
