@@ -292,13 +292,11 @@ TEST(WireProblems, TheTextsOfReleasedNodesGetTheirCodesAndKeepTheirWords) {
 }
 
 TEST(FindingCodes, TheManualListsEachUnderItsSeverity) {
-  std::ifstream page(test::source_folder() + "/gateway/docs/recovery.md");
+  std::ifstream page(test::source_folder() + "/gateway/docs/findings.md");
   std::string line;
-  while (std::getline(page, line) && line != "## Finding codes") {
-  }
   std::multimap<std::string, std::string> listed;
-  for (std::string severity; std::getline(page, line) && !line.starts_with("## ");) {
-    if (line.starts_with("### ")) severity = static_cast<char>(line.at(4) - 'A' + 'a') + line.substr(5);
+  for (std::string severity; std::getline(page, line);) {
+    if (line.starts_with("## ")) severity = static_cast<char>(line.at(3) - 'A' + 'a') + line.substr(4);
     if (line.starts_with("| `")) listed.emplace(line.substr(3, line.find('`', 3) - 3), severity);
   }
   std::multimap<std::string, std::string> known;
