@@ -163,7 +163,7 @@ std::string PrefixCheck::problem_of(const std::string& name, ShardId shard, cons
   std::map<std::string_view, Position> found;
   Position newest;
   for (const rpc::ScanItem& item : page) {
-    const Position at = event_of(shard, item);
+    const Position at = event_of(shard, item, may_lose);
     if (at == Position{})
       return name + " has " + item.key + " = '" + item.value + "' of " + to_string(item.version) +
              ", which was never written";
@@ -177,7 +177,7 @@ std::string PrefixCheck::problem_of(const std::string& name, ShardId shard, cons
 }
 
 /// The event that wrote it, or the first one that brought it from another shard; zero when there is none.
-Position PrefixCheck::event_of(ShardId shard, const rpc::ScanItem& item) const {
+Position PrefixCheck::event_of(ShardId shard, const rpc::ScanItem& item, bool may_lose) const {
   const auto history = histories_.find(shard);
   if (history == histories_.end()) return {};
   const auto is_of = [&](const Step& step) {
@@ -191,7 +191,9 @@ Position PrefixCheck::event_of(ShardId shard, const rpc::ScanItem& item) const {
   for (const Step* at = &*history->second.rbegin(); at != nullptr; at = at->second.before) {
     if (is_of(*at)) first = at->first;
   }
-  return first;
+  if (first != Position{} || !may_lose) return first;
+  const auto lost = std::ranges::find_if(history->second, is_of);
+  return lost == history->second.end() ? Position{} : lost->first;
 }
 
 namespace {

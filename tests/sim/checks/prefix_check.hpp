@@ -88,7 +88,7 @@ class PrefixCheck {
 
   /// The events of the histories that end there, without those of migrations.
   std::vector<const Step*> own_events(const std::map<ShardId, Position>& ends) const;
-  Position event_of(ShardId shard, const rpc::ScanItem& item) const;
+  Position event_of(ShardId shard, const rpc::ScanItem& item, bool may_lose) const;
   std::string problem_of_moment(ShardId shard, const KeyRange& range,
                                 const std::map<std::string_view, Position>& page, Position newest,
                                 const SlotMap& owners, bool may_lose) const;
