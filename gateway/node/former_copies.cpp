@@ -109,10 +109,14 @@ void FormerCopies::dispose_of(const std::filesystem::path& folder, Copy& copy, c
   const ShardInfo* shard =
       copy.shard ? topology.find_shard(*copy.shard) : topology.find_shard(copy.shard_name);
   const ShardId id = shard != nullptr ? shard->id : copy.shard.value_or(ShardId{});
-  const FormerVerdict verdict = judge_former_copy(topology, id, copy.head, copy.committed, [&] {
+  const auto epochs = [&] {
     if (copy.epochs.empty() && !copy.is_empty) copy.epochs = stored_epochs(folder, id);
     return copy.epochs;
-  });
+  };
+  const bool is_id_reused = shard != nullptr && shard->name != copy.shard_name;
+  const FormerVerdict verdict = is_id_reused
+                                    ? FormerVerdict::unmoved
+                                    : judge_former_copy(topology, id, copy.head, copy.committed, epochs);
   const auto primary_lacks = [&] { return lacks(client, view, *shard, copy.committed); };
   const std::optional<bool> must_keep =
       copy.is_empty ? false

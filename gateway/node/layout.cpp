@@ -20,6 +20,8 @@ Layout::Layout(const DataFolder& data, NodeId self, const Topology& begins_with,
   for (const ShardInfo& shard : begins_with.shards) {
     if (is_member(shard, self_)) copies_.emplace(shard.id, Copy{shard.name});
   }
+  if (const auto saved = read_saved_state(data_.path()); saved && saved->chosen)
+    note_saved_shards(*saved->chosen);
 }
 
 void Layout::learn(const TopologyPtr& topology) {
@@ -34,12 +36,32 @@ TopologyPtr Layout::newest() {
 
 bool Layout::save(const Topology& topology) {
   if (!topology.is_changed() || topology.version == remembered_) return true;
-  if (auto written = save_topology(data_.path(), topology); !written) {
+  Result<void> written = set_aside_reused_ids(topology);
+  if (written) written = save_topology(data_.path(), topology);
+  if (!written) {
     actions_.warn("cannot save the topology: " + written.error().message);
     return false;
   }
   remembered_ = topology.version;
+  note_saved_shards(topology);
   return true;
+}
+
+/// N7: two histories may have given one id to different shards. Only the topology that is still saved tells
+/// such a folder from an operator's copy of one.
+Result<void> Layout::set_aside_reused_ids(const Topology& topology) {
+  for (const auto& [id, name] : saved_shards_) {
+    const ShardInfo* shard = topology.find_shard(id);
+    if (shard == nullptr || shard->name == name) continue;
+    if (const auto copy = copies_.find(id); copy != copies_.end() && copy->second.shard == name) suspend(id);
+    if (logged_shard(data_, name) != id) continue;
+    if (auto aside = data_.set_aside(name, DataFolder::kFormerPrefix); !aside) return aside.error();
+  }
+  return {};
+}
+
+void Layout::note_saved_shards(const Topology& topology) {
+  for (const ShardInfo& shard : topology.shards) saved_shards_[shard.id] = shard.name;
 }
 
 bool Layout::follow(TimePoint now) {

@@ -41,6 +41,8 @@ class Layout {
   void start_copies(const Topology& topology);
   void end_copies(const Topology& topology, TimePoint now);
   bool runs_copy_named(const std::string& shard) const;
+  Result<void> set_aside_reused_ids(const Topology& topology);
+  void note_saved_shards(const Topology& topology);
   void set_unused_folders_aside(const Topology& topology);
 
   const DataFolder& data_;
@@ -49,6 +51,7 @@ class Layout {
   std::mutex mutex_;
   TopologyPtr newest_;  // under the mutex
   std::uint64_t remembered_ = 0;
+  std::map<ShardId, std::string> saved_shards_;  // names, also of those that were removed since the start
   bool may_have_unused_folders_ = true;
   struct Copy {
     std::string shard;

@@ -5,7 +5,7 @@ import pathlib
 import re
 import shutil
 
-from nodes import eventually
+from nodes import Cluster, eventually
 from system_test import SystemTest
 
 SMALL_LOGS = ["--memtable", "1MiB", "--log-segment", "1MiB", "--log-retain", "0"]
@@ -215,3 +215,30 @@ class Rollbacks(SystemTest):
         eventually(restart, "a's topology is the newer one")
         cluster.start("b")
         self.assertNotEqual(self.keys_kept(cluster, "b", "u"), set())
+
+    def overtake(self, cluster, node):
+        """Its history gets the higher topology version, and so wins."""
+        self.succeeds(cluster.cli("import", "--new-versions", "--timeout", "30", through=[node]))
+
+    def check_reused_shard_id(self, leave, come_back):
+        cluster = self.cluster({"s": ["a"]}, "a")
+        cluster.join("b", "a")
+        cluster.wait_ready("b")
+        self.snapshot(cluster)
+        self.succeeds(cluster.cli("shard", "add", "first", "b", "--timeout", "1m"))
+        keys = self.write_to_all_copies(cluster, "first/", 30)
+        leave(cluster, "b")
+        cluster.kill("a")
+        self.restore_snapshot(cluster, "a")
+        cluster.wait_ready("a")
+        self.overtake(cluster, "a")
+        self.succeeds(cluster.cli("shard", "add", "second", "a", "--timeout", "1m", through=["a"]))
+        come_back(cluster, "b")
+        self.assertTrue(keys & self.keys_kept(cluster, "b", "first"))
+        cluster.wait_healthy()
+
+    def test_a_starting_node_keeps_a_shard_whose_id_the_other_history_has_reused(self):
+        self.check_reused_shard_id(Cluster.kill, Cluster.start)
+
+    def test_a_running_node_keeps_a_shard_whose_id_the_other_history_has_reused(self):
+        self.check_reused_shard_id(Cluster.freeze, Cluster.thaw)
