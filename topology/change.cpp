@@ -6,6 +6,7 @@
 #include "topology/last_moves.hpp"
 #include "topology/lineage.hpp"
 #include "topology/raise.hpp"
+#include "topology/removed_nodes.hpp"
 #include "topology/stand_ins.hpp"
 #include "topology/zones.hpp"
 
@@ -68,6 +69,7 @@ void enable_format_8(Topology& next) {
 }
 
 Result<void> make_edit(Topology& next, const LayoutEdit& edit, std::uint64_t change) {
+  record_removed_nodes(next, edit.nodes);
   next.nodes = edit.nodes;
   next.leaving = edit.leaving;
   if (edit.users) next.users = *edit.users;

@@ -9,6 +9,7 @@
 #include "topology/check.hpp"
 #include "topology/extended_format.hpp"
 #include "topology/last_moves.hpp"
+#include "topology/removed_nodes.hpp"
 
 namespace dkv {
 
@@ -34,7 +35,7 @@ constexpr std::uint64_t kIdentityFormat = 1;
 constexpr std::size_t kMaxHealingTokens = 8 + kMaxNodes + kMaxShards * (4 + 3 * (kMaxReplicas + 1));
 constexpr std::size_t kMaxUserTokens = 7 + 3 * kMaxGrants;
 /// What the largest valid topology unpacks to, value by value: it bounds the memory of hostile input.
-constexpr std::size_t kMaxTokens = 32 + kMaxNodes * 10 + kMaxHealingTokens + 1 +
+constexpr std::size_t kMaxTokens = 32 + kMaxNodes * 10 + kMaxHealingTokens + 2 + kMaxRemovedNodes +
                                    kMaxLastMoves * (8 + kMaxReplicas) +
                                    kMaxShards * (14 + 2 * kMaxReplicas + 3 * (kMaxReplicas + 1)) + 5 * 4 +
                                    2 * kSlotCount * 4 + 1 + kMaxUsers * kMaxUserTokens + 1 + kMaxQuotas * 4;
@@ -97,7 +98,8 @@ void list_placement(auto& io, Is<Topology> auto& m) {
 }
 
 /// What follows the format's number.
-void list_topology(auto& io, Is<Topology> auto& m, std::uint64_t format, bool has_failover) {
+void list_topology(auto& io, Is<Topology> auto& m, std::uint64_t format, bool has_optional) {
+  const bool has_failover = format != kFormatVersion || has_optional;
   io.elements(m.version, m.change, m.id, text_of_at_most(m.name, kMaxNameBytes), at_most(m.nodes, kMaxNodes),
               at_most(m.shards, kMaxShards), at_most(m.keepers, kMaxKeepers));
   list_slots(io, m.slots);
@@ -127,6 +129,8 @@ void list_topology(auto& io, Is<Topology> auto& m, std::uint64_t format, bool ha
   io.array(m.shards.size());
   for (auto& shard : m.shards) io.elements(at_most(shard.new_copies, kMaxReplicas + 1));
   io.elements(m.compression);
+  if (has_optional) io.elements(at_most(m.removed_nodes, kMaxRemovedNodes));
+  io.require(has_optional != m.removed_nodes.empty());
 }
 
 std::uint64_t format_of(const Topology& topology) {
@@ -139,7 +143,7 @@ std::uint64_t format_of(const Topology& topology) {
   return topology.is_changed() ? kChangedFormat : kFormatVersion;
 }
 
-/// Without the optional last field of format 2.
+/// Without the optional last field of formats 2 and 9.
 std::size_t fields_of(std::uint64_t format) {
   if (format == kFormat9) return 26;
   if (format == kFormat8) return 23;
@@ -180,10 +184,11 @@ std::string encode(const Topology& topology) {
   std::string bytes;
   Packer out(bytes);
   const std::uint64_t format = format_of(topology);
-  const bool has_failover = format != kFormatVersion || names_failover(topology);
-  out.array(format == kFormatVersion && has_failover ? 10 : fields_of(format)).uint(format);
+  const bool has_optional = format == kFormatVersion ? names_failover(topology)
+                                                     : format == kFormat9 && !topology.removed_nodes.empty();
+  out.array(fields_of(format) + (has_optional ? 1 : 0)).uint(format);
   FieldWriter writer(out);
-  list_topology(writer, topology, format, has_failover);
+  list_topology(writer, topology, format, has_optional);
   return bytes;
 }
 
@@ -234,7 +239,9 @@ Result<Topology> decode_topology(std::string_view bytes) {
     return Error{Errc::wrong_version, "topology format " + std::to_string(format) +
                                           " is not supported; this release reads formats 2 to 9"};
   }
-  if (fields != fields_of(format) && (format != kFormatVersion || fields != 10)) return malformed();
+  const bool has_optional =
+      (format == kFormatVersion || format == kFormat9) && fields == fields_of(format) + 1;
+  if (fields != fields_of(format) && !has_optional) return malformed();
 
   Topology topology;
   topology.transactions = format >= kTransactionsFormat;
@@ -242,7 +249,7 @@ Result<Topology> decode_topology(std::string_view bytes) {
   topology.format_8 = format >= kFormat8;
   topology.format_9 = format >= kFormat9;
   FieldReader reader(in);
-  list_topology(reader, topology, format, fields >= 10);
+  list_topology(reader, topology, format, has_optional);
   if (!in.done() || format != format_of(topology)) return malformed();  // one topology has one encoding
   if (const Result<void> valid = check(topology); !valid) return valid.error();
   return topology;

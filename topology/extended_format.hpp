@@ -18,6 +18,7 @@ inline bool needs_extended_format(const Topology& topology) {
 inline void strip_format_9(Topology& topology) {
   topology.format_9 = topology.compression = false;
   topology.last_moves.clear();
+  topology.removed_nodes.clear();
   topology.history = 0;
   for (ShardInfo& shard : topology.shards) shard.new_copies.clear();
 }

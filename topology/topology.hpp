@@ -173,6 +173,8 @@ struct Topology {
   std::uint64_t history = 0;
   /// Format 9: oldest first, and at most one per shard. Those of removed shards stay.
   std::vector<LastMove> last_moves{};
+  /// Format 9: the last nodes that were removed, oldest first. See removed_nodes.hpp.
+  std::vector<NodeId> removed_nodes{};
   /// Stores compress their values. Part of the layout. Only format 9 stores it.
   bool compression = false;
   /// Of the node that has reported this topology: see identity.hpp. Not encoded, and 0 in a node's actors.

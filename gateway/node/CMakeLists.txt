@@ -3,7 +3,7 @@ dkv_library(dkv_node
           folder/folder_files.cpp folder/history_files.cpp folder/backup_time_files.cpp bootstrap/initial_hosts.cpp bootstrap/own_host.cpp bootstrap/waiting_ports.cpp folder/known_identity.cpp folder/protected_file.cpp repair/repair_history.cpp repair/repairs.cpp
           folder/ballast.cpp copy_placement.cpp http_options.cpp probes/disk_prober.cpp probes/link_prober.cpp
           repair/disk_recovery.cpp folder/unreadable_files.cpp folder/copy_markers.cpp
-          bootstrap/new_clients.cpp bootstrap/own_addresses.cpp bootstrap/registered_host.cpp folder/set_aside_folder.cpp folder/delete_copy.cpp former_copies.cpp
+          bootstrap/forgotten_node.cpp bootstrap/new_clients.cpp bootstrap/own_addresses.cpp bootstrap/registered_host.cpp folder/set_aside_folder.cpp folder/delete_copy.cpp former_copies.cpp
           memory/cgroups.cpp threads/machine_cores.cpp threads/thread_advisor.cpp threads/thread_count.cpp memory/budget_monitor.cpp
   LINKS dkv_topology dkv_runtime dkv_clock
   USES dkv_actors dkv_client dkv_coordinator dkv_diagnosis dkv_http dkv_text nlohmann_json::nlohmann_json PkgConfig::xxhash)

@@ -5,6 +5,7 @@
 #include "actors/replica/former_copy.hpp"
 #include "gateway/node/folder/saved_state.hpp"
 #include "gateway/node/shard_storage.hpp"
+#include "topology/removed_nodes.hpp"
 
 namespace dkv {
 
@@ -67,6 +68,7 @@ void Layout::note_saved_shards(const Topology& topology) {
 bool Layout::follow(TimePoint now) {
   const TopologyPtr topology = newest();
   if (topology == nullptr) return true;
+  if (is_forgotten_by(*topology)) return false;  // it needs the saved topology to join again
   if (!may_remove_copies(*topology, self_)) {
     start_copies(*topology);
     return true;
@@ -78,6 +80,12 @@ bool Layout::follow(TimePoint now) {
   if (may_have_unused_folders_) set_unused_folders_aside(*topology);
   if (is_saved) start_copies(*topology);  // no copy begins that the next process would not know of
   return true;
+}
+
+bool Layout::is_forgotten_by(const Topology& topology) const {
+  if (topology.find_node(self_) != nullptr) return false;
+  const auto saved = read_saved_state(data_.path());
+  return saved && saved->chosen && has_forgotten_node(topology, *saved->chosen, self_);
 }
 
 void Layout::suspend(ShardId id) {

@@ -18,6 +18,7 @@
 #include "actors/runtime/timespec.hpp"
 #include "actors/runtime/zmq/shared.hpp"
 #include "gateway/node/bootstrap/first_topology.hpp"
+#include "gateway/node/bootstrap/forgotten_node.hpp"
 #include "gateway/node/bootstrap/one_node_store.hpp"
 #include "gateway/node/bootstrap/own_host.hpp"
 #include "gateway/node/bootstrap/zone_announcer.hpp"
@@ -171,13 +172,18 @@ void log_warning(const std::string& text) { log_line(LogLevel::warning, text); }
 
 Result<FirstTopology> find_topology(const DaemonOptions& options, const NodeSecurity& security,
                                     const ReportedTopology& discovered) {
-  return interruptibly([&] {
-    return first_topology(
-        {.security = security,
-         .options = options,
-         .say = [](const std::string& text) { log_line(LogLevel::info, text); },
-         .discovered = discovered,
-         .listen = {options.listen, options.host, log_warning, options.initial.has_value()}});
+  TopologySources sources{.security = security,
+                          .options = options,
+                          .say = [](const std::string& text) { log_line(LogLevel::info, text); },
+                          .discovered = discovered,
+                          .listen = {options.listen, options.host, log_warning, options.initial.has_value()}};
+  return interruptibly([&]() -> Result<FirstTopology> {
+    auto first = first_topology(sources);
+    if (!first || !first->is_removed) return first;
+    const auto joined = rejoin_if_forgotten(sources, *first->topology);
+    if (!joined) return joined.error();
+    sources.discovered = *joined;
+    return joined->topology ? first_topology(sources) : first;
   });
 }
 

@@ -234,7 +234,10 @@ class RunningNode final : public Node {
     for (const ShardId id : recovery_.tend(runtime::boot_now())) layout_.suspend(id);
     set_aside_.collect();
     repairs_.tend(std::chrono::system_clock::now());
-    if (!layout_.follow(runtime::boot_now())) return State::removed;
+    if (!layout_.follow(runtime::boot_now())) {
+      discovered_ = {layout_.newest()};
+      return layout_.is_forgotten_by(*discovered_.topology) ? State::outdated : State::removed;
+    }
     former_copies_->tend(runtime::boot_now());
     const auto status = this->status();
     if (!status) return State::serves;
@@ -386,7 +389,7 @@ class RunningNode final : public Node {
   /// A node that reads the register learns of changes from there, and needs no restart.
   bool is_outdated_by(const ReportedTopology& reported, bool is_cut_off) {
     const TopologyPtr& other = reported.topology;
-    if (other == nullptr || other->layout == 0) return false;
+    if (other == nullptr || (other->layout == 0 && !layout_.is_forgotten_by(*other))) return false;
     discovered_ = reported;
     const TopologyPtr own = known();
     if (own->layout == 0) {

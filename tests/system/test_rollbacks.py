@@ -242,3 +242,38 @@ class Rollbacks(SystemTest):
 
     def test_a_running_node_keeps_a_shard_whose_id_the_other_history_has_reused(self):
         self.check_reused_shard_id(Cluster.freeze, Cluster.thaw)
+
+    def check_forgotten_node(self, leave, come_back, wins):
+        """`wins`: the rolled-back node has the higher topology version."""
+        cluster = self.cluster({"s": ["a"]}, "a")
+        self.succeeds(cluster.cli("heal", "off"))
+        self.snapshot(cluster)
+        if not wins:
+            self.overtake(cluster, "a")
+        cluster.join("b", "a")
+        cluster.wait_ready("b")
+        self.succeeds(cluster.cli("shard", "add", "t", "b", "--timeout", "1m"))
+        keys = self.write_to_all_copies(cluster, "first/", 30)
+        leave(cluster, "b")
+        cluster.kill("a")
+        self.restore_snapshot(cluster, "a")
+        cluster.wait_ready("a")
+        if wins:
+            self.overtake(cluster, "a")
+        come_back(cluster, "b")
+        if wins:
+            self.assertTrue(keys & self.keys_kept(cluster, "b", "t"))
+        else:
+            eventually(lambda: "first/" in cluster.cli("export", through=["a"]).stdout, "b's keys are back")
+        cluster.kill("b")
+        cluster.start("b")
+        eventually(lambda: "2 of 2 nodes" in cluster.cli("status", through=["a"]).stdout, "b is a member")
+
+    def test_a_forgotten_node_joins_again_when_it_starts(self):
+        self.check_forgotten_node(Cluster.kill, Cluster.start, wins=True)
+
+    def test_a_forgotten_node_joins_again_while_it_runs(self):
+        self.check_forgotten_node(Cluster.freeze, Cluster.thaw, wins=True)
+
+    def test_a_forgotten_node_brings_its_topology_if_that_is_newer(self):
+        self.check_forgotten_node(Cluster.kill, Cluster.start, wins=False)

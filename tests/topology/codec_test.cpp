@@ -10,6 +10,7 @@
 #include "topology/check.hpp"
 #include "topology/extended_format.hpp"
 #include "topology/placement.hpp"
+#include "topology/removed_nodes.hpp"
 
 namespace dkv {
 namespace {
@@ -142,6 +143,8 @@ TEST(TopologyCodec, FormatNineNamesTheHistory) {
   nine.format_9 = true;
   nine.history = 5;
   nine.compression = true;
+  EXPECT_TRUE(*decode_topology(encode(nine)) == nine);
+  nine.removed_nodes = {NodeId{7}};
   const std::string bytes = encode(nine);
   EXPECT_EQ(bytes.substr(3, 1), "\x09");
   EXPECT_NE(bytes.find(encode(eight).substr(4) + "\x05"), std::string::npos);
@@ -149,6 +152,25 @@ TEST(TopologyCodec, FormatNineNamesTheHistory) {
   EXPECT_EQ(cluster_id_of(nine), cluster_id_of(eight));
   strip_format_9(nine);
   EXPECT_EQ(encode(nine), encode(eight));
+}
+
+TEST(RemovedNodes, ARemovedNodeNeverCountsAsForgotten) {
+  Topology known = ring(2, 1);
+  known.format_9 = true;
+  Topology rolled_back = known;
+  rolled_back.nodes.pop_back();
+  const NodeId node = known.nodes.back().id;
+  EXPECT_TRUE(has_forgotten_node(rolled_back, known, node));
+  EXPECT_FALSE(has_forgotten_node(known, known, node));
+  Topology later = known;
+  for (std::uint32_t next = 100; next < 100 + 2 * kMaxRemovedNodes; ++next) {
+    record_removed_nodes(later, rolled_back.nodes);
+    later.nodes.back().id = NodeId{next};
+    EXPECT_FALSE(has_forgotten_node(later, known, node)) << next;
+  }
+  EXPECT_EQ(later.removed_nodes.size(), kMaxRemovedNodes);
+  known.format_9 = false;  // it may have been removed before the list began
+  EXPECT_FALSE(has_forgotten_node(rolled_back, known, node));
 }
 
 TEST(TopologyCodec, FormatEightAddsTheCutsWhichOlderReadersDoNotSee) {
