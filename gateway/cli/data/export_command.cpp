@@ -99,6 +99,9 @@ class ExportCommand final : public Command {
   }
 
   Result<int> export_data() {
+    if (std::error_code code; std::filesystem::is_regular_file(data_, code))
+      return Error{Errc::bad_request,
+                   data_ + " is not a folder. Read a .writes file with distrikv export-set-aside"};
     ProgressMeter progress("Exporting", ProgressMeter::Unit::records);
     std::string buffer;
     const auto done = export_folder(data_, range_, scratch_, [&](const backup::RestoredRecord& record) {

@@ -9,9 +9,11 @@
 #include <unordered_map>
 #include <utility>
 
+#include "actors/log/set_aside_file.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/call_settings.hpp"
+#include "gateway/cli/data/key_reads.hpp"
 #include "gateway/cli/data/leased_keys.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/data/record_reader.hpp"
@@ -56,6 +58,7 @@ class Importer {
     const auto results =
         only_missing_ ? put_missing(std::move(puts)) : put_unless_leased(client_, puts, patience_);
     std::optional<Error> failure;
+    std::vector<const Record*> skipped;
     for (const Record& record : records_) {
       const auto& outcome = results[put_of[record.key]];
       if (!outcome) {
@@ -63,6 +66,7 @@ class Importer {
         continue;
       }
       const OperationResult& result = *outcome;
+      if (only_missing_ && (record.is_repeat || result.code != Errc::ok)) skipped.push_back(&record);
       if (result.code == Errc::ok) {
         ++(record.is_repeat ? repeated_ : done_);
       } else if (result.code == Errc::condition_failed) {
@@ -72,11 +76,11 @@ class Importer {
         failure = Error{result.code, (is_mistake ? record.place + ": " : "") + result.message};
       }
     }
+    Result<void> done = failure ? Result<void>(*failure) : compare(skipped);
     progress_.add(records_.size());
     records_.clear();
     bytes_ = 0;
-    if (failure) return *failure;
-    return {};
+    return done;
   }
 
   /// The keys that were stored.
@@ -85,6 +89,8 @@ class Importer {
   std::uint64_t repeated() const { return repeated_; }
   /// The keys that were skipped because they exist.
   std::uint64_t existing() const { return existing_; }
+  /// The skipped records whose value is not the cluster's.
+  const KeyGroup& differing() const { return differing_; }
   /// The keys that were skipped because they have a lease.
   const KeyGroup& leased() const { return leased_; }
 
@@ -98,6 +104,19 @@ class Importer {
     return {results.begin(), results.end()};
   }
 
+  Result<void> compare(const std::vector<const Record*>& skipped) {
+    if (skipped.empty()) return {};
+    std::vector<std::string_view> keys(skipped.size());
+    for (std::size_t i = 0; i < keys.size(); ++i) keys[i] = skipped[i]->key;
+    return read_keys(client_, keys, patience_,
+                     [&](std::size_t i, const OperationResult& found) -> Result<void> {
+                       if (!is_answer(found.code)) return key_read_error(keys[i], found);
+                       if (found.code != Errc::ok || found.value != skipped[i]->value)
+                         differing_.add(keys[i]);
+                       return {};
+                     });
+  }
+
   Client& client_;
   bool only_missing_;
   std::chrono::milliseconds patience_;
@@ -108,6 +127,7 @@ class Importer {
   std::uint64_t done_ = 0;
   std::uint64_t repeated_ = 0;
   std::uint64_t existing_ = 0;
+  KeyGroup differing_;
   KeyGroup leased_;
 };
 
@@ -141,14 +161,19 @@ int report_stopped(Error error, std::uint64_t stored, bool only_missing, bool js
   return code == kUsage && stored > 0 ? kPartly : code;
 }
 
-int report_imported(const Importer& importer, bool json) {
-  if (importer.done() + importer.existing() + importer.leased().count == 0)
+int report_imported(const Importer& importer, bool may_be_empty, bool json) {
+  if (!may_be_empty && importer.done() + importer.existing() + importer.leased().count == 0)
     warn("the input has no records; check the program that wrote it");
   Json result = {{"imported", importer.done()}};
   std::string text = "imported " + std::to_string(importer.done()) + " records";
   if (importer.existing() > 0) {
     result["existing"] = importer.existing();
     text += "; skipped " + std::to_string(importer.existing()) + " keys that exist";
+  }
+  if (const KeyGroup& differing = importer.differing(); differing.count > 0) {
+    result["differing"] = differing.count;
+    warn(std::to_string(differing.count) + " skipped records differ from the cluster's values" +
+         differing.examples);
   }
   if (importer.repeated() > 0) {
     result["repeated"] = importer.repeated();
@@ -214,12 +239,15 @@ class ImportCommand final : public Command {
       ProgressMeter progress("Importing", ProgressMeter::Unit::records);
       Importer importer(client, source_.only_missing, options.timeout.value_or(kDefaultTimeout), progress,
                         [&] { return start_new_versions(client, options, new_versions_); });
-      const auto read = read_records(source_, [&](Record record) { return importer.add(std::move(record)); });
+      auto read = read_records(source_, [&](Record record) { return importer.add(std::move(record)); });
+      if (!read && read.error().code == Errc::bad_request && path_.ends_with(kSetAsideSuffix))
+        read = Error{Errc::bad_request,
+                     read.error().message + "; convert this file with distrikv export-set-aside"};
       const Result<void> done = read ? importer.flush() : read.error();
       progress.clear();
       warn_of_skipped_leases(importer.leased());
       if (!done) return report_stopped(done.error(), importer.done(), source_.only_missing, options.json);
-      return report_imported(importer, options.json);
+      return report_imported(importer, new_versions_, options.json);
     });
   }
 

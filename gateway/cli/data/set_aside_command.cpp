@@ -43,6 +43,9 @@ class ExportSetAsideCommand final : public Command {
   Result<int> run(const GlobalOptions& /*options*/) override {
     std::error_code code;
     const std::filesystem::path path = std::filesystem::absolute(path_, code);
+    if (std::filesystem::is_directory(path, code))
+      return Error{Errc::bad_request,
+                   path_ + " is a folder. Name a .writes file, or read a copy with distrikv export --data"};
     if (!std::filesystem::is_regular_file(path, code))
       return Error{Errc::bad_request, path_ + " is not a readable file"};
     const auto file =

@@ -362,11 +362,19 @@ class ImportTest(OneNodeTest):
         rows = [("old", "older"), ("near", "1"), ("near", "2"), ("far", "1"), *filler.items(), ("far", "2"), ("old", "again")]
         text = "".join(f"{key},{value}\n" for key, value in [("key", "value"), *rows]).encode()
         first = self.distrikv("import", "--if-missing", "--json", text=text)
-        self.assertEqual(json.loads(first.stdout), {"imported": 1502, "existing": 1, "repeated": 3})
+        self.assertEqual(json.loads(first.stdout), {"imported": 1502, "existing": 1, "repeated": 3, "differing": 4})
+        self.assertIn(b"4 skipped records differ", first.stderr)
         self.assertIn(b"the first record of each key", first.stderr)
-        second = self.distrikv("import", "--if-missing", text=b"key,value\nold,older\nfar,3\n")
+        second = self.distrikv("import", "--if-missing", text=b"key,value\nold,newer\nfar,1\n")
         self.assertEqual((second.returncode, second.stdout, second.stderr), (0, b"imported 0 records; skipped 2 keys that exist\n", b""))
         self.assertEqual(self.stored(), {"old": "newer", "near": "1", "far": "1", **filler})
+
+    def test_the_wrong_command_for_saved_writes_names_the_right_one(self):
+        file = self.folder / "s-copy-1-1.writes"
+        file.write_bytes(b"\xff\0\xfe\1" * 20)
+        for arguments, advice in ((["import", file], b"export-set-aside"), (["export", "--data", file], b"export-set-aside"),
+                                  (["export-set-aside", self.folder], b"export --data")):
+            self.assertIn(advice, self.distrikv(*arguments).stderr)
 
     def test_a_stdin_that_cannot_be_read_is_no_empty_one(self):
         finished = subprocess.run(["sh", "-c", 'exec "$@" </tmp', "sh", os.path.join(PROGRAMS, "distrikv"), "import",
