@@ -234,8 +234,13 @@ class Rollbacks(SystemTest):
         self.overtake(cluster, "a")
         self.succeeds(cluster.cli("shard", "add", "second", "a", "--timeout", "1m", through=["a"]))
         come_back(cluster, "b")
-        self.assertTrue(keys & self.keys_kept(cluster, "b", "first"))
-        cluster.wait_healthy()
+
+        def reported():  # a running copy may set its writes aside before its node ends it
+            commands = re.findall(r"^!.*distrikv (export.*)$", cluster.cli("status").stdout, re.MULTILINE)
+            return {key for command in commands for key in self.keys_in(cluster.cli(*command.split()))}
+
+        eventually(lambda: not (cluster.data("b") / "shard-first").exists(), "b ends its copy")
+        eventually(lambda: keys & reported(), "status reports its keys as a problem")
 
     def test_a_starting_node_keeps_a_shard_whose_id_the_other_history_has_reused(self):
         self.check_reused_shard_id(Cluster.kill, Cluster.start)
