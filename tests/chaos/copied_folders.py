@@ -21,14 +21,15 @@ NODES = ["n1", "n2", "n3"]
 RESOLVE_S = 150
 ADVICE_S = 8  # advice that goes sooner was about a node that was starting
 ADVICE = re.compile(r"distrikv (rebuild-keepers|promote s\d --to n\d)((?: --[a-z-]+)*)")
-MIGRATIONS = ["shard weigh s1 3", "shard add s3 n1 n2 n3", "shard remove s2"]
+LATE_NODE = "n4"
+MIGRATIONS = [f"shard add s3 {LATE_NODE}", "shard weigh s1 3", "shard add s3 n1 n2 n3", "shard remove s2"]
 KEYS_PER_BATCH = 20
 REMOVAL_S = 6  # by then a node has judged a copy that the topology has removed
 WRITE_S = 10  # the time for a batch of writes that may fail
 
 
 class Rollbacks:
-    """Every node has a copy of every shard, and is a keeper."""
+    """Each of the first nodes has a copy of the first shards, and is a keeper."""
 
     def __init__(self, cluster: Machines, choice: random.Random) -> None:
         self._cluster, self._choice, self._journal = cluster, choice, cluster.journal
@@ -55,6 +56,10 @@ class Rollbacks:
         self._save(self._choice.choice([others, NODES]))
         self._change_topology()
         migration = self._choice.choice([None, None, *MIGRATIONS])
+        late = [LATE_NODE] if migration and LATE_NODE in migration else []
+        for node in late:
+            cluster.join(node, *NODES)
+            cluster.wait_ready(node)
         if migration:
             self._journal.count("rolled-back migrations")
             self.resolve()
@@ -68,12 +73,16 @@ class Rollbacks:
             for other in others:
                 cluster.cut(survivor, cluster.hosts[other])
                 cluster.cut(other, cluster.hosts[survivor])
-        self._restore(others, others if absence == "cut off" else NODES)
+        self._restore(others, (others if absence == "cut off" else NODES) + late)
         self._revive(NODES if absence == "none" else others)
         either |= self._write(others, must_succeed=absence != "none")
+        if migration and absence != "none" and self._choice.random() < 0.5:
+            self._commands.run(f"shard add s4 {' '.join(others)}", WRITE_S)  # it may get the id of s3
         for node in NODES:
             cluster.reconnect(node)
-        self._revive(NODES)
+        self._revive(NODES + late)
+        self.resolve()
+        eventually(lambda: all(node in json.dumps(cluster.status()["nodes"]) for node in late), "the late node is a member again")
         self.resolve()
         self._check({} if migration else common, common | either)
 
