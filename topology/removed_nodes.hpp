@@ -1,10 +1,11 @@
 // A topology may lack a node because an operator has removed it, or because the register was rolled back to a
-// time before it joined. The list of removed nodes tells the two apart (N7).
+// time before it joined. The list of removed nodes tells the two apart (N11).
 #pragma once
 
 #include <cstddef>
 #include <vector>
 
+#include "topology/history.hpp"
 #include "topology/members.hpp"
 
 namespace dkv {
@@ -30,6 +31,13 @@ inline bool has_forgotten_node(const Topology& newer, const Topology& known, Nod
       removed.size() < kMaxRemovedNodes || contains(known.removed_nodes, removed.front());
   return known.find_node(node) != nullptr && newer.find_node(node) == nullptr && reaches_back &&
          !contains(removed, node);
+}
+
+/// Whether `other` has a node that `known` has removed, although no operator has preferred its history.
+inline bool revives_removed_node(const Topology& other, const Topology& known) {
+  return !is_later_history(other, known) && std::ranges::any_of(known.removed_nodes, [&](NodeId node) {
+    return other.find_node(node) != nullptr;
+  });
 }
 
 }  // namespace dkv

@@ -142,12 +142,18 @@ void RegisterActor::note_history(const Balloted& accepted, Effects& out) {
 }
 
 void RegisterActor::handle(peer::RegisterChosen& message, const Address& from, TimePoint, Effects& out) {
+  if (message.ballot == Ballot{}) return learner_.note_introduction(from.node, message.topology);
   if (message.ballot == learner_.known().ballot) return;
   const auto topology = learner_.read(message.ballot, message.topology);
   if (!topology) {
     return out.log(LogLevel::error, "register: node " + std::to_string(from.node.value) +
                                         " announced an invalid topology: " + topology.error().message);
   }
+  // N11: removed nodes with old folders may form a majority of earlier keepers.
+  const TopologyPtr& latest = learner_.latest().topology;
+  if (contains(latest->removed_nodes, from.node) && !supersedes(*topology, latest, options_.rules) &&
+      options_.rules.ignore_removed)
+    return learner_.note_introduction(from.node, message.topology);
   learn({message.ballot, *topology}, out);
 }
 

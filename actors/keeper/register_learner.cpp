@@ -78,6 +78,21 @@ std::uint64_t RegisterLearner::version_to_exceed() const {
   return announced_->version;
 }
 
+void RegisterLearner::note_introduction(NodeId node, const std::string& bytes) {
+  const auto topology = topology_of({}, bytes, {}, file_->id);
+  if (!topology || !*topology || !options_.rules.pass_outsiders) return;
+  if ((*topology)->find_node(node) != nullptr && !supersedes(*topology, latest_.topology, options_.rules))
+    introduced_versions_[node] = (*topology)->version;
+}
+
+std::uint64_t RegisterLearner::version_of_outsiders(const Topology& topology) const {
+  std::uint64_t highest = 0;
+  for (const auto& [node, version] : introduced_versions_) {
+    if (topology.find_node(node) == nullptr) highest = std::max(highest, version);
+  }
+  return highest;
+}
+
 // ---- reports
 
 void RegisterLearner::become_ready(Effects& out) {
@@ -166,6 +181,7 @@ bool RegisterLearner::judge_poll() {
   const auto chosen = polled();
   if (!chosen) return ++unclear_polls_ >= kMostUnclearPolls;
   unclear_polls_ = 0;
+  if (version_of_outsiders(*known_.topology) >= known_.topology->version) return true;
   return (poll_.is_old(*chosen) && options_.rules.never_older) || !poll_.strangers(*latest_.topology).empty();
 }
 

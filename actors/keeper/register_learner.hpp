@@ -2,6 +2,7 @@
 // ones, and reports them to local listeners and other nodes. It never changes the register.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -47,6 +48,11 @@ class RegisterLearner {
   /// Not 0 if the listeners have another topology of this version, and the known one is not above it. They
   /// never go back, so the register must skip ahead.
   std::uint64_t version_to_exceed() const;
+  /// A node has opened a connection with this topology, which may not be chosen.
+  void note_introduction(NodeId node, const std::string& bytes);
+  /// N11: the highest version that a node outside `topology` has introduced, or 0. That node gets no answers,
+  /// and gives way only to a higher version.
+  std::uint64_t version_of_outsiders(const Topology& topology) const;
 
   /// Whether this process has completed a round. Until then, listeners get no topology (R11).
   bool is_ready() const { return ready_; }
@@ -72,7 +78,7 @@ class RegisterLearner {
   /// What the current poll shows to be chosen.
   std::optional<Balloted> polled() const { return poll_.chosen(options_.rules); }
   /// Call once, before the next poll begins. Returns whether the register needs a round: one was left half
-  /// done, a keeper has a new folder, or most keepers have gone back.
+  /// done, a keeper has a new folder, most keepers have gone back, or an outsider is ahead.
   bool judge_poll();
 
  private:
@@ -89,6 +95,7 @@ class RegisterLearner {
   Balloted latest_;
   TopologyPtr announced_;  // the last one that the listeners got
   Balloted read_;          // the last one that was decoded
+  std::map<NodeId, std::uint64_t> introduced_versions_;
   bool ready_ = false;
 
   Poll poll_;

@@ -201,8 +201,9 @@ TopologyPtr RegisterProposer::with_changes(const TopologyPtr& from, TimePoint no
   // Round::may_finish() needs a change of keepers to follow a chosen topology, with nothing on top of it.
   if (!learner_.is_known(*from) && (introduces_keeper(*from) || changes_.changes_keepers())) return from;
   auto next = std::make_shared<Topology>(successor_of(*from, random_.next() | 1));
-  if (from->version <= learner_.version_to_exceed()) {
-    next->version = learner_.version_to_exceed() + 1;
+  const std::uint64_t taken = std::max(learner_.version_to_exceed(), learner_.version_of_outsiders(*from));
+  if (from->version <= taken) {
+    next->version = taken + 1;
     return next;
   }
   PendingChanges::Settled refused;

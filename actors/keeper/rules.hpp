@@ -19,6 +19,8 @@ struct RegisterRules {
   SafetyRule no_bootstrap{};    // R28: a node that expects an existing cluster forms none
   SafetyRule yield_to_later{};  // N4: a history that an operator has replaced stops, and yields to its successor
   SafetyRule spread_newest{};   // N5: of two topologies that were both chosen, all nodes adopt the newer
+  SafetyRule pass_outsiders{};  // N11: the version rises above that of a node which the register lacks
+  SafetyRule ignore_removed{};  // N11: a removed node cannot bring its topology back
   SafetyRule confirm_copies{};  // C1: a copy is removed only after the remaining ones have answered
   SafetyRule keep_quorum{};     // C2: a keeper is replaced only while the others are a live majority
   SafetyRule casting_vote{};    // C3: a keeper that is being replaced votes when only its vote is missing

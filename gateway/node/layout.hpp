@@ -34,7 +34,7 @@ class Layout {
   bool save(const Topology& topology);
   /// Every second or so: waits for disks. False: the cluster has removed or forgotten this node.
   bool follow(TimePoint now);
-  /// N7: whether `topology` lacks this node, although nobody has removed it.
+  /// N11: whether `topology` lacks this node, although nobody has removed it.
   bool is_forgotten_by(const Topology& topology) const;
   /// Ends a running copy, and leaves its folder. The next follow() starts it again.
   void suspend(ShardId id);

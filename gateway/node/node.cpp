@@ -20,6 +20,7 @@
 #include "gateway/node/bootstrap/addresses.hpp"
 #include "gateway/node/bootstrap/discovery.hpp"
 #include "gateway/node/bootstrap/foreign_nodes.hpp"
+#include "gateway/node/bootstrap/forgotten_node.hpp"
 #include "gateway/node/bootstrap/new_clients.hpp"
 #include "gateway/node/bootstrap/registered_host.hpp"
 #include "gateway/node/copy_placement.hpp"
@@ -50,6 +51,7 @@
 #include "topology/fills.hpp"
 #include "topology/inner.hpp"
 #include "topology/members.hpp"
+#include "topology/removed_nodes.hpp"
 #include "topology/resolver.hpp"
 
 namespace dkv {
@@ -241,7 +243,7 @@ class RunningNode final : public Node {
     former_copies_->tend(runtime::boot_now());
     const auto status = this->status();
     if (!status) return State::serves;
-    if (has_lost_its_cluster(status->isolated)) return State::outdated;
+    if (has_lost_its_cluster(*status)) return State::outdated;
     return has_failed(status->members) ? State::failed : State::serves;
   }
 
@@ -392,6 +394,7 @@ class RunningNode final : public Node {
     if (other == nullptr || (other->layout == 0 && !layout_.is_forgotten_by(*other))) return false;
     discovered_ = reported;
     const TopologyPtr own = known();
+    if (other->find_node(self_.id) != nullptr && revives_removed_node(*other, *own)) return false;
     if (own->layout == 0) {
       const auto saved = read_saved_state(data_.path());
       if (saved && has_split_from(*saved, reported)) return may_leave_for(*other);
@@ -450,13 +453,18 @@ class RunningNode final : public Node {
   }
 
   /// Nobody calls a node that was removed or moved while it was cut off, so it asks.
-  bool has_lost_its_cluster(bool is_isolated) {
+  bool has_lost_its_cluster(const NodeStatus& status) {
     const auto now = std::chrono::steady_clock::now();
-    if (is_isolated && now < asks_others_at_) return false;
+    const bool misses_keepers =
+        status.isolated || !std::ranges::all_of(status.keepers, &KeeperStatus::reached);
+    if (misses_keepers && now < asks_others_at_) return false;
     asks_others_at_ = now + kAsksOthersAfter;
-    if (!is_isolated) return false;
-    if (is_outdated_by(introduced(), true)) return true;
+    if (!misses_keepers) return false;
     const ClusterIdentity own = identity_.get();
+    if (!status.isolated)
+      return is_outdated_by(ask_silent_keepers(setup_.security, *known(), self_.id, status.keepers, own),
+                            true);
+    if (is_outdated_by(introduced(), true)) return true;
     const NewHosts& hosts = setup_.options.new_hosts;
     if (hosts.empty()) return is_outdated_by(ask_other_nodes(setup_.security, *known(), self_.name, own), true);
     const ReportedTopology told = ask_moved_nodes(setup_.security, *known(), self_.name, own, hosts, {});

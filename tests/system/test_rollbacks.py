@@ -68,6 +68,11 @@ class Rollbacks(SystemTest):
         eventually(lambda: str(kept) not in cluster.cli("status").stdout, "the problem ends")
         return keys
 
+    def keys_reported(self, cluster):
+        """Those in the files and folders that node a's `status` reports as problems."""
+        commands = re.findall(r"^!.*distrikv (export.*)$", cluster.cli("status", through=["a"]).stdout, re.MULTILINE)
+        return {key for command in commands for key in self.keys_in(cluster.cli(*command.split()))}
+
     def version_at(self, cluster, node):
         return json.loads(cluster.http(node, "GET", "/v1/topology").body)["version"]
 
@@ -234,13 +239,8 @@ class Rollbacks(SystemTest):
         self.overtake(cluster, "a")
         self.succeeds(cluster.cli("shard", "add", "second", "a", "--timeout", "1m", through=["a"]))
         come_back(cluster, "b")
-
-        def reported():  # a running copy may set its writes aside before its node ends it
-            commands = re.findall(r"^!.*distrikv (export.*)$", cluster.cli("status").stdout, re.MULTILINE)
-            return {key for command in commands for key in self.keys_in(cluster.cli(*command.split()))}
-
         eventually(lambda: not (cluster.data("b") / "shard-first").exists(), "b ends its copy")
-        eventually(lambda: keys & reported(), "status reports its keys as a problem")
+        eventually(lambda: keys & self.keys_reported(cluster), "status reports its keys as a problem")
 
     def test_a_starting_node_keeps_a_shard_whose_id_the_other_history_has_reused(self):
         self.check_reused_shard_id(Cluster.kill, Cluster.start)
@@ -266,10 +266,7 @@ class Rollbacks(SystemTest):
         if wins:
             self.overtake(cluster, "a")
         come_back(cluster, "b")
-        if wins:
-            self.assertTrue(keys & self.keys_kept(cluster, "b", "t"))
-        else:
-            eventually(lambda: "first/" in cluster.cli("export", through=["a"]).stdout, "b's keys are back")
+        self.assertTrue(keys & self.keys_kept(cluster, "b", "t"))
         cluster.kill("b")
         cluster.start("b")
         eventually(lambda: "2 of 2 nodes" in cluster.cli("status", through=["a"]).stdout, "b is a member")
@@ -280,5 +277,48 @@ class Rollbacks(SystemTest):
     def test_a_forgotten_node_joins_again_while_it_runs(self):
         self.check_forgotten_node(Cluster.freeze, Cluster.thaw, wins=True)
 
-    def test_a_forgotten_node_brings_its_topology_if_that_is_newer(self):
+    def test_a_forgotten_node_with_a_higher_version_starts(self):
         self.check_forgotten_node(Cluster.kill, Cluster.start, wins=False)
+
+    def test_a_forgotten_node_with_a_higher_version_keeps_running(self):
+        self.check_forgotten_node(lambda *_: None, lambda *_: None, wins=False)
+
+    def add_two_keepers(self, cluster):
+        for node in "de":
+            cluster.join(node, "a")
+            cluster.wait_ready(node)
+        self.succeeds(cluster.cli("shard", "add", "t", "d", "e", "--timeout", "1m"))
+        self.succeeds(cluster.cli("node", "keepers", "a", "d", "e", "--timeout", "1m"))
+        return self.write_to_all_copies(cluster, "first/", 30)
+
+    def test_forgotten_nodes_with_a_majority_of_the_seats_join_again(self):
+        cluster = self.three_nodes()
+        self.snapshot(cluster)
+        keys = self.add_two_keepers(cluster)
+        for node in "de":
+            cluster.freeze(node)
+        cluster.kill(*"abc")
+        self.restore_snapshot(cluster, "abc")
+        cluster.wait_ready(*"abc")
+        self.overtake(cluster, "a")
+        for node in "de":
+            cluster.thaw(node)
+        for node in "de":
+            self.wait_for_line(cluster, node, "It is kept in")
+        eventually(lambda: keys & self.keys_reported(cluster), "status reports their keys")
+
+    def test_removed_nodes_with_a_majority_of_their_old_seats_exit(self):
+        cluster = self.three_nodes()
+        keys = self.add_two_keepers(cluster)
+        self.snapshot(cluster)
+        for node in "de":
+            self.succeeds(cluster.cli("node", "remove", node, "--timeout", "1m"))
+        eventually(lambda: sorted(cluster.running()) == list("abc"), "the removed nodes exit")
+        for node in "abc":
+            cluster.stop(node)
+        self.restore_snapshot(cluster, "de")
+        cluster.wait_ready(*"de")
+        cluster.start(*"abc")
+        eventually(lambda: sorted(cluster.running()) == list("abc"), "they exit again")
+        cluster.wait_healthy()
+        self.assertEqual(keys - self.keys_in(cluster.cli("export")), set())

@@ -1,5 +1,5 @@
 // Two histories meet: after a rollback of machines, or when the folders of a rebuilt register return (N1 to
-// N10).
+// N11).
 #include <map>
 #include <memory>
 #include <utility>
@@ -8,6 +8,7 @@
 #include "tests/sim/scenarios/failover_scenarios.hpp"
 #include "tests/sim/scenarios/scenario_steps.hpp"
 #include "tests/sim/world/volumes.hpp"
+#include "topology/codec.hpp"
 #include "topology/lineage.hpp"
 #include "topology/raise.hpp"
 
@@ -406,6 +407,29 @@ void destination_is_rolled_back(FailoverCluster& cluster) {
   fork.reunite();
 }
 
+/// The fourth node was removed, but has an old topology with a higher version. Simulated connections open
+/// with no topology, so the script sends it.
+void outsider_is_overtaken(FailoverCluster& cluster) {
+  Fork fork(cluster);
+  Topology old = *cluster.newest();
+  fork.command(kA, {rpc::ControlAction::remove_copy, "shard-1", "node-4"});
+  fork.await("the node is removed", [&] {
+    fork.command(kA, {rpc::ControlAction::remove_node, "", "node-4"});
+    return cluster.newest()->find_node(kFourth) == nullptr;
+  });
+  const auto send = [&](NodeId from, Ballot ballot) {
+    old.version += 500;
+    fork.world.tell({from, Role::registrar, {}}, {kA, Role::registrar, {}},
+                    peer::RegisterChosen{ballot, encode(old)});
+    cluster.run_for(5s);
+    return cluster.newest()->version > old.version;
+  };
+  fork.require(!send(kB, {}), "a member's unchosen topology has raised the version");
+  fork.require(send(kFourth, {}), "the outsider stays ahead");
+  send(kFourth, {1, kFourth, 1});
+  fork.require(cluster.newest()->find_node(kFourth) == nullptr, "the removed node is back");
+}
+
 Scenario on_three_nodes(const char* name, void (*script)(FailoverCluster&), bool skips_versions = true) {
   return {.name = name,
           .script = script,
@@ -425,6 +449,7 @@ const std::vector<Scenario>& history_scenarios() {
       on_three_nodes("stuck-register-waits-for-consent", stuck_register_waits_for_consent),
       on_three_nodes("replaced-register-stops", replaced_register_stops<false>),
       on_three_nodes("replaced-register-stops-despite-higher-versions", replaced_register_stops<true>),
+      {.name = "outsider-is-overtaken", .script = outsider_is_overtaken, .members = 4, .first_keeper = 1},
       {.name = "two-majorities-converge", .script = two_majorities_converge, .members = 3},
       {.name = "missing-nodes-are-given-up-after-a-seat-has-moved",
        .script = missing_nodes_are_given_up_after_a_seat_has_moved,

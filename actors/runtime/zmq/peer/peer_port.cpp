@@ -249,11 +249,16 @@ bool PeerPort::misses_first_node() {
   return !first->is_connected();
 }
 
-void PeerPort::report_introduction(NodeId from, std::uint64_t process, const std::string& bytes) const {
+void PeerPort::report_introduction(NodeId from, std::uint64_t process, const std::string& bytes,
+                                   std::vector<Envelope>& arrived) {
   const auto sender = admission_.identity_of(from, process);
   if (!shared_.options.on_introduction || !sender) return;
   auto topology = decode_topology(bytes, sender->lineage.site);
-  if (topology && topology->id == shared_.options.topology->id && topology->layout != layout_)
+  if (!topology || topology->id != shared_.options.topology->id) return;
+  // N11: for the registrar.
+  if (topology->format_9 && process != kOlderRelease && admission_.admits_message(from, process, boot_now()))
+    deliver({from, topology->id, peer::RegisterChosen{{}, bytes}}, arrived);
+  if (topology->layout != layout_)
     shared_.options.on_introduction({std::make_shared<const Topology>(std::move(*topology)), sender->founders});
 }
 
@@ -337,7 +342,7 @@ void PeerPort::take(std::string_view routing_id, std::string_view bytes, std::ve
   const auto* chosen = std::get_if<peer::RegisterChosen>(&message->body);
   const bool is_from_unknown_node = chosen != nullptr && !outgoing_.contains(from);
   if (chosen != nullptr && (chosen->ballot == Ballot{} || (is_from_unknown_node && layout_ == 0)))
-    return report_introduction(from, process, chosen->topology);
+    return report_introduction(from, process, chosen->topology, arrived);
   const TimePoint now = boot_now();
   if (is_foreign || !admission_.admits_message(from, process, now)) {
     ++shared_.counters.peer_refused;

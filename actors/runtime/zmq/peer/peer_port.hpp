@@ -60,7 +60,8 @@ class PeerPort {
   /// Whether this connection of an older release has sent a topology of another cluster, now or before.
   bool is_foreign_connection(std::size_t connection, const peer::Message& message);
   void refuse_stranger(NodeId from, const std::string& address, const std::string& why);
-  void report_introduction(NodeId from, std::uint64_t process, const std::string& bytes) const;
+  void report_introduction(NodeId from, std::uint64_t process, const std::string& bytes,
+                           std::vector<Envelope>& arrived);
   /// Disconnects a sender whose key was dropped from node.key.
   bool is_from_node(const zmq::message_t& part);
   void take(std::string_view routing_id, std::string_view bytes, std::vector<Envelope>& arrived);
