@@ -59,8 +59,11 @@ bool CopySurvey::is_surpassed(const std::vector<NodeId>& others, const std::vect
   bool any = false;
   for (const NodeId node : others) {
     const auto said = said_.find(node);
-    if (said == said_.end() || said->second.part != peer::CopyPart::follows) return false;
+    if (said == said_.end()) return false;
     const std::vector<EpochRange>& epochs = said->second.epochs;
+    // A snapshot cannot finish without a primary. An unreadable copy has no epochs, and may have more (D6).
+    if (said->second.part == peer::CopyPart::partial && !epochs.empty()) continue;
+    if (said->second.part != peer::CopyPart::follows) return false;
     any = any || (!contains(named, node) && head_of(epochs) > head_of(own_) &&
                   has_up_to(head_of(own_).seq, epochs, own_));
   }

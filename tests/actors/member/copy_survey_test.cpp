@@ -91,6 +91,10 @@ TEST_F(Survey, IsSurpassedOnceAllHaveToldAndOneHasAllOfItAndMore) {
   says(3, {});
   EXPECT_TRUE(survey_.is_surpassed(others, {NodeId{1}}));
   EXPECT_FALSE(survey_.is_surpassed(others, {NodeId{1}, NodeId{2}})) << "that one can lead itself";
+  says(3, {range(3, 7, 7)}, peer::CopyPart::partial);
+  EXPECT_TRUE(survey_.is_surpassed(others, {NodeId{1}})) << "an unfinished snapshot is not awaited";
+  says(3, {}, peer::CopyPart::partial);
+  EXPECT_FALSE(survey_.is_surpassed(others, {NodeId{1}})) << "an unreadable copy is";
   says(3, kOwn, peer::CopyPart::leads);
   EXPECT_FALSE(survey_.is_surpassed(others, {NodeId{1}}));
   says(3, kOwn);
