@@ -3,6 +3,7 @@
 #include <chrono>
 #include <cstdio>
 #include <cstring>
+#include <filesystem>
 #include <functional>
 #include <memory>
 #include <optional>
@@ -247,7 +248,10 @@ class ImportCommand final : public Command {
       progress.clear();
       warn_of_skipped_leases(importer.leased());
       if (!done) return report_stopped(done.error(), importer.done(), source_.only_missing, options.json);
-      return report_imported(importer, new_versions_, options.json);
+      std::error_code code;
+      const bool is_device =
+          std::filesystem::is_character_file(is_stdin ? "/dev/stdin" : path_, code);  // /dev/null
+      return report_imported(importer, new_versions_ && is_device, options.json);
     });
   }
 

@@ -376,6 +376,10 @@ class ImportTest(OneNodeTest):
                                   (["export-set-aside", self.folder], b"export --data")):
             self.assertIn(advice, self.distrikv(*arguments).stderr)
 
+    def test_new_versions_expects_no_records_from_dev_null(self):
+        self.assertEqual(self.distrikv("import", "--new-versions", "/dev/null").stderr, b"")
+        self.assertIn(b"no records", self.distrikv("import", "--new-versions").stderr)
+
     def test_a_stdin_that_cannot_be_read_is_no_empty_one(self):
         finished = subprocess.run(["sh", "-c", 'exec "$@" </tmp', "sh", os.path.join(PROGRAMS, "distrikv"), "import",
                                    "--node", self.node],
