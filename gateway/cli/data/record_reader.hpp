@@ -34,7 +34,7 @@ struct Record {
 struct Source {
   std::FILE* file = nullptr;
   Format format = Format::detect;
-  std::string encoding;  // of text, as iconv calls it; empty: by the first bytes
+  std::string encoding;       // of text, as iconv calls it; empty: by the first bytes
   bool only_missing = false;  // existing keys are skipped, so the first record of a key counts
 };
 
