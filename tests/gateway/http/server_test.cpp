@@ -240,12 +240,12 @@ TEST_F(Server, FinishesUploadsAndDownloadsBeforeItStops) {
   const std::string value(kMaxValueBytes, 'x');
   ask("PUT", path, value);
   backend.hold();
-  auto reader = connect();
-  reader.send(request("GET", path));
-  backend.await_held(1);
   const std::string put = request("PUT", path, "value");
   auto writer = connect();
   writer.send(put.substr(0, put.size() - 1));
+  auto reader = connect();
+  reader.send(request("GET", path));
+  backend.await_held(1);  // so the earlier connection has been accepted too
   const auto port = server().port();
   auto stopped = std::async(std::launch::async, [&] { server().stop(); });
   await_not_listening(port);
