@@ -36,7 +36,7 @@ constexpr std::size_t kMaxHealingTokens = 8 + kMaxNodes + kMaxShards * (4 + 3 * 
 constexpr std::size_t kMaxUserTokens = 7 + 3 * kMaxGrants;
 /// What the largest valid topology unpacks to, value by value: it bounds the memory of hostile input.
 constexpr std::size_t kMaxTokens = 32 + kMaxNodes * 10 + kMaxHealingTokens + 2 + kMaxRemovedNodes +
-                                   kMaxLastMoves * (8 + kMaxReplicas) +
+                                   kMaxLastMoves * (9 + 5 * kMaxReplicas) +
                                    kMaxShards * (14 + 2 * kMaxReplicas + 3 * (kMaxReplicas + 1)) + 5 * 4 +
                                    2 * kSlotCount * 4 + 1 + kMaxUsers * kMaxUserTokens + 1 + kMaxQuotas * 4;
 
@@ -171,11 +171,18 @@ void list_fields(auto& io, Is<ShardInfo> auto& m) {
   io.elements(at_most(m.store, StoreKind::memory), m.epoch, m.change, at_most(m.folders, kMaxReplicas + 1));
 }
 
+void list_fields(auto& io, Is<LastMove::EarlierHolder> auto& m) { io(m.node, m.at); }
+
 void list_fields(auto& io, Is<LastMove> auto& m) {
-  const std::size_t count = io.varying_array(m.holders.empty() ? 5 : 6);
+  const auto fields = [&]() -> std::size_t {
+    if (m.holders.empty()) return 5;
+    return m.earlier_holders.empty() ? 6 : 7;
+  };
+  const std::size_t count = io.varying_array(fields());
   io.elements(m.shard, m.at, m.gained, at_most(m.epochs, EpochList::kMaxRecentBytes));
-  if (count == 6) io.elements(at_most(m.holders, kMaxReplicas + 1));
-  io.require(count == (m.holders.empty() ? 5 : 6));
+  if (count >= 6) io.elements(at_most(m.holders, kMaxReplicas + 1));
+  if (count == 7) io.elements(at_most(m.earlier_holders, kMaxReplicas));
+  io.require(count == fields());
 }
 
 void list_fields(auto& io, Is<Keeper> auto& m) { io(m.node, m.incarnation, m.since); }

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "topology/members.hpp"
+
 namespace dkv {
 
 const LastMove& last_move_of(const Topology& topology, ShardId shard) {
@@ -11,8 +13,15 @@ const LastMove& last_move_of(const Topology& topology, ShardId shard) {
   return found == topology.last_moves.end() ? kNoMove : *found;
 }
 
+Position held_by(const LastMove& move, NodeId node) {
+  if (contains(move.holders, node)) return move.at;
+  const auto found = std::ranges::find(move.earlier_holders, node, &LastMove::EarlierHolder::node);
+  return found == move.earlier_holders.end() ? Position{} : found->at;
+}
+
 void record_move(Topology& topology, ShardId shard, Position at, std::string epochs) {
   if (!topology.format_9) return;
+  const LastMove before = last_move_of(topology, shard);
   std::vector<LastMove>& moves = topology.last_moves;
   std::erase_if(moves, [&](const LastMove& move) { return move.shard == shard; });
   if (moves.size() == kMaxLastMoves) {
@@ -23,6 +32,11 @@ void record_move(Topology& topology, ShardId shard, Position at, std::string epo
   if (const ShardInfo* info = topology.find_shard(shard)) {
     moves.back().holders = info->in_sync;
     moves.back().holders.push_back(info->primary);
+    for (const NodeId node : info->replicas) {
+      const Position held = held_by(before, node);
+      if (held != Position{} && !contains(info->in_sync, node))
+        moves.back().earlier_holders.push_back({node, held});
+    }
   }
   const auto has_epochs = [](const LastMove& move) { return !move.epochs.empty(); };
   if (std::cmp_greater(std::ranges::count_if(moves, has_epochs), kMaxLastMovesWithEpochs))

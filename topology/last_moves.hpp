@@ -20,6 +20,9 @@ inline constexpr std::size_t kMaxLastMovesWithEpochs = 16;
 /// All zero if there is none.
 const LastMove& last_move_of(const Topology& topology, ShardId shard);
 
+/// The position of the last migration for which `node` was in sync. Zero if there is none.
+Position held_by(const LastMove& move, NodeId node);
+
 /// Records that `shard` has just gained or lost slots. `at` is a committed event of
 /// its log. Does nothing before format 9.
 void record_move(Topology& topology, ShardId shard, Position at, std::string epochs = {});

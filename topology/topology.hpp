@@ -123,6 +123,13 @@ struct LastMove {
   Epoch gained;  // the epoch that the destination began with that migration
   std::string epochs{};  // if it was left without slots: its EpochList::recent(), encoded
   std::vector<NodeId> holders{};  // its primary and in-sync replicas of that time, which all had `at`
+  /// A member that is not among `holders`, and the last migration for which it was.
+  struct EarlierHolder {
+    NodeId node;
+    Position at;
+    bool operator==(const EarlierHolder&) const = default;
+  };
+  std::vector<EarlierHolder> earlier_holders{};
   bool operator==(const LastMove&) const = default;
 };
 

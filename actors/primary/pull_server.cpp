@@ -53,9 +53,8 @@ bool PullServer::may_hold_migrated_records(NodeId replica, const peer::PullReque
   // A registered folder must learn that it has diverged, so that it can contest (R23).
   if (epochs.excludes(request.from, request.name))
     return is_forgotten && folder_of(*state_.shard, replica) == nullptr;
-  const LastMove& last = last_move_of(*state_.topology, state_.self.shard);
-  const bool is_rolled_back = request.from < last.at && contains(last.holders, replica);
-  return is_forgotten || (is_rolled_back && !epochs.excludes(last.at, 0));
+  const Position held = held_by(last_move_of(*state_.topology, state_.self.shard), replica);
+  return is_forgotten || (request.from < held && !epochs.excludes(held, 0));
 }
 
 bool PullServer::on_log_read(LogRead& read, Effects& out) {
