@@ -28,12 +28,22 @@ enum class FormerVerdict : std::uint8_t {
   covered,      ///< other copies have its writes
 };
 
+/// Whether any shard was. True also if the topology knows of no migration of `shard`.
+inline bool was_cut_since_last_move(const Topology& topology, ShardId shard) {
+  const Epoch moved = last_move_of(topology, shard).gained;
+  return std::ranges::any_of(topology.shards, [&](const ShardInfo& one) { return one.cut >= moved; });
+}
+
 /// `epochs` returns the copy's own list. Only a copy of a removed shard needs it.
 inline FormerVerdict judge_former_copy(const Topology& topology, ShardId shard, Position head,
                                        Position committed, const std::function<EpochList()>& epochs,
                                        SafetyRule need_proof = {}) {
   const ShardInfo* current = topology.find_shard(shard);
   if (topology.format_9 && current != nullptr && head.epoch > current->epoch) return FormerVerdict::ahead;
+  // An earlier cut has lost nothing that this copy has, if the copy saw its shard emptied.
+  if (current == nullptr && !was_cut_since_last_move(topology, shard) &&
+      has_same_moves(topology, shard, head, epochs()))
+    return FormerVerdict::covered;
   if (may_hold_lost_writes(topology, shard, head.epoch)) return FormerVerdict::cut;
   if (!topology.format_9 || !need_proof) return FormerVerdict::covered;
   if (current != nullptr) return FormerVerdict::ask_primary;
@@ -54,9 +64,8 @@ inline std::optional<bool> must_keep_former_copy(FormerVerdict verdict, bool is_
 /// does not tell, unless it follows the removal of the shard (N10), or the register never removed the shard.
 inline bool is_of_other_history(const Topology& topology, ShardId shard, FormerVerdict verdict) {
   if (verdict != FormerVerdict::cut) return true;
-  const Epoch emptied = last_move_of(topology, shard).gained;
   return topology.format_9 && topology.find_shard(shard) == nullptr &&
-         std::ranges::any_of(topology.shards, [&](const ShardInfo& one) { return one.cut >= emptied; });
+         was_cut_since_last_move(topology, shard);
 }
 
 }  // namespace dkv
