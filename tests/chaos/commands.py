@@ -68,8 +68,8 @@ class Commands:
             self.journal.violation("crash", f"distrikv {line} exited with {code}: {output}")
         topology = self.cluster.look()
         version = output.rpartition("done, in topology version ")[2].strip()
-        # In a later version another command may have undone the effect.
-        if code == 0 and effect and version == str(topology["version"]) and not effect(topology):
+        # In a later version another command may have undone the effect. `rebalance` names such a version after its handovers.
+        if code == 0 and effect and "handed over " not in output and version == str(topology["version"]) and not effect(topology):
             self.journal.violation("command", f"distrikv {line} reported success without effect: {topology}")
         return code == 0
 
