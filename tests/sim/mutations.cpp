@@ -337,7 +337,7 @@ const std::vector<Mutation>& mutations() {
        [](NodeOptions& o) { o.primary.moves.same_placement = SafetyRule::disabled(); }, 0,
        "move-is-restarted"},
       {"M13 same-placement", "the same, in random runs",
-       [](NodeOptions& o) { o.primary.moves.same_placement = SafetyRule::disabled(); }, 331},
+       [](NodeOptions& o) { o.primary.moves.same_placement = SafetyRule::disabled(); }, 300},
       {"M14 owner-expires", "the destination expires records that it does not own yet",
        [](NodeOptions& o) { o.primary.moves.owner_expires = SafetyRule::disabled(); }, 0,
        "keys-expire-during-a-move"},
