@@ -30,6 +30,7 @@ class Authority {
   void set_lease(TimePoint until) { lease_until_ = until; }
   void set_handing_over(bool is_handing_over) { is_handing_over_ = is_handing_over; }
   void set_leaving(bool is_leaving) { is_leaving_ = is_leaving; }
+  void set_refusing(bool is_refusing) { is_refusing_ = is_refusing; }
 
   Phase phase() const { return phase_; }
   /// Empty unless it has failed.
@@ -58,7 +59,7 @@ class Authority {
   /// Fetch migrating slots, and delete those that have left.
   bool may_migrate(TimePoint now) const { return may_write() && may_reply(now) && !state_.lacks_copies(); }
   /// L6: acknowledge the renewal of any key's lease.
-  bool may_renew(TimePoint now) const { return may_expire(now) && !state_.lacks_copies(); }
+  bool may_renew(TimePoint now) const { return may_expire(now) && !state_.lacks_copies() && !is_refusing_; }
   /// Hold the open frame for group commit. A handover, a stop and a hold of slots wait for the last commit.
   bool may_hold_frame() const { return !is_handing_over_ && !is_leaving_ && !migration_.is_holding(); }
 
@@ -69,6 +70,7 @@ class Authority {
   TimePoint lease_until_{};
   bool is_handing_over_ = false;
   bool is_leaving_ = false;
+  bool is_refusing_ = false;
   std::string failure_;
 };
 

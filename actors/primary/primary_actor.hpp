@@ -45,6 +45,8 @@ class PrimaryActor : public Actor {
   void set_handing_over(bool is_handing_over) { core_.authority.set_handing_over(is_handing_over); }
   /// While it hands over or its node stops, requests that ask to wait are refused, also the parked ones.
   void set_leaving(bool is_leaving);
+  /// Its member refuses requests before they arrive here, so holders cannot renew their leases (L6).
+  void set_refusing(bool is_refusing) { core_.authority.set_refusing(is_refusing); }
   /// A replica without known damage can take over. So a request that meets damage is worth a retry.
   void set_has_successor(bool has_successor) { requests_.set_has_successor(has_successor); }
   /// M5: the shard has gained slots, and with them a new epoch. Pending requests are not affected.

@@ -68,6 +68,10 @@ TEST(EverythingSeeds, ARolledBackReplicaThatMissedTheLastMigrationSavesItsKeys) 
   EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 10'301'955}).plan).violations), "");
 }
 
+TEST(EverythingSeeds, AHolderSurvivesTheSlowDropOfALastReplica) {
+  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 10'300'655}).plan).violations), "");
+}
+
 TEST(EverythingSeeds, DrawEveryFaultMostlyAtTheNewestFormat) {
   std::set<Fault> faults;
   std::uint64_t newest = 0;
