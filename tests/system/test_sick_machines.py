@@ -127,7 +127,9 @@ class BadLink(ThreeMachines):
             self.assertEqual(self.nodes.stop(HEALTHY[1]), 0)
             with sickness.thin_link(SICK, mbit_per_s=2):
                 self.nodes.start(HEALTHY[1])
-                self.expect_shards(lambda shard: shard["primary"] != SICK, "healthy nodes lead all shards")
+                eventually(lambda: any(shard["primary"] != SICK for shard in self.shards()), "a shard leaves the thin link")
+                # The link can carry the writes of the last shard to both replicas. That shard need not move.
+                self.expect_shards(lambda shard: set(HEALTHY) <= {shard["primary"], *shard["in_sync"]}, "both healthy nodes are in sync")
                 self.expect_writes()
         self.expect_nothing_lost()
 
