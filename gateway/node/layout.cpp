@@ -16,9 +16,9 @@ constexpr Duration kEndsAfter = 3s;
 
 }  // namespace
 
-Layout::Layout(const DataFolder& data, NodeId self, const Topology& begins_with, Actions actions)
-    : data_(data), self_(self), actions_(std::move(actions)) {
-  for (const ShardInfo& shard : begins_with.shards) {
+Layout::Layout(const DataFolder& data, NodeId self, TopologyPtr begins_with, Actions actions)
+    : data_(data), self_(self), first_(std::move(begins_with)), actions_(std::move(actions)) {
+  for (const ShardInfo& shard : first_->shards) {
     if (is_member(shard, self_)) copies_.emplace(shard.id, Copy{shard.name});
   }
   if (const auto saved = read_saved_state(data_.path()); saved && saved->chosen)
@@ -33,6 +33,11 @@ void Layout::learn(const TopologyPtr& topology) {
 TopologyPtr Layout::newest() {
   const std::lock_guard lock(mutex_);
   return newest_;
+}
+
+TopologyPtr Layout::known() {
+  const std::lock_guard lock(mutex_);
+  return newest_ ? newest_ : first_;
 }
 
 bool Layout::save(const Topology& topology) {

@@ -24,12 +24,14 @@ class Layout {
   };
 
   /// `begins_with`: whose copies run already.
-  Layout(const DataFolder& data, NodeId self, const Topology& begins_with, Actions actions);
+  Layout(const DataFolder& data, NodeId self, TopologyPtr begins_with, Actions actions);
 
   /// From any thread, without waiting.
   void learn(const TopologyPtr& topology);
   /// From any thread. Null until the node has read the register.
   TopologyPtr newest();
+  /// From any thread. The newest, or else the one that the node began with.
+  TopologyPtr known();
   /// Saves the topology if commands have changed it. False if that fails.
   bool save(const Topology& topology);
   /// Every second or so: waits for disks. False: the cluster has removed or forgotten this node.
@@ -49,6 +51,7 @@ class Layout {
 
   const DataFolder& data_;
   NodeId self_;
+  const TopologyPtr first_;
   Actions actions_;
   std::mutex mutex_;
   TopologyPtr newest_;  // under the mutex

@@ -4,7 +4,6 @@
 #include <atomic>
 #include <chrono>
 #include <cstdlib>
-#include <mutex>
 #include <optional>
 #include <thread>
 
@@ -18,9 +17,7 @@
 #include "gateway/diagnosis/cluster_monitor.hpp"
 #include "gateway/http/server/server.hpp"
 #include "gateway/node/bootstrap/addresses.hpp"
-#include "gateway/node/bootstrap/discovery.hpp"
 #include "gateway/node/bootstrap/foreign_nodes.hpp"
-#include "gateway/node/bootstrap/forgotten_node.hpp"
 #include "gateway/node/bootstrap/new_clients.hpp"
 #include "gateway/node/bootstrap/registered_host.hpp"
 #include "gateway/node/copy_placement.hpp"
@@ -46,12 +43,12 @@
 #include "gateway/node/repair/repairs.hpp"
 #include "gateway/node/shard_storage.hpp"
 #include "gateway/node/threads/thread_advisor.hpp"
+#include "gateway/node/topology_review.hpp"
 #include "messages/compat.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/fills.hpp"
 #include "topology/inner.hpp"
 #include "topology/members.hpp"
-#include "topology/removed_nodes.hpp"
 #include "topology/resolver.hpp"
 
 namespace dkv {
@@ -60,9 +57,7 @@ namespace {
 
 /// For the status that has_failed() asks for; a node that is busy for so long has not failed.
 constexpr std::chrono::milliseconds kStatusTimeout{1'000};
-constexpr std::chrono::seconds kAsksOthersAfter{10};
 constexpr std::chrono::seconds kOwnNameInterval{3};
-constexpr std::chrono::seconds kFirstAsksOthersAfter{3};
 /// Enough to hand a shard over and, if the new primary dies, to take it back.
 constexpr std::chrono::seconds kDrainTimeout{3};
 constexpr std::chrono::milliseconds kDrainStep{10};
@@ -75,12 +70,6 @@ Result<std::unique_ptr<Disk>> open_keeper(const DataFolder& data) {
   return std::unique_ptr<Disk>(std::make_unique<PosixDisk>(std::move(*folder)));
 }
 
-/// False while the copy is being opened, and if it cannot be read.
-bool knows_its_keys(const MemberStatus& copy) {
-  const compat::State state = compat::state_of(copy);
-  return copy.damage.empty() && (copy.ready || state == compat::State::other);
-}
-
 class RunningNode final : public Node {
  public:
   RunningNode(const NodeSetup& setup, DataFolder data)
@@ -88,7 +77,7 @@ class RunningNode final : public Node {
         self_(*setup.first.topology->find_node(setup.options.node)),
         data_(std::move(data)),
         identity_(data_.path(), setup.first.identity),
-        layout_(data_, self_.id, *setup.first.topology,
+        layout_(data_, self_.id, setup.first.topology,
                 {.start = [this](const ShardInfo& shard) { return start_copy(shard); },
                  .end = [this](ShardId id, const std::string& name) { end_copy(id, name); },
                  .warn = [this](const std::string& why) { setup_.log(LogLevel::warning, why); }}),
@@ -105,7 +94,8 @@ class RunningNode final : public Node {
                 .on_news = [this](const WatchNews& news) { tell(news); },
                 .measures = options_.measures,
                 .on_topology = [this](const TopologyPtr& topology) { learn(topology); },
-                .on_introduction = [this](const ReportedTopology& reported) { take_introduction(reported); },
+                .on_introduction =
+                    [this](const ReportedTopology& reported) { review_.take_introduction(reported); },
                 .accepted = setup.first.accepted,
                 .access = setup.security.access(),
                 .listen = setup.first.address,
@@ -155,7 +145,7 @@ class RunningNode final : public Node {
     // In a secure cluster, another cluster's node fails the client's certificate check.
     if (!setup_.security.access())
       foreign_.emplace(
-          self_.id, [this] { return known(); }, identity_);
+          self_.id, [this] { return layout_.known(); }, identity_);
     HttpServerOptions http = http_options(self_, setup_, memory_.budgets(), foreign_);
     http.loops = options_.threads;
     http.cores = static_cast<std::size_t>(cores_.usable());
@@ -176,12 +166,12 @@ class RunningNode final : public Node {
   }
 
   void drain() override {
-    const TopologyPtr before = known();
+    const TopologyPtr before = layout_.known();
     world_.announce_stop();
     const auto deadline = std::chrono::steady_clock::now() + kDrainTimeout;
     while (!have_members_stopped() && std::chrono::steady_clock::now() < deadline)
       std::this_thread::sleep_for(kDrainStep);
-    const TopologyPtr after = known();
+    const TopologyPtr after = layout_.known();
     const bool handed_over =
         std::any_of(before->shards.begin(), before->shards.end(), [&](const ShardInfo& shard) {
           const ShardInfo* now = after->find_shard(shard.id);
@@ -214,15 +204,9 @@ class RunningNode final : public Node {
   State tend() override {
     exit_if_files_are_lost();
     save_identity();
-    if (is_outdated_by(introduced(), false)) return State::outdated;
-    if (!setup_.security.reload()) {
-      discovered_ = {};
-      return State::rekeyed;
-    }
-    if (has_lost_new_hosts_ || has_own_name_moved()) {
-      discovered_ = {};
-      return State::moved;
-    }
+    if (const auto newer = review_.check_introductions()) return restart_from(*newer);
+    if (!setup_.security.reload()) return State::rekeyed;
+    if (has_lost_new_hosts_ || has_own_name_moved()) return State::moved;
     new_clients_.tend(*this, layout_.newest());
     data_.tend_ballast();
     const NodeResources resources = resources_of(data_);
@@ -243,7 +227,7 @@ class RunningNode final : public Node {
     former_copies_->tend(runtime::boot_now());
     const auto status = this->status();
     if (!status) return State::serves;
-    if (has_lost_its_cluster(*status)) return State::outdated;
+    if (const auto newer = review_.ask_others(*status)) return restart_from(*newer);
     return has_failed(status->members) ? State::failed : State::serves;
   }
 
@@ -261,10 +245,15 @@ class RunningNode final : public Node {
   }
 
  private:
+  State restart_from(const ReportedTopology& newer) {
+    discovered_ = newer;
+    return State::outdated;
+  }
+
   void start_probers() {
     disk_prober_ = start_disk_prober(data_.path() + "/" + DataFolder::kIdentityFile, options_.verdicts);
-    link_prober_ = start_link_prober(
-        {self_.id, [this] { return known(); }, coordinator_.node_client_options(), options_.verdicts});
+    link_prober_ = start_link_prober({self_.id, [this] { return layout_.known(); },
+                                      coordinator_.node_client_options(), options_.verdicts});
   }
 
   /// An orderly stop would write new files, and the next start would refuse a folder that has only those.
@@ -355,11 +344,6 @@ class RunningNode final : public Node {
     http_->announce(announced);
   }
 
-  TopologyPtr known() {
-    const TopologyPtr newest = layout_.newest();
-    return newest ? newest : setup_.first.topology;
-  }
-
   void take_identity(const ClusterIdentity& identity) {
     if (identity_.set(identity)) setup_.wake();
   }
@@ -369,61 +353,6 @@ class RunningNode final : public Node {
     if (!saved && !has_unsaved_identity_)
       setup_.log(LogLevel::warning, "cannot save the cluster's identity: " + saved.error().message);
     has_unsaved_identity_ = !saved;
-  }
-
-  void take_introduction(const ReportedTopology& introduction) {
-    {
-      const ClusterIdentity own = identity_.get();
-      const auto rank = [&](const ReportedTopology& one) {
-        return std::pair(!one.is_foreign_to(own), one.topology->version);
-      };
-      const std::lock_guard lock(introduced_mutex_);
-      if (!introduced_.topology || rank(introduction) > rank(introduced_)) introduced_ = introduction;
-    }
-    if (known()->layout == 0) setup_.wake();  // this node may be serving a second cluster
-  }
-
-  ReportedTopology introduced() {
-    const std::lock_guard lock(introduced_mutex_);
-    return introduced_;
-  }
-
-  /// A node that reads the register learns of changes from there, and needs no restart.
-  bool is_outdated_by(const ReportedTopology& reported, bool is_cut_off) {
-    const TopologyPtr& other = reported.topology;
-    if (other == nullptr || (other->layout == 0 && !layout_.is_forgotten_by(*other))) return false;
-    discovered_ = reported;
-    const TopologyPtr own = known();
-    if (other->find_node(self_.id) != nullptr && revives_removed_node(*other, *own)) return false;
-    if (own->layout == 0) {
-      const auto saved = read_saved_state(data_.path());
-      if (saved && has_split_from(*saved, reported)) return may_leave_for(*other);
-    }
-    return (is_cut_off || !layout_.newest()) && other->version > own->version && other->nodes != own->nodes &&
-           !reported.is_foreign_to(identity_.get());
-  }
-
-  /// A wiped node that has bootstrapped a second cluster cannot be told from a node of a new cluster with the
-  /// same file. So it returns to the first one only if it has no keys.
-  bool may_leave_for(const Topology& first) {
-    const auto status = this->status(true);
-    if (!status || !std::all_of(status->members.begin(), status->members.end(), knows_its_keys)) return false;
-    const auto has_keys = [](const MemberStatus& copy) { return copy.usage.keys > 0; };
-    // Without copies, it may be a keeper that other nodes' keys depend on.
-    if (status->members.empty() ? status->isolated
-                                : std::none_of(status->members.begin(), status->members.end(), has_keys))
-      return true;
-    if (!std::exchange(has_refused_to_leave_, true)) {
-      const auto other = std::find_if(first.nodes.begin(), first.nodes.end(),
-                                      [&](const NodeInfo& node) { return node.name != self_.name; });
-      setup_.log(
-          LogLevel::error,
-          "another cluster from the same topology file expects this node at " + self_.peer +
-              ". This node has data of its own, so it does not join. To join, export the keys that you "
-              "need, stop the node, empty its data folder, and start it with --join " +
-              (other != first.nodes.end() ? *other : first.nodes.front()).rpc);
-    }
-    return false;
   }
 
   bool has_own_name_moved() {
@@ -452,34 +381,13 @@ class RunningNode final : public Node {
     setup_.wake();
   }
 
-  /// Nobody calls a node that was removed or moved while it was cut off, so it asks.
-  bool has_lost_its_cluster(const NodeStatus& status) {
-    const auto now = std::chrono::steady_clock::now();
-    const bool misses_keepers =
-        status.isolated || !std::ranges::all_of(status.keepers, &KeeperStatus::reached);
-    if (misses_keepers && now < asks_others_at_) return false;
-    asks_others_at_ = now + kAsksOthersAfter;
-    if (!misses_keepers) return false;
-    const ClusterIdentity own = identity_.get();
-    if (!status.isolated)
-      return is_outdated_by(ask_silent_keepers(setup_.security, *known(), self_.id, status.keepers, own),
-                            true);
-    if (is_outdated_by(introduced(), true)) return true;
-    const NewHosts& hosts = setup_.options.new_hosts;
-    if (hosts.empty()) return is_outdated_by(ask_other_nodes(setup_.security, *known(), self_.name, own), true);
-    const ReportedTopology told = ask_moved_nodes(setup_.security, *known(), self_.name, own, hosts, {});
-    if (!told.is_other_site_of(own)) return is_outdated_by(told, true);
-    discovered_ = {};  // the restart asks them again, and takes their site
-    return true;
-  }
-
   void warn_if_over_budget() {
     if (const auto fits = memory_.check(); !fits) setup_.log(LogLevel::warning, fits.error().message);
   }
 
   Result<void> start_copy(const ShardInfo& shard) {
     memory_.add_copy(shard);
-    placement_.learn(*known());
+    placement_.learn(*layout_.known());
     // A rebuilt copy must not inherit the acknowledgements of the one that it replaces.
     NodeOptions options = options_;
     options.process = random_number();
@@ -515,7 +423,7 @@ class RunningNode final : public Node {
 
   /// What a new copy would need beyond this one, while compression is off. A removed copy gets no successor.
   std::uint64_t expansion_bytes(const std::string& name, const ShardMeasures& copy) {
-    const TopologyPtr topology = known();
+    const TopologyPtr topology = layout_.known();
     const ShardInfo* shard = topology->find_shard(name);
     const bool expands = !topology->compression && shard != nullptr && is_member(*shard, self_.id);
     return expands ? copy.compression_saved_bytes.value() : 0;
@@ -532,7 +440,7 @@ class RunningNode final : public Node {
     if (status) amend(*status);
     NodeLevels levels = levels_of(data_);
     levels.budgets = budget_monitor_.levels();
-    levels.topology = known();
+    levels.topology = layout_.known();
     levels.start_time = began_;
     levels.slow_requests = slow_log_->slow_count();
     levels.large_requests = slow_log_->large_count();
@@ -651,8 +559,7 @@ class RunningNode final : public Node {
   Layout layout_;
   Repairs repairs_;
   DiskRecovery recovery_{data_, setup_.log};
-  std::mutex introduced_mutex_;
-  ReportedTopology introduced_;  // the newest, of this cluster if there is one; under the mutex
+  TopologyReview review_{setup_, self_, layout_, identity_, [this] { return status(true); }};
   ReportedTopology discovered_;
   NewClients new_clients_{setup_};
   const bool has_new_clients_ = new_clients_.is_pending();  // for any thread
@@ -675,12 +582,10 @@ class RunningNode final : public Node {
   const double began_ =
       std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();
   std::chrono::steady_clock::time_point started_ = std::chrono::steady_clock::now();
-  std::chrono::steady_clock::time_point asks_others_at_ = started_ + kFirstAsksOthersAfter;
   std::chrono::steady_clock::time_point resolves_own_name_at_ = started_ + kOwnNameInterval;
   bool lasts_ = false;
   bool failed_ = false;
   bool has_unsaved_identity_ = false;
-  bool has_refused_to_leave_ = false;
 };
 
 }  // namespace
