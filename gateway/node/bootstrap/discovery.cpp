@@ -73,14 +73,6 @@ Result<ReportedTopology> topology_among(const NodeSecurity& security, const std:
   return found;
 }
 
-void add_endpoints(const Topology& topology, const std::string& self, std::vector<std::string>& endpoints) {
-  for (const NodeInfo& node : topology.nodes) {
-    std::string endpoint = inner_addresses(node).rpc;
-    if (node.name != self && std::find(endpoints.begin(), endpoints.end(), endpoint) == endpoints.end())
-      endpoints.push_back(std::move(endpoint));
-  }
-}
-
 Result<void> add_node_through(const NodeSecurity& security, const std::string& endpoint,
                               const Lineage& cluster, const std::string& node, std::vector<std::string> names,
                               const std::string& zone) {
@@ -122,6 +114,14 @@ Error refused_join(const NodeSecurity& security, const std::string& node, const 
 }
 
 }  // namespace
+
+void add_endpoints(const Topology& topology, const std::string& self, std::vector<std::string>& endpoints) {
+  for (const NodeInfo& node : topology.nodes) {
+    std::string endpoint = inner_addresses(node).rpc;
+    if (node.name != self && std::find(endpoints.begin(), endpoints.end(), endpoint) == endpoints.end())
+      endpoints.push_back(std::move(endpoint));
+  }
+}
 
 Error unknown_node(const std::string& source, const Topology& topology, const std::string& node) {
   std::string names;

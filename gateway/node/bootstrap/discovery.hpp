@@ -18,6 +18,9 @@ struct TopologyAnswer {
   Result<ReportedTopology> reported;
 };
 
+/// Appends the rpc endpoints of all nodes but `self`, unless they are listed already.
+void add_endpoints(const Topology& topology, const std::string& self, std::vector<std::string>& endpoints);
+
 /// Asks all these rpc endpoints at once. Also reaches nodes that are waiting to form a cluster.
 std::vector<TopologyAnswer> ask_each_for_topology(const NodeSecurity& security,
                                                   const std::vector<std::string>& endpoints);

@@ -44,9 +44,7 @@ Result<ReportedTopology> rejoin_if_forgotten(const TopologySources& sources, con
       "the cluster does not know this node, and has not removed it: its machines were rolled back. Joining "
       "it again");
   std::vector<std::string> seeds;
-  for (const NodeInfo& node : cluster.nodes) {
-    if (&node != namesake) seeds.push_back(inner_addresses(node).rpc);
-  }
+  add_endpoints(cluster, options.node, seeds);
   auto joined = join_cluster(sources.security, seeds, options.node,
                              {self->http, self->rpc, self->events, self->peer, self->watch}, sources.listen,
                              options.new_hosts, self->zone);
