@@ -1,18 +1,17 @@
 #include "gateway/node/former_copies.hpp"
 
 #include <algorithm>
-#include <fstream>
 #include <utility>
 #include <vector>
 
 #include "actors/log/log_history.hpp"
 #include "actors/replica/former_copy.hpp"
-#include "actors/runtime/posix_disk.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
 #include "actors/store/reserved/reserved_summary.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "gateway/node/folder/copy_markers.hpp"
 #include "gateway/node/folder/delete_copy.hpp"
+#include "gateway/node/folder/small_file.hpp"
 #include "gateway/node/folder/survey_log.hpp"
 
 namespace dkv {
@@ -55,6 +54,10 @@ EpochList stored_epochs(const std::filesystem::path& folder, ShardId shard) {
   return list ? *list : EpochList{};
 }
 
+Result<void> mark_as_diverged(const std::filesystem::path& folder) {
+  return write_small_file(folder / kDivergedFile, "");
+}
+
 }  // namespace
 
 FormerCopies::FormerCopies(const DataFolder& data, ClientOptions client,
@@ -65,6 +68,10 @@ FormerCopies::FormerCopies(const DataFolder& data, ClientOptions client,
 
 void FormerCopies::tend(TimePoint now) {
   if (review_.valid() && review_.wait_for(0s) != std::future_status::ready) return;
+  std::erase_if(unmarked_, [](const std::filesystem::path& folder) {
+    std::error_code code;
+    return (!std::filesystem::exists(folder, code) && !code) || mark_as_diverged(folder);
+  });
   const std::map<std::filesystem::path, std::string> folders = data_.former_copies();
   std::erase_if(copies_, [&](const auto& copy) { return !folders.contains(copy.first); });
   for (const auto& [folder, shard_name] : folders) {
@@ -101,7 +108,7 @@ void FormerCopies::review() {
 }
 
 void FormerCopies::dispose_of(const std::filesystem::path& folder, Copy& copy, const ClusterView& view,
-                              Observer& client) const {
+                              Observer& client) {
   const auto log = [&](LogLevel level, const std::string& text) {
     log_(level, "shard " + copy.shard_name + ": " + text);
   };
@@ -126,15 +133,17 @@ void FormerCopies::dispose_of(const std::filesystem::path& folder, Copy& copy, c
       log(LogLevel::info, "the removed copy stays in " + folder.string() + " until the other copies serve");
     return;
   }
+  Result<void> marked;
   if (!*must_keep) {
     const auto deleted = delete_copy(folder);
     if (deleted) return log(LogLevel::info, "deleted the removed copy");
     if (deleted.error().code != Errc::in_use) return log(LogLevel::warning, deleted.error().message);
   } else if (is_of_other_history(topology, id, verdict)) {
-    const bool is_marked = std::ofstream(folder / kDivergedFile).is_open() && sync_folder(folder);
-    if (!is_marked) log(LogLevel::warning, "cannot create " + (folder / kDivergedFile).string());
+    marked = mark_as_diverged(folder);
+    if (!marked) log(LogLevel::warning, marked.error().message);
   }
   const auto kept = data_.rename_aside(folder, DataFolder::kKeptPrefix + copy.shard_name);
+  if (kept && !marked) unmarked_.emplace_back(*kept);
   log(LogLevel::warning,
       kept ? "the removed copy may hold writes that the shard has lost. It is kept in " + *kept
            : kept.error().message);

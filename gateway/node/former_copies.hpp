@@ -10,6 +10,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "actors/runtime/actor.hpp"
 #include "gateway/client/options.hpp"
@@ -42,8 +43,7 @@ class FormerCopies {
   };
 
   void review();
-  void dispose_of(const std::filesystem::path& folder, Copy& copy, const ClusterView& view,
-                  Observer& client) const;
+  void dispose_of(const std::filesystem::path& folder, Copy& copy, const ClusterView& view, Observer& client);
 
   const DataFolder& data_;
   ClientOptions client_;
@@ -51,6 +51,7 @@ class FormerCopies {
   TimePoint review_at_{};
   Duration pause_{};
   std::map<std::filesystem::path, Copy> copies_;  // the review's, while one runs
+  std::vector<std::filesystem::path> unmarked_;   // likewise: kept folders that still lack kDivergedFile
   std::future<void> review_;                      // last, so that it ends first
 };
 

@@ -5,6 +5,7 @@ import pathlib
 import re
 import shutil
 
+import distrikv
 from nodes import Cluster, eventually
 from system_test import SystemTest
 
@@ -53,10 +54,6 @@ class Rollbacks(SystemTest):
     def keys_in(self, result):
         return {json.loads(line)["key"] for line in self.succeeds(result).splitlines()}
 
-    def keys_set_aside(self, cluster):
-        files = eventually(lambda: re.findall(r"distrikv export-set-aside (\S+)", cluster.cli("status").stdout), "status names a file")
-        return {key for file in files for key in self.keys_in(cluster.cli("export-set-aside", file))}
-
     def keys_kept(self, cluster, node, shard):
         """Those of a removed copy. Its folder is a problem until it is deleted."""
         kept = cluster.data(node) / f"kept-{shard}-1"
@@ -68,10 +65,23 @@ class Rollbacks(SystemTest):
         eventually(lambda: str(kept) not in cluster.cli("status").stdout, "the problem ends")
         return keys
 
-    def keys_reported(self, cluster):
-        """Those in the files and folders that node a's `status` reports as problems."""
-        commands = re.findall(r"^!.*distrikv (export.*)$", cluster.cli("status", through=["a"]).stdout, re.MULTILINE)
-        return {key for command in commands for key in self.keys_in(cluster.cli(*command.split()))}
+    def expect_reported(self, cluster, keys):
+        """They are in the files and folders that node a's `status` reports as problems."""
+        def reported():
+            commands = re.findall(r"^!.*distrikv (export.*)$", cluster.cli("status", through=["a"]).stdout, re.MULTILINE)
+            return {key for command in commands for key in self.keys_in(cluster.cli(*command.split()))}
+
+        eventually(lambda: keys <= reported(), "status reports all keys as a problem")
+
+    def keys_of_shard(self, cluster, name, keys):
+        slots = next(shard["slots"] for shard in cluster.http("a", "GET", "/v1/topology").json()["shards"] if shard["name"] == name)
+        owned = {key for key in keys if any(first <= distrikv.slot_of(key.encode()) <= last for first, last in slots)}
+        self.assertTrue(owned)
+        return owned
+
+    def overtake(self, cluster, node):
+        """Its history gets the higher topology version, and so wins."""
+        self.succeeds(cluster.cli("import", "--new-versions", "--timeout", "30", through=[node]))
 
     def version_at(self, cluster, node):
         return json.loads(cluster.http(node, "GET", "/v1/topology").body)["version"]
@@ -110,7 +120,7 @@ class Rollbacks(SystemTest):
     def test_a_trimmed_log_does_not_make_the_other_side_look_behind(self):
         cluster = self.three_nodes(SMALL_LOGS)
         self.snapshot(cluster)
-        self.succeeds(cluster.cli("import", "--new-versions", "--timeout", "30", text=""))  # c's topology will win
+        self.overtake(cluster, "c")
         cluster.wait_healthy()
         eventually(lambda: cluster.cli("failover", "s", "--to", "c").returncode == 0, "c leads")
         keys = self.write_to_all_copies(cluster, "first/", 50, "v" * 100_000)
@@ -129,8 +139,8 @@ class Rollbacks(SystemTest):
             versions.add(cluster.http("a", "PUT", "/v1/kv/k", b"v").headers["ETag"])
         self.assertGreater(len(versions), 2, "one in a thousand is the same by chance")
 
-    def test_a_copy_that_the_rolled_back_topology_does_not_know_is_kept(self):
-        cluster = self.three_nodes()
+    def forget_a_copy(self, cluster):
+        """Returns the keys that only node d has. It stays down."""
         cluster.join("d", "a")
         cluster.wait_ready("d")
         self.snapshot(cluster)
@@ -139,16 +149,30 @@ class Rollbacks(SystemTest):
         keys = self.write_to_all_copies(cluster, "first/", 5)
         self.roll_back(cluster, "abc")
         cluster.wait_ready(*"abc")
-        self.succeeds(cluster.cli("import", "--new-versions", "--timeout", "30", text=""))  # their topology will win
+        self.overtake(cluster, "a")
+        return keys
+
+    def test_a_copy_that_the_rolled_back_topology_does_not_know_is_kept(self):
+        cluster = self.three_nodes()
+        keys = self.forget_a_copy(cluster)
         cluster.start("d")
-        kept = self.keys_kept(cluster, "d", "s")
-        self.assertEqual(keys - kept, set())
+        self.assertEqual(keys - self.keys_kept(cluster, "d", "s"), set())
+
+    def test_a_kept_copy_becomes_a_problem_once_its_marker_can_be_written(self):
+        cluster = self.three_nodes()
+        keys = self.forget_a_copy(cluster)
+        (cluster.data("d") / "shard-s/diverged.new").mkdir()  # in the way of the temporary file
+        cluster.start("d")
+        self.wait_for_line(cluster, "d", "It is kept in")
+        self.assertFalse((cluster.data("d") / "kept-s-1/diverged").exists())
+        (cluster.data("d") / "kept-s-1/diverged.new").rmdir()
+        self.expect_reported(cluster, keys)
 
     def test_a_copy_is_kept_if_the_other_history_has_removed_its_shard(self):
         cluster = self.cluster({"s": ["a"], "t": ["b"]}, "a")
         self.succeeds(cluster.cli("heal", "after", "1h"))  # the first change needs every node
         self.snapshot(cluster)
-        self.succeeds(cluster.cli("import", "--new-versions", "--timeout", "30", text=""))  # b's topology will win
+        self.overtake(cluster, "b")
         cluster.wait_healthy()
         self.succeeds(cluster.cli("shard", "remove", "s", "--timeout", "1m"))
         self.wait_for_line(cluster, "a", "deleted the removed copy")
@@ -178,7 +202,7 @@ class Rollbacks(SystemTest):
         eventually(raise_version, "the version is raised")
         cluster.start("a")
         self.restore_snapshot(cluster, "b")
-        self.assertEqual(keys - self.keys_set_aside(cluster), set())
+        self.expect_reported(cluster, keys)
 
     def test_a_rolled_back_replica_saves_the_keys_that_have_migrated(self):
         cluster = self.cluster({"s": ["a", "b"]}, "c")
@@ -188,7 +212,7 @@ class Rollbacks(SystemTest):
         self.succeeds(cluster.cli("shard", "add", "t", "b", "c", "--timeout", "1m"))
         cluster.kill("b")
         self.restore_snapshot(cluster, "b")
-        self.assertEqual(keys - self.keys_set_aside(cluster), set())
+        self.expect_reported(cluster, keys)
 
     def test_a_removed_shard_is_kept_if_its_destination_was_rolled_back(self):
         cluster = self.cluster({"s": ["a"], "t": ["a"]}, "b")
@@ -205,7 +229,7 @@ class Rollbacks(SystemTest):
         cluster = self.cluster({"s": ["a"], "t": ["b"]}, "a")
         self.snapshot(cluster)
         self.succeeds(cluster.cli("shard", "add", "u", "b", "--timeout", "1m"))
-        self.write_to_all_copies(cluster, "first/", 30)
+        keys = self.keys_of_shard(cluster, "u", self.write_to_all_copies(cluster, "first/", 30))
         version = self.version_at(cluster, "a")
         cluster.stop("b")
         self.roll_back(cluster, "a")
@@ -219,11 +243,7 @@ class Rollbacks(SystemTest):
 
         eventually(restart, "a's topology is the newer one")
         cluster.start("b")
-        self.assertNotEqual(self.keys_kept(cluster, "b", "u"), set())
-
-    def overtake(self, cluster, node):
-        """Its history gets the higher topology version, and so wins."""
-        self.succeeds(cluster.cli("import", "--new-versions", "--timeout", "30", through=[node]))
+        self.assertEqual(keys - self.keys_kept(cluster, "b", "u"), set())
 
     def check_reused_shard_id(self, leave, come_back):
         cluster = self.cluster({"s": ["a"]}, "a")
@@ -231,7 +251,7 @@ class Rollbacks(SystemTest):
         cluster.wait_ready("b")
         self.snapshot(cluster)
         self.succeeds(cluster.cli("shard", "add", "first", "b", "--timeout", "1m"))
-        keys = self.write_to_all_copies(cluster, "first/", 30)
+        keys = self.keys_of_shard(cluster, "first", self.write_to_all_copies(cluster, "first/", 30))
         leave(cluster, "b")
         cluster.kill("a")
         self.restore_snapshot(cluster, "a")
@@ -240,7 +260,7 @@ class Rollbacks(SystemTest):
         self.succeeds(cluster.cli("shard", "add", "second", "a", "--timeout", "1m", through=["a"]))
         come_back(cluster, "b")
         eventually(lambda: not (cluster.data("b") / "shard-first").exists(), "b ends its copy")
-        eventually(lambda: keys & self.keys_reported(cluster), "status reports its keys as a problem")
+        self.expect_reported(cluster, keys)
 
     def test_a_starting_node_keeps_a_shard_whose_id_the_other_history_has_reused(self):
         self.check_reused_shard_id(Cluster.kill, Cluster.start)
@@ -258,7 +278,7 @@ class Rollbacks(SystemTest):
         cluster.join("b", "a")
         cluster.wait_ready("b")
         self.succeeds(cluster.cli("shard", "add", "t", "b", "--timeout", "1m"))
-        keys = self.write_to_all_copies(cluster, "first/", 30)
+        keys = self.keys_of_shard(cluster, "t", self.write_to_all_copies(cluster, "first/", 30))
         leave(cluster, "b")
         cluster.kill("a")
         self.restore_snapshot(cluster, "a")
@@ -266,7 +286,7 @@ class Rollbacks(SystemTest):
         if wins:
             self.overtake(cluster, "a")
         come_back(cluster, "b")
-        self.assertTrue(keys & self.keys_kept(cluster, "b", "t"))
+        self.assertEqual(keys - self.keys_kept(cluster, "b", "t"), set())
         cluster.kill("b")
         cluster.start("b")
         eventually(lambda: "2 of 2 nodes" in cluster.cli("status", through=["a"]).stdout, "b is a member")
@@ -294,7 +314,7 @@ class Rollbacks(SystemTest):
     def test_forgotten_nodes_with_a_majority_of_the_seats_join_again(self):
         cluster = self.three_nodes()
         self.snapshot(cluster)
-        keys = self.add_two_keepers(cluster)
+        keys = self.keys_of_shard(cluster, "t", self.add_two_keepers(cluster))
         for node in "de":
             cluster.freeze(node)
         cluster.kill(*"abc")
@@ -305,7 +325,7 @@ class Rollbacks(SystemTest):
             cluster.thaw(node)
         for node in "de":
             self.wait_for_line(cluster, node, "It is kept in")
-        eventually(lambda: keys & self.keys_reported(cluster), "status reports their keys")
+        self.expect_reported(cluster, keys)
 
     def test_removed_nodes_with_a_majority_of_their_old_seats_exit(self):
         cluster = self.three_nodes()
