@@ -173,7 +173,7 @@ class Machines(Cluster):
 
     def status(self) -> dict[str, Any]:
         status = json.loads(self.cli("status", "--json", "--timeout", "2").stdout)
-        return {"problems": [status["error"]["message"]], "shards": []} if "error" in status else status
+        return {"problems": [status["error"]["message"]], "nodes": [], "shards": []} if "error" in status else status
 
     def becomes_healthy(self) -> bool:
         return bool(poll(lambda: not self.status()["problems"], HEALTH_S, interval_s=0.5))
