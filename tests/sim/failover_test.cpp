@@ -56,6 +56,8 @@ INSTANTIATE_TEST_SUITE_P(Commands, FailoverScenario, testing::ValuesIn(command_s
                          [](const auto& one) { return test_name_of(one.param.name); });
 INSTANTIATE_TEST_SUITE_P(Sick, FailoverScenario, testing::ValuesIn(sick_scenarios()),
                          [](const auto& one) { return test_name_of(one.param.name); });
+INSTANTIATE_TEST_SUITE_P(Links, FailoverScenario, testing::ValuesIn(link_scenarios()),
+                         [](const auto& one) { return test_name_of(one.param.name); });
 INSTANTIATE_TEST_SUITE_P(Outcomes, FailoverScenario, testing::ValuesIn(outcome_scenarios()),
                          [](const auto& one) { return test_name_of(one.param.name); });
 INSTANTIATE_TEST_SUITE_P(Healing, FailoverScenario, testing::ValuesIn(heal_scenarios()),

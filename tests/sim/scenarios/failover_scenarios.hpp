@@ -41,6 +41,7 @@ const std::vector<Scenario>& move_scenarios();
 /// Of operators' commands.
 const std::vector<Scenario>& command_scenarios();
 const std::vector<Scenario>& sick_scenarios();
+const std::vector<Scenario>& link_scenarios();
 const std::vector<Scenario>& outcome_scenarios();
 const std::vector<Scenario>& full_disk_scenarios();
 const std::vector<Scenario>& backup_scenarios();

@@ -7,9 +7,16 @@
 
 #include "messages/compat.hpp"
 #include "tests/sim/clients/steady_writer.hpp"
+#include "tests/sim/scenarios/failover_scenarios.hpp"
 #include "tests/sim/scenarios/scenario_steps.hpp"
 
 namespace dkv::sim {
+
+inline constexpr Sickness kWrongMtu{.largest_message = 1'400};
+inline constexpr Sickness kThinLink{.time_per_byte = 1ms};
+inline constexpr Sickness kLossyLink{.lost_per_million = 100'000};
+
+inline rpc::Control zone_command() { return {rpc::ControlAction::set_zone, "", "node-3", {"far"}}; }
 
 struct Trio {
   explicit Trio(FailoverCluster& staged) : cluster(staged), world(staged.world()), writer(staged) {
@@ -113,5 +120,25 @@ struct Trio {
   std::map<NodeId, Volume*> volumes;
   std::uint64_t healthy = 0;
 };
+
+/// `first_keeper` 0 puts the keepers on other nodes, so that two copies can fail.
+template <auto kScript, bool kHasOneThread = false>
+Scenario on_trio(const char* name, std::size_t first_keeper = 1) {
+  return {
+      .name = name,
+      .script =
+          [](FailoverCluster& cluster) {
+            if (kHasOneThread) cluster.world().use_one_thread();
+            Trio trio(cluster);
+            kScript(trio);
+          },
+      .members = 3,
+      .first_keeper = first_keeper,
+      .shards = 3,
+      .spreads_slots = true,
+      .shares_nodes = true,
+      .resilience = true,
+      .set_limits = [](NodeOptions& options) { options.log_retain_bytes = NodeOptions().log_retain_bytes; }};
+}
 
 }  // namespace dkv::sim
