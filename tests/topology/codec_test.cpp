@@ -9,6 +9,7 @@
 #include "messages/codec/pack.hpp"
 #include "topology/check.hpp"
 #include "topology/extended_format.hpp"
+#include "topology/last_moves.hpp"
 #include "topology/placement.hpp"
 #include "topology/removed_nodes.hpp"
 
@@ -134,6 +135,25 @@ TEST(TopologyCodec, TransactionsNeedFormatSixWhichClientsDoNotSee) {
   EXPECT_TRUE(*decode_topology(encode(enabled)) == enabled);
   EXPECT_EQ(encode_for_clients(enabled), encode(before));
   EXPECT_EQ(cluster_id_of(enabled), cluster_id_of(before));
+}
+
+TEST(TopologyCodec, ALastMoveKeepsTheHoldersOfEarlierOnes) {
+  Topology topology = ring(2, 1);
+  topology.transactions = topology.resilience = topology.format_8 = topology.format_9 = true;
+  topology.placement = 1;
+  topology.goal = topology.slots;
+  topology.last_shard = topology.shards.back().id;
+  ShardInfo& shard = topology.shards.front();
+  const Position first{Epoch{1}, Seq{10}};
+  const Position second{Epoch{1}, Seq{20}};
+  shard.in_sync = shard.replicas;
+  record_move(topology, shard.id, first);
+  shard.in_sync.clear();
+  record_move(topology, shard.id, second);
+  const auto decoded = decode_topology(encode(topology));
+  ASSERT_TRUE(decoded) << decoded.error().message;
+  EXPECT_EQ(held_by(last_move_of(*decoded, shard.id), shard.primary), second);
+  EXPECT_EQ(held_by(last_move_of(*decoded, shard.id), shard.replicas.front()), first);
 }
 
 TEST(TopologyCodec, FormatNineNamesTheHistory) {

@@ -61,6 +61,18 @@ class Fork {
     await("the successor leads", [&] { return cluster.leader(kShard) == to; });
     cluster.run_for(1s);
   }
+  void empty_first_shard() const {
+    cluster.move_all(kShard, ShardId{2});
+    await("the slots have left", [&] { return std::ranges::count(cluster.newest()->slots, kShard) == 0; });
+    cluster.run_for(2s);
+  }
+  void return_one_slot() const {
+    SlotMap goal = cluster.newest()->slots;
+    goal[0] = kShard;
+    cluster.set_goal(goal, kC);
+    await("one slot has returned", [&] { return cluster.newest()->slots == goal; });
+    cluster.run_for(2s);
+  }
   void crash_all() const {
     for (const NodeInfo& node : world.topology().nodes) cluster.crash(node.id);
   }
@@ -337,14 +349,8 @@ void foreign_migration_ends_the_term(FailoverCluster& cluster) {
   fork.snapshot();
   fork.command(kB, {rpc::ControlAction::raise_epochs, "", "", {}, kFirstRaisedVersion});
   fork.await_leader();
-  cluster.move_all(kShard, ShardId{2});
-  fork.await("the slots have left", [&] { return std::ranges::count(cluster.newest()->slots, kShard) == 0; });
-  cluster.run_for(2s);
-  SlotMap goal = cluster.newest()->slots;
-  goal[0] = kShard;
-  cluster.set_goal(goal, kC);
-  fork.await("one slot has returned", [&] { return cluster.newest()->slots == goal; });
-  cluster.run_for(2s);
+  fork.empty_first_shard();
+  fork.return_one_slot();
   cluster.cut_off(kB, true);
   fork.roll_back({kA, kC});
   cluster.run_for(5s);
@@ -370,10 +376,7 @@ void deletes_of_a_lost_migration_prove_nothing(FailoverCluster& cluster) {
   if (How == Comeback::by_topology)
     fork.command(kC, {rpc::ControlAction::raise_epochs, "", "", {}, kFirstRaisedVersion});
   fork.await_leader();
-  cluster.move_all(kShard, ShardId{2});
-  fork.await("the slots have moved",
-             [&] { return std::ranges::count(cluster.newest()->slots, kShard) == 0; });
-  cluster.run_for(2s);
+  fork.empty_first_shard();
   cluster.crash(kA);
   fork.roll_back({kB, kC, kFourth, kKeeper});
   if (How == Comeback::alone) cluster.crash(kB);
@@ -405,6 +408,41 @@ void destination_is_rolled_back(FailoverCluster& cluster) {
   cluster.run_for(8s);
   fork.roll_back({kB, kC, kFourth});
   fork.reunite();
+}
+
+/// B was in sync while the records migrated, but not when one slot returned.
+void rolled_back_replica_has_missed_the_last_migration(FailoverCluster& cluster) {
+  Fork fork(cluster);
+  fork.write(10);
+  cluster.run_for(1s);
+  fork.snapshot();
+  fork.empty_first_shard();
+  cluster.crash(kB);
+  fork.await("B is dropped", [&] { return !in_sync(cluster, kB); });
+  fork.return_one_slot();
+  fork.roll_back({kB, kC, kFourth});
+  fork.reunite();
+}
+
+/// The destination was cut after the source's epoch began, but before it got the source's records.
+void earlier_cut_keeps_no_removed_copy(FailoverCluster& cluster) {
+  constexpr ShardId kDestination{2};
+  Fork fork(cluster);
+  cluster.crash(kFourth);
+  cluster.run_for(3s);
+  cluster.crash(kC);
+  fork.world.start(kFourth);
+  cluster.run_for(3s);
+  cluster.force_promotion(kDestination, kFourth);
+  fork.await("the forced copy leads", [&] { return cluster.leader(kDestination) == kFourth; });
+  fork.require(cluster.newest_of(kDestination).cut > cluster.newest_of(kShard).epoch, "there is no cut");
+  fork.world.start(kC);
+  cluster.run_for(5s);
+  fork.command(kC, {rpc::ControlAction::remove_shard, "shard-1", ""});
+  fork.await("the shard is removed", [&] { return cluster.newest()->find_shard(kShard) == nullptr; });
+  fork.reunite();
+  for (const NodeId node : {kA, kB})
+    fork.require(fork.world.old_folders(node, kShard).contents.empty(), "a removed copy is kept");
 }
 
 /// The fourth node was removed, but has an old topology with a higher version. Simulated connections open
@@ -497,6 +535,14 @@ const std::vector<Scenario>& history_scenarios() {
        .shards = 2},
       {.name = "rolled-back-replica-keeps-migrated-records",
        .script = destination_is_rolled_back<false>,
+       .keepers = 1,
+       .shards = 2},
+      {.name = "rolled-back-replica-has-missed-the-last-migration",
+       .script = rolled_back_replica_has_missed_the_last_migration,
+       .keepers = 1,
+       .shards = 2},
+      {.name = "earlier-cut-keeps-no-removed-copy",
+       .script = earlier_cut_keeps_no_removed_copy,
        .keepers = 1,
        .shards = 2},
       {.name = "rolled-back-copy-of-a-removed-shard-is-kept",

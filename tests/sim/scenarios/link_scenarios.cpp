@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "tests/sim/clients/lease_client.hpp"
 #include "tests/sim/scenarios/trio.hpp"
 
 namespace dkv::sim {
@@ -241,6 +242,27 @@ void rpc_port_is_closed(Trio& trio) {
   trio.expect(trio.cluster.newest()->version == version, "nothing moves");
 }
 
+/// L6. B returns while its drop is undecided. A can commit again, but still refuses renewals.
+void lease_outlasts_the_drop_of_the_last_replica(Trio& trio) {
+  trio.enable_probes();
+  trio.stop(kC);
+  trio.world.set_sickness(kB, kWrongMtu);
+  trio.cluster.run_for(5s);
+  LeaseClient holder(trio.cluster);
+  holder.grant(8s, std::string(LeaseHistory::kKeys) + "1");
+  trio.cluster.run_for(200ms);  // B has the whole log until the first renewal, so A does not give way
+  for (const Keeper& keeper : trio.world.topology().keepers)
+    trio.world.set_sickness(keeper.node, {.hangs_until = trio.world.now() + 10s});
+  trio.world.cut(kB, kA, true);
+  trio.cluster.run_for(1200ms);
+  trio.world.cut(kB, kA, false);
+  trio.cluster.run_for(9s);
+  trio.world.heal();
+  trio.await_all_in_sync();
+  trio.cluster.run_for(5s);
+  trio.expect(holder.has_lease(), "the holder keeps its lease");
+}
+
 Scenario with_large_values(Scenario scenario) {
   scenario.set_limits = [](NodeOptions& options) {
     const NodeOptions usual;
@@ -279,6 +301,7 @@ const std::vector<Scenario>& link_scenarios() {
       with_large_values(on_trio<thin_primary_beside_a_restart>("thin-primary-beside-a-restart")),
       on_trio<mtu_breaks_on_busy_machines>("mtu-breaks-on-busy-machines"),
       on_trio<rpc_port_is_closed>("rpc-port-is-closed"),
+      on_trio<lease_outlasts_the_drop_of_the_last_replica>("lease-outlasts-the-drop-of-the-last-replica", 0),
   };
   return kAll;
 }
