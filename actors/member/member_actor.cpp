@@ -171,7 +171,7 @@ void MemberActor::tick_primary(TimePoint now, Effects& out) {
   primary_->set_lease(in_sync_->lease_ends_at(now));
   primary_->set_handing_over(handover_.is_active());
   primary_->set_leaving(handover_.is_active() || stop_.is_active());
-  primary_->set_refusing(in_sync_->refuses_requests());
+  primary_->set_refusing(refusal_of({}, now).has_value());
   primary_->set_has_successor(in_sync_->has_sound_replica(now));
 }
 
