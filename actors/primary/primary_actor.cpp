@@ -34,11 +34,13 @@ void PrimaryActor::begin_epoch(Epoch epoch, std::uint64_t name, const ShardInfo&
   core_.commits.begin_epoch(epoch, gained, out);
   if (name == 0 || !core_.state.topology->format_9 || shard.store == StoreKind::memory) return;
   EpochList epochs = copy().reserved().epochs();
+  const Topology& topology = *core_.state.topology;
   // enter() precedes the topology that has the migration.
-  const Epoch last_move =
-      epoch == shard.gained ? epoch : last_move_of(*core_.state.topology, shard.id).gained;
-  epochs.add({epoch, name, after, shard.cut > after.epoch, last_move,
-              has_forgotten_migration(copy(), *core_.state.topology, shard.id)});
+  const Epoch last_move = epoch == shard.gained ? epoch : last_move_of(topology, shard.id).gained;
+  const bool is_cut = shard.cut > after.epoch;
+  const bool has_other_moves = has_forgotten_migration(copy(), topology, shard.id) ||
+                               (is_cut && !has_same_moves(topology, shard.id, after, epochs));
+  epochs.add({epoch, name, after, is_cut, last_move, has_other_moves});
   const std::string list = epochs.encode();
   core_.commits.append({EventType::put, kEpochsKey, list}, out);
 }

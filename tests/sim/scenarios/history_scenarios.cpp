@@ -424,6 +424,31 @@ void rolled_back_replica_has_missed_the_last_migration(FailoverCluster& cluster)
   fork.reunite();
 }
 
+/// The topology that C remembers wins, so A sets its records aside and deletes them. By the time that B
+/// returns, another rollback could have taken that file.
+void lagging_replica_keeps_records_of_lost_slots(FailoverCluster& cluster) {
+  constexpr NodeId kKeeper{5};
+  Fork fork(cluster);
+  fork.snapshot();
+  fork.command(kC, {rpc::ControlAction::raise_epochs, "", "", {}, kFirstRaisedVersion});
+  fork.await_leader();
+  cluster.crash(kB);
+  fork.await("B is dropped", [&] { return !in_sync(cluster, kB); });
+  fork.empty_first_shard();
+  cluster.cut_off(kC, true);
+  fork.roll_back({kA, kB, kFourth, kKeeper});
+  fork.await_leader();
+  fork.write(10);
+  cluster.crash(kB);
+  cluster.run_for(3s);
+  fork.write(3);
+  cluster.cut_off(kC, false);
+  fork.await("A saves its records", [&] { return !keys_set_aside(cluster, kA, kShard).empty(); });
+  cluster.run_for(3s);
+  fork.reunite();
+  fork.require(!keys_set_aside(cluster, kB, kShard).empty(), "B has given up records that no shard has");
+}
+
 /// The destination was cut after the source's epoch began, but before it got the source's records.
 void earlier_cut_keeps_no_removed_copy(FailoverCluster& cluster) {
   constexpr ShardId kDestination{2};
@@ -539,6 +564,10 @@ const std::vector<Scenario>& history_scenarios() {
        .shards = 2},
       {.name = "rolled-back-replica-has-missed-the-last-migration",
        .script = rolled_back_replica_has_missed_the_last_migration,
+       .keepers = 1,
+       .shards = 2},
+      {.name = "lagging-replica-keeps-records-of-lost-slots",
+       .script = lagging_replica_keeps_records_of_lost_slots,
        .keepers = 1,
        .shards = 2},
       {.name = "earlier-cut-keeps-no-removed-copy",
