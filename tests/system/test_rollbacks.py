@@ -65,13 +65,13 @@ class Rollbacks(SystemTest):
         eventually(lambda: str(kept) not in cluster.cli("status").stdout, "the problem ends")
         return keys
 
-    def expect_reported(self, cluster, keys):
-        """They are in the files and folders that node a's `status` reports as problems."""
-        def reported():
-            commands = re.findall(r"^!.*distrikv (export.*)$", cluster.cli("status", through=["a"]).stdout, re.MULTILINE)
-            return {key for command in commands for key in self.keys_in(cluster.cli(*command.split()))}
+    def keys_reported(self, cluster):
+        """Those in the files and folders that node a's `status` reports as problems."""
+        commands = re.findall(r"^!.*distrikv (export.*)$", cluster.cli("status", through=["a"]).stdout, re.MULTILINE)
+        return {key for command in commands for key in self.keys_in(cluster.cli(*command.split()))}
 
-        eventually(lambda: keys <= reported(), "status reports all keys as a problem")
+    def expect_reported(self, cluster, keys):
+        eventually(lambda: keys <= self.keys_reported(cluster), "status reports all keys as a problem")
 
     def keys_of_shard(self, cluster, name, keys):
         slots = next(shard["slots"] for shard in cluster.http("a", "GET", "/v1/topology").json()["shards"] if shard["name"] == name)
@@ -286,10 +286,15 @@ class Rollbacks(SystemTest):
         if wins:
             self.overtake(cluster, "a")
         come_back(cluster, "b")
-        self.assertEqual(keys - self.keys_kept(cluster, "b", "t"), set())
+        if wins:
+            self.assertEqual(keys - self.keys_kept(cluster, "b", "t"), set())
+        else:  # b's topology wins if it reaches a before a has skipped past its version
+            eventually(lambda: keys <= self.keys_reported(cluster) or all(cluster.cli("get", key, through=["a"]).returncode == 0 for key in keys),
+                       "the keys are reported or readable")
         cluster.kill("b")
         cluster.start("b")
-        eventually(lambda: "2 of 2 nodes" in cluster.cli("status", through=["a"]).stdout, "b is a member")
+        cluster.wait_ready("b")
+        self.assertEqual([node["name"] for node in cluster.http("a", "GET", "/v1/topology").json()["nodes"]], ["a", "b"])
 
     def test_a_forgotten_node_joins_again_when_it_starts(self):
         self.check_forgotten_node(Cluster.kill, Cluster.start, wins=True)
