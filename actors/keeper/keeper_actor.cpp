@@ -106,11 +106,13 @@ void KeeperActor::handle(const peer::RegisterPoll& message, const Address& from,
 /// One whose folder was rolled back may even have found a majority of the earlier keepers (N5).
 void KeeperActor::inform_silent_nodes() {
   const std::set<NodeId> current = std::exchange(polled_by_, {});
-  if (!chosen_.topology || (!chosen_.topology->is_changed() && !chosen_.topology->is_rebuilt)) return;
+  const TopologyPtr& topology = chosen_.topology;
+  // An unchanged topology is news only after a rollback, which formats before 9 do not handle.
+  if (!topology || !(topology->format_9 || topology->is_changed() || topology->is_rebuilt)) return;
   std::string bytes;
-  for (const NodeInfo& node : chosen_.topology->nodes) {
+  for (const NodeInfo& node : topology->nodes) {
     if (current.contains(node.id)) continue;
-    if (bytes.empty()) bytes = encode(*chosen_.topology);
+    if (bytes.empty()) bytes = encode(*topology);
     answer({node.id, Role::registrar, {}}, peer::RegisterChosen{chosen_.ballot, bytes});
   }
 }

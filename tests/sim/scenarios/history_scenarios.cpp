@@ -207,6 +207,30 @@ void two_majorities_converge(FailoverCluster& cluster) {
   fork.reunite();
 }
 
+/// A and two keepers return to the topology of the file, which wins. The third is a keeper on both sides, but
+/// polls only its own. No shard has copies on both.
+void unchanged_topology_reaches_the_other_majority(FailoverCluster& cluster) {
+  constexpr NodeId kFifth{5};
+  constexpr NodeId kSixth{6};
+  Fork fork(cluster);
+  fork.snapshot();
+  fork.await("the seats have moved", [&] {
+    fork.command(kC, {rpc::ControlAction::give_keepers, "", "", {"node-2", "node-3", "node-6"}});
+    return is_keeper(*cluster.newest(), kB) && is_keeper(*cluster.newest(), kC);
+  });
+  for (const NodeId one : {kA, kFourth, kFifth}) {
+    for (const NodeId other : {kB, kC, kSixth}) cluster.set_cut(one, other, true, true, true);
+  }
+  fork.roll_back({kA, kFourth, kFifth});
+  cluster.run_for(10s);
+  fork.write(10);
+  fork.world.heal();
+  cluster.run_for(20s);
+  fork.require(fork.world.topology_at(kA)->change == fork.world.topology_at(kC)->change,
+               "the two registers stay apart");
+  fork.reunite();
+}
+
 /// C's new keeper misses its appointment and one more change. Then all restart, and B without its volume.
 void stuck_register_waits_for_consent(FailoverCluster& cluster) {
   Fork fork(cluster);
@@ -514,6 +538,10 @@ const std::vector<Scenario>& history_scenarios() {
       on_three_nodes("replaced-register-stops-despite-higher-versions", replaced_register_stops<true>),
       {.name = "outsider-is-overtaken", .script = outsider_is_overtaken, .members = 4, .first_keeper = 1},
       {.name = "two-majorities-converge", .script = two_majorities_converge, .members = 3},
+      {.name = "unchanged-topology-reaches-the-other-majority",
+       .script = unchanged_topology_reaches_the_other_majority,
+       .members = 1,
+       .shards = 3},
       {.name = "missing-nodes-are-given-up-after-a-seat-has-moved",
        .script = missing_nodes_are_given_up_after_a_seat_has_moved,
        .members = 4,
