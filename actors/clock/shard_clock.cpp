@@ -45,7 +45,10 @@ void ShardClock::learn(Duration time, TimePoint now) {
   if (!saved_) request_save_();
 }
 
-void ShardClock::lead() { leads_ = known_ = true; }
+void ShardClock::lead() {
+  leads_ = known_ = true;
+  if (!saved_) request_save_();
+}
 
 std::optional<KeptTime> ShardClock::to_keep(const std::optional<KeptTime>& last,
                                             const MachineTime& now) const {

@@ -34,7 +34,7 @@ class ShardClock {
   ShardClock() = default;
   /// Goes on from what was kept: exactly, unless the machine was booted since. Then, and where nothing was
   /// kept, it is what the system clock makes of it, until somebody who knows is heard.
-  /// If nothing was kept, learn() calls `request_save`, whose receiver must answer with note_saved().
+  /// If nothing was kept, learn() and lead() call `request_save`, whose receiver must call note_saved().
   ShardClock(const std::optional<KeptTime>& kept, const MachineTime& now,
              std::function<void()> request_save = {});
 

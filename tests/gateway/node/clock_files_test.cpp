@@ -37,6 +37,12 @@ TEST_F(ClockFile, IsRequestedAsSoonAsANewCopyKnowsTheTime) {
   EXPECT_TRUE(ClockFiles().open(file_, [] {})->is_durable());
 }
 
+TEST_F(ClockFile, IsSavedAtOnceForTheFirstPrimary) {
+  ClockFiles files;
+  files.open(file_, [&] { files.keep(); })->lead();
+  EXPECT_TRUE(ClockFiles().open(file_)->is_known());
+}
+
 TEST_F(ClockFile, IsGoneOnWithByTheNextProcess) {
   const TimePoint then = machine_time().steady;
   {
