@@ -54,6 +54,9 @@ struct ZmqWorldOptions {
   /// Takes the topology with which another node opens a connection, if its layout differs from this node's.
   /// The sender may be a stranger. Called on the main thread: it must not wait.
   std::function<void(const ReportedTopology&)> on_introduction{};
+  /// Regularly takes the nodes that should poll this one or answer its polls, and do not. None before the
+  /// first change of the layout. Called on the main thread: it must not wait.
+  std::function<void(std::vector<NodeId>)> on_silent_nodes{};
   /// A newer topology that this node's keeper has accepted, or null. Its nodes are reachable from the start.
   TopologyPtr accepted{};
   /// Secures the ports with CURVE, according to its mode. Null: they are open.

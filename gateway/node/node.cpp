@@ -88,26 +88,28 @@ class RunningNode final : public Node {
                              [this](const std::string& shard) {
                                return expansion_bytes(shard, *options_.measures->of(shard));
                              }}),
-        world_({.self = self_.id,
-                .topology = setup.first.topology,
-                .log = setup.log,
-                .on_news = [this](const WatchNews& news) { tell(news); },
-                .measures = options_.measures,
-                .on_topology = [this](const TopologyPtr& topology) { learn(topology); },
-                .on_introduction =
-                    [this](const ReportedTopology& reported) { review_.take_introduction(reported); },
-                .accepted = setup.first.accepted,
-                .access = setup.security.access(),
-                .listen = setup.first.address,
-                .budgets = memory_.budgets(),
-                .received_messages = received_messages(setup.options.memory.budget),
-                .identity = setup.first.identity,
-                .on_identity = [this](const ClusterIdentity& identity) { take_identity(identity); },
-                .slow_log = slow_log_,
-                .sampler = sampler_,
-                .resources = [this] { return resources_of(data_); },
-                .thread_load = [this](const NodeStatus& status) { return thread_load(status); },
-                .threads = options_.threads}),
+        world_(
+            {.self = self_.id,
+             .topology = setup.first.topology,
+             .log = setup.log,
+             .on_news = [this](const WatchNews& news) { tell(news); },
+             .measures = options_.measures,
+             .on_topology = [this](const TopologyPtr& topology) { learn(topology); },
+             .on_introduction =
+                 [this](const ReportedTopology& reported) { review_.take_introduction(reported); },
+             .on_silent_nodes = [this](std::vector<NodeId> nodes) { review_.set_silent(std::move(nodes)); },
+             .accepted = setup.first.accepted,
+             .access = setup.security.access(),
+             .listen = setup.first.address,
+             .budgets = memory_.budgets(),
+             .received_messages = received_messages(setup.options.memory.budget),
+             .identity = setup.first.identity,
+             .on_identity = [this](const ClusterIdentity& identity) { take_identity(identity); },
+             .slow_log = slow_log_,
+             .sampler = sampler_,
+             .resources = [this] { return resources_of(data_); },
+             .thread_load = [this](const NodeStatus& status) { return thread_load(status); },
+             .threads = options_.threads}),
         coordinator_(
             world_,
             {.own_rpc_endpoint = inner_addresses(self_).rpc,
@@ -227,7 +229,7 @@ class RunningNode final : public Node {
     former_copies_->tend(runtime::boot_now());
     const auto status = this->status();
     if (!status) return State::serves;
-    if (const auto newer = review_.ask_others(*status)) return restart_from(*newer);
+    if (const auto newer = review_.ask_others(status->isolated)) return restart_from(*newer);
     return has_failed(status->members) ? State::failed : State::serves;
   }
 

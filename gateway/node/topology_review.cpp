@@ -50,23 +50,33 @@ ReportedTopology TopologyReview::introduced() {
   return introduced_;
 }
 
+void TopologyReview::set_silent(std::vector<NodeId> nodes) {
+  const std::lock_guard lock(mutex_);
+  silent_ = std::move(nodes);
+}
+
+std::vector<NodeId> TopologyReview::silent() {
+  const std::lock_guard lock(mutex_);
+  return silent_;
+}
+
 std::optional<ReportedTopology> TopologyReview::check_introductions() {
   return if_outdated_by(introduced(), false);
 }
 
-std::optional<ReportedTopology> TopologyReview::ask_others(const NodeStatus& status) {
-  if (answer_of_keepers_.valid()) {
-    if (answer_of_keepers_.wait_for(0s) != std::future_status::ready) return std::nullopt;
-    return if_outdated_by(answer_of_keepers_.get(), true);
+std::optional<ReportedTopology> TopologyReview::ask_others(bool is_isolated) {
+  if (answer_.valid()) {
+    if (answer_.wait_for(0s) != std::future_status::ready) return std::nullopt;
+    return if_outdated_by(answer_.get(), true);
   }
   const auto now = std::chrono::steady_clock::now();
-  const bool misses_keepers = status.isolated || !std::ranges::all_of(status.keepers, &KeeperStatus::reached);
-  if (misses_keepers && now < asks_at_) return std::nullopt;
+  const bool misses_nodes = is_isolated || !silent().empty();
+  if (misses_nodes && now < asks_at_) return std::nullopt;
   asks_at_ = now + kAsksOthersAfter;
-  if (status.isolated) return ask_while_isolated();
-  if (misses_keepers) {
-    answer_of_keepers_ = std::async(std::launch::async, [this, keepers = status.keepers] {
-      return ask_silent_keepers(setup_.security, *layout_.known(), self_.id, keepers, identity_.get());
+  if (is_isolated) return ask_while_isolated();
+  if (misses_nodes) {
+    answer_ = std::async(std::launch::async, [this] {
+      return ask_silent_nodes(setup_.security, *layout_.known(), self_.id, silent(), identity_.get());
     });
   }
   return std::nullopt;
@@ -91,8 +101,10 @@ std::optional<ReportedTopology> TopologyReview::if_outdated_by(const ReportedTop
 /// A node that reads the register learns of changes from there, and needs no restart.
 bool TopologyReview::is_outdated_by(const ReportedTopology& reported, bool is_cut_off) {
   const TopologyPtr& other = reported.topology;
-  if (other == nullptr || (other->layout == 0 && !layout_.is_forgotten_by(*other))) return false;
+  if (other == nullptr) return false;
   const TopologyPtr own = layout_.known();
+  // Only a rollback leads back to the layout of the file.
+  if (other->layout == 0 && !(own->layout != 0 && own->format_9 && other->format_9)) return false;
   if (other->find_node(self_.id) != nullptr && revives_removed_node(*other, *own)) return false;
   if (own->layout == 0) {
     const auto saved = read_saved_state(setup_.options.data);

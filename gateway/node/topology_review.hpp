@@ -7,6 +7,7 @@
 #include <future>
 #include <mutex>
 #include <optional>
+#include <vector>
 
 #include "gateway/node/folder/known_identity.hpp"
 #include "gateway/node/layout.hpp"
@@ -26,6 +27,8 @@ class TopologyReview {
 
   /// Another node has opened a connection with this topology. Any thread.
   void take_introduction(const ReportedTopology& introduction);
+  /// See ZmqWorldOptions::on_silent_nodes. Any thread.
+  void set_silent(std::vector<NodeId> nodes);
 
   // Call these every second or so. They return what the node must restart from, if it must. Without a
   // topology in it, the restart searches again.
@@ -33,10 +36,11 @@ class TopologyReview {
   std::optional<ReportedTopology> check_introductions();
   /// Nobody calls a node that was removed or moved while it was cut off, so it asks. Blocks only while the
   /// node is isolated.
-  std::optional<ReportedTopology> ask_others(const NodeStatus& status);
+  std::optional<ReportedTopology> ask_others(bool is_isolated);
 
  private:
   ReportedTopology introduced();
+  std::vector<NodeId> silent();
   std::optional<ReportedTopology> ask_while_isolated();
   std::optional<ReportedTopology> if_outdated_by(const ReportedTopology& reported, bool is_cut_off);
   bool is_outdated_by(const ReportedTopology& reported, bool is_cut_off);
@@ -49,8 +53,9 @@ class TopologyReview {
   Status status_;
   std::mutex mutex_;
   ReportedTopology introduced_;  // the newest, of this cluster if there is one; under the mutex
+  std::vector<NodeId> silent_;   // under the mutex
   std::chrono::steady_clock::time_point asks_at_;
-  std::future<ReportedTopology> answer_of_keepers_;
+  std::future<ReportedTopology> answer_;
   bool has_refused_to_leave_ = false;
 };
 

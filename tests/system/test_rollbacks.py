@@ -4,8 +4,10 @@ import json
 import pathlib
 import re
 import shutil
+import tempfile
 
 import distrikv
+from named_machines import NamedMachines, isolate
 from nodes import Cluster, eventually
 from system_test import SystemTest
 
@@ -85,6 +87,14 @@ class Rollbacks(SystemTest):
 
     def version_at(self, cluster, node):
         return json.loads(cluster.http(node, "GET", "/v1/topology").body)["version"]
+
+    def restart_until_above(self, cluster, nodes, version):
+        """Each start skips some versions. Unlike a command, it leaves the layout as it is."""
+        cluster.wait_ready(*nodes)
+        while self.version_at(cluster, "a") <= version:
+            cluster.kill(*nodes)
+            cluster.start(*nodes)
+            cluster.wait_ready(*nodes)
 
     def follow_advice(self, cluster):
         """Returns the files of writes that were set aside."""
@@ -233,15 +243,7 @@ class Rollbacks(SystemTest):
         version = self.version_at(cluster, "a")
         cluster.stop("b")
         self.roll_back(cluster, "a")
-        cluster.wait_ready("a")
-
-        def restart():  # each start skips versions, and leaves the layout as it is
-            cluster.kill("a")
-            cluster.start("a")
-            cluster.wait_ready("a")
-            return self.version_at(cluster, "a") > version
-
-        eventually(restart, "a's topology is the newer one")
+        self.restart_until_above(cluster, "a", version)
         cluster.start("b")
         self.assertEqual(keys - self.keys_kept(cluster, "b", "u"), set())
 
@@ -308,33 +310,70 @@ class Rollbacks(SystemTest):
     def test_a_forgotten_node_with_a_higher_version_keeps_running(self):
         self.check_forgotten_node(lambda *_: None, lambda *_: None, wins=False)
 
-    def add_two_keepers(self, cluster):
-        for node in "de":
+    def add_keepers(self, cluster, keepers):
+        """Those that are new get a shard t."""
+        new = [node for node in keepers if node not in "abc"]
+        for node in new:
             cluster.join(node, "a")
             cluster.wait_ready(node)
-        self.succeeds(cluster.cli("shard", "add", "t", "d", "e", "--timeout", "1m"))
-        self.succeeds(cluster.cli("node", "keepers", "a", "d", "e", "--timeout", "1m"))
+        self.succeeds(cluster.cli("shard", "add", "t", *new, "--timeout", "1m"))
+        self.succeeds(cluster.cli("node", "keepers", *keepers, "--timeout", "1m"))
         return self.write_to_all_copies(cluster, "first/", 30)
 
-    def test_forgotten_nodes_with_a_majority_of_the_seats_join_again(self):
+    def roll_back_beside(self, cluster, running):
+        """The other nodes return to the layout of the file, and their topology wins."""
+        version = self.version_at(cluster, "a")
+        rolled_back = sorted(set(cluster.running()) - set(running))
+        for node in running:
+            cluster.freeze(node)
+        cluster.kill(*rolled_back)
+        self.restore_snapshot(cluster, rolled_back)
+        self.restart_until_above(cluster, rolled_back, version + 100)  # the running nodes will drop their replicas
+        for node in running:
+            cluster.thaw(node)
+
+    def check_forgotten_keepers(self, keepers, running):
         cluster = self.three_nodes()
         self.snapshot(cluster)
-        keys = self.keys_of_shard(cluster, "t", self.add_two_keepers(cluster))
-        for node in "de":
-            cluster.freeze(node)
-        cluster.kill(*"abc")
-        self.restore_snapshot(cluster, "abc")
-        cluster.wait_ready(*"abc")
-        self.overtake(cluster, "a")
-        for node in "de":
-            cluster.thaw(node)
-        for node in "de":
+        keys = self.keys_of_shard(cluster, "t", self.add_keepers(cluster, keepers))
+        self.roll_back_beside(cluster, running)
+        for node in set(keepers) - set("abc"):
             self.wait_for_line(cluster, node, "It is kept in")
         self.expect_reported(cluster, keys)
 
+    def test_forgotten_nodes_with_a_majority_of_the_seats_join_again(self):
+        self.check_forgotten_keepers("ade", running="de")
+
+    def test_forgotten_nodes_with_all_seats_join_again(self):
+        self.check_forgotten_keepers("def", running="def")
+
+    def test_a_keeper_of_both_histories_follows_the_newer_one(self):
+        self.check_forgotten_keepers("cde", running="cde")
+
+    def test_a_node_whose_move_was_rolled_back_names_the_command(self):
+        isolate()
+        cluster = NamedMachines(pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())), {"s": list("abc")}, "abc", named=False)
+        self.addCleanup(self.print_logs, cluster)
+        self.addCleanup(cluster.close)
+        cluster.start(*"abc")
+        cluster.wait_healthy()
+        self.snapshot(cluster)
+        cluster.stop("c")
+        cluster.plug({"c": 13})
+        self.succeeds(cluster.cli("node", "move", "c", "--host", cluster.hosts["c"]))
+        cluster.start("c", source=["--join", cluster.rpc("a")])
+        cluster.wait_healthy()
+        keys = self.write_to_all_copies(cluster, "first/", 5)
+        self.roll_back_beside(cluster, "c")
+        keys |= self.write(cluster, "second/", 5)
+        eventually(lambda: "c" not in cluster.running(), "c exits")
+        self.succeeds(cluster.cli(*re.search(r"rolled back.*distrikv (node move .*)", cluster.log("c"))[1].split()))
+        cluster.start("c")
+        self.expect_kept(cluster, keys)
+
     def test_removed_nodes_with_a_majority_of_their_old_seats_exit(self):
         cluster = self.three_nodes()
-        keys = self.add_two_keepers(cluster)
+        keys = self.add_keepers(cluster, "ade")
         self.snapshot(cluster)
         for node in "de":
             self.succeeds(cluster.cli("node", "remove", node, "--timeout", "1m"))

@@ -181,6 +181,20 @@ TopologyPtr without_site(const Topology& topology) {
   return plain;
 }
 
+/// For a node that cannot listen. A rollback to before its move looks like a move back.
+Error with_advice_on_move(Error error, const NodeInfo& self, const SavedState& saved,
+                          const DaemonOptions& options) {
+  const NodeInfo* before = saved.newest() ? saved.newest()->find_node(self.id) : nullptr;
+  if (before == nullptr || !options.new_hosts.empty()) return error;
+  const std::string host = parse_endpoint(before->peer)->host;
+  if (host == parse_endpoint(self.peer)->host) return error;
+  error.message += ". The cluster no longer has this node at " + host +
+                   ". If nobody has moved it, other machines were rolled back, and it may have writes that "
+                   "they lack. Then register it again, and start it: distrikv node move " +
+                   self.name + " --host " + host;
+  return error;
+}
+
 void warn_of_ignored_host(const NodeInfo& self, const TopologySources& sources) {
   const auto host = parse_host(sources.options.host);
   if (!host || parse_endpoint(self.peer)->host == *host) return;
@@ -237,7 +251,7 @@ Result<FirstTopology> first_topology(const TopologySources& sources) {
   warn_of_ignored_host(*self, sources);
   warn_of_ignored_options(topology, *self, sources);
   const auto address = await_listen_address(sources, topology);
-  if (!address) return address.error();
+  if (!address) return with_advice_on_move(address.error(), *self, *saved, sources.options);
   if (auto alone = check_no_twin(sources, topology, *address, first.identity); !alone) return alone.error();
   // A copy would lead HTTP clients to every node that --new-hosts leaves out. Without a new site, it would
   // even join them.

@@ -12,18 +12,18 @@
 
 namespace dkv {
 
-ReportedTopology ask_silent_keepers(const NodeSecurity& security, const Topology& known, NodeId self,
-                                    const std::vector<KeeperStatus>& keepers, const ClusterIdentity& own) {
-  if (!known.format_9 || known.layout == 0) return {};
+ReportedTopology ask_silent_nodes(const NodeSecurity& security, const Topology& known, NodeId self,
+                                  const std::vector<NodeId>& silent, const ClusterIdentity& own) {
+  const NodeInfo* here = known.find_node(self);
+  if (!known.format_9 || here == nullptr) return {};
   std::vector<std::string> endpoints;
-  for (const KeeperStatus& keeper : keepers) {
-    const NodeInfo* node = known.find_node(keeper.node);
-    if (!keeper.reached && node != nullptr && node->id != self)
-      endpoints.push_back(inner_addresses(*node).rpc);
+  for (const NodeId id : silent) {
+    if (const NodeInfo* node = known.find_node(id)) endpoints.push_back(inner_addresses(*node).rpc);
   }
   const auto told = ask_for_topology(security, endpoints, own);
-  const bool lacks_self = told && told->topology->find_node(self) == nullptr;
-  return lacks_self && !is_later_history(known, *told->topology) ? *told : ReportedTopology{};
+  if (!told || is_later_history(known, *told->topology)) return {};
+  const NodeInfo* there = told->topology->find_node(self);
+  return there == nullptr || there->peer != here->peer ? *told : ReportedTopology{};
 }
 
 Result<ReportedTopology> rejoin_if_forgotten(const TopologySources& sources, const Topology& cluster) {

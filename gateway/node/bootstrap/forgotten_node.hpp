@@ -3,14 +3,13 @@
 #pragma once
 
 #include "gateway/node/bootstrap/first_topology.hpp"
-#include "messages/status.hpp"
 
 namespace dkv {
 
-/// For a node that reaches a majority of its keepers. The others may be silent because their topology lacks
-/// this node (N11). Returns such a topology, or none.
-ReportedTopology ask_silent_keepers(const NodeSecurity& security, const Topology& known, NodeId self,
-                                    const std::vector<KeeperStatus>& keepers, const ClusterIdentity& own);
+/// For a node that reaches a majority of its keepers. Other nodes may be silent because their topology lacks
+/// this node, or has another address for it (N11). Returns such a topology, or none.
+ReportedTopology ask_silent_nodes(const NodeSecurity& security, const Topology& known, NodeId self,
+                                  const std::vector<NodeId>& silent, const ClusterIdentity& own);
 
 /// For a node whose id `cluster` lacks. Returns a topology that has the node, or none if it was removed.
 /// Safe to interrupt and repeat. Errors: those of join_cluster() and of the data folder.

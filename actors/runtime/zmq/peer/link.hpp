@@ -59,7 +59,8 @@ class Link {
   /// Passes the queued messages to libzmq together. Returns how many of them were lost.
   std::size_t flush();
   /// The other node said something.
-  void heard(TimePoint now) { used_at_ = now; }
+  void heard(TimePoint now) { used_at_ = heard_at_ = now; }
+  TimePoint heard_at() const { return heard_at_; }
   /// Every second or so, and more often while it calls.
   void tidy(TimePoint now);
   /// It was opened only a moment ago, and the other node has not answered yet.
@@ -91,6 +92,7 @@ class Link {
   TimePoint calls_again_at_{};
   Duration pause_{};  // between calls that nobody answers
   TimePoint used_at_{};
+  TimePoint heard_at_{};
 };
 
 }  // namespace dkv::runtime

@@ -26,6 +26,8 @@ constexpr SocketOptions kPeerSocket{.type = zmq::socket_type::router, .max_part_
 /// So few nodes greet each other at once: the first message between any two finds an open link.
 constexpr std::size_t kFewNodes = 8;
 constexpr NodeId kFirstNode{1};
+/// Every node polls the keepers once a second.
+constexpr Duration kSilentPeerAfter = 2500ms;
 /// Each node of another cluster has one at a time.
 constexpr std::size_t kMaxForeignConnections = 64;
 constexpr const char* kForeignStranger = "it belongs to another cluster, which uses this node's address too";
@@ -469,10 +471,13 @@ void PeerPort::greet(NodeId node, Link& link, TimePoint now) {
 
 void PeerPort::tidy() {
   const TimePoint now = boot_now();
+  std::vector<NodeId> silent;
   for (const NodeId node : always_called_) {
     Link& link = outgoing_.at(node);
     if (node == kFirstNode || !link.is_open()) link.call_now(now);
+    if (now - link.heard_at() >= kSilentPeerAfter) silent.push_back(node);
   }
+  if (shared_.options.on_silent_nodes) shared_.options.on_silent_nodes(std::move(silent));
   for (auto& [node, link] : outgoing_) {
     link.tidy(now);
     if (!link.is_open()) continue;
