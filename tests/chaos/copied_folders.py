@@ -21,8 +21,9 @@ NODES = ["n1", "n2", "n3"]
 RESOLVE_S = 150
 ADVICE_S = 8  # advice that goes sooner was about a node that was starting
 ADVICE = re.compile(r"distrikv (rebuild-keepers|promote s\d --to n\d)((?: --[a-z-]+)*)")
-LATE_NODE = "n4"
-MIGRATIONS = [f"shard add s3 {LATE_NODE}", "shard weigh s1 3", "shard add s3 n1 n2 n3", "shard remove s2"]
+LATE_NODES = ["n4", "n5", "n6"]
+SEATS = ["n1 n2 n4", "n3 n4 n5", "n4 n5 n6"]
+MIGRATIONS = ["shard add s3 n4", "shard weigh s1 3", "shard add s3 n1 n2 n3", "shard remove s2"]
 KEYS_PER_BATCH = 20
 REMOVAL_S = 6  # by then a node has judged a copy that the topology has removed
 WRITE_S = 10  # the time for a batch of writes that may fail
@@ -56,7 +57,8 @@ class Rollbacks:
         self._save(self._choice.choice([others, NODES]))
         self._change_topology()
         migration = self._choice.choice([None, None, *MIGRATIONS])
-        late = [LATE_NODE] if migration and LATE_NODE in migration else []
+        seats = self._choice.choice([None, None, *SEATS])
+        late = [node for node in LATE_NODES if node in f"{migration} {seats}"]
         for node in late:
             cluster.join(node, *NODES)
             cluster.wait_ready(node)
@@ -64,25 +66,29 @@ class Rollbacks:
             self._journal.count("rolled-back migrations")
             self.resolve()
             eventually(lambda: self._commands.run(migration, RESOLVE_S), "the slots migrate")
+        if seats:
+            self._journal.count("rolled-back seats")
+            eventually(lambda: self._commands.run(f"node keepers {seats}", RESOLVE_S), "the seats move")
         either = self._write(NODES, must_succeed=True)
         self._write(NODES, must_succeed=True)  # so that the survivor knows that the earlier writes are committed
         self.resolve()
         absence = self._choice.choice(["none", "down", "down", "cut off"])
         self._journal.note(f"{survivor} survives; its absence: {absence}")
+        stopped = self._choice.choice([late, []])
         if absence == "cut off":
             for other in others:
                 cluster.cut(survivor, cluster.hosts[other])
                 cluster.cut(other, cluster.hosts[survivor])
-        self._restore(others, (others if absence == "cut off" else NODES) + late)
+        self._restore(others, (others if absence == "cut off" else NODES) + stopped)
         self._revive(NODES if absence == "none" else others)
-        either |= self._write(others, must_succeed=absence != "none")
+        either |= self._write(others, must_succeed=absence != "none" and stopped == late)
         if migration and absence != "none" and self._choice.random() < 0.5:
             self._commands.run(f"shard add s4 {' '.join(others)}", WRITE_S)  # it may get the id of s3
         for node in NODES:
             cluster.reconnect(node)
         self._revive(NODES + late)
         self.resolve()
-        eventually(lambda: all(node in json.dumps(cluster.status()["nodes"]) for node in late), "the late node is a member again")
+        eventually(lambda: all(node in json.dumps(cluster.status()["nodes"]) for node in late), "the late nodes are members again")
         self.resolve()
         self._check({} if migration else common, common | either)
 
