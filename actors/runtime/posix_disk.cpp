@@ -227,10 +227,12 @@ Result<std::vector<std::string>> PosixDisk::list() const {
   while (const dirent* entry = ::readdir(folder.get())) {
     struct stat about {};
     // A file that is left out for a moment's failure would be a hole in what the folder holds.
-    if (::fstatat(::dirfd(folder.get()), entry->d_name, &about, 0) != 0) {
+    if (::fstatat(::dirfd(folder.get()), entry->d_name, &about, 0) == 0) {
+      if (S_ISREG(about.st_mode)) names.emplace_back(entry->d_name);
+    } else if (errno != ENOENT || !std::string_view(entry->d_name).ends_with(".new")) {
+      // Only temporary files may vanish: the node replaces its small files from another thread.
       return system_error(errno, "cannot examine", folder_ + "/" + entry->d_name);
     }
-    if (S_ISREG(about.st_mode)) names.emplace_back(entry->d_name);
     errno = 0;
   }
   if (errno != 0) return system_error(errno, "cannot list folder", folder_);

@@ -158,6 +158,14 @@ TEST_F(PosixDiskTest, ListsFilesSortedAndNothingElse) {
   EXPECT_EQ(PosixDisk(folder_).list().value(), (std::vector<std::string>{"a", "b", "c"}));
 }
 
+/// A dangling link looks like a file that is renamed during the listing.
+TEST_F(PosixDiskTest, LetsOnlyATemporaryFileVanishWhileItLists) {
+  std::filesystem::create_symlink("gone", folder_ + "/clock.new");
+  EXPECT_TRUE(PosixDisk(folder_).list());
+  std::filesystem::create_symlink("gone", folder_ + "/log");
+  EXPECT_FALSE(PosixDisk(folder_).list());
+}
+
 TEST_F(PosixDiskTest, MakesTheNamesDurableThatItLists) {
   open("log", true);
   const int before = folder_syncs;
