@@ -175,6 +175,8 @@ void Election::on_topology(const ShardInfo* before, TimePoint now) {
     first_version_ = view_.topology->version;
     return;
   }
+  // R6: after a rollback, an epoch that has ended can return.
+  if (before->epoch == won_.epoch && shard.epoch != won_.epoch) won_ = {};
   if (shard.change != before->change) surveyor_.cancel();  // its answers may be out of date
   // Only a takeover or a handover makes this member primary, and the takeovers of earlier processes have
   // settled (R11).

@@ -254,12 +254,13 @@ void MemberActor::learn(const TopologyPtr& newer, TimePoint now, Effects& out) {
   if (view_.topology && newer->version < view_.topology->version) return;
   const Address& self = view_.self;
   const ShardInfo* shard = newer->find_shard(self.shard);
+  // After a rollback, even a removed shard can return.
+  const bool was_member = std::exchange(is_member_, shard != nullptr && is_member(*shard, self.node));
   if (shard == nullptr) return;  // it was removed, and the node will stop this actor
   const TopologyPtr older = std::exchange(view_.topology, newer);  // keeps `before` alive
   const ShardInfo* before = std::exchange(view_.shard, shard);
   options_.primary.history->add({shard->epoch, shard->change});
-  const bool was_member = before != nullptr && is_member(*before, self.node);
-  if (!was_member && is_member(*shard, self.node)) view_.tell_routers(MemberStarted{newer->version}, out);
+  if (!was_member && is_member_) view_.tell_routers(MemberStarted{newer->version}, out);
   election_.on_topology(before, now);
   handover_.on_topology(before);
   backoff_.on_topology(before, now);

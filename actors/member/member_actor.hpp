@@ -152,6 +152,7 @@ class MemberActor final : public Actor {
   std::unique_ptr<InSyncSet> in_sync_;  // only while primary_ leads
   TimePoint steady_until_{};            // no review is needed before
   std::uint64_t demotions_ = 0;
+  bool is_member_ = false;     // by the last topology, even if that lacks the shard
   bool has_io_error_ = false;  // of the log or a checkpoint
 };
 

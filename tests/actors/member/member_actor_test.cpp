@@ -59,6 +59,34 @@ TEST_F(Member, LeadsInAnEpochThatItsOwnProcessBegan) {  // R6
   EXPECT_GT(shard().epoch, Epoch{2});
 }
 
+TEST_F(Member, TellsTheRoutersWhenItsShardReturns) {
+  become_first_primary();
+  const ShardInfo own = shard();
+  ShardInfo other = own;
+  ++other.id.value;
+  chosen(other, 100);
+  learn();
+  world_.forget();
+  chosen(own, own.change);
+  learn();
+  EXPECT_TRUE(world_.has_said<MemberStarted>());
+}
+
+TEST_F(Member, DoesNotBeginAnEpochTwice) {  // R6
+  become_first_primary();
+  const Position end = head();
+  const ShardInfo first = shard();
+  ShardInfo later = first;
+  ++later.epoch.value;
+  world_.forget();
+  chosen(later, 100);
+  learn();
+  chosen(first, first.change);
+  open_log(end);
+  EXPECT_EQ(member_.primary(), nullptr);
+  EXPECT_TRUE(world_.has_said<ProposeChange>());
+}
+
 /// As behind a link on which a large write takes longer than anybody waits.
 TEST_F(Member, DropsAReplicaThatHoldsUpAllWrites) {
   become_first_primary();
