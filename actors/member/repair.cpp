@@ -60,9 +60,11 @@ void Repair::on_checked(NodeId from, const peer::SourceChecked& answer) {
   if (from != view_.shard->primary) {
     checked_replicas_[from] = answer.epoch;
   } else if (answer.epoch == kDamagedSource) {
-    refused_in_ = view_.shard->epoch;
+    // The damage may be a read error that passes. Only a later scrub shows that.
+    if (std::exchange(refused_in_, view_.shard->epoch) != view_.shard->epoch) restart_checks();
   } else if (answer.epoch == view_.shard->epoch) {
     checked_in_ = answer.epoch;
+    refused_in_ = {};
   }
 }
 

@@ -87,6 +87,26 @@ TEST_F(Member, DoesNotBeginAnEpochTwice) {  // R6
   EXPECT_TRUE(world_.has_said<ProposeChange>());
 }
 
+TEST_F(Member, TrustsAPrimaryThatPassesAScrubAfterItsDamage) {
+  ShardInfo now = shard();
+  std::swap(now.primary, now.replicas.front());
+  now.epoch = Epoch{2};
+  chosen(now, 100);
+  learn();
+  world_.tell(StoreDamaged{Error{Errc::corrupt, "a bad page"}});
+  const auto blames_primary_after = [&](std::uint64_t process, Epoch answer) {
+    world_.tell(peer::SourceChecked{kShard, process, answer}, kOther);
+    world_.tell(StatusQuery{});
+    return world_.said<StatusReport>().status.problem.find("is damaged too") != std::string::npos;
+  };
+  const std::uint64_t first = world_.said<peer::DamageReport>().process;
+  EXPECT_TRUE(blames_primary_after(first, kDamagedSource));
+  EXPECT_TRUE(blames_primary_after(first, now.epoch)) << "that scrub may be older than the damage";
+  world_.forget();
+  world_.pass(1s);
+  EXPECT_FALSE(blames_primary_after(world_.said<peer::DamageReport>().process, now.epoch));
+}
+
 /// As behind a link on which a large write takes longer than anybody waits.
 TEST_F(Member, DropsAReplicaThatHoldsUpAllWrites) {
   become_first_primary();
