@@ -42,6 +42,7 @@ TopologyPtr Layout::known() {
 
 bool Layout::save(const Topology& topology) {
   if (!topology.is_changed() || topology.version == remembered_) return true;
+  if (is_forgotten_by(topology)) return false;  // the node needs the saved one to join again
   Result<void> written = set_aside_reused_ids(topology);
   if (written) written = save_topology(data_.path(), topology);
   if (!written) {
@@ -73,7 +74,7 @@ void Layout::note_saved_shards(const Topology& topology) {
 bool Layout::follow(TimePoint now) {
   const TopologyPtr topology = newest();
   if (topology == nullptr) return true;
-  if (is_forgotten_by(*topology)) return false;  // it needs the saved topology to join again
+  if (is_forgotten_by(*topology)) return false;
   if (!may_remove_copies(*topology, self_)) {
     start_copies(*topology);
     return true;

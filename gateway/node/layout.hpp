@@ -32,7 +32,7 @@ class Layout {
   TopologyPtr newest();
   /// From any thread. The newest, or else the one that the node began with.
   TopologyPtr known();
-  /// Saves the topology if commands have changed it. False if that fails.
+  /// Saves the topology if commands have changed it. False if that fails, or if it has forgotten this node.
   bool save(const Topology& topology);
   /// Every second or so: waits for disks. False: the cluster has removed or forgotten this node.
   bool follow(TimePoint now);
