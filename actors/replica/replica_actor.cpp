@@ -4,6 +4,7 @@
 
 #include "actors/migration/slot_cleaner.hpp"
 #include "messages/compat.hpp"
+#include "topology/cut.hpp"
 #include "topology/fills.hpp"
 #include "topology/last_moves.hpp"
 #include "topology/members.hpp"
@@ -102,7 +103,8 @@ bool ReplicaActor::prepare_to_lead(TimePoint now, Effects& out) {
   const Topology& topology = *state_.topology;
   const EpochList epochs = log_.epochs();
   // Migrations from before format 9 are on no list, so only a cut tells that the register may lack them.
-  const bool is_cut = state_.shard().cut > log_.head().epoch && (epochs.empty() || topology.is_rebuilt);
+  const bool is_cut =
+      was_cut_since(topology, state_.shard(), log_.head().epoch) && (epochs.empty() || topology.is_rebuilt);
   if (!is_cut && has_registered_moves()) return true;
   const bool has_foreign_tail = log_.has_foreign_tail();
   if (!has_foreign_tail && !may_hold_foreign_records(state_.copy, topology, state_.self.shard)) return true;

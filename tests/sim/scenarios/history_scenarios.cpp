@@ -21,8 +21,9 @@ constexpr NodeId kFourth{4};
 /// A new cluster whose history will fork. UniqueWrites replaces the usual checks.
 class Fork {
  public:
-  explicit Fork(FailoverCluster& simulated) : cluster(simulated), world(simulated.world()) {
-    world.start_options().starts_with_transactions = true;
+  explicit Fork(FailoverCluster& simulated, bool has_newest_format = true)
+      : cluster(simulated), world(simulated.world()) {
+    world.start_options().starts_with_transactions = has_newest_format;
     settle(cluster);
     cluster.end_checks();
     world.at(world.now() + 24h, [writes = writes_] {});  // replies may arrive after the script has ended
@@ -473,6 +474,26 @@ void lagging_replica_keeps_records_of_lost_slots(FailoverCluster& cluster) {
   fork.require(!keys_set_aside(cluster, kB, kShard).empty(), "B has given up records that no shard has");
 }
 
+/// The slots leave while B leads without the last writes. Topology format 7 records neither cut nor
+/// migration.
+void second_forced_primary_saves_its_records(FailoverCluster& cluster) {
+  Fork fork(cluster, false);
+  const auto force = [&](NodeId from, NodeId to) {
+    cluster.crash(from);
+    fork.world.start(to);
+    cluster.run_for(3s);
+    cluster.force_promotion(kShard, to);
+    fork.await_leader();
+  };
+  cluster.crash(kB);
+  fork.await("B is dropped", [&] { return !in_sync(cluster, kB); });
+  fork.write(10);
+  force(kA, kB);
+  fork.empty_first_shard();
+  force(kB, kA);
+  fork.reunite();
+}
+
 /// The destination was cut after the source's epoch began, but before it got the source's records.
 void earlier_cut_keeps_no_removed_copy(FailoverCluster& cluster) {
   constexpr ShardId kDestination{2};
@@ -598,6 +619,11 @@ const std::vector<Scenario>& history_scenarios() {
        .script = lagging_replica_keeps_records_of_lost_slots,
        .keepers = 1,
        .shards = 2},
+      {.name = "second-forced-primary-saves-its-records",
+       .script = second_forced_primary_saves_its_records,
+       .keepers = 1,
+       .shards = 2,
+       .resilience = true},
       {.name = "earlier-cut-keeps-no-removed-copy",
        .script = earlier_cut_keeps_no_removed_copy,
        .keepers = 1,
