@@ -310,6 +310,15 @@ class Rollbacks(SystemTest):
     def test_a_forgotten_node_with_a_higher_version_keeps_running(self):
         self.check_forgotten_node(lambda *_: None, lambda *_: None, wins=False)
 
+    def test_a_first_node_that_is_rolled_back_is_no_second_cluster(self):
+        cluster = self.cluster({"s": ["a"]}, "a")
+        self.write(cluster, "common/", 1)
+        self.snapshot(cluster)
+        keys = self.keys_of_shard(cluster, "t", self.add_keepers(cluster, "d"))
+        self.roll_back_beside(cluster, "d")
+        self.expect_reported(cluster, keys)
+        self.assertNotIn("empty its data folder", cluster.log("a"))
+
     def add_keepers(self, cluster, keepers):
         """Those that are new get a shard t."""
         new = [node for node in keepers if node not in "abc"]

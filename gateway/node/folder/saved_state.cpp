@@ -1,5 +1,7 @@
 #include "gateway/node/folder/saved_state.hpp"
 
+#include <algorithm>
+
 #include "actors/keeper/keeper_file.hpp"
 #include "actors/runtime/posix_disk.hpp"
 #include "gateway/node/folder/data_folder.hpp"
@@ -106,6 +108,9 @@ bool has_split_from(const SavedState& saved, const ReportedTopology& reported) {
   const NodeInfo* here = saved.accepted->find_node(*saved.node);
   const NodeInfo* there = here == nullptr ? nullptr : cluster.find_node(here->name);
   if (there == nullptr || there->peer != here->peer) return false;
+  // This folder has founded that cluster, so it was rolled back (N11).
+  if (saved.accepted->format_9 && std::ranges::count(reported.founders, saved.keeper_incarnation) > 0)
+    return false;
   // The only keeper would have accepted the change.
   return is_only_keeper(saved) || reported.is_foreign_to(saved.identity(cluster.id));
 }
