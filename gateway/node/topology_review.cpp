@@ -76,7 +76,11 @@ std::optional<ReportedTopology> TopologyReview::ask_others(bool is_isolated) {
   if (is_isolated) return ask_while_isolated();
   if (misses_nodes) {
     answer_ = std::async(std::launch::async, [this] {
-      return ask_silent_nodes(setup_.security, *layout_.known(), self_.id, silent(), identity_.get());
+      try {
+        return ask_silent_nodes(setup_.security, *layout_.known(), self_.id, silent(), identity_.get());
+      } catch (const std::exception&) {  // out of memory or descriptors
+        return ReportedTopology{};
+      }
     });
   }
   return std::nullopt;
