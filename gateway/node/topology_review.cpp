@@ -15,11 +15,13 @@ namespace {
 
 constexpr std::chrono::seconds kFirstAsksOthersAfter{3};
 constexpr std::chrono::seconds kAsksOthersAfter{10};
+/// After the start, for an empty replica to get its first keys.
+constexpr std::chrono::seconds kFirstCatchUpTime{10};
 
-/// False while the copy is being opened, and if it cannot be read.
+/// False while the copy is being opened, and if it cannot be read. Its count omits uncommitted events.
 bool knows_its_keys(const MemberStatus& copy) {
   const compat::State state = compat::state_of(copy);
-  return copy.damage.empty() && (copy.ready || state == compat::State::other);
+  return copy.damage.empty() && copy.commit >= copy.head && (copy.ready || state == compat::State::other);
 }
 
 }  // namespace
@@ -31,7 +33,7 @@ TopologyReview::TopologyReview(const NodeSetup& setup, const NodeInfo& self, Lay
       layout_(layout),
       identity_(identity),
       status_(std::move(status)),
-      asks_at_(std::chrono::steady_clock::now() + kFirstAsksOthersAfter) {}
+      asks_at_(started_ + kFirstAsksOthersAfter) {}
 
 void TopologyReview::take_introduction(const ReportedTopology& introduction) {
   {
@@ -125,8 +127,10 @@ bool TopologyReview::may_leave_for(const Topology& first) {
   if (!status || !std::ranges::all_of(status->members, knows_its_keys)) return false;
   const auto has_keys = [](const MemberStatus& copy) { return copy.usage.keys > 0; };
   // Without copies, it may be a keeper that other nodes' keys depend on.
-  if (status->members.empty() ? status->isolated : std::ranges::none_of(status->members, has_keys))
-    return true;
+  if (status->members.empty() ? status->isolated : std::ranges::none_of(status->members, has_keys)) {
+    return std::ranges::all_of(status->members, &MemberStatus::ready) ||
+           std::chrono::steady_clock::now() >= started_ + kFirstCatchUpTime;
+  }
   if (!std::exchange(has_refused_to_leave_, true)) {
     const auto other =
         std::ranges::find_if(first.nodes, [&](const NodeInfo& node) { return node.name != self_.name; });

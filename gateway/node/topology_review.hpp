@@ -54,6 +54,7 @@ class TopologyReview {
   std::mutex mutex_;
   ReportedTopology introduced_;  // the newest, of this cluster if there is one; under the mutex
   std::vector<NodeId> silent_;   // under the mutex
+  const std::chrono::steady_clock::time_point started_ = std::chrono::steady_clock::now();
   std::chrono::steady_clock::time_point asks_at_;
   std::future<ReportedTopology> answer_;
   bool has_refused_to_leave_ = false;

@@ -67,6 +67,24 @@ class NodeStart(SystemTest):
         cluster.start("a", source=["--join", cluster.rpc("b")])
         self.wait_for_key(cluster, "a")
 
+    def test_a_second_cluster_keeps_a_replica_whose_keys_are_only_in_its_log(self) -> None:
+        cluster: Cluster = self.cluster({"s1": ["b", "a"]}, ["a"])
+        cluster.join("c", "a")
+        cluster.wait_ready("c")
+        self.succeeds(cluster.cli("node", "keepers", "c"))
+        cluster.kill("a", "b", "c")
+        for node in "ab":
+            cluster.wipe(node)
+        cluster.start("a", "b")
+        cluster.wait_healthy()
+        self.succeeds(cluster.cli("set", "key", "kept"))
+        cluster.kill("a", "b")
+        cluster.start("c")
+        cluster.wait_ready("c")
+        cluster.start("a")
+        self.wait_for_line(cluster, "a", "This node has data of its own")
+        self.wait_for_key(cluster, "a")
+
     def test_nodes_restart_from_the_last_change_that_they_voted_for(self) -> None:
         cluster = self.grown("b")
         self.succeeds(cluster.cli("node", "keepers", "b"))
