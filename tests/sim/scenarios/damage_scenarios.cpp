@@ -48,6 +48,7 @@ void write_padding(FailoverCluster& cluster, NodeId primary) {
 
 /// The key `cold` is in both stores, and in no memtable.
 void store_cold_key(FailoverCluster& cluster) {
+  cluster.world().never_cut_checkpoints();
   settle(cluster);
   answer_of(cluster, kA, {OpCode::put, "cold", "value"});
   write_padding(cluster, kA);

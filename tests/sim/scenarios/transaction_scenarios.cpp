@@ -234,7 +234,13 @@ void vote_of_an_earlier_epoch_arrives(Stage& stage) {
   for (const StepKind kind : {StepKind::vote, StepKind::ask}) stage.hold(kind, kHome);
   stage.hold(StepKind::abort, kLeft);
   stage.run(transfer(stage));
-  for (int times = 0; times < 2; ++times) stage.hand_over(kHome);
+  stage.hand_over(kHome);
+  // A primary that is still starting refuses a handover.
+  const NodeId next = stage.cluster.leader(kHome);
+  stage.cluster.run_until("the new primary serves", 1s, [&] {
+    return stage.cluster.member(next, kHome)->primary()->moves(stage.world.now_at(next));
+  });
+  stage.hand_over(kHome);
   stage.hold(StepKind::prepare, kLeft);
   stage.run_atomically({op::add(stage.home, -1), op::add(stage.left, 1)});
   stage.release(StepKind::vote, kHome);
