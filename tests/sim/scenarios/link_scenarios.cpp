@@ -52,7 +52,10 @@ void node_loses_packets(Trio& trio) {
   trio.writer.write_for(15s);
   trio.expect_full_speed();
   trio.expect_out(node);
-  trio.expect_verdict(node == kA ? trio.cluster.newest_of(kShard).primary : kC, node, Ailment::bad_link);
+  const NodeId reporter = node == kA ? trio.cluster.newest_of(kShard).primary : kC;
+  // The verdict lapses for a moment when several probes in a row pass.
+  trio.cluster.run_until("a verdict", 15s, [&] { return !trio.world.report_of(reporter).verdicts.empty(); });
+  trio.expect_verdict(reporter, node, Ailment::bad_link);
   if (node != kA) trio.expect_no_failover();
   trio.world.set_sickness(node, {});
   trio.await_all_in_sync();

@@ -350,7 +350,9 @@ void batches_need_a_dead_shard(Stage& stage) {
   for (int round = 0; round < 10; ++round) {
     need_all_shards();
     for (const std::string_view key : {stage.home, stage.left}) expect_done_at_once(stage, stage.write(key));
-    expect_done_at_once(stage, stage.run(transfer(stage)));
+    const Stage::Call call = stage.run(transfer(stage));
+    stage.await(call, kMoment);  // it needs several syncs in a row
+    expect_done_at_once(stage, call);
   }
   for (const NodeId node : dead) stage.world.start(node);
 }
