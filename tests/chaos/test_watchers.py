@@ -3,7 +3,9 @@
 import math
 import pathlib
 import tempfile
+import time
 import unittest
+from collections.abc import Iterable, Iterator
 
 from doors import Answer
 from history import Call, History
@@ -24,7 +26,7 @@ PUTS = [call("put", Answer("ok", version=event.version)) for event in (FIRST, SE
 
 
 class Watchers(unittest.TestCase):
-    def missing(self, events: list[Event], calls: list[Call]) -> list[str]:
+    def missing(self, events: Iterable[Event], calls: list[Call]) -> list[str]:
         journal = Journal(pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())))
         self.addCleanup(journal._file.close)
         watcher = Watcher("test", iter(events), journal)
@@ -44,6 +46,16 @@ class Watchers(unittest.TestCase):
         calls = [call("delete", Answer("ok"))] * 2
         self.assertEqual(self.missing(DELETES, calls), [])
         self.assertEqual(len(self.missing(DELETES[:1], calls)), 1)
+
+    def test_a_delete_in_a_gap_leaves_the_next_one_its_event(self) -> None:
+        calls = [call("delete", Answer("ok"))]
+
+        def events() -> Iterator[Event]:
+            yield GAP
+            calls.append(call("delete", Answer("ok"), time.monotonic()))
+            yield DELETES[1]
+
+        self.assertEqual(self.missing(events(), calls), [])
 
     def test_a_key_that_is_gone_needs_a_delete(self) -> None:
         calls = [call("get", Answer("not_found"), math.inf)]

@@ -176,7 +176,8 @@ class Watcher:
         """The acknowledged changes for which it has reported neither an event nor a gap."""
         missing = []
         matched: set[Event] = set()
-        for call in history:
+        # The latest first: a delete that fell into a gap must not take the event of a later one.
+        for call in sorted(history, key=lambda call: call.invoked, reverse=True):
             key = call.operation["key"]
             if key.startswith(PREFIX.encode()):
                 events = self.events.get(key, [])
@@ -196,7 +197,7 @@ class Watcher:
             if event.kind == kind and answer.version in (None, event.version) and value in (None, event.value):
                 if not needs_own_event:
                     return None
-                if event not in matched:
+                if event not in matched and event.arrived >= call.invoked:
                     matched.add(event)
                     return None
         # A gap comes too late once the key's next change has been reported.
