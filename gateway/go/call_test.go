@@ -73,8 +73,10 @@ func TestAWrongAddressFailsEveryCallAsUnavailable(t *testing.T) {
 	t.Parallel()
 	host, reservation := reserveHost()
 	defer reservation.Close()
+	// An attempt that times out before the transport has begun it leaves the write in doubt.
+	writer := newClient(t, distrikv.Config{Timeout: 5 * time.Second}, "http://"+host+":8080")
+	is(t, errorOf(writer.Put(ctx, "k", nil)), distrikv.ErrUnavailable)
 	c := newClient(t, distrikv.Config{Timeout: 100 * time.Millisecond}, "http://"+host+":8080")
-	is(t, errorOf(c.Put(ctx, "k", nil)), distrikv.ErrUnavailable)
 	is(t, errorOf(c.Wait(ctx, "k", distrikv.Version{})), distrikv.ErrUnavailable)
 	is(t, errorOf(c.Lock(ctx, "k")), distrikv.ErrUnavailable)
 	is(t, errorOf(c.Watch(ctx, "k", distrikv.RetryFor(0))), distrikv.ErrUnavailable)
