@@ -37,6 +37,8 @@ class ForgottenNodes(RollbackTest):
         cluster.start("b")
         cluster.wait_ready("b")
         self.assertEqual([node["name"] for node in cluster.http("a", "GET", "/v1/topology").json()["nodes"]], ["a", "b"])
+        if wins:  # keys_kept() has deleted the folder, so no problem is left
+            eventually(lambda: "2 of 2 nodes" in cluster.cli("status", through=["a"]).stdout, "the cluster is healthy")
 
     def test_a_forgotten_node_joins_again_when_it_starts(self):
         self.check_forgotten_node(Cluster.kill, Cluster.start, wins=True)

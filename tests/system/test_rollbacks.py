@@ -88,11 +88,14 @@ class RollbackTest(SystemTest):
 
     def restart_until_above(self, cluster, nodes, version):
         """Each start skips some versions. Unlike a command, it leaves the layout as it is."""
-        cluster.wait_ready(*nodes)
-        while self.version_at(cluster, "a") <= version:
+        def is_above_after_restart():
             cluster.kill(*nodes)
             cluster.start(*nodes)
             cluster.wait_ready(*nodes)
+            return self.version_at(cluster, "a") > version
+
+        cluster.wait_ready(*nodes)
+        eventually(lambda: self.version_at(cluster, "a") > version or is_above_after_restart(), "their topology is the newer one")
 
     def follow_advice(self, cluster):
         """Returns the files of writes that were set aside."""
