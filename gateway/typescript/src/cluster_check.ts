@@ -19,6 +19,7 @@ export class NotSent extends Error {
 }
 
 interface Check {
+  readonly node: string;
   readonly started: Stopwatch;
   readonly transfer: Transfer;
   /** Rejects with NotSent. */
@@ -39,19 +40,20 @@ export class ClusterCheck {
   /** Whether a node has answered a check. */
   hasAnswer = false;
   readonly #cluster = new KnownCluster();
-  /** The last one of each node, unless it has failed. */
+  /** The last one for each node and token, unless it has failed. A refusal of one caller's token says nothing to the others. */
   readonly #checks = new Map<string, Check>();
 
   constructor(private readonly transport: Transport) {}
 
   /** Like the transport, but the request waits until its node has passed a check. `response` may reject with NotSent. */
   send(request: Outgoing): Transfer {
-    const check = this.#checkOf(request);
+    const name = `${request.node} ${request.headers.Authorization ?? ""}`;
+    const check = this.#checkOf(name, request);
     if (check.hasPassed) return this.transport(request);
     const ended = new AbortController();
     let transfer: Transfer | undefined;
     const sendLater = async (): Promise<Incoming> => {
-      await this.#await(request.node, check, ended.signal);
+      await this.#await(name, check, ended.signal);
       try {
         ended.signal.throwIfAborted();
         transfer = this.transport(request);
@@ -71,21 +73,21 @@ export class ClusterCheck {
 
   /** Call it when a node has failed, because its address may now be free. */
   forget(node: string): void {
-    this.#checks.delete(node);
+    for (const [name, check] of this.#checks) if (check.node === node) this.#checks.delete(name);
   }
 
-  #checkOf({ node, headers: { Authorization } }: Outgoing): Check {
-    const last = this.#checks.get(node);
+  #checkOf(name: string, { node, headers: { Authorization } }: Outgoing): Check {
+    const last = this.#checks.get(name);
     if (last && last.started.elapsedMs < VALID_MS) return last;
-    for (const [other, { started }] of this.#checks) if (started.elapsedMs >= VALID_MS) this.forget(other);
+    for (const [other, { started }] of this.#checks) if (started.elapsedMs >= VALID_MS) this.#checks.delete(other);
     const transfer = this.transport({ method: "GET", node, target: "/v1/topology", headers: Authorization ? { Authorization } : {} });
-    const check = { started: new Stopwatch(), transfer, verdict: this.#judge(node, transfer), hasPassed: false, waiters: 0 };
-    this.#checks.set(node, check);
+    const check = { node, started: new Stopwatch(), transfer, verdict: this.#judge(node, transfer), hasPassed: false, waiters: 0 };
+    this.#checks.set(name, check);
     return check;
   }
 
   /** A check ends with its last waiter, so it keeps no process alive. */
-  async #await(node: string, check: Check, signal: AbortSignal): Promise<void> {
+  async #await(name: string, check: Check, signal: AbortSignal): Promise<void> {
     check.waiters++;
     try {
       await unlessAborted(check.verdict, signal);
@@ -93,7 +95,7 @@ export class ClusterCheck {
     } finally {
       if (--check.waiters === 0 && !check.hasPassed) {
         check.transfer.abort();
-        if (this.#checks.get(node) === check) this.forget(node);
+        if (this.#checks.get(name) === check) this.#checks.delete(name);
       }
     }
   }

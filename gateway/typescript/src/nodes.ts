@@ -6,7 +6,7 @@ import { type DistriKVError, type ErrorJson, errorOf, Unavailable, UnknownOutcom
 import { hasRequestLimit } from "./request_limit.js";
 import { Rotation } from "./rotation.js";
 import { readBody, Silence } from "./silence.js";
-import { checkedMs, onAbort, Stopwatch } from "./time.js";
+import { checkedMs, onAbort, Stopwatch, unlessAborted } from "./time.js";
 import { type Fetch, fetchTransport, type Incoming, type Outgoing, type Transfer, type Transport, untilConnectEnds } from "./transport.js";
 import { Turns } from "./turns.js";
 import { fromEtag } from "./versions.js";
@@ -31,12 +31,20 @@ export interface ClientOptions {
   fetch?: Fetch | undefined;
 }
 
+/** What the options `nodes` and `token` give for one caller. */
+export interface Route {
+  readonly urls: readonly string[];
+  readonly token: string | undefined;
+}
+
 export interface HttpRequest {
   method: "GET" | "PUT" | "POST" | "DELETE";
   path: string;
   query?: Query;
   headers?: Record<string, string | undefined>;
   body?: Bytes;
+  /** Of a request that several callers share. */
+  route?: Route;
   /** The body of a success is left unread. */
   isStream?: boolean;
   /** Called when the response begins to arrive. */
@@ -183,17 +191,23 @@ export class Nodes {
     return true;
   }
 
+  /** REQUIRES: it runs in the async context of the caller whose request will take the route. */
+  async route(signal: AbortSignal | undefined): Promise<Route> {
+    const { token } = this.#options;
+    return { urls: this.#urls(), token: typeof token === "function" ? await unlessAborted(token(), signal) : token };
+  }
+
   /**
    * Sends the request to the next node. If that is silent for `patienceMs`, after a wait of `waitMs`, it throws Unavailable
    * if the request cannot have arrived, and otherwise UnknownOutcome. The reply may be that of an earlier one of the call's `attempts`.
    */
   async exchange(request: HttpRequest, attempts: Attempts, patienceMs: number, waitMs: number, signal: AbortSignal | undefined): Promise<Reply> {
     const { method, body } = request;
-    const { token } = this.#options;
-    const node = this.#rotation.acquire(this.#urls(), attempts);
+    const { urls, token } = request.route ?? await this.route(signal);
+    const node = this.#rotation.acquire(urls, attempts);
     try {
       const target = request.query ? request.path + queryString(request.query) : request.path;
-      const headers = headersOf(request, node, typeof token === "function" ? await token() : token);
+      const headers = headersOf(request, node, token);
       signal?.throwIfAborted();
       const attempt = { node, url: node + target, sent: new Stopwatch(), transfer: this.#send({ method, node, target, headers, body }) };
       return await this.#receive(request, attempt, attempts, patienceMs, waitMs, signal);

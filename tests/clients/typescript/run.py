@@ -104,8 +104,10 @@ class Package(SystemTest):
             self.run_tests(file, "distrikv/node", cluster)
 
     def test_both_transports(self) -> None:
-        with ThreadPoolExecutor() as pool:
-            list(pool.map(lambda entry_point: self.run_tests("transport.test.js", entry_point, self.shared), ENTRY_POINTS))
+        self.run_with_both_entry_points("transport.test.js")
+
+    def test_callers_that_share_a_client(self) -> None:
+        self.run_with_both_entry_points("callers.test.js")
 
     def test_express(self) -> None:
         cluster = self.cluster()
@@ -120,6 +122,10 @@ class Package(SystemTest):
 
     def run_tests(self, file: str, entry_point: str, cluster: Cluster) -> None:
         self.output("env", f"ENTRY_POINT={entry_point}", "node", file, cluster=cluster)
+
+    def run_with_both_entry_points(self, file: str) -> None:
+        with ThreadPoolExecutor() as pool:
+            list(pool.map(lambda entry_point: self.run_tests(file, entry_point, self.shared), ENTRY_POINTS))
 
     def require(self, program: str) -> None:
         if not shutil.which(program, path=PATH):

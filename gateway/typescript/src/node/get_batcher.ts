@@ -1,10 +1,11 @@
 // Sends the gets of one turn of the event loop as a batch. The batch has one attempt, and delivers only values and missing keys.
 // After anything else a get is sent alone, so its retries and its error never depend on other gets.
+// The options `token` and `nodes` may depend on the caller's async context, so each get reads them, and is sent alone, from its own call.
 import { setImmediate } from "node:timers";
-import { batchRequest, executeOne, failureOf, resultsOf } from "../batch.js";
+import { batchRequest, executeOne, resultsOf } from "../batch.js";
 import { Call, type ReadOptions } from "../call.js";
 import type { Entry } from "../entry.js";
-import { checkedTimeout, type Nodes } from "../nodes.js";
+import { checkedTimeout, type Nodes, type Route } from "../nodes.js";
 import type { Operation, ResultJson } from "../operations.js";
 import { Silence } from "../silence.js";
 import { onAbort, Stopwatch, unlessAborted } from "../time.js";
@@ -22,52 +23,52 @@ type Found = Entry | undefined;
 interface Get {
   operation: Operation<Found>;
   signal: AbortSignal | undefined;
-  resolve: (result: Found | Promise<Found>) => void;
+  /** Takes the result, or the timeout that is left for sending the get alone. */
+  resolve: (answer: ResultJson | number) => void;
   reject: (error: unknown) => void;
 }
 
 interface Batch {
   options: ReadOptions & { timeoutMs: number };
+  route: Route;
   gets: Get[];
 }
 
 export class GetBatcher {
-  /** The batches that can take more gets: by session, and then by the other options. */
+  /** The batches that can take more gets: by session, and then by the route and the other options. */
   readonly #open = new Map<Session | undefined, Map<string, Batch>>();
   #lastSilence: Stopwatch | undefined;
 
   constructor(private readonly nodes: Nodes) {}
 
-  get(operation: Operation<Found>, options: ReadOptions): Promise<Found> {
-    const { signal } = options;
-    const { gets } = this.#batchFor(options);
-    const result = new Promise<Found>((resolve, reject) => gets.push({ operation, signal, resolve, reject }));
-    return signal ? unlessAborted(result, signal) : result;
+  async get(operation: Operation<Found>, options: ReadOptions): Promise<Found> {
+    const { signal, session, fromReplica } = options;
+    const { gets } = this.#batchFor(options, await this.nodes.route(signal));
+    const pending = new Promise<ResultJson | number>((resolve, reject) => gets.push({ operation, signal, resolve, reject }));
+    const answer = await (signal ? unlessAborted(pending, signal) : pending);
+    if (typeof answer !== "number") return operation.read(answer);
+    return executeOne(this.nodes, operation, { signal, session, fromReplica, timeoutMs: answer });
   }
 
-  #batchFor({ session, fromReplica = false, timeoutMs: given }: ReadOptions): Batch {
+  #batchFor({ session, fromReplica = false, timeoutMs: given }: ReadOptions, route: Route): Batch {
     const timeoutMs = checkedTimeout(given ?? this.nodes.timeoutMs);
-    const name = fromReplica ? `replica ${String(timeoutMs)}` : String(timeoutMs);
+    const name = JSON.stringify([fromReplica, timeoutMs, route]);
     const ofSession = this.#open.get(session) ?? new Map<string, Batch>();
     const open = ofSession.get(name);
     if (open && open.gets.length < MOST_GETS) return open;
-    const batch: Batch = { options: { session, fromReplica, timeoutMs }, gets: [] };
+    const batch: Batch = { options: { session, fromReplica, timeoutMs }, route, gets: [] };
     this.#open.set(session, ofSession.set(name, batch));
     // Later than a microtask, so that the gets of a server's different requests meet.
     setImmediate(() => {
       this.#open.delete(session);
-      this.#send({ options: batch.options, gets: batch.gets.filter(({ signal }) => !signal?.aborted) });
+      this.#send({ ...batch, gets: batch.gets.filter(({ signal }) => !signal?.aborted) });
     });
     return batch;
   }
 
   #send(batch: Batch): void {
     if (batch.gets.length > 1 && (this.#lastSilence?.elapsedMs ?? Infinity) > PAUSE_MS) void this.#sendTogether(batch);
-    else for (const get of batch.gets) this.#sendAlone(get, batch.options);
-  }
-
-  #sendAlone({ operation, signal, resolve }: Get, options: ReadOptions): void {
-    resolve(executeOne(this.nodes, operation, signal ? { ...options, signal } : options));
+    else for (const { resolve } of batch.gets) resolve(batch.options.timeoutMs);
   }
 
   async #sendTogether(batch: Batch): Promise<void> {
@@ -85,32 +86,27 @@ export class GetBatcher {
       return [];
     });
     for (const cancel of cancels) cancel?.();
-    if (spentMs !== undefined) this.#deliver(gets, results, { ...options, timeoutMs: Math.max(1, options.timeoutMs - spentMs) });
+    if (spentMs !== undefined) this.#deliver(gets, results, Math.max(1, options.timeoutMs - spentMs));
   }
 
-  async #attempt({ options, gets }: Batch, end: AbortController): Promise<ResultJson[]> {
+  async #attempt({ options, route, gets }: Batch, end: AbortController): Promise<ResultJson[]> {
     const operations = gets.map(({ operation }) => operation);
     const silence = new Silence(Math.min(BRIEF_SILENCE_MS, options.timeoutMs / 8), () => {
       this.#lastSilence = new Stopwatch();
       end.abort();
     });
     try {
-      const request = { ...batchRequest(this.nodes, operations, false, options), onHeaders: () => { silence.stop(); } };
+      const request = { ...batchRequest(this.nodes, operations, false, options), route, onHeaders: () => { silence.stop(); } };
       return resultsOf(await new Call(this.nodes, "harmless", { ...options, signal: end.signal }).once(request, options.timeoutMs / 4), operations);
     } finally {
       silence.stop();
     }
   }
 
-  #deliver(gets: Get[], results: ResultJson[], retry: ReadOptions): void {
-    gets.forEach((get, index) => {
+  #deliver(gets: Get[], results: ResultJson[], leftMs: number): void {
+    gets.forEach(({ resolve }, index) => {
       const result = results[index];
-      try {
-        if (result && !failureOf(result)) get.resolve(get.operation.read(result));
-        else this.#sendAlone(get, retry);
-      } catch (error) {
-        get.reject(error);
-      }
+      resolve(result && (!result.error || result.error.code === "not_found") ? result : leftMs);
     });
   }
 }

@@ -12,11 +12,11 @@ export interface ClientOptions extends FetchClientOptions {
   agent?: { destroy(): void } | undefined;
 }
 
-/** Uses node:http unless it is given a `fetch`, and sends concurrent gets as one request. */
+/** Uses node:http, and sends concurrent gets as one request. With a `fetch` it does neither, because that may add each caller's credentials. */
 export class Client extends FetchClient {
   constructor(options: ClientOptions) {
     const { agent, ...common } = checkedOptions("client", options, ["agent"]);
     if (agent && common.fetch) throw new TypeError("give either agent or fetch, not both");
-    super(common, { transport: common.fetch ? undefined : httpTransport(agent), reader: (nodes) => new GetBatcher(nodes) });
+    super(common, common.fetch ? {} : { transport: httpTransport(agent), reader: (nodes) => new GetBatcher(nodes) });
   }
 }
