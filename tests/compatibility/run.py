@@ -19,20 +19,28 @@ sys.path.append(str(HERE.parent / "system"))
 from nodes import PROGRAMS, ROOT, Cluster  # noqa: E402
 from system_test import RELEASES, SystemTest  # noqa: E402
 
-LIBRARIES = ("gateway/python", "gateway/typescript")
+LIBRARIES = ("gateway/python", "gateway/typescript", "gateway/go")
 DIFFERENCES = tomllib.loads((HERE / "differences.toml").read_text(encoding="utf-8"))
 checkout = pathlib.Path()  # of the release, with today's libraries
+unchanged = pathlib.Path()  # with its own libraries
+
+
+def unpack_release() -> pathlib.Path:
+    folder = pathlib.Path(unittest.enterModuleContext(tempfile.TemporaryDirectory())) / "checkout"
+    (folder / "build").mkdir(parents=True)
+    archive = subprocess.check_output(["git", "-C", ROOT, "archive", RELEASES[-1]])
+    subprocess.run(["tar", "--extract", "--directory", folder], input=archive, check=True)
+    return folder
 
 
 def setUpModule() -> None:
-    global checkout
-    checkout = pathlib.Path(unittest.enterModuleContext(tempfile.TemporaryDirectory())) / "checkout"
-    (checkout / "build").mkdir(parents=True)
-    archive = subprocess.check_output(["git", "-C", ROOT, "archive", RELEASES[-1]])
-    subprocess.run(["tar", "--extract", "--directory", checkout], input=archive, check=True)
+    global checkout, unchanged
+    checkout, unchanged = unpack_release(), unpack_release()
     for library in LIBRARIES:
         shutil.rmtree(checkout / library)
-        shutil.copytree(ROOT / library, checkout / library)
+        shutil.copytree(ROOT / library, checkout / library, ignore=shutil.ignore_patterns("*_test.go"))
+    for test in unchanged.glob("gateway/go/*_test.go"):
+        shutil.copy(test, checkout / "gateway/go")
     for folder in "build/tools", "build/released", "../shared":
         (checkout / folder).symlink_to(ROOT / folder)
     for edit in DIFFERENCES.get("intended", []) + DIFFERENCES.get("internal", []):
@@ -43,11 +51,12 @@ def setUpModule() -> None:
 
 
 class ReleaseTest(SystemTest):
-    def passes(self, folder: str, *arguments: str | pathlib.Path, **variables: str) -> None:
+    def passes(self, folder: str, *arguments: str | pathlib.Path, root: pathlib.Path | None = None, **variables: str) -> None:
         """Runs Python in a folder of the release's tests."""
-        environment = {**os.environ, "DKV_PROGRAMS": str(PROGRAMS), "PYTHONPATH": f"{checkout}/gateway/python:{checkout}/tests/system",
-                       "DISTRIKV_NODES": "", "XDG_STATE_HOME": str(checkout.parent / "state"), **variables}
-        done = subprocess.run([sys.executable, *arguments], cwd=checkout / "tests" / folder, env=environment, stdout=subprocess.PIPE,
+        root = root or checkout
+        environment = {**os.environ, "DKV_PROGRAMS": str(PROGRAMS), "PYTHONPATH": f"{root}/gateway/python:{root}/tests/system",
+                       "DISTRIKV_NODES": "", "XDG_STATE_HOME": str(root.parent / "state"), **variables}
+        done = subprocess.run([sys.executable, *arguments], cwd=root / "tests" / folder, env=environment, stdout=subprocess.PIPE,
                               stderr=subprocess.STDOUT, encoding="utf-8", errors="replace", check=False)
         lines = done.stdout.splitlines()
         if done.returncode != 0:
@@ -64,7 +73,7 @@ def with_modules(folder: str, names: str) -> Callable[[type[ReleaseTest]], type[
     return add
 
 
-@with_modules("system", """abandoned_writes compression content_types eviction files lease_api local_copy openapi quotas reordered_retries
+@with_modules("system", """abandoned_writes content_types eviction files gzip lease_api local_copy openapi quotas reordered_retries
                            requests transactions wait watches""")
 class Api(ReleaseTest):
     def test_the_changelog_has_each_intended_difference(self) -> None:
@@ -73,12 +82,12 @@ class Api(ReleaseTest):
 
 
 @with_modules("gateway/cli", "cli import keys users")
-@with_modules("system", "command_conventions leased_keys lock_command node_options quota_admin restore undo")
+@with_modules("system", "command_conventions leased_keys lock_command node_options quota_admin restore restore_safety undo")
 class Commands(ReleaseTest):
     pass
 
 
-@with_modules("system", "client_locks secure_clients transact")
+@with_modules("system", "client_locks django python_calls secure_clients transact")
 class Libraries(ReleaseTest):
     def healthy_cluster(self) -> Cluster:
         cluster: Cluster = self.cluster({"s1": "ab", "s2": "bc", "s3": "ca", "s4": "ac"})
@@ -95,6 +104,15 @@ class Libraries(ReleaseTest):
 
     def test_typescript(self) -> None:
         self.passes("clients/typescript", "run.py")
+
+    def test_go(self) -> None:
+        self.passes("clients", "go_module.py", PROGRAMS, "SystemGo", "RealNodes")
+
+    def test_the_released_go_client_with_todays_nodes(self) -> None:
+        self.passes("clients", "go_module.py", PROGRAMS, "RealNodes", root=unchanged)
+
+    def test_frameworks(self) -> None:
+        self.passes("clients", "frameworks.py")
 
 
 class ThirdParty(ReleaseTest):

@@ -16,7 +16,8 @@ namespace {
 namespace fs = std::filesystem;
 
 const std::vector<std::string> kReleasedNodes = {"node-1", "node-2", "node-3"};
-const std::vector<std::string> kReleases = {"b7c07b5", "670e94f", "1bbb26c", "2bd0112", "04e6016", "5e72d85"};
+const std::vector<std::string> kReleases = {"b7c07b5", "670e94f", "1bbb26c", "2bd0112",
+                                            "04e6016", "5e72d85", "5a38a0e"};
 // Their data.tar.xz records no addresses.
 const std::vector<std::string> kRelocatableReleases = {"b7c07b5", "670e94f"};
 const fs::path kReleasedData = test::source_folder() + "/tests/e2e/released";
@@ -179,6 +180,10 @@ TEST(ReleasedData, OpensWholeAfterALoadInKeyOrder) {
   in_own_network([] { ReleasedCluster("5e72d85", "data.tar.xz", recorded_layout()).expect_opens_whole(); });
 }
 
+TEST(ReleasedData, OpensWholeAfterCompression) {
+  in_own_network([] { ReleasedCluster("5a38a0e", "data.tar.xz", recorded_layout()).expect_opens_whole(); });
+}
+
 TEST_F(Released, TheLayoutChangesOnceEveryNodeKnowsHow) {
   ReleasedCluster cluster("b7c07b5");  // the release without layout changes
   cluster.set_node_program(cluster.released("distrikvd"));
@@ -284,6 +289,13 @@ TEST_P(RollingUpgrade, LosesNothingOfTheLastReleaseWithoutResilience) {
 TEST_P(RollingUpgrade, LosesNothingOfTheLastReleaseWithoutHealing) {
   in_own_network([] {
     ReleasedCluster cluster("04e6016", "data.tar.xz", recorded_layout());
+    upgrade(cluster);
+  });
+}
+
+TEST_P(RollingUpgrade, LosesNothingOfTheLastReleaseWithoutCompression) {
+  in_own_network([] {
+    ReleasedCluster cluster("5e72d85", "data.tar.xz", recorded_layout());
     upgrade(cluster);
   });
 }

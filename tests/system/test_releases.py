@@ -98,6 +98,10 @@ class ReleasedBackupWithHealing(ReleasedBackup):
     commit, older_point, newer_point = "5e72d85", "2026-12-31T10:16:07.064Z", "2026-12-31T10:16:12.275Z"
 
 
+class ReleasedBackupWithCompression(ReleasedBackup):
+    commit, older_point, newer_point = "5a38a0e", "2027-01-01T18:18:40.052Z", "2027-01-01T18:18:45.771Z"
+
+
 class ReleasedBackupTool(SystemTest):
     def test_it_works_until_transactions_are_enabled_and_is_refused_afterwards(self) -> None:
         release = self.release("1bbb26c")
@@ -178,3 +182,7 @@ class ReleasedSecureClusterWithResilience(ReleasedSecureCluster):
 
 class ReleasedSecureClusterWithHealing(ReleasedSecureCluster):
     commit = "5e72d85"
+
+
+class ReleasedSecureClusterWithNamedEpochs(ReleasedSecureCluster):
+    commit = "5a38a0e"
