@@ -39,6 +39,13 @@ class Stages(unittest.TestCase):
         self.assertEqual(presets, {"release", "asan", "tsan"})
         self.assertLessEqual(FASTER_STAGES | {"tsan", "races", "fuzz", "asan", "clients"}, stages)
 
+    def test_a_folder_with_dev_builds_no_other_preset(self) -> None:
+        folder = self.checkout / "tests/actors/log"
+        folder.mkdir(parents=True)
+        (folder / "CMakeLists.txt").touch()
+        self.assertEqual(self.plan(str(folder), "--dev"), ({"dev"}, {"tests/actors/log"}))
+        self.assertEqual(self.plan(str(folder)), ({"dev", "release"}, {"tests/actors/log", "sim"}))
+
     def stand_in(self, program: str, script: str) -> None:
         file = self.checkout / "bin" / program
         file.parent.mkdir(exist_ok=True)
