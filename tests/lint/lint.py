@@ -1,28 +1,25 @@
 #!/usr/bin/python3
 """Lints the sources that are not in older-files.txt, which is beside this program. Prints what it finds, and fails then.
 
-    lint.py cpp BUILD     clang-tidy by .clang-tidy; BUILD is a configured build folder
-    lint.py format        clang-format by .clang-format; with --fix it rewrites the files
+    lint.py cpp           clang-tidy by .clang-tidy; it skips the files that passed before
+    lint.py format        clang-format by .clang-format
     lint.py python        flake8; mypy where it is no test
     lint.py shell         shellcheck
     lint.py javascript    tsc on gateway/ui and gateway/typescript: types, and unused or unreachable code
-
-With --advisory as the last argument, findings give exit code 77, which ctest reports as a skipped test.
 """
 
-import json
+import argparse
 import os
 import pathlib
 import re
-import shlex
 import subprocess
 import sys
-import tempfile
 
-ROOT = pathlib.Path(__file__).resolve().parents[2]
+from clang_tidy import ROOT, ClangTidy
+
 OLDER = pathlib.Path(__file__).with_name("older-files.txt")
 SKIPPED = 77
-SUFFIXES = {".cpp": "cpp", ".hpp": "cpp", ".py": "python", ".sh": "shell", ".js": "javascript"}
+SUFFIXES = {".cpp": "cpp", ".hpp": "cpp", ".py": "python", ".sh": "shell"}
 
 
 def language(path: pathlib.Path) -> str | None:
@@ -50,72 +47,47 @@ def passes(*command: str) -> bool:
     return subprocess.run(command, cwd=ROOT, check=False).returncode == 0
 
 
-def compile_flags(build: pathlib.Path) -> list[str]:
-    """Where headers are, and all definitions, of all targets: a definition has one meaning in all of them."""
-    flags: dict[str, None] = {}
-    for entry in json.loads((build / "compile_commands.json").read_text(encoding="utf-8")):
-        arguments = shlex.split(entry["command"])
-        flags.update(dict.fromkeys(flag for flag in arguments if re.match("-D|-I|-std=", flag)))
-        flags.update((f"-isystem{folder}", None) for flag, folder in zip(arguments, arguments[1:]) if flag == "-isystem")
-    return list(flags)
+def changed_since(commit: str) -> set[str]:
+    """The files that differ from the commit, and those that git does not track yet."""
+    def listed(*arguments: str) -> set[str]:
+        done = subprocess.run(["git", *arguments], cwd=ROOT, stdout=subprocess.PIPE, text=True, check=False)
+        if done.returncode != 0:
+            sys.exit(f"git cannot list the changes since {commit}.")
+        return set(done.stdout.split("\0"))
+
+    return listed("diff", "-z", "--name-only", "--relative", commit, "--") | listed("ls-files", "-z", "--others", "--exclude-standard")
 
 
-def idle_checks(flags: list[str]) -> list[str]:
-    """Checks that would visit every expression and cannot report anything. The first looks only at the main file, which
-    has nothing but includes. The second looks at the argument of assert(), which NDEBUG removes."""
-    return ["misc-unused-using-decls", *(["bugprone-assert-side-effect"] if "-DNDEBUG" in flags else [])]
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("linter", choices=["cpp", "format", "python", "shell", "javascript"])
+    parser.add_argument("build", nargs="?", type=pathlib.Path, default=ROOT / "build/release",
+                        help="for cpp: a build folder that is configured with the tests (default: build/release)")
+    parser.add_argument("--changed", nargs="?", const="HEAD", metavar="COMMIT", help="only the files that differ from COMMIT (default: HEAD)")
+    parser.add_argument("--fix", action="store_true", help="for format: rewrite the files")
+    parser.add_argument("--advisory", action="store_true", help="findings give exit code 77, which ctest reports as a skipped test")
+    options = parser.parse_args()
+    if options.linter == "cpp" and not (options.build / "compile_commands.json").is_file():
+        parser.error(f"{options.build} is not configured: run cmake --preset release")
+    return options
 
 
-def clang_tidy(files: list[str], flags: list[str]) -> subprocess.CompletedProcess[str]:
-    """As one source: what they include takes longer to parse than they do."""
-    with tempfile.NamedTemporaryFile("w", suffix=".cpp") as joined:
-        joined.writelines(f'#define main main_{number}\n#include "{ROOT / file}"\n#undef main\n' for number, file in enumerate(files))
-        joined.flush()
-        lines = json.dumps([{"name": str(ROOT / file)} for file in files])
-        checks = ",".join(f"-{check}" for check in idle_checks(flags))
-        return subprocess.run(["clang-tidy", "--quiet", f"--config-file={ROOT}/.clang-tidy", f"--checks={checks}", f"--line-filter={lines}",
-                               joined.name, "--", *flags, "-ferror-limit=0"], stdout=subprocess.PIPE, text=True, check=False)
-
-
-def not_compiled(files: list[str], report: str) -> list[str]:
-    """Those that have an error, or include a header that has one. Half of them where that does not part them."""
-    wrong = set(re.findall(r"^(.+?):\d+:\d+: error: .*\[clang-diagnostic-error", report, re.MULTILINE))
-    if not wrong or len(files) == 1:
-        return []
-
-    def has_error(file: str) -> bool:
-        headers = re.findall(r'^#include "(.+?)"', (ROOT / file).read_text(encoding="utf-8"), re.MULTILINE)
-        return any(str(ROOT / path) in wrong for path in (file, *headers))
-
-    found = list(filter(has_error, files))
-    return found if 0 < len(found) < len(files) else files[len(files) // 2:]
-
-
-def tidy(files: list[str], flags: list[str]) -> bool:
-    """Files that do not compile beside the others are linted apart. That doubles the time, so keep file-local names unique."""
-    done = clang_tidy(files, flags)
-    if apart := not_compiled(files, done.stdout):
-        print("Linted apart, because of a name clash or an error:", *apart, flush=True)
-        return all([tidy([file for file in files if file not in apart], flags), tidy(apart, flags)])
-    print(done.stdout, end="")
-    return done.returncode == 0
-
-
-def main() -> bool:
-    if sys.argv[1:2] == ["format"]:
-        return passes("clang-format", *(["-i"] if "--fix" in sys.argv else ["--dry-run", "--Werror"]), *sources("cpp"))
-    if len(sys.argv) < 2 or sys.argv[1] not in SUFFIXES.values():
-        sys.exit(__doc__)
-    files = sources(sys.argv[1])
+def lint(options: argparse.Namespace) -> bool:
+    changed = changed_since(options.changed) if options.changed else None
+    if options.linter == "javascript":  # tsc checks whole projects
+        return all([passes("tsc", "--noEmit", "--project", project) for project in ("gateway/ui", "gateway/typescript")
+                    if changed is None or any(file.startswith(f"{project}/") for file in changed)])
+    new_files = sources("cpp" if options.linter == "format" else options.linter)
+    files = [file for file in new_files if changed is None or file in changed]
     print(f"{len(files)} new files", flush=True)
     if not files:
         return True
-    if sys.argv[1] == "cpp":
-        return tidy(files, compile_flags(pathlib.Path(sys.argv[2])))
-    if sys.argv[1] == "shell":
+    if options.linter == "format":
+        return passes("clang-format", *(["-i"] if options.fix else ["--dry-run", "--Werror"]), *files)
+    if options.linter == "cpp":
+        return ClangTidy(options.build, new_files).check(files)
+    if options.linter == "shell":
         return passes("shellcheck", *files)
-    if sys.argv[1] == "javascript":
-        return all([passes("tsc", "--noEmit", "--project", project) for project in ("gateway/ui", "gateway/typescript")])
     typed = [file for file in files if not file.startswith("tests/")]
     return all([
         passes("/usr/bin/python3", "-m", "flake8", "--isolated", "--select=F,E7,E9,W6", *files),
@@ -124,7 +96,7 @@ def main() -> bool:
 
 
 if __name__ == "__main__":
-    advisory = sys.argv[-1] == "--advisory"
-    if advisory:
+    chosen = parse_options()
+    if chosen.advisory:
         print("linter findings are errors only with scripts/test --strict")  # The first line is the reason for a skip.
-    sys.exit(0 if main() else SKIPPED if advisory else 1)
+    sys.exit(0 if lint(chosen) else SKIPPED if chosen.advisory else 1)
