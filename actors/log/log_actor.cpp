@@ -84,7 +84,8 @@ void LogActor::handle(SetAsideWrites message, Effects& out) {
   if (failed_) return;
   if (is_changing()) return out.send(member_, WritesSetAside{being_changed()});
   if (message.is_first) set_aside_.discard();
-  const auto done = message.records ? set_aside_.add(*message.records) : set_aside_.finish(message.after);
+  const auto done = message.records ? set_aside_.add(*message.records)
+                                    : set_aside_.finish(message.after, message.is_precaution);
   if (done) return out.send(member_, WritesSetAside{});
   set_aside_.discard();
   if (done.error().code == Errc::corrupt) return fail(done.error(), out);

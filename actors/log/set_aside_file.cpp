@@ -57,10 +57,10 @@ Result<void> SetAsideWriter::add_log(Position after) {
   return {};
 }
 
-Result<void> SetAsideWriter::finish(Position after) {
+Result<void> SetAsideWriter::finish(Position after, bool is_precaution) {
   const Position head = log_.head();
   const std::string name = (file_ ? "copy-" : "tail-" + to_string(after) + "-to-") + to_string(head) +
-                           std::string(kSetAsideSuffix);
+                           std::string(is_precaution ? kPrecautionSuffix : kSetAsideSuffix);
   if (auto added = add_log(after); !added) return added;
   const auto names = log_.disk().list();
   if (!names) return names.error();

@@ -1,6 +1,6 @@
 // The file in which a replica keeps writes that its shard has abandoned (R29).
 //
-//   name = ("tail-" AFTER "-to-" HEAD | "copy-" HEAD) ".writes"
+//   name = ("tail-" AFTER "-to-" HEAD | "copy-" HEAD) ["-precaution"] ".writes"
 //   file = frame* end
 //
 // The frames are those of messages/frame.hpp, and `end` is one without events. A tail has the log's frames
@@ -17,6 +17,8 @@
 namespace dkv {
 
 inline constexpr std::string_view kSetAsideSuffix = ".writes";
+/// Ends the name of a file that was saved only for lack of proof. Nothing shows that its writes were lost.
+inline constexpr std::string_view kPrecautionSuffix = "-precaution.writes";
 
 /// Writes such files beside the log, one at a time. After an error, call discard().
 class SetAsideWriter {
@@ -28,7 +30,7 @@ class SetAsideWriter {
   /// Appends the log's events after `after`, and gives the file its name, durably. Keeps no file that has
   /// only internal records. Errors: those of the disk and the log; unavailable if the log does not reach
   /// `after`.
-  Result<void> finish(Position after);
+  Result<void> finish(Position after, bool is_precaution = false);
   /// Deletes the unfinished file, even that of an earlier process.
   void discard();
 

@@ -158,6 +158,7 @@ struct SetAsideWrites {
   bool is_first = true;  // starts a new file
   FrameBytes records{};  // a frame of the store's records; null in the last step
   Position after{};      // the last step adds the log's events after this, and completes the file
+  bool is_precaution = false;  // in the last step: nothing shows that a write was lost
 };
 
 /// log -> replica.
