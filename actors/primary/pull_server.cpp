@@ -49,7 +49,7 @@ bool PullServer::may_hold_migrated_records(NodeId replica, const peer::PullReque
   const EpochList& epochs = state_.copy.reserved().epochs();
   // A partial snapshot sends no name. An empty copy would replay the log, and meet this rule halfway.
   if (!keep_migrated_ || epochs.empty() || (request.name == 0 && request.from != Position{})) return false;
-  const bool is_forgotten = epochs.has_lost_move_after(request.from);
+  const bool is_forgotten = epochs.has_other_moves_after(request.from);
   // A registered folder must learn that it has diverged, so that it can contest (R23).
   if (epochs.excludes(request.from, request.name))
     return is_forgotten && folder_of(*state_.shard, replica) == nullptr;

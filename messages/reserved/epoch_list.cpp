@@ -10,13 +10,13 @@ namespace dkv {
 
 void list_fields(auto& io, Is<NamedEpoch> auto& m) {
   const auto fields = [&]() -> std::size_t {
-    if (m.follows_lost_move) return 7;
+    if (m.has_other_moves) return 7;
     return m.last_move != Epoch{} ? 6 : 5;
   };
   const std::size_t count = io.varying_array(fields());
   io.elements(m.epoch, m.name, m.after, m.is_cut);
   if (count >= 6) io.elements(m.last_move);
-  if (count == 7) io.elements(m.follows_lost_move);
+  if (count == 7) io.elements(m.has_other_moves);
   io.require(count == fields());
 }
 
@@ -71,9 +71,9 @@ std::uint64_t EpochList::name_of(Epoch epoch) const {
   return found == epochs_.end() ? 0 : found->name;
 }
 
-bool EpochList::has_lost_move_after(Position position) const {
+bool EpochList::has_other_moves_after(Position position) const {
   return std::ranges::any_of(epochs_, [&](const NamedEpoch& one) {
-    return one.follows_lost_move && one.epoch > position.epoch && one.after != position;
+    return one.has_other_moves && one.epoch > position.epoch && one.after != position;
   });
 }
 

@@ -4,7 +4,7 @@
 // the first event of its epoch. So it is replicated like any record, and outlasts the log.
 //
 //   list  = [epoch*]                                         oldest first
-//   epoch = [number, name, @position before it, is_cut:bool, last_move?, follows_lost_move:bool?]
+//   epoch = [number, name, @position before it, is_cut:bool, last_move?, has_other_moves:bool?]
 #pragma once
 
 #include <cstddef>
@@ -19,11 +19,11 @@ namespace dkv {
 
 struct NamedEpoch {
   Epoch epoch;
-  std::uint64_t name = 0;          // the id of the topology change that began it; never 0
-  Position after;                  // the last event of the epoch before
-  bool is_cut = false;             // it may have begun without some acknowledged writes
-  Epoch last_move{};               // LastMove::gained of its shard when it began; only the newest has it
-  bool follows_lost_move = false;  // its history has a migration that the register had forgotten
+  std::uint64_t name = 0;        // the id of the topology change that began it; never 0
+  Position after;                // the last event of the epoch before
+  bool is_cut = false;           // it may have begun without some acknowledged writes
+  Epoch last_move{};             // LastMove::gained of its shard when it began; only the newest has it
+  bool has_other_moves = false;  // it began with other migrations than the register had
   bool operator==(const NamedEpoch&) const = default;
 };
 
@@ -49,8 +49,8 @@ class EpochList {
   /// Whether the list shows that its history lacks the event at `position`, whose epoch has this name. A name
   /// of 0 matches any. False also for an event from before the list.
   bool excludes(Position position, std::uint64_t name) const;
-  /// Whether a migration that the register has forgotten may have deleted records after `position`.
-  bool has_lost_move_after(Position position) const;
+  /// Whether a migration of another history may have deleted records after `position`.
+  bool has_other_moves_after(Position position) const;
   /// That of the newest epoch.
   Epoch last_move() const { return epochs_.empty() ? Epoch{} : epochs_.back().last_move; }
   /// Whether `position` is from before the list.

@@ -23,13 +23,13 @@ TEST(EpochList, SurvivesItsEncoding) {
 
 TEST(EpochList, RemembersALostMoveThroughLaterEpochs) {
   EpochList list = two_named_epochs();
-  EXPECT_FALSE(list.has_lost_move_after({}));
+  EXPECT_FALSE(list.has_other_moves_after({}));
   list.add({Epoch{11}, 111, event_at(9, 40), true, Epoch{10}, true});
   list.add({Epoch{12}, 122, event_at(11, 50)});
   EXPECT_EQ(EpochList::decode(list.encode()), list);
-  EXPECT_TRUE(list.has_lost_move_after(event_at(9, 39)));
-  EXPECT_FALSE(list.has_lost_move_after(event_at(9, 40)));
-  EXPECT_FALSE(list.has_lost_move_after(event_at(11, 41)));
+  EXPECT_TRUE(list.has_other_moves_after(event_at(9, 39)));
+  EXPECT_FALSE(list.has_other_moves_after(event_at(9, 40)));
+  EXPECT_FALSE(list.has_other_moves_after(event_at(11, 41)));
 }
 
 TEST(EpochList, IsEmptyIfItsBytesAreMalformed) {
