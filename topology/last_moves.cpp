@@ -55,7 +55,7 @@ bool were_writes_moved(const Topology& topology, ShardId shard, Position head, P
   const LastMove& last = last_move_of(topology, shard);
   const EpochList source = EpochList::decode(last.epochs);
   if (source.empty()) return head.epoch == last.at.epoch;
-  return !source.starts_after(committed) && !source.excludes(committed, epochs.name_of(committed.epoch));
+  return source.lacks(committed, epochs.name_of(committed.epoch)) == Truth::no;
 }
 
 }  // namespace dkv

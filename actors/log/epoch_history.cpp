@@ -29,22 +29,4 @@ void EpochHistory::trim(Position begin) {
   ranges_.front().first = std::max(ranges_.front().first, begin.seq);
 }
 
-std::optional<Position> last_common(const std::vector<EpochRange>& ours,
-                                    const std::vector<EpochRange>& theirs) {
-  const auto has_names = [](const std::vector<EpochRange>& all) { return !all.empty() && all.back().name != 0; };
-  const bool is_named = has_names(ours) || has_names(theirs);
-  for (auto mine = ours.rbegin(); mine != ours.rend(); ++mine) {
-    std::optional<Seq> last;
-    for (const EpochRange& range : theirs) {
-      if (range.epoch != mine->epoch || range.first > range.last) continue;
-      if (range.name != mine->name && range.name != 0 && mine->name != 0) continue;
-      const Seq both = std::min(mine->last, range.last);
-      if (both < std::max(mine->first, range.first) && !is_named) continue;
-      last = std::max(last.value_or(both), both);
-    }
-    if (last) return Position{mine->epoch, *last};
-  }
-  return std::nullopt;
-}
-
 }  // namespace dkv

@@ -4,7 +4,6 @@
 #pragma once
 
 #include <cstddef>
-#include <optional>
 #include <vector>
 
 #include "messages/ids.hpp"
@@ -36,15 +35,5 @@ class EpochHistory {
  private:
   std::vector<EpochRange> ranges_;
 };
-
-/// The last position that both histories have, each as EpochHistory::ranges() or an end of it; nothing when
-/// they part below what both still know (then only a copy of the whole helps). `theirs` may be what a peer
-/// sent, unchecked: the result is a position of `ours` whatever it holds. Takes at most the product of their
-/// lengths.
-///
-/// Epochs with different names have nothing in common (N1). If a history has names, the result may lie before
-/// the first range of the other.
-std::optional<Position> last_common(const std::vector<EpochRange>& ours,
-                                    const std::vector<EpochRange>& theirs);
 
 }  // namespace dkv

@@ -2,25 +2,13 @@
 
 #include <algorithm>
 
-#include "actors/log/epoch_history.hpp"
+#include "messages/epoch_comparison.hpp"
 #include "topology/members.hpp"
 
 namespace dkv {
 
-namespace {
-Position head_of(const std::vector<EpochRange>& epochs) {
-  return epochs.empty() ? Position{} : Position{epochs.back().epoch, epochs.back().last};
-}
-}  // namespace
-
 bool has_up_to(Seq upto, const std::vector<EpochRange>& log, const std::vector<EpochRange>& other) {
-  const Position head = head_of(other);
-  const Seq needed = std::min(upto, head.seq);
-  if (needed == Seq{}) return true;
-  if (log.empty()) return false;
-  if (const auto common = last_common(log, other)) return common->seq >= needed;
-  // It ends before what this log still holds: what is known of it fits.
-  return needed <= log.front().first && head.epoch <= log.front().epoch;
+  return has_unique_events(other, log, upto) != Truth::yes;
 }
 
 void CopySurvey::take(NodeId node, peer::CopyState state) {

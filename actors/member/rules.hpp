@@ -26,6 +26,9 @@ struct MemberRules {
   SafetyRule cut_lost_move{};    // N10: a primary without the last migration begins with a cut
   SafetyRule vouched_first{};    // R22: a restarted member leads only after others have told what they have
   SafetyRule contains_all{};     // R22: a copy that the register does not name has all that the others have
+  SafetyRule fetch_tail{};          // R31: a candidate fetches the uncommitted end of a longer log
+  SafetyRule only_uncommitted{};    // R31: unless that log shows that the candidate has lost committed events
+  SafetyRule expire_answers{};      // R22: a copy that led or was opening, and then fell silent, counts as silent
   SafetyRule two_against_one{};  // G2: a primary whose replicas all fail suspects itself
   SafetyRule blame_slow_disks{};  // G2: unless they report slow disks
   SafetyRule drop_early{};        // G3: a sick replica is dropped before its lease ends

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "actors/log/epoch_history.hpp"
+#include "messages/epoch_comparison.hpp"
 
 namespace dkv {
 

@@ -77,18 +77,10 @@ bool EpochList::has_other_moves_after(Position position) const {
   });
 }
 
-bool EpochList::starts_after(Position position) const {
-  return epochs_.empty() || position.epoch < epochs_.front().after.epoch;
-}
-
-bool EpochList::excludes(Position position, std::uint64_t name) const {
-  if (starts_after(position)) return false;
-  const std::uint64_t own = name_of(position.epoch);
-  if (name != 0 && own != 0 && name != own) return true;
-  for (const NamedEpoch& next : epochs_) {
-    if (next.after.epoch == position.epoch) return position.seq > next.after.seq;
-  }
-  return position.epoch != epochs_.back().epoch;
+Truth EpochList::lacks(Position position, std::uint64_t name) const {
+  if (epochs_.empty() || position.epoch < epochs_.front().after.epoch) return Truth::unknown;
+  const EpochRanges history = history_with({{epochs_.back().epoch, {}, Seq{UINT64_MAX}}});
+  return has_unique_events({{position.epoch, position.seq, position.seq, name}}, history);
 }
 
 std::vector<EpochRange> EpochList::history_with(std::vector<EpochRange> log) const {

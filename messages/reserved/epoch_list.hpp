@@ -13,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "messages/epoch_comparison.hpp"
 #include "messages/ids.hpp"
 
 namespace dkv {
@@ -46,15 +47,14 @@ class EpochList {
   bool empty() const { return epochs_.empty(); }
   /// 0 if the list does not have that epoch.
   std::uint64_t name_of(Epoch epoch) const;
-  /// Whether the list shows that its history lacks the event at `position`, whose epoch has this name. A name
-  /// of 0 matches any. False also for an event from before the list.
-  bool excludes(Position position, std::uint64_t name) const;
+  /// Whether this history lacks the event at `position`, whose epoch has this name. A name of 0 matches any.
+  /// The newest epoch has no end yet.
+  Truth lacks(Position position, std::uint64_t name) const;
+  bool excludes(Position position, std::uint64_t name) const { return lacks(position, name) == Truth::yes; }
   /// Whether a migration of another history may have deleted records after `position`.
   bool has_other_moves_after(Position position) const;
   /// That of the newest epoch.
   Epoch last_move() const { return epochs_.empty() ? Epoch{} : epochs_.back().last_move; }
-  /// Whether `position` is from before the list.
-  bool starts_after(Position position) const;
 
   /// The epochs of the copy's log, with their names, after those that only this list still has. Requires
   /// !log.empty().

@@ -1,4 +1,5 @@
 #include "actors/log/epoch_history.hpp"
+#include "messages/epoch_comparison.hpp"
 
 #include <algorithm>
 #include <gtest/gtest.h>
