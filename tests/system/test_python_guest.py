@@ -185,6 +185,25 @@ class Gevent(GuestTest):
             print(loop.get()[0].kind)
             """, self.PATCH).split(), ["True", "None", "True", "None", "open"])
 
+    def test_a_timeout_while_the_renewals_start_leaves_no_thread(self) -> None:
+        self.assertEqual(self.program("""
+            import threading
+            caller, start = gevent.getcurrent(), threading.Thread.start
+            def start_and_time_out(thread):
+                gevent.get_hub().loop.run_callback(caller.throw, gevent.Timeout())
+                start(thread)
+            threading.Thread.start = start_and_time_out
+            for _ in range(3):
+                try:
+                    client.lock("lock")
+                except gevent.Timeout:
+                    print("timeout")
+            threading.Thread.start = start
+            with client.lock("lock"):
+                client.get("k")
+                print(sum(thread.name == "distrikv-leases" for thread in threading.enumerate()))
+            """, self.PATCH).split(), [*["timeout"] * 3, "1"])
+
     def test_a_greenlet_may_close_a_connection_that_another_is_about_to_poll(self) -> None:
         self.assertEqual(self.program("""
             import gevent.monkey, gevent.util
