@@ -10,24 +10,24 @@ from collections.abc import Callable
 from http_driver import HttpDriver
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-SOURCES, PACKAGE = ROOT / "gateway/typescript", ROOT / "build/typescript"
 MODULES = {"ts": "dist/index.js", "ts-node": "dist/node/index.js"}  # of `distrikv` and `distrikv/node`, by the name in reports
 # A note for the report if the door cannot run here, else None.
 ABSENCE = next((f"the TypeScript client is left out: {tool} is not installed" for tool in ("node", "tsc") if not shutil.which(tool)), None)
 
 
 @functools.cache
-def compiled() -> pathlib.Path:
+def compiled(checkout: pathlib.Path = ROOT) -> pathlib.Path:
     """The package's folder. Tests that run at the same time compile it once."""
-    PACKAGE.mkdir(parents=True, exist_ok=True)
-    manifest = PACKAGE / "package.json"
-    with open(PACKAGE / "lock", "w", encoding="utf-8") as lock:
+    sources, package = checkout / "gateway/typescript", checkout / "build/typescript"
+    package.mkdir(parents=True, exist_ok=True)
+    manifest = package / "package.json"
+    with open(package / "lock", "w", encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        if not manifest.exists() or any(path.stat().st_mtime >= manifest.stat().st_mtime for path in SOURCES.rglob("*")):
-            done = subprocess.run(["tsc", "--project", SOURCES], stdout=subprocess.PIPE, text=True, check=False)
+        if not manifest.exists() or any(path.stat().st_mtime >= manifest.stat().st_mtime for path in sources.rglob("*")):
+            done = subprocess.run(["tsc", "--project", sources], stdout=subprocess.PIPE, text=True, check=False)
             assert done.returncode in (0, 2), done.stdout  # 2: it has findings, which are the linter's business
-            shutil.copy(SOURCES / "package.json", manifest)
-    return PACKAGE
+            shutil.copy(sources / "package.json", manifest)
+    return package
 
 
 def module(name: str) -> pathlib.Path:

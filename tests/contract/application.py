@@ -1,0 +1,70 @@
+"""A running driver: one program with one client, whose calls run concurrently."""
+
+import dataclasses
+import itertools
+import json
+import subprocess
+import threading
+from collections.abc import Iterable, Mapping
+
+from nodes import PATIENCE_S, Command
+
+
+@dataclasses.dataclass
+class Call:
+    verb: str
+    key: str = ""
+    deadline_ms: int = 0  # zero: none
+    token: str = ""  # empty: the client's
+    value: str = ""
+    error: str | None = None
+    ended: threading.Event = dataclasses.field(default_factory=threading.Event, repr=False)
+
+    def succeeds(self) -> bool:
+        """Waits for its end."""
+        assert self.ended.wait(PATIENCE_S), f"it does not end: {self}"
+        return self.error is None
+
+    def result(self) -> str:
+        assert self.succeeds(), self
+        return self.value
+
+
+class Application:
+    def __init__(self, command: Command, environment: Mapping[str, str]) -> None:
+        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment)
+        self._ids = itertools.count()
+        self._open: dict[int, Call] = {}
+        self._reader = threading.Thread(target=self._read, daemon=True)
+        self._reader.start()
+
+    def close(self) -> None:
+        code = self._process.poll()
+        with self._process:
+            self._process.kill()
+            self._reader.join()
+        assert code is None, f"the driver has exited with {code}"
+
+    def start_all(self, calls: Iterable[Call]) -> list[Call]:
+        """They begin in this order, in one turn of an event loop."""
+        numbered = dict(zip(self._ids, calls))
+        self._open.update(numbered)
+        line = [{"id": number, "verb": call.verb, "key": call.key, "deadline_ms": call.deadline_ms, "token": call.token}
+                for number, call in numbered.items()]
+        self._process.stdin.write(f"{json.dumps(line)}\n".encode())
+        self._process.stdin.flush()
+        return list(numbered.values())
+
+    def start(self, verb: str, key: str = "", deadline_ms: int = 0) -> Call:
+        return self.start_all([Call(verb, key, deadline_ms)])[0]
+
+    def run(self, verb: str, key: str = "") -> str:
+        return self.start(verb, key).result()
+
+    def _read(self) -> None:
+        for line in self._process.stdout:
+            if line.endswith(b"\n"):  # close() may cut the last one
+                answer = json.loads(line)
+                call = self._open.pop(answer["id"])
+                call.value, call.error = answer.get("value", ""), answer.get("error")
+                call.ended.set()

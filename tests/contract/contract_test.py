@@ -1,0 +1,114 @@
+"""What the scenarios share: a cluster of three nodes, and applications that use one library."""
+
+import itertools
+import json
+import os
+import pathlib
+import shutil
+import time
+import urllib.parse
+from collections.abc import Callable, Mapping, Sequence
+
+import distrikv
+from application import Application, Call
+from libraries import Library
+from nodes import eventually, launch, request
+from relay import Relay
+from system_test import SystemTest
+
+NODES = "abc"
+ROUND_PAUSE_S = 0.25
+NGINX = """daemon off; master_process off; pid nginx.pid; error_log stderr; events {}
+http {
+    access_log off; client_body_temp_path temp; proxy_temp_path temp; fastcgi_temp_path temp; uwsgi_temp_path temp; scgi_temp_path temp;
+    server { %s; location /kv/ { proxy_pass %s/; } }
+}"""
+
+
+class ContractTest(SystemTest):
+    """run.py makes a subclass for each library and mode, with these attributes."""
+
+    library: Library
+    checkout: pathlib.Path
+    secure: bool
+
+    def start_nodes(self, shards: Mapping[str, str], relayed: bool = False) -> None:
+        """Node a must be the primary of s1, where `self.key` gets the value 1. With `relayed`, clients go through `self.relays`."""
+        self.nodes = nodes = self.cluster(shards, NODES, start=False, secure=self.secure)
+        self.relays: dict[str, Relay] = {}
+        if relayed:
+            self._add_relays()
+        nodes.start(*NODES)
+        nodes.wait_ready(*NODES)
+        [self.key] = self.keys("s1", 1)
+        self.put(self.key)
+
+    def _add_relays(self) -> None:
+        topology = self.nodes.topology_file.read_text()
+        for number, (node, host) in enumerate(self.nodes.hosts.items(), 100):
+            self.relays[node] = relay = Relay(f"{self.nodes.network}{number}", host)
+            self.addCleanup(relay.close)
+            topology = topology.replace(f'"{host}"', f'"{host}"\nclients = "{relay.host}"')
+        self.nodes.topology_file.write_text(topology)
+        if self.secure:  # any relay may lead to any node
+            for node, host in self.nodes.hosts.items():
+                self.nodes.manage_credentials("issue", "--node", node, f"--host={host}", *(f"--host={one.host}" for one in self.relays.values()))
+
+    def start_nginx(self) -> str:
+        """Returns the URL under which it serves node a, as in the manual's example."""
+        if not (program := shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")):
+            self.skipTest("needs nginx")
+        folder, host, own = self.nodes.folder, self.nodes.hosts["a"], self.nodes.node_credentials("a")
+        tls = f" ssl; ssl_certificate {own}/cert.pem; ssl_certificate_key {own}/key.pem; proxy_ssl_protocols TLSv1.3" if self.secure else ""
+        (folder / "nginx.conf").write_text(NGINX % (f"listen {host}:8004{tls}", self._url(f"{host}:8080")))
+        process = self.enterContext(launch([program, "-e", "stderr", "-p", folder, "-c", "nginx.conf"], folder / "nginx.log"))
+        self.addCleanup(process.kill)
+        eventually(lambda: request(f"{host}:8004", "GET", "/kv/readyz", credentials=self.nodes.credentials).status == 200, "nginx serves")
+        return self._url(f"{host}:8004/kv")
+
+    def _url(self, address: str) -> str:
+        return f"{'https' if self.secure else 'http'}://{address}"
+
+    def application(self, nodes: str = NODES, timeout_ms: int = 0, ttl_ms: int = 15_000, url: str = "") -> Application:
+        """Its client has reached the cluster. A timeout of zero is the library's default."""
+        hosts = [self.relays[node].host if self.relays else self.nodes.hosts[node] for node in nodes]
+        http, credentials = [f"{host}:8080" for host in hosts], self.nodes.credentials
+        settings = {"rpc": [f"{host}:7001" for host in hosts], "http": http, "urls": [url] if url else list(map(self._url, http)),
+                    "timeout_ms": timeout_ms, "ttl_ms": ttl_ms, "backlog": self.library.backlog, "credentials": str(credentials or ""),
+                    "token": json.loads(credentials.read_text())["token"] if credentials else ""}
+        trust = dict.fromkeys(("SSL_CERT_FILE", "NODE_EXTRA_CA_CERTS") if self.secure else (), str(self.nodes.credentials_folder / "ca.pem"))
+        application = Application([*self.library.command(self.checkout), json.dumps(settings)], os.environ | trust)
+        self.addCleanup(application.close)
+        for _ in nodes:
+            eventually(lambda: application.start("get", self.key).succeeds(), "the client reads")
+        return application
+
+    def impatient_application(self, deadline_ms: int, nodes: str = NODES) -> Application:
+        """For calls with this deadline. If the library cannot end a single call, it is the client's timeout."""
+        return self.application(nodes, 0 if self.library.cancels else deadline_ms)
+
+    def keys(self, shard: str, count: int, pattern: str = "key/%d") -> list[str]:
+        [slots] = [one["slots"] for one in self.nodes.http("a", "GET", "/v1/topology").json()["shards"] if one["name"] == shard]
+        keys = (pattern % number for number in itertools.count())
+        return list(itertools.islice((key for key in keys if any(low <= distrikv.slot_of(key.encode()) <= high for low, high in slots)), count))
+
+    def put(self, *keys: str) -> None:
+        """Gives them the value 1, without the library."""
+        body = json.dumps({"operations": [{"op": "put", "key": key, "value": "1"} for key in keys]}).encode()
+        eventually(lambda: b'"error"' not in self.nodes.http("a", "POST", "/v1/batch", body).body, "the keys are written")
+
+    def stored(self, prefix: str) -> dict[str, str]:
+        target = f"/v1/kv?limit=1000&prefix={urllib.parse.quote(prefix)}"
+        page = eventually(lambda: (reply := self.nodes.http("a", "GET", target)).status == 200 and reply.json(), "the keys are listed")
+        return {item["key"]: item["value"] for item in page["items"]}
+
+    def rounds(self, count: int, until: Callable[[], bool] = lambda: False) -> None:
+        """Lets time pass, in rounds of a write and a pause. On a busy machine they slow down with the nodes."""
+        for _ in range(count):
+            if until():
+                return
+            self.put(self.key)
+            time.sleep(ROUND_PAUSE_S)
+
+    def assert_pending(self, calls: Sequence[Call]) -> None:
+        self.assertEqual([call for call in calls if call.ended.is_set()][:3], [])

@@ -1,0 +1,105 @@
+// The Go client, with a goroutine for each call: driver SETTINGS. ../README.md has the protocol.
+package main
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"sync"
+	"time"
+
+	"distrikv"
+)
+
+type call struct {
+	ID         int
+	Verb, Key  string
+	DeadlineMs time.Duration `json:"deadline_ms"`
+}
+
+var settings struct {
+	URLs      []string
+	Token     string
+	TimeoutMs time.Duration `json:"timeout_ms"`
+	TTLMs     time.Duration `json:"ttl_ms"`
+}
+
+var locks sync.Map
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func main() {
+	check(json.Unmarshal([]byte(os.Args[1]), &settings))
+	client, err := distrikv.New(distrikv.Config{Nodes: settings.URLs, Token: settings.Token, Timeout: settings.TimeoutMs * time.Millisecond})
+	check(err)
+	for input := json.NewDecoder(os.Stdin); input.More(); {
+		var calls []call
+		check(input.Decode(&calls))
+		for _, c := range calls {
+			go c.report(client)
+		}
+	}
+}
+
+func (c call) report(client *distrikv.Client) {
+	ctx := context.Background()
+	if c.DeadlineMs > 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, c.DeadlineMs*time.Millisecond)
+		defer cancel()
+	}
+	entry, err := c.run(ctx, client)
+	line := map[string]any{"id": c.ID, "value": string(entry.Value)}
+	if err != nil {
+		line["error"] = err.Error()
+	}
+	check(json.NewEncoder(os.Stdout).Encode(line))
+}
+
+func (c call) run(ctx context.Context, client *distrikv.Client) (entry distrikv.Entry, err error) {
+	lock, _ := locks.Load(c.Key)
+	switch c.Verb {
+	case "ping":
+	case "get":
+		return client.Get(ctx, c.Key)
+	case "get_replica":
+		return client.Get(ctx, c.Key, distrikv.FromReplica())
+	case "put":
+		_, err = client.Put(ctx, c.Key, []byte("1"))
+	case "increment":
+		_, err = client.Increment(ctx, c.Key, 1)
+	case "wait":
+		return client.Wait(ctx, c.Key, distrikv.Version{})
+	case "watch":
+		entry.Value, err = firstPut(ctx, client, c.Key)
+	case "lock":
+		if lock, err = client.Lock(ctx, c.Key, distrikv.TTL(settings.TTLMs*time.Millisecond)); err == nil {
+			locks.Store(c.Key, lock)
+		}
+	case "held":
+		entry.Value, err = []byte("held"), lock.(*distrikv.Lock).Err()
+	case "release":
+		err = lock.(*distrikv.Lock).Unlock(ctx)
+	default:
+		panic(c.Verb)
+	}
+	return entry, err
+}
+
+func firstPut(ctx context.Context, client *distrikv.Client, prefix string) ([]byte, error) {
+	watch, err := client.Watch(ctx, prefix, distrikv.Initial())
+	if err != nil {
+		return nil, err
+	}
+	defer watch.Close()
+	for watch.Next() {
+		if event := watch.Event(); event.Kind == distrikv.EventPut {
+			return event.Value, nil
+		}
+	}
+	return nil, watch.Err()
+}

@@ -1,0 +1,51 @@
+#!/usr/bin/python3
+"""Runs the scenarios of the clients' contract. DKV_PROGRAMS names the folder with distrikvd, distrikv and contract_driver."""
+
+import argparse
+import pathlib
+import re
+import resource
+import sys
+import unittest
+from collections.abc import Iterator
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path[1:1] = [str(ROOT / folder) for folder in ("tests/system", "tests/conformance", "gateway/python")]
+
+import scenarios  # noqa: E402
+from libraries import LIBRARIES, Library, checkout_of  # noqa: E402
+
+MODES = "plain", "secure"
+IN_CI = {"plain": "dead_shard|flood|condemns|balancer|proxy|interrupted", "secure": "silent_node|do_not_queue|deadline|dials|token"}
+
+
+def tests_of(library: Library, mode: str, checkout: pathlib.Path) -> Iterator[unittest.TestCase]:
+    base = scenarios.HttpLibrary if library.uses_http else scenarios.AnyLibrary
+    if library.name.startswith("ts") and mode == "secure":
+        base = scenarios.LibraryWithTokenFunction
+    case = type(mode, (base,), {"__module__": library.name.replace("-", "_"), "library": library, "checkout": checkout, "secure": mode == "secure"})
+    return iter(unittest.defaultTestLoader.loadTestsFromTestCase(unittest.skipIf(library.absence, library.absence)(case)))
+
+
+def main() -> bool:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("scenario", nargs="?", default="", help="a regular expression for the names in scenarios.py")
+    parser.add_argument("--client", action="append", choices=[library.name for library in LIBRARIES], help="may be repeated")
+    parser.add_argument("--mode", choices=MODES)
+    parser.add_argument("--part", choices=("ci", "rest"), help="the tests that CI runs, or the others")
+    parser.add_argument("--commit", help="take the clients from this commit, such as a release")
+    options = parser.parse_args()
+    checkout = checkout_of(options.commit) if options.commit else ROOT
+    tests = [test for library in LIBRARIES if not options.client or library.name in options.client
+             for mode in MODES if options.mode in (None, mode)
+             for test in tests_of(library, mode, checkout)
+             if re.search(options.scenario, test.id()) and options.part in (None, "ci" if re.search(IN_CI[mode], test.id()) else "rest")]
+    if not tests:
+        parser.error("no test matches")
+    most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most_files, most_files))  # for the relays
+    return unittest.TextTestRunner(verbosity=2).run(unittest.TestSuite(tests)).wasSuccessful()
+
+
+if __name__ == "__main__":
+    sys.exit(0 if main() else 1)

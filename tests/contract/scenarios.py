@@ -1,0 +1,224 @@
+"""The contract of gateway/docs/clients.md, rule by rule.
+
+A busy machine can fail any call that has a deadline. So a scenario asks for a series of successes that a wrong client cannot have,
+and repeats it until it has one.
+"""
+
+import json
+import time
+from collections.abc import Callable
+
+from application import Application, Call
+from contract_test import NODES, ContractTest
+from nodes import eventually
+
+REPLICATED, ON_A, ON_A_AND_C = {"s1": "abc"}, {"s1": "a"}, {"s1": "a", "s2": "c"}
+LONG_TIMEOUT_MS = 300_000  # such a call outlasts its scenario
+SERIES = 30
+CALLERS = 50
+MAX_CONNECTIONS = 450  # to one node: Go's 320 for calls, and its probes. A connection for each attempt makes over 700
+MAX_DIALS_PER_S = 30
+
+
+class AnyLibrary(ContractTest):
+    def series(self, application: Application, verb: str, deadline_ms: int) -> dict[str, int] | None:
+        """Reads one by one. Returns the number of messages to each node, or None if a read has failed."""
+        before = {node: relay.messages for node, relay in self.relays.items()}
+        if not all(application.start(verb, self.key, deadline_ms).succeeds() for _ in range(SERIES)):
+            return None
+        return {node: relay.messages - before[node] for node, relay in self.relays.items()}
+
+    def wave(self, application: Application, count: int, deadline_ms: int) -> int:
+        """Reads concurrently, and returns the number of successes."""
+        return sum(call.succeeds() for call in application.start_all(Call("get", self.key, deadline_ms) for _ in range(count)))
+
+    def start_backlog(self, application: Application, fault: Callable[[str], None]) -> list[Call]:
+        """Takes s2 down, and starts enough gets and increments there to take all turns."""
+        keys = self.keys("s2", self.library.backlog // 2, "backlog/%d")
+        self.put(*keys)
+        application.run("get", keys[0])
+        fault("c")
+        backlog = application.start_all(Call(verb, key) for key in keys for verb in ("get", "increment"))
+        application.run("ping")
+        self.rounds(4)
+        return backlog
+
+    def test_impatient_callers_avoid_a_silent_node_until_it_returns(self) -> None:
+        deadline_ms = 800  # before any client repeats an attempt by default
+        self.start_nodes(REPLICATED, relayed=True)
+        self.nodes.wait_healthy()
+        application = self.impatient_application(deadline_ms)
+        silent = "b" if self.nodes.primary("s1") == "c" else "c"
+
+        def wait_for_messages(counts: range, what: str) -> None:
+            eventually(lambda: (sent := self.series(application, "get_replica", deadline_ms)) and sent[silent] in counts, what, interval_s=0.5)
+
+        wait_for_messages(range(SERIES // 4, 2 * SERIES), "the node gets its share of the reads")
+        self.nodes.freeze(silent)
+        wait_for_messages(range(3), "all reads succeed, and the silent node gets only probes")
+        self.nodes.thaw(silent)
+        wait_for_messages(range(SERIES // 4, 2 * SERIES), "the node gets its share again")
+
+    def check_other_shard(self, fault: Callable[[str], None], repair: Callable[[str], None]) -> None:
+        application = self.application("ab", LONG_TIMEOUT_MS)
+        backlog = self.start_backlog(application, fault)
+
+        def is_answered() -> bool:
+            call = application.start("get", self.key, 2000)
+            time.sleep(0.2)  # the series must span the backlog's retries
+            return call.succeeds()
+
+        eventually(lambda: all(is_answered() for _ in range(SERIES)), "all reads of the healthy shard succeed")
+        self.assert_pending(backlog)
+        repair("c")
+        for call in backlog:
+            call.result()
+        self.assertEqual(self.stored("backlog/"), {call.key: "2" for call in backlog}, "each increment counts once")
+
+    def test_a_dead_shard_delays_no_other(self) -> None:
+        self.start_nodes(ON_A_AND_C)
+        self.check_other_shard(self.nodes.kill, self.nodes.start)
+
+    def test_a_frozen_shard_delays_no_other(self) -> None:
+        self.start_nodes(ON_A_AND_C)
+        self.check_other_shard(self.nodes.freeze, self.nodes.thaw)
+
+    def test_waits_watches_renewals_and_releases_do_not_queue(self) -> None:
+        self.start_nodes(ON_A_AND_C)
+        lock, news = self.keys("s1", 2, "{%d}")
+        application = self.application("ab", LONG_TIMEOUT_MS)
+        application.run("lock", lock)
+        backlog = self.start_backlog(application, self.nodes.freeze)
+        listeners = application.start_all([Call("wait", news), Call("watch", news)])
+        self.put(news)
+        self.assertEqual([call.result() for call in listeners], ["1", "1"])
+        time.sleep(9)  # without a renewal, the lock is now lost
+        self.assertEqual(application.run("held", lock), "held")
+        application.run("release", lock)
+        self.assertEqual(self.stored(lock), {})
+        self.assert_pending(backlog)
+
+    def test_a_deadline_ends_queued_calls(self) -> None:
+        self.start_nodes(ON_A_AND_C)
+        [key] = self.keys("s2", 1)
+        deadline_ms, timeout_ms = (2000, LONG_TIMEOUT_MS) if self.library.uses_http else (0, 2000)
+        application = self.application("ab", timeout_ms)
+
+        def all_fail() -> bool:
+            """A call that starts its deadline only after the queue is still running when the node returns."""
+            self.put(key)
+            self.nodes.freeze("c")
+            calls = application.start_all(Call("get", key, deadline_ms) for _ in range(2 * self.library.backlog))
+            application.run("ping")
+            time.sleep(3)
+            self.nodes.thaw("c")
+            return sum(call.succeeds() for call in calls) == 0
+
+        eventually(all_fail, "no call outlives its deadline")
+        eventually(lambda: application.start("get", key).succeeds(), "the client has its turns back")
+
+    def test_impatient_callers_do_not_flood_a_paused_node(self) -> None:
+        self.start_nodes(ON_A, relayed=True)
+        application = self.impatient_application(200, "ab")
+        self.nodes.freeze("a")  # b still answers probes, but no read
+        self.assertEqual(sum(self.wave(application, CALLERS, 200) for _ in range(SERIES)), 0)
+        opened = {node: relay.connections for node, relay in self.relays.items()}
+        self.assertLessEqual(max(opened.values()), MAX_CONNECTIONS, opened)
+        self.nodes.thaw("a")
+        eventually(lambda: application.start("get", self.key, 2000).succeeds(), "the client reads again")
+
+    def test_callers_share_the_dials_to_a_dead_node(self) -> None:
+        self.start_nodes(ON_A, relayed=True)
+        application = self.application("a", LONG_TIMEOUT_MS)
+        self.nodes.kill("a")
+        began = time.monotonic()
+        calls = application.start_all(Call("increment", self.key) for _ in range(CALLERS))
+        time.sleep(4)
+        self.assertLessEqual(self.relays["a"].connections, 2 * CALLERS + MAX_DIALS_PER_S * (time.monotonic() - began))
+        self.nodes.start("a")
+        for call in calls:
+            call.result()
+        self.assertEqual(application.run("get", self.key), str(1 + CALLERS))
+
+    def test_a_busy_leader_keeps_its_lock_through_a_frozen_node(self) -> None:
+        self.start_nodes(ON_A)
+        application = self.application()
+        application.run("lock", "leader")
+        for step, duration_s in (self.nodes.freeze, 10), (self.nodes.thaw, 4):
+            step("c")
+            until = time.monotonic() + duration_s
+            while time.monotonic() < until:
+                self.wave(application, 1000 if self.library.name == "go" else CALLERS, 200)
+                time.sleep(0.1)
+            self.assertEqual(application.run("held", "leader"), "held")
+
+    def test_interrupted_waiters_leave_no_lock_or_lease(self) -> None:
+        self.start_nodes(ON_A)
+        application = self.application(ttl_ms=4000)
+        self.put("leader")
+        waiters = application.start_all(Call("lock", "leader", 2**power) for power in range(10))
+        self.assertEqual([call for call in waiters if call.succeeds()], [])
+        eventually(lambda: self.nodes.http("a", "DELETE", "/v1/kv/leader").status == 404, "the lock is free")
+        eventually(lambda: self.nodes.http("a", "GET", "/v1/leases").json().get("leases") == [], "no lease is left")
+        application.run("lock", "leader")
+
+
+class HttpLibrary(AnyLibrary):
+    """These clients choose among nodes that forward, and work behind proxies."""
+
+    def test_an_abandoned_call_condemns_no_live_node(self) -> None:
+        self.start_nodes(ON_A_AND_C, relayed=True)
+        [key] = self.keys("s2", 1)
+        self.nodes.freeze("c")
+
+        def uses_both() -> bool:
+            application = self.application("ab")
+            self.assertFalse(application.start("get", key, 800).succeeds())
+            self.rounds(2)
+            sent = self.series(application, "get", 0)
+            return sent is not None and min(sent["a"], sent["b"]) >= SERIES // 4
+
+        self.assertTrue(any(uses_both() for _ in range(5)))
+
+    def test_an_election_behind_a_balancer_survives_a_frozen_node(self) -> None:
+        self.start_nodes(ON_A, relayed=True)
+        balancer = self.relays["c"]
+        application = self.application("c")
+        self.put("leader")
+        waiters = application.start_all([Call("lock", "leader"), Call("wait", "news")])
+        self.rounds(4)
+        self.assert_pending(waiters)
+        self.nodes.freeze("c")
+        # From now on, only the waiting requests lead to the frozen node. Any probe succeeds.
+        balancer.target = self.nodes.hosts["b"]
+        balancer.close_idle_connections()
+        self.nodes.http("a", "DELETE", "/v1/kv/leader")
+        self.put("news")
+        self.rounds(64, until=lambda: all(call.ended.is_set() for call in waiters))
+        self.assertEqual([call for call in waiters if not call.ended.is_set() or call.error], [])
+
+    def test_a_proxy_changes_no_key(self) -> None:
+        self.start_nodes(ON_A)
+        application = self.application("a", url=self.start_nginx())
+        keys = [f"odd/{key}" for key in ("https://shop.test/a", "ada/../bob", "./c", "d/.", "e//", "f%2Fg", "h?i#j", "k l+m", "n\\o", "é")]
+        for key in keys:
+            application.run("put", key)
+            application.run("increment", key)
+        self.assertEqual(self.stored("odd/"), dict.fromkeys(keys, "2"))
+        self.assertEqual([application.run("get", key) for key in keys], ["2"] * len(keys))
+
+
+class LibraryWithTokenFunction(HttpLibrary):
+    """TypeScript on a secure cluster."""
+
+    def test_each_call_has_its_callers_token(self) -> None:
+        self.start_nodes(ON_A)
+        file = self.nodes.folder / "guest.json"
+        self.succeeds(self.nodes.cli("user", "add", "guest", "--read=public/", f"--out={file}"))
+        for node in NODES:
+            eventually(lambda: self.nodes.http(node, "GET", "/v1/kv/public/a", credentials=file).status == 404, f"{node} knows the user")
+        application, guest = self.application(), json.loads(file.read_text())["token"]
+        for tokens in ["", guest] * 3, [guest, ""] * 3:
+            calls = application.start_all(Call("get", self.key, token=token) for token in tokens)
+            outcomes = [call.value if call.succeeds() else call.error.partition(":")[0] for call in calls]
+            self.assertEqual(outcomes, ["forbidden" if token else "1" for token in tokens])
