@@ -86,13 +86,14 @@ class AnyLibrary(ContractTest):
     def test_waits_watches_renewals_and_releases_do_not_queue(self) -> None:
         self.start_nodes(ON_A_AND_C)
         lock, news = self.keys("s1", 2, "{%d}")
-        application = self.application("ab", LONG_TIMEOUT_MS)
+        application = self.application("ab", LONG_TIMEOUT_MS, ttl_ms=30_000)
         application.run("lock", lock)
+        lost_at = time.monotonic() + 18  # without a renewal
         backlog = self.start_backlog(application, self.nodes.freeze)
         listeners = application.start_all([Call("wait", news), Call("watch", news)])
         self.put(news)
         self.assertEqual([call.result() for call in listeners], ["1", "1"])
-        time.sleep(9)  # without a renewal, the lock is now lost
+        time.sleep(max(0, lost_at - time.monotonic()))
         self.assertEqual(application.run("held", lock), "held")
         application.run("release", lock)
         self.assertEqual(self.stored(lock), {})
