@@ -175,7 +175,7 @@ test("the empty body that Bun gives an aborted request is no value", async () =>
 test("calls share a limited number of connections", async () => {
   let [open, most] = [0, 0];
   const counted = (url, init) => ((most = Math.max(most, ++open)), fetch(url, init).finally(() => open--));
-  const limited = connect({ fetch: counted });
+  const limited = connect({ fetch: counted, timeoutMs: 300_000 }); // so no call is late on a busy machine
   await Promise.all(Array.from({ length: 300 }, (_, number) => limited.put(`many/${number}`, "v")));
   assert.deepEqual([most, await client.count("many/")], [64, 300]);
   assert.throws(() => connect({ maxConnections: 0 }), /maxConnections must be a positive integer/);

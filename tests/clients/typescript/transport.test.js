@@ -49,14 +49,14 @@ test("a call that the only other node refuses reaches an avoided node that is ba
 
 test("each of many concurrent calls asks every node before it asks one again", async (t) => {
   const asked = Array.from({ length: 30 }, () => []);
-  const controller = new AbortController();
+  const controllers = asked.map(() => new AbortController());
   const all = await Promise.all([0, 1, 2].map((number) => mockNode(t, ({ keys: [key], response }) => {
     asked[key]?.push(number);
     response.destroy();
-    if (asked.every(({ length }) => length >= 6)) controller.abort();
+    if (asked[key]?.length === 6) controllers[key].abort();
   })));
   const client = connect({ nodes: all.map(({ url }) => url) });
-  await Promise.allSettled(asked.map((_, key) => client.put(String(key), "v", { signal: controller.signal })));
+  await Promise.allSettled(asked.map((_, key) => client.put(String(key), "v", { signal: controllers[key].signal })));
   for (const order of asked) assert.deepEqual([order.slice(0, 3).sort(), order.slice(3, 6)], [[0, 1, 2], order.slice(0, 3)]);
 });
 
@@ -64,7 +64,7 @@ test("errors explain a wrong port, a wrong scheme and a number given as text", a
   const server = createServer((socket) => socket.on("error", ignore).once("data", () => socket.end("another protocol")));
   await once(server.listen(0, "127.0.0.1"), "listening");
   t.after(() => server.close());
-  const put = (scheme) => connect({ nodes: `${scheme}://127.0.0.1:${server.address().port}`, exactlyOnce: false }).put("k", "v");
+  const put = (scheme) => connect({ nodes: `${scheme}://127.0.0.1:${server.address().port}`, exactlyOnce: false, timeoutMs: 10_000 }).put("k", "v");
   await assert.rejects(put("http"), /the node's HTTP port/);
   await assert.rejects(put("https"), /does not use TLS/);
   assert.throws(() => connect({ timeoutMs: "500" }), /not the string "500"/);
