@@ -1,4 +1,5 @@
 // The requests of one call that are still open. One that was silent stays open beside its retry, so that a late answer counts.
+import { hasRequestLimit } from "./request_limit.js";
 import type { Stopwatch } from "./time.js";
 import type { Incoming, Transfer } from "./transport.js";
 
@@ -14,15 +15,30 @@ export class Attempts {
   hasAnswer = false;
   /** The nodes that the call has asked, the most recent one last. */
   readonly asked = new Set<string>();
+  /** The node of the latest attempt. Undefined if the client has held that attempt back. */
+  node: string | undefined;
+  /** The nodes that have left an attempt unanswered. */
+  readonly silent: string[] = [];
+  #answered: Attempt | undefined;
   #current: Attempt | undefined;
   /** At most three, because the patience starts at a quarter of the timeout and doubles. */
   #overdue: Attempt[] = [];
   /** Set while firstAnswer() waits. */
   #interrupt: ((reason: unknown) => void) | undefined;
 
+  /** The overdue attempt that hasLateAnswer() has found, unless it has been read. It saves the next request. */
+  get answered(): Attempt | undefined {
+    return this.#overdue.find((attempt) => attempt === this.#answered);
+  }
+
+  get awaitsHeaders(): boolean {
+    return this.#interrupt !== undefined;
+  }
+
   /** Waits for the headers of `attempt`, or for a success of an overdue one. Ends the others, so that only one body is sent. */
   async firstAnswer(attempt: Attempt): Promise<[Attempt, Incoming]> {
     this.#current = attempt;
+    this.node = attempt.node;
     this.asked.delete(attempt.node);
     this.asked.add(attempt.node);
     const answer = await new Promise<[Attempt, Incoming]>((resolve, reject) => {
@@ -34,6 +50,7 @@ export class Attempts {
     });
     this.#interrupt = undefined;
     this.hasAnswer = true;
+    this.node = answer[0].node;
     [this.#current] = answer;
     if (answer[1].status < 300) {
       for (const other of [attempt, ...this.#overdue.splice(0)]) if (other !== this.#current) other.transfer.abort();
@@ -41,23 +58,28 @@ export class Attempts {
     return answer;
   }
 
-  /** Ends the current attempt: firstAnswer() or the read of its body rejects with `reason`. */
-  abort(reason: unknown): void {
+  /** Makes firstAnswer() or the read of the body reject with `reason`. With `mayStayOpen`, an attempt without headers becomes overdue. */
+  interrupt(reason: unknown, mayStayOpen: boolean): void {
     this.#interrupt?.(reason);
-    this.#current?.transfer.abort(reason);
+    if (mayStayOpen && this.#interrupt && this.#current && !hasRequestLimit()) this.#overdue.push(this.#current);
+    else this.#current?.transfer.abort(reason);
+    this.#current = undefined;
   }
 
-  /** Like abort(), but an attempt that has no headers yet stays open. */
-  setAside(reason: unknown): void {
-    if (this.#interrupt && this.#current) {
-      this.#overdue.push(this.#current);
-      this.#current = undefined;
-    }
-    this.abort(reason);
+  /** True once an overdue attempt is `answered`. False once all of them have ended otherwise. */
+  async hasLateAnswer(): Promise<boolean> {
+    return Promise.any(this.#overdue.map(async (attempt) => {
+      if ((await attempt.transfer.response).status >= 300) {
+        attempt.transfer.abort();
+        throw new Error("refused");
+      }
+      this.#answered = attempt;
+      return true;
+    })).catch(() => false);
   }
 
-  /** Ends the overdue attempts. Call it when the call is over. */
-  close(): void {
-    for (const { transfer } of this.#overdue) transfer.abort();
+  /** Call it when the call is over, and end each of these. */
+  takeOverdue(): Transfer[] {
+    return this.#overdue.splice(0).map(({ transfer }) => transfer);
   }
 }

@@ -2,8 +2,10 @@
 import { Attempts } from "./attempts.js";
 import type { Query } from "./bytes.js";
 import { ConditionFailed, DistriKVError, InternalError, isTransient, LeaseEnded, NotACounter, Unavailable, UnknownOutcome } from "./errors.js";
-import { checkedTimeout, type HttpRequest, type Nodes, type Reply } from "./nodes.js";
-import { Backoff, durationText, Stopwatch } from "./time.js";
+import { checkedTimeout, type HttpRequest, LONGEST_TIMEOUT_MS, type Nodes, type Reply } from "./nodes.js";
+import { Backoff, durationText, Stopwatch, withAnySignal } from "./time.js";
+import { SMALL_BODY_BYTES } from "./transport.js";
+import { STALL_MS, type Turn } from "./turns.js";
 import type { Session } from "./versions.js";
 
 export interface Abortable {
@@ -15,6 +17,8 @@ export interface CallOptions extends Abortable {
   /** Overrides the client's. */
   timeoutMs?: number | undefined;
   session?: Session | undefined;
+  /** @internal See HttpRequest. */
+  isUrgent?: boolean | undefined;
 }
 
 export interface ReadOptions extends CallOptions {
@@ -72,10 +76,17 @@ function waitQuery({ ms, waitedMs }: Wait, elapsedMs: number): Query {
   return { wait: durationText(waitedMs + ms), waited: waitedMs + passedMs > 0 && durationText(waitedMs + passedMs) };
 }
 
+/** A call keeps its turn through so many prompt refusals, because its retry must not queue behind those of a dead shard. */
+const PROMPT_RETRIES = 2;
+/** Beyond the time for which the node may hold a wait. Behind a load balancer, nothing else shows that this node is frozen. */
+const FIRST_WAIT_PATIENCE_MS = 2000;
+
 export class Call {
   /** Whether an attempt has ended with an unknown outcome. */
   isInDoubt = false;
   readonly #open = new Attempts();
+  #turn: Turn | undefined;
+  #refusals = 0;
 
   constructor(private readonly nodes: Nodes, private readonly effect: Effect, private readonly options: CallOptions,
     private readonly wait?: Wait) {}
@@ -85,48 +96,112 @@ export class Call {
    * No retry starts after `retryMs`.
    */
   async run<T>(request: HttpRequest, read: (reply: Reply) => T, retryMs = Infinity): Promise<T> {
-    const timeoutMs = checkedTimeout(this.options.timeoutMs ?? this.nodes.timeoutMs);
-    const attempts = (started: Stopwatch): Promise<T> => this.#attempts(request, read, retryMs, timeoutMs, started);
+    return this.#inTurn(request, (timeoutMs) => this.#attempts(request, read, retryMs, timeoutMs));
+  }
+
+  /** Makes a single attempt. `onTurn` is called before it, with the start of the timeout. */
+  once(request: HttpRequest, onTurn: (started: Stopwatch) => void): Promise<Reply> {
+    return this.#inTurn(request, (timeoutMs) => {
+      onTurn(this.#turn?.started ?? new Stopwatch());
+      const attempt = new Stopwatch();
+      return this.#send(request, timeoutMs / 4, 0).catch((error: unknown) => {
+        this.#noteFailure(attempt);
+        throw error;
+      });
+    });
+  }
+
+  async #inTurn<T>({ isStream, body }: HttpRequest, work: (timeoutMs: number) => Promise<T>): Promise<T> {
+    const { nodes, options } = this;
+    const timeoutMs = checkedTimeout(options.timeoutMs ?? nodes.timeoutMs);
     // Waits and watches would keep their turns for long, and a renewal that waited for one would come too late.
-    const skipsQueue = this.wait !== undefined || request.isStream === true || request.path.startsWith("/v1/leases/");
+    if (!this.wait && !isStream && !options.isUrgent) this.#turn = await nodes.turns.take(timeoutMs, options.signal);
+    if ((body?.length ?? 0) >= SMALL_BODY_BYTES) this.#pin();
+    if (this.wait) nodes.openWaits++;
     try {
-      return await (skipsQueue ? attempts(new Stopwatch()) : this.nodes.turns.run(timeoutMs, this.options.signal, attempts));
+      const result = await work(timeoutMs);
+      if (this.#turn) nodes.turns.noteSuccess(this.#turn);
+      return result;
     } finally {
-      this.#open.close();
+      if (this.wait) nodes.openWaits--;
+      void this.#end();
     }
   }
 
-  /** Makes a single attempt, for a caller that already has a turn. */
-  once(request: HttpRequest, patienceMs: number): Promise<Reply> {
-    return this.#send(request, patienceMs, 0).finally(() => { this.#open.close(); });
+  /** A request that stays open after its call keeps the turn, which bounds their number. */
+  async #end(): Promise<void> {
+    const overdue = this.#open.takeOverdue();
+    const last = this.#turn && overdue.pop();
+    for (const transfer of overdue) transfer.abort();
+    if (last) await this.nodes.abandoned.finish(last);
+    if (this.#turn) this.nodes.turns.end(this.#turn);
   }
 
-  async #attempts<T>(request: HttpRequest, read: (reply: Reply) => T, retryMs: number, timeoutMs: number, started: Stopwatch): Promise<T> {
+  async #attempts<T>(request: HttpRequest, read: (reply: Reply) => T, retryMs: number, timeoutMs: number): Promise<T> {
     const { signal } = this.options;
-    const leftMs = (): number => (this.wait?.ms ?? 0) + timeoutMs - started.elapsedMs;
+    const began = new Stopwatch();
+    const waitMs = this.wait?.ms ?? 0;
+    const leftMs = (): number => waitMs + Math.min(timeoutMs - (this.#turn?.started ?? began).elapsedMs, LONGEST_TIMEOUT_MS - began.elapsedMs);
+    // An attempt that has no time for its reply would only turn a refusal into an unknown outcome.
+    const hasTime = (): boolean => leftMs() >= timeoutMs / 10 && began.elapsedMs < retryMs;
     const backoff = new Backoff();
     // A silent node must not use up the timeout, yet a slow node must get a longer attempt.
-    let patienceMs = this.effect === "unsafe" ? timeoutMs : timeoutMs / 4;
+    let patienceMs = this.effect === "unsafe" ? timeoutMs : Math.min(timeoutMs / 4, waitMs > 0 ? FIRST_WAIT_PATIENCE_MS : Infinity);
     for (;;) {
       signal?.throwIfAborted();
       const attempt = new Stopwatch();
       try {
-        return read(await this.#send(request, Math.min(patienceMs, leftMs()), started.elapsedMs));
+        const result = read(await this.#send(request, Math.min(patienceMs, leftMs()), began.elapsedMs));
+        // A node that is cut off from the cluster answers probes, so only another node's success shows its fault.
+        for (const node of this.#open.silent) if (node !== this.#open.node) this.nodes.avoid(node);
+        return result;
       } catch (error) {
+        const makesWay = (isTransient(error) || signal?.aborted) && this.#noteFailure(attempt);
         signal?.throwIfAborted();
         if (!(error instanceof DistriKVError)) throw error;
         this.isInDoubt ||= error instanceof UnknownOutcome || error instanceof InternalError;
         if (!isTransient(error) || (this.isInDoubt && this.effect === "unsafe")) throw this.#final(error);
         if (attempt.elapsedMs >= 0.9 * patienceMs) patienceMs = Math.min(2 * patienceMs, timeoutMs);
+        const hasTurn = !makesWay || await this.#joinRetries(attempt, timeoutMs);
         await backoff.pause(signal);
-        // An attempt that has no time for its reply would only turn a refusal into an unknown outcome.
-        if (leftMs() < timeoutMs / 10 || started.elapsedMs >= retryMs) throw this.#final(error);
+        if (!hasTurn || !hasTime()) throw this.#final(error);
       }
     }
   }
 
+  /** Returns whether the call should give up its turn. It need not if the fault was the node's: another one will serve it, or none any call. */
+  #noteFailure(attempt: Stopwatch): boolean {
+    const { node } = this.#open;
+    if (!this.#turn || node === undefined) return false;
+    const hasStalled = attempt.elapsedMs >= STALL_MS;
+    if (hasStalled) this.nodes.turns.noteStall();
+    return !this.nodes.isDown(node) && (hasStalled || ++this.#refusals > PROMPT_RETRIES);
+  }
+
+  /** Trades the call's turn for one among the retries, unless a late answer comes first. Returns whether the call may go on. */
+  async #joinRetries(attempt: Stopwatch, timeoutMs: number): Promise<boolean> {
+    const first = this.#turn;
+    const { turns } = this.nodes;
+    if (!first || turns.mayKeep(first, attempt)) return true;
+    this.#refusals = Infinity;
+    return withAnySignal([this.options.signal], async (signal, stopWaiting) => {
+      void this.#open.hasLateAnswer().then((isAnswered) => {
+        if (isAnswered) stopWaiting();
+        else turns.end(first);
+      });
+      this.#turn = (await turns.takeForRetries(first, timeoutMs, signal)) ?? first;
+      return this.#turn !== first || signal.aborted;
+    });
+  }
+
+  #pin(): void {
+    if (this.#turn) this.nodes.turns.pin(this.#turn);
+  }
+
   async #send(request: HttpRequest, patienceMs: number, elapsedMs: number): Promise<Reply> {
-    const { session, signal } = this.options;
+    const { session, signal, isUrgent } = this.options;
+    const { onHeaders } = request;
+    request = { ...request, isUrgent, onHeaders: () => { this.#pin(); onHeaders?.(); } };
     const waitMs = Math.max(0, (this.wait?.ms ?? 0) - elapsedMs);
     if (this.wait) request = { ...request, query: { ...request.query, ...waitQuery(this.wait, elapsedMs) } };
     if (session) request = { ...request, headers: { ...request.headers, "X-Session": session.toString() } };

@@ -64,6 +64,7 @@ export class ClusterCheck {
     };
     return {
       response: sendLater(),
+      get isUnsent() { return !transfer; },
       abort(reason) {
         ended.abort(reason);
         transfer?.abort(reason);

@@ -10,6 +10,8 @@ export interface SessionStoreOptions {
   prefix?: string | undefined;
   /** How long an unused session lasts if its cookie has no expiry. Default: one day. */
   ttlMs?: number | undefined;
+  /** A request that does not change its session leaves the expiry alone, as Express does with the cookie unless `rolling` is set. */
+  disableTouch?: boolean | undefined;
 }
 
 type Callback<T = void> = (error: unknown, result?: T) => void;
@@ -37,15 +39,17 @@ export class SessionStore extends Store {
   readonly #client: Client;
   readonly #prefix: string;
   readonly #ttlMs: number;
+  readonly #disableTouch: boolean;
 
   constructor(client: Client, options: SessionStoreOptions = {}) {
     super();
     if (!(client as Partial<Client> | undefined)?.getEntry) throw new TypeError("the first argument of SessionStore must be a Client");
-    const { prefix = DEFAULT_PREFIX, ttlMs = DEFAULT_TTL_MS } = checkedOptions("sessionStore", options);
+    const { prefix = DEFAULT_PREFIX, ttlMs = DEFAULT_TTL_MS, disableTouch = false } = checkedOptions("sessionStore", options);
     if (typeof prefix !== "string" || prefix === "") throw new TypeError('the prefix must be a string that is not empty, such as "sessions/"');
     this.#client = client;
     this.#prefix = prefix;
     this.#ttlMs = checkedMs("ttlMs", ttlMs, 1);
+    this.#disableTouch = disableTouch;
   }
 
   get(id: string, callback: Callback<SessionData | null>): void {
@@ -62,7 +66,9 @@ export class SessionStore extends Store {
 
   /** Changes only the expiry. A session that has expired or was destroyed stays missing. */
   touch(id: string, session: SessionData, callback?: Callback): void {
-    report(callback, () => this.#write(id, session, (key, ttlMs) => this.#client.touch(key, { ttlMs })));
+    report(callback, async () => {
+      if (!this.#disableTouch) await this.#write(id, session, (key, ttlMs) => this.#client.touch(key, { ttlMs }));
+    });
   }
 
   destroy(id: string, callback?: Callback): void {

@@ -34,7 +34,8 @@ declare module "node:https" {
 }
 
 declare module "node:timers" {
-  export function setImmediate(callback: () => void): unknown;
+  export function setImmediate(callback: () => void): { constructor?: { name: string } } | undefined;
+  export function clearImmediate(immediate: unknown): void;
 }
 
 declare module "express-session" {

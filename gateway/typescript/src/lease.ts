@@ -1,11 +1,11 @@
 // A lease that renews itself in the background.
 import type { Bytes } from "./bytes.js";
-import { type Abortable, Call, type CallOptions } from "./call.js";
+import { Call, type CallOptions } from "./call.js";
 import { type DistriKVError, LeaseEnded } from "./errors.js";
 import type { Nodes } from "./nodes.js";
 import { checkedOptions } from "./options.js";
 import { Refusals } from "./refusals.js";
-import { checkedMs, durationText, sleep, type Stopwatch } from "./time.js";
+import { checkedMs, durationText, onAbort, sleep, type Stopwatch } from "./time.js";
 
 /** Shares of the TTL. The margin of the second covers clocks that differ in speed (rule L3). */
 const RENEW_AFTER = 0.2;
@@ -15,21 +15,23 @@ const RETRY_MS = 200;
 
 /** Keeps its keys until it is revoked, or until no renewal has arrived for its TTL. It keeps a Node process running. */
 export class Lease {
-  /** @internal Called when a renewal is refused, and before one that is late makes alive() true again. */
-  onDoubt: ((refusal?: DistriKVError) => void) | undefined;
+  /** @internal Called when a renewal is refused. */
+  onRefusal: ((refusal: DistriKVError) => void) | undefined;
   readonly #nodes: Nodes;
   readonly #end = new AbortController();
+  #trust: AbortController | undefined;
   /** Since the last confirmed renewal was sent. */
   #renewed: Stopwatch;
 
   private constructor(nodes: Nodes, readonly id: string, readonly ttlMs: number, granted: Stopwatch) {
     this.#nodes = nodes;
     this.#renewed = granted;
+    onAbort(this.signal, () => { this.#endTrust(); });
     void this.#keepRenewing();
   }
 
   /** @internal The lease lives in the slot of `key`, if there is one. */
-  static async grant(nodes: Nodes, ttlMs: number, key: Bytes | undefined, options: Abortable): Promise<Lease> {
+  static async grant(nodes: Nodes, ttlMs: number, key: Bytes | undefined, options: CallOptions): Promise<Lease> {
     const query = { ttl: durationText(checkedMs("ttlMs", ttlMs, 1)), key };
     const reply = await new Call(nodes, "harmless", options).run({ method: "POST", path: "/v1/leases", query }, (one) => one.expect(201));
     return new Lease(nodes, reply.text, ttlMs, reply.attempt.sent);
@@ -40,13 +42,19 @@ export class Lease {
     return this.#end.signal;
   }
 
-  /** Whether the lease is certain to exist. It turns false before the lease can expire, and true again after a renewal. */
-  alive(): boolean {
-    return this.trustedMs > 0;
+  /** Aborted with LeaseEnded once alive() turns false, also if no node can be reached. If a renewal succeeds later, this is a new signal. */
+  get aliveSignal(): AbortSignal {
+    if (!this.#trust || (this.#trust.signal.aborted && this.alive())) void this.#followTrust((this.#trust = new AbortController()));
+    return this.#trust.signal;
   }
 
-  /** @internal How long alive() stays true without another renewal. */
-  get trustedMs(): number {
+  /** Whether the lease is certain to exist. It turns false before the lease can expire, and true again after a renewal. */
+  alive(): boolean {
+    return this.#trustedMs > 0;
+  }
+
+  /** How long alive() stays true without another renewal. */
+  get #trustedMs(): number {
     return this.signal.aborted ? 0 : TRUST_FOR * this.ttlMs - this.#renewed.elapsedMs;
   }
 
@@ -54,7 +62,8 @@ export class Lease {
   async revoke(options: CallOptions = {}): Promise<void> {
     checkedOptions("call", options);
     this.stop();
-    await new Call(this.#nodes, "harmless", options).run({ method: "DELETE", path: this.#path }, (reply) => reply.expect(204, 410));
+    const call = new Call(this.#nodes, "harmless", { ...options, isUrgent: true });
+    await call.run({ method: "DELETE", path: this.#path }, (reply) => reply.expect(204, 410));
   }
 
   /** @internal Stops the renewals. */
@@ -66,6 +75,15 @@ export class Lease {
     return `/v1/leases/${this.id}`;
   }
 
+  #endTrust(): void {
+    this.#trust?.abort(this.signal.reason ?? new LeaseEnded("the lease was not renewed in time"));
+  }
+
+  async #followTrust({ signal }: AbortController): Promise<void> {
+    while (!signal.aborted && this.alive()) await sleep(this.#trustedMs, signal);
+    if (!signal.aborted) this.#endTrust();
+  }
+
   async #keepRenewing(): Promise<void> {
     const { signal } = this;
     // An attempt gets a quarter of this, so a silent node leaves time to renew at another.
@@ -75,15 +93,15 @@ export class Lease {
       await sleep(Math.max(RETRY_MS, RENEW_AFTER * this.ttlMs - this.#renewed.elapsedMs), signal);
       let failure: unknown;
       try {
-        const call = new Call(this.#nodes, "harmless", { signal, timeoutMs });
+        const call = new Call(this.#nodes, "harmless", { signal, timeoutMs, isUrgent: true });
         const sent = await call.run({ method: "POST", path: this.#path }, (reply) => reply.expect(204).attempt.sent);
-        if (!this.alive()) this.onDoubt?.();
+        if (!this.alive()) this.#endTrust();
         this.#renewed = sent;
       } catch (error) {
         failure = error;
       }
       if (failure instanceof LeaseEnded) this.#end.abort(failure); // any other failure shows in alive()
-      if (refusals.isDefinite(failure)) this.onDoubt?.(failure);
+      if (refusals.isDefinite(failure)) this.onRefusal?.(failure);
     }
   }
 }

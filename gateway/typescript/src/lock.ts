@@ -9,7 +9,7 @@ import type { Nodes } from "./nodes.js";
 import { type Fields, ifMissing, ifVersion, op, type Operation } from "./operations.js";
 import { checkedOptions } from "./options.js";
 import { Refusals } from "./refusals.js";
-import { checkedMs, onAbort, sleep, Stopwatch, withAnySignal } from "./time.js";
+import { checkedMs, onAbort, sleep, Stopwatch, unlessAborted, withAnySignal } from "./time.js";
 import { compareVersions, fromEtag, type Version } from "./versions.js";
 import { LONGEST_WAIT_MS, slices, wait, type WaitOptions, waitPath } from "./wait.js";
 
@@ -24,6 +24,8 @@ const DEFAULT_TTL_MS = 15_000;
 /** Nodes take a wait of up to an hour, including the time already waited. */
 const LONGEST_WAITED_MS = 3_600_000 - LONGEST_WAIT_MS;
 const POLL_MS = 100;
+/** An aborted lock() waits this long for its revocation, in case the process exits next. The rest runs in the background. */
+const REVOCATION_GRACE_MS = 100;
 
 /** Returns the version. Whatever the client's ack mode is, a failover must not undo the put. */
 async function committedPut(call: Call, nodes: Nodes, path: string, put: Fields): Promise<Version> {
@@ -35,7 +37,7 @@ async function committedPut(call: Call, nodes: Nodes, path: string, put: Fields)
 async function waitForKey(nodes: Nodes, path: string, put: Fields, options: WaitOptions): Promise<Version> {
   const timeout = new LockTimeout("the lock is still held at the timeout");
   let started: Stopwatch | undefined;
-  for (const ms of slices(options)) {
+  for (const ms of slices(nodes, options)) {
     const waitedMs = Math.min(Math.floor(started?.elapsedMs ?? 0), LONGEST_WAITED_MS);
     started ??= new Stopwatch();
     try {
@@ -64,10 +66,9 @@ export class Lock {
     this.#nodes = nodes;
     this.#lease = lease;
     this.#version = token;
-    lease.onDoubt = (refusal) => { this.#lose(refusal); };
-    onAbort(lease.signal, () => { this.#loss.abort(lease.signal.reason); });
+    lease.onRefusal = (refusal) => { this.#lose(refusal); };
+    onAbort(lease.aliveSignal, () => { this.#lose(lease.signal.reason as DistriKVError | undefined); });
     void this.#followKey();
-    void this.#followLease();
   }
 
   /** @internal After an outage, or if its lease ends as after a pause, a waiter queues again with a new lease. */
@@ -91,7 +92,7 @@ export class Lock {
   static async #try(nodes: Nodes, key: Bytes, options: LockOptions, leftMs: () => number): Promise<Lock> {
     const path = waitPath(key);
     const { fields } = op.put(key, options.value ?? "", { condition: ifMissing() });
-    const lease = await Lease.grant(nodes, options.ttlMs ?? DEFAULT_TTL_MS, key, { signal: options.signal });
+    const lease = await Lease.grant(nodes, options.ttlMs ?? DEFAULT_TTL_MS, key, { signal: options.signal, isUrgent: true });
     try {
       return await withAnySignal([options.signal, lease.signal], async (signal) => {
         const token = await waitForKey(nodes, path, { ...fields, lease: lease.id }, { timeoutMs: leftMs(), signal });
@@ -106,7 +107,8 @@ export class Lock {
       });
     } catch (error) {
       // The put may have succeeded, or still do so (rule K2). If this fails too, the lease expires.
-      await lease.revoke().catch(() => undefined);
+      const revoked = lease.revoke().catch(() => undefined);
+      await unlessAborted(revoked, options.signal).catch(() => Promise.race([revoked, sleep(REVOCATION_GRACE_MS, undefined)]));
       throw error;
     }
   }
@@ -173,13 +175,14 @@ export class Lock {
   /** Returns whether the key was still this holder's. If it throws, the lock is freed when its lease expires. */
   async release(options: CallOptions = {}): Promise<boolean> {
     checkedOptions("call", options);
-    return (this.#released ??= this.#release(options));
+    return this.#released ? unlessAborted(this.#released, options.signal) : (this.#released = this.#release(options));
   }
 
   async #release(options: CallOptions): Promise<boolean> {
     this.#lease.stop();
     try {
-      return await executeOne(this.#nodes, op.delete(this.key, { condition: ifVersion(this.#version) }), { ...options, idempotencyKey: randomKey() });
+      const removal = op.delete(this.key, { condition: ifVersion(this.#version) });
+      return await executeOne(this.#nodes, removal, { ...options, idempotencyKey: randomKey(), isUrgent: true });
     } catch (error) {
       if (error instanceof ConditionFailed) return false;
       throw error;
@@ -217,9 +220,5 @@ export class Lock {
         await sleep(10 * POLL_MS, signal);
       }
     }
-  }
-
-  async #followLease(): Promise<void> {
-    while (this.held()) await sleep(this.#lease.trustedMs, this.signal);
   }
 }

@@ -1,13 +1,16 @@
 // The nodes of a client: which to ask next, and one HTTP exchange with it. call.ts decides about retries.
+import { Abandoned } from "./abandoned.js";
 import type { Attempt, Attempts } from "./attempts.js";
 import { type Bytes, joined, type Query, queryString } from "./bytes.js";
 import { ClusterCheck, NotSent } from "./cluster_check.js";
-import { type DistriKVError, type ErrorJson, errorOf, Unavailable, UnknownOutcome } from "./errors.js";
-import { hasRequestLimit } from "./request_limit.js";
+import { DistriKVError, type ErrorJson, errorOf, Unavailable, UnknownOutcome } from "./errors.js";
+import { pageUrl } from "./request_limit.js";
 import { Rotation } from "./rotation.js";
 import { readBody, Silence } from "./silence.js";
 import { checkedMs, onAbort, Stopwatch, unlessAborted } from "./time.js";
-import { type Fetch, fetchTransport, type Incoming, type Outgoing, type Transfer, type Transport, untilConnectEnds } from "./transport.js";
+import {
+  type Fetch, fetchTransport, type Incoming, type Outgoing, SMALL_BODY_BYTES, type Transfer, type Transport, untilConnectEnds,
+} from "./transport.js";
 import { Turns } from "./turns.js";
 import { fromEtag } from "./versions.js";
 
@@ -25,10 +28,12 @@ export interface ClientOptions {
   ack?: "committed" | "local" | undefined;
   /** Each write's result then stays on disk for ten minutes. False saves that, but such a write cannot be resent. Default: true. */
   exactlyOnce?: boolean | undefined;
-  /** How many calls run at once. Waits, locks, watches and renewals do not count. Default: 64. */
+  /** How many calls run at once. Waits, locks, watches and renewals do not count, and stalled calls make way for others. Default: 64. */
   maxConnections?: number | undefined;
   /** Replaces the global fetch, for example to trust a private CA. The client then does not check which cluster a node belongs to. */
   fetch?: Fetch | undefined;
+  /** False skips the request for /v1/topology that tells whether a node still belongs to the client's cluster. Default: true. */
+  checkCluster?: boolean | undefined;
 }
 
 /** What the options `nodes` and `token` give for one caller. */
@@ -44,9 +49,11 @@ export interface HttpRequest {
   headers?: Record<string, string | undefined>;
   body?: Bytes;
   /** Of a request that several callers share. */
-  route?: Route;
+  route?: Route | undefined;
   /** The body of a success is left unread. */
   isStream?: boolean;
+  /** It keeps or ends a lease or lock, or ends a wait, so it never waits for other calls. */
+  isUrgent?: boolean | undefined;
   /** Called when the response begins to arrive. */
   onHeaders?: () => void;
 }
@@ -94,17 +101,18 @@ export class Reply {
 const DEFAULT_TIMEOUT_MS = 10_000;
 const DEFAULT_CONNECTIONS = 64;
 /** Half the time for which nodes remember an idempotent write, so that no retry comes too late. */
-const LONGEST_TIMEOUT_MS = 300_000;
+export const LONGEST_TIMEOUT_MS = 300_000;
 /** A larger request does not stay open beside its retry, because the two would share the link. */
 const LARGE_UPLOAD_BYTES = 1 << 20;
+/** Of the client's timeout. A request that has no answer by then starts a probe, and makes way for other calls. */
+const LATE_SHARE = 0.1;
+const LEAST_LATE_MS = 1000;
+/** Each release of a lock aborts a wait. One that was this brief is no reason for a probe. */
+const BRIEF_WAIT_MS = 500;
+const CHECK_ADVICE = ". The request was for /v1/topology; if a proxy blocks that route, allow it or set checkCluster: false";
 
 export function checkedTimeout(given: number): number {
   return checkedMs("timeoutMs", given, 1, LONGEST_TIMEOUT_MS);
-}
-
-/** Undefined outside of a browser. */
-function pageUrl(): Location | undefined {
-  return (globalThis as { location?: Location }).location;
 }
 
 interface TransportError {
@@ -121,12 +129,19 @@ function explained(why: string): string {
 }
 
 /** Node's fetch gives the reason in `cause`, node:http and Bun in `code`, and Deno in `message`. In a browser, any request may have arrived. */
-function noReply(node: string, error: unknown, isUnsent = false): DistriKVError {
+function noReply(node: string, error: unknown, isOfCheck = false): DistriKVError {
   const { cause, code, syscall, message } = error as TransportError;
   const why = [cause?.message, cause?.code, message, code].find(Boolean) ?? "";
-  const wasNotSent = isUnsent || /^(connect|getaddrinfo)$/.test(cause?.syscall ?? syscall ?? "") || why.includes("client error (Connect)") ||
+  const wasNotSent = /^(connect|getaddrinfo)$/.test(cause?.syscall ?? syscall ?? "") || why.includes("client error (Connect)") ||
     /ECONNREFUSED|ConnectionRefused|CONNECT_TIMEOUT|CERT|UNABLE_TO_VERIFY/.test(cause?.code ?? code ?? "");
-  return new (wasNotSent ? Unavailable : UnknownOutcome)(`no reply from ${node}: ${explained(why)}`, { cause: error });
+  const advice = isOfCheck && !wasNotSent && explained(why) === why ? CHECK_ADVICE : "";
+  return new (wasNotSent || isOfCheck ? Unavailable : UnknownOutcome)(`no reply from ${node}: ${explained(why)}${advice}`, { cause: error });
+}
+
+/** The error of a transfer, as its caller gets it. */
+function failureAt(node: string, error: unknown): unknown {
+  if (!(error instanceof NotSent)) return noReply(node, error);
+  return error.isRefusal ? error.cause : noReply(node, error.cause, true);
 }
 
 function isSuccess(status: number | undefined): boolean {
@@ -148,11 +163,17 @@ export class Nodes {
   readonly ack: ClientOptions["ack"];
   readonly exactlyOnce: boolean;
   readonly turns: Turns;
+  /** Whether all callers have the same route. */
+  readonly hasOneRoute: boolean;
+  readonly abandoned = new Abandoned();
+  /** The calls that a node may hold. */
+  openWaits = 0;
+  readonly #lateMs: number;
   readonly #options: ClientOptions;
   readonly #transport: Transport;
   readonly #usesGlobalFetch: boolean;
   readonly #clusterCheck: ClusterCheck;
-  readonly #rotation = new Rotation((node, signal) => this.#answersProbe(node, signal));
+  readonly #rotation = new Rotation((node, signal) => this.#answersProbe(node, signal), (node) => { this.#endWaitsAt(node); });
   /** By node. Ends its waiting requests, which cannot tell a silent node from a key that has not changed. */
   readonly #silences = new Map<string, AbortController>();
   /** Of all requests that await their reply. They share the client's link. */
@@ -168,10 +189,13 @@ export class Nodes {
     this.#usesGlobalFetch = !transport && !options.fetch;
     this.#clusterCheck = new ClusterCheck(this.#transport);
     this.timeoutMs = checkedTimeout(options.timeoutMs ?? DEFAULT_TIMEOUT_MS);
+    this.#lateMs = Math.max(LEAST_LATE_MS, LATE_SHARE * this.timeoutMs);
     this.ack = options.ack;
     this.exactlyOnce = options.exactlyOnce ?? true;
-    this.turns = new Turns(options.maxConnections ?? DEFAULT_CONNECTIONS);
-    if (typeof options.nodes !== "function") this.#urls();
+    this.turns = new Turns(options.maxConnections ?? DEFAULT_CONNECTIONS, this.#lateMs);
+    const { nodes, token } = options;
+    if (typeof nodes !== "function") this.#urls();
+    this.hasOneRoute = typeof nodes !== "function" && typeof token !== "function";
   }
 
   /** Whether a node has ever answered, also with a refusal. A proxy that reaches none does not count. */
@@ -206,6 +230,9 @@ export class Nodes {
     const { urls, token } = request.route ?? await this.route(signal);
     const node = this.#rotation.acquire(urls, attempts);
     try {
+      if (attempts.answered) return await this.#receive(request, attempts.answered, attempts, patienceMs, 0, signal);
+      attempts.node = undefined;
+      this.#rotation.admit(node, request.isUrgent ?? false);
       const target = request.query ? request.path + queryString(request.query) : request.path;
       const headers = headersOf(request, node, token);
       signal?.throwIfAborted();
@@ -218,13 +245,17 @@ export class Nodes {
 
   /** Asks the node last, until it answers a probe. */
   avoid(node: string): void {
-    this.#rotation.avoid(node);
+    this.#rotation.demote(node);
     this.#clusterCheck.forget(node);
+  }
+
+  isDown(node: string): boolean {
+    return this.#rotation.isDown(node);
   }
 
   /** With TLS, the certificate identifies the cluster. A page may be unable to read the topology, and a given fetch may be a mock. */
   #send(request: Outgoing): Transfer {
-    const needsCheck = request.node.startsWith("http:") && !this.#options.fetch && !pageUrl();
+    const needsCheck = this.#options.checkCluster !== false && request.node.startsWith("http:") && !this.#options.fetch && !pageUrl();
     return needsCheck ? this.#clusterCheck.send(request) : this.#transport(request);
   }
 
@@ -233,12 +264,23 @@ export class Nodes {
     let { node } = attempt;
     const answer = attempts.firstAnswer(attempt);
     const bytes = request.body?.length ?? 0;
-    const silence = new Silence(patienceMs, () => { this.#onSilence(node, attempts, waitMs, bytes); }, waitMs);
-    const cancels = [signal, waitMs > 0 ? this.#silenceOf(node) : undefined].map((one) => one && onAbort(one, () => { attempts.abort(one.reason); }));
+    const isSmall = waitMs === 0 && bytes < SMALL_BODY_BYTES;
+    let timeout: Error | undefined;
+    const giveUp = (): void => {
+      timeout = new Error(attempt.transfer.isUnsent ? `timed out${CHECK_ADVICE}` : "timed out");
+      attempts.interrupt(timeout, waitMs === 0 && bytes <= LARGE_UPLOAD_BYTES);
+    };
+    const silence = new Silence(patienceMs, giveUp, waitMs);
+    const late = isSmall ? new Silence(this.#lateMs, () => { this.#rotation.suspect(node); }) : undefined;
+    const cancels = [
+      onAbort(signal, () => { attempts.interrupt(signal?.reason, isSmall); }),
+      onAbort(waitMs > 0 ? this.#silenceOf(node) : undefined, () => { if (attempts.awaitsHeaders) giveUp(); }),
+    ];
     this.#uploadBytes += bytes;
     if (bytes > 0 && waitMs === 0) void silence.followUpload(() => this.#uploadBytes, async (end) => isSuccess(await this.#health(node, end)));
     try {
       const [answered, response] = await answer;
+      late?.stop();
       node = answered.node;
       request.onHeaders?.();
       const reply = new Reply(answered, response, request.isStream && isSuccess(response.status) ? [] : await readBody(response, silence));
@@ -247,13 +289,17 @@ export class Nodes {
       this.#hasAnswer ||= response.status < 500 || reply.json().error?.code !== undefined;
       return reply;
     } catch (error) {
+      if (timeout || (signal?.aborted && (waitMs === 0 || attempt.sent.elapsedMs > BRIEF_WAIT_MS))) this.#rotation.suspect(node);
       signal?.throwIfAborted();
-      this.avoid(node);
-      if (!(error instanceof NotSent)) throw noReply(node, error);
-      throw error.isRefusal ? error.cause : noReply(node, error.cause, true);
+      this.#clusterCheck.forget(node);
+      const failure = failureAt(node, error);
+      if (timeout) attempts.silent.push(node);
+      else if (failure instanceof DistriKVError) this.#rotation.fail(node, failure);
+      throw failure;
     } finally {
+      late?.stop();
       silence.stop();
-      for (const cancel of cancels) cancel?.();
+      for (const cancel of cancels) cancel();
       this.#uploadBytes -= bytes;
     }
   }
@@ -264,12 +310,8 @@ export class Nodes {
     return silence.signal;
   }
 
-  #onSilence(node: string, attempts: Attempts, waitMs: number, bytes: number): void {
-    const reason = new Error("timed out");
-    // Browsers and Bun run few requests at once, so one that stayed open could block its own retry.
-    if (waitMs > 0 || bytes > LARGE_UPLOAD_BYTES || hasRequestLimit || pageUrl()) attempts.abort(reason);
-    else attempts.setAside(reason);
-    this.#silences.get(node)?.abort(reason);
+  #endWaitsAt(node: string): void {
+    this.#silences.get(node)?.abort();
     this.#silences.delete(node);
   }
 

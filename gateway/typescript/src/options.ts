@@ -17,7 +17,7 @@ export type WriteName = keyof typeof OF_OPERATION;
 
 const OF_CALL = {
   ...OF_OPERATION,
-  client: ["nodes", "token", "timeoutMs", "ack", "exactlyOnce", "maxConnections", "fetch"],
+  client: ["nodes", "token", "timeoutMs", "ack", "exactlyOnce", "maxConnections", "fetch", "checkCluster"],
   read: READ,
   batch: [...READ, "idempotencyKey"],
   call: CALL,
@@ -28,7 +28,7 @@ const OF_CALL = {
   wait: WAIT,
   lease: ["signal"],
   lock: [...WAIT, "value", "ttlMs"],
-  sessionStore: ["prefix", "ttlMs"],
+  sessionStore: ["prefix", "ttlMs", "disableTouch"],
   none: [],
 };
 

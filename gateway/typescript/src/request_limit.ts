@@ -9,7 +9,15 @@ const bun = (globalThis as { Bun?: { env: Record<string, string | undefined> } }
 const limit = bun ? Number(bun.env.BUN_CONFIG_MAX_HTTP_REQUESTS) || BUN_DEFAULT_LIMIT : Infinity;
 let reserved = 0;
 
-export const hasRequestLimit = limit < Infinity;
+/** Undefined outside of a browser. */
+export function pageUrl(): Location | undefined {
+  return (globalThis as { location?: Location }).location;
+}
+
+/** Browsers and Bun run few requests at once, so one that stayed open could block a retry or a renewal. */
+export function hasRequestLimit(): boolean {
+  return limit < Infinity || pageUrl() !== undefined;
+}
 
 /** For a wait, lock or watch, which keeps a request open. Call the result once, at its end. Throws RangeError at the limit. */
 export function reserveRequest(): () => void {

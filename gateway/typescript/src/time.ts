@@ -62,14 +62,19 @@ export async function unlessAborted<T>(work: T | Promise<T>, signal: AbortSignal
   return work;
 }
 
+/** A test may install fake timers later, and never advance them. It may also have installed them already, and remove them later. */
+const { setTimeout: firstSetTimeout, clearTimeout: firstClearTimeout } = globalThis;
+
 /** Returns early if the signal is aborted. */
 export async function sleep(ms: number, signal: AbortSignal | undefined): Promise<void> {
   let wake = (): void => undefined;
   const woken = new Promise<void>((resolve) => (wake = resolve));
   const timer = setTimeout(wake, Math.max(0, ms));
+  const spare = setTimeout === firstSetTimeout ? undefined : firstSetTimeout(wake, Math.max(0, ms));
   const cancel = onAbort(signal, wake);
   await woken;
   clearTimeout(timer);
+  if (spare !== undefined) firstClearTimeout(spare);
   cancel();
 }
 

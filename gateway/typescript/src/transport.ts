@@ -2,6 +2,9 @@
 import type { Bytes } from "./bytes.js";
 import { onAbort } from "./time.js";
 
+/** A larger body may be slow because of the link. */
+export const SMALL_BODY_BYTES = 64 << 10;
+
 export interface Outgoing {
   method: string;
   /** The node's URL, without a final slash. */
@@ -22,6 +25,8 @@ export interface Incoming {
 export interface Transfer {
   /** Resolves when the headers have arrived. */
   readonly response: Promise<Incoming>;
+  /** True while the request waits inside the client. */
+  readonly isUnsent?: boolean;
   /** Frees the connection, and makes a pending `response` or read() reject. */
   abort(reason?: unknown): void;
 }

@@ -1,55 +1,128 @@
-// Limits the calls that run at once, because fetch opens a connection for each. The others wait in order.
+// Limits the calls that run at once, because each needs a connection.
+//
+// A node holds a request to a dead shard for seconds, and the client cannot tell which keys that shard has. So such calls make way
+// for new ones: an unanswered request is parked, which means that it stays open without its turn, and retries have their own turns.
 import { Unavailable } from "./errors.js";
-import { onAbort, Stopwatch } from "./time.js";
+import { Queue } from "./queue.js";
+import { hasRequestLimit } from "./request_limit.js";
+import { sleep, Stopwatch } from "./time.js";
 
 /** Of its timeout. A call that is sent later has no time for its reply, and would end with an unknown outcome. */
 const LONGEST_SHARE = 0.75;
+const LONGEST_SHARE_OF_RETRY = 0.9;
+/** With the default limit, this is enough for 50 requests a second that a node holds for five seconds each. */
+const PARKED_PER_TURN = 3;
+/** An attempt that fails after this time has stalled. */
+export const STALL_MS = 100;
+/** After a stall, more are expected for this long. */
+const STALLS_EXPECTED_MS = 5000;
+/** After a retry of this length, the next call gets the turn, because its shard may be back. */
+const LONG_RETRY_MS = 1000;
+
+export interface Turn {
+  /** The start of the call's timeout. */
+  readonly started: Stopwatch;
+  readonly taken: Stopwatch;
+  state: "running" | "parked" | "retrying" | "ended";
+}
 
 export class Turns {
-  #free: number;
-  /** Each wakes a queued call. An AbortController would cost more CPU time than the call itself. */
-  readonly #waiting = new Set<() => void>();
-  #lastSuccess = new Stopwatch();
+  readonly #calls: Queue;
+  readonly #retries: Queue;
+  /** The oldest comes first. */
+  readonly #parkable = new Set<Turn>();
+  #freeParking: number;
+  #isParking = false;
+  #lastStall: Stopwatch | undefined;
+  /** The slowest of the recent successes. More requests would not help a cluster that is only slow. */
+  #slowest = { ms: 0, since: new Stopwatch() };
 
-  constructor(count: number) {
+  /** While no stalls are expected, a request is parked only after `lateMs`. */
+  constructor(count: number, private readonly lateMs: number) {
     if (!(count >= 1) || Math.floor(count) !== count) throw new RangeError(`maxConnections must be a positive integer, not ${String(count)}`);
-    this.#free = count;
+    this.#calls = new Queue(count);
+    this.#retries = new Queue(count);
+    this.#freeParking = hasRequestLimit() ? 0 : PARKED_PER_TURN * count;
   }
 
-  /**
-   * Runs `work` in its turn, and gives it the start of its timeout: now, or the last success of a call ahead of it.
-   * So a queue that moves fails no call, and one that does not move fails them all within `timeoutMs`.
-   */
-  async run<T>(timeoutMs: number, signal: AbortSignal | undefined, work: (started: Stopwatch) => Promise<T>): Promise<T> {
-    let started = new Stopwatch();
-    if (this.#free > 0) this.#free--;
-    else started = await this.#wait(started, LONGEST_SHARE * timeoutMs, signal);
-    try {
-      const result = await work(started);
-      this.#lastSuccess = new Stopwatch();
-      return result;
-    } finally {
-      const [next] = this.#waiting;
-      if (next) this.#waiting.delete(next);
-      else this.#free++;
-      next?.();
-    }
+  get expectsStalls(): boolean {
+    return (this.#lastStall?.elapsedMs ?? Infinity) < STALLS_EXPECTED_MS;
   }
 
-  async #wait(queued: Stopwatch, timeoutMs: number, signal: AbortSignal | undefined): Promise<Stopwatch> {
-    const started = (): Stopwatch => (this.#lastSuccess.elapsedMs < queued.elapsedMs ? this.#lastSuccess : queued);
-    let wake = (): void => undefined;
-    const turn = (): void => { wake(); };
-    this.#waiting.add(turn);
-    const cancel = onAbort(signal, turn);
-    while (this.#waiting.has(turn) && !signal?.aborted && started().elapsedMs < timeoutMs) {
-      const timer = setTimeout(turn, Math.max(0, timeoutMs - started().elapsedMs));
-      await new Promise<void>((resolve) => (wake = resolve));
-      clearTimeout(timer);
+  /** A queue that moves fails no call, and one that does not move fails them all within `timeoutMs`. Call end() afterwards. */
+  async take(timeoutMs: number, signal: AbortSignal | undefined): Promise<Turn> {
+    const place = this.#calls.take(new Stopwatch(), LONGEST_SHARE * timeoutMs, signal);
+    if (this.#calls.hasWaiters && !this.#isParking) void this.#parkWhileCallsWait();
+    const started = await place;
+    if (!started) {
+      signal?.throwIfAborted();
+      throw new Unavailable("the call was not sent: the client's connections are all taken by calls that get no answer");
     }
-    cancel();
-    if (!this.#waiting.delete(turn)) return started();
-    signal?.throwIfAborted();
-    throw new Unavailable("the call was not sent: the client's connections are all taken by calls that get no answer");
+    const turn: Turn = { started, taken: new Stopwatch(), state: "running" };
+    this.#parkable.add(turn);
+    return turn;
+  }
+
+  /** Whether a call that should make way after this attempt can keep its turn. A retry's pauses limit the rate of prompt refusals. */
+  mayKeep({ state }: Turn, attempt: Stopwatch): boolean {
+    return hasRequestLimit() || (state === "retrying" && (!this.#retries.hasWaiters || attempt.elapsedMs < LONG_RETRY_MS));
+  }
+
+  /** Ends `first` once it has a turn for the call's retries. Undefined at the timeout, or if the signal is aborted. */
+  async takeForRetries(first: Turn, timeoutMs: number, signal: AbortSignal): Promise<Turn | undefined> {
+    const isAgain = first.state === "retrying"; // queueing again must not extend the timeout
+    const started = await this.#retries.take(first.started, LONGEST_SHARE_OF_RETRY * timeoutMs, signal);
+    if (!started) return undefined;
+    this.end(first);
+    return { started: isAgain ? first.started : started, taken: new Stopwatch(), state: "retrying" };
+  }
+
+  /** Prevents parking, for a call that is slow because it uses the link. */
+  pin(turn: Turn): void {
+    this.#parkable.delete(turn);
+  }
+
+  noteStall(): void {
+    this.#lastStall = new Stopwatch();
+  }
+
+  noteSuccess({ state, taken }: Turn): void {
+    this.#calls.noteSuccess();
+    if (state === "retrying") this.#retries.noteSuccess();
+    const ms = taken.elapsedMs;
+    if (ms > STALL_MS / 2 && ms > this.#slowestMs) this.#slowest = { ms, since: new Stopwatch() };
+  }
+
+  /** It may be called again. */
+  end(turn: Turn): void {
+    this.#parkable.delete(turn);
+    if (turn.state === "running") this.#calls.giveBack();
+    if (turn.state === "retrying") this.#retries.giveBack();
+    if (turn.state === "parked") this.#freeParking++;
+    turn.state = "ended";
+  }
+
+  get #slowestMs(): number {
+    const { ms, since } = this.#slowest;
+    return since.elapsedMs < 2 * ms ? ms : 0;
+  }
+
+  async #parkWhileCallsWait(): Promise<void> {
+    this.#isParking = true;
+    do {
+      this.#parkLateRequests();
+      await sleep(STALL_MS / 10, undefined);
+    } while (this.#calls.hasWaiters);
+    this.#isParking = false;
+  }
+
+  #parkLateRequests(): void {
+    const lateMs = Math.max(this.expectsStalls ? STALL_MS : this.lateMs, 2 * this.#slowestMs);
+    for (const turn of this.#parkable) {
+      if (this.#freeParking === 0 || turn.taken.elapsedMs < lateMs) return;
+      this.end(turn);
+      this.#freeParking--;
+      turn.state = "parked";
+    }
   }
 }

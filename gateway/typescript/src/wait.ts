@@ -16,12 +16,16 @@ export interface WaitOptions extends Abortable {
 
 /** Of one request. Proxies often give up after a minute, and fetch does after five. */
 export const LONGEST_WAIT_MS = 30_000;
+/** A frozen node is noticed only when its answer is due. So requests are short, unless the client would then send over 100 a second. */
+const SHORTEST_WAIT_MS = 3000;
+const MS_PER_OPEN_WAIT = 10;
 
 /** Divides a wait among requests: yields how long each may wait, at least once. */
-export function* slices(options: WaitOptions): Generator<number, void> {
+export function* slices(nodes: Nodes, options: WaitOptions): Generator<number, void> {
   const timeoutMs = checkedMs("timeoutMs", options.timeoutMs ?? Infinity, 0);
   const started = new Stopwatch();
-  do yield Math.max(0, Math.min(LONGEST_WAIT_MS, Math.ceil(timeoutMs - started.elapsedMs)));
+  const sliceMs = (): number => Math.min(LONGEST_WAIT_MS, SHORTEST_WAIT_MS + MS_PER_OPEN_WAIT * nodes.openWaits);
+  do yield Math.max(0, Math.min(sliceMs(), Math.ceil(timeoutMs - started.elapsedMs)));
   while (started.elapsedMs < timeoutMs);
 }
 
@@ -29,7 +33,7 @@ export function* slices(options: WaitOptions): Generator<number, void> {
 async function waitFor(nodes: Nodes, options: WaitOptions, ask: (ms: number) => Promise<Reply>,
   endsWait: (reply: Reply) => boolean): Promise<Reply | undefined> {
   let outage: Unavailable | undefined;
-  for (const ms of slices(options)) {
+  for (const ms of slices(nodes, options)) {
     if (outage && !nodes.waitsOn(outage)) break;
     try {
       // A node that holds a request is as silent as a wrong address, so the first one must be answered at once.
@@ -74,7 +78,7 @@ export async function wait(nodes: Nodes, key: Bytes, version: Version | undefine
     new Call(nodes, "harmless", { signal }, { ms }).run(request, (one) => (isMissing(one) ? one : one.expect(200, 304)));
   const reply = await waitFor(nodes, options, ask, (one) => one.response.status === 200 || (version !== undefined && isMissing(one)));
   if (reply) return isMissing(reply) ? undefined : entryOf(key, reply);
-  return version === undefined ? undefined : executeOne(nodes, op.get(key), { signal }); // a 304 has no value
+  return version === undefined ? undefined : executeOne(nodes, op.get(key), { signal, isUrgent: true }); // a 304 has no value
 }
 
 export async function waitPrefix(nodes: Nodes, prefix: Bytes, etag: Version | undefined, options: WaitOptions): Promise<Listing> {

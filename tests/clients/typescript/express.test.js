@@ -42,6 +42,13 @@ test("touch changes only the expiry, and never revives a session", async () => {
   assert.equal(await store.length(), 0);
 });
 
+test("with disableTouch, a session ends with its first cookie", async () => {
+  const store = storeOf({ prefix: "untouched/", disableTouch: true });
+  await store.set("a", sessionFor(HOUR_MS));
+  await store.touch("a", sessionFor(5 * HOUR_MS));
+  assert.equal(await hoursLeft("untouched/a"), 1);
+});
+
 test("all, length and clear see only the store's prefix", async () => {
   const store = storeOf();
   await client.put("express-sessions", "of another application");

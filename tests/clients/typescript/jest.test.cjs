@@ -13,3 +13,16 @@ test.each(["distrikv", "distrikv/node"])("%s works in Jest", async (entryPoint) 
   expect([entry.value, entry.valueBytes]).toEqual(["me", Uint8Array.of(109, 101)]);
   expect((await client.getEntry("jest/bytes")).keyBytes).toEqual(Uint8Array.from(Buffer.from("jest/bytes")));
 });
+
+test.each(["distrikv", "distrikv/node"])("%s reads and retries under fake timers", async (entryPoint) => {
+  const { Client } = require(entryPoint);
+  const first = [url.replace(/\d+:8080/, "99:8080")];
+  const client = new Client({ nodes: () => [first.pop() ?? url] });
+  jest.useFakeTimers();
+  try {
+    await client.put("jest/timers", "v");
+    expect(await Promise.all([client.get("jest/timers"), client.get("jest/none")])).toEqual(["v", undefined]);
+  } finally {
+    jest.useRealTimers();
+  }
+});

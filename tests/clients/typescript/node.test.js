@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import http from "node:http";
 import { createRequire } from "node:module";
 import { test } from "node:test";
+import timers from "node:timers";
 import * as plain from "distrikv";
 import { connect, eventually, kv } from "./cluster.js";
 import { echo, ignore, mockNode } from "./mock_node.js";
@@ -95,4 +96,13 @@ test("batched gets time out, also while they wait for a connection", async (t) =
   await eventually(held);
   echo(held());
   await put;
+});
+
+test("gets and their retries need no tick of fake timers", async (t) => {
+  const node = await mockNode(t, (call) => (node.calls.length < 3 ? call.response.writeHead(429).end() : echo(call)));
+  const { Client } = createRequire(import.meta.url)("distrikv/node"); // CommonJS sees a later change of node:timers
+  if (t.mock.timers) t.mock.timers.enable(); // since Node 18.19
+  else t.mock.method(timers, "setImmediate", ignore);
+  assert.deepEqual(await getAll(new Client({ nodes: node.url }), ["a", "b"]), ["a", "b"]);
+  assert.deepEqual(node.calls[0].keys, ["a", "b"]);
 });

@@ -1,0 +1,87 @@
+// Dead shards, silent nodes and impatient callers, where tests/contract does not cover them. run.py runs it with each entry point.
+import assert from "node:assert/strict";
+import { once } from "node:events";
+import { test } from "node:test";
+import { connect, eventually, kv } from "./cluster.js";
+import { echo, ignore, mockNode } from "./mock_node.js";
+
+const refuse = ({ response }) => response.writeHead(503).end(JSON.stringify({ error: { code: "unavailable", message: "no primary" } }));
+const callsFor = (node, key) => node.calls.filter(({ keys }) => keys.includes(key));
+const isEnough = (reason) => reason === "enough";
+
+/** Starts a put that lasts until the test ends. */
+function startPut(t, client, key) {
+  const controller = new AbortController();
+  client.put(key, "v", { signal: controller.signal, timeoutMs: 300_000 }).catch(ignore);
+  t.after(() => controller.abort());
+}
+
+test("calls that are refused again and again hold no turn", async (t) => {
+  const node = await mockNode(t, (call) => (call.keys.includes("dead") ? refuse : echo)(call));
+  const client = connect({ nodes: node.url, maxConnections: 1 });
+  for (let count = 0; count < 8; count++) startPut(t, client, "dead");
+  assert.equal(await client.get("k"), "k");
+});
+
+test("unanswered writes make way without being resent, up to a limit", async (t) => {
+  const node = await mockNode(t, (call) => call.keys.includes("dead") || echo(call));
+  const client = connect({ nodes: node.url, maxConnections: 1, timeoutMs: 1000, exactlyOnce: false });
+  for (let count = 0; count < 3; count++) startPut(t, client, "dead");
+  assert.equal(await client.get("k", { timeoutMs: 60_000 }), "k");
+  startPut(t, client, "dead");
+  await assert.rejects(client.get("k", { timeoutMs: 2000 }), /not sent/);
+  await eventually(() => callsFor(node, "dead").length === 4);
+});
+
+test("a late answer counts while its call waits for a turn among the retries", async (t) => {
+  const node = await mockNode(t, (call) => (call.keys.includes("dead") ? refuse(call) : call.keys.length === 0 && echo(call)));
+  const client = connect({ nodes: node.url, maxConnections: 1, timeoutMs: 300_000 });
+  startPut(t, client, "dead");
+  await eventually(() => node.calls.length > 3);
+  const late = client.get("late", { timeoutMs: 12_000 });
+  await eventually(() => node.probes.length > 0 && callsFor(node, "late").length > 0);
+  echo(callsFor(node, "late")[0]);
+  assert.deepEqual([await late, callsFor(node, "late").length], ["late", 1]);
+});
+
+test("a node that answers only probes is avoided once another has served its call", async (t) => {
+  const [cutOff, sound] = [await mockNode(t, (call) => call.keys.length === 0 && echo(call)), await mockNode(t)];
+  const client = connect({ nodes: [cutOff.url, sound.url], timeoutMs: 10_000 });
+  for (let count = 0; count < 8; count++) await client.get("k");
+  assert.equal(cutOff.calls.length, 1);
+});
+
+test("a signal ends the wait for a token", async () => {
+  const controller = new AbortController();
+  const client = connect({ nodes: "http://localhost", fetch: assert.fail, token: () => new Promise(() => controller.abort("enough")) });
+  await assert.rejects(client.get("k", { signal: controller.signal }), isEnough);
+});
+
+test("an aborted lock does not wait for a revocation that gets no answer", async (t) => {
+  const controller = new AbortController();
+  const node = await mockNode(t, ({ request, response }) => (request.method === "POST" ? response.writeHead(201).end("id") : controller.abort("enough")));
+  await assert.rejects(connect({ nodes: node.url, timeoutMs: 300_000 }).lock("k", { signal: controller.signal }), isEnough);
+  const revocation = () => node.calls.find(({ request }) => request.method === "DELETE");
+  await eventually(revocation);
+  await once(revocation().response.writeHead(204).end(), "finish");
+});
+
+test("aliveSignal is aborted while a lease cannot be renewed, and is new after a renewal", async (t) => {
+  const node = await mockNode(t, (call) => (node.calls.length === 1 ? call.response.writeHead(201).end("id") : refuse(call)));
+  const lease = await connect({ nodes: node.url }).lease(3000);
+  const first = lease.aliveSignal;
+  await eventually(() => first.aborted);
+  assert.deepEqual([first.reason.code, lease.alive(), lease.aliveSignal.aborted, lease.signal.aborted], ["lease_ended", false, true, false]);
+  node.handle = ({ response }) => response.writeHead(204).end();
+  let second;
+  await eventually(() => !(second = lease.aliveSignal).aborted);
+  await lease.revoke();
+  assert.equal(second.aborted, true);
+});
+
+test("behind a proxy that drops the cluster check, the error names the route and the option", async (t) => {
+  const node = Object.assign(await mockNode(t), { describe: (response) => response.destroy() });
+  await assert.rejects(connect({ nodes: node.url, timeoutMs: 1000 }).get("k"),
+    (error) => error instanceof kv.Unavailable && /\/v1\/topology.*checkCluster: false/.test(error.message));
+  assert.equal(await connect({ nodes: node.url, checkCluster: false }).get("k"), "k");
+});
