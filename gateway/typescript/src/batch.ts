@@ -4,6 +4,7 @@ import { Call, type Effect, inDoubt, isOutcome, randomKey, type ReadOptions, wit
 import { DistriKVError, errorOf, InternalError, isTransient, UnknownOutcome } from "./errors.js";
 import type { HttpRequest, Nodes, Reply } from "./nodes.js";
 import { type Fields, isWrite, type Operation, operationJson, type ResultJson } from "./operations.js";
+import { survivesPath } from "./path_check.js";
 import { fromEtag } from "./versions.js";
 
 export type BatchOptions = ReadOptions & WriteOptions;
@@ -22,7 +23,8 @@ function idempotency(nodes: Nodes, operations: readonly Operation[], atomic: boo
   return nodes.exactlyOnce && isPossible ? ["idempotent", randomKey()] : ["unsafe"];
 }
 
-export function batchRequest(nodes: Nodes, operations: readonly Operation[], atomic: boolean, options: ReadOptions, key?: string): HttpRequest {
+export function batchRequest(nodes: Pick<Nodes, "ack">, operations: readonly Operation[], atomic: boolean, options: ReadOptions,
+  key?: string): HttpRequest {
   const modes = (nodes.ack === undefined ? "" : `,"ack":${JSON.stringify(nodes.ack)}`) + (options.fromReplica ? ',"read":"replica"' : "");
   const body = `{"atomic":${String(atomic)}${modes},"operations":[${operations.map(operationJson).join(",")}]}`;
   return { method: "POST", path: "/v1/batch", headers: { "Content-Type": "application/json", "Idempotency-Key": key }, body };
@@ -115,7 +117,7 @@ export async function execute(nodes: Nodes, operations: readonly Operation[], op
 export async function executeOne<T>(nodes: Nodes, operation: Operation<T>, options: BatchOptions): Promise<T> {
   const { fields } = operation;
   const path = (fields.value?.length ?? 0) > LARGE_VALUE && fields.if_value === undefined ? keyPath(fields.key ?? "") : undefined;
-  if (path !== undefined) {
+  if (path !== undefined && await survivesPath(nodes, fields.key ?? "", options)) {
     const [effect, key] = idempotency(nodes, [operation], false, options);
     return new Call(nodes, effect, options).run(putRequest(nodes, path, fields, key),
       (reply) => operation.read({ status: reply.expect(200, 201).response.status, etag: reply.header("ETag") }));

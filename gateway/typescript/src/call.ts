@@ -117,13 +117,11 @@ export class Call {
     // Waits and watches would keep their turns for long, and a renewal that waited for one would come too late.
     if (!this.wait && !isStream && !options.isUrgent) this.#turn = await nodes.turns.take(timeoutMs, options.signal);
     if ((body?.length ?? 0) >= SMALL_BODY_BYTES) this.#pin();
-    if (this.wait) nodes.openWaits++;
     try {
       const result = await work(timeoutMs);
       if (this.#turn) nodes.turns.noteSuccess(this.#turn);
       return result;
     } finally {
-      if (this.wait) nodes.openWaits--;
       void this.#end();
     }
   }

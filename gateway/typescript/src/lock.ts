@@ -1,13 +1,14 @@
 // A lock: a key that is attached to a lease of its own. Its first version is the fencing token.
-import { executeOne, putRequest } from "./batch.js";
+import { batchRequest, executeOne, failureOf, putRequest, resultsOf } from "./batch.js";
 import type { Bytes } from "./bytes.js";
 import { Call, type CallOptions, randomKey } from "./call.js";
 import type { Entry } from "./entry.js";
 import { ConditionFailed, DistriKVError, Forbidden, InternalError, LeaseEnded, LockTimeout, Unavailable, UnknownOutcome } from "./errors.js";
 import { Lease } from "./lease.js";
 import type { Nodes } from "./nodes.js";
-import { type Fields, ifMissing, ifVersion, op, type Operation } from "./operations.js";
+import { ifMissing, ifVersion, op, type Operation, type PutResult, type ResultJson } from "./operations.js";
 import { checkedOptions } from "./options.js";
+import { KEY_POLL_MS, survivesPath } from "./path_check.js";
 import { Refusals } from "./refusals.js";
 import { checkedMs, onAbort, sleep, Stopwatch, unlessAborted, withAnySignal } from "./time.js";
 import { compareVersions, fromEtag, type Version } from "./versions.js";
@@ -28,13 +29,28 @@ const POLL_MS = 100;
 const REVOCATION_GRACE_MS = 100;
 
 /** Returns the version. Whatever the client's ack mode is, a failover must not undo the put. */
-async function committedPut(call: Call, nodes: Nodes, path: string, put: Fields): Promise<Version> {
-  const request = putRequest(nodes, path, put, randomKey());
-  return call.run({ ...request, query: { ...request.query, ack: "committed" } }, (reply) => fromEtag(reply.expect(200, 201).header("ETag")));
+async function committedPut(call: Call, nodes: Nodes, path: string | undefined, put: Operation<PutResult>): Promise<Version> {
+  if (path !== undefined) {
+    const request = putRequest(nodes, path, put.fields, randomKey());
+    return call.run({ ...request, query: { ...request.query, ack: "committed" } }, (reply) => fromEtag(reply.expect(200, 201).header("ETag")));
+  }
+  return call.run(batchRequest({ ack: "committed" }, [put], false, {}, randomKey()), (reply) => {
+    const [result] = resultsOf(reply, [put]) as [ResultJson];
+    const failure = failureOf(result);
+    if (failure) throw failure;
+    return put.read(result).version;
+  });
 }
 
-/** Returns the version of the put. Each request is idempotent (rule K2), and keeps the position in the queue (K3). */
-async function waitForKey(nodes: Nodes, path: string, put: Fields, options: WaitOptions): Promise<Version> {
+/** Undefined if the key must travel in a batch. */
+async function pathOf(nodes: Nodes, key: Bytes, options: CallOptions): Promise<string | undefined> {
+  const path = waitPath(key);
+  return (await survivesPath(nodes, key, options)) ? path : undefined;
+}
+
+/** Returns the version of the put. Each request is idempotent (rule K2), and with a `path` it keeps the position in the queue (K3). */
+async function waitForKey(nodes: Nodes, path: string | undefined, put: Operation<PutResult>, options: WaitOptions): Promise<Version> {
+  const { signal } = options;
   const timeout = new LockTimeout("the lock is still held at the timeout");
   let started: Stopwatch | undefined;
   for (const ms of slices(nodes, options)) {
@@ -42,12 +58,13 @@ async function waitForKey(nodes: Nodes, path: string, put: Fields, options: Wait
     started ??= new Stopwatch();
     try {
       // Harmless, because the caller revokes the lease after any failure.
-      const call = new Call(nodes, "harmless", { signal: options.signal }, { ms, waitedMs });
+      const call = new Call(nodes, "harmless", { signal, isUrgent: !path }, path ? { ms, waitedMs } : undefined);
       return await committedPut(call, nodes, path, put);
     } catch (error) {
       if (!(error instanceof ConditionFailed)) throw error;
       timeout.version = error.version;
     }
+    if (!path) await sleep(Math.min(ms, KEY_POLL_MS), signal);
   }
   throw timeout;
 }
@@ -90,12 +107,13 @@ export class Lock {
   }
 
   static async #try(nodes: Nodes, key: Bytes, options: LockOptions, leftMs: () => number): Promise<Lock> {
-    const path = waitPath(key);
-    const { fields } = op.put(key, options.value ?? "", { condition: ifMissing() });
+    const put = op.put(key, options.value ?? "", { condition: ifMissing() });
+    const { fields } = put;
+    const path = await pathOf(nodes, key, { signal: options.signal });
     const lease = await Lease.grant(nodes, options.ttlMs ?? DEFAULT_TTL_MS, key, { signal: options.signal, isUrgent: true });
     try {
       return await withAnySignal([options.signal, lease.signal], async (signal) => {
-        const token = await waitForKey(nodes, path, { ...fields, lease: lease.id }, { timeoutMs: leftMs(), signal });
+        const token = await waitForKey(nodes, path, { ...put, fields: { ...fields, lease: lease.id } }, { timeoutMs: leftMs(), signal });
         // After a stall the lease may have ended since the put. The next renewal tells.
         const waited = new Stopwatch();
         while (!lease.alive()) {
@@ -160,10 +178,11 @@ export class Lock {
   }
 
   async #put(value: Bytes, options: CallOptions): Promise<void> {
-    const { fields } = op.put(this.key, value, { condition: ifVersion(this.#version), lease: this.#lease });
+    const path = await pathOf(this.#nodes, this.key, options);
+    const put = op.put(this.key, value, { condition: ifVersion(this.#version), lease: this.#lease });
     this.#openUpdates++;
     try {
-      this.#advance(await committedPut(new Call(this.#nodes, "idempotent", options), this.#nodes, waitPath(this.key), fields));
+      this.#advance(await committedPut(new Call(this.#nodes, "idempotent", options), this.#nodes, path, put));
       this.#openUpdates--;
     } catch (error) {
       const isInDoubt = !(error instanceof DistriKVError) || error instanceof UnknownOutcome || error instanceof InternalError;

@@ -6,7 +6,8 @@ import { Entry, type EntryJson, type Listing, listingOf } from "./entry.js";
 import { Unavailable } from "./errors.js";
 import type { Nodes, Reply } from "./nodes.js";
 import { op } from "./operations.js";
-import { checkedMs, Stopwatch } from "./time.js";
+import { KEY_POLL_MS, survivesPath } from "./path_check.js";
+import { checkedMs, sleep, Stopwatch } from "./time.js";
 import { toEtag, type Version } from "./versions.js";
 
 export interface WaitOptions extends Abortable {
@@ -25,13 +26,18 @@ export function* slices(nodes: Nodes, options: WaitOptions): Generator<number, v
   const timeoutMs = checkedMs("timeoutMs", options.timeoutMs ?? Infinity, 0);
   const started = new Stopwatch();
   const sliceMs = (): number => Math.min(LONGEST_WAIT_MS, SHORTEST_WAIT_MS + MS_PER_OPEN_WAIT * nodes.openWaits);
-  do yield Math.max(0, Math.min(sliceMs(), Math.ceil(timeoutMs - started.elapsedMs)));
-  while (started.elapsedMs < timeoutMs);
+  nodes.openWaits++;
+  try {
+    do yield Math.max(0, Math.min(sliceMs(), Math.ceil(timeoutMs - started.elapsedMs)));
+    while (started.elapsedMs < timeoutMs);
+  } finally {
+    nodes.openWaits--;
+  }
 }
 
 /** Repeats `ask` until its reply ends the wait, also through outages. Undefined at the timeout. */
-async function waitFor(nodes: Nodes, options: WaitOptions, ask: (ms: number) => Promise<Reply>,
-  endsWait: (reply: Reply) => boolean): Promise<Reply | undefined> {
+async function waitFor<T>(nodes: Nodes, options: WaitOptions, ask: (ms: number) => Promise<T>,
+  endsWait: (reply: T) => boolean): Promise<T | undefined> {
   let outage: Unavailable | undefined;
   for (const ms of slices(nodes, options)) {
     if (outage && !nodes.waitsOn(outage)) break;
@@ -74,11 +80,22 @@ function entryOf(key: Bytes, reply: Reply): Entry {
 export async function wait(nodes: Nodes, key: Bytes, version: Version | undefined, options: WaitOptions): Promise<Entry | undefined> {
   const { signal } = options;
   const request = { method: "GET", path: waitPath(key), headers: unless(version) } as const;
-  const ask = (ms: number): Promise<Reply> =>
-    new Call(nodes, "harmless", { signal }, { ms }).run(request, (one) => (isMissing(one) ? one : one.expect(200, 304)));
-  const reply = await waitFor(nodes, options, ask, (one) => one.response.status === 200 || (version !== undefined && isMissing(one)));
-  if (reply) return isMissing(reply) ? undefined : entryOf(key, reply);
-  return version === undefined ? undefined : executeOne(nodes, op.get(key), { signal, isUrgent: true }); // a 304 has no value
+  const read = (): Promise<Entry | undefined> => executeOne(nodes, op.get(key), { signal, isUrgent: true });
+  /** Undefined while the key is unchanged. */
+  const ask = async (ms: number): Promise<{ entry: Entry | undefined } | undefined> => {
+    if (await survivesPath(nodes, key, { signal })) {
+      const reply = await new Call(nodes, "harmless", { signal }, { ms }).run(request, (one) => (isMissing(one) ? one : one.expect(200, 304)));
+      if (reply.response.status === 200) return { entry: entryOf(key, reply) };
+      return version !== undefined && isMissing(reply) ? { entry: undefined } : undefined;
+    }
+    const entry = await read();
+    if (entry?.version !== version) return { entry };
+    await sleep(Math.min(ms, KEY_POLL_MS), signal);
+    return undefined;
+  };
+  const change = await waitFor(nodes, options, ask, Boolean);
+  if (change) return change.entry;
+  return version === undefined ? undefined : read(); // a 304 has no value
 }
 
 export async function waitPrefix(nodes: Nodes, prefix: Bytes, etag: Version | undefined, options: WaitOptions): Promise<Listing> {

@@ -1,6 +1,7 @@
 // What tests/conformance does not cover. Faults come from a `fetch` between the client and a real cluster.
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { posix } from "node:path";
 import { test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect, eventually, kv, skipTime, take, urls } from "./cluster.js";
@@ -46,6 +47,27 @@ test("keys that a URL would change, and values that text would change, come back
   await client.execute([put]);
   assert.deepEqual((await client.getEntry("binary")).valueBytes, new Uint8Array([255, 0]));
   await assert.rejects(client.get("binary"), /not UTF-8; use the entry's valueBytes/);
+});
+
+test("large puts, waits and locks keep their key behind a proxy that normalizes paths, and poll only there", async () => {
+  for (const [key, normalizes] of [["paths/https://a", true], ["paths/b/../c", true], ["/paths/d", true], ["paths//direct", false]]) {
+    let hasWaited = false;
+    const proxied = connect({ fetch(given, init) {
+      const url = new URL(given);
+      if (normalizes) url.pathname = posix.normalize(decodeURIComponent(url.pathname));
+      hasWaited ||= url.searchParams.has("wait");
+      return fetch(url, init);
+    } });
+    const waiting = proxied.wait(key);
+    const lock = await proxied.lock(key, { ttlMs: 600_000 });
+    assert.equal((await waiting).version, lock.token);
+    await assert.rejects(proxied.lock(key, { timeoutMs: 20 }), { name: "LockTimeout", version: lock.token });
+    await lock.update("updated");
+    assert.equal(await client.get(key), "updated");
+    const { version } = await proxied.put(key, "x".repeat((1 << 20) + 1));
+    await eventually(() => lock.signal.aborted);
+    assert.deepEqual([await lock.release(), await client.delete(key, { condition: kv.ifVersion(version) }), hasWaited], [false, true, !normalizes]);
+  }
 });
 
 test("the largest value is written once, and getMany reads more than fits a reply", async () => {
