@@ -33,6 +33,11 @@ class Frameworks(WebServerTest):
         self.serve([sys.executable, "-B", "-m", "uvicorn", "main:app", "--host", self.host], self.project, PYTHONPATH=str(ROOT / "gateway/python"))
         self.check_counter()
 
+    def test_fastapi_runs_under_its_test_client(self) -> None:
+        program = "import fastapi.testclient, main; site = fastapi.testclient.TestClient(main.app); print(*(site.post('/visits').text for _ in range(3)))"
+        printed = subprocess.check_output([sys.executable, "-B", "-c", program], cwd=self.project, env={"PYTHONPATH": str(ROOT / "gateway/python")}, text=True)
+        self.assertEqual(printed, "1 2 3\n")
+
     def test_express_keeps_every_login(self) -> None:
         locked = json.loads((HERE / "typescript/package-lock.json").read_text())["packages"]
         self.prepare(ROOT / "scripts/package", "--npm", "--out", self.project)
