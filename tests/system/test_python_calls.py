@@ -93,6 +93,20 @@ class UnreachableNodes(SystemTest):
             self.assertEqual([[int(result.value) for result in one.result()] for one in pending], [[n, n] for n in (1, 2, 3, 4)])
             self.assertEqual(client._network.guard_queue.lines, {})
 
+    def test_a_frozen_node_stops_getting_the_requests_of_impatient_callers(self) -> None:
+        nodes = self.cluster({"s1": ["a"]}, ["a"])
+        client, codes = self.enterContext(distrikv.Client(nodes.rpc("a"), PATIENCE_S)), []
+        client.put("n", "0")
+        nodes.freeze("a")
+
+        def is_held_back() -> bool:
+            codes.extend(one.result()[0].code for one in [client.submit([distrikv.increment("n")]) for _ in range(20)])
+            return set(codes[-20:]) == {distrikv.Unavailable.code}
+        with mock.patch.object(client._cluster, "timeout", 0.02):
+            eventually(is_held_back, "writes are no longer sent")
+        nodes.thaw("a")
+        self.assertLessEqual(client.increment("n", 0), codes.count(distrikv.UnknownOutcome.code))
+
     def test_a_silent_node_costs_one_timeout_and_is_used_again_once_it_answers(self) -> None:
         nodes = self.cluster({"s1": ["b", "a", "c"]}, ["b"])
         client = self.enterContext(distrikv.Client(nodes.rpc("b"), PATIENCE_S))
