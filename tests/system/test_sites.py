@@ -1,5 +1,6 @@
 """--new-hosts starts a new site: a copy of a cluster never changes its original, and a cluster that has moved goes on."""
 
+import asyncio
 import contextlib
 import json
 import pathlib
@@ -220,6 +221,22 @@ class Sites(SystemTest):
         self.await_health("abc")
         self.assertEqual([self.topology(node)["site"] for node in "abc"], 3 * [site])
         self.assertEqual(self.records("abc"), KEYS)
+
+    def test_programs_that_only_watch_go_on_after_a_change_to_host_names(self):
+        nodes, loop = self.original(), self.enterContext(asyncio.Runner())
+        blocking, asynchronous = (kind(nodes.rpc("a"), PATIENCE_S) for kind in (distrikv.Client, distrikv.AsyncClient))
+        self.addCleanup(lambda: loop.run(asynchronous.close()))
+        events, async_events = (client.watch("new", reconnect_timeout=PATIENCE_S) for client in (blocking, asynchronous))
+        readers = self.enterContext(events).__next__, lambda: loop.run(anext(async_events))
+        blocking.close()
+        self.assertEqual([read().kind for read in readers], ["open"] * 2)
+        nodes.kill(*"abc")
+        nodes.options = ["--new-hosts", "a=a.test,b=b.test,c=c.test"]
+        nodes.start(*"abc")
+        self.await_health("abc")
+        self.assertEqual([read().kind for read in readers], ["open"] * 2)
+        self.command("abc", "set", "new", "value")
+        self.assertEqual([next(event.value for event in iter(read, None) if event.kind == "put") for read in readers], [b"value"] * 2)
 
     def test_a_node_that_missed_the_move_names_the_option_that_it_needs(self):
         nodes = self.original(shards={"s": list("abc")})
