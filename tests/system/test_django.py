@@ -8,11 +8,12 @@ import subprocess
 import sys
 import tempfile
 import unittest
+from unittest import mock
 
-from distrikv import Forbidden
+from distrikv import Forbidden, slot_of
 from distrikv.django import Cache
 from manual import Page
-from nodes import PATIENCE_S, ROOT
+from nodes import PATIENCE_S, ROOT, eventually
 from system_test import SystemTest
 from web_server import APPLICATIONS, WebServerTest
 
@@ -48,6 +49,29 @@ class SecureCluster(SystemTest):
         cache.clear()
         self.assertEqual(cache.get_many(["a", "b"]), {})
         self.assertRaises(Forbidden, Cache(cluster.rpc("a"), {"OPTIONS": {**options, "prefix": "other/"}}).set, "a", 1)
+        self.assertRaises(Forbidden, Cache(cluster.rpc("a"), {"OPTIONS": {**options, "prefix": "other/", "ignore_outages": True}}).get, "a")
+
+
+class IgnoredOutages(SystemTest):
+    def test_only_the_keys_of_a_dead_shard_miss_and_only_one_call_waits(self) -> None:
+        cluster = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"])
+        cache = Cache(cluster.rpc("a"), {"TIMEOUT": None, "OPTIONS": {"timeout": 2, "ignore_outages": True}})
+        self.addCleanup(cache.client.close)
+        self.enterContext(mock.patch("distrikv.outages._VERDICT_LIFE", 10 * PATIENCE_S))  # only a probe may end the misses
+        entries = {f"k{number}": number for number in range(20)}
+        eventually(lambda: cache.set_many(entries) == [], "all are stored")
+        topology = cache.client.topology()
+        dead = [key for key in entries if topology.shards[topology.owners[slot_of(f"django/:1:{key}".encode())]].name == "s2"]
+        cluster.kill("b")
+        eventually(lambda: cache.get_many(entries).keys() == entries.keys() - dead, "the other shard serves")
+        eventually(lambda: cache.set_many(entries) == dead, "the other shard is written")
+        with mock.patch.object(cache.client._network, "run", side_effect=AssertionError), mock.patch("distrikv.outages.Outages._probe_if_due"):
+            key = dead[0]
+            self.assertEqual([cache.get(key, "miss"), cache.set(key, 1), cache.delete_many(dead)], ["miss", None, None])
+            self.assertEqual([key in cache, cache.add(key, 1), cache.touch(key), cache.delete(key)], [False] * 4)
+            self.assertRaises(ValueError, cache.incr, key)
+        cluster.start("b")
+        eventually(lambda: cache.get_many(entries) == entries, "the shard is used again")
 
 
 class DebianDjango(WebServerTest):

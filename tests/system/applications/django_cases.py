@@ -224,6 +224,16 @@ class Sessions(Case):
         self.assertEqual((response.status_code, response.cookies), (500, {}))
         self.assertEqual(site(request).content, b"ada")
 
+    def test_a_cache_that_ignores_outages_does_not_hide_those_of_sessions(self) -> None:
+        class OwnKeys(SessionStore):
+            cache_key_prefix = "own"
+        options = {"timeout": 0.1, "ignore_outages": True}
+        with override_settings(CACHES={"default": {**BACKEND, "LOCATION": os.environ["UNUSED_ADDRESS"], "OPTIONS": options}}):
+            with self.assertLogs("distrikv", "WARNING"):
+                self.assertEqual(cache.get_or_set("k", "computed"), "computed")
+            for call in SessionStore(self.key).load, SessionStore().create, OwnKeys(self.key).delete, DjangoStore(self.key).delete:
+                self.assertRaises(distrikv.Unavailable, call)
+
     def test_a_wrong_option_logs_nobody_out(self) -> None:
         site = SessionMiddleware(convert_exception_to_response(lambda request: HttpResponse(request.session.get("user"))))
         for options in {"timeout": "5"}, {"ack": "all"}:
