@@ -1,5 +1,5 @@
 // A shard as one replica sees it: the committed records and the newest topology. The replica's components
-// share one instance. Only the ReplicaActor changes the phase, and only the ReplicaLog applies events.
+// share one instance. Only the ReplicaLog applies events.
 #pragma once
 
 #include <cstdint>
