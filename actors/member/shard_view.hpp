@@ -1,5 +1,5 @@
-// A member's identity, and what it last heard from the register. MemberActor updates it; its components only
-// read it.
+// A member's identity, and what it last heard from the register. MemberActor and RegisterListener update it;
+// the other components only read it.
 #pragma once
 
 #include <cstdint>
