@@ -16,7 +16,7 @@ import scenarios  # noqa: E402
 from libraries import LIBRARIES, Library, checkout_of  # noqa: E402
 
 MODES = "plain", "secure"
-IN_CI = {"plain": "dead_shard|flood|balancer|do_not_queue|deadline", "secure": "silent_node|dials|proxy|interrupted|token"}
+IN_CI = {"plain": "dead_shard|flood|balancer|do_not_queue|deadline|ts_node.*forwarding", "secure": "silent_node|dials|proxy|interrupted|token"}
 
 
 def tests_of(library: Library, mode: str, checkout: pathlib.Path) -> Iterator[unittest.TestCase]:

@@ -49,9 +49,10 @@ class AnyLibrary(ContractTest):
         self.nodes.wait_healthy()
         application = self.impatient_application(deadline_ms)
         silent = "b" if self.nodes.primary("s1") == "c" else "c"
+        verb = "get" if self.library.uses_http else "get_replica"  # the client may send it to any node
 
         def wait_for_messages(counts: range, what: str) -> None:
-            eventually(lambda: (sent := self.series(application, "get_replica", deadline_ms)) and sent[silent] in counts, what, interval_s=0.5)
+            eventually(lambda: (sent := self.series(application, verb, deadline_ms)) and sent[silent] in counts, what, interval_s=0.5)
 
         wait_for_messages(range(SERIES // 4, 2 * SERIES), "the node gets its share of the reads")
         self.nodes.freeze(silent)
@@ -180,6 +181,15 @@ class HttpLibrary(AnyLibrary):
             return sent is not None and min(sent["a"], sent["b"]) >= SERIES // 4
 
         self.assertTrue(any(uses_both() for _ in range(5)))
+
+    def test_a_node_stops_forwarding_impatient_reads_to_a_frozen_replica(self) -> None:
+        self.start_nodes({"s1": "ac"})
+        self.nodes.wait_healthy()
+        application = self.application("b")
+        for _ in range(SERIES):
+            application.run("get_replica", self.key)
+        self.nodes.freeze("c")
+        eventually(lambda: all(application.start("get_replica", self.key, 500).succeeds() for _ in range(SERIES)), "all reads succeed")
 
     def test_an_election_behind_a_balancer_survives_a_frozen_node(self) -> None:
         self.start_nodes(ON_A, relayed=True)
