@@ -5,7 +5,7 @@ import (
 	"errors"
 	"strconv"
 	"strings"
-	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -18,7 +18,9 @@ type Tx struct {
 	client  *Client
 	options *options
 
-	mu       sync.Mutex // guards the rest, and makes concurrent reads check each other
+	unsent atomic.Pointer[error] // of a read whose context ended while it waited for another
+
+	busy     chan struct{} // a mutex: it guards the rest, and makes concurrent reads check each other
 	checks   []Op
 	buffered []Op
 	values   map[string][]byte // as read; nil for a missing key
@@ -44,7 +46,8 @@ func (c *Client) Transact(ctx context.Context, fn func(*Tx) error, opts ...Optio
 	}
 	var pauses backoff
 	for started := time.Now(); ctx.Err() == nil; sleep(ctx, pauses.next()) {
-		tx := &Tx{client: c, options: o, values: map[string][]byte{}, listings: map[string][]Entry{}, writes: map[string][]Op{}}
+		tx := &Tx{client: c, options: o, busy: make(chan struct{}, 1),
+			values: map[string][]byte{}, listings: map[string][]Entry{}, writes: map[string][]Op{}}
 		err = tx.finish(ctx, fn(tx))
 		if !errors.Is(tx.failure, ErrConflict) || time.Since(started) >= o.durationOr(c.config.Timeout) {
 			return err
@@ -64,8 +67,10 @@ func (tx *Tx) Get(ctx context.Context, key string) ([]byte, error) {
 
 // GetMany reads keys in one request. The map lacks the missing ones.
 func (tx *Tx) GetMany(ctx context.Context, keys []string) (map[string][]byte, error) {
-	tx.mu.Lock()
-	defer tx.mu.Unlock()
+	if err := tx.lockForRead(ctx); err != nil {
+		return nil, err
+	}
+	defer tx.unlock()
 	var gets []Op
 	for _, key := range keys {
 		_, isKnown := tx.values[key]
@@ -93,8 +98,10 @@ func (tx *Tx) GetMany(ctx context.Context, keys []string) (map[string][]byte, er
 
 // Scan returns all records with a prefix, in key order. At most 1,000 may be stored.
 func (tx *Tx) Scan(ctx context.Context, prefix string) ([]Pair, error) {
-	tx.mu.Lock()
-	defer tx.mu.Unlock()
+	if err := tx.lockForRead(ctx); err != nil {
+		return nil, err
+	}
+	defer tx.unlock()
 	var gets []Op
 	if _, isKnown := tx.listings[prefix]; !isKnown {
 		gets = append(gets, OpGetPrefix(prefix))
@@ -134,8 +141,8 @@ func (tx *Tx) Delete(key string, opts ...Option) { tx.Add(OpDelete(key, opts...)
 // Add buffers a write or a check. If it is invalid, or fails at the commit, Transact returns its error.
 // Add panics after the transaction's function has returned, because the write would be lost.
 func (tx *Tx) Add(op Op) {
-	tx.mu.Lock()
-	defer tx.mu.Unlock()
+	tx.busy <- struct{}{}
+	defer tx.unlock()
 	if tx.isOver {
 		panic(transactionEnded())
 	}
@@ -155,6 +162,25 @@ func (tx *Tx) Add(op Op) {
 		tx.writes[op.key] = append(tx.writes[op.key], op)
 	}
 }
+
+// lockForRead looks at the context only if it must wait.
+func (tx *Tx) lockForRead(ctx context.Context) error {
+	select {
+	case tx.busy <- struct{}{}:
+		return nil
+	default:
+	}
+	select {
+	case tx.busy <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		err := ctx.Err()
+		tx.unsent.Store(&err)
+		return err
+	}
+}
+
+func (tx *Tx) unlock() { <-tx.busy }
 
 func transactionEnded() error {
 	return newError(ErrBadRequest, "the transaction has ended; use it only inside its function")
@@ -191,9 +217,12 @@ func (tx *Tx) read(ctx context.Context, gets []Op) (results []Result, err error)
 
 // finish takes the function's error, and commits if there is none.
 func (tx *Tx) finish(ctx context.Context, err error) error {
-	tx.mu.Lock()
-	defer tx.mu.Unlock()
+	tx.busy <- struct{}{}
+	defer tx.unlock()
 	tx.isOver = true
+	if unsent := tx.unsent.Load(); unsent != nil && tx.failure == nil {
+		tx.failure = *unsent
+	}
 	if err != nil && !errors.Is(tx.failure, ErrConflict) {
 		return err
 	}
