@@ -42,8 +42,9 @@ type Error struct {
 	// Version is the record's current version after ErrConditionFailed, or zero if the key is missing.
 	Version Version
 	// Index is the position of the operation that failed an atomic batch, or -1.
-	Index int
-	cause error
+	Index    int
+	cause    error
+	isFenced bool // the check of a lost lock has failed
 }
 
 func (e *Error) Error() string {
@@ -53,8 +54,8 @@ func (e *Error) Error() string {
 	return "distrikv: " + e.Message
 }
 
-// Is reports whether target is the error's code.
-func (e *Error) Is(target error) bool { return target == e.Code }
+// Is reports whether target is the error's code. The failed [Lock.Check] of a lost lock also matches ErrLockLost.
+func (e *Error) Is(target error) bool { return target == e.Code || e.isFenced && target == ErrLockLost }
 
 // Unwrap returns the cause, such as a network error or the error of the call's context.
 func (e *Error) Unwrap() error { return e.cause }

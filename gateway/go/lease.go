@@ -28,9 +28,11 @@ type Lease struct {
 	ctx    context.Context
 	stop   context.CancelFunc
 
-	mu        sync.Mutex  // guards the rest
-	renewedAt time.Time   // when the last confirmed renewal was sent
-	onDoubt   func(error) // called under mu after a refusal, and before a late renewal restores the trust
+	mu        sync.Mutex      // guards the rest
+	renewedAt time.Time       // when the last confirmed renewal was sent
+	onDoubt   func(error)     // called under mu after a refusal, and before a late renewal restores the trust
+	alive     context.Context // nil until AliveContext is called
+	endAlive  context.CancelFunc
 }
 
 // Lease creates a lease with a TTL of 2 seconds to 24 hours. The context applies only to this call.
@@ -40,7 +42,7 @@ func (c *Client) Lease(ctx context.Context, ttl time.Duration) (*Lease, error) {
 
 // grant puts the lease into the slot of the key, if there is one.
 func (c *Client) grant(ctx context.Context, ttl time.Duration, key string) (*Lease, error) {
-	l := &Lease{client: c, ttl: ttl, onDoubt: func(error) {}}
+	l := &Lease{client: c, ttl: ttl, onDoubt: func(error) {}, endAlive: func() {}}
 	r := request{method: http.MethodPost, path: "/v1/leases"}
 	r.query.add("ttl", durationText(ttl))
 	r.query.addIfSet("key", key)
@@ -60,10 +62,33 @@ func (c *Client) grant(ctx context.Context, ttl time.Duration, key string) (*Lea
 func (l *Lease) ID() string { return l.id }
 
 // Context is cancelled when the lease is revoked, a node reports its end, or the client is closed.
+// It stays live while no node answers. To stop work before the lease can expire, use [Lease.AliveContext].
 func (l *Lease) Context() context.Context { return l.ctx }
 
 // Alive reports whether the lease is certain to exist. It turns false before the lease can expire, and true again after a renewal.
 func (l *Lease) Alive() bool { return l.ctx.Err() == nil && l.timeUntil(trustPercent) > 0 }
+
+// AliveContext returns a context that is cancelled when [Lease.Alive] turns false, so before the lease can expire.
+// If a renewal succeeds afterwards, a later call returns a new one.
+func (l *Lease) AliveContext() context.Context {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.alive == nil || l.alive.Err() != nil {
+		l.alive, l.endAlive = context.WithCancel(l.ctx)
+		go l.endWithTrust(l.alive, l.endAlive)
+	}
+	if age(l.renewedAt) >= l.share(trustPercent) {
+		l.endAlive()
+	}
+	return l.alive
+}
+
+func (l *Lease) endWithTrust(ctx context.Context, end context.CancelFunc) {
+	defer end()
+	for ctx.Err() == nil && l.Alive() {
+		sleep(ctx, smaller(l.timeUntil(trustPercent), trustCheckInterval))
+	}
+}
 
 // Revoke ends the lease, and so deletes its keys. It works even if the context has ended.
 // After an error the lease expires by itself.
@@ -124,6 +149,7 @@ func (l *Lease) keepRenewing() {
 		} else if err == nil {
 			if age(l.renewedAt) >= l.share(trustPercent) {
 				l.onDoubt(notRenewed())
+				l.endAlive()
 			}
 			l.renewedAt = sentAt
 		}

@@ -47,8 +47,23 @@ func newLock(key string, token Version, lease *Lease) *Lock {
 func (l *Lock) Token() Version { return l.token }
 
 // Check returns an operation that fails an atomic batch or a transaction unless the key is still this holder's.
-// In [Client.Batch] it protects nothing. After [Lock.Update], earlier checks fail.
-func (l *Lock) Check() Op { return OpCheck(l.key, IfVersion(l.currentVersion())) }
+// The error is ErrConditionFailed, and also ErrLockLost if the lock is lost. In [Client.Batch] it protects nothing.
+// After [Lock.Update], earlier checks fail.
+func (l *Lock) Check() Op {
+	op := OpCheck(l.key, IfVersion(l.currentVersion()))
+	op.lock = l
+	return op
+}
+
+// mayHaveWritten reports whether this version of the key can come from an Update of a lock that is still held.
+func (l *Lock) mayHaveWritten(version Version) bool {
+	if l.Err() != nil {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.token.Before(version) && (l.openUpdates > 0 || !l.version.Before(version))
+}
 
 // Context is cancelled when the lock is lost or released. Pass it to the work that the lock guards.
 func (l *Lock) Context() context.Context { return l.ctx }

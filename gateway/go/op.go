@@ -33,6 +33,7 @@ type Op struct {
 	value    string
 	by       int64
 	options  *options
+	lock     *Lock // whose check it is
 	err      error // reported by the call that gets the operation
 }
 
@@ -165,7 +166,12 @@ func (op *Op) toResult(j *resultJSON) (result Result) {
 	case j.Error.Code == ErrNotFound:
 		result.Missing = true
 	default:
-		result.Err = j.Error.toError(j.Status, j.Version)
+		failure := j.Error.toError(j.Status, j.Version)
+		if op.lock != nil && failure.Code == ErrConditionFailed && !op.lock.mayHaveWritten(j.Version) {
+			failure = wrapError(ErrConditionFailed, "the lock is lost", failure)
+			failure.Version, failure.isFenced = j.Version, true
+		}
+		result.Err = failure
 	}
 	result.Key = op.key
 	return result
