@@ -7,6 +7,8 @@ import (
 
 const (
 	defaultLockTTL = 15 * time.Second
+	// Of one put. Proxies often give up after a minute. It is not shorter, because others can pass between two puts.
+	longestWait = 30 * time.Second
 	// Nodes accept a wait of up to an hour, including the time already waited.
 	longestWaited = time.Hour - longestWait
 )
@@ -90,16 +92,47 @@ func (c *Client) acquire(ctx context.Context, key string, slice time.Duration, o
 // putInOrder returns the put's version. Each request is idempotent (rule K2), and keeps the position in the queue (K3).
 func (c *Client) putInOrder(ctx context.Context, put Op, slice time.Duration) (Version, error) {
 	started, r := time.Now(), put.toRequest()
-	r.waits, r.wait = true, slice
+	r.waits, r.wait, r.pool = true, slice, waitPool
 	for {
 		if err := r.markWrite("", true); err != nil {
 			return Version{}, err
 		}
 		r.effect = harmless // the caller revokes the lease after any failure
-		result, err := c.sendOp(ctx, &put, r)
+		result, err := c.sendWaitingPut(ctx, &put, r)
+		if err == errPathChanges {
+			result, err = c.doInBatch(ctx, put, &options{isForLock: true, pool: waitPool})
+			if err = finalError(err, false); slice > 0 && isAny(err, ErrConditionFailed) {
+				sleep(ctx, pollInterval)
+			}
+		}
 		if slice == 0 || !isAny(err, ErrConditionFailed) {
 			return result.Version, err
 		}
 		r.waited = smaller(time.Since(started), longestWaited)
 	}
+}
+
+// sendWaitingPut reads the key now and then, because no probe finds a frozen node behind a TCP balancer.
+// If the key is free, it gives up the put with ErrConditionFailed. Should that still succeed, a later read shows it.
+func (c *Client) sendWaitingPut(ctx context.Context, put *Op, r request) (Result, error) {
+	waiting, stop := context.WithCancel(ctx)
+	defer stop()
+	seen := make(chan Result, 1)
+	go func() {
+		o := &options{pool: waitPool, timeout: smaller(c.config.Timeout, 2*keySlice)}
+		for r.wait > 0 && sleep(waiting, keySlice) {
+			if key, err := c.do(waiting, OpGet(put.key), o); err == nil && (key.Missing || key.Lease == put.options.lease) {
+				seen <- key
+				stop()
+			}
+		}
+	}()
+	result, err := c.sendOp(waiting, put, r)
+	if err == nil || len(seen) == 0 {
+		return result, err
+	}
+	if result = <-seen; result.Missing {
+		return Result{}, ErrConditionFailed
+	}
+	return result, nil
 }

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"sync/atomic"
+	"time"
 )
 
 const (
@@ -13,22 +14,43 @@ const (
 	slowestUpload = 64 << 10
 	// Such a body arrives with the headers, so it needs no timer of its own.
 	smallReplyBytes = 4 << 10
+	// How long an abandoned request may take to get its answer, and so save its connection.
+	lingerTime = time.Second
 )
 
 // An attempt is one HTTP request of a call.
 type attempt struct {
 	reply
-	out         *http.Request
-	err         error
-	uploadBytes int64 // the most that the client was sending at once meanwhile
-	uploadMoved atomic.Bool
-	isTraced    atomic.Bool
-	connections atomic.Int32
+	ctx           context.Context
+	out           *http.Request
+	token         string
+	err           error
+	uploadBytes   int64  // the most that the client was sending at once meanwhile
+	answersBefore uint32 // of its node
+	lingers       bool
+	uploadMoved   atomic.Bool
+	isTraced      atomic.Bool
+	connections   atomic.Int32
 }
 
-func (a *attempt) prepare(ctx context.Context, out *http.Request, isWrite bool) {
-	ctx, a.cancel = context.WithCancel(context.WithValue(ctx, nodeKey{}, a.node))
-	if isWrite {
+// attemptKey is the context key of a request's *attempt. A dialer gets only the address otherwise.
+type attemptKey struct{}
+
+// sendOnce makes a request outside any call, and reads the whole answer.
+func sendOnce(ctx context.Context, transport http.RoundTripper, n *node, r *request, token string) *attempt {
+	a, out := &attempt{reply: reply{node: n}}, r.toHTTP(n, token, 0)
+	a.prepare(ctx, &out, true)
+	defer a.close()
+	if a.send(transport, r); a.err == nil && a.content == nil {
+		a.err = a.readContent(a.Body)
+	}
+	return a
+}
+
+func (a *attempt) prepare(ctx context.Context, out *http.Request, countsConnections bool) {
+	ctx, a.cancel = context.WithCancel(context.WithValue(ctx, attemptKey{}, a))
+	a.ctx = ctx
+	if countsConnections {
 		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 			GetConn: func(string) { a.isTraced.Store(true) },
 			GotConn: func(httptrace.GotConnInfo) { a.connections.Add(1) },
@@ -42,11 +64,56 @@ func (a *attempt) prepare(ctx context.Context, out *http.Request, isWrite bool) 
 
 // send returns when the headers and a small body have arrived, or when the attempt fails or is cancelled.
 // It bypasses http.Client, because a redirect would lose the token or turn a write into a GET.
-func (a *attempt) send(transport http.RoundTripper, isStream bool) {
+func (a *attempt) send(transport http.RoundTripper, r *request) {
+	if r.hasFragilePath {
+		if a.err = a.node.checkPaths(a.ctx, transport, a.token); a.err != nil {
+			a.isTraced.Store(true) // it has had no connection
+			return
+		}
+	}
+	if r.pool == callPool {
+		a.node.unanswered.Add(1)
+		defer a.node.unanswered.Add(-1)
+	}
+	if a.lingers {
+		a.roundTripAndLinger(transport)
+	} else {
+		a.roundTrip(transport, r.isStream)
+	}
+}
+
+func (a *attempt) roundTrip(transport http.RoundTripper, isStream bool) {
 	a.Response, a.err = transport.RoundTrip(a.out)
 	if a.err == nil && !isStream && a.ContentLength >= 0 && a.ContentLength <= smallReplyBytes {
 		a.err = a.readContent(a.Body)
 	}
+}
+
+// roundTripAndLinger lets a request that has been sent outlive its attempt. net/http closes the connection of a cancelled
+// request, so on a busy machine each missed deadline would cost a handshake, and make the next call miss its own.
+func (a *attempt) roundTripAndLinger(transport http.RoundTripper) {
+	ctx, hangUp := context.WithCancel(withValuesOf{context.Background(), a.out.Context()})
+	sent, done := &attempt{out: a.out.WithContext(ctx)}, make(chan struct{})
+	go func() {
+		defer hangUp()
+		sent.roundTrip(transport, false)
+		close(done)
+		if sent.err == nil && sent.content == nil {
+			<-a.ctx.Done() // the call reads a large body itself
+		}
+	}()
+	select {
+	case <-done:
+	case <-a.ctx.Done():
+		if a.connections.Load() > 0 {
+			time.AfterFunc(lingerTime, hangUp)
+			a.err = a.ctx.Err()
+			return
+		}
+		hangUp()
+		<-done
+	}
+	a.Response, a.content, a.err = sent.Response, sent.content, sent.err
 }
 
 // mayHaveArrived is false only if the transport is known to have had no connection for the request.

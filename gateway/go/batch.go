@@ -32,7 +32,7 @@ func (c *Client) Atomic(ctx context.Context, ops []Op, opts ...Option) ([]Result
 	if err != nil {
 		return nil, err
 	}
-	return c.atomic(ctx, ops, o, !c.config.AtMostOnce)
+	return c.atomic(ctx, ops, o, c.writesOnce(o))
 }
 
 // GetMany reads any number of keys, not atomically. The map lacks the missing ones. It takes the options of [Client.Get].
@@ -69,7 +69,7 @@ func (c *Client) batchRequest(ops []Op, o *options, isAtomic, exactlyOnce bool) 
 		Ack        string   `json:"ack,omitempty"`
 		Read       string   `json:"read,omitempty"`
 		Operations []opJSON `json:"operations"`
-	}{isAtomic, c.ack(), o.read, make([]opJSON, len(ops))}
+	}{isAtomic, c.ack(o), o.read, make([]opJSON, len(ops))}
 	var writes, gets bool
 	for i := range ops {
 		if err := ops[i].validate(); err != nil {
@@ -82,11 +82,12 @@ func (c *Client) batchRequest(ops []Op, o *options, isAtomic, exactlyOnce bool) 
 	encoder := json.NewEncoder(&text)
 	encoder.SetEscapeHTML(false)
 	err := encoder.Encode(body)
-	r := request{method: http.MethodPost, path: "/v1/batch", body: text.String(), session: o.session}
+	r := request{method: http.MethodPost, path: "/v1/batch", body: text.String()}
 	r.setHeader("Content-Type", "application/json")
 	if err == nil && writes {
 		err = r.markWrite(o.idempotencyKey, exactlyOnce && !(isAtomic && gets))
 	}
+	o.applyTo(&r, c.shards.keyOf(ops))
 	return r, err
 }
 
@@ -147,7 +148,7 @@ func atomicFailure(results []Result) error {
 // batch resends all operations if one needs it, because the idempotency key identifies each by its position.
 func (c *Client) batch(ctx context.Context, ops []Op, o *options) []Result {
 	progress := newBatchProgress(ops)
-	r, err := c.batchRequest(ops, o, false, !c.config.AtMostOnce)
+	r, err := c.batchRequest(ops, o, false, c.writesOnce(o))
 	if err != nil {
 		return progress.finish(false, err)
 	}

@@ -12,6 +12,8 @@ const (
 	attemptsPerTimeout = 4
 	// A context that is about to expire must not make every node look silent.
 	minPatience = 50 * time.Millisecond
+	// Before this time, a short deadline alone is no reason for a second attempt.
+	earlyAttempt = 500 * time.Millisecond
 	// A node closes the connection of a larger request, which would look like an unknown outcome.
 	maxRequestBytes = 17 << 20
 	// TCP shares a full link unevenly, so an upload that was too slow may succeed the next time.
@@ -25,6 +27,12 @@ type call struct {
 	client    *Client
 	startedAt time.Time
 	patience  time.Duration
+	weight    int // in the queue of transfers
+	turn      turn
+	granted   chan grant // nil unless the call waits for a turn
+	withdraw  context.CancelFunc
+	attempts  int
+	lastNode  *node
 	pauses    backoff
 	restarts  int
 	cutBytes  int // the size of the last answer that broke off after it had been slow
@@ -62,30 +70,28 @@ func (c *Client) exchange(ctx context.Context, r request, read func(*reply) erro
 }
 
 func (c *call) isWorthQueueing() bool {
-	return c.effect == harmless && !c.skipsQueue && !c.waits && transferWeight(c.cutBytes) > 0
+	return c.effect == harmless && c.pool == callPool && transferWeight(c.cutBytes) > 0
 }
 
 // runInTurn waits in the client's queues first. It takes the size of the transfer, as far as that is known.
 func (c *call) runInTurn(ctx context.Context, read func(*reply) error, bytes int) (err error) {
-	if !c.skipsQueue && !c.waits {
-		if weight := transferWeight(bytes); weight > 0 {
-			if err := c.client.transfers.enter(ctx, weight, c.timeout); err != nil {
-				return err
-			}
-			defer func() { c.client.transfers.leave(weight, err) }()
-		}
-		if err := c.client.queue.enter(ctx, 1, c.timeout); err != nil {
-			return err
-		}
-		defer func() { c.client.queue.leave(1, err) }()
+	c.startedAt, c.weight = time.Now(), transferWeight(bytes)
+	defer func() { c.turn.end(err) }()
+	if c.pool == callPool {
+		var queued time.Duration
+		queued, err = c.awaitTurn(ctx, &c.turn, c.startedAt.Add(c.timeout-c.minReplyTime()))
+		c.startedAt = c.startedAt.Add(queued)
 	}
-	if err := c.client.reasonToStop(ctx); err != nil {
+	if reason := reasonToStop(ctx, c.client.lifetime); reason != nil {
+		return reason
+	}
+	if err != nil {
 		return err
 	}
 	c.client.uploadBytes.Add(int64(len(c.body)))
 	defer c.client.uploadBytes.Add(-int64(len(c.body)))
 
-	c.startedAt, c.patience, c.answers = time.Now(), c.timeout/attemptsPerTimeout, make(chan *attempt)
+	c.patience, c.answers = c.timeout/attemptsPerTimeout, make(chan *attempt)
 	if deadline, ok := ctx.Deadline(); ok {
 		c.patience = smaller(c.patience, larger(deadline.Sub(c.startedAt)/attemptsPerTimeout, minPatience))
 	}
@@ -96,8 +102,13 @@ func (c *call) runInTurn(ctx context.Context, read func(*reply) error, bytes int
 	return err
 }
 
-func (c *Client) reasonToStop(ctx context.Context) error {
-	if c.lifetime.Err() != nil {
+func (c *call) timeLeft() time.Duration { return c.wait + c.timeout - time.Since(c.startedAt) }
+
+// An attempt that has no time for its reply would only turn a refusal into an unknown outcome.
+func (c *call) minReplyTime() time.Duration { return c.timeout / 10 }
+
+func reasonToStop(ctx, lifetime context.Context) error {
+	if lifetime.Err() != nil {
 		return ErrClosed
 	}
 	return ctx.Err()
@@ -110,13 +121,13 @@ func (c *call) run(ctx context.Context, read func(*reply) error) error {
 		c.startAttempt(ctx)
 		return c.retry(ctx, read, c.patience)
 	}
-	first := c.newAttempt(ctx, c.startedAt)
+	first := c.newAttempt(ctx)
 	c.takeOver.Add(1)
-	overdue := time.AfterFunc(c.patience, func() {
+	overdue := time.AfterFunc(smaller(c.patience, larger(c.timeLeft(), c.minReplyTime())), func() {
 		defer c.takeOver.Done()
 		c.failure = c.retry(ctx, read, 0)
 	})
-	first.send(c.client.config.Transport, c.isStream)
+	first.send(c.client.transports[c.pool], &c.request)
 	if !overdue.Stop() {
 		c.answers <- first
 		c.takeOver.Wait()
@@ -131,6 +142,7 @@ func (c *call) run(ctx context.Context, read func(*reply) error) error {
 // retry runs the call to its end. Its timer is first due after delay.
 func (c *call) retry(ctx context.Context, read func(*reply) error, delay time.Duration) error {
 	defer c.abandonOpen()
+	defer c.withdrawRequest()
 	timer := time.NewTimer(delay)
 	defer timer.Stop()
 	for {
@@ -141,6 +153,14 @@ func (c *call) retry(ctx context.Context, read func(*reply) error, delay time.Du
 			}
 			if c.latest == nil {
 				resetTimer(timer, c.pauses.next())
+			}
+		case g := <-c.granted:
+			c.takeTurn(g)
+			if left := c.timeLeft(); g.err == nil && left > c.minReplyTime() && ctx.Err() == nil {
+				c.startAttempt(ctx)
+				resetTimer(timer, smaller(c.patience, left))
+			} else {
+				c.turn.end(c.failure)
 			}
 		case <-timer.C:
 			next := c.onTimer(ctx)
@@ -158,6 +178,10 @@ func (c *call) retry(ctx context.Context, read func(*reply) error, delay time.Du
 
 func (c *call) onAnswer(ctx context.Context, a *attempt, read func(*reply) error) (isFinal bool, err error) {
 	if err = c.receive(a, read); !isTransient(err) {
+		a.node.answers.Add(1)
+		if s := c.client.shards.find(c.shardKey); s != nil && (err == nil || isOutcome(err) || isAny(err, ErrDiskFull)) {
+			s.noteAnswer()
+		}
 		return true, err
 	}
 	if ctx.Err() != nil {
@@ -167,16 +191,40 @@ func (c *call) onAnswer(ctx context.Context, a *attempt, read func(*reply) error
 	if a.err == nil && a.StatusCode == http.StatusRequestTimeout && !c.waits && !c.inDoubt && len(c.open) == 0 && c.restarts < maxRestarts {
 		c.restarts++
 		c.startedAt = time.Now()
+	} else if a.err == nil || c.attempts > 1 { // after one broken connection, the turn passes to the next node
+		if !isAny(err, ErrOverloaded) {
+			c.blameShard(a)
+		}
+		if c.latest == nil {
+			c.turn.pause(err)
+		}
 	}
 	c.failure = err
 	c.client.nodes.avoid(a.node)
 	return c.inDoubt && c.effect == unrepeatable, err
 }
 
-// interrupt handles the end of the context. Even callers with very short deadlines must learn to avoid a silent node.
+// blameShard reports an attempt that has failed or has no answer.
+func (c *call) blameShard(a *attempt) {
+	if c.pool != callPool {
+		return
+	}
+	c.client.refreshShards()
+	if s := c.client.shards.find(c.shardKey); s != nil {
+		s.noteFailure(c.shardKey, a.sentAt)
+	}
+}
+
+// suspect reports an attempt that has no answer. The cause may be its node, its shard, or just an impatient caller.
+func (c *call) suspect(a *attempt) {
+	c.client.nodes.suspect(a.node)
+	c.blameShard(a)
+}
+
+// interrupt handles the end of the context.
 func (c *call) interrupt(ctx context.Context, unanswered *attempt) error {
-	if unanswered != nil && !c.waits && ctx.Err() == context.DeadlineExceeded {
-		c.client.nodes.avoid(unanswered.node)
+	if unanswered != nil {
+		c.suspect(unanswered)
 	}
 	return interrupted(ctx.Err(), c.failure)
 }
@@ -184,18 +232,24 @@ func (c *call) interrupt(ctx context.Context, unanswered *attempt) error {
 // onTimer runs after a pause or a silence. It returns the time until it is due again, or none if the call has failed.
 func (c *call) onTimer(ctx context.Context) time.Duration {
 	if a := c.latest; a != nil {
-		if c.isInProgress(a) {
+		if c.isInProgress(a) || c.isOnlySlow(a) {
 			c.failure = nil
 			return c.patience / 2
 		}
-		c.client.nodes.avoid(a.node)
+		c.suspect(a)
 		c.latest, c.failure = nil, newError(ErrUnavailable, "no reply from %v", a.node.url)
+		c.turn.pause(c.failure)
 	}
-	left := c.wait + c.timeout - time.Since(c.startedAt)
-	// An attempt that has no time for its reply would only turn a refusal into an unknown outcome.
-	if left > c.timeout/10 && (c.effect != unrepeatable || len(c.open) == 0) {
-		c.startAttempt(ctx)
-		return smaller(c.patience, left)
+	left := c.timeLeft()
+	if left > c.minReplyTime() && (c.effect != unrepeatable || len(c.open) == 0) {
+		if c.pool != callPool {
+			c.startAttempt(ctx)
+			return smaller(c.patience, left)
+		}
+		if c.granted == nil {
+			c.requestTurn(ctx)
+		}
+		return left
 	}
 	if len(c.open) == 0 {
 		return 0
@@ -217,20 +271,33 @@ func (c *call) isInProgress(a *attempt) bool {
 	return time.Since(due) < c.patience && c.client.nodes.isAlive(a.node) || moved
 }
 
+// isOnlySlow reports whether an early second attempt would be in vain: the node answers other calls, or no other is left.
+// On a busy machine, such attempts would only add load and connections.
+func (c *call) isOnlySlow(a *attempt) bool {
+	isEarly := time.Since(a.sentAt) < smaller(earlyAttempt, c.timeout/attemptsPerTimeout) && c.timeLeft() > c.patience
+	return isEarly && (a.node.answers.Load() != a.answersBefore || !c.client.nodes.hasOtherThan(a.node))
+}
+
 func (c *call) startAttempt(ctx context.Context) {
-	a := c.newAttempt(ctx, time.Now())
+	a := c.newAttempt(ctx)
 	go func() {
-		a.send(c.client.config.Transport, c.isStream)
+		a.send(c.client.transports[c.pool], &c.request)
 		c.answers <- a
 	}()
 }
 
-func (c *call) newAttempt(ctx context.Context, now time.Time) *attempt {
-	n, token := c.client.nodes.next(now)
+func (c *call) newAttempt(ctx context.Context) *attempt {
+	now := time.Now()
+	n, token := c.client.nodes.next(now, c.lastNode)
+	c.lastNode = n
+	c.attempts++
 	out := c.toHTTP(n, token, now.Sub(c.startedAt))
-	c.latest = &attempt{reply: reply{node: n, sentAt: now}}
+	c.latest = &attempt{reply: reply{node: n, sentAt: now}, token: token, answersBefore: n.answers.Load()}
 	c.open = append(c.open, c.latest)
-	c.latest.prepare(ctx, &out, c.effect != harmless)
+	hasOwnTransport := c.client.config.Transport == nil // which always reports its connections
+	c.latest.lingers = hasOwnTransport && ctx.Done() != nil && c.pool == callPool && c.weight == 0
+	c.latest.prepare(ctx, &out, c.effect != harmless || c.latest.lingers)
+	c.latest.isTraced.Store(c.effect != harmless && hasOwnTransport)
 	return c.latest
 }
 
@@ -238,6 +305,12 @@ func (c *call) newAttempt(ctx context.Context, now time.Time) *attempt {
 func (c *call) receive(a *attempt, read func(*reply) error) error {
 	c.forget(a)
 	succeeded := a.err == nil && a.StatusCode < http.StatusMultipleChoices
+	for _, other := range c.open {
+		// A node that is cut off from the others still answers probes. Only the comparison shows it.
+		if a.err == nil && a.StatusCode < http.StatusInternalServerError && other.node != a.node && other.sentAt.Before(a.sentAt) {
+			c.client.nodes.avoid(other.node)
+		}
+	}
 	if succeeded {
 		c.abandonOpen() // or a large value would cross the link twice
 	}
@@ -256,6 +329,9 @@ func (c *call) receive(a *attempt, read func(*reply) error) error {
 }
 
 func (c *call) interpret(a *attempt, read func(*reply) error) error {
+	if a.err == errPathChanges {
+		return a.err
+	}
 	if a.err != nil {
 		code := ErrUnavailable
 		if a.mayHaveArrived() {

@@ -24,7 +24,7 @@ type queuedCall struct {
 }
 
 // enter gives up once the calls ahead have only failed for the timeout. Their slow transfers fail no queued call.
-func (q *callQueue) enter(ctx context.Context, weight int, timeout time.Duration) error {
+func (q *callQueue) enter(ctx, lifetime context.Context, weight int, goesFirst bool, timeout time.Duration) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.waiting.Len() == 0 && q.used+weight <= q.capacity {
@@ -33,10 +33,14 @@ func (q *callQueue) enter(ctx context.Context, weight int, timeout time.Duration
 	}
 	queued := &queuedCall{weight, time.Now(), make(chan struct{})}
 	element := q.waiting.PushBack(queued)
+	if goesFirst {
+		q.waiting.MoveToFront(element)
+		q.admitLocked()
+	}
 	var err error
 	for pause := timeout; err == nil; pause = timeout / 10 {
 		q.mu.Unlock()
-		queued.wait(ctx, pause)
+		queued.wait(ctx, lifetime, pause)
 		q.mu.Lock()
 		select {
 		case <-queued.admitted:
@@ -44,7 +48,7 @@ func (q *callQueue) enter(ctx context.Context, weight int, timeout time.Duration
 		default:
 		}
 		hasOnlyFailures := q.failedAt.After(queued.since) && q.failedAt.After(q.answeredAt)
-		if err = ctx.Err(); err == nil && hasOnlyFailures && time.Since(q.answeredAt) >= timeout {
+		if err = reasonToStop(ctx, lifetime); err == nil && hasOnlyFailures && time.Since(q.answeredAt) >= timeout {
 			err = newError(ErrUnavailable, "the call was not sent, because the calls ahead of it have failed")
 		}
 	}
@@ -53,12 +57,13 @@ func (q *callQueue) enter(ctx context.Context, weight int, timeout time.Duration
 	return err
 }
 
-func (c *queuedCall) wait(ctx context.Context, limit time.Duration) {
+func (c *queuedCall) wait(ctx, lifetime context.Context, limit time.Duration) {
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
 	select {
 	case <-c.admitted:
 	case <-ctx.Done():
+	case <-lifetime.Done():
 	case <-timer.C:
 	}
 }

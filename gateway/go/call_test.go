@@ -73,7 +73,6 @@ func TestAWrongAddressFailsEveryCallAsUnavailable(t *testing.T) {
 	t.Parallel()
 	host, reservation := reserveHost()
 	defer reservation.Close()
-	// An attempt that times out before the transport has begun it leaves the write in doubt.
 	writer := newClient(t, distrikv.Config{Timeout: 5 * time.Second}, "http://"+host+":8080")
 	is(t, errorOf(writer.Put(ctx, "k", nil)), distrikv.ErrUnavailable)
 	c := newClient(t, distrikv.Config{Timeout: 100 * time.Millisecond}, "http://"+host+":8080")

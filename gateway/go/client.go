@@ -19,7 +19,6 @@ const (
 	// Half the time for which nodes remember an idempotent write, so that no retry comes too late.
 	maxTimeout      = 5 * time.Minute
 	defaultMaxCalls = 256
-	idleTimeout     = 90 * time.Second
 )
 
 // Config holds the settings of a client. Only Nodes is required.
@@ -33,8 +32,8 @@ type Config struct {
 	// Timeout limits each call, including its retries: 10 seconds by default, and at most 5 minutes.
 	// A transfer may take longer while it progresses. A context's deadline always ends the call.
 	Timeout time.Duration
-	// MaxCalls is the number of calls that run at once, by default 256. The others queue.
-	// Waits, watches, renewals and releases do not count.
+	// MaxCalls is the number of calls that run at once, by default 256. The others queue, and so does a call
+	// between its attempts. Waits, watches, renewals and releases do not count.
 	MaxCalls int
 	// AtMostOnce sends writes without an idempotency key, which saves disk space on the nodes.
 	// A write that gets no reply is then not resent, and fails with ErrUnknownOutcome.
@@ -42,21 +41,26 @@ type Config struct {
 	// LocalAck makes writes wait only for the primary's disk. A failover may lose them.
 	LocalAck bool
 	// Transport replaces the client's own, for example to add a proxy or tracing. It excludes TLS.
-	// The client then does not check which cluster a node belongs to.
+	// The client then does not check which cluster a node belongs to, and leaves the limits on connections to it.
 	Transport http.RoundTripper
+	// SkipClusterCheck keeps the client from asking for /v1/topology, for a proxy that drops that request.
+	// It then cannot recognize a node of another cluster, or hold back the calls of a shard that is down.
+	SkipClusterCheck bool
 }
 
 // A Client is safe for concurrent use. Concurrent calls have no defined order.
 type Client struct {
-	config       Config
-	nodes        *nodeSet
-	cluster      knownCluster
-	queue        callQueue       // each call takes a connection
-	transfers    callQueue       // weighs large bodies
-	ownTransport *http.Transport // nil if the caller gave one
-	uploadBytes  atomic.Int64    // of all running calls, which share the machine's link
-	lifetime     context.Context
-	stop         context.CancelFunc
+	config      Config
+	nodes       *nodeSet
+	cluster     knownCluster
+	shards      shardMap
+	queue       callQueue // each attempt takes a connection
+	retries     callQueue // their share of the turns
+	transfers   callQueue // weighs large bodies
+	transports  [poolCount]http.RoundTripper
+	uploadBytes atomic.Int64 // of all running calls, which share the machine's link
+	lifetime    context.Context
+	stop        context.CancelFunc
 }
 
 // New checks the settings and returns a client. It connects at the first call.
@@ -76,12 +80,15 @@ func New(config Config) (*Client, error) {
 		return nil, newError(ErrBadRequest, "set either TLS or Transport, not both")
 	}
 	c := &Client{config: config, queue: callQueue{capacity: config.MaxCalls}, transfers: callQueue{capacity: minTransferCapacity}}
-	if config.Transport == nil {
-		c.ownTransport = c.newTransport()
-		c.config.Transport = c.ownTransport
+	c.config.TLS = config.TLS.Clone()
+	c.retries.capacity, c.shards.maxCalls = larger(config.MaxCalls/4, 1), config.MaxCalls
+	for p := range c.transports {
+		if c.transports[p] = config.Transport; config.Transport == nil {
+			c.transports[p] = c.newTransport(pool(p))
+		}
 	}
 	c.lifetime, c.stop = context.WithCancel(context.Background())
-	c.nodes = newNodeSet(c.lifetime, c.config.Transport, config.Timeout/attemptsPerTimeout)
+	c.nodes = newNodeSet(c.lifetime, c.transports[urgentPool], config.Timeout/attemptsPerTimeout)
 	if err := c.SetNodes(config.Nodes...); err != nil {
 		return nil, err
 	}
@@ -89,20 +96,6 @@ func New(config Config) (*Client, error) {
 		return nil, err
 	}
 	return c, nil
-}
-
-// connectTimeout leaves time for another node, even to a write that cannot be resent.
-func (c *Client) connectTimeout() time.Duration { return c.config.Timeout / 2 }
-
-func (c *Client) newTransport() *http.Transport {
-	return &http.Transport{
-		DialContext:         c.dial,
-		TLSClientConfig:     c.config.TLS.Clone(),
-		TLSHandshakeTimeout: c.connectTimeout(),
-		MaxIdleConnsPerHost: c.config.MaxCalls,
-		IdleConnTimeout:     idleTimeout,
-		DisableCompression:  true,
-	}
 }
 
 // SetNodes replaces the nodes' URLs for all later requests. The client stays in the cluster that it first reached.
@@ -116,8 +109,10 @@ func (c *Client) SetToken(token string) error { return c.nodes.setToken(token) }
 // Locks and leases that are still held expire after their TTL.
 func (c *Client) Close() error {
 	c.stop()
-	if c.ownTransport != nil {
-		c.ownTransport.CloseIdleConnections()
+	if c.config.Transport == nil {
+		for _, transport := range c.transports {
+			transport.(*http.Transport).CloseIdleConnections()
+		}
 	}
 	return nil
 }

@@ -3,25 +3,52 @@ package distrikv
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 )
 
-// nodeKey is the context key of a request's *node. A dialer gets only the address, without the URL's scheme and path.
-type nodeKey struct{}
+const topologyPath = "/v1/topology"
 
-// dial opens a connection for the client's own transport. Another cluster may have taken over the address, so it checks
-// the node before any request can use the connection. With TLS, the certificate does that.
-func (c *Client) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.connectTimeout())
+// Not the error of a context, which would look like the caller's.
+var errDialTimeout = errors.New("the connection timed out")
+
+// withValuesOf is a context that has the values of another, such as its httptrace hooks.
+type withValuesOf struct {
+	context.Context
+	other context.Context
+}
+
+func (w withValuesOf) Value(key any) any { return w.other.Value(key) }
+
+// dial opens a connection for the client's own transport. Once begun, it outlives its request, and serves a later one.
+// Otherwise callers whose deadline is shorter than a handshake would begin many, and finish none.
+func (c *Client) dial(ofRequest context.Context, p pool, address string) (net.Conn, error) {
+	a := ofRequest.Value(attemptKey{}).(*attempt)
+	// Half leaves time for another node, even to a write that cannot be resent.
+	ctx, cancel := context.WithTimeout(withValuesOf{c.lifetime, ofRequest}, c.config.Timeout/2)
 	defer cancel()
+	conn, err := a.node.dials[p].run(ctx, a.ctx.Done(), func() (net.Conn, error) { return c.connect(ctx, a.node, address) })
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = errDialTimeout
+	}
+	return conn, err
+}
+
+// connect checks the node before any request can use the connection, because another cluster may have taken over the
+// address. With TLS, the certificate does that.
+func (c *Client) connect(ctx context.Context, n *node, address string) (net.Conn, error) {
+	if n.url.Scheme == "https" {
+		c.refreshShards()
+		return (&tls.Dialer{Config: c.config.TLS}).DialContext(ctx, "tcp", address)
+	}
 	var dialer net.Dialer
-	n := ctx.Value(nodeKey{}).(*node)
-	conn, err := dialer.DialContext(ctx, network, address)
-	if err != nil || n.url.Scheme == "https" {
+	conn, err := dialer.DialContext(ctx, "tcp", address)
+	if err != nil || c.config.SkipClusterCheck {
 		return conn, err
 	}
 	answer := &reply{node: n}
@@ -30,25 +57,26 @@ func (c *Client) dial(ctx context.Context, network, address string) (net.Conn, e
 	select {
 	case err = <-done:
 	case <-ctx.Done():
-		err = ctx.Err()
+		err = errDialTimeout
 	}
 	if err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("cannot identify the node's cluster: %v", err) // not %w: the deadline is not the caller's
+		return nil, fmt.Errorf("cannot identify the node's cluster: GET %s: %w; if a proxy drops this route, set SkipClusterCheck", topologyPath, err)
 	}
 	if err := c.checkCluster(answer); err != nil {
 		conn.Close()
 		return nil, err
 	}
+	c.shards.learn(answer.content)
 	if answer.Close { // a proxy that takes one request per connection
 		conn.Close()
-		return dialer.DialContext(ctx, network, address)
+		return dialer.DialContext(ctx, "tcp", address)
 	}
 	return conn, nil
 }
 
 func askForTopology(conn net.Conn, token string, answer *reply) (err error) {
-	r := request{method: http.MethodGet, path: "/v1/topology"}
+	r := request{method: http.MethodGet, path: topologyPath}
 	out := r.toHTTP(answer.node, token, 0)
 	if err = out.Write(conn); err != nil {
 		return err

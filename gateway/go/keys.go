@@ -67,24 +67,33 @@ func (c *Client) do(ctx context.Context, op Op, o *options) (Result, error) {
 		return Result{}, err
 	}
 	if op.typ.method == "" || op.isPrefix || op.options.ifValue != nil { // only a batch can express these
-		result := c.batch(ctx, []Op{op}, o)[0]
-		return result, result.Err
+		return c.doInBatch(ctx, op, o)
 	}
 	r := op.toRequest()
-	r.session = o.session
 	if op.typ.isWrite {
-		r.query.addIfSet("ack", c.ack())
-		if err := r.markWrite(o.idempotencyKey, !c.config.AtMostOnce); err != nil {
+		r.query.addIfSet("ack", c.ack(o))
+		if err := r.markWrite(o.idempotencyKey, c.writesOnce(o)); err != nil {
 			return Result{}, err
 		}
 	} else {
 		r.query.addIfSet("read", o.read)
 	}
-	return c.sendOp(ctx, &op, r)
+	o.applyTo(&r, op.key)
+	if result, err := c.sendOp(ctx, &op, r); err != errPathChanges {
+		return result, err
+	}
+	return c.doInBatch(ctx, op, o)
 }
 
-func (c *Client) ack() string {
-	if c.config.LocalAck {
+func (c *Client) doInBatch(ctx context.Context, op Op, o *options) (Result, error) {
+	result := c.batch(ctx, []Op{op}, o)[0]
+	return result, result.Err
+}
+
+func (c *Client) writesOnce(o *options) bool { return !c.config.AtMostOnce || o.isForLock }
+
+func (c *Client) ack(o *options) string {
+	if c.config.LocalAck && !o.isForLock {
 		return "local"
 	}
 	return ""
@@ -103,6 +112,7 @@ func (op *Op) toRequest() request {
 	const route = "/v1/kv/"
 	o := op.options
 	r := request{method: op.typ.method, path: route + op.key + op.typ.suffix, query: "forward=true", body: op.value}
+	r.hasFragilePath = isFragile(op.key)
 	if escaped := url.PathEscape(op.key); escaped != op.key {
 		r.escapedPath = route + escaped + op.typ.suffix
 	}

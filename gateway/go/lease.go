@@ -43,7 +43,7 @@ func (c *Client) Lease(ctx context.Context, ttl time.Duration) (*Lease, error) {
 // grant puts the lease into the slot of the key, if there is one.
 func (c *Client) grant(ctx context.Context, ttl time.Duration, key string) (*Lease, error) {
 	l := &Lease{client: c, ttl: ttl, onDoubt: func(error) {}, endAlive: func() {}}
-	r := request{method: http.MethodPost, path: "/v1/leases"}
+	r := request{method: http.MethodPost, path: "/v1/leases", shardKey: key}
 	r.query.add("ttl", durationText(ttl))
 	r.query.addIfSet("key", key)
 	err := c.send(ctx, r, func(answer *reply) error {
@@ -121,7 +121,7 @@ func cleanUp(ctx context.Context, work func() error) error {
 }
 
 func (l *Lease) request(method string) request {
-	return request{method: method, path: "/v1/leases/" + l.id, skipsQueue: true}
+	return request{method: method, path: "/v1/leases/" + l.id, pool: urgentPool}
 }
 
 func (l *Lease) share(percent time.Duration) time.Duration { return l.ttl * percent / 100 }

@@ -109,7 +109,7 @@ func (l *Lock) Unlock(ctx context.Context) error {
 	l.lease.stop()
 	return cleanUp(ctx, func() error {
 		l.release.Do(func() {
-			_, l.releaseErr = l.write(context.Background(), OpDelete(l.key, IfVersion(l.currentVersion())))
+			_, l.releaseErr = l.client.do(context.Background(), OpDelete(l.key, IfVersion(l.currentVersion())), &options{isForLock: true, pool: urgentPool})
 			if isAny(l.releaseErr, ErrConditionFailed) {
 				l.releaseErr = newError(ErrLockLost, "the lock was lost before its release")
 			}
@@ -119,21 +119,11 @@ func (l *Lock) Unlock(ctx context.Context) error {
 	})
 }
 
-// write is idempotent and committed, whatever the client's settings are.
-func (l *Lock) write(ctx context.Context, op Op) (Result, error) {
-	r := op.toRequest()
-	r.skipsQueue = op.typ == deleteOp // others are waiting for the release
-	if err := r.markWrite("", true); err != nil {
-		return Result{}, err
-	}
-	return l.client.sendOp(ctx, &op, r)
-}
-
 func (l *Lock) put(ctx context.Context, value []byte) error {
 	l.mu.Lock()
 	l.openUpdates++
 	l.mu.Unlock()
-	result, err := l.write(ctx, OpPut(l.key, value, IfVersion(l.currentVersion()), WithLease(l.lease.id)))
+	result, err := l.client.do(ctx, OpPut(l.key, value, IfVersion(l.currentVersion()), WithLease(l.lease.id)), &options{isForLock: true})
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.version.Before(result.Version) {

@@ -2,7 +2,6 @@ package distrikv
 
 import (
 	"context"
-	"io"
 	"net/http"
 	"net/url"
 	"strings"
@@ -12,18 +11,33 @@ import (
 )
 
 const (
-	avoidTime     = 10 * time.Second // after a failed request
-	probeInterval = time.Second
-	maxProbeBytes = 4096
+	avoidTime        = 10 * time.Second // after a failed request
+	probeInterval    = time.Second
+	minProbeInterval = 100 * time.Millisecond
+	// While a probe has been unanswered for this long, the other nodes are preferred.
+	lateProbe = 50 * time.Millisecond
 )
 
-// A node's fields, except url, are guarded by the mutex of its set.
 type node struct {
 	url        *url.URL
+	dials      [poolCount]dialLimit
+	unanswered atomic.Int32  // attempts of the call pool
+	answers    atomic.Uint32 // that have ended a call
+	pathCheck  atomic.Pointer[error]
+
+	// The mutex of its set guards the rest.
 	avoidUntil time.Time
 	silent     bool // its last probe got no answer
 	probing    bool
-	probedAt   time.Time
+	probedAt   time.Time // the start of the running probe, or the end of the last
+}
+
+func newNode(address *url.URL) *node {
+	n := &node{url: address}
+	for p := range n.dials {
+		n.dials[p].running = make(chan struct{}, maxDials)
+	}
+	return n
 }
 
 // A nodeSet chooses the node for each attempt. Only probes go to a silent node, unless no other is left.
@@ -57,7 +71,7 @@ func (s *nodeSet) setURLs(urls []string) error {
 		if err != nil || parsed.Scheme != "http" && parsed.Scheme != "https" || parsed.Host == "" || strings.ContainsAny(text, "@?#,") {
 			return newError(ErrBadRequest, "a node must be a URL such as http://127.0.0.2:8080, not %q", text)
 		}
-		all[i] = &node{url: parsed}
+		all[i] = newNode(parsed)
 		for _, known := range s.all {
 			if *known.url == *parsed {
 				all[i] = known
@@ -93,34 +107,60 @@ func (s *nodeSet) setLocked(all []*node, token string) error {
 	return nil
 }
 
-// next takes the healthiest nodes in turn.
-func (s *nodeSet) next(now time.Time) (chosen *node, token string) {
-	const healthy, avoided, silent = 0, 1, 2
+// next takes the healthiest node, and prefers any to the one that the call has just tried. Among equals it takes the
+// least busy ones in turn, so a node that freezes cannot collect all turns before anybody notices.
+func (s *nodeSet) next(now time.Time, justTried *node) (chosen *node, token string) {
+	const healthy, avoided, late, tried, silent = 0, 1, 2, 3, 4
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	best, first, count := silent+1, s.last+1, uint64(len(s.all))
-	for i := first; i < first+count && best != healthy; i++ {
+	for i := first; i < first+count; i++ {
 		n, rank := s.all[i%count], healthy
-		if n.silent {
+		switch {
+		case n.silent:
 			rank = silent
 			s.probeLocked(n, probeInterval)
-		} else if now.Before(n.avoidUntil) {
+		case n == justTried:
+			rank = tried
+		case n.probing && now.Sub(n.probedAt) > lateProbe:
+			rank = late
+		case now.Before(n.avoidUntil):
 			rank = avoided
 		}
-		if rank < best {
+		// A node that refuses at once looks idle, so this holds only for healthy ones.
+		if rank < best || rank == healthy && n.unanswered.Load() < chosen.unanswered.Load() {
 			chosen, best, s.last = n, rank, i
 		}
 	}
 	return chosen, s.token
 }
 
-// avoid prefers the other nodes for a while, and finds out whether this one is silent.
-func (s *nodeSet) avoid(n *node) {
+// hasOtherThan ignores silent nodes.
+func (s *nodeSet) hasOtherThan(n *node) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	for _, other := range s.all {
+		if other != n && !other.silent {
+			return true
+		}
+	}
+	return false
+}
+
+// avoid prefers the other nodes for a while, because this one has failed a request.
+func (s *nodeSet) avoid(n *node) {
+	s.mu.Lock()
 	n.avoidUntil = time.Now().Add(avoidTime)
+	s.mu.Unlock()
+	s.suspect(n)
+}
+
+// suspect finds out whether the node is silent.
+func (s *nodeSet) suspect(n *node) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if !n.silent {
-		s.probeLocked(n, 0)
+		s.probeLocked(n, minProbeInterval)
 	}
 }
 
@@ -136,7 +176,7 @@ func (s *nodeSet) probeLocked(n *node, interval time.Duration) {
 	if n.probing || time.Since(n.probedAt) < interval {
 		return
 	}
-	n.probing = true
+	n.probing, n.probedAt = true, time.Now()
 	go func() {
 		answered := s.probe(n)
 		s.mu.Lock()
@@ -145,17 +185,16 @@ func (s *nodeSet) probeLocked(n *node, interval time.Duration) {
 	}()
 }
 
+// probe also takes a hang-up for an answer, because a proxy may forward only some routes.
 func (s *nodeSet) probe(n *node) bool {
-	ctx, cancel := context.WithTimeout(context.WithValue(s.lifetime, nodeKey{}, n), s.probeTimeout)
+	a := s.ask(n, "/healthz", "")
+	return a.err == nil || a.connections.Load() > 0 && a.ctx.Err() != context.DeadlineExceeded
+}
+
+func (s *nodeSet) ask(n *node, path, token string) *attempt {
+	ctx, cancel := context.WithTimeout(s.lifetime, s.probeTimeout)
 	defer cancel()
-	request := http.Request{Method: http.MethodGet, URL: n.resolve("/healthz", "", ""), Header: http.Header{}}
-	response, err := s.transport.RoundTrip(request.WithContext(ctx))
-	if err != nil {
-		return false
-	}
-	defer response.Body.Close()
-	_, _ = io.CopyN(io.Discard, response.Body, maxProbeBytes) // so that the connection can be reused
-	return true
+	return sendOnce(ctx, s.transport, n, &request{method: http.MethodGet, path: path, pool: urgentPool}, token)
 }
 
 // resolve appends a path without cleaning it. An empty escapedPath means that it needs no escapes.

@@ -63,6 +63,11 @@ type options struct {
 	query                   query // of a scan or a watch
 	after, lockValue        string
 	duration                time.Duration // of TTL or RetryFor
+
+	// Only the client's own calls set these.
+	pool      pool
+	timeout   time.Duration
+	isForLock bool // the write is idempotent and committed, whatever the client's settings are
 }
 
 // noOptions is shared, and never changes.
@@ -90,6 +95,14 @@ func parseOptions(call string, allowed optionKind, given []Option) (*options, er
 }
 
 func (o *options) has(kind optionKind) bool { return o.given&kind != 0 }
+
+// applyTo takes a key of the only shard that the request needs, or "". Call it after markWrite.
+func (o *options) applyTo(r *request, key string) {
+	r.session, r.pool, r.timeout = o.session, o.pool, o.timeout
+	if o.read == "" || r.effect != harmless { // a replica may answer while the primary is down
+		r.shardKey = key
+	}
+}
 
 func (o *options) durationOr(fallback time.Duration) time.Duration {
 	if o.has(kindTTL | kindRetry) {

@@ -21,17 +21,19 @@ const (
 
 // A request is the same for all attempts of a call.
 type request struct {
-	method      string
-	path        string
-	escapedPath string // empty if path needs no escapes
-	query       query
-	header      http.Header
-	body        string
-	effect      effect
-	session     *Session
-	timeout     time.Duration // zero means the client's
-	skipsQueue  bool
-	isStream    bool // the body of a success is left unread
+	method         string
+	path           string
+	escapedPath    string // empty if path needs no escapes
+	hasFragilePath bool
+	query          query
+	header         http.Header
+	body           string
+	effect         effect
+	session        *Session
+	timeout        time.Duration // zero means the client's
+	pool           pool
+	shardKey       string // a key of the only shard whose primary it needs, or empty
+	isStream       bool   // the body of a success is left unread
 
 	waits  bool // the node may hold the request for wait; the timeout starts afterwards
 	wait   time.Duration

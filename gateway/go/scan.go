@@ -71,7 +71,7 @@ func (c *Client) DeleteAll(ctx context.Context, prefix string, opts ...Option) (
 		return 0, newError(ErrBadRequest, "this would delete every key; confirm it with the option Everything")
 	}
 	s.request.method, s.request.effect = http.MethodDelete, idempotent
-	s.request.query.addIfSet("ack", c.ack())
+	s.request.query.addIfSet("ack", c.ack(&noOptions))
 	return s.total()
 }
 

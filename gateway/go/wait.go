@@ -6,19 +6,28 @@ import (
 	"time"
 )
 
-// longestWait limits one request, because proxies often give up after a minute.
-const longestWait = 30 * time.Second
+// How long one request waits. Behind a TCP balancer a probe may reach another node, so only the reply shows that this
+// one is alive. Each request for a prefix makes the node read it.
+const keySlice, prefixSlice = 2 * time.Second, 5 * time.Second
 
 // Wait blocks while the key has this version, and then returns the key or ErrNotFound. With the zero Version it waits
 // for the key to exist. It lasts through outages until the context ends, unless no node has ever answered this client.
 func (c *Client) Wait(ctx context.Context, key string, version Version) (Entry, error) {
 	var result Result
 	op := OpGet(key)
-	err := c.waitFor(ctx, op.toRequest(), version, func(answer *reply) (changed bool, err error) {
-		result, err = op.readReply(answer)
-		return result.Version != version, err
-	})
-	return existing(result, err)
+	for {
+		err := c.waitFor(ctx, op.toRequest(), keySlice, version, func(answer *reply) (changed bool, err error) {
+			result, err = op.readReply(answer)
+			return result.Version != version, err
+		})
+		if err == errPathChanges {
+			result, err = c.doInBatch(ctx, op, &options{pool: waitPool})
+		}
+		if err == nil && result.Version != version || err != nil && !c.outlasts(ctx, err) {
+			return existing(result, err)
+		}
+		sleep(ctx, pollInterval)
+	}
 }
 
 // WaitPrefix is like [Client.Wait] for a prefix of up to 1,000 keys. It returns them as of one instant, with the version
@@ -28,7 +37,7 @@ func (c *Client) WaitPrefix(ctx context.Context, prefix string, version Version)
 	var current Version
 	r := request{method: http.MethodGet, path: "/v1/kv", query: "slice=true"}
 	r.query.add("prefix", prefix)
-	err := c.waitFor(ctx, r, version, func(answer *reply) (changed bool, err error) {
+	err := c.waitFor(ctx, r, prefixSlice, version, func(answer *reply) (changed bool, err error) {
 		if current, err = ParseVersion(answer.header("Etag")); err != nil {
 			return false, answer.failure()
 		}
@@ -42,13 +51,13 @@ func (c *Client) WaitPrefix(ctx context.Context, prefix string, version Version)
 }
 
 // waitFor repeats a waiting read until read reports a change.
-func (c *Client) waitFor(ctx context.Context, r request, known Version, read func(*reply) (bool, error)) error {
-	r.waits = true
+func (c *Client) waitFor(ctx context.Context, r request, slice time.Duration, known Version, read func(*reply) (bool, error)) error {
+	r.waits, r.pool = true, waitPool
 	r.setHeader("If-None-Match", known.etag())
 	for {
 		// A node that holds a request looks like a wrong address, so the first one must be answered at once.
 		if c.nodes.hasAnswered.Load() {
-			r.wait = longestWait
+			r.wait = slice
 		}
 		changed := false
 		err := c.send(ctx, r, func(answer *reply) (err error) {

@@ -115,7 +115,7 @@ func (w *Watcher) step() {
 	} else {
 		err = w.receive()
 	}
-	if reason := w.client.reasonToStop(w.ctx); reason != nil {
+	if reason := reasonToStop(w.ctx, w.client.lifetime); reason != nil {
 		w.fail(reason)
 	} else if err != nil {
 		w.prepareRetry(err)
@@ -123,7 +123,7 @@ func (w *Watcher) step() {
 }
 
 func (w *Watcher) connect() error {
-	r := request{method: http.MethodGet, path: "/v1/watch", query: w.options.query, isStream: true, skipsQueue: true}
+	r := request{method: http.MethodGet, path: "/v1/watch", query: w.options.query, isStream: true, pool: waitPool}
 	r.timeout = smaller(w.client.config.Timeout, larger(w.retryTime()-time.Since(w.lostAt), time.Second))
 	r.query.add("prefix", w.prefix)
 	r.query.addIfSet("after", w.token)
