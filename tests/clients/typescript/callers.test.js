@@ -9,7 +9,7 @@ const storage = new AsyncLocalStorage();
 const caller = () => storage.getStore();
 const asEach = (work) => Promise.all(["admin", "user", "admin", "user", "guest"].map((name) => storage.run(name, work, name)));
 const localUrl = ({ url }) => url.replace("127.0.0.1", "localhost");
-const tokenOf = (request) => request.headers.authorization.replace("Bearer ", "");
+const tokenOf = (request) => request.headers.authorization?.replace("Bearer ", ""); // a probe has none
 
 for (const [source, options] of Object.entries({
   "a token function": { token: caller },
