@@ -133,7 +133,7 @@ class Commands:
             (2 if self.cluster.is_resilient else 0, "enable resilience", None),
             (1, f"shard add {new} --weight {weight}", has_weight(new, weight)),
             (2, f"failover {shard} --to {holder}", None),
-            (1, f"promote {shard} --to {holder}", None),
+            (0 if self.cluster.is_unaided else 1, f"promote {shard} --to {holder}", None),
             (3, f"verify {choice.choice([shard, ''])} --timeout 1", None),
             (5, f"compact {choice.choice([f'--shard {shard}', f'--on {holder}', ''])} --timeout 1", None),
             (4, f"heal {choice.choice(['after 1s', 'after 1s', 'after 3s', 'pause 2s', 'off'])}", None),

@@ -8,9 +8,11 @@ from collections.abc import Iterator
 
 import recovery
 from commands import Commands, probe
+from core import has_most_keepers
 from file_damage import choose_damage, parts_of
 from machines import Machines, Pods, by_name, members
 from nodes import eventually
+from outage import Outage
 from sick_faults import Fault, SickFaults
 from strangers import Strangers
 
@@ -30,6 +32,9 @@ class Faults:
         if choice.random() < 0.4 and not cluster.short_of_memory:
             self._overlapping += [self.sick.fill_disk] * 3
         self._rotations = choice.sample([self.rotate_ca, self.rotate_node_key], 2) if cluster.credentials else []
+        self.outage = Outage(cluster, choice, [self.kill, self.terminate, self.freeze, self.cut_link, self.partition])
+        # A folder that returns after its node has run without it is a rollback.
+        self._rare = [self.leave_nodes_away] * 2 if cluster.is_unaided else [self.sick.unmount_volume, self.sick.unmount_most_keepers]
         self.rest_s = 0.0  # the least time between two faults
         self._injected = 0
         self._damaged: collections.Counter[str] = collections.Counter()
@@ -44,8 +49,7 @@ class Faults:
         elif self._strangers and self._injected % 6 == 2:
             faults = [self.take_over]
         elif self.cluster.is_resilient and self.choice.random() < 0.35:
-            faults = [self.choice.choice([self.sick.one_sick_node, self.sick.one_sick_node, self.sick.fail_all_reads,
-                                          self.sick.unmount_volume, self.sick.unmount_most_keepers])]
+            faults = [self.choice.choice([self.sick.one_sick_node, self.sick.one_sick_node, self.sick.fail_all_reads, *self._rare])]
         elif self.cluster.scrubs and self.choice.random() < 0.25:
             faults = [self.choice.choice([self.damage_stopped, self.damage_running])]
         elif self.choice.random() < 0.3:
@@ -56,10 +60,12 @@ class Faults:
             faults = self.choice.choices([*self._overlapping, *sick], k=self.choice.choice([1, 1, 2]))
         self._apply(faults)
 
-    def inject_first(self) -> None:
+    def inject_first(self, wipes: bool) -> None:
         """Before the operators begin, because these faults need a healthy cluster."""
+        if wipes:
+            eventually(lambda: self._apply([self.lose_folder]) or self.cluster.was_wiped, "a node can lose its folder", REPAIR_S)
         if self.cluster.is_resilient:
-            self._apply(self.choice.choices([self.sick.one_sick_node, self.sick.unmount_volume, self.sick.unmount_most_keepers], [6, 1, 1]))
+            self._apply(self.choice.choices([self.sick.one_sick_node, *self._rare], [6, 1, 1]))
 
     def _apply(self, faults: list[Fault]) -> None:
         nodes = self.cluster.nodes()
@@ -75,7 +81,14 @@ class Faults:
         for node in self.cluster.nodes():
             self.cluster.revive(node)
         time.sleep(self.rest_s + self.choice.uniform(0, 2))
-        recovery.attend_to_lost_folders(self.cluster, self.commands)
+        if not self.cluster.is_unaided:
+            recovery.attend_to_lost_folders(self.cluster, self.commands)
+
+    def leave_nodes_away(self, _: str) -> Iterator[None]:
+        with self.commands.paused():
+            if self.cluster.becomes_healthy() and not self.cluster.look(timeout_s=5)["leaving"]:
+                self.outage.run()
+        yield
 
     def kill(self, node: str) -> Iterator[None]:
         self.cluster.kill(node)
@@ -93,6 +106,7 @@ class Faults:
             self.journal.note(f"upgrade {node}")
             self._stop(node)
             del self.cluster.old_nodes[node]
+            self.journal.count("upgraded nodes")
             self.cluster.revive(node)
         yield
 
@@ -144,9 +158,12 @@ class Faults:
         was_healthy = self.cluster.becomes_healthy()
         self.cluster.kill(node)
         time.sleep(0.5)  # changes that the node has agreed to take effect
-        shards = self.cluster.look(timeout_s=5)["shards"]
-        if was_healthy and all({shard["primary"], *shard["in_sync"]} != {node} for shard in shards):
+        topology = self.cluster.look(timeout_s=5)
+        shards = topology["shards"]
+        may_lose_seat = not self.cluster.is_unaided or has_most_keepers(set(self._others(node)), topology)
+        if was_healthy and may_lose_seat and all({shard["primary"], *shard["in_sync"]} != {node} for shard in shards):
             self.journal.note(f"wipe {node}")
+            self.journal.count("wiped disks")
             self.cluster.wipe(node)
             self.cluster.was_wiped = True
             for shard in shards:
@@ -208,6 +225,7 @@ class Faults:
             shard = self.choice.choice(shards) if shards else None
             yield shard
             if shard:
+                self.cluster.damaged_shards[node].add(shard)
                 since_ms = time.time() * 1000 + SCRUB_PASS_MS
                 eventually(lambda: self._is_sound(node, shard, since_ms), f"{shard} on {node} is repaired or scrubbed", REPAIR_S)
 

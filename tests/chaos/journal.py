@@ -14,6 +14,15 @@ TOTALS = ("operations", "transactions", "leases", "revocations", "locked updates
           "listed changes", "rollbacks", "undone records", "deaths", "replacements",
           "flood requests", "quota changes", "quota refusals", "cache writes", "orders", "large orders", "compression commands",
           "visits", "failed visits")
+UNAIDED = "unaided"
+UNAIDED_TOTALS = ("upgraded nodes", "wiped disks", "outages", "nodes away", "shards read", "shards written")
+EXCEPTIONS = NOT_IN_SYNC, UNBEGUN_EPOCH, FULL_COPY, DAMAGED_COPY, PRECAUTION = (
+    "core no longer in sync", "crash during a failover", "full copy stays in sync", "damaged copy kept", "precaution")
+
+
+def describe_unaided(counts: collections.Counter[str]) -> str:
+    return (", ".join(f"{counts[what]} {what}" for what in UNAIDED_TOTALS)
+            + "\n  exceptions: " + ", ".join(f"{what} {counts[what]}" for what in EXCEPTIONS))
 
 
 class Journal:
@@ -60,6 +69,8 @@ class Journal:
     def summary(self) -> str:
         totals = ", ".join(f"{self.counts[what]} {what}" for what in TOTALS if self.counts[what])
         lines = [f"{'FAILED' if self.violations else 'clean'} ({totals})", *(f"  {line}" for line in self.results)]
+        if self.counts[UNAIDED]:
+            lines.append(f"  unaided: {describe_unaided(self.counts)}")
         for kind, texts in self.violations.items():
             lines += [f"  {kind}: {text}" for text in texts[:MAX_SHOWN]]
             if len(texts) > MAX_SHOWN:

@@ -3,6 +3,7 @@
 Use it only inside the private network and mount namespaces that run.py makes. They end with the run.
 """
 
+import collections
 import json
 import pathlib
 import random
@@ -63,6 +64,8 @@ class Machines(Cluster):
         self.topology: dict[str, Any] = {"version": -1}  # the newest that a node has reported
         self.disk_was_exhausted = False
         self.was_wiped = False  # some folder is gone for good
+        self.is_unaided = False  # see seed_kinds.py
+        self.damaged_shards: dict[str, set[str]] = collections.defaultdict(set)  # by node: a fault has damaged those copies
         self.is_resilient = False  # as after `distrikv enable resilience`
         self.taken_over: str | None = None  # another cluster uses this node's address
         self._exit_checked: set[subprocess.Popen[bytes]] = set()
@@ -174,6 +177,16 @@ class Machines(Cluster):
     def status(self) -> dict[str, Any]:
         status = json.loads(self.cli("status", "--json", "--timeout", "2").stdout)
         return {"problems": [status["error"]["message"]], "nodes": [], "shards": []} if "error" in status else status
+
+    def findings(self, code: str) -> list[Any]:
+        return [finding for finding in self.status().get("findings", []) if finding["code"] == code]
+
+    def copies_on(self, node: str) -> list[Any]:
+        """As the node reports them. Empty if it does not answer."""
+        try:
+            return list(request(f"{self.hosts[node]}:8080", "GET", "/v1/status", timeout_s=1).json().get("members", []))
+        except NO_ANSWER:
+            return []
 
     def becomes_healthy(self) -> bool:
         return bool(poll(lambda: not self.status()["problems"], HEALTH_S, interval_s=0.5))

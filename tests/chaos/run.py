@@ -7,7 +7,9 @@ Exit codes: 0 all seeds are clean, 1 a seed failed, 2 wrong usage, 3 namespaces 
 """
 
 import argparse
+import collections
 import concurrent.futures
+import json
 import os
 import pathlib
 import shutil
@@ -17,7 +19,11 @@ import sys
 import tempfile
 import time
 
+import seed_kinds
+from journal import UNAIDED, describe_unaided
+
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+sys.path.append(str(ROOT / "tests/system"))
 # The namespaces also end if this program is killed.
 UNSHARE = ["setpriv", "--pdeathsig", "KILL", "unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc",
            *(["--map-root-user"] if os.geteuid() else [])]
@@ -61,7 +67,21 @@ def parse_arguments() -> argparse.Namespace:
     return arguments
 
 
-def run_seed(seed: int, arguments: argparse.Namespace, tools: pathlib.Path) -> bool:
+def release_for(seed: int, arguments: argparse.Namespace) -> pathlib.Path | None:
+    """The release that the seed begins with."""
+    from system_test import RELEASES, release_folder  # it needs packages that the build installs
+
+    back = seed_kinds.releases_back(seed)
+    if arguments.upgrade_from or arguments.programs or arguments.shape != "random" or not back:
+        return arguments.upgrade_from
+    if not (folder := release_folder(RELEASES[-back])):
+        print(f"seed {seed} does not upgrade: first run scripts/build-releases {RELEASES[-back]}", flush=True)
+    return folder
+
+
+def run_seed(seed: int, arguments: argparse.Namespace, tools: pathlib.Path) -> tuple[bool, collections.Counter[str]]:
+    """Returns whether it is clean, and the counts of its journal."""
+    release = release_for(seed, arguments)
     folder = pathlib.Path(tempfile.mkdtemp(prefix=f"distrikv-chaos-{seed}-"))
     programs = (arguments.programs or tools).resolve()
     if (programs / "python-distrikv").is_dir():
@@ -70,7 +90,7 @@ def run_seed(seed: int, arguments: argparse.Namespace, tools: pathlib.Path) -> b
     environment = {**os.environ, "DKV_PROGRAMS": str(programs), "PYTHONPATH": ":".join(map(str, path)), "TMPDIR": str(folder)}
     command = [*UNSHARE, sys.executable, "-B", ROOT / "tests/chaos/trial.py", folder, tools, str(seed),
                str(arguments.seconds), arguments.shape, "secure" if arguments.secure else "open",
-               *([arguments.upgrade_from.resolve()] if arguments.upgrade_from else [])]
+               *([release.resolve()] if release else [])]
     environment.pop("DISTRIKV_CREDENTIALS", None)
     try:
         done = subprocess.run(command, env=environment, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
@@ -78,12 +98,14 @@ def run_seed(seed: int, arguments: argparse.Namespace, tools: pathlib.Path) -> b
         is_clean, report = done.returncode == 0, done.stdout.rstrip()
     except subprocess.TimeoutExpired:
         is_clean, report = False, "FAILED (it did not end)"
+    file = folder / "counts.json"
+    counts = collections.Counter(json.loads(file.read_bytes()) if file.exists() else {})
     if is_clean and not arguments.keep:
         shutil.rmtree(folder)
     else:
         report += f"\n  logs: {folder}"
     print(f"seed {seed}: {report}", flush=True)
-    return is_clean
+    return is_clean, counts
 
 
 def main() -> int:
@@ -102,7 +124,11 @@ def main() -> int:
         return 3
     seeds = range(arguments.seed, arguments.seed + arguments.count)
     with concurrent.futures.ThreadPoolExecutor(arguments.jobs) as pool:
-        results = list(pool.map(lambda seed: run_seed(seed, arguments, tools), seeds))
+        results, counts = zip(*pool.map(lambda seed: run_seed(seed, arguments, tools), seeds))
+    if unaided := [one for one in counts if one[UNAIDED]]:
+        upgrades, wipes = (sum(one[what] > 0 for one in unaided) for what in ("upgraded nodes", "wiped disks"))
+        print(f"{len(unaided)} of {len(results)} seeds ran unaided, {upgrades} with an upgrade and {wipes} with a wiped disk\n"
+              f"  in all: {describe_unaided(sum(unaided, collections.Counter()))}")
     print(f"{sum(results)} of {len(results)} seeds are clean")
     return 0 if all(results) else 1
 

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterator
 
 import sickness
 from commands import Commands
-from machines import Machines
+from machines import Machines, members
 from nodes import eventually
 from progress import Progress
 
@@ -60,6 +60,7 @@ class SickFaults:
             yield
 
     def fail_reads(self, node: str) -> Iterator[None]:
+        self.cluster.damaged_shards[node].update(shard["name"] for shard in self.cluster.topology["shards"] if node in members(shard))
         with self.cluster.disks[node].unreadable(self.cluster.processes[node].pid):
             yield
 

@@ -3,6 +3,7 @@
 trial.py FOLDER TOOLS SEED SECONDS random|chart|cities|copied-folders|soak|unattended open|secure [RELEASE]"""
 
 import functools
+import json
 import os
 import pathlib
 import random
@@ -13,15 +14,18 @@ import time
 
 import go_door
 import recovery
+import seed_kinds
 import sickness
 import typescript_door
+import unaided
 from backups import Backups
 from commands import Commands, can_enable
 from compression_load import CompressionLoad
 from copied_folders import copied_folders
 from faults import Faults
 from flooder import Flooder
-from journal import Journal
+from journal import UNAIDED, Journal
+from leftovers import check_nothing_is_left
 from load import Load, has_command
 from lost_writes import LostWrites, can_export_folders
 from machines import Machines, Pods, system
@@ -62,6 +66,8 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
     is_current = PROGRAMS == tools.resolve() and not release  # other programs may be too old for host names, --memory and strangers
     cluster = Pods(folder, journal, seed, ext4=not sickness.absence()) if chart else random_cluster(folder, seed, journal, is_current)
     cluster.is_resilient = not release and can_enable(PROGRAMS, "resilience")
+    cluster.is_unaided = seed_kinds.is_unaided(seed) and has_command("heal")  # older programs report no findings
+    journal.count(UNAIDED, cluster.is_unaided)
     if release:
         cluster.old_nodes = dict.fromkeys(cluster.first_nodes, release)
     if secure:
@@ -99,7 +105,7 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         return QuotaLoad(load.hosts, commands, choice("quotas"), flooding_user) if flooder and cluster.is_resilient else None
 
     quotas = start_quotas()
-    faults.inject_first()
+    faults.inject_first(wipes=seed_kinds.begins_with_wipe(seed))
     threads = [journal.repeat(functools.partial(commands.give_one, choice("first operator")), 0.3, stop),
                journal.repeat(functools.partial(commands.give_one, choice("second operator")), 1.0, stop),
                journal.repeat(faults.inject, 1.0, stop),
@@ -122,7 +128,12 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
     for thread in threads:
         thread.join()
     try:
-        recovery.heal(cluster, commands)
+        if cluster.is_unaided:
+            unaided.recover(cluster, commands)
+            faults.outage.run()
+            unaided.await_health(cluster)
+        else:
+            recovery.heal(cluster, commands)
         if backups:
             backups.stop()
         sharing = journal.spawn(lambda: [user.finish() for user in (quotas, flooder, compression) if user])
@@ -136,8 +147,10 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         commands.run("verify", 30)
         recovery.check_removed_nodes(cluster)
         restores.join()  # the next check may kill a shard's only copy, and then no backup can continue
+        if cluster.is_unaided:
+            check_nothing_is_left(cluster)
         recovery.check_spread(cluster, commands)
-        if can_export_folders(PROGRAMS):
+        if can_export_folders(PROGRAMS) and not cluster.is_unaided:
             LostWrites(cluster, commands, choice("lost writes")).check()
         recovery.check_failover(cluster, choice("failover"))
     finally:
@@ -177,6 +190,7 @@ def main() -> None:
            "unattended": functools.partial(unattended, seconds=seconds)}.get(
         shape, functools.partial(chaos, seconds=seconds, release=release, chart=shape == "chart"))
     journal.guard(lambda: run(folder, tools, seed, journal, security == "secure"))
+    (folder / "counts.json").write_text(json.dumps(dict(journal.counts)), encoding="utf-8")
     print(journal.summary(), *filter(None, [typescript_door.ABSENCE, go_door.ABSENCE, sickness.absence()]), sep="\n  note: ", flush=True)
     os._exit(1 if journal.violations else 0)  # as process 1, this ends every node and client
 

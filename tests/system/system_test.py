@@ -18,6 +18,10 @@ RING = {"s1": ["a", "b"], "s2": ["b", "c"], "s3": ["c", "a"]}
 RELEASES = ("b7c07b5", "670e94f", "1bbb26c", "2bd0112", "04e6016", "5e72d85", "5a38a0e")
 
 
+def release_folder(commit: str) -> pathlib.Path | None:
+    return next(filter(pathlib.Path.is_dir, [ROOT / "build/released" / commit, ROOT.parent / "shared/released" / commit]), None)
+
+
 class SystemTest(unittest.TestCase):
     def cluster(self, shards=RING, keepers=("a", "b", "c"), start=True, **options):
         """A cluster that ends with the test. If the test fails, the ends of its logs go to standard error."""
@@ -98,10 +102,7 @@ class SystemTest(unittest.TestCase):
 
     def release(self, commit):
         """The folder with the programs and the Python client of a release. Skips the test if it is missing."""
-        for folder in ROOT / "build/released" / commit, ROOT.parent / "shared/released" / commit:
-            if folder.is_dir():
-                return folder
-        self.skipTest(f"release {commit} is not built: run scripts/build-releases")
+        return release_folder(commit) or self.skipTest(f"release {commit} is not built: run scripts/build-releases")
 
     def released_package(self, commit):
         spec = importlib.util.spec_from_file_location(f"distrikv_{commit}",
