@@ -1,11 +1,13 @@
 """The clients of tests/conformance, adapted to a cluster that changes and fails."""
 
+import asyncio
 import http.client
+import math
 import os
 import pathlib
 import random
 import subprocess
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
 from typing import Any
 
 import cpp_transaction
@@ -14,6 +16,7 @@ import doors
 import go_door
 import typescript_door
 import zmq
+from async_bridge import AsyncBridge
 from doors import Answer
 from nodes import NO_ANSWER, Response, connect, eventually, log_in, request
 
@@ -95,6 +98,33 @@ class Forward(Http, doors.Forward):
     name = "forward"
 
 
+class Impatient:
+    """A client whose operations and batches are abandoned after `patience_s`, while that is set."""
+
+    patience_s: float | None = None
+
+
+class CancellingBridge(AsyncBridge):
+    def __init__(self, owner: Impatient, *arguments: Any, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self._owner = owner
+
+    def _wait(self, awaitable: Awaitable[Any]) -> Any:
+        async def limited() -> Any:
+            try:
+                return await asyncio.wait_for(awaitable, self._owner.patience_s)
+            except TimeoutError as error:
+                if isinstance(error, distrikv.DistriKVError):
+                    raise
+                raise Failed("unknown_outcome", "cancelled") from error
+        return super()._wait(limited())
+
+
+class Asyncio(doors.Asyncio, Impatient):
+    def client_type(self, *arguments: Any, **options: Any) -> CancellingBridge:
+        return CancellingBridge(self, *arguments, **options)
+
+
 class Rpc(doors.Rpc):
     def prepare(self, socket: zmq.Socket) -> None:
         if path := os.environ.get("DISTRIKV_CREDENTIALS"):
@@ -111,7 +141,12 @@ class Cpp(doors.Cpp):
         return unless_error(super()._ask_range(what, options))
 
 
-class TypeScript(Cpp, typescript_door.TypeScript):
+class ImpatientDriver(Cpp, Impatient):
+    def _ask(self, line: str) -> str:
+        return super()._ask(f'{{"patience_us": {math.ceil(self.patience_s * 1e6)}, {line[1:]}' if self.patience_s else line)
+
+
+class TypeScript(ImpatientDriver, typescript_door.TypeScript):
     def __init__(self, hosts: Hosts, name: str) -> None:
         super().__init__(lambda: [f"{host}:8080" for host in hosts()], 2 * TIMEOUT_S, name)  # an attempt gets only a quarter
 
@@ -121,7 +156,7 @@ def typescript(hosts: Hosts, choice: int) -> list[TypeScript]:
     return [] if typescript_door.ABSENCE else [TypeScript(hosts, "ts-node" if choice % 2 else "ts")]
 
 
-class Go(Cpp, go_door.Go):
+class Go(ImpatientDriver, go_door.Go):
     def __init__(self, hosts: Hosts) -> None:
         super().__init__(lambda: [f"{host}:8080" for host in hosts()], 2 * TIMEOUT_S)
 
@@ -131,14 +166,14 @@ def go(hosts: Hosts) -> list[Go]:
     return [] if go_door.ABSENCE else [Go(hosts)]
 
 
-class CommandLine(doors.CommandLine):
+class CommandLine(doors.CommandLine, Impatient):
     def __init__(self, hosts: Hosts, programs: pathlib.Path) -> None:
         super().__init__("", str(programs / "distrikv"))
         self._hosts = hosts
 
     def _run(self, command: str, arguments: list[bytes], stdin: bytes = b"") -> subprocess.CompletedProcess[bytes]:
         self.endpoint, *others = (f"{host}:7001" for host in self._hosts())
-        options = [f"--timeout={TIMEOUT_S}", *(f"--node={other}" for other in others)]
+        options = [f"--timeout={max(0.001, self.patience_s or TIMEOUT_S):.3f}", *(f"--node={other}" for other in others)]
         done = super()._run(command, [*map(str.encode, options), *arguments], stdin)
         assert done.returncode >= 0, f"distrikv {command} crashed with {done.returncode}: {done.stderr!r}"
         if done.returncode and command in ("scan", "count", "del-all", "export", "import"):

@@ -23,10 +23,10 @@ def leftovers_in(data: pathlib.Path, damaged_shards: Set[str], findings: list[An
             yield path, PRECAUTION if any(str(path) in text for text in precautions) else None
 
 
-def check_nothing_is_left(cluster: Machines) -> None:
-    """Once all nodes are back."""
+def check_nothing_is_left(cluster: Machines, was_upgraded: bool) -> None:
+    """Once all nodes are back. A cluster that began with named epochs needs no precautions."""
     def leftovers() -> dict[pathlib.Path, str | None]:
-        findings = cluster.status().get("findings", [])
+        findings = cluster.status().get("findings", []) if was_upgraded else []
         return dict(found for node in cluster.nodes() for found in leftovers_in(cluster.data(node), cluster.damaged_shards[node], findings))
 
     poll(lambda: all(leftovers().values()), REPAIR_S, interval_s=1)

@@ -5,6 +5,7 @@ import json
 import pathlib
 import random
 import subprocess
+import sys
 import threading
 import time
 
@@ -16,7 +17,7 @@ from async_bridge import AsyncBridge
 from coordination_load import CoordinationLoad
 from history import History
 from journal import Journal
-from nodes import PROGRAMS, eventually, request
+from nodes import PATIENCE_S, PROGRAMS, eventually, request
 from transaction_load import TransactionLoad
 from workload import CONTENT_TYPE, EXPIRING, FIXED, LONG_TTL_S, Worker, get
 
@@ -43,6 +44,7 @@ class Load:
                  admin: pathlib.Path | None = None) -> None:
         self.hosts, self.tools, self.seed, self.journal, self.admin = hosts, tools, seed, journal, admin
         self.coordination: CoordinationLoad | None = None
+        self._interrupted: subprocess.Popen[bytes] | None = None
         self.history = History()
         self._stop = threading.Event()
         self.fixed_at = self._store_fixed()
@@ -59,7 +61,7 @@ class Load:
         first = f"{hosts()[0]}:7001"
         kinds = [doors.Python(first, clients.TIMEOUT_S), clients.Cpp(first, str(tools / "conformance_driver")),
                  clients.Http(hosts, random.Random(f"{seed} http")), clients.Forward(hosts, random.Random(f"{seed} forward")),
-                 clients.CommandLine(hosts, PROGRAMS), doors.Asyncio(first, clients.TIMEOUT_S, exactly_once=True),
+                 clients.CommandLine(hosts, PROGRAMS), clients.Asyncio(first, clients.TIMEOUT_S, exactly_once=True),
                  *clients.typescript(hosts, seed), *clients.go(hosts)]
         kinds.append(copy.copy(kinds[0]))  # a second thread on the same Python client
         kinds[-1].session = distrikv.Session()
@@ -85,6 +87,24 @@ class Load:
             self.transactions.start()
         if has_command("lock"):
             self.coordination = CoordinationLoad(self.hosts, self.tools, self.seed, self.journal, self.admin)
+            if hasattr(distrikv.Client, "locking"):  # the clients before 0.6.0 are not safe under signals
+                self._start_interrupted()
+
+    def _start_interrupted(self) -> None:
+        command = [sys.executable, "-B", "-X", "faulthandler", pathlib.Path(__file__).with_name("interrupted.py"), str(self.seed),
+                   *(f"{host}:7001" for host in self.hosts())]
+        with open(self.journal.folder / "interrupted.err", "wb") as errors:
+            self._interrupted = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors)
+        self._interrupted.stdout.readline()  # it knows its cluster now, so another may take over an address
+
+    def _finish_interrupted(self) -> None:
+        if not self._interrupted:
+            return
+        output, code = self._interrupted.communicate(timeout=2 * PATIENCE_S)[0], self._interrupted.returncode
+        if code:
+            self.journal.violation("interrupted caller", f"exit {code}: {(self.journal.folder / 'interrupted.err').read_text()[-2000:]}")
+        else:
+            self.journal.count("interrupted calls", int(output))
 
     def await_progress(self) -> None:
         if self.transactions:
@@ -93,6 +113,7 @@ class Load:
     def finish(self, folder: pathlib.Path, allows_gaps: bool, allows_refused_deletes: bool) -> None:
         self._stop.set()
         coordination = self.journal.spawn(lambda: self.coordination and self.coordination.finish())
+        interrupted = self.journal.spawn(self._finish_interrupted)
         for thread in self._threads:
             thread.join()
         for worker in self.workers:
@@ -105,6 +126,7 @@ class Load:
             self.history.extend(self.transactions.acknowledged_puts())
             keys += map(str.encode, self.transactions.final)
         coordination.join()
+        interrupted.join()
         self._check_watches(allows_gaps)
         self._check_replicas([*keys, *FIXED])
         refused = [call for call in self.history if call.operation["op"] == "delete" and call.answer.code == "disk_full"]

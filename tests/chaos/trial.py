@@ -148,7 +148,7 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         recovery.check_removed_nodes(cluster)
         restores.join()  # the next check may kill a shard's only copy, and then no backup can continue
         if cluster.is_unaided:
-            check_nothing_is_left(cluster)
+            check_nothing_is_left(cluster, was_upgraded=bool(release))
         recovery.check_spread(cluster, commands)
         if can_export_folders(PROGRAMS) and not cluster.is_unaided:
             LostWrites(cluster, commands, choice("lost writes")).check()

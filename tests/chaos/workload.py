@@ -39,6 +39,11 @@ def increment(key: bytes, by: int, **more: Any) -> dict[str, Any]:
     return {"op": "increment", "key": key, "by": by, **more}
 
 
+def draw_patience(choice: random.Random) -> float:
+    """From 0.1 to 300 ms, so that a call may end before it is sent, in flight, or between retries."""
+    return float(10 ** choice.uniform(-4, -0.5))
+
+
 class Worker:
     def __init__(self, number: int, client: Door, choice: random.Random, history: History, journal: Journal,
                  fixed_at: Interval) -> None:
@@ -60,6 +65,8 @@ class Worker:
             self.steps[self.put_and_get_many] = 1
         if isinstance(client, Asyncio):  # it has exactly_once
             self.steps[self.increment_many] = 1
+        if isinstance(client, clients.Impatient):
+            self.steps[self.give_up] = 4
 
     def step(self) -> None:
         self.attempt(self.choice.choices(list(self.steps), list(self.steps.values()))[0])
@@ -97,6 +104,13 @@ class Worker:
 
     def unique(self) -> bytes:
         return b"%d" % next(self.serial)
+
+    def give_up(self) -> None:
+        """Another step, by a caller who hardly waits. Its checks still apply, and so do those of the client's later calls."""
+        self.client.patience_s = draw_patience(self.choice)
+        if not self.attempt(self.choice.choice([self.contend, self.insert_and_delete, self.transfer, self.increment_once, self.read_fixed])):
+            self.journal.count("abandoned calls")
+        self.client.patience_s = None
 
     def contend(self) -> None:
         """All clients share a few keys. These change every 4 s, which bounds the unknown outcomes of one key."""

@@ -1,5 +1,6 @@
 // The TypeScript client behind the lines of driver.cpp and coordination_driver.hpp: driver.mjs MODULE TIMEOUT_MS
 // Each line also has "nodes", the HTTP endpoints. {"next_event": PREFIX} returns an event of a watch, or {} after a moment.
+// A line with operations and "patience_us" is abandoned after that time.
 // It rereads DISTRIKV_CREDENTIALS for each request, because the chaos test rotates the CA.
 import { readFileSync } from "node:fs";
 import { Agent } from "node:https";
@@ -85,8 +86,9 @@ function operationOf(json) {
   return kv.op[name](...parameters);
 }
 
-async function batch({ operations, atomic, once, read, session: isOfSession }) {
-  const options = { idempotencyKey: once, session: isOfSession ? session : undefined, ...(read && { fromReplica: true }) };
+async function batch({ operations, atomic, once, read, session: isOfSession, patience_us: patienceUs }) {
+  const signal = patienceUs && AbortSignal.timeout(Math.floor(patienceUs / 1000));
+  const options = { signal, idempotencyKey: once, session: isOfSession ? session : undefined, ...(read && { fromReplica: true }) };
   const [name, parameters, report] = callOf(operations[0], options);
   const method = client[name === "get" ? "getEntry" : name];
   const reported = (value, index) => callOf(operations[index])[2](value);
@@ -96,6 +98,7 @@ async function batch({ operations, atomic, once, read, session: isOfSession }) {
     const outcomes = await client.execute(operations.map(operationOf), options);
     return outcomes.map((outcome, index) => (outcome.ok ? reported(outcome.value, index) : errorJson(outcome.error)));
   } catch (error) {
+    if (signal?.aborted && error === signal.reason) return operations.map(() => errorJson({ code: "unknown_outcome" }));
     if (!(error instanceof kv.DistriKVError)) throw error;
     return operations.map((_, index) => errorJson((error.operation ?? index) === index ? error : { code: "aborted" }));
   }

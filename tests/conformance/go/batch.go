@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -13,6 +14,7 @@ type batchLine struct {
 	Operations      []operationJSON
 	Atomic, Session bool
 	Once, Read      string
+	Patience        int64 `json:"patience_us"`
 }
 
 type prefixJSON struct {
@@ -117,10 +119,16 @@ func (l batchLine) runBatch() object {
 	}
 	opts := []distrikv.Option{when(l.Once != "", distrikv.IdempotencyKey(l.Once)), when(l.Session, distrikv.InSession(&session)),
 		when(l.Read != "", distrikv.FromReplica())}
+	ctx := ctx
+	if l.Patience > 0 {
+		limited, cancel := context.WithTimeout(ctx, time.Duration(l.Patience)*time.Microsecond)
+		defer cancel()
+		ctx = limited
+	}
 	var results []distrikv.Result
 	switch {
 	case l.Atomic:
-		results = runAtomically(ops, opts)
+		results = runAtomically(ctx, ops, opts)
 	case len(ops) == 1:
 		result, err := client.Do(ctx, ops[0], opts...)
 		result.Err = err
@@ -135,10 +143,11 @@ func (l batchLine) runBatch() object {
 	return object{"results": reports}
 }
 
-func runAtomically(ops []distrikv.Op, opts []distrikv.Option) []distrikv.Result {
+func runAtomically(ctx context.Context, ops []distrikv.Op, opts []distrikv.Option) []distrikv.Result {
 	results, err := client.Atomic(ctx, ops, opts...)
-	var failure *distrikv.Error
-	for i := 0; errors.As(err, &failure) && i < len(ops); i++ {
+	failure := &distrikv.Error{Index: -1}
+	errors.As(err, &failure)
+	for i := 0; err != nil && i < len(ops); i++ {
 		results = append(results, distrikv.Result{Err: distrikv.ErrConflict})
 		if failure.Index < 0 || failure.Index == i {
 			results[i].Err = err

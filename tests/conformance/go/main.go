@@ -120,6 +120,9 @@ func errorJSON(err error) object {
 	if cause := errors.Unwrap(err); errors.Is(err, distrikv.ErrLockLost) || errors.Is(cause, distrikv.ErrInternal) {
 		err = cause
 	}
+	if err == context.DeadlineExceeded { // without a code, the call has had no effect
+		err = distrikv.ErrUnavailable
+	}
 	failure := &distrikv.Error{}
 	if !errors.As(err, &failure) && !errors.As(err, &failure.Code) {
 		panic(err)
