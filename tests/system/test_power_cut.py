@@ -72,6 +72,7 @@ class ReadmeCluster(SystemTest):
         cluster.topology_file.write_text((ROOT / "topology/india.toml").read_text().replace("127.0.0.", cluster.network))
         cluster.hosts = {node["name"]: node["host"] for node in tomllib.loads(cluster.topology_file.read_text())["node"]}
         self.addCleanup(self.script, "stop")
+        self.addCleanup(cluster.close)  # first, because the script does not know the restarted nodes
         self.script("run-multi", "--topology", cluster.topology_file)
         self.script("load-test")
         client = self.enterContext(distrikv.Client(list(map(cluster.rpc, cluster.hosts)), PATIENCE_S, exactly_once=True))
