@@ -151,12 +151,14 @@ class ChosenPoints(Case):
         def block(*_: object) -> None:
             with mock.patch.object(client._network, "timeout", 0.1), ThreadPoolExecutor() as pool:
                 blocked.set()
+                many = pool.submit(client.put_many, {"k": "v"})
                 get, batch = pool.submit(client.get, "k"), pool.submit(client.execute, [distrikv.put("k", "v")])
                 outcomes.extend(one.code for one in (running.exception(PATIENCE_S), get.exception(PATIENCE_S), *batch.result(PATIENCE_S)))
+                outcomes.append(many.exception(PATIENCE_S).errors[b"k"].code)
         signal.signal(signal.SIGALRM, block)
         self.signal_in("Connection.try_send")
         client.put("other", "v")
-        self.assertEqual(outcomes, [distrikv.UnknownOutcome.code, distrikv.Unavailable.code, distrikv.Unavailable.code])
+        self.assertEqual(outcomes, [distrikv.UnknownOutcome.code, *[distrikv.Unavailable.code] * 3])
         self.assertEqual((client.get("k"), client._network._orphans), (None, []))
 
 
