@@ -7,6 +7,7 @@ import time
 from collections.abc import Iterator
 
 import recovery
+import unaided
 from commands import Commands, probe
 from core import has_most_keepers
 from file_damage import choose_damage, parts_of
@@ -19,6 +20,7 @@ from strangers import Strangers
 RELOAD_S = 3  # nodes read their credentials every second
 MOST_DAMAGE = 2  # per node; a third repair would mark its disk as failing
 REPAIR_S = 120
+WIPE_ATTEMPTS = 2  # the node may be the only keeper, or have the only copy
 SCRUB_PASS_MS = 1500  # a pass that ends this long after the damage has begun after it
 
 
@@ -60,12 +62,19 @@ class Faults:
             faults = self.choice.choices([*self._overlapping, *sick], k=self.choice.choice([1, 1, 2]))
         self._apply(faults)
 
-    def inject_first(self, wipes: bool) -> None:
+    def inject_first(self) -> None:
         """Before the operators begin, because these faults need a healthy cluster."""
-        if wipes:
-            eventually(lambda: self._apply([self.lose_folder]) or self.cluster.was_wiped, "a node can lose its folder", REPAIR_S)
         if self.cluster.is_resilient:
             self._apply(self.choice.choices([self.sick.one_sick_node, *self._rare], [6, 1, 1]))
+
+    def inject_last(self, wipes: bool) -> None:
+        """In an unaided run that has recovered. The random faults seldom meet the healthy cluster that these need."""
+        for _ in range(WIPE_ATTEMPTS):
+            if wipes and not self.cluster.was_wiped:
+                self._apply([self.lose_folder])
+                unaided.await_health(self.cluster)
+        self.outage.run()
+        unaided.await_health(self.cluster)
 
     def _apply(self, faults: list[Fault]) -> None:
         nodes = self.cluster.nodes()

@@ -6,7 +6,7 @@ def is_unaided(seed: int) -> bool:
     return seed % 5 in (0, 1, 3)
 
 
-def begins_with_wipe(seed: int) -> bool:
+def wants_wipe(seed: int) -> bool:
     return seed % 5 == 1
 
 

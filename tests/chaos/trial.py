@@ -105,7 +105,7 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         return QuotaLoad(load.hosts, commands, choice("quotas"), flooding_user) if flooder and cluster.is_resilient else None
 
     quotas = start_quotas()
-    faults.inject_first(wipes=seed_kinds.begins_with_wipe(seed))
+    faults.inject_first()
     threads = [journal.repeat(functools.partial(commands.give_one, choice("first operator")), 0.3, stop),
                journal.repeat(functools.partial(commands.give_one, choice("second operator")), 1.0, stop),
                journal.repeat(faults.inject, 1.0, stop),
@@ -130,8 +130,7 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
     try:
         if cluster.is_unaided:
             unaided.recover(cluster, commands)
-            faults.outage.run()
-            unaided.await_health(cluster)
+            faults.inject_last(wipes=seed_kinds.wants_wipe(seed))
         else:
             recovery.heal(cluster, commands)
         if backups:
