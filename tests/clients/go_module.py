@@ -4,6 +4,7 @@
 It uses the Go in PATH, and conda-forge's in build/tools."""
 
 import contextlib
+import json
 import os
 import pathlib
 import re
@@ -93,6 +94,11 @@ class SystemGo(SystemTest):
         printed = self.run_program(SECURE_PROGRAM + MANUAL.blocks("go")[-1], MANUAL.blocks("sh")[0], cluster, CA=ca, TOKEN=token)
         self.assertEqual(printed, ["7 <nil>"])
 
+    def test_the_manuals_install_with_a_dot_passes_verification(self) -> None:
+        program = MANUAL.blocks("go")[0].replace('"distrikv"', '"example.com/distrikv"')
+        printed = self.run_program(program, MANUAL.blocks("sh")[2], self.cluster(**ONE_NODE))
+        self.assertEqual(printed, ["all modules verified", "Delhi <nil>", "true"])
+
 
 @unittest.skipUnless((ROOT / "build/tools/bin/go").exists(), "Go is not in build/tools")
 class CurrentGo(SystemGo):
@@ -160,6 +166,39 @@ class RealNodes(SystemTest):
         expect(door.one({"op": "put", "key": b"large", "value": value}), "ok")
         self.assertTrue(door.one({"op": "get", "key": b"large"}).value == value)
         self.assertLess(max(link.to_nodes.bytes, link.from_nodes.bytes), 1.1 * len(value))
+
+
+class Service(SystemTest):
+    def test_a_leader_with_a_thousand_goroutines_keeps_its_lock_through_a_frozen_node(self) -> None:
+        """The only copy of s2 freezes, so half of the callers give up again and again. The lock is in s1."""
+        cluster = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"], secure=True)
+        program = cluster.folder / "service"
+        subprocess.run(["go", "build", "-o", program, TESTS / "clients/go_service.go"], cwd=MODULE, env=os.environ | go_door.GO_SETTINGS,
+                       check=True)
+        ca, token = ((cluster.credentials_folder / name).read_text() for name in ("ca.pem", "admin.token"))
+        service = self.enterContext(subprocess.Popen([program, *(f"https://{host}:8080" for host in cluster.hosts.values())], bufsize=0,
+                                                     stdin=subprocess.PIPE, stdout=subprocess.PIPE, env={"CA": ca, "TOKEN": token}))
+        self.addCleanup(service.kill)
+
+        def count(name: str) -> int:
+            assert service.stdin and service.stdout
+            service.stdin.write(b"\n")
+            line = service.stdout.readline()
+            self.assertTrue(line, "the service has ended")
+            return int(json.loads(line)[name])
+
+        def wait_for_answers(more: int) -> None:
+            goal = count("answered") + more
+            eventually(lambda: count("answered") >= goal, f"{more} more calls are answered", timeout_s=3 * PATIENCE_S)
+
+        wait_for_answers(250)
+        cluster.freeze("b")
+        wait_for_answers(2250)  # at their pace, that outlasts the trust in one renewal
+        cluster.thaw("b")
+        wait_for_answers(500)
+        self.assertLess(count("dials"), count("failed"), "each caller that gave up has cost a connection")
+        service.communicate(timeout=PATIENCE_S)
+        self.assertEqual(service.returncode, 0)
 
 
 if __name__ == "__main__":
