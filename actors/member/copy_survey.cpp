@@ -2,10 +2,15 @@
 
 #include <algorithm>
 
-#include "messages/epoch_comparison.hpp"
 #include "topology/members.hpp"
 
 namespace dkv {
+
+namespace {
+bool claims_role(const peer::CopyState& state) {
+  return state.part == peer::CopyPart::leads || state.part == peer::CopyPart::opening;
+}
+}  // namespace
 
 bool has_up_to(Seq upto, const std::vector<EpochRange>& log, const std::vector<EpochRange>& other) {
   return has_unique_events(other, log, upto) != Truth::yes;
@@ -13,6 +18,10 @@ bool has_up_to(Seq upto, const std::vector<EpochRange>& log, const std::vector<E
 
 void CopySurvey::take(NodeId node, peer::CopyState state) {
   if (state.request == request_) said_[node] = std::move(state);
+}
+
+void CopySurvey::forget_role_of(NodeId node) {
+  if (has_told(node) && claims_role(said_.at(node))) said_.erase(node);
 }
 
 Epoch CopySurvey::newest_epoch() const {
@@ -24,7 +33,7 @@ Epoch CopySurvey::newest_epoch() const {
 bool CopySurvey::allows(const peer::CopyState& other, Standing standing, Epoch newest) const {
   const Position own = head_of(own_);
   const Position head = head_of(other.epochs);
-  if (other.part == peer::CopyPart::leads || other.part == peer::CopyPart::opening) return false;
+  if (claims_role(other)) return false;
   if (standing == Standing::reaching) return head <= own;
   // The newest epoch was given to this copy, which had all that was committed. What others have beyond that
   // is of before, unless that epoch did begin.
@@ -56,6 +65,21 @@ bool CopySurvey::is_surpassed(const std::vector<NodeId>& others, const std::vect
                   has_up_to(head_of(own_).seq, epochs, own_));
   }
   return any;
+}
+
+std::vector<NodeId> CopySurvey::longer_copies(Epoch newest) const {
+  std::vector<NodeId> nodes;
+  for (const auto& [node, other] : said_) {
+    const Position head = head_of(other.epochs);
+    if (other.part == peer::CopyPart::follows && head.epoch == newest && head > head_of(own_) &&
+        !own_.empty() && has_unique_events(own_, other.epochs) == Truth::no)
+      nodes.push_back(node);
+  }
+  return nodes;
+}
+
+bool CopySurvey::has_lost_events() const {
+  return std::ranges::any_of(said_, [&](const auto& said) { return said.second.commit > head_of(own_).seq; });
 }
 
 }  // namespace dkv

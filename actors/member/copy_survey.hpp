@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "actors/runtime/time.hpp"
-#include "messages/ids.hpp"
+#include "messages/epoch_comparison.hpp"
 #include "messages/peer/peer.hpp"
 
 namespace dkv {
@@ -33,6 +33,9 @@ class CopySurvey {
   /// An answer to another question is ignored.
   void take(NodeId node, peer::CopyState state);
   void take_own(std::vector<EpochRange> epochs) { own_ = std::move(epochs); }
+  /// Drops an answer that says nothing about the copy's log: that it leads, or is still opening.
+  void forget_role_of(NodeId node);
+  const EpochRanges& own() const { return own_; }
 
   /// Of the newest event that any copy said to have.
   Epoch newest_epoch() const;
@@ -46,6 +49,10 @@ class CopySurvey {
   /// All `others` have told, nobody leads or may yet, and one that is not among `named` has all of this copy
   /// and more.
   bool is_surpassed(const std::vector<NodeId>& others, const std::vector<NodeId>& named) const;
+  /// R31: the copies whose logs extend this one, and end in the register's epoch `newest`.
+  std::vector<NodeId> longer_copies(Epoch newest) const;
+  /// Whether any copy knows of committed events beyond this one's end.
+  bool has_lost_events() const;
 
  private:
   bool allows(const peer::CopyState& other, Standing standing, Epoch newest) const;

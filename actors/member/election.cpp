@@ -57,7 +57,7 @@ std::optional<Election::Mandate> Election::campaign(const ReplicaActor& replica,
                                                     Effects& out) {
   if (!surveyor_.verify(replica.head(), now, out)) {
     const bool is_last_eligible = view_.is_eligible() && now >= timer_.takeovers_end_at();
-    if (is_last_eligible && surveyor_.is_surpassed())
+    if (is_last_eligible && surveyor_.is_surpassed() && !surveyor_.tail().is_promising(now))
       contest("no in-sync replica can become primary, and another replica has a longer log", replica, out);
   } else if (!view_.is_registered_primary()) {
     view_.log(LogLevel::warning,

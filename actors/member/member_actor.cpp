@@ -21,7 +21,7 @@ constexpr bool kIsTraffic =
 
 template <class Kind>
 constexpr bool kIsFromPrimary =
-    kIsAlternative<Kind, std::variant<EventFrame, peer::PullReply, peer::SnapshotReply>>;
+    kIsAlternative<Kind, std::variant<EventFrame, peer::SnapshotReply>>;
 }  // namespace
 
 MemberActor::MemberActor(Address self, std::shared_ptr<Store> store, MemberOptions options)
@@ -58,6 +58,9 @@ void MemberActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
       [&](peer::CopyQuery& query) { peers_.on_query(query, from, now, out); },
       [&](peer::CopyState& state) { peers_.on_copy_state(std::move(state), from); },
       [&](LogEpochs& epochs) { is_for_role = !peers_.take_epochs(epochs, out); },
+      [&](peer::PullRequest& pull) { is_for_role = !peers_.take_tail_request(pull, from, out); },
+      [&](LogRead& read) { is_for_role = !peers_.take_tail_read(read, out); },
+      [&](peer::PullReply& reply) { is_for_role = !peers_.take_tail(reply, from, out) && !core_.ignores_primary(); },
       [&](LogReadFailed& failure) { is_for_role = !peers_.take_read_failure(failure); },
       [&](LogFailed& failure) { on_failure(failure); },
       [&](CheckpointFailed& failure) { on_failure(failure); },

@@ -78,6 +78,31 @@ bool PeerExchange::take_epochs(LogEpochs& message, Effects& out) {
   return true;
 }
 
+bool PeerExchange::take_tail_request(const peer::PullRequest& message, const Address& from, Effects& out) {
+  if ((message.request & kTailRequest) == 0) return false;
+  if (core_.replica) core_.responder.read_tail(from, message, *core_.replica, out);
+  return true;
+}
+
+bool PeerExchange::take_tail_read(LogRead& message, Effects& out) {
+  if (message.token < kSurveyToken) return false;
+  if (core_.replica) core_.responder.on_tail_read(std::move(message), core_.replica->commit(), out);
+  return true;
+}
+
+bool PeerExchange::take_tail(const peer::PullReply& message, const Address& from, Effects& out) {
+  if ((message.request & kTailRequest) == 0) return false;
+  if (core_.replica && !core_.proposer.pending() &&
+      core_.surveyor.tail().accepts(message, core_.replica->head()) &&
+      core_.replica->append_tail(message.frames, out)) {
+    core_.view.log(LogLevel::info,
+                   "fetched the end of the log from " + core_.view.node_name(from.node) + ", up to " +
+                       to_string(core_.replica->head()),
+                   out);
+  }
+  return true;
+}
+
 bool PeerExchange::take_read_failure(const LogReadFailed& message) {
   if (message.token < kSurveyToken) return false;
   core_.responder.on_read_failed(message.token);

@@ -16,8 +16,11 @@ class PeerExchange {
   void on_query(const peer::CopyQuery& message, const Address& from, TimePoint now, Effects& out);
   void on_copy_state(peer::CopyState message, const Address& from);
 
-  /// These two return false, and leave the message alone, if the read was the role's and not a survey's.
+  /// These return false, and leave the message alone, if it is the role's and not a survey's.
   bool take_epochs(LogEpochs& message, Effects& out);
+  bool take_tail_request(const peer::PullRequest& message, const Address& from, Effects& out);
+  bool take_tail_read(LogRead& message, Effects& out);
+  bool take_tail(const peer::PullReply& message, const Address& from, Effects& out);
   bool take_read_failure(const LogReadFailed& message);
 
  private:

@@ -1,5 +1,6 @@
 #include "actors/member/survey_responder.hpp"
 
+#include <algorithm>
 #include <cstddef>
 #include <utility>
 
@@ -59,6 +60,27 @@ void SurveyResponder::on_epochs(LogEpochs read, Seq commit, Effects& out) {
   state.commit = commit;
   state.epochs = std::move(read.epochs);
   out.send(query.mapped().from, std::move(state));
+}
+
+void SurveyResponder::read_tail(const Address& from, const peer::PullRequest& request,
+                                const ReplicaActor& replica, Effects& out) {
+  const bool is_reading =
+      std::ranges::any_of(tails_, [&](const auto& one) { return one.second.first == from; });
+  if (is_reading || !replica.can_lead() || view_.health->is_salvaged() ||
+      replica.log().epochs().excludes(request.from, request.name))
+    return;
+  const std::uint64_t token = kSurveyToken + ++reads_;
+  tails_.try_emplace(token, from, request);
+  out.send({view_.self.node, Role::log, view_.self.shard},
+           ReadLog{token, request.from, std::min<std::uint64_t>(request.max_bytes, kMaxPullBytes)});
+}
+
+void SurveyResponder::on_tail_read(LogRead read, Seq commit, Effects& out) {
+  const auto asked = tails_.extract(read.token);
+  if (asked.empty() || read.frames.empty()) return;
+  const auto& [from, request] = asked.mapped();
+  out.send(from, peer::PullReply{view_.self.shard, request.process, request.request, peer::PullOutcome::ok,
+                                 read.head.epoch, read.head, commit, std::move(read.frames)});
 }
 
 }  // namespace dkv

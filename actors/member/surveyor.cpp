@@ -25,22 +25,30 @@ bool Surveyor::verify(Position head, TimePoint now, Effects& out) {
   const bool was_alone = standing == Standing::named && view_.shard->in_sync.empty();
   const bool timed_out = now - survey_->begun() >= 2 * view_.timing.grace;
   const bool ignores_silent = (standing == Standing::reaching || was_alone) && timed_out;
-  return survey_->allows(view_.other_members(), standing, view_.shard->epoch, ignores_silent);
+  if (survey_->allows(view_.other_members(), standing, view_.shard->epoch, ignores_silent)) return true;
+  tail_.tick(*survey_, head, now, out);
+  return false;
 }
 
 void Surveyor::ask(TimePoint now, Effects& out) {
   ask_at_ = now + kSurveyRetryInterval;
   const ShardId shard = view_.self.shard;
   out.send({view_.self.node, Role::log, shard}, ReadEpochs{kSurveyToken});
-  for (const NodeId node : view_.other_members())
+  for (const NodeId node : view_.other_members()) {
     out.send({node, Role::member, shard}, peer::CopyQuery{shard, view_.process, survey_->request()});
+    Duration& silence = silences_[node];
+    if (silence >= 2 * view_.timing.grace && view_.rules.expire_answers) survey_->forget_role_of(node);
+    silence += kSurveyRetryInterval;
+  }
 }
 
 void Surveyor::on_answer(NodeId node, peer::CopyState state) {
   // D6: the sender's topology may be out of date.
   const bool is_unreadable = state.part == peer::CopyPart::partial && state.epochs.empty();
   if (survey_ && is_unreadable && !view_.is_eligible() && view_.rules.trusted_only) return;
-  if (survey_ && state.process == view_.process) survey_->take(node, std::move(state));
+  if (!survey_ || state.process != view_.process) return;
+  silences_.erase(node);
+  survey_->take(node, std::move(state));
 }
 
 void Surveyor::on_local_epochs(std::vector<EpochRange> epochs) {

@@ -4,11 +4,13 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <vector>
 
 #include "actors/member/copy_survey.hpp"
 #include "actors/member/shard_view.hpp"
+#include "actors/member/tail_fetcher.hpp"
 
 namespace dkv {
 
@@ -26,11 +28,15 @@ class Surveyor {
   /// This process has caught up with a primary, or has been one. It needs no survey while it stays eligible.
   void mark_complete() { is_complete_ = true; }
   /// Discards the survey and its answers.
-  void cancel() { survey_.reset(); }
+  void cancel() {
+    survey_.reset();
+    tail_.cancel();
+  }
 
   void on_answer(NodeId node, peer::CopyState state);
   void on_local_epochs(std::vector<EpochRange> epochs);
 
+  const TailFetcher& tail() const { return tail_; }
   bool is_active() const { return survey_.has_value(); }
   /// The highest epoch in any answer. 0 without a survey.
   Epoch newest_epoch() const { return survey_ ? survey_->newest_epoch() : Epoch{}; }
@@ -49,6 +55,9 @@ class Surveyor {
   const ShardView& view_;
   bool is_complete_ = false;
   std::optional<CopySurvey> survey_;
+  TailFetcher tail_{view_};
+  std::map<NodeId, Duration>
+      silences_;  // counted in unanswered queries, so that a pause of this node adds none
   std::uint64_t surveys_ = 0;
   TimePoint ask_at_ = kNever;
 };

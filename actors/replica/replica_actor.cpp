@@ -155,6 +155,14 @@ void ReplicaActor::stop(const std::string& problem, Effects& out) {
 
 // ---- for the member
 
+bool ReplicaActor::append_tail(std::string_view frames, Effects& out) {
+  const Position before = head();
+  const Epoch epoch = core_.state.shard().epoch;
+  if (core_.state.is_following() && !core_.state.snapshot.active() && epoch == highest_epoch())  // R4
+    core_.log.append_pulled(frames, epoch, out);
+  return head() != before;
+}
+
 Inheritance ReplicaActor::hand_over(Effects& out) {
   DKV_ASSERT(can_lead());
   reader_.queue().refuse_all("the shard is changing its primary; retry", out);

@@ -45,6 +45,8 @@ class ReplicaActor : public Actor {
   /// aside the records that a primary would delete as another shard's. Returns whether that is done or
   /// needless.
   bool prepare_to_lead(TimePoint now, Effects& out) { return aligner_.prepare_to_lead(now, out); }
+  /// R31: appends frames of the register's epoch that another replica has sent. Returns whether it took any.
+  bool append_tail(std::string_view frames, Effects& out);
   /// Since it began this process it has been level with the primary of the newest epoch that it knows.
   bool is_level() const { return can_lead() && core_.upstream.was_reached && core_.upstream.is_aligned(); }
   /// It has not read its log yet.
