@@ -4,6 +4,7 @@
 #include <chrono>
 #include <csignal>
 #include <cstdio>
+#include <map>
 #include <tuple>
 #include <unistd.h>
 
@@ -69,7 +70,28 @@ void name_seed_on_crash(std::uint64_t seed) {
   }
 }
 
-bool run_one(const Options& asked, std::uint64_t seed) {
+/// The runs that had to serve while nodes stayed away, and to leave nothing for an operator.
+struct OrdinaryRuns {
+  ull count = 0;
+  ull upgraded = 0;
+  ull wiped = 0;
+  std::map<std::string, ull> exceptions;
+
+  void add(const FailoverResult& result) {
+    if (!result.is_ordinary) return;
+    ++count;
+    upgraded += result.was_upgraded;
+    wiped += result.wiped != 0;
+    for (const std::string& exception : result.exceptions) ++exceptions[exception];
+  }
+  void print(ull seeds) const {
+    std::printf("%llu of %llu seeds had only ordinary faults: %llu with an upgrade, %llu with a wiped disk\n",
+                count, seeds, upgraded, wiped);
+    for (const auto& [exception, runs] : exceptions) std::printf("  in %llu, %s\n", runs, exception.c_str());
+  }
+};
+
+bool run_one(const Options& asked, std::uint64_t seed, OrdinaryRuns& ordinary) {
   FailoverOptions options;
   options.seed = seed;
   options.length = std::chrono::seconds(asked.seconds);
@@ -96,6 +118,7 @@ bool run_one(const Options& asked, std::uint64_t seed) {
                                 : asked.transactions ? run_transactions(options)
                                 : asked.leases       ? run_sharded(options)
                                                      : run_failover(options);
+  ordinary.add(result);
   if (asked.only_failures && result.violations.empty()) return true;
   std::printf(
       "seed %llu: trace %016llx, %llu writes, %llu reads, %llu replica reads, %llu pages, %llu replica "
@@ -110,6 +133,7 @@ bool run_one(const Options& asked, std::uint64_t seed) {
       ull{result.removed}, ull{result.shards_removed}, ull{result.restore_points}, ull{result.transactions},
       seconds_since(began), result.violations.empty() ? "" : "  FAILED");
   if (asked.everything) std::printf("  with %s\n", draw_everything(options).summary.c_str());
+  for (const std::string& exception : result.exceptions) std::printf("  known limit: %s\n", exception.c_str());
   if (asked.leases)
     std::printf(
         "  %llu expired leases, %llu locked updates, %llu fenced out, %llu queued, %llu woken reads\n",
@@ -242,11 +266,13 @@ int main(int argc, char** argv) {
     return held ? 0 : 1;
   }
   std::uint64_t held = 0;
+  OrdinaryRuns ordinary;
   for (std::uint64_t i = 0; i < options.count; ++i) {
     name_seed_on_crash(options.first + i * options.step);
-    held += run_one(options, options.first + i * options.step) ? 1U : 0U;
+    held += run_one(options, options.first + i * options.step, ordinary) ? 1U : 0U;
     if (held <= i && !keeps_going) return 1;
   }
+  if (options.everything) ordinary.print(options.count);
   if (options.only_failures) std::printf("%llu seeds held\n", ull{held});
   return held == options.count ? 0 : 1;
 }

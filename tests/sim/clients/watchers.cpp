@@ -36,7 +36,7 @@ void Watchers::look_after(std::size_t index) {
                         newest_().find_node(watcher.node) != nullptr &&
                         world_.generation(watcher.node) == watcher.generation;
   const bool is_paused = world_.now() < watcher.paused_until;
-  if (has_node && !is_paused && !random_.chance(kMovesPerMillion)) return;
+  if (has_node && !is_paused && !world_.is_absent(watcher.node) && !random_.chance(kMovesPerMillion)) return;
   if (has_node) {
     const Address to{watcher.node, Role::watcher, {}};
     world_.tell({watcher.node, Role::client, {}}, to, CloseWatch{watcher.watch});
@@ -45,7 +45,7 @@ void Watchers::look_after(std::size_t index) {
   if (is_paused) return;
   const auto& nodes = world_.topology().nodes;
   const NodeId node = nodes[random_.below(nodes.size())].id;
-  if (!world_.is_up(node) || newest_().find_node(node) == nullptr) return;
+  if (!world_.is_up(node) || world_.is_absent(node) || newest_().find_node(node) == nullptr) return;
   watcher.node = node;
   watcher.generation = world_.generation(node);
   open(watcher);
@@ -160,6 +160,12 @@ void Watchers::take_later(const Watcher& watcher, std::uint64_t bytes) {
               if (world_.is_up(from.node) && world_.generation(from.node) == generation)
                 world_.tell(from, to, taken);
             });
+}
+
+bool Watchers::have_reached(ShardId shard, Position event) const {
+  return std::ranges::all_of(watchers_, [&](const Watcher& watcher) {
+    return !watcher.prefix.empty() || (watcher.at.contains(shard) && watcher.at.at(shard) >= event);
+  });
 }
 
 void Watchers::finish(ShardId shard, Position last) {

@@ -23,6 +23,9 @@ class Watchers {
            std::function<bool(ShardId)> may_lose, std::function<const Topology&()> newest,
            std::function<void(std::string)> violated);
 
+  /// Whether those who watch all keys have come to this event.
+  bool have_reached(ShardId shard, Position event) const;
+
   /// Everybody must have been told of all that happened up to `last`.
   void finish(ShardId shard, Position last);
 

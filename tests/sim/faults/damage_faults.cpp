@@ -56,7 +56,8 @@ void DamageFaults::act_as_operator() {
       MemberActor* member = cluster_.member(node, shard.id);
       if (member == nullptr || is_damaged(node)) return false;
       const compat::State state = compat::state_of(status_of(*member, world_.now_at(node)));
-      return state == compat::State::replaced || state == compat::State::contradicted;
+      return state == compat::State::replaced ||
+             (state == compat::State::contradicted && cluster_.result().set_back != 0);
     };
     if (cluster_.leader(shard.id) == NodeId{} && std::ranges::any_of(trusted, is_damaged))
       std::erase_if(trusted, cannot_lead);

@@ -19,6 +19,7 @@ class PlanDraw {
                                     three_copy_topology, layout_topology,  any_topology,
                                     damage_topology};
     plan_.topology = kShapes.at(random_.below(kShapes.size()));
+    plan_.expects_no_operator = true;
     plan_.rest = kEverythingRest;
     options_.length += 30s;
     draw_format();

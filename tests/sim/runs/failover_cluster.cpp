@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "tests/sim/checks/liveness_check.hpp"
 #include "tests/sim/clients/quota_users.hpp"
 
 namespace dkv::sim {
@@ -527,7 +528,7 @@ std::vector<std::string> FailoverCluster::all_keys() const {
 void FailoverCluster::note_scanned(std::size_t client, const std::string& key, const OperationResult& result,
                                    TimePoint asked) {
   if (key.starts_with(Repeaters::kKeys) || key.starts_with(LeaseHistory::kKeys) ||
-      key.starts_with(QuotaUsers::kKeys))
+      key.starts_with(QuotaUsers::kKeys) || key.starts_with(LivenessCheck::kKeys))
     return;  // who write them know best
   if (key.starts_with(TransactionClient::kKeys)) return transactions_.note_read(key, result, asked);
   linear::Operation read =

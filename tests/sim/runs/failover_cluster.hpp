@@ -77,6 +77,9 @@ struct FailoverResult {
   std::uint64_t queued_hand_overs = 0;  // waiters that had to let another one go first
   std::uint64_t woken_reads = 0;
   std::uint64_t forks = 0;  // rollbacks and forced promotions of a random run
+  bool is_ordinary = false;  // it needed no operator, so it had to serve without some nodes and leave nothing
+  bool was_upgraded = false;
+  std::set<std::string> exceptions;  // the known limits that those two checks met
   std::vector<std::string> violations;
 };
 
@@ -108,6 +111,7 @@ class FailoverCluster {
   /// The newest that any member knows.
   TopologyPtr newest();
   ShardInfo newest_of(ShardId shard) { return *newest()->find_shard(shard); }
+  std::string say_status(NodeId node, Actor& member);
 
   // Processes and their folders.
 
@@ -205,7 +209,6 @@ class FailoverCluster {
                      const std::string& name);
   void check_alarms();
   void judge_history();
-  std::string say_status(NodeId node, Actor& member);
   const ShardInfo& shard_of(std::string_view key) const;
   linear::Time time() const { return world_.now().time_since_epoch(); }
 

@@ -1,5 +1,7 @@
 #include "tests/sim/runs/random_run.hpp"
 
+#include "tests/sim/checks/leftovers.hpp"
+#include "tests/sim/checks/liveness_check.hpp"
 #include "tests/sim/checks/write_copies.hpp"
 #include "tests/sim/clients/quota_users.hpp"
 #include "tests/sim/faults/damage_faults.hpp"
@@ -39,10 +41,13 @@ class RandomRun {
     if (history_.has_forked()) {
       history_.finish(plan_.rest);
     } else {
+      if (is_ordinary()) LivenessCheck(life_, plan_.options).run();
       life_.finish();
       if (quota_users_) quota_users_->expect_exact_counts();
-      expect_nothing_set_aside();
+      if (is_ordinary() || has_kept_all_folders()) expect_no_leftovers(cluster_, !world_.topology().format_9);
     }
+    cluster_.result().is_ordinary = is_ordinary();
+    cluster_.result().was_upgraded = cluster_.newest()->format_9 && !world_.topology().format_9;
     return cluster_.result();
   }
 
@@ -59,18 +64,16 @@ class RandomRun {
     if (plan_.heals) layout_.send({rpc::ControlAction::set_healing, "", "", {}, in_ms(kRandomHealAfter)});
   }
 
-  /// Crashes, failovers and commands need no operator, as long as every folder survives.
-  void expect_nothing_set_aside() {
+  /// Nothing was forced or rolled back, and most keepers and a sound in-sync copy have kept their folders.
+  bool is_ordinary() const {
     const FailoverResult& result = cluster_.result();
-    if (!plan_.options.newest_format || result.wiped + result.set_back + result.damaged != 0) return;
-    for (const NodeInfo& node : world_.topology().nodes) {
-      for (const ShardInfo& shard : world_.topology().shards) {
-        if (!keys_set_aside(cluster_, node.id, shard.id).empty())
-          cluster_.violated(node.name + " has set aside writes of " + shard.name);
-        if (world_.old_folders(node.id, shard.id).unproven != 0)
-          cluster_.violated(node.name + " has kept its removed copy of " + shard.name);
-      }
-    }
+    return plan_.expects_no_operator && !plan_.has(Fault::lost_parts) &&
+           result.forks + result.set_back + result.damage_undone == 0;
+  }
+
+  bool has_kept_all_folders() const {
+    const FailoverResult& result = cluster_.result();
+    return plan_.options.newest_format && result.wiped + result.set_back + result.damaged == 0;
   }
 
   void start_quota_users() {

@@ -58,6 +58,7 @@ struct RunPlan {
   std::size_t write_copies = 1;  // the disks that must have each acknowledged write, besides min_in_sync
   bool heals = false;            // within seconds
   bool has_quotas = false;
+  bool expects_no_operator = false;  // if the faults turn out to be ordinary: see FailoverResult::is_ordinary
 
   bool has(Fault fault) const { return std::ranges::count(faults, fault) != 0; }
   bool may_fork() const {

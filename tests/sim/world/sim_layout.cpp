@@ -116,6 +116,7 @@ void SimWorld::review_former_copy(NodeId id, ShardId shard, const SimStore* stor
       verdict, is_confirmed, [&] { return primary->copy().reserved().epochs().excludes(copy.committed, 0); });
   if (!must_keep) return at(now_ + 1s, [=, this] { review_former_copy(id, shard, store); });
   old.unproven += *must_keep && copy.head != Position{};
+  if (*must_keep && is_of_other_history(*node.told, shard, verdict)) old.has_other_history = true;
   if (!*must_keep) old.contents.erase(folder);
 }
 

@@ -50,8 +50,8 @@ void SimWorld::send_probe(NodeId from, NodeId to, const std::shared_ptr<LinkProb
   const Node& sender = nodes_.at(from);
   const Node& receiver = nodes_.at(to);
   const std::size_t bytes = probe->begin(local_time(sender)) ? rpc::kProbeBytes : kSmallProbeBytes;
-  const bool is_connected = receiver.up && !receiver.sickness.has_closed_rpc && !cuts_.contains({from, to}) &&
-                            !cuts_.contains({to, from});
+  const bool is_connected =
+      receiver.up && !receiver.sickness.has_closed_rpc && !is_link_cut(from, to) && !is_link_cut(to, from);
   Duration resent = retransmission_time(from);
   resent += retransmission_time(to);
   Duration takes = kProbeRoundTrip + resent + std::max(receiver.frozen_until - now_, Duration{});

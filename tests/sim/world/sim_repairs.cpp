@@ -12,6 +12,10 @@ std::shared_ptr<SimStore> SimWorld::store_of(NodeId id, ShardId shard) const {
   return found == folders.end() ? nullptr : found->second.store;
 }
 
+std::uint64_t SimWorld::incarnation_of(NodeId id, ShardId shard) const {
+  return store_of(id, shard) ? nodes_.at(id).folders.at(shard).incarnation : 0;
+}
+
 bool SimWorld::is_damaged(NodeId id, ShardId shard) const {
   const auto store = store_of(id, shard);
   return store != nullptr && store->damage().has_value();
@@ -71,6 +75,7 @@ void SimWorld::rebuild(NodeId id, ShardId shard, const CopyHealth::State& state)
   Node& node = nodes_.at(id);
   if (on_rebuild_) on_rebuild_(id, shard);
   OldFolders& old = node.old_folders[shard];
+  old.has_damage = old.has_damage || !state.damage.empty();
   if (!state.discards_old_files)
     old.contents.insert(state.keeps_files ? old.contents.begin() : old.contents.end(), node.folders[shard]);
   retire_copy(id, shard);

@@ -71,6 +71,7 @@ bool SimWorld::is_removed(NodeId id) const {
 void SimWorld::start(NodeId id) {
   Node& node = nodes_.at(id);
   DKV_ASSERT(!node.up && !is_removed(id));
+  if (is_absent(id, Absence::down) || is_absent(id, Absence::frozen)) return;
   node.up = true;
   log(id, "(starts)");
   ++node.generation;
@@ -256,6 +257,10 @@ void SimWorld::cut(NodeId from, NodeId to, bool is_cut) {
   is_cut ? static_cast<void>(cuts_.insert({from, to})) : static_cast<void>(cuts_.erase({from, to}));
 }
 
+bool SimWorld::is_link_cut(NodeId from, NodeId to) const {
+  return cuts_.contains({from, to}) || is_absent(from, Absence::mute) || is_absent(to, Absence::deaf);
+}
+
 void SimWorld::limit_disks(NodeId id, std::size_t room) {
   for (auto& [shard, folder] : nodes_.at(id).folders) folder.platter.capacity = folder.platter.size() + room;
 }
@@ -273,11 +278,16 @@ Volume& SimWorld::mount(NodeId id, std::uint64_t bytes) {
 }
 
 void SimWorld::unlimit_disks(NodeId id) {
+  if (is_absent(id, Absence::full)) return;
   if (const auto& volume = nodes_.at(id).volume) volume->capacity = std::uint64_t{1} << 40;
   for (auto& [shard, folder] : nodes_.at(id).folders) folder.platter.capacity = SIZE_MAX;
 }
 
-void SimWorld::heal() {
+void SimWorld::heal(std::map<NodeId, Absence> absent) {
+  for (const auto& [id, how] : std::exchange(absent_, std::move(absent))) {
+    freeze(id, now_);
+    for (auto& [name, thread] : nodes_.at(id).threads) schedule_turn(id, thread, now_);
+  }
   faults_ = {};
   interceptor_ = {};
   cuts_.clear();
@@ -285,6 +295,12 @@ void SimWorld::heal() {
   for (auto& [id, node] : nodes_) node.sickness = {};
   for (const auto& [id, node] : nodes_) unlimit_disks(id);
   start_all();
+  for (const auto& [id, how] : absent_) {
+    log(id, "(stays away)");
+    if (how == Absence::down) crash(id);
+    if (how == Absence::frozen) freeze(id, now_ + 24h);
+    if (how == Absence::full) limit_disks(id, 0);
+  }
 }
 
 Actor* SimWorld::actor(const Address& address) {
@@ -531,7 +547,7 @@ std::optional<Duration> SimWorld::time_on_links(NodeId from, NodeId to, std::siz
 
 template <class Deliver>
 void SimWorld::through_network(NodeId from, NodeId to, std::size_t bytes, Deliver deliver_one) {
-  if (cuts_.contains({from, to}) || random_.chance(faults_.drop_per_million)) return;
+  if (is_link_cut(from, to) || random_.chance(faults_.drop_per_million)) return;
   const auto on_links = time_on_links(from, to, bytes);
   if (!on_links) return;
   // A node that crashes while a turn waits for its disk has not sent that turn's messages.

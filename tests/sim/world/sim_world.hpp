@@ -36,6 +36,15 @@ struct NetworkFaults {
   std::size_t piece_bytes = SIZE_MAX;  // a larger frame is published in pieces
 };
 
+/// A fault that outlasts all others.
+enum class Absence : std::uint8_t {
+  down,
+  frozen,
+  full,  ///< its logs and its keeper have no free space
+  deaf,  ///< it receives nothing
+  mute,  ///< nothing that it sends arrives
+};
+
 /// Of a reply to a single operation.
 OperationResult single_result(const rpc::Reply& reply);
 /// Of a reply to a batch: the error or the failed operation's result; ok if the batch has run.
@@ -57,6 +66,8 @@ struct OldFolders {
   std::uint64_t deleted = 0;
   std::uint64_t kept = 0;  // for an operator
   std::uint64_t unproven = 0;  // removed copies that stay (C6, N7)
+  bool has_other_history = false;  // `status` reports one of those as a problem
+  bool has_damage = false;         // in one that was replaced
   std::map<std::string, FileState> set_aside{};  // the files of abandoned writes that they held
   std::vector<Folder> contents{};                // of those that are kept, and then of those that wait
 };
@@ -141,6 +152,8 @@ class SimWorld {
   const ReadCosts& read_costs() const { return read_costs_; }
   /// Null if the node has none.
   std::shared_ptr<SimStore> store_of(NodeId node, ShardId shard) const;
+  /// 0 if the node has no such folder.
+  std::uint64_t incarnation_of(NodeId node, ShardId shard) const;
   bool is_damaged(NodeId node, ShardId shard) const;
   /// A stopped node's store is as it was before its damage, and the marker is gone.
   void undo_damage(NodeId node, ShardId shard);
@@ -163,8 +176,10 @@ class SimWorld {
   void on_release(std::function<void(const Address&)> callback) { on_release_ = std::move(callback); }
   /// Calls back just before a copy is set aside.
   void on_rebuild(std::function<void(NodeId, ShardId)> callback) { on_rebuild_ = std::move(callback); }
-  /// Ends all faults but damage, and starts every node that is down.
-  void heal();
+  /// Ends all faults but damage, and starts every node that is down. The `absent` nodes get their
+  /// fault instead, and only the next call ends it.
+  void heal(std::map<NodeId, Absence> absent = {});
+  bool is_absent(NodeId node) const { return absent_.contains(node); }
 
   bool is_up(NodeId node) const { return nodes_.at(node).up; }
   /// Whether the cluster has removed it: then it is not started any more.
@@ -299,6 +314,8 @@ class SimWorld {
     bool operator>(const Event& other) const { return std::tie(at, order) > std::tie(other.at, other.order); }
   };
 
+  bool is_absent(NodeId node, Absence how) const { return is_absent(node) && absent_.at(node) == how; }
+  bool is_link_cut(NodeId from, NodeId to) const;
   TimePoint local_time(const Node& node) const;
   TimePoint true_time(const Node& node, TimePoint local) const;
   void set_clock(Node& node);
@@ -370,6 +387,7 @@ class SimWorld {
   std::map<NodeId, Node> nodes_;
   std::map<std::pair<Address, NodeId>, Subscription> subscriptions_;
   std::set<std::pair<NodeId, NodeId>> cuts_;
+  std::map<NodeId, Absence> absent_;
   // What is due comes from both, in the order in which it was put there.
   std::priority_queue<Event, std::vector<Event>, std::greater<>> events_;
   std::priority_queue<Turn, std::vector<Turn>, std::greater<>> turns_;

@@ -48,14 +48,19 @@ void resolve_conflicts(FailoverCluster& cluster) {
   }
 }
 
+Platter files_set_aside(SimWorld& world, NodeId node, ShardId shard) {
+  Platter platter = world.copy_of_folders(node)[shard].platter;
+  platter.files.merge(world.old_folders(node, shard).set_aside);
+  std::erase_if(platter.files, [](const auto& file) { return !file.first.ends_with(kSetAsideSuffix); });
+  return platter;
+}
+
 std::set<std::string> keys_set_aside(FailoverCluster& cluster, NodeId node, ShardId shard) {
-  Platter platter = cluster.world().copy_of_folders(node)[shard].platter;
-  platter.files.merge(cluster.world().old_folders(node, shard).set_aside);
+  Platter platter = files_set_aside(cluster.world(), node, shard);
   Stopwatch watch;
   SimDisk disk(platter, watch, cluster.random());
   std::set<std::string> keys;
   for (const auto& [name, file] : platter.files) {
-    if (!name.ends_with(kSetAsideSuffix)) continue;
     const auto read = read_set_aside(**disk.open(name, false),
                                      [&](const Event& event, Position) { keys.emplace(event.key); });
     if (!read) cluster.violated(name + ": " + read.error().message);

@@ -30,7 +30,9 @@ void rebuild_keepers(SimWorld& world, NodeId node);
 /// the longest complete copy of a shard that has no primary.
 void resolve_conflicts(FailoverCluster& cluster);
 
-/// The keys in the node's files of abandoned writes, as a power cut would leave them.
+/// The node's files of abandoned writes, as a power cut would leave them.
+Platter files_set_aside(SimWorld& world, NodeId node, ShardId shard);
+/// The keys in those files.
 std::set<std::string> keys_set_aside(FailoverCluster& cluster, NodeId node, ShardId shard);
 
 }  // namespace dkv::sim

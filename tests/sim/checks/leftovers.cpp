@@ -1,0 +1,28 @@
+#include "tests/sim/checks/leftovers.hpp"
+
+#include <string>
+
+#include "actors/log/set_aside_file.hpp"
+#include "tests/sim/world/volumes.hpp"
+
+namespace dkv::sim {
+
+void expect_no_leftovers(FailoverCluster& cluster, bool allows_precautions) {
+  SimWorld& world = cluster.world();
+  for (const NodeInfo& node : world.topology().nodes) {
+    for (const ShardInfo& shard : world.topology().shards) {
+      const auto report = [&](const std::string& what, bool is_precaution) {
+        if (!is_precaution || !allows_precautions)
+          return cluster.violated(node.name + " has kept " + what + " of " + shard.name);
+        cluster.result().exceptions.insert("files are kept as a precaution, before topology format 9");
+      };
+      for (const auto& [name, file] : files_set_aside(world, node.id, shard.id).files)
+        report(name, name.ends_with(kPrecautionSuffix));
+      const OldFolders old = world.old_folders(node.id, shard.id);
+      if (old.unproven != 0) report("a removed copy", !old.has_other_history);
+      if (old.kept != 0 && !old.has_damage) report("a replaced copy", true);
+    }
+  }
+}
+
+}  // namespace dkv::sim
