@@ -8,6 +8,7 @@
 #include "topology/raise.hpp"
 #include "topology/removed_nodes.hpp"
 #include "topology/stand_ins.hpp"
+#include "topology/unnamed_epochs.hpp"
 #include "topology/zones.hpp"
 
 namespace dkv {
@@ -61,11 +62,10 @@ Result<void> make_edit(Topology& next, const ShardEdit& edit, std::uint64_t chan
   return {};
 }
 
-/// Earlier formats recorded no cuts, so any earlier epoch may have ended in one.
 void enable_format_8(Topology& next) {
   next.is_rebuilt = has_register_restarted(next) && !is_raised(next.version);
   next.transactions = next.resilience = next.format_8 = true;
-  for (ShardInfo& shard : next.shards) shard.cut = shard.epoch;
+  for (ShardInfo& shard : next.shards) shard.cut = unnamed::first_recorded_cut(shard);
 }
 
 Result<void> make_edit(Topology& next, const LayoutEdit& edit, std::uint64_t change) {

@@ -4,22 +4,24 @@
 
 #include <algorithm>
 
-#include "topology/era.hpp"
-#include "topology/lineage.hpp"
-#include "topology/raise.hpp"
 #include "topology/topology.hpp"
+#include "topology/unnamed_epochs.hpp"
 
 namespace dkv {
 
-/// Whether `own` may be of a rebuilt register, and `primary` of the one that it replaced. That one wins on
-/// its return only if its epochs were raised meanwhile, and it still names this folder.
-inline bool may_be_overruled(Epoch own, Epoch primary) {
-  return own.value >= kRestartStep && is_raised(primary.value) && primary.value > own.value + kEpochsPerEra;
+inline bool was_cut_since(const Topology& topology, const ShardInfo& shard, Epoch head) {
+  return head < (topology.format_8 ? shard.cut : unnamed::last_cut(shard));
 }
 
-/// Before format 8, any new era counts as a cut.
-inline bool was_cut_since(const Topology& topology, const ShardInfo& shard, Epoch head) {
-  return topology.format_8 ? head < shard.cut : head < shard.epoch && !is_same_era(head, shard.epoch);
+/// The same for the copy that has just won the shard's epoch.
+inline Truth was_leader_cut(const Topology& topology, const ShardInfo& shard, Epoch head) {
+  if (!topology.format_8) return unnamed::was_leader_cut(shard, head);
+  return was_cut_since(topology, shard, head) ? Truth::yes : Truth::no;
+}
+
+/// False if the register cannot prove it.
+inline bool was_never_cut(const Topology& topology, const ShardInfo& shard) {
+  return topology.format_8 && shard.cut == Epoch{} && !shard.folders.empty();
 }
 
 /// Whether a copy of `shard` whose log ends in the epoch `head` may hold writes that the cluster has lost
@@ -33,7 +35,7 @@ inline bool may_hold_lost_writes(const Topology& topology, ShardId shard, Epoch 
            std::ranges::any_of(topology.shards, was_cut);
   // From format 9, any restart may skip that many versions (N3), and the list of epochs decides (N7).
   return was_cut(*current) || head > current->epoch ||
-         (!topology.format_9 && may_be_overruled(head, current->epoch));
+         (!topology.format_9 && unnamed::is_overruled(head, current->epoch) != Truth::no);
 }
 
 }  // namespace dkv

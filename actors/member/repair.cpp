@@ -1,13 +1,13 @@
 #include "actors/member/repair.hpp"
 
 #include <algorithm>
-#include <tuple>
 #include <utility>
 #include <vector>
 
 #include "actors/member/source_check.hpp"
 #include "actors/replica/replica_actor.hpp"
 #include "messages/repair.hpp"
+#include "topology/cut.hpp"
 
 namespace dkv {
 
@@ -41,16 +41,14 @@ void Repair::restart_checks() {
   ++attempt_;
   checked_in_ = {};
   checked_replicas_.clear();
-  other_heads_.clear();
+  other_epochs_.clear();
 }
 
-/// D5: a forced promotion, a contest or a salvage makes the register forget all folders but the new
-/// primary's.
+/// D5. A damaged copy cannot compare its epochs (N2), so it would not notice a rollback either.
 bool Repair::is_history_cut() const {
-  const ShardInfo& shard = *view_.shard;
-  const bool is_cut = folder_of(shard, view_.self.node) == nullptr ||
-                      (view_.is_registered_primary() && shard.folders.size() == 1);
-  return is_cut && view_.rules.keep_after_force;
+  const bool is_proven = was_never_cut(*view_.topology, *view_.shard) && !view_.health->is_damaged();
+  return !is_proven && unnamed::has_forgotten_folders(*view_.shard, view_.self.node) &&
+         view_.rules.keep_after_force;
 }
 
 void Repair::on_topology() const { view_.health->set_standing(view_.is_eligible(), is_history_cut()); }
@@ -71,9 +69,9 @@ void Repair::on_checked(NodeId from, const peer::SourceChecked& answer) {
 void Repair::on_copy_state(NodeId from, const peer::CopyState& state) {
   if (state.request != kHeadQuery || state.process != view_.process + attempt_) return;
   if (state.part == peer::CopyPart::follows && !state.epochs.empty()) {
-    other_heads_[from] = {state.epochs.back().epoch, state.epochs.back().last};
+    other_epochs_[from] = state.epochs;
   } else {  // its last scrub may have been of other files
-    other_heads_.erase(from);
+    other_epochs_.erase(from);
     checked_replicas_.erase(from);
   }
 }
@@ -82,10 +80,13 @@ void Repair::on_copy_state(NodeId from, const peer::CopyState& state) {
 /// two copies never rely on each other.
 bool Repair::may_rely_on(NodeId node) const {
   if (view_.is_in_sync(node)) return true;
-  const auto other = other_heads_.find(node);
-  if (need_ != Need::snapshot || other == other_heads_.end() || !contains(view_.shard->replicas, node))
+  const auto other = other_epochs_.find(node);
+  if (need_ != Need::snapshot || other == other_epochs_.end() || !contains(view_.shard->replicas, node))
     return false;
-  return std::tie(other->second, node) > std::tie(head_, view_.self.node) || !view_.rules.older_first;
+  const bool is_longer =
+      std::pair(head_of(other->second), node) > std::pair(head_of(epochs_), view_.self.node);
+  return (is_longer && has_unique_events(epochs_, other->second, commit_) != Truth::yes) ||
+         !view_.rules.older_first;
 }
 
 bool Repair::keeps_outdated_copy(const ReplicaActor& replica) const {
@@ -129,7 +130,9 @@ void Repair::observe(const ReplicaActor* replica, TimePoint now) {
     }
     if (replica->needs_replacement() && overwrite_in_ != view_.shard->epoch) {
       need = Need::snapshot;
-      head_ = replica->head();
+      const Position head = replica->head();
+      if (head != head_of(epochs_)) epochs_ = replica->history({{head.epoch, {}, head.seq}});
+      commit_ = std::min(replica->commit(), head.seq);
     } else if (view_.health->has_old_files() && replica->is_paused_for_room(now)) {
       need = Need::room;
     }

@@ -11,6 +11,7 @@
 
 #include "actors/member/last_copy.hpp"
 #include "actors/member/shard_view.hpp"
+#include "messages/epoch_comparison.hpp"
 
 namespace dkv {
 
@@ -95,8 +96,9 @@ class Repair {
   Epoch checked_in_;  // the epoch whose primary has passed its scrub
   Epoch refused_in_;  // the epoch whose primary is damaged
   std::map<NodeId, Epoch> checked_replicas_;
-  Position head_;                           // of this copy, while it needs a snapshot
-  std::map<NodeId, Position> other_heads_;  // of the complete copies that are out of sync
+  EpochRanges epochs_;                          // of this copy, while it needs a snapshot
+  Seq commit_;                                  // likewise
+  std::map<NodeId, EpochRanges> other_epochs_;  // of the complete copies that are out of sync
   bool is_leaving_ = false;
   bool is_released_ = false;
 };

@@ -5,6 +5,7 @@
 
 #include "actors/migration/slot_cleaner.hpp"
 #include "actors/primary/primary_status.hpp"
+#include "topology/cut.hpp"
 #include "topology/last_moves.hpp"
 
 namespace dkv {
@@ -37,7 +38,7 @@ void PrimaryActor::begin_epoch(Epoch epoch, std::uint64_t name, const ShardInfo&
   const Topology& topology = *core_.state.topology;
   // enter() precedes the topology that has the migration.
   const Epoch last_move = epoch == shard.gained ? epoch : last_move_of(topology, shard.id).gained;
-  const bool is_cut = shard.cut > after.epoch;
+  const bool is_cut = was_cut_since(topology, shard, after.epoch);
   const bool has_other_moves = has_forgotten_migration(copy(), topology, shard.id) ||
                                (is_cut && !has_same_moves(topology, shard.id, after, epochs));
   epochs.add({epoch, name, after, is_cut, last_move, has_other_moves});

@@ -50,11 +50,12 @@ bool PullServer::may_hold_migrated_records(NodeId replica, const peer::PullReque
   // A partial snapshot sends no name. An empty copy would replay the log, and meet this rule halfway.
   if (!keep_migrated_ || epochs.empty() || (request.name == 0 && request.from != Position{})) return false;
   const bool is_forgotten = epochs.has_other_moves_after(request.from);
+  const Position held = held_by(last_move_of(*state_.topology, state_.self.shard), replica);
+  if (!is_forgotten && request.from >= held) return false;
   // A registered folder must learn that it has diverged, so that it can contest (R23).
   if (epochs.excludes(request.from, request.name))
     return is_forgotten && folder_of(*state_.shard, replica) == nullptr;
-  const Position held = held_by(last_move_of(*state_.topology, state_.self.shard), replica);
-  return is_forgotten || (request.from < held && !epochs.excludes(held, 0));
+  return is_forgotten || !epochs.excludes(held, 0);
 }
 
 bool PullServer::on_log_read(LogRead& read, Effects& out) {

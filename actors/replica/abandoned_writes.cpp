@@ -1,7 +1,7 @@
 #include "actors/replica/abandoned_writes.hpp"
 
 #include "actors/snapshot/chunk.hpp"
-#include "topology/cut.hpp"
+#include "topology/unnamed_epochs.hpp"
 
 namespace dkv {
 
@@ -10,30 +10,36 @@ namespace {
 constexpr Duration kSetAsideRetry = 10s;
 }  // namespace
 
-AbandonedWrites::Verdict AbandonedWrites::judge(const Range& range, Proof proof, Epoch epoch) const {
+std::optional<Truth> AbandonedWrites::would_lose(const Range& range, Proof proof, Epoch epoch) const {
   const bool is_empty = range.head == range.after.value_or(Position{});
   if (is_empty || state_.is_volatile() || (is_kept_ && range == range_) || !state_.options.rules.set_aside)
-    return Verdict::discard;
+    return Truth::no;
   // A partial copy has acknowledged nothing, and a repair keeps the files of a damaged one (D5).
   if (state_.snapshot.store_is_partial() || (!range.after && state_.copy.health().is_damaged()))
-    return Verdict::discard;
-  if (state_.is_foreign) return Verdict::set_aside;
-  if (proof != Proof::unnamed)
-    return proof == Proof::missing && state_.options.rules.need_proof ? Verdict::set_aside : Verdict::discard;
-  // The tail itself may have begun an era, which a register that has returned knows nothing of.
-  if (range.after && !is_same_era(range.after->epoch, range.head.epoch)) return Verdict::set_aside;
-  if (!range.after && may_be_overruled(range.head.epoch, epoch) && state_.options.rules.distrust_raised)
-    return Verdict::set_aside;
-  if (is_same_era(range.head.epoch, epoch)) {
-    if (state_.topology->resilience || range.head.epoch == epoch) return Verdict::discard;
-  } else if (state_.shard().epoch < epoch) {
-    return Verdict::await_topology;
-  }
-  // A change that abandons writes also forgets this folder, until it has followed the new history.
-  return state_.is_folder_registered() ? Verdict::discard : Verdict::set_aside;
+    return Truth::no;
+  if (state_.is_foreign) return Truth::yes;
+  if (proof == Proof::unnamed) return guess_loss(range, epoch);
+  if (proof == Proof::given || !state_.options.rules.need_proof) return Truth::no;
+  if (proof == Proof::missing) return Truth::yes;
+  if (state_.shard().epoch < epoch) return std::nullopt;
+  return range.head.epoch < state_.shard().cut ? Truth::yes : Truth::unknown;
 }
 
-bool AbandonedWrites::begin(const Range& range, TimePoint now, Effects& out) {
+std::optional<Truth> AbandonedWrites::guess_loss(const Range& range, Epoch epoch) const {
+  const Epoch head = range.head.epoch;
+  Truth is_other_register = Truth::no;
+  if (range.after) {
+    is_other_register = unnamed::has_begun_era(range.after->epoch, head);
+  } else if (state_.options.rules.distrust_raised) {
+    is_other_register = unnamed::is_overruled(head, epoch);
+  }
+  if (is_other_register == Truth::yes) return Truth::yes;
+  const auto was_cut =
+      unnamed::was_replica_cut(*state_.topology, state_.shard(), head, epoch, state_.is_folder_registered());
+  return was_cut ? std::optional(std::max(*was_cut, is_other_register)) : std::nullopt;
+}
+
+bool AbandonedWrites::begin(const Range& range, bool is_precaution, TimePoint now, Effects& out) {
   if (now < retry_at_) return false;
   if (!range.after && range.part == Part::all && store_->room() < store_->bytes()) {
     fail("the disk has no room for a second copy", now, out);
@@ -41,6 +47,7 @@ bool AbandonedWrites::begin(const Range& range, TimePoint now, Effects& out) {
   }
   step_ = Step::due;
   range_ = range;
+  is_precaution_ = is_precaution;
   is_kept_ = false;
   is_first_ = true;
   has_more_records_ = !range.after;
@@ -53,7 +60,7 @@ void AbandonedWrites::end_turn(TimePoint now, Effects& out) {
   if (step_ == Step::due && has_more_records_ && !disk_.is_pending()) send_records(now, out);
   if (step_ != Step::due || has_more_records_) return;
   step_ = Step::finishing;
-  out.send(state_.log_address(), SetAsideWrites{is_first_, nullptr, log_after_});
+  out.send(state_.log_address(), SetAsideWrites{is_first_, nullptr, log_after_, is_precaution_});
 }
 
 void AbandonedWrites::send_records(TimePoint now, Effects& out) {

@@ -27,15 +27,15 @@ class AbandonedWrites {
     Part part = Part::all;  // of the whole copy
     bool operator==(const Range&) const = default;
   };
-  enum class Verdict : std::uint8_t { discard, await_topology, set_aside };
 
   AbandonedWrites(ReplicaState& state, std::shared_ptr<Store> store)
       : state_(state), store_(std::move(store)) {}
 
-  /// What must happen to `range` before the replica follows the primary of `epoch`.
-  Verdict judge(const Range& range, Proof proof, Epoch epoch) const;
+  /// Whether `range` has acknowledged writes that are lost if the replica now follows the primary of `epoch`.
+  /// Nothing until the topology has that epoch.
+  std::optional<Truth> would_lose(const Range& range, Proof proof, Epoch epoch) const;
   /// Starts to set it aside. The log must not change while is_active(). False if that is not possible now.
-  bool begin(const Range& range, TimePoint now, Effects& out);
+  bool begin(const Range& range, bool is_precaution, TimePoint now, Effects& out);
   void handle(const WritesSetAside& message, TimePoint now, Effects& out);
   /// Sends the next step, if one is due.
   void end_turn(TimePoint now, Effects& out);
@@ -49,6 +49,7 @@ class AbandonedWrites {
  private:
   enum class Step : std::uint8_t { idle, due, writing_records, finishing };
 
+  std::optional<Truth> guess_loss(const Range& range, Epoch epoch) const;
   void send_records(TimePoint now, Effects& out);
   void fail(const std::string& cause, TimePoint now, Effects& out);
 
@@ -58,6 +59,7 @@ class AbandonedWrites {
   Range range_;
   bool is_kept_ = false;  // `range_` is in a file
   bool is_first_ = true;  // no step has been sent
+  bool is_precaution_ = false;
   bool has_more_records_ = false;
   std::string next_key_;
   Position log_after_;

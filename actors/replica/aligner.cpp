@@ -84,9 +84,9 @@ void Aligner::replace_copy(Proof proof, TimePoint now, Effects& out) {
 
 /// N2 and R29. If not, the logs are compared again later.
 bool Aligner::may_discard(const AbandonedWrites::Range& range, Proof proof, TimePoint now, Effects& out) {
-  const auto verdict = abandoned_.judge(range, proof, core_.upstream.highest_epoch);
-  if (verdict == AbandonedWrites::Verdict::discard) return true;
-  if (verdict == AbandonedWrites::Verdict::set_aside && abandoned_.begin(range, now, out)) {
+  const auto loses = abandoned_.would_lose(range, proof, core_.upstream.highest_epoch);
+  if (loses == Truth::no) return true;
+  if (loses && abandoned_.begin(range, loses == Truth::unknown, now, out)) {
     core_.state.phase = ReplicaPhase::cutting;
     core_.upstream.aligned_epoch = Epoch{};
   } else {
@@ -140,15 +140,18 @@ bool Aligner::prepare_to_lead(TimePoint now, Effects& out) {
   const Topology& topology = *core_.state.topology;
   const EpochList epochs = core_.log.epochs();
   // Migrations from before format 9 are on no list, so only a cut tells that the register may lack them.
-  const bool is_cut = was_cut_since(topology, core_.state.shard(), core_.log.head().epoch) &&
-                      (epochs.empty() || topology.is_rebuilt);
-  if (!is_cut && has_registered_moves()) return true;
+  Truth has_other_moves = epochs.empty() || topology.is_rebuilt
+                              ? was_leader_cut(topology, core_.state.shard(), core_.log.head().epoch)
+                              : Truth::no;
+  if (!has_registered_moves()) has_other_moves = Truth::yes;
+  if (has_other_moves == Truth::no) return true;
   const bool has_foreign_tail = core_.log.has_foreign_tail();
   if (!has_foreign_tail && !may_hold_foreign_records(core_.state.copy, topology, core_.state.self.shard))
     return true;
   using Part = AbandonedWrites::Part;
   const Part part = has_foreign_tail ? Part::foreign_and_unapplied : Part::foreign;
-  if (may_discard({std::nullopt, core_.log.head(), part}, Proof::missing, now, out)) return true;
+  const Proof proof = has_other_moves == Truth::yes ? Proof::missing : Proof::unknown;
+  if (may_discard({std::nullopt, core_.log.head(), part}, proof, now, out)) return true;
   awaits_set_aside_ = !abandoned_.is_active();
   return false;
 }

@@ -7,6 +7,7 @@
 #include <optional>
 
 #include "actors/safety_rule.hpp"
+#include "messages/compat.hpp"
 #include "messages/reserved/epoch_list.hpp"
 #include "topology/cut.hpp"
 #include "topology/last_moves.hpp"
@@ -49,6 +50,23 @@ inline FormerVerdict judge_former_copy(const Topology& topology, ShardId shard, 
   if (current != nullptr) return FormerVerdict::ask_primary;
   return were_writes_moved(topology, shard, head, committed, epochs()) ? FormerVerdict::covered
                                                                        : FormerVerdict::unmoved;
+}
+
+/// Whether the primary serves in the shard's current epoch, and every in-sync replica follows it. `shard` is
+/// null if it was removed, and its records may then be in any other. `status_of` returns null for a silent
+/// copy.
+inline bool are_records_confirmed(const Topology& topology, const ShardInfo* shard,
+                                  const std::function<const MemberStatus*(NodeId, ShardId)>& status_of) {
+  const auto confirms = [&](const ShardInfo& one) {
+    const auto is_sound = [&](NodeId node) {
+      const MemberStatus* copy = status_of(node, one.id);
+      if (copy == nullptr || copy->epoch != one.epoch || !copy->damage.empty()) return false;
+      const compat::State state = compat::state_of(*copy);
+      return state != compat::State::damaged && (copy->ready || state == compat::State::read_only);
+    };
+    return !one.folders.empty() && is_sound(one.primary) && std::ranges::all_of(one.in_sync, is_sound);
+  };
+  return shard != nullptr ? confirms(*shard) : std::ranges::all_of(topology.shards, confirms);
 }
 
 /// Nothing: ask again later. `is_confirmed`: the copies that should have its records serve. `primary_lacks`

@@ -25,7 +25,7 @@ Proof proof_for_tail(Epoch common, const std::vector<EpochRange>& ours,
 }  // namespace
 
 Parting find_parting(const std::vector<EpochRange>& ours, Seq commit, const std::vector<EpochRange>& theirs) {
-  const Position head{ours.back().epoch, ours.back().last};
+  const Position head = head_of(ours);
   const bool has_names = !theirs.empty() && theirs.back().name != 0;
   Parting parting{last_common(ours, theirs)};
   if (!parting.common) {
@@ -34,11 +34,12 @@ Parting find_parting(const std::vector<EpochRange>& ours, Seq commit, const std:
                                return range.first <= commit && range.epoch >= theirs.front().epoch;
                              });
     parting.lacks_committed = is_unlisted || theirs.empty() || theirs.back().last < commit;
-    parting.proof = ours.back().name != 0 ? Proof::missing : Proof::unnamed;
+    const bool is_older = !parting.lacks_committed && has_unique_events(ours, theirs, commit) != Truth::yes;
+    parting.proof = ours.back().name == 0 ? Proof::unnamed : is_older ? Proof::unknown : Proof::missing;
   } else if (parting.common == head) {
     parting.proof = has_names ? Proof::given : Proof::unnamed;
   } else {
-    parting.lacks_committed = parting.common->seq < std::min(commit, head.seq);
+    parting.lacks_committed = has_unique_events(ours, theirs, commit) == Truth::yes;
     parting.proof =
         parting.lacks_committed ? Proof::missing : proof_for_tail(parting.common->epoch, ours, theirs);
   }

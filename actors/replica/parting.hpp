@@ -14,6 +14,7 @@ namespace dkv {
 enum class Proof : std::uint8_t {
   unnamed,  ///< the epochs in question have no names, so R29 decides
   given,    ///< the primary's history contains it, or ordinary failovers ended it before it was committed
+  unknown,  ///< nothing shows a loss, but it is older than the primary's list of epochs or of cuts
   missing,
 };
 

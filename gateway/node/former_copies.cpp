@@ -22,22 +22,6 @@ namespace {
 constexpr Duration kLongestReviewPause = 8s;
 constexpr std::chrono::seconds kReviewNodeTimeout{2};
 
-/// Whether the primary serves in the shard's current epoch, and every in-sync replica follows it.
-bool has_confirmed_copies(const ClusterView& view, const ShardInfo& shard) {
-  const auto is_sound = [&](NodeId node) {
-    const MemberStatus* copy = view.member(node, shard.id);
-    return copy != nullptr && copy->epoch == shard.epoch && !is_damaged(*copy) &&
-           (copy->ready || is_read_only(*copy));
-  };
-  return !shard.folders.empty() && is_sound(shard.primary) && std::ranges::all_of(shard.in_sync, is_sound);
-}
-
-/// `shard` is null if it was removed. Its records may then be in any other.
-bool are_records_confirmed(const ClusterView& view, const ShardInfo* shard) {
-  const auto confirms = [&](const ShardInfo& one) { return has_confirmed_copies(view, one); };
-  return shard != nullptr ? confirms(*shard) : std::ranges::all_of(view.topology->shards, confirms);
-}
-
 /// N7: whether the history of the shard's primary lacks this event. Nothing if the primary does not say.
 std::optional<bool> lacks(Observer& client, const ClusterView& view, const ShardInfo& shard, Position event) {
   const auto primary =
@@ -125,9 +109,11 @@ void FormerCopies::dispose_of(const std::filesystem::path& folder, Copy& copy, c
                                     ? FormerVerdict::unmoved
                                     : judge_former_copy(topology, id, copy.head, copy.committed, epochs);
   const auto primary_lacks = [&] { return lacks(client, view, *shard, copy.committed); };
+  const auto status_of = [&](NodeId node, ShardId of) { return view.member(node, of); };
   const std::optional<bool> must_keep =
-      copy.is_empty ? false
-                    : must_keep_former_copy(verdict, are_records_confirmed(view, shard), primary_lacks);
+      copy.is_empty
+          ? false
+          : must_keep_former_copy(verdict, are_records_confirmed(topology, shard, status_of), primary_lacks);
   if (!must_keep) {
     if (!std::exchange(copy.is_wait_logged, true))
       log(LogLevel::info, "the removed copy stays in " + folder.string() + " until the other copies serve");

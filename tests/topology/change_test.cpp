@@ -78,6 +78,18 @@ TEST_F(Change, EnablingFormat8DistrustsEarlierEpochs) {
   EXPECT_FALSE(may_hold_lost_writes(*next, kShard, Epoch{5}));
 }
 
+TEST_F(Change, EnablingFormat8KeepsTheVerdictOfErasIfAllFoldersAreRegistered) {
+  first_.version = 510;
+  first_.shards[0].epoch = Epoch{505};
+  first_.shards[0].folders = {{kPrimaryNode, 1}, {kReplicaNode, 2}};
+  TopologyChange enable{80, {}};
+  enable.layout = LayoutEdit{.nodes = first_.nodes, .seats = {}, .enables_format_9 = true};
+  const auto next = made(enable);
+  ASSERT_TRUE(next);
+  EXPECT_TRUE(may_hold_lost_writes(*next, kShard, Epoch{499}));
+  EXPECT_FALSE(may_hold_lost_writes(*next, kShard, Epoch{500}));
+}
+
 TEST_F(Change, AStartOfThePrimaryIsAnEpoch) {
   TopologyChange start = change();
   start.shards[0].begins_epoch = true;

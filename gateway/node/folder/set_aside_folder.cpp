@@ -14,6 +14,15 @@ namespace dkv {
 
 namespace {
 
+constexpr const char* kPrecaution =
+    "This is only a precaution, unless it follows a forced command, a repair, a salvage or a rollback";
+
+/// A copy without known damage, which was removed or replaced.
+bool is_precaution(const std::filesystem::path& folder) {
+  const std::string name = folder.filename().string();
+  return name.starts_with(DataFolder::kKeptPrefix) || name.starts_with("replaced-");
+}
+
 std::set<std::filesystem::path> set_aside_files_in(const std::filesystem::path& folder) {
   std::set<std::filesystem::path> files;
   std::error_code code;
@@ -65,11 +74,14 @@ void SetAsideFolder::collect() {
   const std::vector<std::string> before = problems();
   std::vector<std::string> found;
   for (const std::filesystem::path& file : files) {
-    found.push_back(
-        "a shard continued without writes that may have been acknowledged, and they were set aside. Delete "
-        "the "
-        "file once you have what you need. To read it, run on that node: distrikv export-set-aside " +
-        file.string());
+    const std::string what =
+        file.string().ends_with(kPrecautionSuffix)
+            ? std::string(kKeptFolder) + file.string() + ". " + kPrecaution
+            : "a shard continued without writes that may have been acknowledged, and they were set aside";
+    found.push_back(what +
+                    ". Delete the file once you have what you need. To read it, run on that node: distrikv "
+                    "export-set-aside " +
+                    file.string());
     if (std::ranges::find(before, found.back()) == before.end()) warn_(found.back());
   }
   for (const std::filesystem::path& kept : kept_folders_in(data, *shards)) {
@@ -77,7 +89,8 @@ void SetAsideFolder::collect() {
         std::filesystem::exists(kept / kDivergedFile, code)
             ? "a removed copy has another history than the cluster, as after a rollback of machines. Keys "
               "may be missing that only this copy has"
-            : std::string(kKeptFolder) + kept.string() + ". They may hold records that the cluster lacks";
+            : std::string(kKeptFolder) + kept.string() + ". They may hold records that the cluster lacks" +
+                  (is_precaution(kept) ? std::string(". ") + kPrecaution : "");
     found.push_back(what +
                     ". Delete the folder when you no longer need it. To read it, run on that node: distrikv "
                     "export --data " +

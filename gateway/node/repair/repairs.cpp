@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "actors/member/old_files.hpp"
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/disk_level.hpp"
 #include "gateway/node/folder/copy_markers.hpp"
@@ -56,9 +57,10 @@ void Repairs::tend(RepairHistory::Time now) {
   for (auto& [id, copy] : copies_) {
     const CopyHealth::State state = copy.health->poll();
     mark(copy, state);
-    if (state.is_history_cut) keep_old_folders(copy);
-    if (state.is_in_sync && state.damage.empty()) delete_old_folders(copy, "the rebuilt copy is in sync");
-    if (state.discards_old_files) delete_old_folders(copy, "the new copy needs the space");
+    const OldFiles old = judge_old_files(state);
+    if (old == OldFiles::keep) keep_old_folders(copy);
+    if (old == OldFiles::replaced) delete_old_folders(copy, "the rebuilt copy is in sync");
+    if (old == OldFiles::in_the_way) delete_old_folders(copy, "the new copy needs the space");
     copy.health->set_has_old_files(!copy.old_folders.empty());
     copy.is_approved = copy.is_approved && state.wants_rebuild;
     if (state.is_released) {

@@ -48,7 +48,7 @@ TEST(Parting, ACopyFromBeforeThePrimarysListHasNoProofButNoConflict) {
   const std::vector<EpochRange> theirs{named(300, 900, 900, 0), named(301, 901, 990, 77)};
   const Parting parting = find_parting({named(5, 1, 10, 55)}, Seq{10}, theirs);
   EXPECT_FALSE(parting.lacks_committed);
-  EXPECT_EQ(parting.proof, Proof::missing);
+  EXPECT_EQ(parting.proof, Proof::unknown);
   EXPECT_EQ(find_parting({named(5, 1, 10, 0)}, Seq{10}, theirs).proof, Proof::unnamed);
 }
 

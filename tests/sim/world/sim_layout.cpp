@@ -98,22 +98,25 @@ void SimWorld::review_former_copy(NodeId id, ShardId shard, const SimStore* stor
   const auto folder =
       std::ranges::find(old.contents, store, [](const Folder& one) { return one.store.get(); });
   if (folder == old.contents.end() || !node.told) return;
-  const auto serving_primary = [&](const ShardInfo& one) -> PrimaryActor* {
-    if (!nodes_.contains(one.primary) || !is_up(one.primary)) return nullptr;
-    const auto* member = dynamic_cast<MemberActor*>(actor({one.primary, Role::member, one.id}));
-    const bool serves = member != nullptr && member->holds_lease(now_at(one.primary));
-    return serves && member->primary()->published().epoch == one.epoch ? member->primary() : nullptr;
+  const auto member_at = [&](NodeId other, ShardId of) {
+    return nodes_.contains(other) ? dynamic_cast<MemberActor*>(actor({other, Role::member, of})) : nullptr;
   };
   const ShardInfo* info = node.told->find_shard(shard);
-  PrimaryActor* primary = info != nullptr ? serving_primary(*info) : nullptr;
-  const bool is_confirmed =
-      info != nullptr ? primary != nullptr : std::ranges::all_of(node.told->shards, serving_primary);
+  MemberStatus status;
+  const bool is_confirmed = are_records_confirmed(*node.told, info, [&](NodeId other, ShardId of) {
+    MemberActor* member = member_at(other, of);
+    if (member != nullptr) status = status_of(*member, now_at(other));
+    return member != nullptr ? &status : nullptr;
+  });
   const FormerCopy copy = read_former_copy(*folder);
   const FormerVerdict verdict = judge_former_copy(
       *node.told, shard, copy.head, copy.committed, [&] { return copy.epochs; },
       node.options.replica_rules.need_proof);
-  const auto must_keep = must_keep_former_copy(
-      verdict, is_confirmed, [&] { return primary->copy().reserved().epochs().excludes(copy.committed, 0); });
+  const auto must_keep = must_keep_former_copy(verdict, is_confirmed, [&]() -> std::optional<bool> {
+    PrimaryActor* primary = member_at(info->primary, shard)->primary();
+    if (primary == nullptr) return std::nullopt;
+    return primary->copy().reserved().epochs().excludes(copy.committed, 0);
+  });
   if (!must_keep) return at(now_ + 1s, [=, this] { review_former_copy(id, shard, store); });
   old.unproven += *must_keep && copy.head != Position{};
   if (*must_keep && is_of_other_history(*node.told, shard, verdict)) old.has_other_history = true;

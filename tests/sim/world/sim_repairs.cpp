@@ -1,6 +1,7 @@
 // Damage in a SimWorld, and what gateway/node/repair/repairs.cpp does about it.
 #include <algorithm>
 
+#include "actors/member/old_files.hpp"
 #include "messages/repair.hpp"
 #include "tests/sim/world/sim_world.hpp"
 
@@ -59,8 +60,9 @@ void SimWorld::tend_repairs(NodeId id) {
     OldFolders& old = node.old_folders[shard];
     if (state.needs_marker) node.folders.at(shard).marker = state.damage;
     if (node.folders.contains(shard)) node.folders.at(shard).is_salvaged = state.is_salvaged;
-    if (state.is_history_cut) old.kept += std::exchange(old.waiting, 0);
-    if ((state.is_in_sync && state.damage.empty()) || state.discards_old_files) {
+    if (const OldFiles verdict = judge_old_files(state); verdict == OldFiles::keep) {
+      old.kept += std::exchange(old.waiting, 0);
+    } else if (verdict != OldFiles::wait) {
       old.contents.resize(old.contents.size() - old.waiting);
       old.deleted += std::exchange(old.waiting, 0);
     }
