@@ -64,6 +64,10 @@ INSTANTIATE_TEST_SUITE_P(Healing, FailoverScenario, testing::ValuesIn(heal_scena
                          [](const auto& one) { return test_name_of(one.param.name); });
 INSTANTIATE_TEST_SUITE_P(Stops, FailoverScenario, testing::ValuesIn(stop_scenarios()),
                          [](const auto& one) { return test_name_of(one.param.name); });
+INSTANTIATE_TEST_SUITE_P(LostMigrations, FailoverScenario, testing::ValuesIn(lost_migration_scenarios()),
+                         [](const auto& one) { return test_name_of(one.param.name); });
+INSTANTIATE_TEST_SUITE_P(Unattended, FailoverScenario, testing::ValuesIn(unattended_scenarios()),
+                         [](const auto& one) { return test_name_of(one.param.name); });
 INSTANTIATE_TEST_SUITE_P(Moves, FailoverScenario, testing::ValuesIn(move_scenarios()),
                          [](const auto& one) { return test_name_of(one.param.name); });
 INSTANTIATE_TEST_SUITE_P(Backups, FailoverScenario, testing::ValuesIn(backup_scenarios()),

@@ -513,7 +513,7 @@ std::vector<const Scenario*> all_scenarios() {
         &command_scenarios(), &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios(),
         &damage_scenarios(), &read_error_scenarios(), &transaction_scenarios(), &lease_scenarios(),
         &full_disk_scenarios(), &volume_scenarios(), &history_scenarios(), &quota_scenarios(),
-        &heal_scenarios(), &stop_scenarios()}) {
+        &heal_scenarios(), &stop_scenarios(), &lost_migration_scenarios(), &unattended_scenarios()}) {
     for (const Scenario& one : *group) all.push_back(&one);
   }
   return all;

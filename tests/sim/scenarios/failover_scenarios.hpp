@@ -36,6 +36,9 @@ const std::vector<Scenario>& folder_scenarios();
 const std::vector<Scenario>& volume_scenarios();
 /// Of folders that are rolled back, and of registers that meet.
 const std::vector<Scenario>& history_scenarios();
+const std::vector<Scenario>& lost_migration_scenarios();
+/// Of ordinary faults that once needed an operator.
+const std::vector<Scenario>& unattended_scenarios();
 /// Of slots that move.
 const std::vector<Scenario>& move_scenarios();
 /// Of operators' commands.

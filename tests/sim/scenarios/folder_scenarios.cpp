@@ -227,7 +227,8 @@ void one_whole_copy_is_enough(FailoverCluster& cluster) {
   });
 }
 
-/// A is lost, B is in sync, and C, which is not, has a write more that was never acknowledged.
+/// A is lost, B is in sync, and C, which is not, has a write more that was never acknowledged. C runs a
+/// release that cannot send it.
 void shard_goes_on_with_the_longest_copy(FailoverCluster& cluster) {
   settle(cluster);
   cluster.set_cut(kC, kA, true, false, true);
@@ -238,6 +239,10 @@ void shard_goes_on_with_the_longest_copy(FailoverCluster& cluster) {
   for (const NodeId node : {kA, kB, kC}) cluster.world().crash(node);
   cluster.world().wipe_members(kA);
   cluster.world().heal();
+  cluster.world().intercept([](const Address&, const peer::Body& body, const auto& deliver) {
+    const auto* pull = std::get_if<peer::PullRequest>(&body);
+    if (pull == nullptr || (pull->request & kTailRequest) == 0) deliver();
+  });
   cluster.run_until("C leads, and the others are in sync again", 20s, [&] {
     return cluster.leader(kShard) == kC && in_sync(cluster, kA) && in_sync(cluster, kB);
   });
