@@ -75,19 +75,19 @@ struct OrdinaryRuns {
   ull count = 0;
   ull upgraded = 0;
   ull wiped = 0;
-  std::map<std::string, ull> exceptions;
+  std::map<std::string, ull> exceptions;  // of all runs
 
   void add(const FailoverResult& result) {
+    for (const std::string& exception : result.exceptions) ++exceptions[exception];
     if (!result.is_ordinary) return;
     ++count;
     upgraded += result.was_upgraded;
     wiped += result.wiped != 0;
-    for (const std::string& exception : result.exceptions) ++exceptions[exception];
   }
   void print(ull seeds) const {
     std::printf("%llu of %llu seeds had only ordinary faults: %llu with an upgrade, %llu with a wiped disk\n",
                 count, seeds, upgraded, wiped);
-    for (const auto& [exception, runs] : exceptions) std::printf("  in %llu, %s\n", runs, exception.c_str());
+    for (const auto& [exception, runs] : exceptions) std::printf("  known limit in %llu: %s\n", runs, exception.c_str());
   }
 };
 

@@ -2,10 +2,11 @@
 
 #include <algorithm>
 #include <charconv>
-#include <tuple>
 
 #include "actors/log/set_aside_file.hpp"
 #include "tests/sim/world/volumes.hpp"
+#include "topology/last_moves.hpp"
+#include "topology/members.hpp"
 
 namespace dkv::sim {
 
@@ -38,7 +39,7 @@ std::set<std::size_t> scan_unique_keys(Records&& records) {
 }
 
 /// In the copy as of its log's end, and in its files of abandoned writes.
-std::set<std::size_t> unique_keys_in(Folder folder) {
+std::set<std::size_t> unique_keys_in(Folder folder, Position* head = nullptr) {
   if (!folder.store || folder.store->importing()) return {};
   std::set<std::size_t> numbers = scan_unique_keys(*folder.store);
   const auto replay = [&](std::string_view, const FrameView& frame) {
@@ -52,12 +53,25 @@ std::set<std::size_t> unique_keys_in(Folder folder) {
   Stopwatch watch;
   Random random(1);
   Log log(std::make_unique<SimDisk>(folder.platter, watch, random), LogOptions{});
-  std::ignore = log.verify(
+  const auto survey = log.verify(
       std::nullopt, [](std::uint64_t) {}, replay);
+  if (survey && head != nullptr) *head = survey->end;
   for (const auto& [name, file] : folder.platter.files) {
     if (name.ends_with(kSetAsideSuffix)) find_unique_keys(file.content, numbers);
   }
   return numbers;
+}
+
+/// The known limit of N9. By a topology that some node has saved, `key` has left the shard after `head`, and
+/// while this replica was out of sync. It looks like any lagging replica, and applies the deletes.
+bool has_missed_migration(SimWorld& world, NodeId replica, ShardId shard, Position head,
+                          const std::string& key) {
+  return std::ranges::any_of(world.topology().nodes, [&](const NodeInfo& node) {
+    const TopologyPtr saved = world.topology_at(node.id);
+    if (!saved || saved->find_shard(shard) == nullptr || saved->owner_of(key) == shard) return false;
+    const LastMove& move = last_move_of(*saved, shard);
+    return !contains(move.holders, replica) && held_by(move, replica) <= head && head <= move.at;
+  });
 }
 
 }  // namespace
@@ -96,21 +110,27 @@ void UniqueWrites::excuse_moved(const Topology& accepted) {
 
 void UniqueWrites::on_rollback() {
   Numbers committed;
+  Numbers protected_writes;
   for (const NodeInfo& node : world_.topology().nodes) {
     if (world_.is_removed(node.id)) continue;
     const TopologyPtr known = world_.topology_at(node.id);
     for (const auto& [shard, folder] : world_.copy_of_folders(node.id)) {
-      const Numbers held = unique_keys_in(folder);
+      Position head;
+      const Numbers held = unique_keys_in(folder, &head);
       // The frame of a later write carries the commit position.
       for (const std::size_t number : held) {
         const Write& write = writes_.at(number);
         // Until a migration is complete, the destination's records are provisional.
         const bool is_owner = !known || known->owner_of(unique_key(number)) == shard;
-        if (is_owner && write.acknowledged_at < writes_.at(*held.rbegin()).sent_at) committed.insert(number);
+        if (!is_owner || write.acknowledged_at >= writes_.at(*held.rbegin()).sent_at) continue;
+        committed.insert(number);
+        if (!has_missed_migration(world_, node.id, shard, head, unique_key(number)))
+          protected_writes.insert(number);
       }
     }
   }
   std::erase_if(required_, [&](std::size_t number) { return !committed.contains(number); });
+  std::ranges::set_difference(required_, protected_writes, std::inserter(unprotected_, unprotected_.end()));
 }
 
 std::vector<std::string> UniqueWrites::judge(OldFolders old) {
@@ -126,6 +146,8 @@ std::vector<std::string> UniqueWrites::judge(OldFolders old) {
   }
   Numbers lost;
   std::ranges::set_difference(required_, found, std::inserter(lost, lost.end()));
+  if (std::erase_if(lost, [&](std::size_t number) { return unprotected_.contains(number); }) != 0)
+    cluster_.result().exceptions.insert("a rollback lost migrated keys that only an out-of-sync copy had");
   if (!lost.empty()) {
     const auto time = [&](std::size_t number) {
       return std::to_string(in_ms(writes_[number].acknowledged_at.time_since_epoch()));

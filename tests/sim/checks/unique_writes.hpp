@@ -41,6 +41,7 @@ class UniqueWrites {
   SimWorld& world_;
   std::vector<Write> writes_;  // by the number in the key
   Numbers required_;
+  Numbers unprotected_;  // only copies that were out of sync during their migration still had them
 };
 
 }  // namespace dkv::sim

@@ -79,7 +79,7 @@ struct FailoverResult {
   std::uint64_t forks = 0;  // rollbacks and forced promotions of a random run
   bool is_ordinary = false;  // it needed no operator, so it had to serve without some nodes and leave nothing
   bool was_upgraded = false;
-  std::set<std::string> exceptions;  // the known limits that those two checks met
+  std::set<std::string> exceptions;  // the known limits that the checks met
   std::vector<std::string> violations;
 };
 
