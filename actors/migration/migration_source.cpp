@@ -57,14 +57,23 @@ void MigrationSource::on_request(NodeId node, peer::SlotsRequest request, bool m
     return refuse(node, request, out);
   // R25: an outcome or a decision that moves would confirm the writes of its batch that stay here.
   if (request.wanted == peer::SlotsWanted::rest && state_.lacks_copies()) return refuse(node, request, out);
-  if (request.wanted == peer::SlotsWanted::rest && !hold_ && may_hold)
-    hold_ = Hold{destination, placement, state_.shard->change, state_.head, now + kMaxHold};
+  if (request.wanted == peer::SlotsWanted::rest && !hold_ && may_hold) begin_hold(destination, now, out);
   log_pins_[destination] = {request.from == Position{} ? state_.head.seq : request.from.seq, now};
   if (outbox_.has_answer_to(Topic::migration, name_of_request(node, request))) return;
   outbox_.cancel(Topic::migration, destination);
   Fetch& fetch = fetches_[destination];
   if (name_of_request(fetch.node, fetch.request) != name_of_request(node, request))
     fetch = {node, std::move(request)};
+}
+
+/// N9 recognizes a rolled-back replica by a log that ends before the hold. So even an idle shard must log an
+/// event now. Its list of epochs is one that changes nothing, and that all nodes know.
+void MigrationSource::begin_hold(ShardId destination, TimePoint now, Effects& out) {
+  if (const EpochList& epochs = state_.copy.reserved().epochs(); !epochs.empty() && rules_.log_hold) {
+    const std::string list = epochs.encode();
+    journal_.append({EventType::put, kEpochsKey, list}, out);
+  }
+  hold_ = Hold{destination, state_.topology->placement, state_.shard->change, state_.head, now + kMaxHold};
 }
 
 void MigrationSource::refuse(NodeId node, const peer::SlotsRequest& request, Effects& out) {

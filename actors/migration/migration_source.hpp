@@ -11,6 +11,7 @@
 #include <optional>
 #include <string>
 
+#include "actors/execution/journal.hpp"
 #include "actors/execution/primary_state.hpp"
 #include "actors/execution/read_errors.hpp"
 #include "actors/migration/move_rules.hpp"
@@ -20,8 +21,8 @@ namespace dkv {
 
 class MigrationSource {
  public:
-  MigrationSource(PrimaryState& state, Outbox& outbox, const MoveRules& rules)
-      : state_(state), outbox_(outbox), rules_(rules) {}
+  MigrationSource(PrimaryState& state, Journal& journal, Outbox& outbox, const MoveRules& rules)
+      : state_(state), journal_(journal), outbox_(outbox), rules_(rules) {}
 
   // Destinations. `committed` is the last committed event, and must end a frame.
 
@@ -95,9 +96,11 @@ class MigrationSource {
   void start_log_read(Fetch& fetch, Position committed, std::uint64_t& next_token, Effects& out) const;
   void pack_changes(const FrameView& frame, const peer::SlotsRequest& request, FramePacker& packer) const;
   Fetches::iterator find_fetch(std::uint64_t token);
+  void begin_hold(ShardId destination, TimePoint now, Effects& out);
   void refuse_fetches(Effects& out);
 
   PrimaryState& state_;
+  Journal& journal_;
   Outbox& outbox_;
   MoveRules rules_;
   Fetches fetches_;

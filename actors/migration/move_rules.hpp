@@ -21,6 +21,7 @@ struct MoveRules {
   SafetyRule owner_expires{};    // M14: only the shard that owns a record expires it
   SafetyRule same_expiry{};      // M15: a late reply does not extend a time to live
   SafetyRule unseen_is_gap{};    // M16: a watch that never saw a removed shard gets a gap
+  SafetyRule log_hold{};         // N9: the source logs an event when it holds the slots
 };
 
 }  // namespace dkv

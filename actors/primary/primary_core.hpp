@@ -35,7 +35,7 @@ struct PrimaryCore {
   ReplicaTracker replicas;
   Executor executor;
   ShardQuotas quotas{state, executor, commits, options.quotas};
-  MigrationSource migration{state, commits, options.moves};
+  MigrationSource migration{state, commits, commits, options.moves};
   Authority authority{state, migration};
 };
 

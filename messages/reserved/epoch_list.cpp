@@ -73,7 +73,9 @@ std::uint64_t EpochList::name_of(Epoch epoch) const {
 
 bool EpochList::has_other_moves_after(Position position) const {
   return std::ranges::any_of(epochs_, [&](const NamedEpoch& one) {
-    return one.has_other_moves && one.epoch > position.epoch && one.after != position;
+    // The current primary has saved the records of that position (N8). An earlier one may have lost its file.
+    const bool is_saved = one.after == position && &one == &epochs_.back();
+    return one.has_other_moves && one.epoch > position.epoch && !is_saved;
   });
 }
 

@@ -25,10 +25,11 @@ TEST(EpochList, RemembersALostMoveThroughLaterEpochs) {
   EpochList list = two_named_epochs();
   EXPECT_FALSE(list.has_other_moves_after({}));
   list.add({Epoch{11}, 111, event_at(9, 40), true, Epoch{10}, true});
+  EXPECT_FALSE(list.has_other_moves_after(event_at(9, 40)));
   list.add({Epoch{12}, 122, event_at(11, 50)});
   EXPECT_EQ(EpochList::decode(list.encode()), list);
   EXPECT_TRUE(list.has_other_moves_after(event_at(9, 39)));
-  EXPECT_FALSE(list.has_other_moves_after(event_at(9, 40)));
+  EXPECT_TRUE(list.has_other_moves_after(event_at(9, 40)));
   EXPECT_FALSE(list.has_other_moves_after(event_at(11, 41)));
 }
 

@@ -156,6 +156,54 @@ void lagging_replica_keeps_records_of_lost_slots(FailoverCluster& cluster) {
   fork.require(!keys_set_aside(cluster, kB, kShard).empty(), "B has given up records that no shard has");
 }
 
+/// The same, but B is level with A and saves nothing. A second rollback takes A's file, and returns its
+/// records.
+void second_rollback_takes_the_saved_records(FailoverCluster& cluster) {
+  constexpr NodeId kKeeper{5};
+  Fork fork(cluster);
+  fork.snapshot();
+  fork.command(kC, {rpc::ControlAction::raise_epochs, "", "", {}, kFirstRaisedVersion});
+  fork.await_leader();
+  fork.empty_first_shard();
+  cluster.cut_off(kC, true);
+  fork.roll_back({kA, kB, kFourth, kKeeper});
+  fork.await_leader();
+  fork.write(10);
+  cluster.run_for(1s);
+  fork.snapshot();
+  cluster.cut_off(kC, false);
+  fork.await("A saves its records", [&] { return !keys_set_aside(cluster, kA, kShard).empty(); });
+  cluster.run_for(3s);
+  fork.roll_back({kA});
+  fork.reunite();
+}
+
+/// Nothing is written between the snapshot and the migration, so B's log does not end before it.
+void idle_source_and_destination_are_rolled_back(FailoverCluster& cluster) {
+  Fork fork(cluster);
+  cluster.set_goal(cluster.newest()->slots, kC);  // with its first placement, a shard logs its slots
+  cluster.run_for(1s);
+  fork.write(10);
+  cluster.run_for(1s);
+  fork.snapshot();
+  fork.empty_first_shard();
+  fork.roll_back({kB, kC, kFourth});
+  fork.reunite();
+}
+
+/// A known limit. B has the last copy of the records, but looks like any replica that was down.
+void replica_that_missed_the_migration_applies_it(FailoverCluster& cluster) {
+  Fork fork(cluster);
+  fork.snapshot();
+  fork.write(10);
+  cluster.crash(kB);
+  fork.await("B is dropped", [&] { return !in_sync(cluster, kB); });
+  fork.empty_first_shard();
+  fork.roll_back({kC, kFourth});
+  fork.reunite();
+  fork.require(!cluster.result().exceptions.empty(), "the check has not met the limit");
+}
+
 /// The slots leave while B leads without the last writes. Topology format 7 records neither cut nor
 /// migration.
 void second_forced_primary_saves_its_records(FailoverCluster& cluster) {
@@ -220,6 +268,11 @@ const std::vector<Scenario>& lost_migration_scenarios() {
                     rolled_back_replica_has_missed_the_last_migration),
       on_two_shards("lagging-replica-keeps-records-of-lost-slots",
                     lagging_replica_keeps_records_of_lost_slots),
+      on_two_shards("second-rollback-takes-the-saved-records", second_rollback_takes_the_saved_records),
+      on_two_shards("idle-source-and-destination-are-rolled-back",
+                    idle_source_and_destination_are_rolled_back),
+      on_two_shards("replica-that-missed-the-migration-applies-it",
+                    replica_that_missed_the_migration_applies_it),
       {.name = "second-forced-primary-saves-its-records",
        .script = second_forced_primary_saves_its_records,
        .keepers = 1,
