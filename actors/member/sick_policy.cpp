@@ -221,9 +221,14 @@ bool SickPolicy::allows_return(NodeId node, TimePoint now) const {
 }
 
 void SickPolicy::review_own_disk(TimePoint now, Effects& out) {
-  if (!view_.has_hung_disk(now) || !view_.rules.leave_sick_disk) {
+  // A log that cannot take its last frame never drains, so a handover would fail.
+  const bool is_blocked = primary_.log_blocked_for(now) >= view_.timing.grace;
+  if (!(is_blocked || view_.has_hung_disk(now)) || !view_.rules.leave_sick_disk) {
     is_hung_ = false;
-  } else if (!is_hung_ && backoff_.allows_move(now)) {
+  } else if (!is_hung_ && is_blocked && may_spare(view_.self.node, true, now)) {
+    is_hung_ = true;
+    view_.log(LogLevel::warning, "this node's log has no space left: pausing heartbeats", out);
+  } else if (!is_hung_ && view_.has_hung_disk(now) && backoff_.allows_move(now)) {
     is_hung_ = std::ranges::any_of(view_.shard->in_sync, [&](NodeId node) {
       return in_sync_.can_succeed(node, now) && !condition_of(node, now).is_busy;
     });

@@ -79,6 +79,10 @@ class PrimaryActor : public Actor {
   bool moves(TimePoint now) const { return core_.authority.may_serve() && core_.commits.moves(now); }
   /// The next commit waits for the local log, and for no replica.
   bool waits_for_own_log() const;
+  /// How long nothing has committed, if the log has a frame that its full disk does not take. Otherwise zero.
+  Duration log_blocked_for(TimePoint now) const {
+    return core_.commits.log_problem().empty() ? Duration{} : now - core_.commits.progressed_at();
+  }
   /// The next commit waits for this replica.
   bool waits_for(NodeId node) const;
   /// Every request has been committed and answered.

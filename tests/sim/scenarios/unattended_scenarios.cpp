@@ -92,6 +92,14 @@ void copy_dies_during_a_survey(FailoverCluster& cluster) {
   wait_for_leader(cluster, kB);
 }
 
+/// Another program takes the last free space, so the primary cannot finish its writes for a handover.
+void primary_with_a_blocked_log_gives_way(FailoverCluster& cluster) {
+  settle_at_newest_format(cluster);
+  cluster.world().heal({{kA, Absence::full}});
+  cluster.put(kA, "key-1", std::string(10'000, 'v'));
+  cluster.run_until("a replica leads", 6s, [&] { return cluster.leader(kShard) > kA; });
+}
+
 // ---- nothing is left
 
 /// Before format 8, the raised epochs look like a forced promotion. A lone copy cannot rule that out.
@@ -158,6 +166,7 @@ const std::vector<Scenario>& unattended_scenarios() {
        3},
       {"rolled-back-replica-waits-for-the-primary", rolled_back_replica_waits_for_the_primary, 3},
       {"copy-dies-during-a-survey", copy_dies_during_a_survey},
+      {"primary-with-a-blocked-log-gives-way", primary_with_a_blocked_log_gives_way, 3},
       on_two_shards("epochs-are-raised-during-a-migration", epochs_are_raised_during_a_migration),
       on_two_shards("epochs-of-lone-copies-are-raised-during-a-migration",
                     epochs_are_raised_during_a_migration, 1),
