@@ -1,6 +1,7 @@
 #include "gateway/client/dispatcher.hpp"
 
 #include <algorithm>
+#include <set>
 
 #include "topology/codec.hpp"
 
@@ -20,7 +21,27 @@ Dispatcher::Dispatcher(ClientOptions options, std::shared_ptr<NewestTopology> ne
               reinterpret_cast<std::uintptr_t>(this)) {}
 
 Ticket Dispatcher::submit(std::span<const Operation> operations, CallOptions how, bool atomic) {
+  if (!how.wait && must_wait(operations)) {
+    const bool is_fixed = cluster_.silence_limit() == Clock::duration{};
+    const Time until = is_fixed ? Clock::now() + options_.deadline : Time::max();
+    while (must_wait(operations) && Clock::now() < until) turn(until);
+  }
   return start(operations, std::move(how), atomic, PendingBatches::Storage::copied);
+}
+
+/// At the limit, each shard may still have one flight, because a dead shard may hold all the others.
+bool Dispatcher::must_wait(std::span<const Operation> operations) {
+  if (flights_.size() + sender_.unrouted() + guarded_.size() < options_.max_in_flight) return false;
+  if (operations.size() == 1 && is_on_lease(operations.front().code)) return false;
+  const RouteTable* routes = cluster_.topology().routes();
+  if (routes == nullptr || guarded_.size() >= options_.max_in_flight) return true;
+  std::set<Target> targets;
+  for (const Operation& operation : operations) {
+    if (operation.is_prefix) return true;  // it may need any shard
+    const Route& route = routes->route_of(operation.key);
+    targets.insert({route.primary, route.shard});
+  }
+  return std::ranges::any_of(targets, [this](const Target& target) { return flights_.has_any(target); });
 }
 
 Ticket Dispatcher::resume(std::span<const Operation> operations, CallOptions how,
@@ -47,8 +68,7 @@ std::vector<OperationResult> Dispatcher::execute(std::span<const Operation> oper
 
 Ticket Dispatcher::start(std::span<const Operation> operations, CallOptions how, bool atomic,
                          PendingBatches::Storage storage) {
-  while (flights_.size() + sender_.unrouted() + guarded_.size() >= options_.max_in_flight || batches_.is_full())
-    turn(Clock::now() + std::chrono::hours(1));
+  while (batches_.is_full()) turn(Clock::now() + std::chrono::hours(1));
   Batch& batch = batches_.open(operations, std::move(how), atomic, storage);
   const Ticket ticket = batch.ticket;
   if (batch.wait) first_contact_.add(ticket);

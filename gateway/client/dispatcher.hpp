@@ -2,7 +2,7 @@
 // timers that concern them. While a reply is late, or after a refusal, it asks the nodes in turn for a newer
 // topology.
 //
-// One thread only. Limits: ClientOptions::max_in_flight flights.
+// One thread only. Limits: ClientOptions::max_in_flight flights of submit(), and one more for each shard.
 #pragma once
 
 #include <optional>
@@ -36,7 +36,7 @@ class Dispatcher {
   GuardQueue& guarded() { return guarded_; }
 
   /// Starts a batch; keys and values are copied. It leaves with the next flush() or turn(), or earlier.
-  /// Waits while too many flights are on their way.
+  /// Waits while too many flights are on their way, unless the batch is a wait or concerns a lease.
   Ticket submit(std::span<const Operation> operations, CallOptions how, bool atomic = false);
   /// Like submit(), for a plain batch to which the local node has given `results`. It retries what they ask
   /// for. Their values have been reserved already.
@@ -78,6 +78,7 @@ class Dispatcher {
  private:
   Ticket start(std::span<const Operation> operations, CallOptions how, bool atomic,
                PendingBatches::Storage storage);
+  bool must_wait(std::span<const Operation> operations);
   Time next_expiry() const;
   void check_first_waits(Time now);
   void ask_for_topology(Time now);

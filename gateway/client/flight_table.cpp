@@ -46,6 +46,17 @@ bool FlightTable::has_recent(Peer peer, bool writes) const {
   return false;
 }
 
+bool FlightTable::has_any(const Target& target) const {
+  const auto goes_there = [&](const auto& entry) {
+    const Flight& flight = entry.second;
+    if (flight.shares.empty()) return false;
+    const ShardId shard = flight.shares.front().target.value_or(Target{}).shard;
+    return shard == ShardId{} ? flight.peer == target.peer : shard == target.shard;
+  };
+  return std::any_of(current_.rbegin(), current_.rend(), goes_there) ||
+         std::ranges::any_of(overdue_, goes_there);
+}
+
 bool FlightTable::has_repeatable(const Batch& batch, Peer peer) const {
   for (const Flights* flights : {&current_, &overdue_}) {
     for (const std::uint64_t id : batch.flights) {

@@ -100,6 +100,8 @@ class FlightTable {
   std::optional<Peer> only_peer() const;
   /// Whether one of the newest few flights carries operations of this kind to the peer.
   bool has_recent(Peer peer, bool writes) const;
+  /// Whether a flight that is not parked goes to the shard at any node, or to all shards of the peer.
+  bool has_any(const Target& target) const;
   /// Whether the batch has a repeatable flight to the peer. Other flights may stay until the deadline.
   bool has_repeatable(const Batch& batch, Peer peer) const;
 

@@ -42,9 +42,14 @@ void Recovery::expire_flights(Time now) {
     const bool unsent = transport_.withdraw(flight.peer, id);
     cluster_.set_problem(unsent ? transport_.obstacle(flight.peer)
                                 : "no answer from " + transport_.endpoint(flight.peer));
-    if (!flight.has_operations()) return true;
-    cluster_.topology().want();
+    const bool is_probe = flight.type == rpc::Type::topology && !cluster_.is_local(flight.peer);
+    if (!flight.has_operations() && !is_probe) return true;
     const bool is_moving = transport_.measure(flight.peer).is_moving(now);
+    if (is_probe) {
+      if (!is_moving && transport_.newest_answer(flight.peer) < id) transport_.note_silence(flight.peer);
+      return true;
+    }
+    cluster_.topology().want();
     if (!is_moving) transport_.note_silence(flight.peer);
     if (!unsent && may_linger && (!flight.is_repeatable() || is_moving)) return false;
     retry(flight, unsent);
@@ -155,6 +160,11 @@ bool Recovery::abandon(std::uint64_t id, const Flight& flight, Batch& batch) {
   const std::string silence = "no answer from " + transport_.endpoint(flight.peer) + " in time";
   const Error why = unsent ? cluster_.obstacle(flight.peer)
                            : Error{Errc::unavailable, earlier_refusal(batch, flight.peer).value_or(silence)};
+  // A caller that cancels early never sees a try time end. A wait is unanswered at a healthy node too.
+  if (!batch.wait && !cluster_.is_local(flight.peer)) {
+    cluster_.topology().probe(flight.peer);
+    if (transport_.is_silent(flight.peer)) cluster_.topology().want();  // the shard may have a new primary
+  }
   bool is_shared = false;
   for (const Share& share : flight.shares) {
     if (share.ticket == batch.ticket) {

@@ -34,6 +34,8 @@ constexpr auto kReconnectPause = 100ms;
 // For the answer that identifies a node, and for the last answers on a connection that is being replaced.
 constexpr auto kAnswerTimeout = 3s;
 constexpr auto kUnreachableFor = 1s;
+// Further operations wait here and are withdrawn in time, or the node would get every retry when it returns.
+constexpr std::size_t kMaxSentInSilence = 64;
 // Below this size a copy is cheaper than sharing the buffer with libzmq's I/O thread.
 constexpr std::size_t kZeroCopyBytes = std::size_t{16} << 10;
 
@@ -86,6 +88,7 @@ struct Transport::Connection {
 
   std::string endpoint;
   bool is_local = false;  // it has no socket
+  bool spares_silent_node = false;  // not among nodes, where a probe would delay unrelated callers
   Destination destination;
   Time connected_at{};
   Time check_name_at{};
@@ -102,6 +105,7 @@ struct Transport::Connection {
   bool is_member = false;                // a topology has had this address
   bool has_answered = false;             // ever
   bool is_silent = false;
+  std::size_t sent_in_silence = 0;  // on this socket
   std::uint64_t newest_answer = 0;
   TransferMeter meter;
   Time next_sample{};
@@ -116,6 +120,7 @@ struct Transport::Connection {
     return socket ? is_writable(*socket) : dialer && dialer->is_connected();
   }
   bool permits(Membership required) const {
+    if (required == Membership::confirmed && sent_in_silence >= kMaxSentInSilence) return false;
     return socket && !replace_by && membership.value_or(Membership::foreign) >= required;
   }
   bool is_closed() const { return !socket && !dialer; }
@@ -150,7 +155,7 @@ struct Transport::Connection {
     meter = {};
     membership.reset();
     replace_by.reset();
-    unanswered = 0;
+    unanswered = sent_in_silence = 0;
     next_step = reopen_at;
     lost_upto = last_id;
     carried_over.clear();
@@ -210,6 +215,7 @@ struct Transport::Connection {
   bool try_send(zmq::message_t& message) {
     if (zmq_msg_send(message.handle(), socket->handle(), ZMQ_DONTWAIT) < 0) return false;
     ++unanswered;
+    if (is_silent && spares_silent_node) ++sent_in_silence;
     return true;
   }
 
@@ -228,6 +234,8 @@ struct Transport::Connection {
     if (unanswered > 0) --unanswered;
     has_answered = true;
     is_silent = false;
+    // If only one of its shards is silent, the next probe must not wait for this one's timeout.
+    if (std::exchange(sent_in_silence, 0) >= kMaxSentInSilence) next_step = {};
     if (!message.more()) return true;
     while (message.more() && socket->recv(message, zmq::recv_flags::dontwait)) {
     }
@@ -343,6 +351,7 @@ Result<Peer> Transport::peer(const std::string& endpoint) {
   const Peer number{state_->connections.size()};
   Connection& connection = state_->connections.emplace_back();
   connection.endpoint = endpoint;
+  connection.spares_silent_node = state_->local == nullptr;
   connection.destination = Destination(endpoint);
   state_->numbers.emplace(endpoint, number);
   return number;
