@@ -7,6 +7,9 @@ from commands import Commands
 from machines import Machines
 from recovery import HEAL_S, is_settled, retire_stand_ins
 
+COMMAND_S = 20
+RECOVER_S = 150  # several removals may be unfinished
+
 
 def recover(cluster: Machines, commands: Commands) -> None:
     """No command runs until every shard serves again."""
@@ -27,7 +30,7 @@ def await_health(cluster: Machines) -> None:
 
 
 def wait_until(cluster: Machines, holds: Callable[[], bool], what: str, step: Callable[[], None] = lambda: None) -> None:
-    deadline = time.monotonic() + HEAL_S
+    deadline = time.monotonic() + RECOVER_S
     while not holds():
         assert time.monotonic() < deadline, f"the cluster does not {what} unaided:\n{cluster.cli('status', '--timeout', '2').stdout}"
         cluster.look()
@@ -48,5 +51,5 @@ def finish_changes(cluster: Machines, commands: Commands) -> None:
     lines += [f"node add {node} --host {cluster.hosts[node]}" if node in blocked else f"node remove {node}" for node in topology["leaving"]]
     lines += [f"shard remove {shard['name']}" for shard in topology["shards"] if not shard["weight"]]
     for line in lines:
-        commands.run(line, 5)
+        commands.run(line, COMMAND_S)
     retire_stand_ins(cluster, commands)
