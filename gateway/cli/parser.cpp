@@ -166,6 +166,22 @@ int report_no_command(const CLI::App& at, const std::vector<std::string>& words)
   return refuse_usage(problem + list_commands(at));
 }
 
+/// The arguments, apart from the global options and their values.
+std::vector<std::string> without_globals(const CLI::App& app, int argc, char** argv) {
+  std::vector<std::string> words;
+  for (int i = 1; i < argc; ++i) {
+    const std::string word = argv[i];
+    const std::string name = word.substr(0, word.find('='));
+    const CLI::Option* option = name.starts_with("--") ? app.get_option_no_throw(name) : nullptr;
+    if (option == nullptr) {
+      words.push_back(word);
+    } else if (name == word && option->get_items_expected_min() > 0) {
+      ++i;
+    }
+  }
+  return words;
+}
+
 /// `distrikv help [COMMAND...]`. Ignores options, and the arguments of the command.
 int print_help(CLI::App& app, const std::vector<std::string>& words) {
   CLI::App* at = &app;
@@ -238,7 +254,8 @@ int parse_and_run(const Commands& commands, int argc, char** argv) {
   app.require_subcommand(1)->footer(footer_of(kProgramHelp));
   declare_globals(app, options, Globals::all);
   declare_commands(app, commands, options, chosen);
-  if (argc > 1 && std::string_view(argv[1]) == "help") return print_help(app, std::vector<std::string>(argv + 2, argv + argc));
+  if (const auto words = without_globals(app, argc, argv); !words.empty() && words.front() == "help")
+    return print_help(app, std::vector<std::string>(words.begin() + 1, words.end()));
   try {
     refuse_empty_options(argc, argv);
     parse_words(app, commands, argc, argv);

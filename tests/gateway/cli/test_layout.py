@@ -95,6 +95,12 @@ class LayoutTest(ScriptedTest):
             self.expect(shown, 0, " ".join(["Usage: distrikv", *command, "[OPTIONS]"]))
             self.assertEqual(shown.stdout, self.distrikv(*command, "--help", ask=()).stdout)
 
+    def test_global_options_may_precede_help(self):
+        node = self.cluster.nodes["alpha"].endpoint
+        for words in ["--node", node, "help"], [f"--node={node}", "--json", "help"], ["help", "--node", node]:
+            self.expect(self.distrikv(*words, "restore", ask=()), 0, "Usage: distrikv restore")
+        self.expect(self.distrikv("--topology", "help", "restore", ask=()), 2, "DIR is required")
+
     def test_enable_takes_dry_run_on_either_side_of_a_feature(self):
         for arguments, action in (["--dry-run"], 30), (["--dry-run", "resilience"], 26), (["transactions", "--dry-run"], 25):
             self.assertEqual(self.asked("enable", *arguments), [action, "", "", [], 0, True])
