@@ -96,6 +96,7 @@ struct CivilTime {
   std::int64_t milliseconds = 0;
   std::optional<int> utc_offset_s{};
   std::string abbreviation{};
+  bool has_dash_after_date = false;  // "2026-03-01-05:00" may end in an offset or in a time of day
 
   bool has_zone() const { return utc_offset_s || !abbreviation.empty(); }
 };
@@ -198,6 +199,7 @@ std::optional<CivilTime> read_civil_time(TimeScanner in) {
     const bool has_date = read(read_numeric_date) || read(read_named_date);
     if (has_weekday && !has_date) return std::nullopt;
     const bool names_day = has_date || read(read_relative_day);
+    time.has_dash_after_date = in.rest().starts_with('-');
     if (has_date) in.skip_one_of("t:_");
     in.take(", \t");
     in.skip("at ");
@@ -273,6 +275,11 @@ Result<std::int64_t> resolve_civil_time(CivilTime time, const TimeContext& conte
   const auto ask_for_offset = [](const std::string& why) {
     return Error{Errc::bad_request, why + ": give the offset from UTC, such as +02:00, or Z for UTC"};
   };
+  // Where a time of day needs a zone, it can only be an offset, if there is such a one.
+  constexpr int kLowestOffsetS = -12 * 3600;
+  if (time.has_dash_after_date && (context.fills_in || time.utc_offset_s < kLowestOffsetS))
+    return Error{Errc::bad_request,
+                 "is ambiguous: put T or a space before the time of day, as in 2026-03-01T14:30"};
   if (!context.fills_in) {
     if (time.year == CivilTime::kMissing) return Error{Errc::bad_request, "needs a date with a year"};
     if (time.has_clock && !time.has_zone()) return ask_for_offset("has no time zone");

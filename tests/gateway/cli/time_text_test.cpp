@@ -129,6 +129,16 @@ TEST_F(TimeText, NeverGuesses) {
     EXPECT_TRUE(says(read(text), why)) << text << ": " << read(text);
 }
 
+TEST_F(TimeText, ATimeOfDayAfterADashIsNotTakenForAnOffset) {
+  for (const char* text :
+       {"2026-06-29-14:30", "2026-06-29-09:30", "2026-06-29-0930", "29-Jun-2026-14", "yesterday-14:30"})
+    EXPECT_TRUE(says(read(text), "put T or a space")) << text << ": " << read(text);
+  EXPECT_TRUE(says(read("2026-06-29-14:30", kSentToANode), "put T or a space"));
+  EXPECT_EQ(read("2026-06-29-05:00", kSentToANode), "1782709200000");
+  for (const char* text : {"2026-06-29 -05:00", "2026-06-29T00:00-05:00"})
+    EXPECT_EQ(read(text), "1782709200000") << text;
+}
+
 TEST_F(TimeText, AnExpiryIsNeverLocalByDefault) {
   set_zone("IST-5:30");
   const auto expiry = [](const char* text) { return read_expiry(text, kTestNowMs / 1000, true); };
