@@ -78,6 +78,7 @@ constexpr FindingKind kFindingKinds[] = {
     {FindingCode::thread_full, "thread_full", Severity::notice},
     {FindingCode::space_unused, "space_unused", Severity::notice},
     {FindingCode::quota_uncounted, "quota_uncounted", Severity::notice},
+    {FindingCode::mixed_releases, "mixed_releases", Severity::notice},
     {FindingCode::features_off, "features_off", Severity::notice},
     {FindingCode::one_copy_writes, "one_copy_writes", Severity::notice},
 };

@@ -85,6 +85,7 @@ enum class FindingCode : std::uint8_t {
   thread_full,
   space_unused,
   quota_uncounted,
+  mixed_releases,
   features_off,
   one_copy_writes,
 };

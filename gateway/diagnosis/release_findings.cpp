@@ -1,6 +1,7 @@
 #include "gateway/diagnosis/release_findings.hpp"
 
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <string>
 
@@ -31,12 +32,34 @@ Finding outdated_node_problem(const std::string& node, const ReleaseNumber& rele
                        .risk = Risk::lasting}}};
 }
 
-std::optional<Finding> enable_advice(const ClusterView& view) {
+std::optional<Finding> mixed_releases_notice(const ClusterView& view) {
+  std::map<ReleaseNumber, std::vector<std::string>> nodes;
+  for (const Answer& answer : view.answers) {
+    if (!answer.status) continue;
+    if (const auto release = parse_release(answer.status->version))
+      nodes[*release].push_back(answer.node->name);
+  }
+  if (nodes.size() < 2) return {};
+  std::string releases;
+  for (const auto& [release, names] : nodes)
+    releases.append(releases.empty() ? "" : "; ")
+        .append(to_string(release))
+        .append(" on ")
+        .append(list(names));
+  Finding finding{.code = FindingCode::mixed_releases,
+                  .what = "The nodes run different releases: " + releases + ".",
+                  .actions = {{"Finish the upgrade, one node at a time."}}};
+  if (!view.topology->format_9 && nodes.begin()->first < kReleaseWithHistories)
+    finding.impact = {"The new features cannot be enabled yet."};
+  return finding;
+}
+
+std::optional<Finding> enable_advice(const ClusterView& view, bool is_mixed) {
   const Topology& topology = *view.topology;
   const auto is_upgraded = [](const Answer& answer) {
     return answer.status && runs_at_least(*answer.status, kReleaseWithHistories);
   };
-  if (!topology.format_9 && std::ranges::all_of(view.answers, is_upgraded)) {
+  if (!topology.format_9 && !is_mixed && std::ranges::all_of(view.answers, is_upgraded)) {
     Finding finding{.code = FindingCode::features_off,
                     .what = "All nodes are upgraded, but the new features are off.",
                     .actions = {{.text = "Enabling them rules out a downgrade. To enable them, run:",
@@ -65,8 +88,10 @@ void add_release_findings(const ClusterView& view, Diagnosis& diagnosis) {
     if (required && answer.status && !runs_at_least(*answer.status, *required))
       diagnosis.add(outdated_node_problem(answer.node->name, *required));
   }
+  const std::optional<Finding> mixed = mixed_releases_notice(view);
+  if (mixed) diagnosis.add(*mixed);
   if (diagnosis.has_problems()) return;
-  if (auto advice = enable_advice(view)) diagnosis.add(std::move(*advice));
+  if (auto advice = enable_advice(view, mixed.has_value())) diagnosis.add(std::move(*advice));
 }
 
 }  // namespace dkv

@@ -15,6 +15,7 @@
 #include "gateway/diagnosis/moves.hpp"
 #include "messages/compat.hpp"
 #include "messages/compat_requests.hpp"
+#include "messages/release_number.hpp"
 #include "topology/fills.hpp"
 #include "topology/members.hpp"
 #include "topology/plan/plan.hpp"
@@ -117,11 +118,15 @@ std::string sequel_of(const Topology& topology, const rpc::Control& command) {
          " is filling; it can take over once it is in sync";
 }
 
-/// Describes the releases that lack a form of `enable`. Null for other commands.
-const char* release_without(rpc::ControlAction action) {
-  if (action == rpc::ControlAction::enable_transactions) return "without transactions";
-  if (action == rpc::ControlAction::enable_resilience) return "before 0.3.0";
-  return action == rpc::ControlAction::enable_all ? "before 0.4.0" : nullptr;
+/// The release whose features a form of `enable` turns on. Nothing for other commands.
+std::optional<ReleaseNumber> release_enabled_by(rpc::ControlAction action) {
+  if (action == rpc::ControlAction::enable_transactions) return kReleaseWithTransactions;
+  if (action == rpc::ControlAction::enable_resilience) return kReleaseWithResilience;
+  return action == rpc::ControlAction::enable_all ? std::optional(kReleaseWithHistories) : std::nullopt;
+}
+
+std::string upgrade_request(const std::string& node, const ReleaseNumber& release) {
+  return node + " runs a release before " + to_string(release) + ". Upgrade every node";
 }
 
 /// Sends a command to one node until that fails, then to another.
@@ -130,8 +135,9 @@ class Sender {
   explicit Sender(ClientOptions options) : seeds_(options.seeds), client_(std::move(options)) {}
 
   Result<std::string> send(Client& observer, const rpc::Control& command) {
+    const auto release = release_enabled_by(command.action);
     if (node_.empty()) {
-      const auto topology = choose_node(observer, compat::subject_node(command));
+      const auto topology = choose_node(observer, compat::subject_node(command), release);
       if (!topology) return topology.error();
       has_healing_ = topology->format_8;
       if (failures_.empty()) {
@@ -146,11 +152,11 @@ class Sender {
       }
     }
     auto answer = client_.control(node_, command);
+    if (answer && release && are_all_older_)
+      warning_ = "every node runs a release before " + to_string(*release) + ", whose features stay off";
     if (answer) return nothing_there_.empty() ? *answer : nothing_there_;
-    // Only a node that does not know this command rejects it. Another one can name all that are too old.
-    if (const char* lacking = release_without(command.action);
-        lacking && compat::lacks_request(answer.error()))
-      answer = Error{Errc::unavailable, node_ + " runs a release " + lacking + ". Upgrade every node"};
+    if (release && compat::lacks_request(answer.error()))
+      answer = Error{Errc::unavailable, upgrade_request(node_, *release)};
     // An older node would only say that it does not know the command.
     if (rpc::concerns_healing(command.action) && !has_healing_ && compat::lacks_request(answer.error()))
       return Error{Errc::bad_request, "healing is not enabled. Upgrade every node, and run: distrikv enable"};
@@ -177,8 +183,10 @@ class Sender {
 
  private:
   /// Sets node_ and returns its topology. Prefers nodes that reach the keepers, have not failed this command,
-  /// are not its subject and are up to date, in that order.
-  Result<Topology> choose_node(Client& observer, const std::string& subject) {
+  /// are not its subject and are up to date, in that order. A node before `release` would enable only the
+  /// features that it knows, and report success. So it is chosen only if no node has been upgraded.
+  Result<Topology> choose_node(Client& observer, const std::string& subject,
+                               const std::optional<ReleaseNumber>& release) {
     const auto topology = observer.topology();
     if (!topology) return topology.error();
     std::vector<std::string> endpoints;
@@ -190,16 +198,24 @@ class Sender {
       endpoints.insert(endpoints.end(), seeds_.begin(), seeds_.end());
       for (auto& status : observer.status(seeds_)) statuses.push_back(std::move(status));
     }
+    const auto is_older = [&](const Result<NodeStatus>& status) {
+      return release && status && !runs_at_least(*status, *release);
+    };
+    are_all_older_ = std::ranges::all_of(statuses, is_older);
+    Error why{Errc::unavailable, "no node is reachable"};
     std::multimap<std::tuple<bool, unsigned, bool, std::uint64_t>, std::string> ranked;
     for (std::size_t i = 0; i < endpoints.size(); ++i) {
       if (!statuses[i]) continue;
+      if (release && is_older(statuses[i]) && !are_all_older_) {
+        why.message = upgrade_request(statuses[i]->node, *release);
+        continue;
+      }
       if (statuses[i]->node == subject && i < (*topology)->nodes.size()) is_subject_running_ = true;
       const unsigned failures = failures_.contains(endpoints[i]) ? failures_.at(endpoints[i]) : 0;
       ranked.emplace(std::tuple(statuses[i]->isolated, failures, statuses[i]->node == subject,
                                 UINT64_MAX - statuses[i]->topology_version),
                      endpoints[i]);
     }
-    Error why{Errc::unavailable, "no node is reachable"};
     for (const auto& [rank, endpoint] : ranked) {
       auto known = observer.whole_topology_of(endpoint);
       if (known && known->id == (*topology)->id) {
@@ -224,6 +240,7 @@ class Sender {
   std::string sequel_;
   std::uint64_t first_version_ = 0;
   bool has_healing_ = false;
+  bool are_all_older_ = false;       // than the release that the command enables
   bool is_subject_running_ = false;  // at its registered address
 };
 
