@@ -72,6 +72,7 @@ std::optional<CopySymptom> replica_symptom(const ClusterView& view, const ShardI
   if (primary == nullptr) return {};
   const auto seen = std::ranges::find(primary->replicas, node, &ReplicaStatus::node);
   if (seen == primary->replicas.end()) return {};
+  if (problem_of(copy).cannot_set_aside) return {};  // which is why it is silent
   if (!seen->heard) {
     return CopySymptom{"the primary of ",
                        {.code = FindingCode::replica_not_heard,
@@ -97,6 +98,33 @@ bool lags_for_another(const ClusterView& view, const ShardInfo& shard, NodeId no
   if (copy.primary || compat::state_of(copy) == compat::State::failed) return false;
   if (copy.state == "primary_silent") return is_cut_off || !view.answers_at(shard.primary);
   return copy.problem.empty() && (is_cut_off || is_stand_in(shard, node));
+}
+
+/// Whether other nodes have a sound, current copy of each of its shards, and can admit its keeper again.
+bool can_start_empty(const ClusterView& view, NodeId node) {
+  const auto& keepers = view.topology->keepers;
+  const auto other_keepers = std::ranges::count_if(keepers, [&](const Keeper& keeper) {
+    return keeper.node != node && view.reached_by(view.name_of(keeper.node)) > 0;
+  });
+  if (static_cast<std::size_t>(other_keepers) <= keepers.size() / 2) return false;
+  return std::ranges::all_of(view.topology->shards, [&](const ShardInfo& shard) {
+    const auto has_sound_copy = [&](const NodeInfo& other) {
+      const MemberStatus* copy = view.member(other.id, shard.id);
+      return other.id != node && copy != nullptr && has_current_copy(shard, other.id) && !is_damaged(*copy);
+    };
+    return !is_member(shard, node) ||
+           (view.server_of(shard.id) != nullptr && std::ranges::any_of(view.topology->nodes, has_sound_copy));
+  });
+}
+
+/// Only the operator knows whether other machines were rolled back too (rule N9).
+Remedy empty_start_remedy(const std::string& node) {
+  return {.text =
+              "Or, if no other machine was rolled back and no recovery was forced, the other nodes have "
+              "every write: stop " +
+              node +
+              ". Then start it with an empty data folder, and with --join or its usual --initial-hosts.",
+          .risk = Risk::data_loss};
 }
 
 enum class ShardService : std::uint8_t { none, reads, writes };
@@ -146,7 +174,10 @@ Findings copy_symptoms(const ClusterView& view, const Answer& answer, const Diag
     const ShardInfo* shard = view.topology->find_shard(copy.shard);
     if (shard != nullptr && lags_for_another(view, *shard, node.id, copy, diagnosis)) continue;
     const auto fill = shard != nullptr ? fill_progress(view, *shard, node.id) : std::nullopt;
-    add(own_symptom(node.name, copy, fill), copy.shard_name);
+    auto own = own_symptom(node.name, copy, fill);
+    if (own && problem_of(copy).cannot_set_aside && can_start_empty(view, node.id))
+      own->finding.actions.push_back(empty_start_remedy(node.name));
+    add(own, copy.shard_name);
     if (shard != nullptr) add(replica_symptom(view, *shard, node.name, copy), shard->name);
   }
   const CopySymptom missing{node.name + " has not started its replica of ",

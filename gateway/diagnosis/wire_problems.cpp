@@ -32,7 +32,8 @@ bool is_advice(const std::string& sentence) {
 
 CopyProblem problem_of(const MemberStatus& copy) {
   CopyProblem problem{.is_repair_blocked = copy.problem.find(kNotRebuilt) != std::string::npos,
-                      .lacks_room_for_repair = copy.problem.find(kNoRoomForBoth) != std::string::npos};
+                      .lacks_room_for_repair = copy.problem.find(kNoRoomForBoth) != std::string::npos,
+                      .cannot_set_aside = copy.problem.find("cannot set aside writes") != std::string::npos};
   // SickPolicy::explain() adds a clause "node NAME has ..." for each sick replica.
   for (const std::string& clause : split_wire_text(copy.problem, "; ", false)) {
     const auto replica = std::ranges::find_if(copy.replicas, [&](const ReplicaStatus& one) {

@@ -17,6 +17,7 @@ struct CopyProblem {
   std::map<std::string, std::string> replicas{};  // what a primary says of each sick replica, by node
   bool is_repair_blocked = false;
   bool lacks_room_for_repair = false;
+  bool cannot_set_aside = false;  // so it cannot follow its primary
 };
 
 CopyProblem problem_of(const MemberStatus& copy);

@@ -264,6 +264,38 @@ TEST_F(Diagnose, OnlyADangerousCommandOfACopyIsMarked) {
       Risk::data_loss);
 }
 
+TEST_F(Diagnose, AnEmptyStartIsOfferedOnlyIfOtherNodesHaveEverything) {
+  const auto is_offered = [&] {
+    node('c').members[0].problem =
+        "cannot set aside writes that the primary may lack: no room. Free disk space";
+    const std::string problems = list(problems_of(view_));
+    expect_words(problems, {"Free disk space"});
+    return problems.find("if no other machine was rolled back") != std::string::npos;
+  };
+  look("", "c");
+  EXPECT_TRUE(is_offered());
+  node('a').members[0].replicas[1].heard = false;
+  EXPECT_EQ(list(problems_of(view_)).find("peer ports"), std::string::npos);
+  node('a').members[1].damage = node('b').members[1].damage = "a bad page";
+  EXPECT_FALSE(is_offered()) << "c has the last sound copy of s2";
+  look("de", "c");
+  EXPECT_FALSE(is_offered()) << "the majority needs c";
+  look("a", "c");
+  EXPECT_FALSE(is_offered()) << "no shard serves";
+  topology_.shards[1] = {ShardId{2}, "s2", 1, id('c'), {}, {}};
+  look("", "c");
+  EXPECT_FALSE(is_offered()) << "c has the only copy of s2";
+}
+
+TEST_F(Diagnose, MixedReleasesAreANoticeThatReplacesTheAdviceToEnable) {
+  look("");
+  for (const char name : std::string("abcde")) node(name).version = name == 'c' ? "0.5.0" : "0.10.0";
+  const std::string notices = list(diagnose(view_, 0).lines(Severity::notice));
+  expect_words(notices, {"0.5.0 on c; 0.10.0 on a, b, d and e"});
+  EXPECT_EQ(notices.find("enable"), std::string::npos);
+  EXPECT_TRUE(problems_of(view_).empty());
+}
+
 TEST(WireProblems, TheSafeAdviceOfANodeIsAStepBeforeItsCommand) {
   const Finding finding = finding_from(
       "most keepers have started with empty or other data folders (b, c). The copies may be stale. Check the "
