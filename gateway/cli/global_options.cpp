@@ -33,29 +33,23 @@ std::vector<std::string> split(const std::string& list) {
   return parts;
 }
 
-/// For an IPv4 loopback endpoint, which answers at once unless its backlog is full.
-bool accepts_connections(const std::string& loopback) {
-  const Endpoint endpoint = *parse_endpoint(loopback);
-  sockaddr_in address{};
-  address.sin_family = AF_INET;
-  address.sin_port = htons(endpoint.port);
-  inet_pton(AF_INET, endpoint.host.c_str(), &address.sin_addr);
-  const int probe = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-  if (probe < 0) return false;
-  const timeval limit{1, 0};
-  ::setsockopt(probe, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
-  const bool is_connected = ::connect(probe, reinterpret_cast<sockaddr*>(&address), sizeof(address)) == 0;
-  ::close(probe);
-  return is_connected;
-}
-
-/// Never both: a client asks any of its seeds, so it would reach either cluster by chance.
-std::vector<std::string> default_nodes() {
+/// Empty if none listens. Never both: a client asks any of its seeds, so it would reach either cluster by chance.
+std::vector<std::string> listening_default_nodes() {
   std::vector<std::string> cities = split(kDefaultNodes);
   if (std::any_of(cities.begin(), cities.end(), accepts_connections)) return cities;
   if (accepts_connections(kOneNodeStore)) return {kOneNodeStore};
-  warn("no node listens at the default addresses; name one with --node or DISTRIKV_NODES");
-  return cities;
+  return {};
+}
+
+std::vector<std::string> default_nodes() {
+  if (auto nodes = listening_default_nodes(); !nodes.empty()) return nodes;
+  warn(kNoDefaultNode);
+  return split(kDefaultNodes);
+}
+
+std::string nodes_variable() {
+  const char* named = std::getenv("DISTRIKV_NODES");
+  return named != nullptr ? named : "";
 }
 
 /// Node endpoints that a person wrote in `place`, in their canonical spelling.
@@ -100,6 +94,26 @@ std::string credentials_path(const GlobalOptions& options) {
   return options.credentials.value_or(named != nullptr ? named : "");
 }
 
+bool accepts_connections(const std::string& loopback) {
+  const Endpoint endpoint = *parse_endpoint(loopback);
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_port = htons(endpoint.port);
+  inet_pton(AF_INET, endpoint.host.c_str(), &address.sin_addr);
+  const int probe = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (probe < 0) return false;
+  const timeval limit{1, 0};
+  ::setsockopt(probe, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
+  const bool is_connected = ::connect(probe, reinterpret_cast<sockaddr*>(&address), sizeof(address)) == 0;
+  ::close(probe);
+  return is_connected;
+}
+
+bool has_nodes_to_contact(const GlobalOptions& options) {
+  return !options.nodes.empty() || !options.topology_file.empty() || !nodes_variable().empty() ||
+         !listening_default_nodes().empty();
+}
+
 Result<ClientOptions> client_options(const GlobalOptions& options,
                                      std::chrono::milliseconds default_timeout) {
   ClientOptions made;
@@ -123,9 +137,8 @@ Result<ClientOptions> client_options(const GlobalOptions& options,
     if (!topology) return Error{Errc::bad_request, topology.error().message};
     for (const NodeInfo& node : topology->nodes) made.seeds.push_back(node.rpc);
   } else {
-    const char* named = std::getenv("DISTRIKV_NODES");
-    auto seeds =
-        read_endpoints(named != nullptr && *named != '\0' ? split(named) : default_nodes(), "DISTRIKV_NODES");
+    const std::string named = nodes_variable();
+    auto seeds = read_endpoints(named.empty() ? default_nodes() : split(named), "DISTRIKV_NODES");
     if (!seeds) return seeds.error();
     made.seeds = *std::move(seeds);
   }

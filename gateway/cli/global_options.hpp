@@ -12,6 +12,8 @@
 namespace dkv::cli {
 
 inline constexpr std::chrono::seconds kDefaultTimeout{5};
+inline constexpr const char* kNoDefaultNode =
+    "no node listens at the default addresses; name one with --node or DISTRIKV_NODES";
 
 /// Which of the global options a command accepts.
 enum class Globals { all, json, none };
@@ -29,6 +31,12 @@ struct GlobalOptions {
 
 /// From --credentials or DISTRIKV_CREDENTIALS. Empty: none.
 std::string credentials_path(const GlobalOptions& options);
+
+/// For an IPv4 loopback endpoint, which answers at once unless its backlog is full.
+bool accepts_connections(const std::string& loopback);
+
+/// False if no node is named, and none listens at the default addresses.
+bool has_nodes_to_contact(const GlobalOptions& options);
 
 /// Takes the seeds from --node, --topology, DISTRIKV_NODES or the sample cluster, in that order. Errors:
 /// bad_request; unavailable if they belong to different clusters.

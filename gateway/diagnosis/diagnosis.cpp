@@ -175,11 +175,15 @@ std::vector<std::string> Diagnosis::lines(Severity severity) const {
   return texts;
 }
 
-Diagnosis diagnose(const ClusterView& view, std::uint64_t now_ms) {
-  Diagnosis diagnosis;
-  diagnosis.is_writable = std::ranges::all_of(view.topology->shards, [&](const ShardInfo& shard) {
+bool accepts_all_writes(const ClusterView& view) {
+  return std::ranges::all_of(view.topology->shards, [&](const ShardInfo& shard) {
     return view.takes_writes(shard.id) || view.slots_of(shard.id) == 0;
   });
+}
+
+Diagnosis diagnose(const ClusterView& view, std::uint64_t now_ms) {
+  Diagnosis diagnosis;
+  diagnosis.is_writable = accepts_all_writes(view);
   add_zone_warnings(view, diagnosis);
   add_address_warnings(view, diagnosis);
   add_scrub_warnings(view, now_ms, diagnosis);

@@ -37,6 +37,9 @@ struct Diagnosis {
   std::vector<std::string> lines(Severity severity) const;
 };
 
+/// Whether every shard that owns slots accepts writes.
+bool accepts_all_writes(const ClusterView& view);
+
 /// `now_ms` is a Unix time.
 Diagnosis diagnose(const ClusterView& view, std::uint64_t now_ms);
 

@@ -3,7 +3,9 @@
 #include <cstdio>
 #include <ctime>
 #include <map>
+#include <optional>
 #include <unistd.h>
+#include <utility>
 
 #include "gateway/cli/cluster/finding_view.hpp"
 #include "gateway/cli/cluster/prose.hpp"
@@ -11,6 +13,7 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/long_task.hpp"
+#include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/damage_findings.hpp"
 #include "gateway/diagnosis/diagnosis.hpp"
 #include "gateway/diagnosis/heal_findings.hpp"
@@ -192,6 +195,30 @@ void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis, const 
   print_verdict(view, diagnosis);
 }
 
+/// Leaves its client in `observer`, for further questions.
+Result<ClusterView> look_once(const GlobalOptions& options, std::optional<Observer>& observer) {
+  const auto made = client_options(options);
+  if (!made) return made.error();
+  observer.emplace(*made).allow_detours();
+  return look_at_cluster(*observer, StatusDetail::usage);
+}
+
+/// Returns the last result at the timeout. Each attempt chooses its seeds again, since other nodes may have started.
+Result<ClusterView> await_writable(GlobalOptions options, std::optional<Observer>& observer) {
+  constexpr std::chrono::milliseconds kInterval{100};
+  const Wait wait("the shards", options.timeout ? *options.timeout : std::chrono::nanoseconds::max());
+  const Wait silence(Wait::kSilent, kDefaultTimeout);
+  if (options.timeout > kDefaultTimeout) options.timeout.reset();  // a dead node would use all of it
+  for (bool has_warned = false;;) {
+    Result<ClusterView> view = Error{Errc::unavailable, kNoDefaultNode};
+    if (has_nodes_to_contact(options)) view = look_once(options, observer);
+    const bool is_final = view ? accepts_all_writes(*view) : exit_code_of(view.error().code) != kUnavailable;
+    if (is_final || !wait.try_pause(kInterval)) return view;
+    if (!view && !silence.has_time() && !std::exchange(has_warned, true))
+      warn("waiting for the cluster: " + view.error().message);
+  }
+}
+
 class StatusCommand final : public Command {
  public:
   Help help() const override {
@@ -202,6 +229,7 @@ class StatusCommand final : public Command {
                 "expire and which ports are still open.",
             .examples =
                 "distrikv status\n"
+                "distrikv status --wait --timeout 1m\n"
                 "distrikv status --json --timeout 1\n",
             .exit_codes =
                 "0 every shard with slots accepts writes, 2 usage error or credentials refused, 3 a shard is "
@@ -211,15 +239,14 @@ class StatusCommand final : public Command {
 
   void declare(Usage& usage) override {
     usage.flag("--wide", is_wide_, "Show all columns, as in a pipe or a file");
+    usage.flag("--wait", waits_, "First wait until every shard accepts writes: for --timeout if it is set, else without a limit");
   }
 
   Result<int> run(const GlobalOptions& options) override {
-    auto made = client_options(options);
-    if (!made) return made.error();
-    Observer client(*made);
-    client.allow_detours();
-    const auto view = look_at_cluster(client, StatusDetail::usage);
+    std::optional<Observer> observer;
+    const auto view = waits_ ? await_writable(options, observer) : look_once(options, observer);
     if (!view) return view.error();
+    Observer& client = *observer;
     const std::time_t now = std::time(nullptr);
     const auto now_ms = static_cast<std::uint64_t>(now) * 1000;
     Diagnosis diagnosis = diagnose(*view, now_ms);
@@ -241,6 +268,7 @@ class StatusCommand final : public Command {
 
  private:
   bool is_wide_ = false;
+  bool waits_ = false;
 };
 
 }  // namespace
