@@ -14,7 +14,7 @@ constexpr std::pair<const char*, const char*> kHelpSections[] = {
      "get set del ttl touch incr batch scan count del-all usage watch import export lock lease"},
     {"Cluster commands",
      "status slow top topology node shard rebalance heal failover min-in-sync quota compact compression "
-     "enable"},
+     "enable dev"},
     {"Security commands", "credentials user"},
     {"Backup and recovery commands", "backup restore history verify check export-set-aside"},
     {"Dangerous commands", "salvage promote rebuild-keepers"},

@@ -94,6 +94,9 @@ class Examples(SystemTest):
     def test_cli(self) -> None:
         self.check_examples(DOCS / "cli.md")
 
+    def test_testing(self) -> None:
+        self.check_examples(DOCS / "testing.md", self.cluster({"s": ["a"]}, ["a"]))
+
     def test_operations(self) -> None:
         self.check_examples(DOCS / "operations.md")
 

@@ -11,6 +11,7 @@
 #include <sys/timerfd.h>
 #include <sys/wait.h>
 
+#include "gateway/cli/child_command.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/lock/descendants.hpp"
 #include "gateway/client/renewer.hpp"
@@ -23,9 +24,6 @@ using client::boot_time;
 using std::chrono::nanoseconds;
 using GuardCause = GuardOutcome::Cause;
 
-/// Exit codes, as in the shell.
-constexpr int kCannotExecute = 126;
-constexpr int kNoSuchCommand = 127;
 /// How often the processes that outlive the command are looked at. Even daemons get this long.
 constexpr std::chrono::milliseconds kLeftoverPause{200};
 
@@ -93,17 +91,8 @@ class GuardProcess {
       ::setsid();
       return;
     }
-    ::prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (::getppid() != guard) ::_exit(kCannotExecute);
     ::setenv("DISTRIKV_LOCK_TOKEN", to_string(token).c_str(), 1);
-    ::sigprocmask(SIG_SETMASK, &options_.signal_mask, nullptr);
-    std::vector<std::string> words = options_.command;
-    std::vector<char*> arguments(words.size() + 1);
-    std::ranges::transform(words, arguments.begin(), [](std::string& word) { return word.data(); });
-    ::execvp(arguments.front(), arguments.data());
-    const int failure = errno;
-    print_escaped("distrikv: cannot run \"" + words.front() + "\": " + std::strerror(failure), stderr);
-    ::_exit(failure == ENOENT ? kNoSuchCommand : kCannotExecute);
+    become_command(options_.command, guard, options_.signal_mask);
   }
 
   /// Returns when no descendant is left. SIGKILL comes at 60% of the TTL at the latest (rule L3).
@@ -178,12 +167,7 @@ class GuardProcess {
       return;
     }
     is_interrupted_ = is_interrupted_ || CommandGuard::asks_to_stop(order.signal, command_ == 0);
-    if (command_ == 0) return;
-    if (!order.is_typed) {
-      ::kill(command_, order.signal);
-    } else if (const pid_t group = ::getpgid(command_); group > 1 && group != job_group_) {
-      ::killpg(group, order.signal);  // `timeout`, for one, leaves the terminal's group
-    }
+    if (command_ != 0) forward_signal(command_, order.signal, order.is_typed, job_group_);
   }
 
   const CommandGuard::Options& options_;
@@ -208,7 +192,6 @@ class GuardProcess {
 Result<CommandGuard> CommandGuard::create(const Options& options) {
   if (!can_find_descendants())
     return Error{Errc::io_error, "/proc is not mounted, so the command's processes could not be stopped"};
-  std::signal(SIGCHLD, SIG_DFL);  // if it were ignored, no exit status would be kept
   std::array<int, 2> ends{};
   if (::prctl(PR_SET_CHILD_SUBREAPER, 1) != 0 ||
       ::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()) != 0)

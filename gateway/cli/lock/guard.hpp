@@ -41,7 +41,7 @@ class CommandGuard {
     sigset_t signal_mask{};  // of the command
   };
 
-  /// Forks the guard, so call it before any thread starts. Errors: io_error.
+  /// Forks the guard, so call it before any thread starts, with CommandSignals in place. Errors: io_error.
   static Result<CommandGuard> create(const Options& options);
 
   // None of these four blocks. Times are those of CLOCK_BOOTTIME.

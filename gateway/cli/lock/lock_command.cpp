@@ -5,6 +5,7 @@
 #include <sys/wait.h>
 #include <utility>
 
+#include "gateway/cli/child_command.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/durations.hpp"
@@ -27,42 +28,6 @@ constexpr int kDefaultGracesInTtl = 10;
 constexpr DurationRange kGraceRange{std::chrono::milliseconds(1), kLeaseTtlRange.max / kLeastGracesInTtl,
                                     "from 0 to 4h48m", true};
 constexpr const char* kKeyChanged = "its key was changed or deleted, or its lease has ended";
-
-/// The signals that belong to the command. Blocks them, except those that are ignored, as under `nohup`.
-class CommandSignals {
- public:
-  CommandSignals() {
-    sigemptyset(&blocked_);
-    for (const int signal : {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2}) {
-      struct sigaction action {};
-      ::sigaction(signal, nullptr, &action);
-      if (action.sa_handler != SIG_IGN) sigaddset(&blocked_, signal);
-    }
-    ::sigprocmask(SIG_BLOCK, &blocked_, &original_mask_);
-  }
-
-  const sigset_t& original_mask() const { return original_mask_; }
-
-  /// Takes a pending signal. Its number is 0 if there is none.
-  siginfo_t take() const {
-    constexpr timespec kNoWait{};
-    siginfo_t info{};
-    return ::sigtimedwait(&blocked_, &info, &kNoWait) > 0 ? info : siginfo_t{};
-  }
-
-  /// The exit code for a signal. A shell script stops at Ctrl-C only if its child dies of SIGINT too.
-  int exit_by(int signal) const {
-    if (signal == SIGINT) {
-      ::sigprocmask(SIG_SETMASK, &original_mask_, nullptr);
-      ::raise(SIGINT);
-    }
-    return 128 + signal;
-  }
-
- private:
-  sigset_t blocked_{};
-  sigset_t original_mask_{};
-};
 
 /// A release does not replace the cause of an earlier loss.
 std::string why_stopped(const Lock& lock) {
@@ -94,8 +59,7 @@ GuardOutcome run_under(const Lock& lock, CommandGuard& guard, const CommandSigna
     if (!lock.held()) guard.stop();
     if (const auto latest = lock.lease().renewed_at(); latest != renewed_at)
       guard.extend(renewed_at = latest);
-    if (signal.si_signo != 0)
-      guard.forward(signal.si_signo, signal.si_code == SI_KERNEL && signal.si_signo != SIGHUP);
+    if (signal.si_signo != 0) guard.forward(signal.si_signo, is_typed_signal(signal));
     const auto now = std::chrono::steady_clock::now();
     if (!guard.is_lingering()) report_at = now + kSilentLinger;
     if (now >= report_at && !std::exchange(is_quiet, true))
@@ -206,8 +170,7 @@ class LockCommand final : public Command {
     if (outcome.left_processes && !is_quiet_) warn("ended the processes that the command left running");
     if (!released && released.error().code == Errc::condition_failed) return lost(kKeyChanged);
     if (!released) warn("the lock may stay until it expires: " + released.error().message);
-    const int status = outcome.wait_status;
-    return WIFSIGNALED(status) ? signals.exit_by(WTERMSIG(status)) : WEXITSTATUS(status);
+    return signals.exit_like(outcome.wait_status);
   }
 
   std::string key_;

@@ -1,0 +1,76 @@
+#include "gateway/cli/child_command.hpp"
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <sys/prctl.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include "gateway/cli/console.hpp"
+
+namespace dkv::cli {
+
+CommandSignals::CommandSignals() {
+  sigemptyset(&forwarded_);
+  for (const int signal : {SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2}) {
+    struct sigaction action {};
+    ::sigaction(signal, nullptr, &action);
+    if (action.sa_handler != SIG_IGN) sigaddset(&forwarded_, signal);
+  }
+  std::signal(SIGCHLD, SIG_DFL);  // if it were ignored, no exit status would be kept
+  blocked_ = forwarded_;
+  sigaddset(&blocked_, SIGCHLD);
+  ::sigprocmask(SIG_BLOCK, &blocked_, &original_mask_);
+}
+
+siginfo_t CommandSignals::take() const {
+  constexpr timespec kNoWait{};
+  siginfo_t info{};
+  return ::sigtimedwait(&forwarded_, &info, &kNoWait) > 0 ? info : siginfo_t{};
+}
+
+siginfo_t CommandSignals::wait() const {
+  siginfo_t info{};
+  return ::sigwaitinfo(&blocked_, &info) > 0 && info.si_signo != SIGCHLD ? info : siginfo_t{};
+}
+
+int CommandSignals::exit_by(int signal) const {
+  if (signal == SIGINT) {
+    ::sigprocmask(SIG_SETMASK, &original_mask_, nullptr);
+    ::raise(SIGINT);
+  }
+  return 128 + signal;
+}
+
+int CommandSignals::exit_like(int wait_status) const {
+  return WIFSIGNALED(wait_status) ? exit_by(WTERMSIG(wait_status)) : WEXITSTATUS(wait_status);
+}
+
+bool is_typed_signal(const siginfo_t& signal) {
+  return signal.si_code == SI_KERNEL && signal.si_signo != SIGHUP;
+}
+
+void forward_signal(pid_t command, int signal, bool is_typed, pid_t job_group) {
+  if (!is_typed) {
+    ::kill(command, signal);
+  } else if (const pid_t group = ::getpgid(command); group > 1 && group != job_group) {
+    ::killpg(group, signal);  // `timeout`, for one, leaves the terminal's group
+  }
+}
+
+void become_command(std::vector<std::string> words, pid_t parent, const sigset_t& signal_mask) {
+  constexpr int kCannotExecute = 126;
+  constexpr int kNoSuchCommand = 127;
+  ::prctl(PR_SET_PDEATHSIG, SIGKILL);
+  if (::getppid() != parent) ::_exit(kCannotExecute);
+  ::sigprocmask(SIG_SETMASK, &signal_mask, nullptr);
+  std::vector<char*> arguments(words.size() + 1);
+  std::ranges::transform(words, arguments.begin(), [](std::string& word) { return word.data(); });
+  ::execvp(arguments.front(), arguments.data());
+  const int failure = errno;
+  print_escaped("distrikv: cannot run \"" + words.front() + "\": " + std::strerror(failure), stderr);
+  ::_exit(failure == ENOENT ? kNoSuchCommand : kCannotExecute);
+}
+
+}  // namespace dkv::cli
