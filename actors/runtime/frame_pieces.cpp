@@ -1,5 +1,6 @@
 #include "actors/runtime/frame_pieces.hpp"
 
+#include <algorithm>
 #include <cstdint>
 #include <memory>
 
@@ -11,6 +12,7 @@ namespace dkv {
 namespace {
 constexpr std::string_view kFramePieceMagic = "dkvp";
 constexpr std::size_t kFramePieceOffsetAt = kTopicBytes + sizeof(std::uint32_t);
+constexpr std::size_t kFirstFramePieceBytes = 1024;
 }  // namespace
 
 std::string piece_topic_of(std::string_view frame) {
@@ -23,11 +25,12 @@ bool is_piece_header(std::string_view header) {
 
 std::vector<FramePiece> pieces_of_frame(std::string_view frame, std::size_t piece_bytes) {
   std::vector<FramePiece> pieces;
-  for (std::size_t offset = 0; offset < frame.size(); offset += piece_bytes) {
+  for (std::size_t offset = 0; offset < frame.size(); offset += pieces.back().bytes.size()) {
+    const std::size_t size = offset == 0 ? std::min(piece_bytes, kFirstFramePieceBytes) : piece_bytes;
     std::string header = piece_topic_of(frame);
     append_little_endian(header, static_cast<std::uint32_t>(frame.size()));
     append_little_endian(header, static_cast<std::uint32_t>(offset));
-    pieces.push_back({std::move(header), frame.substr(offset, piece_bytes)});
+    pieces.push_back({std::move(header), frame.substr(offset, size)});
   }
   return pieces;
 }

@@ -21,6 +21,7 @@ struct FramePiece {
 /// Takes a frame, or its topic.
 std::string piece_topic_of(std::string_view frame);
 bool is_piece_header(std::string_view header);
+/// The first piece is at most 1 KiB, so that a subscriber can start to time the frame at once on any link.
 std::vector<FramePiece> pieces_of_frame(std::string_view frame, std::size_t piece_bytes);
 /// A heartbeat with the position at which the frame ends. Requires a valid frame.
 FrameBytes announcement_of(const FrameBytes& frame);

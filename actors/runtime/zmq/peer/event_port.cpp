@@ -218,7 +218,8 @@ void EventPort::drain(std::vector<Envelope>& arrived) {
   for (Subscription& one : subscriptions_) {
     if (one.reader && one.reader->awaited().is_ready())
       one.reader->read_burst([&](MessageParts parts) { take(one, parts, arrived); });
-    if (std::exchange(one.is_too_slow, false)) drop_pieces(one);
+    // The next piece may take seconds. The primary's heartbeats on the peer port bring a turn before that.
+    if (one.frame_due_at != kNever && boot_now() > one.frame_due_at) drop_pieces(one);
     if (shared_.options.access) follow_connection(one);
   }
 }
@@ -226,7 +227,6 @@ void EventPort::drain(std::vector<Envelope>& arrived) {
 FrameBytes EventPort::take_piece(Subscription& subscription, MessageParts parts) {
   const TimePoint now = boot_now();
   subscription.frame_due_at = std::min(subscription.frame_due_at, now + kLongestFrameTransfer);
-  if (now > subscription.frame_due_at) subscription.is_too_slow = true;
   if (subscription.takes_pieces_until) subscription.takes_pieces_until = now + kFastLinkMemory;
   return subscription.assembler.add(parts[0].to_string_view(), parts[1].to_string_view());
 }
@@ -245,6 +245,7 @@ void EventPort::take(Subscription& subscription, MessageParts parts, std::vector
     FrameBytes frame =
         is_piece ? take_piece(subscription, parts) : std::make_shared<const std::string>(bytes);
     if (!frame) return;
+    subscription.frame_due_at = kNever;
     const auto found = subscription.members.find(std::string_view(*frame).substr(0, kTopicBytes));
     if (found == subscription.members.end()) return;  // it has just left
     const Address& member = found->second;

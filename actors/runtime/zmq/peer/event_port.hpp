@@ -65,7 +65,6 @@ class EventPort {
     TimePoint dialed_at{};
     std::uint64_t process = kOlderRelease;  // of the publisher, from its welcome
     TimePoint frame_due_at = kNever;        // of the frame whose pieces are arriving
-    bool is_too_slow = false;
     std::optional<TimePoint> takes_pieces_until{};
     TimePoint refuses_pieces_until{};
 
