@@ -160,7 +160,7 @@ TimePoint InSyncSet::lease_ends_at(TimePoint now) const {
 
 bool InSyncSet::is_serving(TimePoint now) const { return now < lease_ends_at(now) && primary_.moves(now); }
 
-bool InSyncSet::awaits_slow_disk(TimePoint now) const {
+bool InSyncSet::awaits_slow_copy(TimePoint now) const {
   if (now >= lease_ends_at(now)) return false;
   if (primary_.waits_for_own_log()) return policy_.is_worth_waiting_for(view_.self.node, now);
   return std::ranges::any_of(counted_, [&](NodeId node) {

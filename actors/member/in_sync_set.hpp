@@ -47,8 +47,8 @@ class InSyncSet {
   bool refuses_requests() const {
     return proposer_.is_pending(Proposal::Kind::drop) && policy_.may_strand_writes();
   }
-  /// G6: the primary has a lease, and the next commit waits for a disk that is slow but works.
-  bool awaits_slow_disk(TimePoint now) const;
+  /// G6: the primary has a lease, and the next commit waits for a disk or link that is slow but works.
+  bool awaits_slow_copy(TimePoint now) const;
   TimePoint grant_ends_at(NodeId node) const { return lease_.until(node); }
   /// Commits have waited for `node` for so long that it must be dropped.
   bool blocks_commits(NodeId node, TimePoint now) const;

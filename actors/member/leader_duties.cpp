@@ -8,7 +8,7 @@ void LeaderDuties::tick(TimePoint now, Effects& out) {
   core_.in_sync->policy().tick(now, out);
   if (core_.view.verdicts->is_own_network_bad(now)) core_.backoff.restart_calm(now);
   if (core_.primary->has_failed()) return;  // R18: without heartbeats, a replica takes over
-  if (core_.in_sync->is_serving(now) || core_.in_sync->awaits_slow_disk(now)) core_.term.note_progress(now);
+  if (core_.in_sync->is_serving(now) || core_.in_sync->awaits_slow_copy(now)) core_.term.note_progress(now);
   core_.term.set_quiet(core_.in_sync->policy().is_quiet(), now);
   core_.term.tick(now, out);
   // A stopping primary must not become the only copy that can lead. If it is, it still admits one.

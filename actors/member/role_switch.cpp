@@ -38,7 +38,10 @@ void RoleSwitch::step_down(TimePoint now, Effects& out) {
                              : core_.view.is_registered_primary() ? "the shard has entered a new epoch"
                                                                   : "another node is the shard's primary now";
   core_.view.log(LogLevel::warning, "stepping down: " + reason, out);
-  core_.primary->step_down(reason + "; retry", out);
+  const char* cause = core_.in_sync->policy().suspects_own_network()
+                          ? ", because this node's links to the replicas were too slow or down"
+                          : "";
+  core_.primary->step_down(reason + cause + "; retry", out);
   core_.in_sync.reset();
   core_.handover.cancel(reason, out);
 }

@@ -20,6 +20,7 @@ constexpr Duration kNetworkReviewPause = 10min;
 constexpr Duration kLongestTakeoverWait = 5min;
 // Much longer than a burst of writes, or than a healthy replica needs to catch up after a restart.
 constexpr Duration kLastingLag = 10s;
+constexpr Duration kSlowLinkLogInterval = 1min;
 
 using Blame = NodeVerdicts::Blame;
 }  // namespace
@@ -50,6 +51,7 @@ void SickPolicy::on_admitted(NodeId node, TimePoint now) {
 void SickPolicy::tick(TimePoint now, Effects& out) {
   if (!view_.avoids_sick_nodes()) {
     is_hung_ = false;
+    awaited_receiver_.reset();
     return suspected_at_.reset();
   }
   pace_.tick(now >= term_.began_at() + view_.timing.lease, now);
@@ -67,6 +69,7 @@ void SickPolicy::tick(TimePoint now, Effects& out) {
   suspected_at_ ? review_suspicion(now, out) : review_own_network(now, out);
   review_lasting_lag(now, out);
   review_own_disk(now, out);
+  review_slow_link(now, out);
 }
 
 // ---- the copies
@@ -163,8 +166,39 @@ bool SickPolicy::is_slow_but_needed(NodeId node, TimePoint now) const {
   return 1 + static_cast<std::size_t>(faster) < copies_for_write(*view_.topology, *view_.shard);
 }
 
+/// The same for a replica that is receiving frames over a slow link.
+bool SickPolicy::is_receiving_but_needed(NodeId node, TimePoint now) const {
+  if (!primary_.is_sending_to(node, now) || !primary_.waits_for(node)) return false;
+  const auto faster = std::ranges::count_if(view_.shard->in_sync, [&](NodeId other) {
+    return !primary_.waits_for(other) && !primary_.is_sending_to(other, now);
+  });
+  return 1 + static_cast<std::size_t>(faster) < copies_for_write(*view_.topology, *view_.shard);
+}
+
+/// G6: dropping a needed replica would fail the write that it is receiving. Giving way fails it too, but
+/// shows whether another node has a faster link. So one primary does, and the next one waits.
+void SickPolicy::review_slow_link(TimePoint now, Effects& out) {
+  const bool was_waiting = std::exchange(awaited_receiver_, std::nullopt).has_value();
+  if (!was_waiting && !term_.is_nearly_stuck(now)) return;
+  if (primary_.moves(now) || is_quiet() || !view_.rules.wait_for_slow) return;
+  const auto& in_sync = view_.shard->in_sync;
+  const auto receiver =
+      std::ranges::find_if(in_sync, [&](NodeId node) { return is_receiving_but_needed(node, now); });
+  if (receiver == in_sync.end()) return;
+  const auto moved_at = backoff_.recent_move_of_other(now);
+  const bool has_moved_in_vain = moved_at && primary_.has_only_slow_large_frames(*moved_at);
+  if (!has_moved_in_vain && should_give_way(now)) return;
+  awaited_receiver_ = *receiver;
+  if (now < logs_slow_link_at_) return;
+  logs_slow_link_at_ = now + kSlowLinkLogInterval;
+  view_.log(LogLevel::warning,
+            "the link to replica " + view_.node_name(*receiver) + " is slow: writes wait for the transfer",
+            out);
+}
+
 bool SickPolicy::is_worth_waiting_for(NodeId node, TimePoint now) const {
   if (node == view_.self.node) return own_.is_syncing_slowly(now);
+  if (node == awaited_receiver_) return true;
   return view_.rules.wait_for_slow && pace_.is_syncing_slowly(node, now) && is_slow_but_needed(node, now);
 }
 
@@ -186,6 +220,10 @@ void SickPolicy::explain(TimePoint now, std::string& problem) const {
                    ? " has a nearly full disk, so writes do not wait for it. Free some space there"
                    : " has been slow or silent, so writes do not wait for it until it keeps pace. If this "
                      "lasts, check its disk and its network";
+  }
+  if (awaited_receiver_ && view_.is_in_sync(*awaited_receiver_)) {
+    problem += problem.empty() ? "" : "; ";
+    problem += "writes wait for a transfer over the slow link to node " + view_.node_name(*awaited_receiver_);
   }
   if (has_all_copies(*view_.shard)) return;
   for (const NodeId node : view_.shard->in_sync) {
@@ -368,10 +406,14 @@ bool SickPolicy::rests_alone(NodeId node, TimePoint now) const {
          view_.verdicts->blame_for_link(node) == Blame::either && view_.rules.rest_alone;
 }
 
-bool SickPolicy::give_way(TimePoint now, Effects& out) {
+bool SickPolicy::should_give_way(TimePoint now) const {
   if (!view_.avoids_sick_nodes() || !view_.rules.two_against_one) return false;
   const bool is_suspect = is_last_chance(now) || (backoff_.allows_move(now) && do_all_replicas_fail(now));
-  if (!(is_suspect && now >= suspects_again_at_) && !awaits_takeover(now)) return false;
+  return (is_suspect && now >= suspects_again_at_) || awaits_takeover(now);
+}
+
+bool SickPolicy::give_way(TimePoint now, Effects& out) {
+  if (!should_give_way(now)) return false;
   suspected_at_ = now;
   view_.log(LogLevel::warning,
             "all replicas lag or are silent, so this node's network may be at fault: pausing heartbeats",

@@ -54,12 +54,13 @@ class SickPolicy {
   bool may_strand_writes() const;
   /// The primary must send no heartbeats and propose nothing, so that a replica takes over.
   bool is_quiet() const { return suspected_at_ || is_hung_; }
+  bool suspects_own_network() const { return suspected_at_.has_value(); }
 
   /// G3, G4: why the shard is better off without this copy, which may be the primary's. Otherwise null.
   const char* reason_to_leave(NodeId node, TimePoint now) const;
   /// G3: the replica must not be admitted yet.
   bool holds_back(NodeId node, TimePoint now) const;
-  /// G6: commits should keep waiting for the disk of this copy, which may be the primary's.
+  /// G6: commits should keep waiting for the disk or the link of this copy, which may be the primary's.
   bool is_worth_waiting_for(NodeId node, TimePoint now) const;
   /// G7: of an in-sync replica without damage.
   Fitness fitness_of(NodeId node, TimePoint now) const;
@@ -89,6 +90,8 @@ class SickPolicy {
   bool may_spare(NodeId node, const auto& counts) const;
   bool may_spare(NodeId node, bool needs_room, TimePoint now) const;
   bool is_slow_but_needed(NodeId node, TimePoint now) const;
+  bool is_receiving_but_needed(NodeId node, TimePoint now) const;
+  bool should_give_way(TimePoint now) const;
   bool has_own_cause(NodeId node, TimePoint now) const;
   bool was_heard_lately(NodeId node, TimePoint now) const;
   bool is_running(NodeId node, TimePoint now) const;
@@ -99,6 +102,7 @@ class SickPolicy {
   bool awaits_takeover(TimePoint now) const;
   bool rests_alone(NodeId node, TimePoint now) const;
   bool do_all_replicas_fail(TimePoint now) const;
+  void review_slow_link(TimePoint now, Effects& out);
   void review_own_network(TimePoint now, Effects& out);
   void review_lasting_lag(TimePoint now, Effects& out);
   void review_suspicion(TimePoint now, Effects& out);
@@ -117,6 +121,8 @@ class SickPolicy {
   TimePoint lagging_since_ = kNever;
   TimePoint awaits_again_at_{};  // G10
   TimePoint reviews_network_at_{};
+  std::optional<NodeId> awaited_receiver_;  // G6: behind a slow link
+  TimePoint logs_slow_link_at_{};
   bool is_hung_ = false;
 };
 

@@ -11,6 +11,8 @@ namespace dkv {
 namespace {
 // How long a commit may stall before the primary counts as stuck: a slow sync plus a network delay.
 constexpr Duration kCommitPatience = 500ms;
+// Only a large value or batch makes such a frame.
+constexpr std::size_t kLargeCommitBytes = 2 * kTargetFrameBytes;
 
 /// The first frame that ends after `seq`.
 template <class Frames>
@@ -197,6 +199,8 @@ void CommitQueue::release_committed(TimePoint now) {
     replies_.push_all(frame.waiters.for_commit);
     in_flight_bytes_ -= frame.bytes->size();
     uncommitted_writes_ -= frame.writes;
+    if (frame.bytes->size() > kLargeCommitBytes && now - frame.sealed_at < kCommitPatience)
+      quick_large_commit_at_ = now;
     commit_time_ += (now - frame.sealed_at - commit_time_) / 4;
     state_.copy.measures().committed.add(now - frame.sealed_at);
     if (options_.committed_only) changes_.committed(frame.bytes, frame.last);
@@ -311,6 +315,10 @@ std::size_t CommitQueue::largest_frame_bytes() const {
   std::size_t largest = 0;
   for (const Frame& frame : frames_) largest = std::max(largest, frame.bytes->size());
   return largest;
+}
+
+bool CommitQueue::has_only_slow_large_frames(TimePoint since) const {
+  return quick_large_commit_at_ <= since && largest_frame_bytes() > kLargeCommitBytes;
 }
 
 bool CommitQueue::moves(TimePoint now) const {

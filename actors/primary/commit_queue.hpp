@@ -109,6 +109,8 @@ class CommitQueue final : public Journal, public Outbox {
   std::size_t in_flight_bytes() const { return in_flight_bytes_; }
   /// Among those frames.
   std::size_t largest_frame_bytes() const;
+  /// A large frame is uncommitted, and none has committed quickly after `since`.
+  bool has_only_slow_large_frames(TimePoint since) const;
   /// The size of all frames that were ever sealed.
   std::uint64_t logged_bytes() const { return logged_bytes_; }
   bool has_frames() const { return !frames_.empty(); }
@@ -159,6 +161,7 @@ class CommitQueue final : public Journal, public Outbox {
   std::uint64_t holdable_events_ = 0;   // their events
   std::size_t uncommitted_writes_ = 0;  // plain requests in all frames
   TimePoint held_until_ = kNever;
+  TimePoint quick_large_commit_at_{};
   Duration commit_time_{};  // a moving average
   std::deque<Frame> frames_;
   std::size_t in_flight_bytes_ = 0;

@@ -5,6 +5,7 @@
 
 #include "actors/migration/slot_cleaner.hpp"
 #include "actors/primary/primary_status.hpp"
+#include "actors/runtime/transfer_notice.hpp"
 #include "topology/cut.hpp"
 #include "topology/last_moves.hpp"
 
@@ -117,6 +118,9 @@ void PrimaryActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) 
         copy().room().disk().ledger().note_report(from.node, room.headroom, now);
       },
       [&](peer::PullRequest& request) { readers_.on_pull(from, request, out); },
+      [&](peer::PullReply& reply) {
+        if (is_transfer_notice(reply)) core_.replicas.on_transfer(from.node, now);
+      },
       [&](peer::SnapshotRequest& request) { readers_.on_snapshot(from, request, now, out); },
       [&](peer::ChangesRequest& request) { readers_.on_changes(from, request, now, out); },
       [&](peer::ChangesReply& reply) { readers_.backups().on_changes(reply, out); },

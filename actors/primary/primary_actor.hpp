@@ -85,6 +85,12 @@ class PrimaryActor : public Actor {
   }
   /// The next commit waits for this replica.
   bool waits_for(NodeId node) const;
+  /// Frames are crossing a slow link to this replica.
+  bool is_sending_to(NodeId node, TimePoint now) const { return core_.replicas.is_receiving(node, now); }
+  /// A large frame is uncommitted, and none has committed quickly after `since`.
+  bool has_only_slow_large_frames(TimePoint since) const {
+    return core_.commits.has_only_slow_large_frames(since);
+  }
   /// Every request has been committed and answered.
   bool is_idle() const {
     return core_.authority.may_serve() && core_.replies.empty() && core_.commits.is_drained() &&

@@ -9,6 +9,8 @@ namespace dkv {
 namespace {
 // A replica that keeps acknowledging for this long without another report has enough room again.
 constexpr Duration kRoomReportLifetime = 2s;
+// Several times the interval of the notices, because a full link loses packets.
+constexpr Duration kTransferNoticeLifetime = 1s;
 }  // namespace
 
 void ReplicaTracker::on_ack(NodeId node, const peer::ReplicaAck& ack, Position published, TimePoint now) {
@@ -45,6 +47,11 @@ bool ReplicaTracker::went_back(NodeId node, Seq commit) const {
   const auto replica = progress_.find(node);
   return replica != progress_.end() &&
          replica->second.durable < std::min(replica->second.previous_durable, commit);
+}
+
+bool ReplicaTracker::is_receiving(NodeId node, TimePoint now) const {
+  const auto found = transferred_at_.find(node);
+  return found != transferred_at_.end() && now - found->second < kTransferNoticeLifetime;
 }
 
 /// A replica with ample room stops reporting it.

@@ -27,6 +27,8 @@ class ReplicaTracker {
   /// A replica that is receiving a snapshot has nothing that counts.
   void on_snapshot_request(NodeId node, TimePoint now);
   void on_room_report(NodeId node, std::uint64_t bytes, TimePoint now) { rooms_[node] = {bytes, now}; }
+  /// See transfer_notice.hpp.
+  void on_transfer(NodeId node, TimePoint now) { transferred_at_[node] = now; }
   /// Discards what `node` has acknowledged.
   void forget(NodeId node) { progress_.erase(node); }
 
@@ -36,6 +38,8 @@ class ReplicaTracker {
   Seq replicated() const;
   /// A new process of `node` lacks committed events that an earlier one acknowledged (R24).
   bool went_back(NodeId node, Seq commit) const;
+  /// Frames that `node` has pulled are crossing a slow link, which is still delivering.
+  bool is_receiving(NodeId node, TimePoint now) const;
   /// A replica that has recently reported room for no more than `bytes`, or NodeId{}.
   NodeId replica_without_room(std::uint64_t bytes) const;
   /// As the replicas report it. UINT64_MAX if none is short of room.
@@ -64,6 +68,7 @@ class ReplicaTracker {
   std::vector<NodeId> counted_;
   SafetyRule ack_of_process_;
   std::map<NodeId, Progress> progress_;
+  std::map<NodeId, TimePoint> transferred_at_;
   std::map<NodeId, RoomReport> rooms_;  // only replicas whose disks are nearly full report
 };
 

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 #include <utility>
 
+#include "actors/runtime/transfer_notice.hpp"
 #include "messages/peer/peer.hpp"
 #include "tests/actors/runtime/slow_link.hpp"
 #include "tests/actors/runtime/world_kit.hpp"
@@ -34,7 +35,7 @@ Script member(GotList got, Address to, std::function<Message()> first) {
                             got->add({envelope.from, std::move(body)});
                           },
                           [&](peer::PullReply& body) {
-                            got->add({envelope.from, std::move(body)});
+                            if (!is_transfer_notice(body)) got->add({envelope.from, std::move(body)});
                           },
                           [](auto&) {}},
                envelope.message);

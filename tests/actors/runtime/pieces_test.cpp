@@ -66,6 +66,23 @@ TEST(Pieces, MakeWholeMessagesAgainInTheirOrder) {
   EXPECT_TRUE(link.arrived == sent);
 }
 
+TEST(Pieces, ReportSlowAnswersOnlyWhileTheLinkDelivers) {
+  const TimePoint begin = TimePoint{} + 1h;
+  const std::vector<Question> questions{{1, 1, 1, 1}, {1, 2, 1, 1}};
+  PieceSender sender;
+  for (const Question& question : questions) ASSERT_TRUE(sender.add(message_of(1'000'000), question, begin));
+  const auto deliver_piece = [&](TimePoint now) {
+    const peer::Piece piece = sender.next(now).value();
+    sender.got({piece.message, piece.offset + piece.bytes.size()}, now);
+    return sender.report_slow_answers(now);
+  };
+  EXPECT_TRUE(deliver_piece(begin + 10ms).empty());
+  EXPECT_EQ(deliver_piece(begin + 400ms), questions);
+  EXPECT_TRUE(deliver_piece(begin + 410ms).empty());
+  sender.got({99, 1}, begin + 900ms);  // of no piece that is on its way
+  EXPECT_TRUE(sender.report_slow_answers(begin + 900ms).empty());
+}
+
 TEST(Pieces, LeaveRoomForHeartbeatsOnSlowLinks) {
   for (const double speed : {0.5e6, 2e6, 20e6}) {
     for (const Duration latency : {100us, 5'000us, 80'000us}) {

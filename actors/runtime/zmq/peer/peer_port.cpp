@@ -6,6 +6,7 @@
 #include <type_traits>
 
 #include "actors/runtime/arrival_notice.hpp"
+#include "actors/runtime/transfer_notice.hpp"
 #include "actors/runtime/zmq/socket/authenticator.hpp"
 #include "messages/limits.hpp"
 #include "messages/peer/peer.hpp"
@@ -93,6 +94,12 @@ Question question_of(const peer::Body& body) {
         }
       },
       body);
+}
+
+/// Nothing unless the question is a pull.
+std::optional<ShardId> pulled_shard(const Question& question) {
+  if (question[0] != question_of(peer::PullReply{})[0]) return std::nullopt;
+  return ShardId{static_cast<decltype(ShardId::value)>(question[1])};
 }
 
 /// Which actors speak to which by a message.
@@ -367,6 +374,10 @@ void PeerPort::take(std::string_view routing_id, std::string_view bytes, std::ve
     if (hello->asks) send_whole(link, peer::Hello{peer::kNewestFeature, false}, now);
   } else if (const auto* receipt = std::get_if<peer::PieceReceipt>(&message->body)) {
     link.pieces.got(*receipt, now);
+    for (const Question& question : link.pieces.report_slow_answers(now)) {
+      if (const auto shard = pulled_shard(question))
+        arrived.push_back(transfer_notice(from, shared_.options.self, *shard));
+    }
     send_pieces(link, now);
   } else if (const auto* piece = std::get_if<peer::Piece>(&message->body)) {
     take(link, *piece, now, arrived);

@@ -22,6 +22,7 @@ constexpr Duration kSlowAnswer = 300ms;
 /// Enough to read the largest answer again.
 constexpr Duration kAnswerMemory = 1s;
 constexpr Duration kArrivalNoticeInterval = 500ms;
+constexpr Duration kSlowAnswerReportInterval = 200ms;
 
 }  // namespace
 
@@ -34,7 +35,7 @@ bool PieceSender::add(std::string message, const Question& question, TimePoint n
     return true;
   if (waiting_bytes_ + message.size() > kMaxWaitingBytes) return false;
   waiting_bytes_ += message.size();
-  messages_.push_back({++last_number_, std::move(message), question});
+  messages_.push_back({++last_number_, std::move(message), question, now});
   return true;
 }
 
@@ -78,6 +79,16 @@ void PieceSender::got(const peer::PieceReceipt& receipt, TimePoint now) {
     if (now - messages_.front().began >= kSlowAnswer) just_answered_[messages_.front().question] = now;
     messages_.pop_front();
   }
+}
+
+std::vector<Question> PieceSender::report_slow_answers(TimePoint now) {
+  std::vector<Question> slow;
+  if (now != last_receipt_at_ || now - reported_at_ < kSlowAnswerReportInterval) return slow;
+  reported_at_ = now;
+  for (const Message& message : messages_) {
+    if (now - message.added_at >= kSlowAnswer) slow.push_back(message.question);
+  }
+  return slow;
 }
 
 void PieceSender::give_up_lost(TimePoint now) {

@@ -11,6 +11,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "actors/runtime/time.hpp"
 #include "messages/peer/peer.hpp"
@@ -32,6 +33,9 @@ class PieceSender {
   /// The next piece that may leave now. It counts as sent.
   std::optional<peer::Piece> next(TimePoint now);
   void got(const peer::PieceReceipt& receipt, TimePoint now);
+  /// Call it after got(). The questions whose answers have been waiting or in transit for a while, a few
+  /// times a second. Empty unless a piece has just arrived.
+  std::vector<Question> report_slow_answers(TimePoint now);
   /// The connection was lost, and all that was on its way.
   void clear();
 
@@ -40,6 +44,7 @@ class PieceSender {
     std::uint64_t number;
     std::string bytes;
     Question question;
+    TimePoint added_at;
     TimePoint began = kNever;  // when its first piece left
     std::size_t sent = 0;
   };
@@ -65,6 +70,7 @@ class PieceSender {
   std::uint64_t received_ = 0;           // bytes, in all
   Duration least_delay_{};
   TimePoint last_receipt_at_{};
+  TimePoint reported_at_{};
 };
 
 /// The large message that comes from one node.
