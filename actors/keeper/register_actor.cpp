@@ -5,7 +5,8 @@
 namespace dkv {
 
 RegisterActor::RegisterActor(Address self, TopologyPtr file, RegisterOptions options)
-    : options_(std::move(options)),
+    : self_(self),
+      options_(std::move(options)),
       random_(options_.process ^ std::uint64_t{self.node.value} << 32),
       learner_(self.node, std::move(file), options_, random_),
       proposer_(self.node, options_, learner_, random_) {}
@@ -29,6 +30,7 @@ void RegisterActor::on_turn_end(TimePoint now, Effects& out) {
     judge_poll(now, out);
     learner_.begin_poll(now, out);
     rebuilder_.recall(reach_.isolated, now, out);
+    addresses_.ask_nodes(out);
   }
   watch_reach(now, out);
 }
@@ -109,6 +111,7 @@ void RegisterActor::handle(peer::RegisterAccepted& message, const Address& from,
   // N4: a later history appeared during the first round, so this node has still learned nothing.
   if (!learner_.known().topology) return;
   learner_.become_ready(out);
+  addresses_.ask_nodes(out);
   proposer_.answer_requests(round.proposed(), out);
 }
 
@@ -162,6 +165,7 @@ void RegisterActor::handle(peer::RegisterState& message, const Address& from, Ti
   if (rebuilder_.take_formats(from.node, message)) return begin_anew_if_allowed(now, out);
   rebuilder_.on_answer(from.node);
   if (!take_in(message, from, now, out)) return;
+  if (auto change = addresses_.on_answer(from.node)) out.send(self_, ProposeChange{std::move(*change)});
   if (find_keeper(*learner_.seats(), from.node) == nullptr) {
     rebuilder_.on_recalled(from.node);
     return begin_anew_if_allowed(now, out);

@@ -15,6 +15,7 @@
 // It waits for nothing and lives on "main". Why this is safe: README.md.
 #pragma once
 
+#include "actors/keeper/address_update.hpp"
 #include "actors/keeper/keeper_contacts.hpp"
 #include "actors/keeper/register_learner.hpp"
 #include "actors/keeper/register_proposer.hpp"
@@ -69,12 +70,14 @@ class RegisterActor final : public Actor {
 
   void give_up_silent(Effects& out);
 
+  Address self_;
   RegisterOptions options_;
   SplitMix64 random_;
   RegisterLearner learner_;
   RegisterProposer proposer_;
   KeeperContacts contacts_{proposer_};
   RegisterRebuilder rebuilder_{options_, learner_, contacts_};
+  AddressUpdate addresses_{options_, learner_, random_};
   RegisterReach reach_;  // as the listeners were told
 };
 

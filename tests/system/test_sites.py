@@ -237,6 +237,27 @@ class Sites(SystemTest):
         self.assertEqual([read().kind for read in readers], ["open"] * 2)
         self.command("abc", "set", "new", "value")
         self.assertEqual([next(event.value for event in iter(read, None) if event.kind == "put") for read in readers], [b"value"] * 2)
+    def test_an_empty_node_rejoins_with_its_updated_file_after_a_change_of_all_addresses(self) -> None:
+        nodes = self.original()
+        nodes.join("d", "a")  # changes the layout, and is no keeper
+        self.await_health("abcd")
+        nodes.kill(*"abcd")
+        old_hosts = dict(nodes.hosts)
+        nodes.plug({"a": 12, "b": 13, "c": 14, "d": 15})
+        nodes.options = ["--new-hosts", ",".join(f"{node}={host}" for node, host in nodes.hosts.items())]
+        nodes.start(*"abcd")
+        self.await_health("abcd")
+        self.assertEqual(self.records("abcd"), KEYS)
+        nodes.options = []
+        for node, host in old_hosts.items():
+            nodes.topology_file.write_text(nodes.topology_file.read_text().replace(f'"{host}"', f'"{nodes.hosts[node]}"'))
+
+        nodes.stop("b")
+        nodes.wipe("b")
+        nodes.start("b")
+        self.await_health("abcd")
+        self.assertEqual(self.hosts("b"), [nodes.hosts[node] for node in "abcd"])
+        self.assertEqual(self.records("b"), KEYS)
 
     def test_a_node_that_missed_the_move_names_the_option_that_it_needs(self):
         nodes = self.original(shards={"s": list("abc")})

@@ -1,6 +1,6 @@
 // --new-hosts: restarts a cluster whose addresses have changed while it was down, so that no command could
-// register them. Each node changes the topology that it starts with, and saves it. The register keeps these
-// addresses in place of its own, and stores them with the next change of the layout.
+// register them. Each node changes the topology that it starts with, and saves it. The registrar uses these
+// addresses in place of the register's until they are stored: see actors/keeper/address_update.hpp.
 //
 // The folders may be copies, and their original may run. So the option also starts a new site
 // (topology/identity.hpp), and the node follows only nodes that have the listed hosts already.
