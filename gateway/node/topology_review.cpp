@@ -112,7 +112,8 @@ bool TopologyReview::is_outdated_by(const ReportedTopology& reported, bool is_cu
   // Only a rollback leads back to the layout of the file.
   if (other->layout == 0 && !(own->layout != 0 && own->format_9 && other->format_9)) return false;
   if (other->find_node(self_.id) != nullptr && revives_removed_node(*other, *own)) return false;
-  if (own->layout == 0) {
+  // A cluster that an operator has moved with --new-hosts is no accident, so its nodes never leave it.
+  if (own->layout == 0 && identity_.get().lineage.site == 0) {
     const auto saved = read_saved_state(setup_.options.data);
     if (saved && has_split_from(*saved, reported)) return may_leave_for(*other);
   }

@@ -1,5 +1,7 @@
 """A node with data acts on nothing from another cluster, even if that cluster's topology file equals its own."""
 
+import time
+
 import distrikv
 from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
 from system_test import SystemTest
@@ -53,6 +55,21 @@ class Strangers(SystemTest):
         self.assertEqual(second.processes["b"].wait(PATIENCE_S), 3)
         self.wait_for_line(second, "b", "belongs to another cluster, not to that of the --join nodes")
         self.assertEqual(sorted(path.name for path in second.data("b").glob("s*-*")), ["shard-s1", "shard-s2"])
+
+    def test_a_node_without_keys_stays_in_a_cluster_that_was_moved_with_new_hosts(self) -> None:
+        first, second = (self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"]) for _ in range(2))
+        self.succeeds(first.cli("node", "zone", "a", "west"))
+        first.kill("a", "b")
+        second.kill("a", "b")
+        second.hosts["b"] = first.hosts["b"]
+        second.options = ["--new-hosts", f"b={first.hosts['b']}"]
+        second.start("a", "b")
+        second.wait_healthy()
+        first.start("a")
+        self.wait_for_line(second, "b", "belongs to another cluster")
+        time.sleep(3)  # the node reviews its topology every second
+        self.assertEqual(list(second.data("b").glob("split-*")), [])
+        second.wait_healthy()
 
     def test_a_command_refuses_the_nodes_of_two_clusters(self):
         first, second = self.filled("first"), self.filled("second")
