@@ -186,8 +186,8 @@ Error with_advice_on_move(Error error, const NodeInfo& self, const SavedState& s
                           const DaemonOptions& options) {
   const NodeInfo* before = saved.newest() ? saved.newest()->find_node(self.id) : nullptr;
   if (before == nullptr || !options.new_hosts.empty()) return error;
-  const std::string host = parse_endpoint(before->peer)->host;
-  if (host == parse_endpoint(self.peer)->host) return error;
+  const std::string host = registered_host_of(*before);
+  if (host == registered_host_of(self)) return error;
   error.message += ". The cluster no longer has this node at " + host +
                    ". If nobody has moved it, other machines were rolled back, and it may have writes that "
                    "they lack. Then register it again, and start it: distrikv node move " +
@@ -197,7 +197,7 @@ Error with_advice_on_move(Error error, const NodeInfo& self, const SavedState& s
 
 void warn_of_ignored_host(const NodeInfo& self, const TopologySources& sources) {
   const auto host = parse_host(sources.options.host);
-  if (!host || parse_endpoint(self.peer)->host == *host) return;
+  if (!host || registered_host_of(self) == *host) return;
   sources.listen.warn("node " + self.name + " is registered at " + self.peer +
                       ", and --host does not change that. To move it, run: distrikv node move " + self.name +
                       " --host " + *host +

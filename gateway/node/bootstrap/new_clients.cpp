@@ -19,7 +19,7 @@ std::string new_clients_host(const Topology& topology, const DaemonOptions& opti
   const NodeInfo& self = *topology.find_node(options.node);
   const auto host = parse_host(options.clients);
   if (options.new_hosts.empty() || !host || *host == parse_endpoint(self.http)->host) return {};
-  return *host != parse_endpoint(self.peer)->host && has_run_at(options, *host) ? "" : *host;
+  return *host != registered_host_of(self) && has_run_at(options, *host) ? "" : *host;
 }
 
 }  // namespace

@@ -28,8 +28,6 @@ constexpr std::chrono::milliseconds kTwinTimeout{500};
 /// A node that moves often forgets its oldest hosts.
 constexpr std::size_t kMaxFormerHostsBytes = 4096;
 
-std::string registered_host_of(const NodeInfo& node) { return parse_endpoint(node.peer)->host; }
-
 std::string host_file_of(const DaemonOptions& options) { return options.data + "/host"; }
 
 /// A second file, because 0.3.0 expects a single line in the first.
@@ -159,6 +157,8 @@ std::string missed_move_advice(const DaemonOptions& options, const Topology& tol
 }
 
 }  // namespace
+
+std::string registered_host_of(const NodeInfo& node) { return parse_endpoint(node.peer)->host; }
 
 Result<ReportedTopology> await_registered_host(const TopologySources& sources, ReportedTopology known,
                                                const ClusterIdentity& own) {

@@ -6,6 +6,9 @@
 
 namespace dkv {
 
+/// The host at which the other nodes reach `node`.
+std::string registered_host_of(const NodeInfo& node);
+
 /// Returns `known`, unless the options put this node at another host than `known` and --new-hosts do, or the
 /// folder has left its registered host. Then it waits until a node of --join or --initial-hosts reports the
 /// move, and returns that topology, or until that host leads here again. Meanwhile
