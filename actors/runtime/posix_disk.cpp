@@ -15,6 +15,7 @@
 
 #include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/failed_reads.hpp"
+#include "actors/runtime/new_name.hpp"
 
 namespace dkv {
 
@@ -229,7 +230,7 @@ Result<std::vector<std::string>> PosixDisk::list() const {
     // A file that is left out for a moment's failure would be a hole in what the folder holds.
     if (::fstatat(::dirfd(folder.get()), entry->d_name, &about, 0) == 0) {
       if (S_ISREG(about.st_mode)) names.emplace_back(entry->d_name);
-    } else if (errno != ENOENT || !std::string_view(entry->d_name).ends_with(".new")) {
+    } else if (errno != ENOENT || !is_new_name(entry->d_name)) {
       // Only temporary files may vanish: the node replaces its small files from another thread.
       return system_error(errno, "cannot examine", folder_ + "/" + entry->d_name);
     }

@@ -15,6 +15,7 @@
 #include <utility>
 #include <vector>
 
+#include "actors/runtime/new_name.hpp"
 #include "actors/runtime/posix_disk.hpp"
 #include "gateway/node/folder/ballast.hpp"
 #include "gateway/node/folder/delete_copy.hpp"

@@ -7,6 +7,7 @@
 
 #include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/failed_reads.hpp"
+#include "actors/runtime/new_name.hpp"
 #include "actors/runtime/posix_disk.hpp"
 
 namespace dkv {
@@ -28,8 +29,6 @@ std::string text_or_empty(const std::string& path) {
   const auto text = read_small_file(path);
   return text && *text ? **text : "";
 }
-
-std::string new_name(const std::string& path) { return path + ".new"; }
 
 Result<void> write_small_file(const std::string& path, const std::string& text) {
   const std::string new_path = new_name(path);

@@ -17,7 +17,4 @@ std::string text_or_empty(const std::string& path);
 /// A new file of this content, instead of the one before, which is there until this one is durable.
 Result<void> write_small_file(const std::string& path, const std::string& text);
 
-/// What the new one is called until then.
-std::string new_name(const std::string& path);
-
 }  // namespace dkv
