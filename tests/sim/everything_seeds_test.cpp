@@ -76,6 +76,24 @@ TEST(EverythingSeeds, DrawEveryFaultMostlyAtTheNewestFormat) {
   EXPECT_GT(newest, 150U);
 }
 
+TEST(EverythingSeeds, NoticeAShardThatStaysDownWhileNodesStayAway) {
+  const auto violations = [](std::uint64_t seed, SafetyRule quiet) {
+    RunPlan plan{{.seed = seed, .length = 30s, .moves = false, .newest_format = true},
+                 three_copy_topology,
+                 24s,
+                 {Fault::crash}};
+    plan.expects_no_operator = true;
+    plan.options.breaks = [quiet](NodeOptions& node) {
+      node.member_rules.leave_sick_disk = node.member_rules.quiet = quiet;
+    };
+    return all_of(run_plan(plan).violations);
+  };
+  std::uint64_t seed = 1;
+  while (violations(seed, SafetyRule::disabled()).find("while nodes stay away") == std::string::npos)
+    ASSERT_LT(++seed, 100U);
+  EXPECT_EQ(violations(seed, {}), "");
+}
+
 TEST(EverythingSeeds, NoticeWritesThatAForcedPromotionDiscards) {
   RunPlan plan{{.moves = false, .newest_format = true}, random_topology, 24s, {Fault::forced_promotion}};
   plan.options.scans = false;

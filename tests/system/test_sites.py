@@ -237,6 +237,7 @@ class Sites(SystemTest):
         self.assertEqual([read().kind for read in readers], ["open"] * 2)
         self.command("abc", "set", "new", "value")
         self.assertEqual([next(event.value for event in iter(read, None) if event.kind == "put") for read in readers], [b"value"] * 2)
+
     def test_an_empty_node_rejoins_with_its_updated_file_after_a_change_of_all_addresses(self) -> None:
         nodes = self.original()
         nodes.join("d", "a")  # changes the layout, and is no keeper
