@@ -261,9 +261,18 @@ bool SickPolicy::allows_return(NodeId node, TimePoint now) const {
 void SickPolicy::review_own_disk(TimePoint now, Effects& out) {
   // A log that cannot take its last frame never drains, so a handover would fail.
   const bool is_blocked = primary_.log_blocked_for(now) >= view_.timing.grace;
+  // A replica that is out of sync counts too, because its snapshot may be waiting for that frame.
+  const auto can_others_write = [&] {
+    const auto has_space = [&](NodeId node) {
+      return was_heard_lately(node, now) && !condition_of(node, now).is_low;
+    };
+    return std::ranges::count_if(view_.shard->replicas, has_space) >=
+               std::max(view_.topology->min_in_sync, 2U) &&
+           in_sync_.best_successor(now, [&](NodeId node) { return is_sound(node, true, now); });
+  };
   if (!(is_blocked || view_.has_hung_disk(now)) || !view_.rules.leave_sick_disk) {
     is_hung_ = false;
-  } else if (!is_hung_ && is_blocked && may_spare(view_.self.node, true, now)) {
+  } else if (!is_hung_ && is_blocked && can_others_write()) {
     is_hung_ = true;
     view_.log(LogLevel::warning, "this node's log has no space left: pausing heartbeats", out);
   } else if (!is_hung_ && view_.has_hung_disk(now) && backoff_.allows_move(now)) {

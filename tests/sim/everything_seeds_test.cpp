@@ -64,6 +64,10 @@ TEST(EverythingSeeds, AForgottenMigrationEmptiesNoReplica) {
   EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'601'905}).plan).violations), "");
 }
 
+TEST(EverythingSeeds, APrimaryWithABlockedLogGivesWayDuringASnapshot) {
+  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 11'300'179}).plan).violations), "");
+}
+
 TEST(EverythingSeeds, DrawEveryFaultMostlyAtTheNewestFormat) {
   std::set<Fault> faults;
   std::uint64_t newest = 0;
