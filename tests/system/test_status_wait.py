@@ -4,6 +4,7 @@ import json
 import os
 import subprocess
 import tempfile
+import time
 
 from nodes import PATIENCE_S, PROGRAMS
 from system_test import SystemTest
@@ -33,6 +34,16 @@ class StatusWait(SystemTest):
         cluster.start("b")
         report = json.loads(waiting.communicate(timeout=PATIENCE_S)[0])
         self.assertEqual((waiting.returncode, len(report["shards"])), (0, 2))
+
+    def test_a_node_that_dies_during_the_check_is_reported_as_dead(self) -> None:
+        cluster = self.cluster({"s": ["a"]}, ["a", "b", "c"])
+        cluster.freeze("c")
+        checking = self.enterContext(subprocess.Popen(cluster.command("status", "--timeout=4"), stdout=subprocess.PIPE, text=True))
+        time.sleep(2)  # a has usually answered, and the check waits for c
+        cluster.kill("a")
+        report = checking.communicate(timeout=4 * PATIENCE_S)[0]
+        self.assertEqual(checking.returncode, 3, report)
+        self.assertNotIn("MTU", report)
 
     def test_a_refusal_ends_it(self) -> None:
         cluster = self.cluster({"s": ["a"]}, ["a"], secure=True)

@@ -219,6 +219,13 @@ Result<ClusterView> await_writable(GlobalOptions options, std::optional<Observer
   }
 }
 
+/// A node that stops during the check looks like one with a bad link, and its first answer is out of date.
+bool has_lost_a_node(Observer& client, const ClusterView& view, const Diagnosis& diagnosis) {
+  if (std::ranges::count(diagnosis.findings, FindingCode::bad_link, &Finding::code) == 0) return false;
+  const auto statuses = client.status_with_disk(client.answering_endpoints(view));
+  return std::ranges::any_of(statuses, [](const Result<NodeStatus>& status) { return !status; });
+}
+
 class StatusCommand final : public Command {
  public:
   Help help() const override {
@@ -257,6 +264,7 @@ class StatusCommand final : public Command {
     add_unfinished_restore(client, *view, diagnosis);
     add_slow_findings(ask_for_slowness(client, *view, false), diagnosis);
     add_lost_packets(client, *view, diagnosis);
+    if (!std::exchange(is_repeat_, true) && has_lost_a_node(client, *view, diagnosis)) return run(options);
     if (options.json) {
       print(report_json(*view, diagnosis));
     } else {
@@ -269,6 +277,7 @@ class StatusCommand final : public Command {
  private:
   bool is_wide_ = false;
   bool waits_ = false;
+  bool is_repeat_ = false;
 };
 
 }  // namespace
