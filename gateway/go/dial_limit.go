@@ -43,11 +43,16 @@ func (l *dialLimit) run(ctx context.Context, unwanted <-chan struct{}, connect f
 	leave := func() { once.Do(func() { <-l.running }) }
 	defer leave()
 	defer time.AfterFunc(slowDial, leave).Stop()
-	if last := l.refusal.Load(); last != nil && time.Since(last.at) < redialPause {
-		return nil, last.err
+	if last := l.refusal.Load(); last != nil && time.Since(last.at) < slowDial {
+		// Only one dial follows each pause. A refusal takes a round trip, in which all the others would start too.
+		if time.Since(last.at) < redialPause || !l.refusal.CompareAndSwap(last, &refusedDial{time.Now(), last.err}) {
+			return nil, last.err
+		}
 	}
 	conn, err := connect()
-	if err != nil && ctx.Err() == nil {
+	if err == nil {
+		l.refusal.Store(nil)
+	} else if ctx.Err() == nil {
 		l.refusal.Store(&refusedDial{time.Now(), err})
 	}
 	return conn, err
