@@ -18,3 +18,5 @@ add_test(NAME chaos.unattended COMMAND ${PROJECT_SOURCE_DIR}/scripts/chaos --see
 add_test(NAME chaos.copied_folders COMMAND ${PROJECT_SOURCE_DIR}/scripts/chaos --seed 1 --seconds 5 --copied-folders)
 set_tests_properties(chaos.short chaos.secure chaos.cities chaos.unattended chaos.copied_folders PROPERTIES LABELS e2e TIMEOUT 700 COST 500 SKIP_RETURN_CODE 3
   ENVIRONMENT DISTRIKV_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
+# Their nodes and clients fill two cores, and made the tests beside them time out.
+set_tests_properties(chaos.short chaos.secure PROPERTIES RUN_SERIAL ON)
