@@ -249,7 +249,7 @@ TEST_F(LargeFrames, AreAnnouncedAgainIfTheirPiecesAreSlow) {
     return link->endpoint() == node.rpc || link->endpoint() == node.peer || link->endpoint() == node.events;
   };
   while (!link || std::ranges::any_of(topology_->nodes, shares_port))
-    link.emplace(topology_->find_node(kOne)->events, 4'000);  // a whole piece would take a minute
+    link.emplace(topology_->find_node(kOne)->events, 600'000);
   proves_speed_ = true;
   start(2'000'000, link->endpoint());
   ASSERT_TRUE(eventually([&] { return two_->logged("arrive slowly"); }));
