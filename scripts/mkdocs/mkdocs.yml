@@ -54,5 +54,6 @@ extra:
     backup.html#bring-some-keys-back: [restore prefix, restore one prefix, restore key]
     undo.html#undo-a-mistake: [undo, undelete, rollback, roll back]
     backup.html#back-up: [snapshot]
+    move-in.html#move-in: [migrate redis, import redis]
     concepts.html#failover: [quorum, split brain]
     install.html#debian-package: [uninstall]

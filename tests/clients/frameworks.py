@@ -5,6 +5,7 @@ DKV_PROGRAMS names the folder of distrikvd. tests/system/test_django.py runs the
 
 import json
 import pathlib
+import shlex
 import subprocess
 import sys
 import unittest
@@ -14,7 +15,8 @@ sys.path.append(str(HERE.parent / "system"))
 
 from manual import Page  # noqa: E402
 from nodes import PATIENCE_S, ROOT  # noqa: E402
-from web_server import WebServerTest  # noqa: E402
+from redis_server import RedisServer, move  # noqa: E402
+from web_server import Visitor, WebServerTest  # noqa: E402
 
 
 class Frameworks(WebServerTest):
@@ -38,12 +40,31 @@ class Frameworks(WebServerTest):
         printed = subprocess.check_output([sys.executable, "-B", "-c", program], cwd=self.project, env={"PYTHONPATH": str(ROOT / "gateway/python")}, text=True)
         self.assertEqual(printed, "1 2 3\n")
 
-    def test_express_keeps_every_login(self) -> None:
+    def install_express(self, *others: str) -> None:
         locked = json.loads((HERE / "typescript/package-lock.json").read_text())["packages"]
         self.prepare(ROOT / "scripts/package", "--npm", "--out", self.project)
         self.prepare("npm", "install", "--prefix", ".", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline", *self.project.glob("*.tgz"),
-                     *(f"{name}@{locked[f'node_modules/{name}']['version']}" for name in ("express", "express-session")))
+                     *(f"{name}@{locked[f'node_modules/{name}']['version']}" for name in ("express", "express-session")), *others)
+
+    def test_express_keeps_every_login(self) -> None:
+        self.install_express()
         self.check_logins(lambda: self.serve(["node", "app.mjs"], self.project, SESSION_SECRET="test"))
+
+    def test_an_express_login_survives_the_move_from_redis(self) -> None:
+        self.install_express("connect-redis@8.1.0", "redis@4.7.1")
+        old = self.enterContext(RedisServer(self.nodes))
+        imports = 'import { RedisStore } from "connect-redis";\nimport { createClient } from "redis";\n'
+        store = f'new RedisStore({{ client: await createClient({{ url: "{old.url}" }}).connect() }})'
+        (self.project / "old.mjs").write_text(imports + (self.project / "app.mjs").read_text().replace("new SessionStore(client)", store))
+        stop = self.serve(["node", "old.mjs"], self.project, SESSION_SECRET="test")
+        visitor = Visitor(self.address)
+        visitor.text("POST", "/login/ada")
+        stop()
+        [line] = (block for block in Page(ROOT / "gateway/docs/move-in.md").blocks("sh") if "express-session/" in block)
+        self.assertEqual(self.succeeds(move(self.nodes, old.url, *shlex.split(line.partition("|")[0])[4:])), "imported 1 records\n")
+        old.kill()
+        self.serve(["node", "app.mjs"], self.project, SESSION_SECRET="test")
+        self.assertEqual((visitor.text("GET", "/me"), Visitor(self.address).text("GET", "/me")), ("ada", ""))
 
     def test_go_counts_every_visit_once(self) -> None:
         self.prepare("go", "mod", "init", "site")

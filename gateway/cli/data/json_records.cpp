@@ -197,6 +197,7 @@ class JsonDocument final : public nlohmann::json::json_sax_t {
   const Result<void>& result() const { return result_; }
   bool is_undo_header() const { return is_undo_header_; }
   bool has_syntax_error() const { return has_syntax_error_; }
+  bool is_open_array() const { return !levels_.empty() && levels_.front().container == Container::array; }
 
   bool null() override { return add(nullptr); }
   bool boolean(bool value) override { return add(value); }
@@ -330,6 +331,10 @@ Result<void> read_json_records(TextInput& text, Format format, RecordSink& sink)
         sink.warn(
             "the undo file's last record is incomplete, and is ignored. If the restore was interrupted "
             "there, it had not replaced that record");
+      } else if (document.has_syntax_error() && document.is_open_array() &&
+                 text.sgetc() == TextInput::traits_type::eof()) {
+        return Error{Errc::bad_request, document.result().error().message +
+                                            "; the program that wrote the input may have failed"};
       } else {
         return document.result();
       }

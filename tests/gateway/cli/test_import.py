@@ -202,7 +202,7 @@ class ImportTest(OneNodeTest):
         with tarfile.open(fileobj=tarred, mode="w:gz") as archive:
             archive.addfile(tarfile.TarInfo("a.csv"))
         for text, word in ((zipped.getvalue(), "unzip"), (tarred.getvalue(), "tar archive"), (lzma.compress(table), "xz -dc"),
-                           (bz2.compress(table), "bzip2 -dc"), (b"REDIS0011\xfa\x09redis-ver", "Redis"),
+                           (bz2.compress(table), "bzip2 -dc"), (b"REDIS0011\xfa\x09redis-ver", "distrikv.from_redis"),
                            (b"SQLite format 3\0", "sqlite3"), (b"\x89PNG\r\n\x1a\n\0\0", "binary")):
             told = self.refused(text)
             self.assertIn(word, told)
