@@ -19,6 +19,11 @@ add_library(dkv_cli_control OBJECT command_index.cpp console.cpp global_options.
 target_link_libraries(dkv_cli_control PRIVATE dkv_options ${libraries})
 dkv_cold(dkv_cli_control -Og)
 
+add_library(dkv_cli_recover OBJECT recover/plan_output.cpp recover/port_probe.cpp recover/primary_choice.cpp
+  recover/recover_command.cpp recover/recovery_plan.cpp recover/recovery_run.cpp recover/replacement_plan.cpp)
+target_link_libraries(dkv_cli_recover PRIVATE dkv_options ${libraries} dkv_planners)
+dkv_cold(dkv_cli_recover -Og)
+
 dkv_program(distrikv
   SOURCES long_task.cpp shell_command.cpp
     data/batch_command.cpp data/call_settings.cpp data/import_command.cpp data/json_records.cpp
@@ -33,7 +38,7 @@ dkv_program(distrikv
     backup/backup_commands.cpp backup/backup_link.cpp backup/backup_run.cpp
     backup/history_command.cpp backup/history_format.cpp backup/point_choice.cpp backup/point_reads.cpp backup/temporary_backup.cpp
     backup/history_summary.cpp restore/sorted_runs.cpp
-  USES dkv_cli_control ${libraries}
+  USES dkv_cli_control dkv_cli_recover ${libraries}
   HOT dkv_messages dkv_topology dkv_client dkv_backup_parts dkv_store)
 install(TARGETS distrikv)
 install(FILES distrikv.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME distrikv)

@@ -17,7 +17,7 @@ constexpr std::pair<const char*, const char*> kHelpSections[] = {
      "enable dev"},
     {"Security commands", "credentials user"},
     {"Backup and recovery commands", "backup restore history verify check export-set-aside"},
-    {"Dangerous commands", "salvage promote rebuild-keepers"},
+    {"Dangerous commands", "recover salvage promote rebuild-keepers"},
 };
 
 constexpr std::pair<std::string_view, std::string_view> kCommandSynonyms[] = {

@@ -42,6 +42,9 @@ void add_compression_command(Commands& commands);
 void add_slow_command(Commands& commands);
 void add_top_command(Commands& commands);
 
+// recover/
+void add_recover_command(Commands& commands);
+
 // restore/
 void add_restore_command(Commands& commands);
 

@@ -58,20 +58,21 @@ std::vector<std::size_t> Table::column_widths() const {
   return widths;
 }
 
-void Table::print() const {
+void Table::print(std::FILE* stream) const {
   const std::vector<std::size_t> widths = column_widths();
-  print_row(headings_, widths, true);
-  for (const auto& row : rows_) print_row(row, widths, false);
+  print_row(headings_, widths, true, stream);
+  for (const auto& row : rows_) print_row(row, widths, false, stream);
 }
 
-void Table::print_row(const std::vector<Cell>& row, const std::vector<std::size_t>& widths, bool bold) const {
+void Table::print_row(const std::vector<Cell>& row, const std::vector<std::size_t>& widths, bool bold,
+                      std::FILE* stream) const {
   std::string line;
   for (std::size_t i = 0; i < row.size(); ++i) {
     line += paint(row[i].text, row[i].tone, bold);
     // Nothing trails behind the last column.
     if (i + 1 < row.size()) line += std::string(widths[i] - row[i].text.size() + 2, ' ');
   }
-  std::printf("%s\n", line.c_str());
+  std::fprintf(stream, "%s\n", line.c_str());
 }
 
 }  // namespace dkv::cli

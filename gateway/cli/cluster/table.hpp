@@ -1,6 +1,7 @@
 // Aligned columns for people. Colours only where a terminal reads them and NO_COLOR is not set.
 #pragma once
 
+#include <cstdio>
 #include <string>
 #include <vector>
 
@@ -25,12 +26,13 @@ class Table {
   void drop_column(const std::string& heading);
   /// Of the longest line that print() could write.
   std::size_t width() const;
-  /// On stdout, with two spaces between columns.
-  void print() const;
+  /// With two spaces between columns.
+  void print(std::FILE* stream = stdout) const;
 
  private:
   std::vector<std::size_t> column_widths() const;
-  void print_row(const std::vector<Cell>& row, const std::vector<std::size_t>& widths, bool bold) const;
+  void print_row(const std::vector<Cell>& row, const std::vector<std::size_t>& widths, bool bold,
+                 std::FILE* stream) const;
 
   std::vector<Cell> headings_;
   std::vector<std::vector<Cell>> rows_;

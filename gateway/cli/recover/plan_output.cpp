@@ -1,0 +1,143 @@
+#include "gateway/cli/recover/plan_output.hpp"
+
+#include <algorithm>
+
+#include "gateway/cli/cluster/prose.hpp"
+#include "gateway/cli/cluster/table.hpp"
+#include "gateway/cli/shell_command.hpp"
+#include "topology/members.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+/// In the order of ShardAction.
+constexpr const char* kShardActionNames[] = {"keep", "elect", "force", "blocked"};
+constexpr const char* kShardActionNotes[] = {"", " (expected)", " (forced)", ""};
+
+/// In the order of ShardObstacle.
+constexpr const char* kShardObstacleNames[] = {"", "no_copy", "empty", "incomplete", "histories", "opening"};
+constexpr const char* kShardObstacleTexts[] = {"",
+                                               "all keys: no copy is left",
+                                               "all keys: only empty copies are left",
+                                               "unknown: the best copy is damaged or incomplete",
+                                               "unknown: its copies may have diverged",
+                                               "unknown: a copy is still opening"};
+
+std::vector<std::string> current_keeper_names(const Topology& topology) {
+  std::vector<std::string> names;
+  names.reserve(topology.keepers.size());
+  for (const Keeper& keeper : topology.keepers) names.push_back(topology.find_node(keeper.node)->name);
+  return names;
+}
+
+Cell possible_loss_cell(const RecoveryPlan& plan, const PrimaryChoice& choice) {
+  if (choice.action == ShardAction::blocked)
+    return {kShardObstacleTexts[static_cast<std::size_t>(choice.obstacle)], Tone::bad};
+  if (choice.is_complete) return {plan.rebuilds_keepers ? "none known" : "none", Tone::good};
+  if (choice.action == ShardAction::elect) return {"none known", Tone::good};
+  if (!choice.last_event) return {"unknown: no copy is known to be in sync", Tone::warning};
+  return {"any writes after event " + std::to_string(choice.last_event->value), Tone::warning};
+}
+
+Cell planned_copies_cell(const RecoveryPlan& plan, const ShardInfo& shard) {
+  Cell cell;
+  for (const NodeId node : plan.replacements.copies.at(shard.id)) {
+    cell.text += (cell.text.empty() ? "" : ", ") + plan.topology->find_node(node)->name;
+    if (!is_member(shard, node)) cell.text += " (new)";
+    if (!contains(plan.lost, node)) continue;
+    cell.text += " (lost)";
+    cell.tone = Tone::warning;
+  }
+  return cell;
+}
+
+std::string planned_keepers_text(const RecoveryPlan& plan) {
+  const std::string after = list(names_of(*plan.topology, plan.replacements.keepers));
+  if (!plan.rebuilds_keepers && !plan.changes_seats()) return "Keepers: " + after + ", as now.";
+  return "Keepers: " + after + ", instead of " + list(current_keeper_names(*plan.topology)) + "." +
+         (plan.rebuilds_keepers ? " No majority is left, so they are rebuilt by force." : "");
+}
+
+std::string wrapped_lines(const std::string& text, const std::string& first, const std::string& others) {
+  std::string lines;
+  for (const std::string& line : wrap_words(text, kTerminalColumns - others.size()))
+    lines += (lines.empty() ? first : '\n' + others) + line;
+  return lines;
+}
+
+}  // namespace
+
+void print_recovery_plan(const RecoveryPlan& plan, std::FILE* stream) {
+  const Topology& topology = *plan.topology;
+  const auto say = [&](const std::string& text) { print_escaped(wrapped_lines(text, "", ""), stream); };
+  const std::string lost = list(names_of(topology, plan.lost));
+  say("Plan for cluster " + topology.name + (lost.empty() ? "" : ", which has lost " + lost) + ":");
+  say("");
+  Table table({"SHARD", "PRIMARY", "POSSIBLE LOSS", "COPIES AFTERWARDS"});
+  for (const PrimaryChoice& choice : plan.primaries) {
+    const ShardInfo& shard = *topology.find_shard(choice.shard);
+    const NodeInfo* primary = topology.find_node(choice.primary);
+    table.add(
+        {{shard.name},
+         {primary == nullptr ? "-"
+                             : primary->name + kShardActionNotes[static_cast<std::size_t>(choice.action)]},
+         possible_loss_cell(plan, choice),
+         planned_copies_cell(plan, shard)});
+  }
+  table.print(stream);
+  say("");
+  say(planned_keepers_text(plan));
+  if (!plan.replacements.removals.empty())
+    say("Nodes to remove: " + list(names_of(topology, plan.replacements.removals)) + ".");
+  if (plan.rebuilds_keepers) {
+    say("The survivors cannot tell whether " + lost +
+        " went on serving without them. Any writes and topology changes from such a time are lost.");
+  }
+}
+
+std::string describe_next_steps(const std::vector<NextStep>& steps, const GlobalOptions& options) {
+  std::string text;
+  for (const NextStep& step : steps) {
+    text += '\n' + wrapped_lines(step.text, "- ", "  ");
+    for (const std::string& words : step.commands) text += "\n    " + cluster_command(words, options);
+  }
+  return text;
+}
+
+Json recovery_json(const RecoveryPlan& plan) {
+  const Topology& topology = *plan.topology;
+  Json shards = Json::array();
+  for (const PrimaryChoice& choice : plan.primaries) {
+    Json shard{{"name", topology.find_shard(choice.shard)->name},
+               {"action", kShardActionNames[static_cast<std::size_t>(choice.action)]}};
+    if (choice.action == ShardAction::blocked) {
+      shard["obstacle"] = kShardObstacleNames[static_cast<std::size_t>(choice.obstacle)];
+    } else {
+      shard["primary"] = topology.find_node(choice.primary)->name;
+      shard["may_lose_writes"] = choice.action == ShardAction::force && !choice.is_complete;
+    }
+    if (choice.last_event) shard["last_event"] = choice.last_event->value;
+    shard["copies"] = names_of(topology, plan.replacements.copies.at(choice.shard));
+    shards.push_back(std::move(shard));
+  }
+  return {{"cluster", topology.name},
+          {"lost", names_of(topology, plan.lost)},
+          {"rebuilds_keepers", plan.rebuilds_keepers},
+          {"keepers", names_of(topology, plan.replacements.keepers)},
+          {"shards", std::move(shards)},
+          {"removes", names_of(topology, plan.replacements.removals)},
+          {"missing_nodes", plan.replacements.missing_nodes}};
+}
+
+Json next_steps_json(const std::vector<NextStep>& steps, const GlobalOptions& options) {
+  Json all = Json::array();
+  for (const NextStep& step : steps) {
+    Json commands = Json::array();
+    for (const std::string& words : step.commands) commands.push_back(cluster_command(words, options));
+    all.push_back({{"text", step.text}, {"commands", std::move(commands)}});
+  }
+  return all;
+}
+
+}  // namespace dkv::cli

@@ -1,0 +1,21 @@
+// A recovery's plan for people and for programs.
+#pragma once
+
+#include <cstdio>
+
+#include "gateway/cli/console.hpp"
+#include "gateway/cli/global_options.hpp"
+#include "gateway/cli/recover/recovery_plan.hpp"
+
+namespace dkv::cli {
+
+/// Without the next steps.
+void print_recovery_plan(const RecoveryPlan& plan, std::FILE* stream);
+
+/// Indented lines. Each command has the options that reach the same cluster.
+std::string describe_next_steps(const std::vector<NextStep>& steps, const GlobalOptions& options);
+
+Json recovery_json(const RecoveryPlan& plan);
+Json next_steps_json(const std::vector<NextStep>& steps, const GlobalOptions& options);
+
+}  // namespace dkv::cli

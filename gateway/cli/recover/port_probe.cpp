@@ -1,0 +1,50 @@
+#include "gateway/cli/recover/port_probe.hpp"
+
+#include <algorithm>
+#include <chrono>
+#include <netdb.h>
+#include <poll.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include "topology/resolver.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+/// For each of the lookup, the connection and its end.
+constexpr std::chrono::milliseconds kPortProbeTime{500};
+
+bool holds_connection_at(const addrinfo& address) {
+  const int probe = ::socket(address.ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  if (probe < 0) return false;
+  const timeval limit{0, std::chrono::microseconds(kPortProbeTime).count()};
+  ::setsockopt(probe, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
+  pollfd closed{probe, POLLRDHUP, 0};
+  const bool is_held = ::connect(probe, address.ai_addr, address.ai_addrlen) == 0 &&
+                       ::poll(&closed, 1, static_cast<int>(kPortProbeTime.count())) == 0;
+  ::close(probe);
+  return is_held;
+}
+
+}  // namespace
+
+bool holds_connections(const std::string& endpoint) {
+  const auto parsed = parse_endpoint(endpoint);
+  if (!parsed) return false;
+  const Resolution resolved = resolve_host(parsed->host, std::chrono::steady_clock::now() + kPortProbeTime);
+  return std::ranges::any_of(resolved.addresses, [&](const std::string& numeric) {
+    addrinfo hints{};
+    hints.ai_flags = AI_NUMERICHOST | AI_NUMERICSERV;
+    hints.ai_socktype = SOCK_STREAM;
+    addrinfo* address = nullptr;
+    if (::getaddrinfo(numeric.c_str(), std::to_string(parsed->port).c_str(), &hints, &address) != 0)
+      return false;
+    const bool is_held = holds_connection_at(*address);
+    ::freeaddrinfo(address);
+    return is_held;
+  });
+}
+
+}  // namespace dkv::cli
