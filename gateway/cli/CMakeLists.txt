@@ -1,6 +1,6 @@
 find_package(ZLIB REQUIRED)
 set(libraries dkv_client dkv_coordinator dkv_diagnosis dkv_json dkv_node dkv_salvage dkv_actors dkv_backup dkv_backup_folder
-  dkv_text nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::lmdb PkgConfig::openssl)
+  dkv_text nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::lmdb PkgConfig::openssl PkgConfig::xxhash)
 
 # The parser, and the commands that handle few records. They mostly wait for nodes, so they are optimized less.
 add_library(dkv_cli_control OBJECT command_index.cpp console.cpp global_options.cpp main.cpp parser.cpp seed_check.cpp usage.cpp
@@ -32,6 +32,7 @@ dkv_program(distrikv
     data/foreign_formats.cpp data/packed_records.cpp data/tsv_escapes.cpp data/folder_export.cpp data/export_command.cpp
     data/set_aside_command.cpp data/table_records.cpp data/text_input.cpp data/watch_command.cpp
     restore/key_comparison.cpp restore/restore_check.cpp restore/undo_file.cpp
+    restore/live_restore.cpp restore/space_forecast.cpp restore/undo_command.cpp restore/undo_format.cpp restore/undo_reader.cpp
     restore/new_epochs.cpp restore/cluster_restore.cpp restore/gated_chain.cpp restore/lmdb_scratch.cpp
     restore/prefix_restore.cpp restore/record_stream.cpp restore/record_writer.cpp restore/restore_command.cpp
     restore/restore_job.cpp restore/restore_marker.cpp restore/restore_time.cpp restore/rollback_plan.cpp

@@ -47,6 +47,7 @@ void add_recover_command(Commands& commands);
 
 // restore/
 void add_restore_command(Commands& commands);
+void add_undo_command(Commands& commands);
 
 // access/
 void add_user_commands(Commands& commands);

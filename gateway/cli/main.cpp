@@ -36,6 +36,7 @@ int main(int argc, char** argv) {
   add_user_commands(commands);
   add_credentials_commands(commands);
   add_restore_command(commands);
+  add_undo_command(commands);
   add_check_command(commands);
   add_salvage_command(commands);
   add_verify_command(commands);

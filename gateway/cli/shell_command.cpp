@@ -1,10 +1,35 @@
 #include "gateway/cli/shell_command.hpp"
 
+#include <cstdlib>
+#include <filesystem>
 #include <string_view>
+#include <vector>
 
 #include "gateway/text/escaping.hpp"
 
 namespace dkv::cli {
+
+namespace {
+
+std::string path_for_shell(const std::string& path) {
+  std::error_code failure;
+  const auto absolute = std::filesystem::absolute(path, failure);
+  return quoted_for_shell(failure ? path : absolute.string());
+}
+
+/// The values of --node that select what `options` selects in this environment.
+std::vector<std::string> nodes_to_name(const GlobalOptions& options) {
+  if (!options.nodes.empty() || !options.topology_file.empty()) return options.nodes;
+  if (const char* const named = std::getenv("DISTRIKV_NODES"); named != nullptr && *named != '\0')
+    return {named};
+  const auto defaults = client_options(options);
+  if (!defaults) return {};
+  std::string nodes;
+  for (const std::string& seed : defaults->seeds) nodes += (nodes.empty() ? "" : ",") + seed;
+  return {nodes};
+}
+
+}  // namespace
 
 std::string quoted_for_shell(const std::string& word) {
   constexpr std::string_view kPlain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.,:/";
@@ -17,9 +42,10 @@ std::string quoted_for_shell(const std::string& word) {
 
 std::string cluster_command(const std::string& words, const GlobalOptions& options) {
   std::string line = "distrikv " + words;
-  for (const std::string& nodes : options.nodes) line += " --node " + quoted_for_shell(nodes);
-  if (!options.topology_file.empty()) line += " --topology " + quoted_for_shell(options.topology_file);
-  if (options.credentials) line += " --credentials " + quoted_for_shell(*options.credentials);
+  for (const std::string& nodes : nodes_to_name(options)) line += " --node " + quoted_for_shell(nodes);
+  if (!options.topology_file.empty()) line += " --topology " + path_for_shell(options.topology_file);
+  if (const std::string path = credentials_path(options); !path.empty())
+    line += " --credentials " + path_for_shell(path);
   if (options.allow_open) line += " --allow-open";
   return line;
 }

@@ -10,7 +10,8 @@ namespace dkv::cli {
 /// One word of a command line, in quotes if it needs them.
 std::string quoted_for_shell(const std::string& word);
 
-/// "distrikv WORDS", with the options that reach the same cluster as the same user.
+/// "distrikv WORDS", with the options that reach the same cluster as the same user, also from
+/// another folder or environment.
 std::string cluster_command(const std::string& words, const GlobalOptions& options);
 
 }  // namespace dkv::cli

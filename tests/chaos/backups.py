@@ -21,6 +21,7 @@ from machines import Machines
 from nodes import PROGRAMS, Cluster, eventually
 from past import ListedHistory, may_have_left, possible_writes
 from quota_load import CACHE, LIMITED
+from undone_rollback import UndoneRollback
 from workload import CONTENT_TYPE, EXPIRING, FIXED, LONG_TTL_S, TTL_TOLERANCE_S
 
 CLOCK_TOLERANCE_S = 0.1  # between the wall clock of a point and the monotonic clock of the history
@@ -111,6 +112,8 @@ class Backups:
                 self._check_point(target, folder, point)
             if has_command("history"):
                 self._check_past(target, folder, points, choice)
+            if folder == self.repeated and has_command("undo"):
+                UndoneRollback(target, folder, functools.partial(self._succeed, target)).check(choice, self.journal)
             if folder == self.followed and has_undo_files():
                 KilledRollback(target, folder, functools.partial(self._succeed, target)).check(choice, self.journal)
             if self.load.transactions:

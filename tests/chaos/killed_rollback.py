@@ -18,6 +18,18 @@ def has_undo_files() -> bool:
     return "--undo" in subprocess.run([PROGRAMS / "distrikv", "restore", "--help"], capture_output=True, text=True, check=False).stdout
 
 
+def kill_after_saving(target: Cluster, arguments: list[str], undo: pathlib.Path, lines: int) -> None:
+    """Kills a restore or an undo once its undo file has more than so many lines."""
+    log = undo.with_suffix(".log")
+    with launch(target.command(*arguments, "--yes", "--undo", str(undo)), log) as process:
+        try:
+            eventually(lambda: process.poll() is not None or undo.read_bytes().count(b"\n") > lines,
+                       "the command has saved some records", interval_s=0.002)
+        finally:
+            process.kill()
+    assert process.returncode in (0, -9), log.read_text(encoding="utf-8")
+
+
 class KilledRollback:
     """`target` holds keys of the backup, and has no other client. `run` returns the output of a command there."""
 
@@ -27,7 +39,8 @@ class KilledRollback:
 
     def check(self, choice: random.Random, journal: Journal) -> None:
         mistakes = self._write_mistakes()
-        self._kill_after(choice.randint(EXTRA_KEYS, (len(mistakes) + EXTRA_KEYS) // 2))
+        kill_after_saving(self._target, ["restore", str(self._backup), "--everything", "--exact"], self._undo,
+                          choice.randint(EXTRA_KEYS, (len(mistakes) + EXTRA_KEYS) // 2))
         replaced = self._lacking(mistakes)
         journal.note(f"the killed rollback had replaced {len(replaced)} of {len(mistakes)} records")
         self._run("import", str(self._undo))
@@ -45,18 +58,6 @@ class KilledRollback:
                         encoding="utf-8")
         self._run("import", str(file))
         return mistakes
-
-    def _kill_after(self, records: int) -> None:
-        """Kills the rollback once it has saved that many."""
-        log = self._target.folder / "rollback.log"
-        command = self._target.command("restore", str(self._backup), "--everything", "--exact", "--yes", "--undo", str(self._undo))
-        with launch(command, log) as process:
-            try:
-                eventually(lambda: process.poll() is not None or self._undo.read_bytes().count(b"\n") > records,
-                           "the rollback has saved some records", interval_s=0.002)
-            finally:
-                process.kill()
-        assert process.returncode in (0, -9), log.read_text(encoding="utf-8")
 
     def _lacking(self, mistakes: dict[str, str]) -> list[str]:
         records = map(json.loads, self._run("export").splitlines())

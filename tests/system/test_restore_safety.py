@@ -128,7 +128,7 @@ class UndoFile(RestoreTest):
     def test_only_an_undo_file_may_be_cut(self) -> None:
         self.make_mistake("€\n".encode())
         file = pathlib.Path(self.restore(*EXACT)["undo"]["path"])
-        header, first, last = file.read_bytes().splitlines(keepends=True)
+        header, _, first, last = file.read_bytes().splitlines(keepends=True)
 
         def imported(text: bytes) -> Any:
             file.write_bytes(text)

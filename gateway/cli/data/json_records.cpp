@@ -283,6 +283,9 @@ class JsonDocument final : public nlohmann::json::json_sax_t {
     }
     if (!value.is_object()) return fail("a record must be a JSON object");
     const bool has_kvs = value.contains("kvs") && value["kvs"].is_array();
+    const bool has_undo_note = value.contains(kUndoNoteField) && value[kUndoNoteField].contains("check");
+    if (has_undo_note) value.erase(kUndoNoteField);
+    if (has_undo_note && has_kvs && !has_key(value)) return true;
     if (value.size() == 1 && value.value(kUndoHeaderField, Value()) == 1) {
       is_undo_header_ = true;
     } else if (!levels_.empty()) {

@@ -51,7 +51,8 @@ void append_json_text(std::string& out, std::string_view text) {
   }
 }
 
-/// The field that set_bytes() would add.
+}  // namespace
+
 void append_json_bytes(std::string& out, std::string_view name, std::string_view bytes) {
   out.append("\"").append(name);
   if (is_utf8(bytes)) {
@@ -61,8 +62,6 @@ void append_json_bytes(std::string& out, std::string_view name, std::string_view
   }
   out += '"';
 }
-
-}  // namespace
 
 void append_json_line(std::string& out, const rpc::ScanItem& item, bool keys_only) {
   append_json_bytes(out += '{', item.is_group() ? "prefix" : "key", item.key);

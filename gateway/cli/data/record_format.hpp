@@ -2,10 +2,14 @@
 #pragma once
 
 #include <string>
+#include <string_view>
 
 #include "messages/rpc.hpp"
 
 namespace dkv::cli {
+
+/// The field that set_bytes() would add.
+void append_json_bytes(std::string& out, std::string_view name, std::string_view bytes);
 
 /// A line with the bytes that nlohmann::json would write, without building a document.
 void append_json_line(std::string& out, const rpc::ScanItem& item, bool keys_only);

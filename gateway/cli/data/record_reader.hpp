@@ -16,8 +16,10 @@ enum class Format { detect, json, csv, tsv, escaped_tsv, consul, etcd, msgpack }
 /// if the record has one, follows as a str.
 inline constexpr std::size_t kPackedFields = 5;
 
-/// The only field of the JSON object that starts an undo file: see restore/undo_file.hpp.
+/// The only field of the JSON object that starts an undo file: see restore/undo_format.hpp.
 inline constexpr const char* kUndoHeaderField = "distrikv_undo";
+/// The field of its other lines that only `distrikv undo` reads.
+inline constexpr const char* kUndoNoteField = "undo";
 
 struct Record {
   std::string key;

@@ -59,6 +59,7 @@ class ClusterRestore {
 
   Result<int> run() {
     if (auto prepared = prepare(); !prepared) return prepared.error();
+    if (auto turned = turn_on_compression(job_); !turned) return turned.error();
     if (job_.settings.is_dry_run) return print_dry_run();
     Result<void> done = is_resumed_ ? Result<void>() : begin();
     if (done) done = write_keys();
@@ -72,6 +73,10 @@ class ClusterRestore {
     stopped.message += is_resumed_ || has_begun_
                            ? ". The restore is incomplete: run the command again to resume it"
                            : "; nothing was written";
+    if (stopped.code == Errc::disk_full && (is_resumed_ || has_begun_))
+      stopped.message +=
+          ", after you have added space. "
+          "If compression is off, you can also delete all keys, and start over with --compression";
     return stopped;
   }
 
@@ -117,11 +122,13 @@ class ClusterRestore {
   Result<void> check_records() {
     ProgressMeter meter("Checking", ProgressMeter::Unit::records);
     meter.set_total(point_->base_records());
-    RecordStream stream(*point_, "", job_.settings.scratch_folder);
+    RecordStream stream(*point_, "", job_.settings.scratch_folder, marker_->done());
     auto read = stream.for_each([&](const RecordBatch& batch) {
       const std::uint64_t age_ms = age_ms_of(point_->info());
       for (const Operation& put : batch.puts) {
-        if (is_past_deadline(put, age_ms)) forecast_.expired.add(put.key);
+        const bool is_overdue = is_past_deadline(put, age_ms);
+        if (is_overdue) forecast_.expired.add(put.key);
+        if (!batch.was_written && !(is_overdue && job_.settings.keeps_deadlines)) forecast_.space.add(put);
       }
       for (const Operation& put : batch.leased) {
         if (is_source_) forecast_.leased.add(put.key);

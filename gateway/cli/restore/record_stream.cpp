@@ -12,28 +12,24 @@ namespace dkv::cli {
 namespace {
 
 constexpr std::size_t kMostChainReaders = 4;
-constexpr std::size_t kRestoreBatchRecords = 512;
-constexpr std::size_t kRestoreBatchBytes = std::size_t{128} << 10;
-/// Enough to hide the time of a commit. One more batch, of any size, may exceed it.
-constexpr std::size_t kRestoreWindowBytes = std::size_t{8} << 20;
 
-/// Requires room in `batch.bytes`, so that earlier views stay valid.
-void add_to_batch(RecordBatch& batch, const backup::RestoredRecord& record) {
-  const auto keep = [&](std::string_view bytes) {
-    const std::size_t at = batch.bytes.size();
-    return std::string_view(batch.bytes.append(bytes)).substr(at);
+}  // namespace
+
+Operation& RecordBatch::add(const backup::RestoredRecord& record) {
+  const auto keep = [&](std::string_view part) {
+    const std::size_t at = bytes.size();
+    return std::string_view(bytes.append(part)).substr(at);
   };
-  Operation& put = (record.is_leased ? batch.leased : batch.puts).emplace_back();
+  Operation& put = (record.is_leased ? leased : puts).emplace_back();
   put.code = OpCode::put;
   put.key = keep(record.key);
   put.value = keep(record.value);
   put.content_type = keep(record.content_type);
   put.condition.kind = Condition::Kind::missing;
   if (record.ttl_ms != 0) put.ttl = {Ttl::Kind::limited, std::min(record.ttl_ms, kMaxTtlMs)};
-  ++batch.count;
+  ++count;
+  return put;
 }
-
-}  // namespace
 
 RecordStream::RecordStream(backup::StoredPoint& point, std::string prefix,
                            std::filesystem::path scratch_folder, std::vector<std::uint64_t> written)
@@ -73,7 +69,7 @@ bool RecordStream::is_finished() const {
   return running_ == 0 && ready_.empty() && !failure_;
 }
 
-Result<void> RecordStream::for_each(const std::function<Result<void>(RecordBatch&)>& visit) {
+Result<void> BatchSource::for_each(const std::function<Result<void>(RecordBatch&)>& visit) {
   while (!is_finished()) {
     const auto batch = take(std::chrono::seconds(1));
     if (!batch) return batch.error();
@@ -110,14 +106,14 @@ Result<void> RecordStream::read_chain(std::size_t chain) {
     }
     const bool was_written = ++seen <= written_[chain];
     const std::size_t size = record.key.size() + record.value.size() + record.content_type.size();
-    if (batch && (batch->bytes.size() + size > kRestoreBatchBytes || batch->was_written != was_written))
+    if (batch && (batch->bytes.size() + size > kBatchBytes || batch->was_written != was_written))
       publish(std::exchange(batch, {}));
-    if (!batch) batch = new_batch(chain, seen - 1, std::max(size, kRestoreBatchBytes));
+    if (!batch) batch = new_batch(chain, seen - 1, std::max(size, kBatchBytes));
     if (!batch) return Error{Errc::aborted, {}};
     batch->was_written = was_written;
-    add_to_batch(*batch, record);
+    batch->add(record);
     // A large batch must not be held back, since it may fill the window.
-    if (batch->count == kRestoreBatchRecords || size >= kRestoreBatchBytes) publish(std::exchange(batch, {}));
+    if (batch->count == kBatchRecords || size >= kBatchBytes) publish(std::exchange(batch, {}));
     return {};
   };
   auto replayed = backup::replay(*source, cut, *point_.point().topology, decided_, {prefix_}, **scratch, add);
@@ -128,7 +124,7 @@ Result<void> RecordStream::read_chain(std::size_t chain) {
 RecordStream::BatchPtr RecordStream::new_batch(std::size_t chain, std::uint64_t first, std::size_t capacity) {
   {
     std::unique_lock lock(mutex_);
-    has_room_.wait(lock, [&] { return held_bytes_ < kRestoreWindowBytes || is_closing_; });
+    has_room_.wait(lock, [&] { return held_bytes_ < kWindowBytes || is_closing_; });
     if (is_closing_) return nullptr;
     held_bytes_ += capacity;
   }
@@ -139,7 +135,7 @@ RecordStream::BatchPtr RecordStream::new_batch(std::size_t chain, std::uint64_t 
     has_room_.notify_all();
   });
   batch->bytes.reserve(capacity);
-  batch->puts.reserve(kRestoreBatchRecords);
+  batch->puts.reserve(kBatchRecords);
   return batch;
 }
 

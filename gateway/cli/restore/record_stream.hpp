@@ -12,6 +12,7 @@
 #include <deque>
 #include <filesystem>
 #include <functional>
+#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -21,6 +22,7 @@
 
 #include "gateway/backup/folder/folder_reader.hpp"
 #include "gateway/backup/replay.hpp"
+#include "gateway/cli/restore/undo_format.hpp"
 #include "messages/operation.hpp"
 
 namespace dkv::cli {
@@ -35,28 +37,48 @@ struct RecordBatch {
   std::vector<Operation> leased{};  // the puts of the keys that had a lease, with its TTL
   std::string bytes{};              // what they point into
   std::size_t skipped_bytes = 0;    // the part of `bytes` that does not count towards the rate limit
+  std::map<std::string_view, UndoNote> undo_notes{};  // of an undo file, by key. Its `puts` include deletes
+
+  /// Requires capacity in `bytes`, so that earlier views stay valid.
+  Operation& add(const backup::RestoredRecord& record);
 };
 
-class RecordStream {
+class BatchSource {
  public:
-  /// The stream reads ahead only while few batches exist. A batch must not outlive its stream.
+  /// A source hands out batches only while few exist. A batch must not outlive its source.
   using BatchPtr = std::shared_ptr<RecordBatch>;
 
+  virtual ~BatchSource() = default;
+  /// nullptr if there is none within `wait`.
+  virtual Result<BatchPtr> take(std::chrono::milliseconds wait) = 0;
+  /// Whether every batch has been taken.
+  virtual bool is_finished() const = 0;
+  /// Whether it has met the marker of an incomplete restore, which it leaves out.
+  virtual bool has_met_marker() const { return false; }
+  /// Takes all batches, until `visit` fails. Errors: also those of take().
+  Result<void> for_each(const std::function<Result<void>(RecordBatch&)>& visit);
+
+ protected:
+  static constexpr std::size_t kBatchRecords = 512;
+  static constexpr std::size_t kBatchBytes = std::size_t{128} << 10;
+  /// Enough to hide the time of a commit. One more batch, of any size, may exceed it.
+  static constexpr std::size_t kWindowBytes = std::size_t{8} << 20;
+};
+
+class RecordStream final : public BatchSource {
+ public:
   /// `written`: for each chain, how many of its first records an earlier run has written. May be empty.
   RecordStream(backup::StoredPoint& point, std::string prefix, std::filesystem::path scratch_folder,
                std::vector<std::uint64_t> written = {});
-  ~RecordStream();
+  ~RecordStream() override;
   RecordStream(const RecordStream&) = delete;
   RecordStream& operator=(const RecordStream&) = delete;
 
-  /// nullptr if there is none within `wait`. Errors: those of the backup's files and of the scratch folder.
-  Result<BatchPtr> take(std::chrono::milliseconds wait);
-  /// Whether every batch has been taken, and there was no error.
-  bool is_finished() const;
-  /// Takes all batches, until `visit` fails. Errors: also those of take().
-  Result<void> for_each(const std::function<Result<void>(RecordBatch&)>& visit);
-  /// Whether it has met the marker of an incomplete restore, which it leaves out.
-  bool has_met_marker() const { return has_met_marker_; }
+  /// Errors: those of the backup's files and of the scratch folder.
+  Result<BatchPtr> take(std::chrono::milliseconds wait) override;
+  /// False after an error.
+  bool is_finished() const override;
+  bool has_met_marker() const override { return has_met_marker_; }
 
  private:
   void read_chains();

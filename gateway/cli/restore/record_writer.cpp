@@ -22,7 +22,7 @@ ClientOptions writer_options(const RestoreJob& job) {
 
 class RecordWriter {
  public:
-  RecordWriter(const RestoreJob& job, RecordStream& stream, const WriteHooks& hooks)
+  RecordWriter(const RestoreJob& job, BatchSource& stream, const WriteHooks& hooks)
       : job_(job), client_(writer_options(job)), stream_(stream), hooks_(hooks), rate_(job.settings.rate) {}
 
   Result<WriteCounts> run() {
@@ -43,7 +43,7 @@ class RecordWriter {
   static constexpr std::chrono::milliseconds kQuotaReportTime{3000};
 
   struct Attempt {
-    RecordStream::BatchPtr batch;
+    BatchSource::BatchPtr batch;
     Steady::time_point first_sent{};
     Steady::time_point retry_at{};
     bool may_be_written = false;  // an earlier attempt had an unknown outcome
@@ -86,6 +86,17 @@ class RecordWriter {
     return passes_with_time(result.code) ? job_.patience : std::chrono::milliseconds(0);
   }
 
+  /// A delete has reached its goal if the key is gone, whoever has removed it.
+  void count(const Operation& write, const OperationResult& result, bool is_repeat) {
+    const bool is_delete = write.code == OpCode::remove;
+    if (result.code == Errc::ok || (is_delete ? result.version == Position{} : is_repeat)) {
+      ++(is_delete ? counts_.deleted : counts_.written);
+      return;
+    }
+    ++counts_.kept;
+    if (hooks_.kept) hooks_.kept(write.key);
+  }
+
   /// Leaves in the batch only the puts that must be repeated.
   Result<void> settle(Attempt attempt) {
     std::vector<Operation>& puts = attempt.batch->puts;
@@ -93,8 +104,8 @@ class RecordWriter {
     std::size_t left = 0;
     for (std::size_t i = 0; i < puts.size(); ++i) {
       const OperationResult& result = answer_.results[i];
-      if (result.code == Errc::ok || result.code == Errc::condition_failed) {
-        ++(result.code == Errc::ok || is_repeat ? counts_.written : counts_.kept);
+      if (is_answer(result.code) || result.code == Errc::condition_failed) {
+        count(puts[i], result, is_repeat);
       } else if (Steady::now() - attempt.first_sent >= patience_with(result)) {
         return Error{result.code, "cannot write " + printable(puts[i].key) + ": " + result.message};
       } else {
@@ -114,7 +125,7 @@ class RecordWriter {
 
   const RestoreJob& job_;
   Client client_;
-  RecordStream& stream_;
+  BatchSource& stream_;
   const WriteHooks& hooks_;
   RateLimit rate_;
   Steady::time_point paused_until_{};
@@ -126,7 +137,7 @@ class RecordWriter {
 
 }  // namespace
 
-Result<WriteCounts> write_records(const RestoreJob& job, RecordStream& stream, const WriteHooks& hooks) {
+Result<WriteCounts> write_records(const RestoreJob& job, BatchSource& stream, const WriteHooks& hooks) {
   return RecordWriter(job, stream, hooks).run();
 }
 

@@ -1,6 +1,6 @@
 // Sends a stream's records to the cluster, with many batches in flight.
 //
-// Every put has a condition. So it is safe to repeat after an unknown outcome, and never replaces what a
+// Every write has a condition. So it is safe to repeat after an unknown outcome, and never replaces what a
 // client has written meanwhile.
 #pragma once
 
@@ -14,6 +14,7 @@ namespace dkv::cli {
 
 struct WriteCounts {
   std::uint64_t written = 0;
+  std::uint64_t deleted = 0;
   std::uint64_t kept = 0;  // the condition failed
 };
 
@@ -22,10 +23,12 @@ struct WriteHooks {
   std::function<Result<void>(RecordBatch&)> before{};
   /// Called once all puts of a batch have an answer.
   std::function<void(const RecordBatch&)> after{};
+  /// Optional. Called for each key whose condition has failed.
+  std::function<void(std::string_view key)> kept{};
 };
 
 /// Runs to the end of the stream. Errors: those of the stream and the hooks; unavailable if a batch has
 /// failed for longer than the job's patience; a put's refusal, with its key.
-Result<WriteCounts> write_records(const RestoreJob& job, RecordStream& stream, const WriteHooks& hooks);
+Result<WriteCounts> write_records(const RestoreJob& job, BatchSource& stream, const WriteHooks& hooks);
 
 }  // namespace dkv::cli

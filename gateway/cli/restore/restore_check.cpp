@@ -1,6 +1,9 @@
 #include "gateway/cli/restore/restore_check.hpp"
 
+#include <vector>
+
 #include "gateway/backup/folder/layout.hpp"
+#include "gateway/cli/cluster/usable_space.hpp"
 #include "gateway/cli/shell_command.hpp"
 
 namespace dkv::cli {
@@ -24,6 +27,17 @@ std::string how_to_add_missing(const std::string& command, bool is_source) {
   return ". To get them, restore into an empty cluster without --prefix and --everything, or use " + command;
 }
 
+/// One phrase for each node that lacks the space.
+std::vector<std::string> space_shortages(const ClusterView& view, const SpaceForecast& space,
+                                         double compressed_share) {
+  std::vector<std::string> shortages;
+  for (const Answer& node : view.answers) {
+    const std::uint64_t growth = space.growth_of(*view.topology, node.node->id, compressed_share);
+    if (const auto shortage = describe_shortage(node, growth)) shortages.push_back(*shortage);
+  }
+  return shortages;
+}
+
 }  // namespace
 
 void RestoreCheck::run(const backup::StoredPoint& point, const RestoreForecast& forecast) {
@@ -32,6 +46,16 @@ void RestoreCheck::run(const backup::StoredPoint& point, const RestoreForecast& 
   check_keys(forecast);
   check_users(*point.point().topology, forecast.is_source);
   check_quotas(*point.point().topology, forecast.is_source);
+  check_disks(forecast, point.point().topology.get());
+}
+
+void RestoreCheck::run_for_undo(const RestoreForecast& forecast) {
+  if (forecast.expired.count != 0) {
+    add("expired_left_out", std::to_string(forecast.expired.count) +
+                                " saved records are past their deadline, and do not return" +
+                                forecast.expired.examples);
+  }
+  check_disks(forecast, nullptr);
 }
 
 void RestoreCheck::add(const char* code, const std::string& message) {
@@ -107,7 +131,7 @@ void RestoreCheck::check_users(const Topology& saved, bool is_source) {
   if (credentials_path(job_.options).empty()) {
     add("users_left_out", text + ". This cluster is open: anyone can read and write its keys");
   } else if (is_source || settings_.prefix) {
-    add("users_left_out", text + how_to_add_missing("distrikv user add", is_source));
+    add("users_left_out", text + how_to_add_missing(cluster_command("user add", job_.options), is_source));
   }
 }
 
@@ -120,8 +144,33 @@ void RestoreCheck::check_quotas(const Topology& saved, bool is_source) {
     if (quota.prefix.starts_with(prefix) || prefix.starts_with(quota.prefix)) quotas.add(quota.prefix);
   }
   if (quotas.count == 0) return;
-  add("quotas_left_out",
-      not_restored(quotas, "quotas") + how_to_add_missing("distrikv quota set", is_source));
+  add("quotas_left_out", not_restored(quotas, "quotas") +
+                             how_to_add_missing(cluster_command("quota set", job_.options), is_source));
+}
+
+void RestoreCheck::check_disks(const RestoreForecast& forecast, const Topology* saved) {
+  if (!forecast.changes_keys) return;
+  Observer observer(with_deadline(job_.connection, kSpaceCheckTime));
+  const auto view = look_at_cluster(observer, StatusDetail::usage);
+  if (!view) return;
+  if (saved != nullptr && saved->compression && !view->topology->compression &&
+      !settings_.turns_on_compression)
+    add("compression_off",
+        "the backup's cluster compressed its values, and this one does not. Add --compression to turn that "
+        "on");
+  check_space(*view, forecast.space, saved != nullptr);
+}
+
+void RestoreCheck::check_space(const ClusterView& view, const SpaceForecast& space, bool may_compress) {
+  const auto plain = space_shortages(view, space, 1);
+  if (plain.empty()) return;
+  const auto compressed = space_shortages(view, space, space.compressed_share());
+  const bool compresses = view.topology->compression || settings_.turns_on_compression;
+  if (compresses && compressed.empty()) return;
+  add("not_enough_space",
+      "the data will probably not fit on the disks: " + list(compresses ? compressed : plain) +
+          (may_compress && compressed.empty() ? ". Add --compression to make it fit, or add space"
+                                              : ". Add space first"));
 }
 
 }  // namespace dkv::cli

@@ -1,4 +1,4 @@
-// The check before both kinds of restore. It warns of what the user probably does not intend, and never
+// The check before a restore or an undo. It warns of what the user probably does not intend, and never
 // changes what the restore does.
 #pragma once
 
@@ -7,6 +7,8 @@
 
 #include "gateway/cli/data/key_group.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
+#include "gateway/cli/restore/space_forecast.hpp"
+#include "gateway/diagnosis/cluster_view.hpp"
 
 namespace dkv::cli {
 
@@ -21,6 +23,7 @@ struct RestoreForecast {
   KeyGroup expired;            // past their deadline: written again, or left out with --original-expiry
   KeyGroup leased;             // left out
   KeyGroup file_locks;         // left out
+  SpaceForecast space;
 };
 
 class RestoreCheck {
@@ -29,6 +32,7 @@ class RestoreCheck {
 
   /// Prints the warnings that apply.
   void run(const backup::StoredPoint& point, const RestoreForecast& forecast);
+  void run_for_undo(const RestoreForecast& forecast);
   /// Prints a further warning. Scripts rely on `code`, which json-output.md lists.
   void add(const char* code, const std::string& message);
   /// An array with the code and message of each warning so far.
@@ -40,6 +44,10 @@ class RestoreCheck {
   void check_keys(const RestoreForecast& forecast);
   void check_users(const Topology& saved, bool is_source);
   void check_quotas(const Topology& saved, bool is_source);
+  /// `saved` is the backup's topology, or null for an undo. It needs the role monitor, and is skipped
+  /// without.
+  void check_disks(const RestoreForecast& forecast, const Topology* saved);
+  void check_space(const ClusterView& view, const SpaceForecast& space, bool may_compress);
 
   const RestoreJob& job_;
   const RestoreSettings& settings_;

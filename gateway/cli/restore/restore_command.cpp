@@ -1,16 +1,10 @@
 // `distrikv restore`: its help and options.
-#include <algorithm>
-
-#include "gateway/cli/allocator.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
 
 namespace dkv::cli {
 
 namespace {
-
-/// Long enough for a failover, or for a node to restart.
-constexpr std::chrono::milliseconds kRestorePatience{60'000};
 
 class RestoreCommand final : public Command {
  public:
@@ -28,8 +22,7 @@ class RestoreCommand final : public Command {
             "point may include it."
             "\n\n--exact rolls the prefix back. It is not atomic, and keeps any key that a client writes "
             "after the preview."
-            "\n\nRecords are saved to an undo file before they are deleted or overwritten, and distrikv "
-            "import brings them back."
+            "\n\nWith --prefix, each change is first saved to an undo file, for distrikv undo."
             "\n\n--timeout limits how long a shard may be unavailable "
             "(default: 60s).",
         .examples =
@@ -62,31 +55,16 @@ class RestoreCommand final : public Command {
     usage.flag(
         "--original-expiry", settings_.keeps_deadlines,
         "Keep each key's deadline, and skip keys that are past it (default: TTLs resume from the point)");
-    Option::exclusive({usage
-                           .option("--undo", "FILE", settings_.undo_path,
-                                   "Save replaced records to this new file, or stop (default: a file in "
-                                   "$XDG_STATE_HOME/distrikv, if possible)")
-                           .not_empty(),
-                       usage.flag("--no-undo", settings_.skips_undo, "Do not save replaced records")});
-    usage.flag("--yes", settings_.is_confirmed, "Do not ask for confirmation");
-    usage.flag("--dry-run", settings_.is_dry_run, "Show the preview and the warnings, but write nothing");
     usage.flag("--skip-users", settings_.skips_users, "Do not add the backup's users");
-    usage
-        .option("--scratch", "DIR", settings_.scratch_folder,
-                "Folder for temporary files (default: $TMPDIR or /var/tmp)")
-        .not_empty();
-    settings_.rate.declare(usage);
+    usage.flag("--compression", settings_.turns_on_compression,
+               "Turn on the cluster's compression first (needs an admin)");
+    settings_.declare_writing(usage);
   }
 
   Result<int> run(const GlobalOptions& options) override {
     if (const auto chosen = choose_keys(); !chosen) return chosen.error();
-    auto connection = client_options(options);
-    if (!connection) return connection.error();
-    connection->deadline = std::min<std::chrono::milliseconds>(connection->deadline, kDefaultTimeout);
-    configure_allocator_for_streams();
-    Client client(*connection);
-    const RestoreJob job{settings_, options, *connection, client, options.timeout.value_or(kRestorePatience)};
-    const auto restored = settings_.prefix ? restore_prefix(job) : restore_cluster(job);
+    const auto restored =
+        run_restore_job(settings_, options, settings_.prefix ? restore_prefix : restore_cluster);
     return restored ? *restored : report_backup_error(restored.error(), options.json);
   }
 

@@ -4,12 +4,29 @@
 #include <utility>
 
 #include "gateway/backup/folder/layout.hpp"
+#include "gateway/cli/allocator.hpp"
+#include "gateway/cli/cluster/layout_change.hpp"
 #include "gateway/cli/restore/lmdb_scratch.hpp"
 #include "gateway/cli/wall_clock.hpp"
 #include "messages/retry.hpp"
 #include "topology/lineage.hpp"
 
 namespace dkv::cli {
+
+void RestoreSettings::declare_writing(Usage& usage) {
+  Option::exclusive({usage
+                         .option("--undo", "FILE", undo_path,
+                                 "Save the changes to this new undo file, or stop (default: a file in "
+                                 "$XDG_STATE_HOME/distrikv, if possible)")
+                         .not_empty(),
+                     usage.flag("--no-undo", skips_undo, "Do not write an undo file")});
+  usage.flag("--yes", is_confirmed, "Do not ask for confirmation");
+  usage.flag("--dry-run", is_dry_run, "Show the preview and the warnings, but write nothing");
+  usage
+      .option("--scratch", "DIR", scratch_folder, "Folder for temporary files (default: $TMPDIR or /var/tmp)")
+      .not_empty();
+  rate.declare(usage);
+}
 
 std::string RestoreSettings::choice() const {
   if (point != 0) return "point " + std::to_string(point);
@@ -20,6 +37,32 @@ std::string RestoreSettings::choice() const {
 bool RestoreSettings::selects(const Topology& target, std::string_view key) const {
   return key > after && (before.empty() || key < before) &&
          (shard.empty() || target.find_shard(target.owner_of(key))->name == shard);
+}
+
+Result<int> run_restore_job(const RestoreSettings& settings, const GlobalOptions& options,
+                            const std::function<Result<int>(const RestoreJob&)>& run) {
+  auto connection = client_options(options);
+  if (!connection) return connection.error();
+  connection->deadline = std::min<std::chrono::milliseconds>(connection->deadline, kDefaultTimeout);
+  configure_allocator_for_streams();
+  Client client(*connection);
+  return run({settings, options, *connection, client, options.timeout.value_or(kRestorePatience)});
+}
+
+Result<void> turn_on_compression(const RestoreJob& job) {
+  if (!job.settings.turns_on_compression) return {};
+  rpc::Control command{rpc::ControlAction::compression_on, "", ""};
+  command.only_tells = job.settings.is_dry_run;
+  GlobalOptions options = job.options;
+  options.timeout = job.patience;
+  const auto changed = run_layout_command(options, command);
+  if (!changed) {
+    const Error& why = changed.error();
+    return Error{why.code, "cannot turn on compression: " +
+                               (why.code == Errc::forbidden ? "that needs the role admin" : why.message)};
+  }
+  if (!command.only_tells) print_escaped("Compression is on", stderr);
+  return {};
 }
 
 Result<void> continue_restore(const RestoreSettings& settings, const RestoreMarker& marker,

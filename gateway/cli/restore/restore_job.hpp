@@ -3,6 +3,7 @@
 
 #include <chrono>
 #include <filesystem>
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -15,6 +16,9 @@
 #include "gateway/client/client.hpp"
 
 namespace dkv::cli {
+
+/// Long enough for a failover, or for a node to restart.
+inline constexpr std::chrono::milliseconds kRestorePatience{60'000};
 
 struct RestoreSettings : PointChoice {
   std::optional<std::string> prefix;
@@ -30,8 +34,11 @@ struct RestoreSettings : PointChoice {
   bool is_confirmed = false;
   bool is_dry_run = false;
   bool skips_users = false;
+  bool turns_on_compression = false;
   RateLimit rate;
 
+  /// The options that `restore` and `undo` share.
+  void declare_writing(Usage& usage);
   bool is_narrowed() const { return !after.empty() || !before.empty() || !shard.empty(); }
   bool covers_all_keys() const { return (!prefix || prefix->empty()) && !is_narrowed(); }
   /// Whether `after`, `before` and `shard` admit the key.
@@ -47,6 +54,12 @@ struct RestoreJob {
   Client& client;
   std::chrono::milliseconds patience;  // how long a shard may be unavailable
 };
+
+/// Connects to the cluster, and calls `run`. Errors: those of `run` and of client_options().
+Result<int> run_restore_job(const RestoreSettings& settings, const GlobalOptions& options,
+                            const std::function<Result<int>(const RestoreJob&)>& run);
+/// Does what --compression asks for. A dry run only checks that it can. Errors: those of `compression on`.
+Result<void> turn_on_compression(const RestoreJob& job);
 
 /// Fills an empty cluster, or resumes doing so. Returns the exit code.
 Result<int> restore_cluster(const RestoreJob& job);

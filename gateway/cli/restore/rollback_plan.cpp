@@ -15,8 +15,14 @@ namespace {
 
 constexpr std::size_t kRollbackBatchKeys = 1000;
 constexpr std::chrono::milliseconds kRollbackRetry{100};
-constexpr char kPutFitsInPlace = '=';
-constexpr char kPutGrows = '+';
+
+Operation delete_of_version(std::string_view key, Position version) {
+  Operation remove;
+  remove.code = OpCode::remove;
+  remove.key = key;
+  remove.condition = {Condition::Kind::version, version};
+  return remove;
+}
 
 }  // namespace
 
@@ -31,9 +37,8 @@ Result<void> RollbackPlan::open() {
 
 Result<void> RollbackPlan::add_key(std::string_view key) { return backed_up_->put(key, ""); }
 
-Result<void> RollbackPlan::add_put(const Operation& put, bool fits_in_place) {
-  return backed_up_->put(put.key,
-                         (fits_in_place ? kPutFitsInPlace : kPutGrows) + to_string(put.condition.version));
+Result<void> RollbackPlan::add_put(const Operation& put, WritePass pass) {
+  return backed_up_->put(put.key, static_cast<char>(pass) + to_string(put.condition.version));
 }
 
 Result<KeyGroup> RollbackPlan::find_extra_keys(const Topology& target, KeyGroup& leased,
@@ -69,12 +74,12 @@ Result<KeyGroup> RollbackPlan::find_extra_keys(const Topology& target, KeyGroup&
   return extra;
 }
 
-/// Reads what is needed to recognize a lock record, or to size the undo file.
+/// Reads what is needed to recognize a lock record, or to count the space and size the undo file.
 Result<void> RollbackPlan::inspect_extra_keys(std::vector<rpc::ScanItem>& items, KeyGroup& file_locks) {
-  const bool will_save = job_.settings.is_exact && !job_.settings.skips_undo;
+  const bool will_delete = job_.settings.is_exact;
   std::vector<rpc::ScanItem> unread;
   for (rpc::ScanItem& item : std::exchange(items, {})) {
-    const bool needs_read = will_save || is_file_lock_key(item.key) || may_be_file_lock_link(item.key);
+    const bool needs_read = will_delete || is_file_lock_key(item.key) || may_be_file_lock_link(item.key);
     (needs_read ? unread : items).push_back(std::move(item));
   }
   std::vector<std::string_view> keys(unread.size());
@@ -85,7 +90,10 @@ Result<void> RollbackPlan::inspect_extra_keys(std::vector<rpc::ScanItem>& items,
     if (is_file_lock_record(keys[i], found.value)) {
       file_locks.add(keys[i]);
     } else if (found.code != Errc::not_found) {
-      if (will_save) undo_.expect(keys[i], std::move(found));
+      if (will_delete) {
+        space_.remove(keys[i], found);
+        undo_.expect(delete_of_version(keys[i], unread[i].version), std::move(found));
+      }
       items.push_back(unread[i]);
     }
     return {};
@@ -109,10 +117,7 @@ Result<std::uint64_t> RollbackPlan::delete_extra_keys(KeyGroup& kept) {
   const std::uint64_t kept_before = kept.count;
   std::vector<Operation> removes;
   auto done = extra_->for_each([&](std::string_view key, std::string_view version) {
-    Operation& remove = removes.emplace_back();
-    remove.code = OpCode::remove;
-    remove.key = key;
-    remove.condition = {Condition::Kind::version, parse_position(version).value()};
+    removes.push_back(delete_of_version(key, parse_position(version).value()));
     meter.add(1);
     rate_.wait(key.size());
     return removes.size() < kRollbackBatchKeys ? Result<void>()
@@ -136,7 +141,7 @@ Result<void> RollbackPlan::save_batch(const std::vector<Operation>& removes) {
     if (!is_answer(found.code)) return key_read_error(keys[i], found);
     if (found.code != Errc::ok || found.version != removes[i].condition.version) return {};
     rate_.wait(found.value.size());
-    return undo_.add(keys[i], std::move(found));
+    return undo_.add(removes[i], std::move(found));
   };
   const auto saved = read_keys(job_.client, keys, job_.patience, save);
   return saved ? undo_.sync() : saved;
@@ -175,10 +180,11 @@ Result<bool> RollbackPlan::has_put(const Operation& put) {
   return !entry.empty() && entry.substr(1) == to_string(put.condition.version);
 }
 
-Result<bool> RollbackPlan::fits_in_place(std::string_view key) {
+Result<WritePass> RollbackPlan::pass_of(std::string_view key) {
   const auto planned = backed_up_->get(key);
   if (!planned) return planned.error();
-  return planned->value_or("").starts_with(kPutFitsInPlace);
+  const std::string_view entry = planned->value_or("");
+  return entry.empty() ? WritePass::others : static_cast<WritePass>(entry.front());
 }
 
 }  // namespace dkv::cli

@@ -2,6 +2,7 @@
 // that state, however long the user takes to confirm. The keys are kept in temporary files.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string_view>
 #include <vector>
@@ -9,21 +10,29 @@
 #include "gateway/backup/scratch.hpp"
 #include "gateway/cli/data/key_group.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
+#include "gateway/cli/restore/space_forecast.hpp"
 #include "gateway/cli/restore/undo_file.hpp"
 
 namespace dkv::cli {
 
+/// Writes are sent in this order. So no step needs more space than the start or the result.
+enum class WritePass : std::uint8_t {
+  deletes,
+  in_place,  ///< puts that replace a value that is at least as large
+  others,
+};
+
 /// Call its functions in this order. All can fail with the errors of a scratch map.
 class RollbackPlan {
  public:
-  RollbackPlan(const RestoreJob& job, UndoFile& undo) : job_(job), undo_(undo) {}
+  RollbackPlan(const RestoreJob& job, UndoFile& undo, SpaceForecast& space)
+      : job_(job), undo_(undo), space_(space) {}
 
   Result<void> open();
   /// The backup has this key, so it is not deleted.
   Result<void> add_key(std::string_view key);
-  /// The same, and the preview lists this conditional put. It fits in place if it replaces a value that is at
-  /// least as large.
-  Result<void> add_put(const Operation& put, bool fits_in_place);
+  /// The same, and the preview lists this conditional write.
+  Result<void> add_put(const Operation& put, WritePass pass);
 
   /// Scans the cluster for the other selected keys, and tells the undo file what to expect. Live state goes
   /// to `leased` and `file_locks` instead. Errors: those of a scan.
@@ -34,8 +43,8 @@ class RollbackPlan {
   Result<std::uint64_t> delete_extra_keys(KeyGroup& kept);
   /// Whether the preview listed this put, with the same condition.
   Result<bool> has_put(const Operation& put);
-  /// Whether the preview listed a put of this key that fits in place.
-  Result<bool> fits_in_place(std::string_view key);
+  /// WritePass::others if the preview listed no write of this key.
+  Result<WritePass> pass_of(std::string_view key);
 
  private:
   Result<ScanResult> scan(const ScanOptions& range) const;
@@ -45,8 +54,9 @@ class RollbackPlan {
 
   const RestoreJob& job_;
   UndoFile& undo_;
+  SpaceForecast& space_;
   RateLimit rate_ = job_.settings.rate;
-  /// Nothing without a put. Otherwise a byte that says whether it fits in place, and the version it replaces.
+  /// Nothing without a put. Otherwise a byte with its pass, and the version it replaces.
   std::unique_ptr<backup::Scratch> backed_up_;
   std::unique_ptr<backup::Scratch> extra_;  // the version
 };

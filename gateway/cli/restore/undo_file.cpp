@@ -8,8 +8,6 @@
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/access/private_file.hpp"
 #include "gateway/cli/data/printable.hpp"
-#include "gateway/cli/data/record_format.hpp"
-#include "gateway/cli/data/record_reader.hpp"
 #include "gateway/cli/shell_command.hpp"
 #include "gateway/cli/wall_clock.hpp"
 
@@ -20,12 +18,12 @@ namespace {
 /// A batch of small puts may replace many large values, so lines are written before the batch ends.
 constexpr std::size_t kUndoBufferBytes = std::size_t{1} << 20;
 
-std::string undo_header() { return Json{{kUndoHeaderField, 1}}.dump() + '\n'; }
-
-void append_undo_line(std::string& out, std::string_view key, OperationResult found) {
-  const rpc::ScanItem item{std::string(key), found.version, std::move(found.value), found.ttl_ms,
-                           found.content_type ? *found.content_type : ""};
-  append_json_line(out, item, /*keys_only=*/false);
+UndoEntry undo_entry_of(const Operation& write, OperationResult found) {
+  UndoNote note{.time_ms = unix_time_ms(), .wrote_ttl_ms = write.ttl.ms, .replaced = found.version};
+  if (write.code == OpCode::put) note.wrote = digest_of_write(write.value, write.content_type);
+  return {{std::string(write.key), found.version, std::move(found.value), found.ttl_ms,
+           found.content_type ? *found.content_type : ""},
+          note};
 }
 
 /// Empty unless the variable holds an absolute path.
@@ -53,7 +51,7 @@ Result<Path> given_undo_path(const std::string& text) {
 
 /// Creates the file and removes it again, because permissions alone do not show whether that works.
 Result<void> probe_undo_path(const Path& path, std::uint64_t needed_bytes) {
-  if (auto created = create_private_file(path, undo_header()); !created) return created;
+  if (auto created = create_private_file(path, undo_file_start({})); !created) return created;
   std::error_code failure;
   std::filesystem::remove(path, failure);
   const std::uint64_t free_bytes = std::filesystem::space(folder_of(path), failure).available;
@@ -78,9 +76,9 @@ Result<void> with_undo_advice(const Result<void>& written) {
 
 }  // namespace
 
-void UndoFile::expect(std::string_view key, OperationResult found) {
+void UndoFile::expect(const Operation& write, OperationResult found) {
   expected_bytes_ += std::uint64_t{found.omitted_bytes} * 4 / 3;  // as base64
-  append_undo_line(buffer_, key, std::move(found));
+  append_undo_entry(buffer_, undo_entry_of(write, std::move(found)));
   expected_bytes_ += buffer_.size();
   buffer_.clear();
 }
@@ -101,29 +99,39 @@ std::string UndoFile::describe() const {
   return printable(path_.string()) + " (about " + format_size(expected_bytes_) + ')';
 }
 
-Result<void> UndoFile::add(std::string_view key, OperationResult found) {
+Result<void> UndoFile::add(const Operation& write, OperationResult found) {
   if (!is_prepared()) return {};
-  append_undo_line(buffer_, key, std::move(found));
-  ++records_;
+  ++entries_;
+  if (found.version == Position{}) ++added_keys_;
+  append_undo_entry(buffer_, undo_entry_of(write, std::move(found)));
   return buffer_.size() < kUndoBufferBytes ? Result<void>() : with_undo_advice(write_buffer());
 }
 
 Result<void> UndoFile::sync() {
-  if (synced_records_ == records_) return {};
+  if (origin_.entries == entries_) return {};
   auto done = write_buffer();
   if (done) done = file_->sync();
-  if (done) synced_records_ = records_;
-  return with_undo_advice(done);
+  if (!done) return with_undo_advice(done);
+  // It needs no sync of its own: a reader also accepts more entries than it counts.
+  origin_.entries = entries_;
+  return with_undo_advice(file_->write(0, {undo_file_start(origin_)}));
 }
 
 Json UndoFile::to_json() const {
   if (!file_) return nullptr;
-  return {{"path", path_.string()}, {"records", synced_records_}, {"command", import_command()}};
+  return {{"path", path_.string()},
+          {"records", entries_ - added_keys_},
+          {"command", command("import")},
+          {"added", added_keys_},
+          {"undo_command", command("undo")}};
 }
 
 Result<void> UndoFile::create() {
+  const auto target = job_.client.topology();
+  if (!target) return target.error();
+  origin_ = {(*target)->name, lineage_of(**target)};
   auto created = create_undo_folders(folder_of(path_));
-  if (created) created = create_private_file(path_, undo_header());
+  if (created) created = create_private_file(path_, undo_file_start(origin_));
   if (!created) return created;
   auto file = PosixDisk(folder_of(path_)).open(path_.filename(), /*create=*/false);
   if (!file) return file.error();
@@ -144,14 +152,15 @@ Result<void> UndoFile::write_buffer() {
 
 void UndoFile::print_instructions() {
   if (!is_prepared() || std::exchange(has_printed_instructions_, true)) return;
-  print_escaped("To bring back the records that this restore deletes or overwrites:\n  " + import_command() +
-                    "\nThat does not delete the keys that the restore adds. It overwrites later changes, and "
-                    "restarts the saved TTLs.",
+  print_escaped("To undo this:\n  " + command("undo") +
+                    "\nTo bring back only the deleted and overwritten records:\n  " + command("import") +
+                    "\nThat does not delete the added keys. It overwrites later changes, and restarts the "
+                    "saved TTLs.",
                 stderr);
 }
 
-std::string UndoFile::import_command() const {
-  return cluster_command("import " + quoted_for_shell(path_.string()), job_.options);
+std::string UndoFile::command(const std::string& name) const {
+  return cluster_command(name + ' ' + quoted_for_shell(path_.string()), job_.options);
 }
 
 }  // namespace dkv::cli

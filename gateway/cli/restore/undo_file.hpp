@@ -1,9 +1,7 @@
-// Saves the records that a restore deletes or overwrites, for `distrikv import`.
+// Saves what a restore changes, for `distrikv undo` and `distrikv import`. undo_format.hpp has the lines.
 //
-//     file = {"distrikv_undo":1} newline, and then the lines of `distrikv export`
-//
-// A record is replaced only after its whole line is synced. The first line therefore allows an import to
-// ignore an incomplete last line. The file is created with its first record.
+// A write is sent only after its whole line is synced, and counted in the origin. So a reader may ignore an
+// incomplete last line, and can still tell a truncated copy. The file is created with its first entry.
 #pragma once
 
 #include <cstdint>
@@ -14,6 +12,7 @@
 
 #include "actors/runtime/disk.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
+#include "gateway/cli/restore/undo_format.hpp"
 
 namespace dkv::cli {
 
@@ -21,8 +20,8 @@ class UndoFile {
  public:
   explicit UndoFile(const RestoreJob& job) : job_(job) {}
 
-  /// For the preview: counts the space that this record will need.
-  void expect(std::string_view key, OperationResult found);
+  /// For the preview: counts the space that add() will need.
+  void expect(const Operation& write, OperationResult found);
   /// Chooses the path, and checks that the expected records can be written there. It leaves no file behind.
   /// Errors: bad_request.
   Result<void> prepare();
@@ -31,28 +30,30 @@ class UndoFile {
   /// The path and the expected size.
   std::string describe() const;
 
-  /// Says on stderr how to import the file, once. The first write calls it too.
+  /// Says on stderr how to use the file, once. The first write calls it too.
   void print_instructions();
-  /// `found` is a successful read. Errors: io_error.
-  Result<void> add(std::string_view key, OperationResult found);
-  /// After it succeeds, the added records may be replaced. Errors: io_error.
+  /// `write` is a put or a delete. `found` is a read of its key, or has no version if the key is missing.
+  /// Errors: io_error.
+  Result<void> add(const Operation& write, OperationResult found);
+  /// After it succeeds, the added writes may be sent. Errors: io_error.
   Result<void> sync();
 
-  /// The path, the number of records and the import command. Null if no file was written.
+  /// The path, the counts and the commands. Null if no file was written.
   Json to_json() const;
 
  private:
   Result<void> create();
   Result<void> write_buffer();
-  std::string import_command() const;
+  std::string command(const std::string& name) const;
 
   const RestoreJob& job_;
   std::filesystem::path path_;
   std::unique_ptr<File> file_;
   std::string buffer_;
   std::uint64_t expected_bytes_ = 0;
-  std::uint64_t records_ = 0;
-  std::uint64_t synced_records_ = 0;
+  UndoOrigin origin_;  // counts the synced entries
+  std::uint64_t entries_ = 0;
+  std::uint64_t added_keys_ = 0;  // some of `entries_`
   bool has_printed_instructions_ = false;
 };
 

@@ -1,0 +1,54 @@
+// The lines of an undo file. Each is one JSON object.
+//
+//     file   = {"distrikv_undo":1}, origin, entry*
+//     origin = {"kvs":[],"undo":{"cluster","id","site","keepers","entries","check"}}
+//     entry  = a line of `distrikv export` with "undo":{note}     the restore replaces or deletes this record
+//            | {"kvs":[],"undo":{"key",note}}                     the restore adds this key
+//     note   = "time_ms", "wrote"?, "wrote_ttl_ms"?, "check"
+//
+// The empty "kvs" makes `import` skip a line, also in 0.5.0, whose files have no origin and no notes.
+// A check covers the decoded fields, so a change of line ends, spaces or escapes does no harm.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "messages/rpc.hpp"
+#include "topology/lineage.hpp"
+
+namespace dkv::cli {
+
+struct UndoOrigin {
+  std::string cluster;  // its name
+  Lineage lineage{};
+  /// The file has at least so many. A finished restore has written exactly these.
+  std::uint64_t entries = 0;
+};
+
+/// What the restore was about to do to a key. It is saved before the write, whose version is not known yet.
+struct UndoNote {
+  std::uint64_t time_ms = 0;             // Unix time, from which both TTLs run
+  std::optional<std::uint64_t> wrote{};  // digest_of_write(); nothing for a delete
+  std::uint64_t wrote_ttl_ms = 0;        // 0: none
+  Position replaced{};                   // the version of the saved record; zero if the key was missing
+};
+
+struct UndoEntry {
+  rpc::ScanItem before{};  // only the key, if that was missing
+  UndoNote note{};
+};
+
+std::uint64_t digest_of_write(std::string_view value, std::string_view content_type);
+
+/// The first two lines. Their size does not depend on `origin.entries`.
+std::string undo_file_start(const UndoOrigin& origin);
+void append_undo_entry(std::string& out, const UndoEntry& entry);
+
+bool is_undo_header(std::string_view line);
+/// Errors: bad_request, with what is wrong with the line; wrong_version if it is a record of 0.5.0.
+Result<UndoOrigin> parse_undo_origin(std::string_view line);
+Result<UndoEntry> parse_undo_entry(std::string_view line);
+
+}  // namespace dkv::cli
