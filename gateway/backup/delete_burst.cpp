@@ -38,31 +38,55 @@ Turnover usual_turnover(std::span<const ChangeCounts> intervals) {
   return {lower_median(std::move(keys)), lower_median(std::move(durations_ms))};
 }
 
-/// Deletes are routine if puts make up for them, up to twice the usual rate. The root allows for chance.
+/// The most that is routine in this interval: twice the usual rate.
+double routine_limit(const ChangeCounts& interval, Turnover usual) {
+  return 2 * usual.keys * std::max(1.0, static_cast<double>(interval.duration_ms) / usual.duration_ms);
+}
+
+/// Deletes are routine if puts make up for them. The root allows for chance.
 double unusual_deletes(const ChangeCounts& interval, Turnover usual) {
-  const double length = std::max(1.0, static_cast<double>(interval.duration_ms) / usual.duration_ms);
-  const double routine = std::min(static_cast<double>(interval.puts), 2 * usual.keys * length);
+  const double routine = std::min(static_cast<double>(interval.puts), routine_limit(interval, usual));
   return static_cast<double>(interval.deletes) - routine - std::sqrt(usual.keys);
 }
 
-std::optional<IntervalRange> largest_burst_above(std::span<const ChangeCounts> intervals, Turnover usual) {
+double unusual_overwrites(const ChangeCounts& interval, Turnover usual) {
+  return static_cast<double>(interval.overwrites) - routine_limit(interval, usual) - std::sqrt(usual.keys);
+}
+
+Turnover overwrites_of(const ChangeCounts& interval) {
+  return {static_cast<double>(interval.overwrites),
+          static_cast<double>(std::max<std::uint64_t>(interval.duration_ms, 1))};
+}
+
+/// The median by time, because a continuous backup adds few points while nothing changes. `sorted` is ordered
+/// by overwrites, and not empty.
+Turnover usual_overwrites(const std::vector<ChangeCounts>& sorted) {
+  double rest_ms = 0;
+  for (const ChangeCounts& interval : sorted) rest_ms += overwrites_of(interval).duration_ms / 2;
+  auto median = sorted.begin();
+  while ((rest_ms -= overwrites_of(*median).duration_ms) > 0) ++median;
+  return overwrites_of(*median);
+}
+
+std::optional<IntervalRange> largest_burst_above(std::span<const ChangeCounts> intervals, Turnover usual,
+                                                 decltype(&unusual_deletes) unusual = unusual_deletes) {
   std::optional<IntervalRange> largest;
   double largest_size = 0;
   IntervalRange burst;
   double size = 0;
-  double previous = 0;  // the deletes of the burst's last interval
+  double previous = 0;  // the changes of the burst's last interval
   std::uint64_t pause_ms = 0;
   for (std::size_t i = 0; i < intervals.size(); ++i) {
     pause_ms += intervals[i].duration_ms;
-    const double deletes = unusual_deletes(intervals[i], usual);
-    if (deletes <= 0) continue;
+    const double changes = unusual(intervals[i], usual);
+    if (changes <= 0) continue;
     const bool is_next = burst.end == i;
     const bool is_soon = std::exchange(pause_ms, 0) <= kBurstPauseMs;
-    const bool is_similar = std::max(deletes, previous) < kSimilarDeletesFactor * std::min(deletes, previous);
+    const bool is_similar = std::max(changes, previous) < kSimilarDeletesFactor * std::min(changes, previous);
     const bool continues = is_similar ? is_next || is_soon : is_next && is_soon;
     burst = {continues ? burst.first : i, i + 1};
-    size = continues ? size + deletes : deletes;
-    previous = deletes;
+    size = continues ? size + changes : changes;
+    previous = changes;
     if (size < largest_size) continue;
     largest = burst;
     largest_size = size;
@@ -75,6 +99,17 @@ std::optional<IntervalRange> largest_burst_above(std::span<const ChangeCounts> i
 std::optional<IntervalRange> largest_delete_burst(std::span<const ChangeCounts> intervals) {
   const auto unusual = largest_burst_above(intervals, usual_turnover(intervals));
   return unusual ? unusual : largest_burst_above(intervals, {});
+}
+
+std::optional<IntervalRange> largest_overwrite_burst(std::span<const ChangeCounts> intervals) {
+  // A single interval shows no routine.
+  if (intervals.size() < 2) return largest_burst_above(intervals, {}, unusual_overwrites);
+  std::vector<ChangeCounts> sorted(intervals.begin(), intervals.end());
+  std::ranges::sort(sorted, {}, &ChangeCounts::overwrites);
+  if (const auto burst = largest_burst_above(intervals, usual_overwrites(sorted), unusual_overwrites))
+    return burst;
+  // The mistake may fill most of the time.
+  return largest_burst_above(intervals, overwrites_of(sorted.front()), unusual_overwrites);
 }
 
 bool has_only_routine_deletes(std::span<const ChangeCounts> intervals) {

@@ -1,4 +1,4 @@
-// Finds the deletes that stand out in a backup's history. reading.md describes the rule.
+// Finds the deletes and overwrites that stand out in a backup's history. reading.md describes the rule.
 #pragma once
 
 #include <cstddef>
@@ -14,7 +14,8 @@ struct ChangeCounts {
   std::uint64_t puts = 0;
   std::uint64_t deletes = 0;  // without expiries
   std::uint64_t expired = 0;
-  bool has_gap = false;  // there may have been more
+  bool has_gap = false;          // there may have been more
+  std::uint64_t overwrites = 0;  // some of the puts
 };
 
 /// The intervals from index `first` up to, but not including, `end`.
@@ -25,6 +26,9 @@ struct IntervalRange {
 
 /// `intervals` are consecutive. Returns the latest of equally large bursts, and nothing without any delete.
 std::optional<IntervalRange> largest_delete_burst(std::span<const ChangeCounts> intervals);
+
+/// The same for overwrites. Nothing if their rate is steady.
+std::optional<IntervalRange> largest_overwrite_burst(std::span<const ChangeCounts> intervals);
 
 /// Whether there are deletes, but none beyond a steady turnover. The largest burst is then hardly a mistake.
 bool has_only_routine_deletes(std::span<const ChangeCounts> intervals);

@@ -38,7 +38,7 @@ dkv_program(distrikv
     restore/restore_job.cpp restore/restore_marker.cpp restore/restore_time.cpp restore/rollback_plan.cpp
     backup/backup_commands.cpp backup/backup_link.cpp backup/backup_run.cpp
     backup/history_command.cpp backup/history_format.cpp backup/point_choice.cpp backup/point_reads.cpp backup/temporary_backup.cpp
-    backup/history_summary.cpp restore/sorted_runs.cpp
+    backup/history_summary.cpp backup/known_keys.cpp restore/sorted_runs.cpp
   USES dkv_cli_control dkv_cli_recover ${libraries}
   HOT dkv_messages dkv_topology dkv_client dkv_backup_parts dkv_store)
 install(TARGETS distrikv)

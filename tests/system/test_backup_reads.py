@@ -63,6 +63,27 @@ class BackupReads(SystemTest):
         self.assertIn("look routine", queue.stderr)
         self.assertIn("with --prefix", self.nodes.cli("history", "shop/", "--summary", "--from", self.folder).stderr)
 
+    def test_the_summary_also_names_the_point_before_overwrites(self) -> None:
+        self.start("s1", "s2")
+        orders = [f"shop/order/{number}" for number in range(3000)]
+        self.client.put_many(dict.fromkeys(orders, "tea"))
+        points = [self.back_up()]
+        for keys in [f"shop/new/{number}" for number in range(4000)], orders:
+            self.client.put_many(dict.fromkeys(keys, "wrong"))
+            points.append(self.back_up())
+        self.client.delete(orders[0])
+        points.append(self.back_up())
+        self.assertEqual(self.summary().splitlines()[-3:], [
+            f"Last restore point before it: {points[2]['time']} (--point 3)",
+            f"Largest burst of overwrites: 3000, until {points[2]['time']}",
+            f"Last restore point before the overwrites: {points[1]['time']} (--point 2)"])
+        burst = json.loads(self.summary("--json", "--since", points[1]["time"]))["overwrite_burst"]
+        self.assertEqual((burst["after"], burst["overwrites"]), (points[1], 3000))
+
+        for base in pathlib.Path(self.folder).glob("bases/*"):
+            base.unlink()
+        self.assertIn("Largest burst of puts: ", self.summary(), "without the first point's keys, any put may be an overwrite")
+
     def test_the_summary_does_not_count_an_unlock_as_a_delete(self) -> None:
         self.start("s1")
         self.back_up()

@@ -2,6 +2,7 @@
 #include <algorithm>
 #include <cstdio>
 #include <unistd.h>
+#include <utility>
 
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/backup/folder/point_times.hpp"
@@ -55,7 +56,8 @@ class HistoryCommand final : public Command {
     usage.parsed("--until", "TIME", until_, parse_history_time, "Only changes up to this time");
     usage.flag("--keys-only", format_.keys_only, "Omit values");
     usage.flag("--summary", wants_summary_,
-               "Chart puts and deletes over time, and name the point before the largest burst of deletes");
+               "Chart puts and deletes over time, and name the points before the largest bursts of deletes "
+               "and overwrites");
     usage.option("--scratch", "DIR", scratch_, "Folder for temporary files (default: $TMPDIR or /var/tmp)");
   }
 
@@ -130,10 +132,16 @@ class HistoryCommand final : public Command {
     return {};
   }
 
+  void start_summary() {
+    KnownKeys keys;
+    if (points_.size() > 1) keys.load(folder_, points_.front(), {key_, key_option_.is_given()}, scratch_);
+    summary_.emplace(points_, std::move(keys));
+  }
+
   Result<void> list() {
+    if (wants_summary_) start_summary();
     meter_.emplace("Reading", ProgressMeter::Unit::points);
     meter_->set_total(points_.size());
-    if (wants_summary_) summary_.emplace(points_);
     auto done =
         starts_with_values_ && !summary_ ? print_values({.point = points_.front()}, {}) : Result<void>();
     while (true) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <string>
+#include <utility>
 
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/cluster/table.hpp"
@@ -26,8 +27,8 @@ std::string count_with_bar(std::uint64_t count, std::uint64_t most, char sign) {
 
 }  // namespace
 
-HistorySummary::HistorySummary(std::span<const backup::PointInfo> points)
-    : points_(points), intervals_(points.size() - 1) {
+HistorySummary::HistorySummary(std::span<const backup::PointInfo> points, KnownKeys keys)
+    : points_(points), intervals_(points.size() - 1), keys_(std::move(keys)) {
   // After a wrong clock, a point may be dated before its predecessor.
   for (std::size_t i = 0; i < intervals_.size(); ++i)
     intervals_[i].duration_ms = std::max(points[i + 1].time_ms, points[i].time_ms) - points[i].time_ms;
@@ -39,6 +40,7 @@ void HistorySummary::add_change(std::size_t interval, const backup::LoggedChange
   const Kind kind = change.kind;
   backup::ChangeCounts& counts = intervals_[interval];
   ++(kind == Kind::put ? counts.puts : kind == Kind::remove ? counts.deletes : counts.expired);
+  if (keys_.apply(change) && kind == Kind::put) ++counts.overwrites;
 }
 
 void HistorySummary::add_gap(backup::IntervalRange range) {
@@ -58,6 +60,7 @@ backup::ChangeCounts HistorySummary::sum(backup::IntervalRange range) const {
   for (std::size_t i = range.first; i < range.end; ++i) {
     total.puts += intervals_[i].puts;
     total.deletes += intervals_[i].deletes;
+    total.overwrites += intervals_[i].overwrites;
     total.expired += intervals_[i].expired;
     total.has_gap = total.has_gap || intervals_[i].has_gap;
   }
@@ -89,15 +92,33 @@ void HistorySummary::print_chart() const {
     print_escaped("The backup lacks changes in a gap, so more keys may have been deleted there");
 }
 
+std::optional<backup::IntervalRange> HistorySummary::overwrite_burst() const {
+  if (keys_.is_complete()) return backup::largest_overwrite_burst(intervals_);
+  std::vector<backup::ChangeCounts> guessed = intervals_;
+  for (backup::ChangeCounts& interval : guessed) interval.overwrites = interval.puts;
+  return backup::largest_overwrite_burst(guessed);
+}
+
+void HistorySummary::print_burst(backup::IntervalRange burst, const std::string& what, std::uint64_t count,
+                                 const std::string& name) const {
+  const backup::PointInfo before = points_[burst.first];
+  print_escaped("Largest burst of " + what + ": " + std::to_string(count) + ", until " +
+                backup::utc_text(points_[burst.end].time_ms));
+  print_escaped("Last restore point before " + name + ": " + backup::utc_text(before.time_ms) + " (--point " +
+                std::to_string(before.number) + ')');
+}
+
 void HistorySummary::print_text() const {
   if (!intervals_.empty()) print_chart();
-  const auto burst = backup::largest_delete_burst(intervals_);
-  if (!burst) return print_escaped("No deletes found");
-  const backup::PointInfo before = points_[burst->first];
-  print_escaped("Largest burst of deletes: " + std::to_string(sum(*burst).deletes) + ", until " +
-                backup::utc_text(points_[burst->end].time_ms));
-  print_escaped("Last restore point before it: " + backup::utc_text(before.time_ms) + " (--point " +
-                std::to_string(before.number) + ')');
+  if (const auto burst = backup::largest_delete_burst(intervals_)) {
+    print_burst(*burst, "deletes", sum(*burst).deletes, "it");
+  } else {
+    print_escaped("No deletes found");
+  }
+  if (const auto burst = overwrite_burst()) {
+    const std::string what = keys_.is_complete() ? "overwrites" : "puts";
+    print_burst(*burst, what, keys_.is_complete() ? sum(*burst).overwrites : sum(*burst).puts, "the " + what);
+  }
 }
 
 Json HistorySummary::json_of(backup::IntervalRange range) const {
@@ -117,6 +138,11 @@ Json HistorySummary::json() const {
   const auto burst = backup::largest_delete_burst(intervals_);
   result["burst"] = burst ? json_of(*burst) : Json();
   result["routine"] = is_routine();
+  Json& overwritten = result["overwrite_burst"];
+  if (const auto range = overwrite_burst()) {
+    overwritten = json_of(*range);
+    overwritten["overwrites"] = keys_.is_complete() ? Json(sum(*range).overwrites) : Json();
+  }
   return result;
 }
 

@@ -2,11 +2,13 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <span>
 #include <vector>
 
 #include "gateway/backup/delete_burst.hpp"
 #include "gateway/backup/folder/change_reader.hpp"
+#include "gateway/cli/backup/known_keys.hpp"
 #include "gateway/cli/console.hpp"
 
 namespace dkv::cli {
@@ -14,14 +16,14 @@ namespace dkv::cli {
 /// Interval `i` lies between the points `i` and `i + 1`.
 class HistorySummary {
  public:
-  /// `points` must not be empty, and must outlive the summary.
-  explicit HistorySummary(std::span<const backup::PointInfo> points);
+  /// `points` must not be empty, and must outlive the summary. `keys` are those of the first point.
+  HistorySummary(std::span<const backup::PointInfo> points, KnownKeys keys);
 
   /// Ignores the locks of /v1/files, because each run of Terraform deletes one.
   void add_change(std::size_t interval, const backup::LoggedChange& change);
   void add_gap(backup::IntervalRange range);
 
-  /// Prints the chart and the largest burst of deletes to stdout.
+  /// Prints the chart and the largest bursts of deletes and overwrites to stdout.
   void print_text() const;
   Json json() const;
   bool is_routine() const { return backup::has_only_routine_deletes(intervals_); }
@@ -30,10 +32,15 @@ class HistorySummary {
   std::vector<backup::IntervalRange> rows() const;
   backup::ChangeCounts sum(backup::IntervalRange range) const;
   Json json_of(backup::IntervalRange range) const;
+  /// If the keys are not known, any put may be an overwrite.
+  std::optional<backup::IntervalRange> overwrite_burst() const;
   void print_chart() const;
+  void print_burst(backup::IntervalRange burst, const std::string& what, std::uint64_t count,
+                   const std::string& name) const;
 
   std::span<const backup::PointInfo> points_;
   std::vector<backup::ChangeCounts> intervals_;
+  KnownKeys keys_;
 };
 
 }  // namespace dkv::cli

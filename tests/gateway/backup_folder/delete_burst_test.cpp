@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace dkv::backup {
@@ -49,6 +50,32 @@ TEST(DeleteBurst, StandsOutFromABusierQueueAlsoAfterAnOutageOfTheBackup) {
 
 TEST(DeleteBurst, IsNotHiddenByOverwrites) {
   EXPECT_EQ(burst_in(intervals_with({5, 4, 6, 300, 5}, 1000)), "3 to 4");
+}
+
+/// Each pair is an interval's overwrites and its seconds.
+std::string overwrite_burst_in(const std::vector<std::pair<std::uint64_t, std::uint64_t>>& counts) {
+  std::vector<ChangeCounts> intervals;
+  intervals.reserve(counts.size());
+  for (const auto& [count, seconds] : counts)
+    intervals.push_back({.duration_ms = 1000 * seconds, .puts = count + 500, .overwrites = count});
+  const auto burst = largest_overwrite_burst(intervals);
+  return burst ? std::to_string(burst->first) + " to " + std::to_string(burst->end) : "none";
+}
+
+TEST(OverwriteBurst, IsNotMadeOfNewKeysOrOfASteadyRate) {
+  EXPECT_EQ(overwrite_burst_in({}), "none");
+  EXPECT_EQ(overwrite_burst_in({{0, 1}, {0, 1}}), "none");
+  EXPECT_EQ(overwrite_burst_in({{90, 1}, {110, 1}, {100, 1}, {6000, 60}}), "none");
+}
+
+TEST(OverwriteBurst, StandsOutFromASteadyRate) {
+  EXPECT_EQ(overwrite_burst_in({{90, 1}, {110, 1}, {3100, 1}, {900, 1}, {100, 1}}), "2 to 4");
+}
+
+TEST(OverwriteBurst, MayFillMostPointsOrMostOfTheTime) {
+  EXPECT_EQ(overwrite_burst_in({{3000, 1}}), "0 to 1");
+  EXPECT_EQ(overwrite_burst_in({{3000, 60}, {0, 1}}), "0 to 1");
+  EXPECT_EQ(overwrite_burst_in({{0, 60}, {100, 1}, {100, 1}, {900, 1}, {100, 1}}), "1 to 5");
 }
 
 }  // namespace
