@@ -204,6 +204,8 @@ class Failures(RedisTest):
         nobody = f"{self.nodes.network}199"
         self.fails(self.move(f"redis://{nobody}"), "Connection refused")
         self.fails(self.move(), "URL")
+        self.fails(self.move("unix://"), "the URL must have the form")
+        self.fails(self.move("redis://empty..label"), "from_redis: error: empty..label:6379: ")  # Python refuses it before any lookup
         self.fails(self.move(self.redis("--replicaof", nobody, "6379").url), "no link to its primary")
         without_redis = "import runpy, sys; sys.modules['redis'] = None; del sys.argv[1:3]; runpy.run_module('distrikv.from_redis', run_name='__main__')"
         self.fails(move(self.nodes, f"redis://{nobody}", python=[self.python, "-c", without_redis]), "this needs redis-py")
