@@ -54,6 +54,7 @@ extra:
     backup.html#bring-some-keys-back: [restore prefix, restore one prefix, restore key]
     undo.html#undo-a-mistake: [undo, undelete, rollback, roll back]
     backup.html#back-up: [snapshot]
+    backup.html#keep-an-encrypted-copy-off-site: [s3, rclone backup, offsite]
     move-in.html#move-in: [migrate redis, import redis]
     concepts.html#failover: [quorum, split brain]
     install.html#debian-package: [uninstall]

@@ -41,7 +41,7 @@ class Package(SystemTest):
     def test_it_declares_its_libraries_and_its_configuration(self) -> None:
         for package in ("libzmq5", "liblmdb0", r"libsimdjson\d+", "adduser"):
             self.assertRegex(self.read("DEBIAN/control"), rf"(?m)^Depends:.* {package}\b")
-        self.assertEqual(self.read("DEBIAN/conffiles"), "/etc/distrikv/distrikvd.toml\n")
+        self.assertEqual(self.read("DEBIAN/conffiles"), "/etc/distrikv/backup.env\n/etc/distrikv/distrikvd.toml\n")
         self.assertIn("DistrikvNoReplicaInSync", self.read("usr/share/distrikv/alerts.yml"))
         self.assertIn("distrikvd", self.read("usr/share/bash-completion/completions/distrikvd"))
 
@@ -55,6 +55,23 @@ class Package(SystemTest):
         self.assertIn("stop distrikv.service", self.read("DEBIAN/prerm"))
         self.assertFalse((self.tree / "var").exists())
         self.assertNotIn("/var/lib", self.read("DEBIAN/prerm") + self.read("DEBIAN/postrm"))
+
+    def test_the_backup_units_are_valid_and_disabled(self) -> None:
+        names = ("distrikv-backup.service", "distrikv-copy-backup.service", "distrikv-copy-backup.timer")
+        self.assertLessEqual({*names, "backup.env"}, set(os.listdir(self.portable / "examples")))
+        self.assertIn("Usage: distrikv-copy-backup", output(self.portable / "bin/distrikv-copy-backup", "--help"))
+        script = self.read("DEBIAN/postinst")
+        self.assertIn("try-restart 'distrikv-backup.service'", script)
+        self.assertNotRegex(script, r"deb-systemd-invoke (?!try-restart)|restart 'distrikv-copy-backup")
+        for name in names[0], names[2]:
+            self.assertIn(f"if deb-systemd-helper debian-installed '{name}'", script, "only an upgrade may enable it again")
+        if not shutil.which("systemd-analyze"):
+            self.skipTest("needs systemd-analyze")
+        units = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        for name in names:
+            (units / name).write_text(next(self.tree.rglob(name)).read_text().replace("=/usr/bin/", f"={self.tree}/usr/bin/"))
+        checked = subprocess.run(["systemd-analyze", "verify", "--man=no", *units.iterdir()], capture_output=True, text=True, check=False)
+        self.assertEqual((checked.returncode, re.findall(".*distrikv.*", checked.stderr)), (0, []), checked.stderr)
 
     def test_the_man_pages_have_the_options_of_help(self) -> None:
         for page, (program, *command) in (("man8/distrikvd.8", ["distrikvd"]), ("man1/distrikv.1", ["distrikv", "node", "move"])):
@@ -73,7 +90,7 @@ class Package(SystemTest):
             self.assertEqual(list(site.rglob("*.gz")), [])
 
     def test_the_portable_programs_take_only_the_c_and_cpp_runtime_from_the_system(self) -> None:
-        found = re.findall(r"(\S+) => (.*)", output("ldd", *self.portable.glob("bin/*")))
+        found = re.findall(r"(\S+) => (.*)", output("ldd", self.portable / "bin/distrikvd", self.portable / "bin/distrikv"))
         outside = {name.partition(".so")[0] for name, path in found if not path.startswith(str(self.portable))}
         self.assertLessEqual(outside, {"libc", "libm", "libpthread", "libresolv", "libgcc_s", "libstdc++"})
         self.assertRegex((self.portable / "README").read_text(), r"glibc 2\.\d+ .* GLIBCXX_3\.4\.\d+")
