@@ -1,6 +1,7 @@
 add_subdirectory(client)
 if(DKV_PROGRAMS)
   add_subdirectory(text)
+  add_subdirectory(admin)
   add_subdirectory(json)
   add_subdirectory(backup)
   add_subdirectory(coordinator)

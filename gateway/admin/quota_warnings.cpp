@@ -5,7 +5,7 @@
 
 #include "gateway/text/quota_text.hpp"
 
-namespace dkv {
+namespace dkv::admin {
 
 namespace {
 
@@ -19,48 +19,42 @@ std::string prefix_mistake(std::string_view prefix) {
   return {};
 }
 
-/// What a slip of the unit or a forgotten flag has done. Empty if nothing.
-std::string effect_of_change(const QuotaStatus& set, const std::vector<QuotaStatus>& before) {
+/// What a slip of the unit or a forgotten flag has done.
+Warnings effect_of_change(const QuotaStatus& set, const std::vector<QuotaStatus>& before) {
   const auto old = std::ranges::find(before, set.prefix, &QuotaStatus::prefix);
   if (old == before.end()) {
-    const bool is_shrinking = set.evicts && set.evictable_bytes != 0 && set.bytes > set.max_bytes;
-    return is_shrinking ? "the keys use more than the quota, so keys are being evicted" : "";
+    if (!set.evicts || set.evictable_bytes == 0 || set.bytes <= set.max_bytes) return {};
+    return {{"evicting_now", "the keys use more than the quota, so keys are being evicted"}};
   }
-  if (old->evicts && !set.evicts) return "the quota no longer evicts, so it refuses writes once it is full";
+  if (old->evicts && !set.evicts)
+    return {{"eviction_off", "the quota no longer evicts, so it refuses writes once it is full"}};
   if (!set.evicts || old->bytes <= set.max_bytes || (old->evicts && old->max_bytes <= set.max_bytes))
     return {};
-  return "the keys used " + format_size(old->bytes) + " of " + format_size(old->max_bytes) +
-         " before, so those with a TTL are evicted until the rest fits";
+  return {{"evicting_now", "the keys used " + format_size(old->bytes) + " of " + format_size(old->max_bytes) +
+                               " before, so those with a TTL are evicted until the rest fits"}};
 }
 
 }  // namespace
 
-const QuotaStatus* counted_quota(const NodeStatus& node, const Quota& quota) {
-  const auto found = std::ranges::find_if(node.quotas, [&](const QuotaStatus& one) {
-    return one.is_counted && one.is_fresh && Quota{one.prefix, one.max_bytes, one.evicts} == quota;
-  });
-  return found == node.quotas.end() ? nullptr : &*found;
-}
-
-std::vector<std::string> quota_warnings(const QuotaStatus& set, const std::vector<QuotaStatus>& all,
-                                        const std::vector<QuotaStatus>& before) {
-  std::vector<std::string> warnings;
-  if (std::string effect = effect_of_change(set, before); !effect.empty())
-    warnings.push_back(std::move(effect));
+Warnings quota_warnings(const QuotaStatus& set, const std::vector<QuotaStatus>& all,
+                        const std::vector<QuotaStatus>& before) {
+  Warnings warnings = effect_of_change(set, before);
   if (set.evicts) {
-    warnings.push_back((set.prefix.empty() ? "every key" : "every key under " + quota_subject(set.prefix)) +
-                       " that has a TTL is now disposable, and may be deleted long before it expires");
+    warnings.push_back({"keys_disposable",
+                        (set.prefix.empty() ? "every key" : "every key under " + quota_subject(set.prefix)) +
+                            " that has a TTL is now disposable, and may be deleted long before it expires"});
   }
   if (const std::uint64_t kept = set.bytes - (set.evicts ? set.evictable_bytes : 0); kept >= set.max_bytes) {
-    warnings.push_back(std::string(set.evicts ? "the keys that cannot be evicted" : "the keys") +
-                       " already use " + format_size(kept) +
-                       ", so writes that add data are refused. Reads and deletes still work");
+    warnings.push_back(
+        {"quota_full", std::string(set.evicts ? "the keys that cannot be evicted" : "the keys") +
+                           " already use " + format_size(kept) +
+                           ", so writes that add data are refused. Reads and deletes still work"});
   }
   if (const std::string mistake = prefix_mistake(set.prefix); !mistake.empty() && set.keys == 0) {
-    warnings.push_back("no key has this prefix, and " + mistake);
+    warnings.push_back({"prefix_mistake", "no key has this prefix, and " + mistake});
   } else if (!set.prefix.empty() && std::isalnum(static_cast<unsigned char>(set.prefix.back())) != 0) {
-    warnings.push_back("a prefix is literal, so the quota also covers keys such as " +
-                       quota_subject(set.prefix + "-old/a"));
+    warnings.push_back({"prefix_covers_more", "a prefix is literal, so the quota also covers keys such as " +
+                                                  quota_subject(set.prefix + "-old/a")});
   }
   for (const QuotaStatus& other : all) {
     const bool is_outer = set.prefix.starts_with(other.prefix);
@@ -68,21 +62,18 @@ std::vector<std::string> quota_warnings(const QuotaStatus& set, const std::vecto
     const QuotaStatus& outer = is_outer ? other : set;
     const QuotaStatus& inner = is_outer ? set : other;
     if (outer.max_bytes < inner.max_bytes) {
-      warnings.push_back("the keys under " + quota_subject(inner.prefix) + " cannot reach their " +
-                         format_size(inner.max_bytes) + ", because the quota on " +
-                         quota_subject(outer.prefix) + " is " + format_size(outer.max_bytes));
+      warnings.push_back({"outer_quota_smaller", "the keys under " + quota_subject(inner.prefix) +
+                                                     " cannot reach their " + format_size(inner.max_bytes) +
+                                                     ", because the quota on " + quota_subject(outer.prefix) +
+                                                     " is " + format_size(outer.max_bytes)});
     }
     if (outer.evicts && !inner.evicts) {
-      warnings.push_back("the quota on " + quota_subject(outer.prefix) + " also evicts keys under " +
-                         quota_subject(inner.prefix));
+      warnings.push_back({"outer_quota_evicts", "the quota on " + quota_subject(outer.prefix) +
+                                                    " also evicts keys under " +
+                                                    quota_subject(inner.prefix)});
     }
   }
   return warnings;
 }
 
-std::string quota_in_force_text(const QuotaStatus& quota) {
-  return "the quota on " + quota_subject(quota.prefix) + " is in force: " + format_size(quota.bytes) +
-         " of " + format_size(quota.max_bytes) + " used";
-}
-
-}  // namespace dkv
+}  // namespace dkv::admin

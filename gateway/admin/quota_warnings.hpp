@@ -1,23 +1,15 @@
-// What the command line and the HTTP API tell an operator who has set a quota.
+// What may surprise an operator who has set a quota.
 #pragma once
 
-#include <string>
 #include <vector>
 
-#include "messages/quota.hpp"
+#include "gateway/admin/outcome.hpp"
 #include "messages/status.hpp"
 
-namespace dkv {
+namespace dkv::admin {
 
-/// What the node knows of the quota, once it has these settings and every shard's count. Else nullptr.
-const QuotaStatus* counted_quota(const NodeStatus& node, const Quota& quota);
+/// `all` are the cluster's quotas, and `before` what they were.
+Warnings quota_warnings(const QuotaStatus& set, const std::vector<QuotaStatus>& all,
+                        const std::vector<QuotaStatus>& before);
 
-/// What may surprise the operator who has just set the quota. `all` are the cluster's quotas, and
-/// `before` what they were.
-std::vector<std::string> quota_warnings(const QuotaStatus& set, const std::vector<QuotaStatus>& all,
-                                        const std::vector<QuotaStatus>& before);
-
-/// One sentence about a quota that has just been set.
-std::string quota_in_force_text(const QuotaStatus& quota);
-
-}  // namespace dkv
+}  // namespace dkv::admin

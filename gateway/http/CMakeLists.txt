@@ -8,7 +8,7 @@ dkv_library(dkv_http
   SOURCES api.cpp routes.cpp
     access/authenticator.cpp access/watch_cookie.cpp
     files/byte_range.cpp files/file_api.cpp files/file_lock.cpp files/file_read.cpp files/terraform.cpp files/terraform_classifier.cpp
-    admin/handlers.cpp admin/layout.cpp admin/leases.cpp admin/quotas.cpp admin/users.cpp
+    admin/handlers.cpp admin/layout.cpp admin/leases.cpp admin/node_channel.cpp admin/quotas.cpp admin/users.cpp
     kv/batch_request.cpp kv/handlers.cpp kv/initial_scan.cpp kv/json_check.cpp kv/key_api.cpp kv/key_request.cpp kv/prefix_listing.cpp kv/scan.cpp
     kv/shard_names.cpp kv/waiting.cpp kv/watch.cpp
     limits/body_space.cpp limits/gate.cpp limits/room_queue.cpp limits/spool.cpp limits/spool_folder.cpp
@@ -20,4 +20,4 @@ dkv_library(dkv_http
     server/stream_output.cpp server/streams.cpp server/tls_context.cpp server/transport.cpp server/upload.cpp server/waits.cpp server/workers.cpp
     ${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp admin/dashboard.cpp
   LINKS dkv_json dkv_messages dkv_topology dkv_runtime
-  USES dkv_planners dkv_coordinator dkv_ui dkv_text PkgConfig::httplib PkgConfig::openssl PkgConfig::simdjson nlohmann_json::nlohmann_json)
+  USES dkv_admin dkv_planners dkv_coordinator dkv_ui dkv_text PkgConfig::httplib PkgConfig::openssl PkgConfig::simdjson nlohmann_json::nlohmann_json)

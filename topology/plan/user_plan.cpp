@@ -116,12 +116,4 @@ std::vector<std::string> writable_read_grants(User user, const rpc::Control& com
   return prefixes;
 }
 
-std::string unconfirmed_user_change(const std::vector<std::string>& nodes) {
-  std::string names;
-  for (const std::string& node : nodes) names += (names.empty() ? "" : ", ") + node;
-  return (nodes.size() == 1 ? "node " + names + " has" : "nodes " + names + " have") +
-         " not confirmed the change. A node keeps the old tokens and grants until it reaches the keepers; "
-         "stop it if that cannot wait";
-}
-
 }  // namespace dkv

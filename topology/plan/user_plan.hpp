@@ -13,7 +13,4 @@ Result<Step> next_user_step(const Topology& topology, const rpc::Control& comman
 /// because `user` may write there after the command. Only those that the command concerns.
 std::vector<std::string> writable_read_grants(User user, const rpc::Control& command);
 
-/// The warning after a user command that these nodes may not have received.
-std::string unconfirmed_user_change(const std::vector<std::string>& nodes);
-
 }  // namespace dkv

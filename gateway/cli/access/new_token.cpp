@@ -8,6 +8,7 @@
 #include "gateway/cli/access/token_copies.hpp"
 #include "gateway/cli/access/user_registry.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/outcome_view.hpp"
 #include "topology/access/pem.hpp"
 #include "topology/access/token_expiry.hpp"
 
@@ -45,11 +46,13 @@ Result<int> print_token(const GlobalOptions& options, rpc::Control command) {
   print_answer(options.json, {{"user", command.user.name}, {"token", token}}, token);
   if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0)
     return report({Errc::io_error, "the token could not be printed, so nothing was changed"}, false);
-  if (const auto changed = registry->change(command); !changed) {
+  const auto changed = registry->change(command);
+  if (!changed) {
     const char* advice = is_refusal(changed.error()) ? ". The printed token is not valid"
                                                      : ". Keep the printed token: it may be in effect";
     return report({changed.error().code, changed.error().message + advice}, false);
   }
+  print_remarks(*changed);
   std::fprintf(stderr, "%s; the token is shown only once%s\n", done_message(command).c_str(),
                expiry_note(*registry, command).c_str());
   if (const auto before = registry->find(command.user.name); before && is_rotation(command))
@@ -66,8 +69,7 @@ class TokenFile {
         path_(path),
         pending_(link_target(path) += '.' + command_.user.name + ".pending") {}
 
-  /// Returns a message for the operator.
-  Result<std::string> issue() {
+  Result<admin::Outcome> issue() {
     if (auto prepared = prepare(); !prepared) return prepared.error();
     Result<UserRegistry> changed = change_as(options_);
     // An admin that has replaced its own token is refused with the old one.
@@ -91,8 +93,7 @@ class TokenFile {
       warn_of_stale_copies(replaced, {path_, credentials_path(options_)});
     }
     // This can take seconds, and running clients wait only one for the new file.
-    changed->confirm(command_);
-    return message;
+    return admin::Outcome{message, admin::confirm_user_change(*changed, command_)};
   }
 
  private:
@@ -173,7 +174,7 @@ class TokenFile {
       is_staged_ = true;
     }
     expiry_note_ = expiry_note(*registry, command_);
-    if (const auto sent = registry->send(command_); !sent) return sent.error();
+    if (const auto sent = admin::send_user_change(*registry, command_); !sent) return sent.error();
     return registry;
   }
 
@@ -205,9 +206,9 @@ class TokenFile {
 Result<int> issue_token(const GlobalOptions& options, rpc::Control command, const std::string& out) {
   if (out.empty()) return print_token(options, std::move(command));
   const std::string user = command.user.name;
-  const auto message = TokenFile(options, std::move(command), out).issue();
-  if (!message) return message.error();
-  return print_answer(options.json, {{"user", user}, {"file", out}, {"message", *message}}, *message);
+  const auto outcome = TokenFile(options, std::move(command), out).issue();
+  if (!outcome) return outcome.error();
+  return print_outcome(*outcome, options.json, {{"user", user}, {"file", out}});
 }
 
 }  // namespace dkv::cli

@@ -1,13 +1,14 @@
 // `distrikv user`: the users of a secure cluster and their grants.
 #include <algorithm>
 
-#include "gateway/admin/user_rules.hpp"
+#include "gateway/admin/users.hpp"
 #include "gateway/cli/access/new_token.hpp"
 #include "gateway/cli/access/user_registry.hpp"
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/printable.hpp"
+#include "gateway/cli/outcome_view.hpp"
 #include "gateway/json/json.hpp"
 #include "gateway/text/expiry_text.hpp"
 #include "topology/access/token_expiry.hpp"
@@ -94,28 +95,14 @@ Result<void> complete_grants(UserInput& input) {
                : added;
 }
 
-void warn_of_surprises(const UserInput& input, const User& before) {
-  const rpc::ControlAction action = input.command.action;
-  const UserRole role = input.command.user.role;
-  if (action == rpc::ControlAction::grant && before.role == UserRole::admin && role != UserRole::admin)
-    warn("user " + before.name + " is still an admin and may do everything, until you revoke that role");
-  for (const std::string& prefix : input.revoked) {
-    if (!has_grant_under(before, prefix))
-      warn("user " + before.name + " had no grant that starts with " + printable(prefix));
-  }
-  if (action == rpc::ControlAction::revoke && role > before.role)
-    warn("user " + before.name + " did not have the role " + std::string(name_of(role)));
-}
-
 /// Sends the command about an existing user, and prints `message` when it is done.
 Result<int> change_user(const GlobalOptions& options, const UserInput& input, const std::string& message) {
   auto registry = UserRegistry::open(options);
   if (!registry) return registry.error();
-  const auto before = registry->find(input.command.user.name);
-  if (!before) return before.error();
-  if (const auto changed = registry->change(input.command); !changed) return changed.error();
-  warn_of_surprises(input, *before);
-  return print_message(message, options.json);
+  auto outcome = registry->change(input.command);
+  if (!outcome) return outcome.error();
+  outcome->message = message;
+  return print_outcome(*outcome, options.json);
 }
 
 Result<int> run_user_command(const GlobalOptions& options, UserInput& input) {
@@ -124,11 +111,11 @@ Result<int> run_user_command(const GlobalOptions& options, UserInput& input) {
   const User& user = input.command.user;
   switch (input.command.action) {
     case rpc::ControlAction::grant:
-      if (!names_rights(user))
+      if (!admin::names_rights(user))
         return Error{Errc::bad_request, "nothing to grant: use --read, --write or --role"};
       return change_user(options, input, "updated user " + user.name);
     case rpc::ControlAction::revoke:
-      if (!names_rights(user))
+      if (!admin::names_rights(user))
         return Error{Errc::bad_request, "nothing to revoke: use --prefix, --all-prefixes or --role"};
       return change_user(options, input, "user " + user.name + " does not have these rights now");
     case rpc::ControlAction::remove_user:

@@ -4,15 +4,12 @@
 #include <map>
 #include <optional>
 
-#include "gateway/admin/user_rules.hpp"
 #include "gateway/cli/console.hpp"
-#include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/wait.hpp"
 #include "gateway/coordinator/errors.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "topology/access/credentials.hpp"
 #include "topology/access/token_expiry.hpp"
-#include "topology/plan/user_plan.hpp"
 
 namespace dkv::cli {
 
@@ -26,6 +23,13 @@ constexpr std::chrono::milliseconds kObserverDeadline = 2s;
 constexpr std::chrono::milliseconds kCommandDeadline = 6s;
 constexpr std::chrono::milliseconds kSpreadsWithin = 3s;
 constexpr std::chrono::milliseconds kRetryPause = 50ms;
+
+/// A missing user is a usage error, unlike a missing key.
+template <class T>
+Result<T> with_usage_error(Result<T> result) {
+  if (result || result.error().code != Errc::not_found) return result;
+  return Error{Errc::bad_request, result.error().message};
+}
 
 }  // namespace
 
@@ -98,51 +102,31 @@ Result<void> UserRegistry::read_users() {
 }
 
 Result<User> UserRegistry::find(const std::string& name) const {
-  auto user = find_user(users_, name);
-  if (!user) return Error{Errc::bad_request, user.error().message};
-  return user;
+  return with_usage_error(admin::find_user(users_, name));
 }
 
 Result<void> UserRegistry::rehearse(rpc::Control command) {
-  if (const auto before = find(command.user.name)) {
-    if (auto works = check_new_token_works(command, *before, unix_seconds()); !works) return works;
-  }
   command.only_tells = true;
-  auto sent = send(command);
-  if (!sent && sent.error().code == Errc::unknown_outcome)
+  const auto sent = with_usage_error(admin::send_user_change(*this, command));
+  if (sent) return {};
+  if (sent.error().code == Errc::unknown_outcome)
     return Error{Errc::unavailable, "no node answered, and nothing was changed"};
-  return sent;
+  return sent.error();
 }
 
-Result<void> UserRegistry::change(const rpc::Control& command) {
-  auto sent = send(command);
-  if (sent) confirm(command);
-  return sent;
-}
-
-void UserRegistry::confirm(const rpc::Control& command) {
-  const auto subject = find(command.user.name);
-  const bool ends_own_token = subject && !subject->token_hash.empty() && subject->token_hash == own_hash() &&
-                              (command.action == rpc::ControlAction::rotate_token ||
-                               command.action == rpc::ControlAction::remove_user);
-  if (const auto behind = await_nodes(ends_own_token); !behind.empty()) warn(unconfirmed_user_change(behind));
-  for (const std::string& prefix : writable_read_grants(subject ? *subject : User{}, command)) {
-    warn("the read grant on " + (prefix.empty() ? "all keys" : printable(prefix)) +
-         " restricts nothing: user " + command.user.name + " may also write there. Grants only add rights");
-  }
+Result<admin::Outcome> UserRegistry::change(const rpc::Control& command) {
+  return with_usage_error(admin::change_user(*this, command));
 }
 
 /// User commands are idempotent, so each node is tried in turn.
-Result<void> UserRegistry::send(const rpc::Control& command) {
+Result<std::string> UserRegistry::send(const rpc::Control& command) {
   // An older node would only call the command malformed.
-  if (auto enabled = check_expiry_enabled(topology_, command); !enabled) return enabled;
+  if (auto enabled = check_expiry_enabled(topology_, command); !enabled) return enabled.error();
   std::optional<Error> undecided;
   std::optional<Wait> wait;  // from the first failure, which may itself take the whole timeout
   while (true) {
-    const auto answer = commander_.control(endpoints_.front(), command);
-    if (answer) return {};
-    // A missing user is a usage error, unlike a missing key.
-    if (answer.error().code == Errc::not_found) return Error{Errc::bad_request, answer.error().message};
+    auto answer = with_usage_error(commander_.control(endpoints_.front(), command));
+    if (answer || answer.error().code == Errc::bad_request) return answer;
     if (answer.error().code == Errc::unknown_outcome) undecided = answer.error();
     if (!wait) wait.emplace("the cluster", options_.deadline);
     if (!is_transient(answer.error()) || !wait->try_pause(kRetryPause))
@@ -151,13 +135,16 @@ Result<void> UserRegistry::send(const rpc::Control& command) {
   }
 }
 
-/// So that the next command sees the change at any node.
-std::vector<std::string> UserRegistry::await_nodes(bool ends_own_token) {
+std::vector<std::string> UserRegistry::unconfirmed_nodes(const rpc::Control& command) {
+  const auto subject = find(command.user.name);
+  // Then the nodes that have the change refuse the caller.
+  bool ends_own_rights = subject && !subject->token_hash.empty() && subject->token_hash == own_hash() &&
+                         (command.action == rpc::ControlAction::rotate_token ||
+                          command.action == rpc::ControlAction::remove_user);
   const Wait wait("the nodes to confirm", kSpreadsWithin);
   std::map<std::string, std::string> behind = names_;
   std::vector<std::string> awaited = endpoints_;
   std::uint64_t newest = 0;
-  bool ends_own_rights = ends_own_token;
   while (!awaited.empty() && wait.has_time()) {
     const auto statuses = observer_.status(awaited);
     for (const auto& status : statuses) {

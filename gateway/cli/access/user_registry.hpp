@@ -5,42 +5,38 @@
 #include <string>
 #include <vector>
 
+#include "gateway/admin/users.hpp"
 #include "gateway/cli/global_options.hpp"
 #include "gateway/client/client.hpp"
 
 namespace dkv::cli {
 
-class UserRegistry {
+class UserRegistry final : public admin::UserChannel {
  public:
   /// Reads the users from the node with the newest topology. Errors: forbidden unless the caller is an admin;
   /// bad_request for an open cluster; unauthenticated; unavailable.
   static Result<UserRegistry> open(const GlobalOptions& options);
 
   /// As they were when the registry was opened. The first admin's token hash may be empty.
-  const std::vector<User>& users() const { return users_; }
+  const std::vector<User>& users() const override { return users_; }
   /// Errors: bad_request.
   Result<User> find(const std::string& name) const;
 
   /// Returns the refusal that the command would get, and changes nothing.
   Result<void> rehearse(rpc::Control command);
 
-  /// Carries out the command. Errors: unknown_outcome if any attempt may have taken effect; otherwise the
-  /// refusal.
-  Result<void> send(const rpc::Control& command);
-  /// Waits briefly until the reachable nodes know of a sent command. Warns of nodes that may not, and of read
-  /// grants that restrict nothing.
-  void confirm(const rpc::Control& command);
-  /// send(), then confirm().
-  Result<void> change(const rpc::Control& command);
+  Result<std::string> send(const rpc::Control& command) override;
+  /// Waits briefly until the reachable nodes know of the command, so that the next one sees it at any node.
+  std::vector<std::string> unconfirmed_nodes(const rpc::Control& command) override;
+
+  /// admin::change_user(). Errors: the same, with bad_request for a missing user.
+  Result<admin::Outcome> change(const rpc::Control& command);
 
  private:
   explicit UserRegistry(const ClientOptions& options);
   Result<void> read_users();
   /// The hash of the token that the caller's credentials file holds now. Empty: none.
   std::string own_hash() const;
-  /// Returns the nodes that have not shown the change. `ends_own_token`: those that have it refuse the
-  /// caller.
-  std::vector<std::string> await_nodes(bool ends_own_token);
 
   ClientOptions options_;
   std::string credentials_path_;

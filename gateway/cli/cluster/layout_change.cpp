@@ -6,17 +6,19 @@
 #include <cstdio>
 #include <map>
 #include <optional>
+#include <set>
 #include <tuple>
 
+#include "gateway/admin/layout.hpp"
 #include "gateway/cli/cluster/spread_primaries.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/outcome_view.hpp"
 #include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/fill_progress.hpp"
 #include "gateway/diagnosis/moves.hpp"
 #include "messages/compat.hpp"
 #include "messages/compat_requests.hpp"
 #include "messages/release_number.hpp"
-#include "topology/fills.hpp"
 #include "topology/members.hpp"
 #include "topology/plan/plan.hpp"
 #include "topology/stand_ins.hpp"
@@ -32,91 +34,6 @@ constexpr std::chrono::milliseconds kBetweenQuestions = 200ms;
 constexpr std::chrono::milliseconds kLayoutAnswersWithin = 6s;
 /// Whoever lives. So a dead node holds up nothing for long.
 constexpr std::chrono::milliseconds kStatusAnswersWithin = 2s;
-
-/// What is to be removed and is not there. That is as good as done; but the name may be misspelt.
-std::string nothing_there(const Topology& topology, const rpc::Control& command) {
-  if (command.action == rpc::ControlAction::remove_shard && topology.find_shard(command.shard) == nullptr)
-    return "there is no shard \"" + command.shard + "\", so nothing was removed";
-  if (command.action == rpc::ControlAction::remove_node && topology.find_node(command.node) == nullptr)
-    return "there is no node \"" + command.node + "\", so nothing was removed";
-  return {};
-}
-
-/// Empty, or what the operator may not expect of a command that succeeds.
-std::string warning_for(const Topology& topology, const rpc::Control& command, bool is_node_running) {
-  if (command.action == rpc::ControlAction::move_node && is_node_running) {
-    const auto step = next_step(topology, command, {});
-    if (!step || !step->change) return {};
-    const bool is_only_keeper =
-        topology.keepers.size() == 1 && topology.keepers.front().node == topology.find_node(command.node)->id;
-    return command.node + " is still running at its old addresses. Restart it at the new ones with --join" +
-           (is_only_keeper ? ". It is the only keeper: if the new address is wrong, start it with --host "
-                             "ADDRESS and move it again"
-                           : "");
-  }
-  const auto has_cut = [](const ShardInfo& shard) { return shard.cut != Epoch{}; };
-  if (command.action == rpc::ControlAction::remove_node && !is_node_running &&
-      topology.find_node(command.node) != nullptr && std::ranges::any_of(topology.shards, has_cut)) {
-    return "if " + command.node +
-           " has been down since before a forced promotion, only its data folder may have some acknowledged "
-           "writes. Before you delete it, read it with: distrikv export --data DIR";
-  }
-  if (command.action != rpc::ControlAction::add_shard || topology.find_shard(command.shard) != nullptr)
-    return {};
-  const bool is_volatile = compat::store_name(command) == name_of(StoreKind::memory);
-  const bool has_source = std::any_of(topology.slots.begin(), topology.slots.end(), [&](ShardId owner) {
-    return (topology.find_shard(owner)->store == StoreKind::memory) == is_volatile;
-  });
-  if (has_source) return {};
-  return "shard " + command.shard +
-         " gets no slots: slots cannot migrate between volatile and durable shards. Remove it and add it " +
-         (is_volatile ? "without" : "with") + " --volatile";
-}
-
-/// Why a command that succeeds has changed nothing.
-const char* why_no_effect(rpc::ControlAction action) {
-  switch (action) {
-    case rpc::ControlAction::stop_moves:
-      return "there is no move of slots or copies to stop. To stop the copies of healing, run: distrikv heal "
-             "off";
-    case rpc::ControlAction::rebalance:
-      return "the slots and primaries are as even as they can be now";
-    case rpc::ControlAction::rebalance_copies:
-      return "no move would spread the copies more evenly";
-    default:
-      return "the cluster is already as this command asks";
-  }
-}
-
-/// Whether this value of Topology::move_rate would hold back anything that is moving now.
-bool would_slow_a_move(Topology topology, std::uint64_t rate) {
-  if (topology.placement != 0 && topology.goal != topology.slots) return true;
-  topology.move_rate = rate;
-  return std::ranges::any_of(topology.shards, [&](const ShardInfo& shard) {
-    return std::ranges::any_of(shard.replicas, [&](NodeId node) {
-      const bool is_move = is_stand_in(shard, node) && pair_of(shard, node)->is_move;
-      return fill_rate(topology, shard, node) == rate && (rate != 0 || is_move);
-    });
-  });
-}
-
-/// Empty, or what goes on after the command has succeeded.
-std::string sequel_of(const Topology& topology, const rpc::Control& command) {
-  if (command.action == rpc::ControlAction::limit_moves && !command.only_tells) {
-    const std::uint64_t rate = compat::move_rate_kib(command);
-    if (rate == kAnyMoveRate || would_slow_a_move(topology, rate)) return {};
-    return std::string("this affects nothing that is moving now. The ") + (rate == 0 ? "pause" : "limit") +
-           " applies to later moves, until you run: distrikv rebalance --resume";
-  }
-  if (rpc::concerns_compression(command.action) && !command.only_tells)
-    return "this applies to new writes. To convert the stored values, run: distrikv compact";
-  if (command.action != rpc::ControlAction::add_copy || command.only_tells) return {};
-  const ShardInfo* shard = topology.find_shard(command.shard);
-  const NodeInfo* node = topology.find_node(command.node);
-  if (shard != nullptr && node != nullptr && has_current_copy(*shard, node->id)) return {};
-  return "the copy of shard " + command.shard + " on " + command.node +
-         " is filling; it can take over once it is in sync";
-}
 
 /// The release whose features a form of `enable` turns on. Nothing for other commands.
 std::optional<ReleaseNumber> release_enabled_by(rpc::ControlAction action) {
@@ -134,27 +51,25 @@ class Sender {
  public:
   explicit Sender(ClientOptions options) : seeds_(options.seeds), client_(std::move(options)) {}
 
+  /// Chooses the node for the next attempt, and returns its topology.
+  Result<Topology> prepare(Client& observer, const rpc::Control& command) {
+    auto topology = choose_node(observer, compat::subject_node(command), release_enabled_by(command.action));
+    if (!topology) return topology;
+    has_healing_ = topology->format_8;
+    // This node has not seen the earlier steps, and would repeat those that another command has undone.
+    if (progress_) {
+      if (auto intact = progress_->observe(*topology, command); !intact) return intact.error();
+    }
+    return topology;
+  }
+
   Result<std::string> send(Client& observer, const rpc::Control& command) {
-    const auto release = release_enabled_by(command.action);
     if (node_.empty()) {
-      const auto topology = choose_node(observer, compat::subject_node(command), release);
-      if (!topology) return topology.error();
-      has_healing_ = topology->format_8;
-      if (failures_.empty()) {
-        nothing_there_ = nothing_there(*topology, command);
-        warning_ = warning_for(*topology, command, is_subject_running_);
-        sequel_ = sequel_of(*topology, command);
-        first_version_ = topology->version;
-      }
-      // This node has not seen the earlier steps, and would repeat those that another command has undone.
-      if (progress_) {
-        if (auto intact = progress_->observe(*topology, command); !intact) return intact.error();
-      }
+      if (const auto prepared = prepare(observer, command); !prepared) return prepared.error();
     }
     auto answer = client_.control(node_, command);
-    if (answer && release && are_all_older_)
-      warning_ = "every node runs a release before " + to_string(*release) + ", whose features stay off";
-    if (answer) return nothing_there_.empty() ? *answer : nothing_there_;
+    if (answer) return answer;
+    const auto release = release_enabled_by(command.action);
     if (release && compat::lacks_request(answer.error()))
       answer = Error{Errc::unavailable, upgrade_request(node_, *release)};
     // An older node would only say that it does not know the command.
@@ -172,14 +87,9 @@ class Sender {
     return answer;
   }
 
-  /// Prints to stderr what the operator should know of a command that has succeeded.
-  void print_remarks() const {
-    if (!warning_.empty()) warn(warning_);
-    if (!sequel_.empty()) print_escaped(sequel_, stderr);
-  }
-
-  /// Whether this final answer shows that the topology is still the one from before the command.
-  bool had_no_effect(const std::string& answer) const { return answer == compat::done_in(first_version_); }
+  bool is_running(const std::string& node) const { return running_.contains(node); }
+  /// Whether every node is older than the release that the command enables.
+  bool are_all_older() const { return are_all_older_; }
 
  private:
   /// Sets node_ and returns its topology. Prefers nodes that reach the keepers, have not failed this command,
@@ -210,7 +120,7 @@ class Sender {
         why.message = upgrade_request(statuses[i]->node, *release);
         continue;
       }
-      if (statuses[i]->node == subject && i < (*topology)->nodes.size()) is_subject_running_ = true;
+      if (i < (*topology)->nodes.size()) running_.insert(statuses[i]->node);
       const unsigned failures = failures_.contains(endpoints[i]) ? failures_.at(endpoints[i]) : 0;
       ranked.emplace(std::tuple(statuses[i]->isolated, failures, statuses[i]->node == subject,
                                 UINT64_MAX - statuses[i]->topology_version),
@@ -235,13 +145,9 @@ class Sender {
   std::string node_;                          // empty: none yet
   std::map<std::string, unsigned> failures_;  // by endpoint
   std::optional<CommandProgress> progress_;   // once the command is under way
-  std::string nothing_there_;
-  std::string warning_;
-  std::string sequel_;
-  std::uint64_t first_version_ = 0;
+  std::set<std::string> running_;             // at their registered addresses
   bool has_healing_ = false;
-  bool are_all_older_ = false;       // than the release that the command enables
-  bool is_subject_running_ = false;  // at its registered address
+  bool are_all_older_ = false;
 };
 
 /// What may hold up a command until an operator acts: a full disk, for example, or a shard that is lost.
@@ -335,55 +241,79 @@ void await_keepers(Observer& observer, std::chrono::milliseconds patience) {
   }
 }
 
-}  // namespace
+/// Prints progress to stderr. The timeout applies only while no node accepts the command.
+class ClusterLayoutChannel final : public admin::LayoutChannel {
+ public:
+  ClusterLayoutChannel(const ClientOptions& options, std::chrono::milliseconds patience)
+      : options_(options),
+        patience_(patience),
+        observer_(with_deadline(options, kStatusAnswersWithin)),
+        sender_(with_deadline(options, kLayoutAnswersWithin)),
+        wait_("the change", patience) {}
 
-Result<std::string> run_layout_command(const GlobalOptions& options, rpc::Control command) {
-  const auto made = client_options(options);
-  if (!made) return made.error();
-  Observer observer(with_deadline(*made, kStatusAnswersWithin));
-  // Of each question: a node that dies is not waited for, and another one is asked.
-  Sender sender(with_deadline(*made, kLayoutAnswersWithin));
-  const auto patience = options.timeout.value_or(kDefaultTimeout);
-  // The timeout runs from the first failure, because waiting for one dead node can use all of it.
-  Wait wait("the change", patience);
-  bool is_failing = false;
-  std::optional<Error> undecided;  // an attempt that may still take effect
-  std::string told, shown;         // last
-  const auto tell = [](std::string text, std::string& last) {
+  Result<Topology> topology(const rpc::Control& command) override {
+    return sender_.prepare(observer_, command);
+  }
+  bool is_running(const std::string& node) override { return sender_.is_running(node); }
+  Result<std::string> send(const rpc::Control& command) override { return sender_.send(observer_, command); }
+
+  bool await_retry(const rpc::Control& command, const Error& why) override {
+    const auto step = compat::step_in_progress(why);
+    // The timeout runs from the first failure, because waiting for one dead node can use all of it.
+    if (!std::exchange(is_failing_, !step)) wait_.restart();
+    if (!step) return wait_.try_pause(kBetweenQuestions);
+    print_if_new(*step, last_step_);
+    print_if_new(progress_.look(observer_, command), last_progress_);
+    wait_.pause(kBetweenQuestions);
+    return true;
+  }
+
+  Result<std::string> finish(const rpc::Control& command, std::string answer) override {
+    if (command.action == rpc::ControlAction::give_keepers && !command.only_tells)
+      await_keepers(observer_, patience_);
+    if (command.action != rpc::ControlAction::rebalance) return answer;
+    return spread_primaries(options_, command.only_tells, answer);
+  }
+
+  bool are_all_nodes_older() const { return sender_.are_all_older(); }
+
+ private:
+  static void print_if_new(std::string text, std::string& last) {
     if (text.empty() || text == last) return;
     print_escaped(text, stderr);
     last = std::move(text);
-  };
-  LayoutProgress progress;
-  const bool is_rebalance = command.action == rpc::ControlAction::rebalance;
-  while (true) {
-    auto done = sender.send(observer, command);
-    if (done) sender.print_remarks();
-    if (done && command.action == rpc::ControlAction::give_keepers && !command.only_tells)
-      await_keepers(observer, patience);
-    if (done) {
-      if (is_rebalance) done = spread_primaries(*made, command.only_tells, *done);
-      if (done && sender.had_no_effect(*done))
-        print_escaped(std::string("nothing was changed: ") + why_no_effect(command.action), stderr);
-      return done;
-    }
-    const Error& why = done.error();
-    if (const auto step = compat::step_in_progress(why)) {
-      is_failing = false;
-      undecided.reset();
-      tell(*step, told);
-      tell(progress.look(observer, command), shown);
-      // It is not to be started again if somebody stops it meanwhile.
-      if (command.action == rpc::ControlAction::rebalance) command.action = rpc::ControlAction::await_moves;
-    } else if (why.code != Errc::unavailable && why.code != Errc::unknown_outcome) {
-      return why;
-    } else {
-      if (why.code == Errc::unknown_outcome) undecided = why;
-      if (!std::exchange(is_failing, true)) wait.restart();
-      if (!wait.has_time()) return undecided.value_or(why);
-    }
-    wait.pause(kBetweenQuestions);
   }
+
+  ClientOptions options_;
+  std::chrono::milliseconds patience_;
+  Observer observer_;
+  Sender sender_;
+  Wait wait_;
+  LayoutProgress progress_;
+  bool is_failing_ = false;
+  std::string last_step_;
+  std::string last_progress_;
+};
+
+}  // namespace
+
+Result<admin::Outcome> change_layout(const GlobalOptions& options, const rpc::Control& command) {
+  const auto made = client_options(options);
+  if (!made) return made.error();
+  ClusterLayoutChannel channel(*made, options.timeout.value_or(kDefaultTimeout));
+  auto outcome = admin::change_layout(channel, command);
+  if (const auto release = release_enabled_by(command.action);
+      outcome && release && channel.are_all_nodes_older()) {
+    outcome->warnings.push_back({"nodes_outdated", "every node runs a release before " + to_string(*release) +
+                                                       ", whose features stay off"});
+  }
+  return outcome;
+}
+
+Result<std::string> run_layout_command(const GlobalOptions& options, const rpc::Control& command) {
+  const auto outcome = change_layout(options, command);
+  if (!outcome) return outcome.error();
+  return print_remarks(*outcome);
 }
 
 }  // namespace dkv::cli

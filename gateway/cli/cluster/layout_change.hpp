@@ -1,13 +1,17 @@
 // Carries out a `node`, `shard` or `rebalance` command.
 #pragma once
 
+#include "gateway/admin/outcome.hpp"
 #include "gateway/cli/global_options.hpp"
 #include "messages/rpc.hpp"
 
 namespace dkv::cli {
 
 /// Repeats the command until it is complete, on another node if one fails, and prints progress to stderr. The
-/// timeout applies only while no node accepts the command. Returns the message for the operator.
-Result<std::string> run_layout_command(const GlobalOptions& options, rpc::Control command);
+/// timeout applies only while no node accepts the command.
+Result<admin::Outcome> change_layout(const GlobalOptions& options, const rpc::Control& command);
+
+/// The same as a step of another command. Prints the warnings, and returns the message for the operator.
+Result<std::string> run_layout_command(const GlobalOptions& options, const rpc::Control& command);
 
 }  // namespace dkv::cli

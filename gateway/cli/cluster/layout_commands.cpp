@@ -1,11 +1,12 @@
 // `distrikv node`, `shard`, `rebalance`, `min-in-sync`, `enable` and the settings of `heal` and
-// `compression`. Each builds a control request for run_layout_command().
+// `compression`. Each builds a control request for change_layout().
 
-#include "gateway/admin/layout_requests.hpp"
+#include "gateway/admin/layout.hpp"
 #include "gateway/cli/cluster/await_copy.hpp"
 #include "gateway/cli/cluster/layout_change.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/outcome_view.hpp"
 #include "gateway/text/heal_text.hpp"
 #include "messages/compat.hpp"
 #include "topology/min_in_sync.hpp"
@@ -32,7 +33,7 @@ struct LayoutInput {
   bool clears_zone = false;
   std::uint64_t weight = 0;  // 0: not given
   std::uint64_t copies = 0;
-  RebalanceOptions rebalance;
+  admin::RebalanceOptions rebalance;
   bool waits = false;
   std::chrono::milliseconds duration{};
 };
@@ -171,7 +172,7 @@ Result<void> complete_request(LayoutInput& input) {
   } else if (action == set_healing || action == pause_healing) {
     compat::set_heal_ms(request, static_cast<std::uint64_t>(input.duration.count()));
   } else if (action == rebalance) {
-    apply_rebalance_options(input.rebalance, request);
+    admin::apply_rebalance_options(input.rebalance, request);
   }
   return {};
 }
@@ -264,13 +265,13 @@ class LayoutCommand final : public Command {
   Result<int> run(const GlobalOptions& options) override {
     if (const auto completed = complete_request(input_); !completed) return completed.error();
     const rpc::Control& request = input_.request;
-    const auto message = run_layout_command(options, request);
-    if (!message) return message.error();
+    const auto outcome = change_layout(options, request);
+    if (!outcome) return outcome.error();
     if (input_.waits && !request.only_tells) {
       if (const auto filled = await_copy(options, request.shard, request.node); !filled)
         return filled.error();
     }
-    return print_message(*message, options.json);
+    return print_outcome(*outcome, options.json);
   }
 
  private:

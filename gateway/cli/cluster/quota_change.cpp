@@ -4,12 +4,10 @@
 #include <chrono>
 #include <functional>
 
-#include "gateway/admin/quota_warnings.hpp"
 #include "gateway/cli/cluster/layout_change.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/quota_findings.hpp"
-#include "gateway/text/quota_text.hpp"
 #include "topology/plan/quota_plan.hpp"
 
 namespace dkv::cli {
@@ -27,14 +25,17 @@ Result<ClientOptions> quota_observer_options(const GlobalOptions& options) {
   return with_deadline(*made, std::min(made->deadline, kQuotaNodeDeadline));
 }
 
-Result<void> send_quota_change(const GlobalOptions& options, rpc::ControlAction action, const Quota& quota) {
-  const auto done = run_layout_command(options, {.action = action, .shard = {}, .node = {}, .quota = quota});
-  if (done) return {};
-  if (done.error().code != Errc::bad_request) return done.error();
-  // An older node only calls the command malformed.
-  const auto view = look_at_quotas(options);
-  const auto enabled = view ? check_quotas_enabled(*view->topology) : Result<void>();
-  return enabled ? done.error() : enabled.error();
+Result<ClusterView> look_at_quotas(const GlobalOptions& options) {
+  const auto made = quota_observer_options(options);
+  if (!made) return made.error();
+  Observer observer(*made);
+  const Wait wait("a node", options.timeout.value_or(kDefaultTimeout));
+  while (true) {
+    auto view = look_at_cluster(observer);
+    if (view && view->silent_nodes().size() == view->answers.size())
+      view = Error{Errc::unavailable, "no node is reachable"};
+    if (view || view.error().code != Errc::unavailable || !wait.try_pause(kQuotaLookInterval)) return view;
+  }
 }
 
 /// Whether `holds` is true of each answering node that serves a shard or gets topology changes.
@@ -92,40 +93,38 @@ Result<std::vector<QuotaStatus>> list_quotas(const GlobalOptions& options) {
   return view.error().code == Errc::forbidden ? ask_for_own_quotas(options) : view.error();
 }
 
-Result<ClusterView> look_at_quotas(const GlobalOptions& options) {
-  const auto made = quota_observer_options(options);
-  if (!made) return made.error();
-  Observer observer(*made);
-  const Wait wait("a node", options.timeout.value_or(kDefaultTimeout));
-  while (true) {
-    auto view = look_at_cluster(observer);
-    if (view && view->silent_nodes().size() == view->answers.size())
-      view = Error{Errc::unavailable, "no node is reachable"};
-    if (view || view.error().code != Errc::unavailable || !wait.try_pause(kQuotaLookInterval)) return view;
-  }
+Result<std::vector<QuotaStatus>> ClusterQuotaChannel::quotas() {
+  const auto view = look_at_quotas(options_);
+  if (!view) return view.error();
+  return quotas_of(*view);
 }
 
-Result<ClusterView> set_quotas(const GlobalOptions& options, const std::vector<Quota>& quotas) {
-  for (const Quota& quota : quotas) {
-    if (auto sent = send_quota_change(options, rpc::ControlAction::set_quota, quota); !sent)
-      return sent.error();
-  }
-  const auto made = quota_observer_options(options);
+Result<std::string> ClusterQuotaChannel::send(const rpc::Control& command) {
+  auto done = run_layout_command(options_, command);
+  if (done || done.error().code != Errc::bad_request) return done;
+  // An older node only calls the command malformed.
+  const auto view = look_at_quotas(options_);
+  const auto enabled = view ? check_quotas_enabled(*view->topology) : Result<void>();
+  return enabled ? done.error() : enabled.error();
+}
+
+Result<std::vector<QuotaStatus>> ClusterQuotaChannel::await_counts(const std::vector<Quota>& awaited) {
+  const auto made = quota_observer_options(options_);
   if (!made) return made.error();
   Observer observer(*made);
   const auto enforces_all = [&](const NodeStatus& node) {
-    return std::ranges::all_of(quotas, [&](const Quota& one) { return counted_quota(node, one); });
+    return std::ranges::all_of(awaited, [&](const Quota& one) { return admin::has_counted(node, one); });
   };
-  Wait wait("the quota to take effect", options.timeout.value_or(kDefaultTimeout));
+  Wait wait("the quota to take effect", options_.timeout.value_or(kDefaultTimeout));
   auto report_at = std::chrono::steady_clock::now() + kQuotaProgressInterval;
   for (;; wait.pause(kQuotaLookInterval)) {
     auto view = look_at_cluster(observer);
     std::string obstacle = quota_obstacle(view);
-    if (obstacle.empty() && holds_at_nodes(*view, enforces_all)) return view;
+    if (obstacle.empty() && holds_at_nodes(*view, enforces_all)) return quotas_of(*view);
     const auto is_stored = [&](const Quota& one) {
       return std::ranges::count(view->topology->quotas, one) != 0;
     };
-    if (obstacle.empty() && !std::ranges::all_of(quotas, is_stored))
+    if (obstacle.empty() && !std::ranges::all_of(awaited, is_stored))
       obstacle = "another command has changed it";
     const auto now = std::chrono::steady_clock::now();
     if (obstacle.empty()) {
@@ -140,22 +139,15 @@ Result<ClusterView> set_quotas(const GlobalOptions& options, const std::vector<Q
   }
 }
 
-Result<void> remove_quota(const GlobalOptions& options, const std::string& prefix) {
-  const auto before = look_at_quotas(options);
-  if (!before) return before.error();
-  // The nodes that have answered may be outdated, so the command is sent even for a quota that they lack.
-  if (auto sent = send_quota_change(options, rpc::ControlAction::remove_quota, {prefix}); !sent) return sent;
-  if (find_quota(*before->topology, prefix) == nullptr)
-    return Error{Errc::bad_request, no_such_quota(prefix).message + ". See distrikv quota list"};
+bool ClusterQuotaChannel::confirm_removal(const std::string& prefix) {
   const auto lacks_it = [&](const NodeStatus& node) {
     return std::ranges::count(node.quotas, prefix, &QuotaStatus::prefix) == 0;
   };
-  const Wait wait("the nodes to confirm", options.timeout.value_or(kDefaultTimeout));
+  const Wait wait("the nodes to confirm", options_.timeout.value_or(kDefaultTimeout));
   do {
-    if (const auto view = look_at_quotas(options); view && holds_at_nodes(*view, lacks_it)) return {};
+    if (const auto view = look_at_quotas(options_); view && holds_at_nodes(*view, lacks_it)) return true;
   } while (wait.try_pause(kQuotaLookInterval));
-  warn("a node may enforce the quota until it reaches the keepers. See distrikv status");
-  return {};
+  return false;
 }
 
 }  // namespace dkv::cli

@@ -1,25 +1,30 @@
-// Changes quotas, and waits until the nodes act on them. For `quota set`, `quota remove` and `restore`.
+// How the command line reads and changes quotas. For `quota` and `restore`.
 #pragma once
 
+#include <string>
 #include <vector>
 
+#include "gateway/admin/quotas.hpp"
 #include "gateway/cli/global_options.hpp"
-#include "gateway/diagnosis/cluster_view.hpp"
 
 namespace dkv::cli {
-
-/// Waits for one node until the timeout, but for the others only briefly. Errors: as look_at_cluster().
-Result<ClusterView> look_at_quotas(const GlobalOptions& options);
 
 /// The quotas that the user may see, with the counters of all nodes.
 Result<std::vector<QuotaStatus>> list_quotas(const GlobalOptions& options);
 
-/// Returns once every shard has a primary that enforces these quotas. The timeout applies only while a shard
-/// has none, because counting many keys takes time. Errors: bad_request, forbidden; unavailable or
-/// unknown_outcome, after which quotas may be stored.
-Result<ClusterView> set_quotas(const GlobalOptions& options, const std::vector<Quota>& quotas);
+class ClusterQuotaChannel final : public admin::QuotaChannel {
+ public:
+  explicit ClusterQuotaChannel(GlobalOptions options) : options_(std::move(options)) {}
 
-/// Errors: the same. A missing quota is bad_request, because the prefix may be misspelt.
-Result<void> remove_quota(const GlobalOptions& options, const std::string& prefix);
+  /// Waits for one node until the timeout, but for the others only briefly.
+  Result<std::vector<QuotaStatus>> quotas() override;
+  Result<std::string> send(const rpc::Control& command) override;
+  /// The timeout applies only while a shard has no primary, because counting many keys takes time.
+  Result<std::vector<QuotaStatus>> await_counts(const std::vector<Quota>& awaited) override;
+  bool confirm_removal(const std::string& prefix) override;
+
+ private:
+  GlobalOptions options_;
+};
 
 }  // namespace dkv::cli

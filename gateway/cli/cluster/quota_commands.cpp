@@ -1,12 +1,12 @@
 // `distrikv quota set`, `quota list` and `quota remove`.
 #include <algorithm>
 
-#include "gateway/admin/quota_warnings.hpp"
 #include "gateway/cli/cluster/quota_change.hpp"
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/printable.hpp"
+#include "gateway/cli/outcome_view.hpp"
 #include "gateway/diagnosis/quota_findings.hpp"
 #include "gateway/json/json.hpp"
 #include "gateway/text/quota_text.hpp"
@@ -65,15 +65,10 @@ class QuotaSetCommand final : public Command {
 
   Result<int> run(const GlobalOptions& options) override {
     if (auto valid = prefix_.check(); !valid) return valid.error();
-    const auto before = look_at_quotas(options);
-    if (!before) return before.error();
-    const auto view = set_quotas(options, {{prefix_.text, max_bytes_, evicts_}});
-    if (!view) return view.error();
-    const std::vector<QuotaStatus> all = quotas_of(*view);
-    const auto set = std::ranges::find(all, prefix_.text, &QuotaStatus::prefix);
-    if (set == all.end()) return Error{Errc::bad_request, "another command has removed the quota"};
-    for (const std::string& warning : quota_warnings(*set, all, quotas_of(*before))) warn(warning);
-    return print_message(quota_in_force_text(*set), options.json);
+    ClusterQuotaChannel channel(options);
+    const auto outcome = admin::set_quota(channel, {prefix_.text, max_bytes_, evicts_});
+    if (!outcome) return outcome.error();
+    return print_outcome(*outcome, options.json);
   }
 
  private:
@@ -143,8 +138,13 @@ class QuotaRemoveCommand final : public Command {
 
   Result<int> run(const GlobalOptions& options) override {
     if (auto valid = prefix_.check(); !valid) return valid.error();
-    if (auto removed = remove_quota(options, prefix_.text); !removed) return removed.error();
-    return print_message("the quota on " + quota_subject(prefix_.text) + " is removed", options.json);
+    ClusterQuotaChannel channel(options);
+    auto outcome = admin::remove_quota(channel, prefix_.text);
+    if (!outcome && outcome.error().code == Errc::not_found)
+      return Error{Errc::bad_request, outcome.error().message + ". See distrikv quota list"};
+    if (!outcome) return outcome.error();
+    outcome->message = "the quota on " + quota_subject(prefix_.text) + " is removed";
+    return print_outcome(*outcome, options.json);
   }
 
  private:

@@ -9,6 +9,7 @@
 #include "gateway/cli/access/user_registry.hpp"
 #include "gateway/cli/cluster/quota_change.hpp"
 #include "gateway/cli/data/key_group.hpp"
+#include "gateway/cli/outcome_view.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
 #include "gateway/cli/restore/record_writer.hpp"
 #include "gateway/cli/restore/restore_check.hpp"
@@ -16,7 +17,6 @@
 #include "gateway/cli/restore/restore_marker.hpp"
 #include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
-#include "topology/plan/quota_plan.hpp"
 
 namespace dkv::cli {
 
@@ -247,11 +247,13 @@ class ClusterRestore {
     if (quotas.empty() || is_source_) return {};
     GlobalOptions options = job_.options;
     options.timeout = job_.patience;
-    const auto view = look_at_quotas(options);
-    if (!view) return view.error();
-    std::erase_if(quotas,
-                  [&](const Quota& one) { return find_quota(*view->topology, one.prefix) != nullptr; });
-    const auto added = set_quotas(options, quotas);
+    ClusterQuotaChannel channel(options);
+    const auto present = channel.quotas();
+    if (!present) return present.error();
+    std::erase_if(quotas, [&](const Quota& one) {
+      return std::ranges::count(*present, one.prefix, &QuotaStatus::prefix) != 0;
+    });
+    const auto added = admin::enforce_quotas(channel, quotas);
     if (!added && added.error().code != Errc::bad_request) return added.error();
     if (!added)
       check_.add("quotas_left_out", "not all of the backup's quotas are restored: " + added.error().message);
@@ -278,7 +280,8 @@ class ClusterRestore {
       command.action = rpc::ControlAction::add_user;
       command.user = user;
       auto added = patiently([&] { return registry->change(command); });
-      if (!added && added.error().code != Errc::bad_request) return added;
+      if (!added && added.error().code != Errc::bad_request) return added.error();
+      if (added) print_remarks(*added);
       if (!added)
         check_.add("users_left_out", "user " + user.name + " is not restored: " + added.error().message);
       if (added) ++users_added_;

@@ -4,8 +4,7 @@
 #include <array>
 #include <utility>
 
-#include "gateway/admin/layout_requests.hpp"
-#include "gateway/http/admin/ask_node.hpp"
+#include "gateway/http/admin/node_channel.hpp"
 #include "gateway/http/kv/scan.hpp"
 #include "gateway/text/heal_text.hpp"
 #include "messages/compat.hpp"
@@ -154,7 +153,7 @@ Result<rpc::Control> read_rebalance(const Request&, const Target& target, const 
                                     Parameters& parameters) {
   const auto added = parameters.add(target.query, {"pause", "resume", "stop", "copies", "limit", "dry-run"});
   if (!added) return added.error();
-  RebalanceOptions options;
+  admin::RebalanceOptions options;
   const std::pair<const char*, bool*> flags[] = {{"pause", &options.pauses},
                                                  {"resume", &options.resumes},
                                                  {"stop", &options.stops},
@@ -173,7 +172,7 @@ Result<rpc::Control> read_rebalance(const Request&, const Target& target, const 
   if (chosen > 1)
     return Error{Errc::bad_request, "give only one of 'pause', 'resume', 'stop', 'copies' and 'limit'"};
   rpc::Control command{rpc::ControlAction::rebalance, "", ""};
-  apply_rebalance_options(options, command);
+  admin::apply_rebalance_options(options, command);
   return command;
 }
 
@@ -247,11 +246,8 @@ Answer change_layout(const Context& context, const Request& request, const Targe
   const auto only_tells = read_flag(parameters, "dry-run");
   if (!only_tells) return answer_to(only_tells.error());
   command->only_tells = *only_tells;
-  const auto done = send_command(context, std::move(*command));
-  if (done) return plain(200, done->text + "\n");
-  Answer answer = answer_to(done.error());
-  if (compat::step_in_progress(done.error())) answer.headers.add("X-In-Progress", "true");
-  return answer;
+  NodeChannel channel(context);
+  return outcome_answer(admin::change_layout(channel, *command));
 }
 
 }  // namespace dkv::http

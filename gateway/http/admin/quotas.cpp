@@ -3,34 +3,20 @@
 #include <algorithm>
 #include <chrono>
 #include <nlohmann/json.hpp>
-#include <thread>
 
-#include "gateway/admin/quota_warnings.hpp"
 #include "gateway/http/admin/ask_node.hpp"
+#include "gateway/http/admin/node_channel.hpp"
 #include "gateway/http/kv/scan.hpp"
 #include "gateway/json/json.hpp"
 #include "gateway/json/prefix_usage.hpp"
 #include "gateway/text/quota_text.hpp"
-#include "messages/compat.hpp"
-#include "topology/codec.hpp"
-#include "topology/plan/quota_plan.hpp"
 
 namespace dkv::http {
 
 namespace {
 
-constexpr std::chrono::milliseconds kQuotaPollInterval{50};
 /// Bounds the answer of /v1/usage.
 constexpr std::uint64_t kMaxUsageEntries = 1000;
-
-Result<Topology> topology_with_quotas(const Context& context) {
-  rpc::Request request;
-  request.type = rpc::Type::topology;
-  request.whole = request.reads_extended_format = true;
-  request.reads_transactions_format = request.reads_resilience_format = true;
-  const auto reply = ask_node<rpc::TopologyReply>(context, std::move(request));
-  return reply ? decode_topology(reply->encoded) : reply.error();
-}
 
 Result<std::vector<QuotaStatus>> visible_quotas(const Context& context, const Caller& caller) {
   rpc::Request request;
@@ -40,10 +26,6 @@ Result<std::vector<QuotaStatus>> visible_quotas(const Context& context, const Ca
   auto status = ask_node<NodeStatus>(context, std::move(request));
   if (!status) return status.error();
   return std::move(status->quotas);
-}
-
-Result<rpc::ControlReply> send_quota_command(const Context& context, rpc::ControlAction action, Quota quota) {
-  return send_command(context, {.action = action, .shard = {}, .node = {}, .quota = std::move(quota)});
 }
 
 /// An unset shell variable must not stand for every key.
@@ -131,25 +113,8 @@ Answer handle_set_quota(const Context& context, const Request& request, const Ta
   if (!request.body.empty()) return answer_to(no_body_expected());
   const auto quota = read_new_quota(context, target);
   if (!quota) return answer_to(quota.error());
-  const auto until = std::chrono::steady_clock::now() + context.options.call_timeout;
-  const auto before = ask_status(context);
-  if (!before) return answer_to(before.error());
-  if (const auto stored = send_quota_command(context, rpc::ControlAction::set_quota, *quota); !stored)
-    return answer_to(stored.error());
-  while (true) {
-    const auto status = ask_status(context);
-    if (const QuotaStatus* counted = status ? counted_quota(*status, *quota) : nullptr) {
-      std::string text = quota_in_force_text(*counted) + '\n';
-      for (const std::string& warning : quota_warnings(*counted, status->quotas, before->quotas))
-        text += "warning: " + warning + '\n';
-      return plain(200, text);
-    }
-    if (std::chrono::steady_clock::now() >= until) break;
-    std::this_thread::sleep_for(kQuotaPollInterval);
-  }
-  Answer answer = answer_to(compat::in_progress("the quota is stored, and waits for every shard's count"));
-  answer.headers.add("X-In-Progress", "true");
-  return answer;
+  NodeChannel channel(context);
+  return outcome_answer(admin::set_quota(channel, *quota));
 }
 
 Answer handle_remove_quota(const Context& context, const Request& request, const Target& target) {
@@ -158,13 +123,8 @@ Answer handle_remove_quota(const Context& context, const Request& request, const
   const auto added = parameters.add(target.query, {"all"});
   const auto prefix = added ? read_quota_prefix(context, parameters) : added.error();
   if (!prefix) return answer_to(prefix.error());
-  const auto before = topology_with_quotas(context);
-  if (!before) return answer_to(before.error());
-  // This node's topology may be outdated, so the command is sent even for a quota that it does not know.
-  const auto removed = send_quota_command(context, rpc::ControlAction::remove_quota, {*prefix});
-  if (!removed) return answer_to(removed.error());
-  if (find_quota(*before, *prefix) == nullptr) return answer_to(no_such_quota(*prefix));
-  return plain(200, removed->text + '\n');
+  NodeChannel channel(context);
+  return outcome_answer(admin::remove_quota(channel, *prefix));
 }
 
 Answer handle_usage(const Context& context, const Request& request, const Target& target) {

@@ -1,15 +1,12 @@
 #include "gateway/http/admin/users.hpp"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 
-#include "gateway/admin/user_rules.hpp"
-#include "gateway/http/admin/ask_node.hpp"
+#include "gateway/http/admin/node_channel.hpp"
 #include "gateway/http/kv/scan.hpp"
 #include "gateway/json/json.hpp"
 #include "gateway/text/expiry_text.hpp"
 #include "topology/access/token_expiry.hpp"
-#include "topology/plan/user_plan.hpp"
 
 namespace dkv::http {
 
@@ -91,7 +88,7 @@ Result<void> read_rights(std::string_view query, rpc::Control& command) {
   // Of two grants on one prefix the last counts, and that must be the write.
   std::stable_partition(user.grants.begin(), user.grants.end(),
                         [](const Grant& grant) { return grant.access == Access::read; });
-  if (command.action != ControlAction::add_user && !names_rights(user))
+  if (command.action != ControlAction::add_user && !admin::names_rights(user))
     return Error{Errc::bad_request, "name at least one prefix, or the role monitor or admin"};
   return {};
 }
@@ -133,32 +130,6 @@ Result<UserCommand> read_user_command(const Request& request, const Target& targ
   return command;
 }
 
-/// The nodes that get no topology changes, as far as this one can tell.
-std::vector<std::string> cut_off_nodes(const Context& context) {
-  const auto report = context.backend.cluster_report();
-  if (!report) return {};
-  std::vector<std::string> names;
-  for (const auto& node : nlohmann::json::parse(*report).value("nodes", nlohmann::json::array())) {
-    if (!node.contains("status") || node["status"].value("isolated", false))
-      names.push_back(node.value("name", ""));
-  }
-  return names;
-}
-
-std::vector<std::string> user_warnings(const Context& context, const rpc::Control& command,
-                                       const Result<User>& before) {
-  const auto matches = [&](const Grant& revoked) { return has_grant_under(*before, revoked.prefix); };
-  std::vector<std::string> warnings;
-  if (before && command.action == ControlAction::revoke && !std::ranges::all_of(command.user.grants, matches))
-    warnings.emplace_back("a prefix matched none of the user's grants");
-  if (!writable_read_grants(before ? *before : User{}, command).empty())
-    warnings.emplace_back(
-        "a read grant restricts nothing: the user may also write there. Grants only add rights");
-  if (const auto nodes = cut_off_nodes(context); !nodes.empty())
-    warnings.push_back(unconfirmed_user_change(nodes));
-  return warnings;
-}
-
 Answer user_failure(const UserCommand& command, const Error& error) {
   const std::string& name = command.control.user.name;
   Answer answer = answer_to(error);
@@ -176,34 +147,25 @@ Answer handle_show_users(const Context& context, const Request& request, const T
   if (!users) return answer_to(users.error());
   if (!target.path.starts_with(kUserPrefix)) return json_answer(users_json(*users));
   const std::string name(target.path.substr(kUserPrefix.size()));
-  const auto user = find_user(*users, name);
+  const auto user = admin::find_user(*users, name);
   return user ? json_answer(user_json(*user)) : answer_to(user.error());
 }
 
 Answer handle_change_user(const Context& context, const Request& request, const Target& target) {
   const auto command = read_user_command(request, target);
   if (!command) return answer_to(command.error());
-  const auto before = context.backend.users();
-  if (!before) return answer_to(before.error());
-  const std::string& name = command->control.user.name;
-  const auto user = find_user(*before, name);
-  if (user) {
-    if (const auto works = check_new_token_works(command->control, *user, unix_seconds()); !works)
-      return answer_to(works.error());
-  }
-  // This node's users may be outdated, so the command is sent even for a user that it does not know.
-  const auto done = send_command(context, command->control);
-  if (!done) return user_failure(*command, done.error());
-  const ControlAction action = command->control.action;
-  if (action == ControlAction::remove_user && !user) return answer_to(user.error());
-  const auto warnings = user_warnings(context, command->control, user);
-  if (command->token.empty()) {
-    std::string text = done->text + '\n';
-    for (const std::string& warning : warnings) text += "warning: " + warning + '\n';
-    return plain(200, text);
-  }
-  Answer answer = json_answer(token_json(name, command->token, nullptr, warnings));
-  if (action == ControlAction::add_user) answer.status = 201;
+  auto users = context.backend.users();
+  if (!users) return answer_to(users.error());
+  NodeChannel channel(context, std::move(*users));
+  const auto outcome = admin::change_user(channel, command->control);
+  if (!outcome) return user_failure(*command, outcome.error());
+  if (command->token.empty()) return outcome_answer(outcome);
+  std::vector<std::string> messages;
+  messages.reserve(outcome->warnings.size());
+  for (const admin::Warning& warning : outcome->warnings) messages.push_back(warning.message);
+  Answer answer = json_answer(token_json(command->control.user.name, command->token, nullptr, messages));
+  add_warning_codes(outcome->warnings, answer);
+  if (command->control.action == ControlAction::add_user) answer.status = 201;
   return answer;
 }
 

@@ -14,7 +14,7 @@ class LayoutPaths : public ServerTest {
   void expect(const std::string& method, const std::string& target, const Control& command) {
     const auto response = ask(method, target);
     EXPECT_EQ(response.status, 200) << response.body;
-    EXPECT_EQ(response.body, "done\n");
+    EXPECT_EQ(response.body.substr(0, response.body.find("warning: ")), "done\n");
     EXPECT_EQ(backend.last_control, command) << target;
   }
 };

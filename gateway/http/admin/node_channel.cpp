@@ -1,0 +1,105 @@
+#include "gateway/http/admin/node_channel.hpp"
+
+#include <algorithm>
+#include <nlohmann/json.hpp>
+#include <thread>
+
+#include "gateway/http/admin/ask_node.hpp"
+#include "messages/compat.hpp"
+#include "topology/codec.hpp"
+
+namespace dkv::http {
+
+namespace {
+
+constexpr std::chrono::milliseconds kQuotaPollInterval{50};
+
+struct NodeContact {
+  std::string name;
+  bool answers = false;
+  bool is_isolated = false;
+};
+
+/// Empty if this node cannot tell.
+std::vector<NodeContact> node_contacts(const Context& context) {
+  const auto report = context.backend.cluster_report();
+  if (!report) return {};
+  std::vector<NodeContact> contacts;
+  for (const auto& node : nlohmann::json::parse(*report).value("nodes", nlohmann::json::array())) {
+    const bool answers = node.contains("status");
+    contacts.push_back({node.value("name", ""), answers, answers && node["status"].value("isolated", false)});
+  }
+  return contacts;
+}
+
+}  // namespace
+
+Result<std::string> NodeChannel::send(const rpc::Control& command) {
+  auto reply = send_command(context_, command);
+  if (!reply) return reply.error();
+  return std::move(reply->text);
+}
+
+Result<Topology> NodeChannel::topology(const rpc::Control& /*command*/) {
+  rpc::Request request;
+  request.type = rpc::Type::topology;
+  request.whole = request.reads_extended_format = request.reads_transactions_format = true;
+  request.reads_resilience_format = request.reads_format_8 = request.reads_format_9 = true;
+  const auto reply = ask_node<rpc::TopologyReply>(context_, std::move(request));
+  return reply ? decode_topology(reply->encoded) : reply.error();
+}
+
+bool NodeChannel::is_running(const std::string& node) {
+  return std::ranges::any_of(node_contacts(context_),
+                             [&](const NodeContact& one) { return one.name == node && one.answers; });
+}
+
+Result<std::vector<QuotaStatus>> NodeChannel::quotas() {
+  auto status = ask_status(context_);
+  if (!status) return status.error();
+  return std::move(status->quotas);
+}
+
+Result<std::vector<QuotaStatus>> NodeChannel::await_counts(const std::vector<Quota>& awaited) {
+  while (true) {
+    auto status = ask_status(context_);
+    const auto is_counted = [&](const Quota& quota) { return admin::has_counted(*status, quota); };
+    if (status && std::ranges::all_of(awaited, is_counted)) return std::move(status->quotas);
+    if (std::chrono::steady_clock::now() >= deadline_)
+      return compat::in_progress("the quota is stored, and waits for every shard's count");
+    std::this_thread::sleep_for(kQuotaPollInterval);
+  }
+}
+
+bool NodeChannel::confirm_removal(const std::string& /*prefix*/) {
+  return std::ranges::none_of(node_contacts(context_), &NodeContact::is_isolated);
+}
+
+std::vector<std::string> NodeChannel::unconfirmed_nodes(const rpc::Control& /*command*/) {
+  std::vector<std::string> names;
+  for (const NodeContact& node : node_contacts(context_)) {
+    if (!node.answers || node.is_isolated) names.push_back(node.name);
+  }
+  return names;
+}
+
+void add_warning_codes(const admin::Warnings& warnings, Answer& answer) {
+  std::string codes;
+  for (const admin::Warning& warning : warnings) codes.append(codes.empty() ? "" : ", ").append(warning.code);
+  if (!codes.empty()) answer.headers.add("X-Warnings", codes);
+}
+
+Answer outcome_answer(const Result<admin::Outcome>& outcome) {
+  if (!outcome) {
+    Answer answer = answer_to(outcome.error());
+    if (compat::step_in_progress(outcome.error())) answer.headers.add("X-In-Progress", "true");
+    return answer;
+  }
+  std::string text = outcome->message + '\n';
+  for (const admin::Warning& warning : outcome->warnings) text += "warning: " + warning.message + '\n';
+  Answer answer = plain(200, text);
+  add_warning_codes(outcome->warnings, answer);
+  return answer;
+}
+
+}  // namespace dkv::http
