@@ -125,6 +125,25 @@ TEST_F(Plan, ANodeGoesOnceOthersHaveAllThatItHad) {
   EXPECT_EQ(now_.keepers[0].node, kReplicaNode);
 }
 
+TEST_F(Plan, ADeadNodeDoesNotWaitForAnotherDeadNode) {
+  now_.transactions = now_.resilience = now_.format_8 = now_.format_9 = true;
+  ASSERT_TRUE(carry_out(node(ControlAction::add_node, "pune", "127.0.0.3")));
+  ASSERT_TRUE(carry_out(node(ControlAction::add_node, "goa", "127.0.0.4")));
+  const NodeId goa = now_.find_node("goa")->id;
+  now_.shards[0].replicas.push_back(now_.find_node("pune")->id);
+  now_.shards[0].in_sync.clear();
+  folders_ = {{kPrimaryNode, 11}, {goa, 14}};
+  const rpc::Control remove = node(ControlAction::remove_node, "beta");
+  EXPECT_EQ(*carry_out(remove), 1);
+  EXPECT_EQ(awaits_, "shard city is catching up on goa");
+  folders_.erase(goa);
+  EXPECT_EQ(*carry_out(remove), 0);
+  EXPECT_EQ(awaits_, "shard city is waiting for its unreachable copy on goa");
+  now_.shards[0].in_sync = {goa};
+  EXPECT_EQ(*carry_out(remove), 2);
+  EXPECT_EQ(now_.find_node("beta"), nullptr);
+}
+
 TEST_F(Plan, ANodeStaysWhenNobodyHasRoomForItsCopies) {
   rpc::Control remove = node(ControlAction::remove_node, "beta");
   EXPECT_EQ(carry_out(remove).error().code, Errc::bad_request);

@@ -257,11 +257,15 @@ Planned begin_removal(const Topology& topology, const NodeInfo& leaving, const r
 }
 
 /// What the removal waits for among the other replicas that are to stay. Empty if they are all in sync.
-std::string behind(const Topology& topology, const ShardInfo& shard, const NodeSurvey& nodes) {
+/// A dead node's outdated copy protects nothing, so it waits for no silent copy but a new one.
+std::string behind(const Topology& topology, const ShardInfo& shard, NodeId leaving,
+                   const NodeSurvey& nodes) {
+  const bool is_dead = topology.format_9 && !nodes.contains(leaving) && !has_current_copy(shard, leaving);
   std::string running;
   std::string silent;
   for (const NodeId node : shard.replicas) {
     if (is_covered(shard, node) || contains(topology.leaving, node)) continue;
+    if (is_dead && !nodes.contains(node) && !contains(shard.new_copies, node)) continue;
     // Of a pair only the stand-in is named, unless it goes with its original.
     const StandIn* pair = pair_of(shard, node);
     if (pair != nullptr && (pair->original == node || contains(topology.leaving, pair->original))) continue;
@@ -283,7 +287,7 @@ Planned remove_copies(const Topology& topology, const NodeInfo& leaving, const N
       if (!replace_copy(capacity, next, leaving.id)) return no_place_for(capacity, shard, leaving.id);
       return with_shard(topology, next);
     }
-    const std::string copying = behind(topology, shard, nodes);
+    const std::string copying = behind(topology, shard, leaving.id, nodes);
     if (copying.empty() && shard.primary != leaving.id)
       return with_shard(topology, without_copy(shard, leaving.id).next);
     awaits += (awaits.empty() ? "" : "; ") + std::string("shard ") + shard.name +
