@@ -4,7 +4,7 @@ import json
 import shlex
 import subprocess
 
-from nodes import PATIENCE_S
+from nodes import PATIENCE_S, eventually
 from system_test import SystemTest
 
 THREE_COPIES = {"s1": ["a", "b", "c"], "s2": ["b", "c", "d"], "s3": ["c", "d", "a"], "s4": ["d", "a", "b"]}
@@ -62,10 +62,17 @@ class RecoverTest(SystemTest):
 
 
 class Recover(RecoverTest):
-    def test_two_keepers_of_four_nodes_are_replaced(self):
+    def test_two_keepers_of_four_nodes_are_replaced_and_cannot_return(self):
         cluster = self.filled(self.cluster(THREE_COPIES))
         self.lose_two_keepers_of_four_nodes(cluster)
         self.assertIn("Nothing is left", self.succeeds(cluster.cli("recover", "--lost", "b,c")))
+        self.succeeds(cluster.cli("set", "key0", "newer"))
+        cluster.start("b", "c")  # together they are a majority of the old keepers
+        eventually(lambda: cluster.running() == ["a", "d", "e"], "the lost nodes exit")
+        self.assertEqual(self.records(cluster), RECORDS | {"key0": "newer"})
+        saved = (self.succeeds(cluster.cli("export", "--data", str(cluster.data(node)))) for node in "bc")
+        self.assertIn('"value0"', "".join(saved))
+        cluster.wait_healthy()
 
     def test_changes_nothing_unless_exactly_the_named_nodes_are_gone_and_it_is_confirmed(self):
         cluster = self.filled(self.cluster(FIVE_NODES))
@@ -74,7 +81,7 @@ class Recover(RecoverTest):
         cluster.kill("b")
         self.fails(cluster.cli("recover", "--lost", "b,c", "--yes"), 2, "c is not lost: it answers", "Nothing was changed")
         cluster.freeze("c")
-        self.fails(cluster.cli("recover", "--lost", "b,c", "--yes"), 2, "c may be frozen")
+        self.fails(cluster.cli("recover", "--lost", "b,c", "--yes"), 2, "c is not lost", "frozen")
         cluster.kill("c")
         self.fails(cluster.cli("recover", "--lost", "b", "--yes"), 3, "c does not answer")
         self.fails(cluster.cli("recover", "--lost", "b,c"), 2, "not confirmed", "--yes")

@@ -184,10 +184,9 @@ void PeerPort::use_nodes_of(const Topology& topology) {
   link_to(topology.nodes);
   const TopologyPtr& accepted = shared_.options.accepted;
   if (accepted && accepted->version > topology.version) link_to(accepted->nodes);
-  always_called_.clear();
+  watched_.clear();
   for (const auto& [node, link] : outgoing_) {
-    if (layout_ != 0 && (is_keeper(topology, shared_.options.self) || is_keeper(topology, node)))
-      always_called_.push_back(node);
+    if (is_keeper(topology, shared_.options.self) || is_keeper(topology, node)) watched_.push_back(node);
   }
 }
 
@@ -229,8 +228,8 @@ void PeerPort::publish_identity(const ClusterIdentity& before) {
 }
 
 Link* PeerPort::first_node_link() {
-  return !always_called_.empty() && always_called_.front() == kFirstNode ? &outgoing_.at(kFirstNode)
-                                                                         : nullptr;
+  const bool is_called = layout_ != 0 && !watched_.empty() && watched_.front() == kFirstNode;
+  return is_called ? &outgoing_.at(kFirstNode) : nullptr;
 }
 
 void PeerPort::add_awaited(std::vector<Awaited*>& all) {
@@ -483,9 +482,9 @@ void PeerPort::greet(NodeId node, Link& link, TimePoint now) {
 void PeerPort::tidy() {
   const TimePoint now = boot_now();
   std::vector<NodeId> silent;
-  for (const NodeId node : always_called_) {
+  for (const NodeId node : watched_) {
     Link& link = outgoing_.at(node);
-    if (node == kFirstNode || !link.is_open()) link.call_now(now);
+    if (layout_ != 0 && (node == kFirstNode || !link.is_open())) link.call_now(now);
     if (now - link.heard_at() >= kSilentPeerAfter) silent.push_back(node);
   }
   if (shared_.options.on_silent_nodes) shared_.options.on_silent_nodes(std::move(silent));

@@ -94,7 +94,9 @@ class PeerPort {
   std::uint64_t layout_ = 0;
   /// The topology, once commands have changed the layout. It lets a node with an empty or old folder find us.
   std::string introduction_;
-  std::vector<NodeId> always_called_;  // so that every node gets an introduction
+  /// Their silence is reported. Once the layout has changed, they are also called, so that every node gets an
+  /// introduction.
+  std::vector<NodeId> watched_;
   std::map<NodeId, Link> outgoing_;
   std::vector<NodeId> fast_senders_;
   std::vector<Link*> unflushed_;  // into outgoing_
