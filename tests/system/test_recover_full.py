@@ -66,19 +66,40 @@ class RecoverVariants(RecoverTest):
         kept = self.records(cluster)
         self.assertTrue(0 < len(kept) < len(RECORDS) and kept.items() <= RECORDS.items(), kept)
 
+    def test_a_stale_copy_is_shown_as_a_loss_and_a_returning_node_sets_its_writes_aside(self):
+        cluster = self.filled(self.cluster({"s1": ["b", "c", "a"]}))
+        cluster.kill("a")
+        self.succeeds(cluster.cli("set", "late", "write", "--timeout", "30"))
+        cluster.kill("b", "c")
+        cluster.start("a")
+        first = self.fails(cluster.cli("recover", "--lost", "b,c", "--yes"), 3, "Add 2 nodes")
+        self.assertRegex(first.stdout, r"s1 +a \(forced\) +unknown")
+        self.succeeds(cluster.cli("set", "key0", "newer"))
+        cluster.start("b", "c")
+        [file] = eventually(lambda: list(cluster.data("b").glob("set-aside/*.writes")), "b sets its writes aside")
+        saved = subprocess.check_output([cluster.programs / "distrikv", "export-set-aside", file], text=True)
+        self.assertIn('"late"', saved)
+        eventually(lambda: len(self.topology(cluster)["shards"][0]["in_sync"]) == 2, "b and c are replicas of a")
+        self.assertEqual(self.records(cluster), RECORDS | {"key0": "newer"})
+
     def test_a_secure_cluster(self):
         cluster = self.filled(self.cluster(FIVE_NODES, secure=True))
         cluster.kill("b", "c")
-        other = self.cluster({"s1": ["c"]}, ["c"], start=False, network=cluster.network)
-        other.hosts["c"] = cluster.hosts["c"]
-        other.secure()
+        other = self.cluster({"s1": ["c"]}, ["c"], start=False, secure=True)
         other.manage_credentials("issue", "--node", "c", "--host", cluster.hosts["c"])
         cluster.launch("c", cluster.command_line("c", ["--topology", str(cluster.topology_file), "--node", "c", "--data",
                                                        str(cluster.data("c")), "--credentials", str(other.node_credentials("c"))]))
         self.wait_for_line(cluster, "c", "ready:", 2)
-        self.fails(cluster.cli("recover", "--lost", "b,c", "--yes", through="ade"), 2, "not lost")
+        self.fails(cluster.cli("recover", "--lost", "b,c", "--yes", through="ade"), 2, "c is not lost", "credentials")
         cluster.kill("c")
         self.succeeds(cluster.cli("recover", "--lost", "b,c", "--yes"))
+        self.assert_recovered(cluster, "ade")
+
+    def test_a_secure_cluster_whose_survivors_have_restarted(self):
+        cluster = self.filled(self.cluster(FIVE_NODES, secure=True))
+        cluster.kill(*"abcde")
+        cluster.start(*"ade")
+        self.succeeds(cluster.cli("recover", "--lost", "b,c", "--yes", credentials=cluster.node_credentials("a")))
         self.assert_recovered(cluster, "ade")
 
     def test_nodes_of_the_last_release(self):

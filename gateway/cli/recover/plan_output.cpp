@@ -90,9 +90,16 @@ void print_recovery_plan(const RecoveryPlan& plan, std::FILE* stream) {
   say(planned_keepers_text(plan));
   if (!plan.replacements.removals.empty())
     say("Nodes to remove: " + list(names_of(topology, plan.replacements.removals)) + ".");
-  if (plan.rebuilds_keepers) {
-    say("The survivors cannot tell whether " + lost +
-        " went on serving without them. Any writes and topology changes from such a time are lost.");
+  if (!plan.rebuilds_keepers) return;
+  say("The survivors cannot tell whether " + lost +
+      " went on serving without them. Any writes and topology changes from such a time are lost.");
+  if (std::ranges::any_of(plan.primaries, [](const PrimaryChoice& choice) {
+        return choice.action == ShardAction::force && !choice.last_event;
+      }))
+    say("Some copies open only after the rebuild. If one of them has a longer log, it is promoted instead.");
+  if (!plan.voteless_keepers.empty()) {
+    say("The earlier votes of " + list(plan.voteless_keepers) +
+        " are missing. If a volume is not mounted there, mount it instead of confirming this plan.");
   }
 }
 

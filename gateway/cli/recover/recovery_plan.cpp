@@ -164,7 +164,7 @@ std::vector<NextStep> next_steps_of(const ClusterView& view, const RecoveryPlan&
         std::ranges::find_if(view.answers, [](const Answer& one) { return one.status.has_value(); });
     steps.push_back({"Too few nodes are left: " + plan.replacements.shortage + ". Add " +
                      std::to_string(missing) + (missing == 1 ? " node" : " nodes") +
-                     " with distrikvd --join " + seed->node->rpc + "."});
+                     ", with the option --join=" + seed->node->rpc + " of distrikvd."});
   }
   return steps;
 }
@@ -217,6 +217,9 @@ Result<RecoveryPlan> plan_recovery(const ClusterView& view, const RecoveryReques
     if (replacing.promised_keepers.size() % 2 == 0) replacing.promised_keepers.clear();
   }
   plan.replacements = plan_replacements(view, plan.primaries, replacing);
+  for (const std::string& name : view.missing_keepers()) {
+    if (view.answers_at(topology.find_node(name)->id)) plan.voteless_keepers.push_back(name);
+  }
   plan.next_steps = next_steps_of(view, plan);
   return plan;
 }

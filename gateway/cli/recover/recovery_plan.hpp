@@ -28,7 +28,8 @@ struct RecoveryPlan {
   bool rebuilds_keepers = false;
   std::vector<PrimaryChoice> primaries{};  // in the order of the topology's shards
   ReplacementPlan replacements{};
-  std::vector<NextStep> next_steps{};  // empty if this plan finishes the recovery
+  std::vector<std::string> voteless_keepers{};  // they run, but not with the folders that have their votes
+  std::vector<NextStep> next_steps{};           // empty if this plan finishes the recovery
 
   /// Null if the shard is new.
   const PrimaryChoice* choice_for(ShardId shard) const;

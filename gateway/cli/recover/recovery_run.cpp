@@ -103,8 +103,9 @@ Result<void> RecoveryRun::check_not_frozen(const Review& review) const {
   for (const Answer& answer : review.view.answers) {
     const bool is_foreign = !answer.status && answer.status.error().code == Errc::in_use;
     if (answer.status || is_foreign || !holds_connections(answer.node->rpc)) continue;
-    return Error{Errc::bad_request, answer.node->name + " may be frozen and not lost: " + answer.node->rpc +
-                                        " accepts connections. Stop that process for good"};
+    return Error{Errc::bad_request,
+                 answer.node->name + " is not lost: " + answer.node->rpc +
+                     " accepts connections. It may be frozen, or have other credentials. Stop it for good"};
   }
   return {};
 }

@@ -105,6 +105,13 @@ std::optional<Topology> after_removals_begin(Topology topology, const NodeSurvey
   return topology;
 }
 
+/// Why they cannot take another copy of the shard.
+std::string obstacles_of_survivors(const Capacity& capacity, ShardInfo shard,
+                                   const std::vector<NodeId>& lost) {
+  shard.replicas.insert(shard.replicas.end(), lost.begin(), lost.end());  // members are not described
+  return describe_obstacles(capacity, replacement_of(capacity, shard, lost.front()));
+}
+
 /// Replaces the shard's lost copies one by one, as far as there are places.
 void swap_lost_copies(Capacity& capacity, ShardInfo shard, const ReplacementRequest& request,
                       const std::vector<NodeId>& leaving, ReplacementPlan& plan) {
@@ -126,7 +133,7 @@ void swap_lost_copies(Capacity& capacity, ShardInfo shard, const ReplacementRequ
     } else if (request.allows_fewer_copies && wanted_copies(shard) > capacity.topology().min_in_sync) {
       drop(node, {});
     } else if (++unplaced > plan.missing_nodes) {
-      const std::string why = describe_obstacles(capacity, replacement_of(capacity, shard, node));
+      const std::string why = obstacles_of_survivors(capacity, shard, request.lost);
       plan.missing_nodes = unplaced;
       plan.shortage = "shard " + shard.name + " needs " + std::to_string(wanted_copies(shard)) + " copies" +
                       (why.empty() ? "" : " (" + why + ")");
