@@ -9,6 +9,7 @@ import time
 
 import recovery
 from commands import Commands
+from load import has_command
 from machines import Machines
 from nodes import eventually
 
@@ -29,15 +30,17 @@ class LostWrites:
     def check(self) -> None:
         """Needs a healthy cluster whose clients have stopped, and leaves it healthy."""
         cluster, others = self._cluster, self._cluster.nodes()
-        self._force_promotion(others)
+        ending = self._choice.choice(["stay", "copies", "copies", "shard", "nodes"])
+        recovers = ending == "nodes" and has_command("recover")
+        self._lose_current_copies(others)
+        self._run(f"recover --lost {PRIMARY},{REPLICA} --fewer-copies --yes" if recovers else f"promote {SHARD} --to {STALE} --force --yes")
         lost = RECORDS.keys() - self._read("export", "doomed/").keys()
         assert lost, "the forced promotion has lost nothing"
-        ending = self._choice.choice(["stay", "copies", "copies", "shard", "nodes"])
         cluster.journal.note(f"{len(lost)} writes are lost; what goes before the old nodes return: {ending}")
         for node in self._choice.sample(others, 2):
             self._run(f"shard add-copy {SHARD} {node}")
         if ending == "nodes":
-            # The removal of one dead node waits until the other is removed too, as the command says.
+            # In older releases, the removal of one dead node waits until the other is removed too.
             with concurrent.futures.ThreadPoolExecutor() as pool:
                 list(pool.map(self._run, [f"node remove {node} --fewer-copies" for node in (PRIMARY, REPLICA)]))
         elif ending != "stay":
@@ -58,7 +61,7 @@ class LostWrites:
         cluster.journal.count("forced promotions")
         recovery.heal(cluster, self._commands)
 
-    def _force_promotion(self, others: list[str]) -> None:
+    def _lose_current_copies(self, others: list[str]) -> None:
         cluster = self._cluster
         for node in NODES:
             cluster.join(node, *others)
@@ -71,7 +74,6 @@ class LostWrites:
         eventually(lambda: cluster.cli("import", text=lines).returncode == 0, "the records are stored")
         cluster.kill(PRIMARY, REPLICA)
         cluster.revive(STALE)
-        self._run(f"promote {SHARD} --to {STALE} --force --yes")
 
     def _run(self, line: str) -> None:
         eventually(lambda: self._commands.run(line, COMMAND_S), f"distrikv {line} succeeds", COMMAND_S, interval_s=0.5)

@@ -33,6 +33,7 @@ SHAPES = {"cities": "no faults: grow and shrink the cluster of scripts/run-multi
           "copied-folders": "drills with stale options beside the cluster, and rollbacks of one node and of most",
           "chart": "the Helm chart's options: --initial-hosts, three copies, --memory 1GiB",
           "unattended": "nodes die for good while the data grows; no operator helps until they are replaced",
+          "lost-machines": "two machines die for good, often most keepers; the operator runs distrikv recover",
           "soak": "no faults: memory, descriptors and threads must stop growing; use --seconds 1800 or more"}
 
 
@@ -60,9 +61,9 @@ def parse_arguments() -> argparse.Namespace:
         for folder in filter(None, (arguments.programs, arguments.upgrade_from)):
             if not os.access(folder / name, os.X_OK):
                 parser.error(f"there is no program {folder / name}")
-    if arguments.upgrade_from and arguments.shape in ("cities", "copied-folders", "soak", "unattended"):
+    if arguments.upgrade_from and arguments.shape in ("cities", "copied-folders", "lost-machines", "soak", "unattended"):
         parser.error(f"--{arguments.shape} does not upgrade; leave out --upgrade-from")
-    if arguments.secure and arguments.shape in ("copied-folders", "unattended"):
+    if arguments.secure and arguments.shape in ("copied-folders", "lost-machines", "unattended"):
         parser.error(f"--{arguments.shape} has no operator who could change credentials; leave out --secure")
     return arguments
 

@@ -1,6 +1,6 @@
 """One seed of the chaos test, in namespaces that run.py makes.
 
-trial.py FOLDER TOOLS SEED SECONDS random|chart|cities|copied-folders|soak|unattended open|secure [RELEASE]"""
+trial.py FOLDER TOOLS SEED SECONDS random|chart|cities|copied-folders|lost-machines|soak|unattended open|secure [RELEASE]"""
 
 import functools
 import json
@@ -27,6 +27,7 @@ from flooder import Flooder
 from journal import UNAIDED, Journal
 from leftovers import check_nothing_is_left
 from load import Load, has_command
+from lost_machines import lost_machines
 from lost_writes import LostWrites, can_export_folders
 from machines import Machines, Pods, system
 from nodes import PROGRAMS, ROOT, eventually
@@ -186,6 +187,7 @@ def main() -> None:
     release = pathlib.Path(sys.argv[7]) if sys.argv[7:] else None
     run = {"cities": cities, "soak": functools.partial(soak, seconds=seconds),
            "copied-folders": functools.partial(copied_folders, seconds=seconds),
+           "lost-machines": functools.partial(lost_machines, seconds=seconds),
            "unattended": functools.partial(unattended, seconds=seconds)}.get(
         shape, functools.partial(chaos, seconds=seconds, release=release, chart=shape == "chart"))
     journal.guard(lambda: run(folder, tools, seed, journal, security == "secure"))
