@@ -52,6 +52,9 @@ class RestoreSpace(SmallDiskTest):
         self.assertEqual(self.warnings(target, "restore", backup, "--compression"), {})
         self.assertTrue({item.key.decode(): item.value.decode() for item in client.scan()} == ORDERS)
         eventually(lambda: target.metric("a", SAVED_METRIC) > DISK_BYTES, "the values are compressed")
+        for options in ["--dry-run"], []:
+            self.assertRegex(self.warnings(target, "compression", "off", *options)["not_enough_space"],
+                             f"plain values do not fit.*node a.*distrikv compression on --node {target.rpc('a')}$")
 
     def test_compression_is_not_advised_for_random_values_and_deletes_count(self):
         source, client = self.start(is_small=False)

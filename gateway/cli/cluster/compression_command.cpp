@@ -1,15 +1,20 @@
 // `distrikv compression`: shows the setting, and what it saves or would save. layout_commands.cpp has `on`
 // and `off`.
+#include "gateway/cli/cluster/compression_command.hpp"
+
 #include <algorithm>
 #include <cstdint>
 #include <cstdio>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "gateway/cli/cluster/compaction_run.hpp"
 #include "gateway/cli/cluster/prose.hpp"
 #include "gateway/cli/cluster/table.hpp"
+#include "gateway/cli/cluster/usable_space.hpp"
 #include "gateway/cli/commands.hpp"
+#include "gateway/cli/shell_command.hpp"
 
 namespace dkv::cli {
 
@@ -140,6 +145,30 @@ class CompressionCommand final : public Command {
 };
 
 }  // namespace
+
+std::optional<std::string> check_space_for_plain_values(const GlobalOptions& options) {
+  const auto made = client_options(options);
+  if (!made) return std::nullopt;
+  Observer client(with_deadline(*made, kSpaceCheckTime));
+  const auto view = look_at_cluster(client, StatusDetail::usage);
+  if (!view || !view->topology->format_9) return std::nullopt;
+  CompactionRun run(*view, kSpaceCheckTime, true);
+  if (!run.choose_copies("", "") || !run.run(client)) return std::nullopt;
+  std::vector<std::string> shortages;
+  for (const Answer& node : view->answers) {
+    CompressionSizes sizes;
+    for (const CompactedCopy& copy : run.copies()) {
+      if (copy.node == &node && !copy.error) sizes.add(copy.progress);
+    }
+    if (auto shortage = describe_shortage(node, sizes.plain - std::min(sizes.plain, sizes.stored)))
+      shortages.push_back(std::move(*shortage));
+  }
+  if (shortages.empty()) return std::nullopt;
+  return "plain values do not fit on the disks: " + list(shortages) +
+         ". Each write expands its value, even one that only renews a TTL, until writes fail with disk_full. "
+         "Add space, or run: " +
+         cluster_command("compression on", options);
+}
 
 void add_compression_command(Commands& commands) { add<CompressionCommand>(commands); }
 

@@ -3,6 +3,7 @@
 
 #include "gateway/admin/layout.hpp"
 #include "gateway/cli/cluster/await_copy.hpp"
+#include "gateway/cli/cluster/compression_command.hpp"
 #include "gateway/cli/cluster/layout_change.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
@@ -265,8 +266,12 @@ class LayoutCommand final : public Command {
   Result<int> run(const GlobalOptions& options) override {
     if (const auto completed = complete_request(input_); !completed) return completed.error();
     const rpc::Control& request = input_.request;
-    const auto outcome = change_layout(options, request);
+    auto outcome = change_layout(options, request);
     if (!outcome) return outcome.error();
+    if (request.action == rpc::ControlAction::compression_off) {
+      if (const auto warning = check_space_for_plain_values(options))
+        outcome->warnings.push_back({"not_enough_space", *warning});
+    }
     if (input_.waits && !request.only_tells) {
       if (const auto filled = await_copy(options, request.shard, request.node); !filled)
         return filled.error();

@@ -55,7 +55,7 @@ Result<void> turn_on_compression(const RestoreJob& job) {
   command.only_tells = job.settings.is_dry_run;
   GlobalOptions options = job.options;
   options.timeout = job.patience;
-  const auto changed = run_layout_command(options, command);
+  const auto changed = change_layout(options, command);
   if (!changed) {
     const Error& why = changed.error();
     return Error{why.code, "cannot turn on compression: " +
