@@ -4,6 +4,7 @@ import json
 import pathlib
 import random
 import subprocess
+import time
 from collections.abc import Callable
 
 from journal import Journal
@@ -18,13 +19,14 @@ def has_undo_files() -> bool:
     return "--undo" in subprocess.run([PROGRAMS / "distrikv", "restore", "--help"], capture_output=True, text=True, check=False).stdout
 
 
-def kill_after_saving(target: Cluster, arguments: list[str], undo: pathlib.Path, lines: int) -> None:
-    """Kills a restore or an undo once its undo file has more than so many lines."""
+def kill_after_saving(target: Cluster, arguments: list[str], undo: pathlib.Path, lines: int, delay_s: float = 0) -> None:
+    """Kills a restore or an undo once its undo file has more than so many lines. Their writes are sent a moment later."""
     log = undo.with_suffix(".log")
     with launch(target.command(*arguments, "--yes", "--undo", str(undo)), log) as process:
         try:
             eventually(lambda: process.poll() is not None or undo.read_bytes().count(b"\n") > lines,
                        "the command has saved some records", interval_s=0.002)
+            time.sleep(delay_s)
         finally:
             process.kill()
     assert process.returncode in (0, -9), log.read_text(encoding="utf-8")

@@ -12,6 +12,7 @@ from nodes import Cluster
 
 LASTING_TTL_MS = 1_800_000  # longer than the check
 MOST_DELETES = 500
+LONGEST_KILL_DELAY_S = 0.03
 Records = dict[str, dict[str, Any]]
 
 
@@ -25,9 +26,10 @@ class UndoneRollback:
         mistakes = self._make_mistakes(choice)
         before, undo = self._records(), self._target.folder / "rollback-undo.jsonl"
         kill_after_saving(self._target, ["restore", str(self._backup), "--everything", "--exact"], undo,
-                          choice.randint(EXTRA_KEYS // 2, mistakes))
+                          choice.randint(EXTRA_KEYS, mistakes), choice.uniform(0, LONGEST_KILL_DELAY_S))
         changed = self._differences(before)
-        kill_after_saving(self._target, ["undo", str(undo)], self._target.folder / "redo.jsonl", choice.randint(2, 2 + len(changed)))
+        kill_after_saving(self._target, ["undo", str(undo)], self._target.folder / "redo.jsonl",
+                          choice.randint(2, 2 + len(changed)), choice.uniform(0, LONGEST_KILL_DELAY_S))
         journal.note(f"the killed rollback had changed {len(changed)} keys; its killed undo has left {len(self._differences(before))}")
         self._run("undo", str(undo), "--yes")
         if wrong := self._differences(before):

@@ -166,6 +166,14 @@ class OtherCluster(UndoCommandTest):
             self.assertEqual((read_production("k"), self.client.get("k")), (b"backed up", b"staging"))
             self.client.put("k", "backed up")
 
+    def test_a_copy_of_the_data_folder_at_another_address_is_refused(self):
+        self.roll_back()
+        self.nodes.stop("a")
+        self.nodes.options = ["--new-hosts", f"a={self.nodes.new_host('a')}"]
+        self.nodes.start("a")
+        self.nodes.wait_ready("a")
+        self.refuses(self.try_undo(), "another cluster")
+
     def test_a_cluster_stays_the_same_with_new_keepers(self):
         before = self.roll_back(second_node="b")
         self.succeeds(self.nodes.cli("node", "keepers", "b", "--timeout=60"))
