@@ -12,5 +12,6 @@ dkv_library(dkv_store
           lmdb/write_transaction.cpp lmdb/commit_view.cpp lmdb/data_file.cpp lmdb/foreign_format.cpp lmdb/scrub.cpp
           lmdb/free_list_check.cpp lmdb/repacker.cpp lmdb/leaf_plan.cpp lmdb/record_writer.cpp
           lmdb/dictionary.cpp lmdb/dictionary_file.cpp lmdb/dictionary_trainer.cpp lmdb/record_encoder.cpp lmdb/value_sample.cpp
+          lmdb/leaf_sample.cpp lmdb/record_sample.cpp
   LINKS dkv_messages dkv_topology dkv_clock
   USES dkv_runtime PkgConfig::lmdb PkgConfig::xxhash PkgConfig::zstd)

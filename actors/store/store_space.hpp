@@ -14,6 +14,7 @@ struct StoreSizes {
   bool is_importing = false;       // a snapshot is about to fill the free space
   bool holds_scarce_room = false;  // the disk is low, and only a compaction returns the free pages
   std::uint64_t saved = 0;         // by compression: `live` would be so much larger without it
+  bool compresses = false;         // the setting
 };
 
 class StoreSpace {

@@ -10,7 +10,7 @@ from typing import Any
 import distrikv
 
 from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
-from orders import SAVED_METRIC, order, orders
+from orders import SAVED_METRIC, order, orders, token
 from test_damaged_files import ONE_NODE, SMALL_LIMITS, DamageTest, flip
 
 EDGES = {f"order/size/{size}": order("edge", size) for size in (0, 127, 128, 4080, 65536, 65537)}
@@ -272,6 +272,76 @@ class Values(CompressionTest):
         self.run_cli(cluster, "compact")
         for name in "data.mdb", "dictionary":
             self.assertFalse(b"Navi Mumbai" in store_file(cluster, name=name).read_bytes(), name)
+
+
+class Mixed(CompressionTest):
+    TOKENS = {f"m/{number}": token(str(number)) for number in range(8000)}
+    PREAMBLE = token("preamble", 300)  # only a dictionary compresses it
+
+    def profiles(self, prefix: str, count: int) -> dict[str, str]:
+        return {f"{prefix}{number}": f"{self.PREAMBLE} {number}" for number in range(count)}
+
+    def test_a_load_in_key_order_compresses_its_later_values(self) -> None:
+        cluster = self.compressed(ONE_NODE)
+        records = self.TOKENS | self.profiles("user/", 20_000)
+        self.store(cluster, records)
+        self.push_into_store(cluster, "a")
+        eventually(lambda: cluster.metric("a", SAVED_METRIC) > 20_000 * 250, "the later values are compressed")
+        self.expect_records(cluster, RECORDS | records | {"filler": "f" * 600_000})
+
+    def test_a_new_replica_compresses_what_follows_random_values(self) -> None:
+        cluster = self.started(ONE_NODE, "a", OPTIONS)
+        self.store(cluster, self.TOKENS | self.profiles("user/", 20_000))
+        self.switch(cluster, "on")
+        self.trim_log(cluster)
+        cluster.join("b", "a")
+        cluster.wait_ready("b")
+        self.run_cli(cluster, "shard", "add-copy", "s1", "b", "--wait")
+        self.wait_for_line(cluster, "b", "fetching a snapshot")
+        eventually(lambda: cluster.metric("b", SAVED_METRIC) > 20_000 * 250, "the replica's values are compressed")
+        self.assertIn("All is well", self.run_cli(cluster, "verify"))
+
+    def test_release_0_5_0_reads_and_salvages_values_with_and_without_training(self) -> None:
+        cluster = self.cluster(ONE_NODE, "a", start=False)
+        cluster.options = OPTIONS
+        self.upgrade_from("5a38a0e", cluster)
+        release, records, dictionaries = self.release("5a38a0e"), {}, []
+        self.run_cli(cluster, "compression", "on")
+
+        def restart(programs: pathlib.Path, salvages: bool = False) -> None:
+            cluster.stop("a")
+            cluster.programs = programs
+            if salvages:
+                damage_record(cluster)
+                self.succeeds(cluster.cli("salvage", str(cluster.data("a"))))
+                del records[BROKEN]
+            self.succeeds(cluster.cli("check", str(cluster.data("a"))))
+            self.start(cluster, "a")
+            self.expect_records(cluster, records)
+
+        def store(more: dict[str, str]) -> None:
+            records.update(more)
+            self.store(cluster, more)
+            self.trim_log(cluster)
+            dictionaries.append(store_file(cluster, name="dictionary").read_bytes())
+
+        store(orders("first/", 20))
+        restart(release)
+        store(orders("second/", 20))
+        restart(PROGRAMS)
+        store(self.profiles("user/", 4000) | {BROKEN: RECORDS[BROKEN]})
+        self.assertEqual([len(one) < 100 for one in dictionaries], [True, True, False], "a trained dictionary replaces the blank one")
+        restart(release)
+        restart(release, salvages=True)
+
+        restart(PROGRAMS)
+        self.run_cli(cluster, "del-all", "user/")
+        for key in self.profiles("user/", 4000):
+            del records[key]
+        store({BROKEN: RECORDS[BROKEN]})
+        self.run_cli(cluster, "compact")
+        self.assertEqual(store_file(cluster, name="dictionary").read_bytes(), dictionaries[0])
+        restart(release, salvages=True)
 
 
 class Damage(CompressionTest):

@@ -39,6 +39,8 @@ Compactor::~Compactor() {
 
 void Compactor::measure() {
   sizes_ = space_.measure();
+  reviewed_bytes_ = sizes_.is_importing ? 0 : std::min(reviewed_bytes_, sizes_.live);
+  if (!sizes_.compresses) has_poor_dictionary_ = false;
   options_.measures->live_bytes.set(sizes_.live);
   options_.measures->allocated_bytes.set(sizes_.allocated);
   options_.measures->compression_saved_bytes.set(sizes_.saved);
@@ -67,20 +69,24 @@ void Compactor::on_written(std::size_t bytes) {
 
 void Compactor::review_writes(TimePoint now) {
   const std::uint64_t live_before = sizes_.live;
-  const bool was_importing = sizes_.is_importing;
   measure();
-  // A snapshot arrives in key order, so the dictionary knows only its first values.
-  if (was_importing && !sizes_.is_importing && sizes_.saved > 0) {
-    const std::uint64_t least_gain = sizes_.live / kRetrainingGainShare + kLeastRetrainingGain;
-    has_poor_dictionary_ = space_.estimate_compressed() + least_gain < sizes_.live;
-    if (has_poor_dictionary_) due_at_ = now;
-  }
+  review_dictionary(now);
   if (is_requested_ || is_idle_) return;
   if (sizes_.live < live_before - live_before / kMassDeleteShare) {
     due_at_ = now + kMassDeletePause;
   } else if (due_at_ == kNever) {
     due_at_ = now;
   }
+}
+
+/// A dictionary knows only the first values of a snapshot or a bulk load. So whenever enough bytes are new,
+/// this tests whether another one would be much better.
+void Compactor::review_dictionary(TimePoint now) {
+  const std::uint64_t least_gain = sizes_.live / kRetrainingGainShare + kLeastRetrainingGain;
+  if (sizes_.is_importing || is_running_ || sizes_.live - reviewed_bytes_ < least_gain) return;
+  reviewed_bytes_ = sizes_.live;
+  has_poor_dictionary_ = sizes_.compresses && space_.estimate_compressed() + least_gain < sizes_.live;
+  if (has_poor_dictionary_) due_at_ = now;
 }
 
 void Compactor::on_idle(TimePoint now) {
@@ -113,6 +119,7 @@ void Compactor::tick(TimePoint now, Effects& out) {
 
 void Compactor::begin(TimePoint now, Effects& out) {
   due_at_ = kNever;
+  if (has_poor_dictionary_) measure();  // compression may be off by now
   if (!is_requested_ && !is_wasteful(is_idle_ ? kLeastUnusedWhileIdle : kLeastUnusedWhileBusy)) return;
   if (!is_requested_ && now < retry_at_) {
     due_at_ = retry_at_;

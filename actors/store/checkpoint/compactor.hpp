@@ -45,6 +45,7 @@ class Compactor {
  private:
   void measure();
   void review_writes(TimePoint now);
+  void review_dictionary(TimePoint now);
   bool is_wasteful(std::uint64_t least_unused_bytes) const;
   void begin(TimePoint now, Effects& out);
   void end(const std::optional<Error>& error, TimePoint now, Effects& out);
@@ -54,6 +55,7 @@ class Compactor {
   CompactorOptions options_;
   StoreSizes sizes_;
   std::uint64_t bytes_before_ = 0;
+  std::uint64_t reviewed_bytes_ = UINT64_MAX;  // the live bytes that the dictionary is taken to suit
   std::size_t owed_steps_ = 0;
   TimePoint due_at_ = kNever;  // when to consider a compaction
   TimePoint retry_at_;         // after a failure, no automatic one before this

@@ -36,7 +36,8 @@ Result<void> CommitView::read_compression(MDB_dbi meta, const CommitView* earlie
   const DictionaryPtr known = earlier != nullptr ? earlier->dictionary_ : nullptr;
   saved_bytes_ = decode_saved(entry(kSavedEntry)).value_or(0);
   if (stored.empty() && !known && saved_bytes_ == 0) return {};
-  if (const auto bytes = decode_dictionary(stored)) dictionary_ = known ? known : Dictionary::load(*bytes);
+  if (const auto bytes = decode_dictionary(stored))
+    dictionary_ = known && known->bytes() == *bytes ? known : Dictionary::load(*bytes);
   if (dictionary_) return {};
   return Error{Errc::corrupt, "store: data.mdb: the compression dictionary is damaged"};
 }

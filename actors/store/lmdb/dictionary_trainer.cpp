@@ -10,31 +10,37 @@
 namespace dkv::lmdb {
 
 namespace {
-// An attempt takes about a tenth of a second, so they become rarer while the values do not compress.
+// An attempt takes about a tenth of a second, so they become rarer while they fail.
 constexpr std::uint64_t kMaxBytesBetweenAttempts = std::uint64_t{256} << 20;
 // With less, the space belongs to the checkpoint.
 constexpr std::uint64_t kLeastRoomForDictionary = std::uint64_t{1} << 20;
+
+bool has_trained_dictionary(const Environment& env) {
+  const DictionaryPtr& dictionary = env.latest()->dictionary();
+  return dictionary && !dictionary->is_blank();
+}
 }  // namespace
 
 Result<void> DictionaryTrainer::before_write(std::size_t bytes,
                                              const std::function<void(ValueSample&)>& add_values) {
-  if (!env_.compresses() || env_.latest()->dictionary()) return {};
+  if (!env_.compresses() || has_trained_dictionary(env_)) return {};
   written_bytes_ += bytes;
-  if (written_bytes_ < next_attempt_bytes_ || env_.room() < kLeastRoomForDictionary) return {};
-  ValueSample sample(env_);
+  const bool has_blank = env_.latest()->dictionary() != nullptr;
+  if ((has_blank && written_bytes_ < next_attempt_bytes_) || env_.room() < kLeastRoomForDictionary) return {};
+  ValueSample sample;
   add_values(sample);
-  sample.add_stored();
-  const DictionaryPtr dictionary = sample.train().dictionary;
-  if (!dictionary) {
+  sample.add_stored(env_);
+  const DictionaryPtr dictionary = sample.train();
+  if (dictionary->is_blank()) {
     next_attempt_bytes_ = written_bytes_ + std::min(written_bytes_, kMaxBytesBetweenAttempts);
-    return {};
+    if (has_blank) return {};
   }
   std::ignore = update_dictionary_file(env_.folder(), dictionary);  // each scrub repeats it
   return commit_dictionary(env_, *dictionary);
 }
 
 Result<void> commit_dictionary(Environment& env, const Dictionary& dictionary) {
-  DKV_ASSERT(!env.latest()->dictionary());
+  DKV_ASSERT(!has_trained_dictionary(env));
   WriteTransaction txn(env);
   if (txn.code() != 0) return failure("cannot start a write transaction", txn.code());
   if (const int code = txn.put_meta(kDictionaryEntry, encode_dictionary(dictionary)); code != 0)

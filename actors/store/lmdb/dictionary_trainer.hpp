@@ -1,4 +1,4 @@
-// Gives a store its first dictionary, once compression is on and enough values compress.
+// Gives a store a dictionary once compression is on: the blank one, until training succeeds.
 #pragma once
 
 #include <cstddef>
@@ -25,8 +25,8 @@ class DictionaryTrainer {
   std::uint64_t next_attempt_bytes_ = 0;
 };
 
-/// Commits the dictionary of an environment that has none. Inside Environment::attempt(). Errors: those of a
-/// commit.
+/// Commits the dictionary of an environment that has none, or the blank one. Inside Environment::attempt().
+/// Errors: those of a commit.
 Result<void> commit_dictionary(Environment& env, const Dictionary& dictionary);
 
 }  // namespace dkv::lmdb

@@ -6,22 +6,18 @@
 
 #include <cstdint>
 #include <lmdb.h>
-#include <string>
-#include <vector>
 
 #include "actors/store/lmdb/commit_view.hpp"
 
 namespace dkv::lmdb {
 
-/// UINT64_MAX if the environment cannot be read.
-std::uint64_t estimate_live_bytes(MDB_env* env, const CommitView& view);
-
-struct SampledKey {
-  std::string key;     // unchecked. Empty: the first
-  double records = 0;  // about so many lie between it and the next
+/// The factors by which a compaction changes the size of records.
+struct RecordGrowth {
+  double small = 1;  // of those in leaves
+  double large = 1;  // of those on overflow pages
 };
 
-/// At least one place among the records, in key order. It reads the same pages.
-std::vector<SampledKey> sample_keys(MDB_env* env, const CommitView& view);
+/// UINT64_MAX if the environment cannot be read.
+std::uint64_t estimate_live_bytes(MDB_env* env, const CommitView& view, const RecordGrowth& growth = {});
 
 }  // namespace dkv::lmdb

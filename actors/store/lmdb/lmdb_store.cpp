@@ -39,8 +39,6 @@ constexpr std::size_t kSmallCheckpointBytes = std::size_t{64} << 10;
 // Its headers in a half-empty page, and its place in a run.
 constexpr std::size_t kBytesPerRecord = 160;
 
-constexpr std::size_t kRecordsForTraining = 32'768;
-
 // Branches, the metadata and the free list, about.
 constexpr std::size_t kPagesPerCommit = 16;
 
@@ -447,7 +445,7 @@ Result<void> LmdbStore::Databases::write(const Memtable& memtable, Position upto
     if (auto purged = purge_outcomes(memtable, bytes); !purged) return purged;
   }
   const auto offer = [&](lmdb::ValueSample& sample) {
-    for (const auto& [key, record] : memtable.sample(kRecordsForTraining)) sample.add(key, record->value);
+    for (auto at = memtable.seek(); !at.at_end(); at.next()) sample.add(at.key(), at.record().value);
   };
   if (pass != CheckpointPass::removals) {
     if (auto trained = trainer.before_write(memtable.bytes(), offer); !trained) return trained;

@@ -12,7 +12,7 @@ struct ZSTD_CCtx_s;
 
 namespace dkv::lmdb {
 
-/// It holds about 200 KiB with a dictionary, so keep it only for one checkpoint or compaction.
+/// It holds up to about 500 KiB with a dictionary, so keep it only for one checkpoint or compaction.
 class RecordEncoder {
  public:
   /// Without a dictionary, all values stay plain.
@@ -24,9 +24,22 @@ class RecordEncoder {
   EncodedRecord encode(const RecordView& record);
 
  private:
+  /// One way to compress.
+  class Method {
+   public:
+    /// Until then, and if that fails, compress() returns its argument. An empty dictionary is none.
+    void prepare(std::string_view dictionary);
+    /// The frame if it is shorter, or else `value`. Valid until the next call.
+    std::string_view compress(std::string_view value);
+
+   private:
+    std::unique_ptr<ZSTD_CCtx_s, std::size_t (*)(ZSTD_CCtx_s*)> context_{nullptr, nullptr};
+    std::string frame_;
+  };
+
   bool with_head_checksums_;
-  std::unique_ptr<ZSTD_CCtx_s, std::size_t (*)(ZSTD_CCtx_s*)> context_;
-  std::string frame_;
+  Method trained_;
+  Method standalone_;
 };
 
 }  // namespace dkv::lmdb

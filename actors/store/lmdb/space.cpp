@@ -14,6 +14,7 @@
 
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/lmdb/live_bytes.hpp"
+#include "actors/store/lmdb/record_sample.hpp"
 #include "actors/store/lmdb/value_sample.hpp"
 
 namespace dkv::lmdb {
@@ -26,7 +27,6 @@ constexpr std::uint64_t kLeastRoomForClients = kSpaceMiB;
 constexpr std::uint64_t kMostRoomForClients = 256 * kSpaceMiB;
 // Unmapping or freeing a large file in one call would stall other threads' page faults and syncs.
 constexpr std::uint64_t kReleasedBytesPerCall = 64 * kSpaceMiB;
-constexpr double kMaxSampleError = 1.05;
 constexpr std::size_t kKeptDirtyBytes = 4 * kSpaceMiB;
 
 Error import_under_way() { return {Errc::unavailable, "the replica is receiving a snapshot"}; }
@@ -42,6 +42,27 @@ void unmap_pages(std::span<char> map, std::uint64_t file_bytes) {
   const std::uint64_t end = std::min<std::uint64_t>(map.size(), file_bytes);
   for (std::uint64_t at = 0; at < end; at += kReleasedBytesPerCall)
     ::madvise(&map[at], std::min(kReleasedBytesPerCall, end - at), MADV_DONTNEED);
+}
+
+RecordGrowth estimate_growth(const Environment& env, const Dictionary& dictionary) {
+  struct Sums {
+    double now = 0;
+    double then = 0;
+    double growth() const { return now > 0 ? then / now : 1; }
+  };
+  Sums small;
+  Sums large;
+  RecordEncoder encoder(false, &dictionary);
+  sample_for_estimate(env, [&](const SampledRecord& one) {
+    const std::size_t then =
+        one.value.empty() ? one.footprint
+                          : plain_footprint(one.key.size(), one.value.size(), env.page_bytes()) -
+                                encoder.encode({one.key, {}, one.value, 0}).saved_bytes(env.page_bytes());
+    Sums& sums = one.is_large ? large : small;
+    sums.now += one.weight * static_cast<double>(one.footprint);
+    sums.then += one.weight * static_cast<double>(then);
+  });
+  return {small.growth(), large.growth()};
 }
 
 }  // namespace
@@ -61,24 +82,25 @@ StoreSizes Space::measure() {
   const std::uint64_t allocated = data_file_bytes(env_.folder());
   live_bytes_ = env_.get() == nullptr ? allocated
                                       : std::min(allocated, estimate_live_bytes(env_.get(), *env_.latest()));
-  return {live_bytes_, allocated, import_.has_value(), !env_.can_punch() && env_.is_room_scarce(),
-          env_.latest() ? env_.latest()->saved_bytes() : 0};
+  return {live_bytes_,
+          allocated,
+          import_.has_value(),
+          !env_.can_punch() && env_.is_room_scarce(),
+          env_.latest() ? env_.latest()->saved_bytes() : 0,
+          env_.compresses()};
 }
 
 Space::Conversion Space::plan_conversion(bool compresses) {
   const StoreSizes sizes = measure();
-  const std::uint64_t plain = sizes.live + sizes.saved;
-  if (!compresses || !env_.latest()) return {nullptr, plain};
-  ValueSample sample(env_);
-  sample.add_stored();
-  auto [dictionary, bytes_now, bytes_then] = sample.train();
-  // The sample may have missed the few large values that make up most of a store.
-  if (!dictionary && sizes.saved > kSpaceMiB) return {env_.latest()->dictionary(), sizes.live};
-  if (!dictionary) return {nullptr, plain};
-  // The sample's ratio is more exact than its sizes. It applies only to the part that the sample explains.
-  const auto live = static_cast<double>(sizes.live);
-  const double explained = std::min(live, bytes_now * kMaxSampleError);
-  return {std::move(dictionary), static_cast<std::uint64_t>(live - explained * (1 - bytes_then / bytes_now))};
+  if (!compresses || !env_.latest()) return {nullptr, sizes.live + sizes.saved};
+  ValueSample sample;
+  sample.add_stored(env_);
+  DictionaryPtr dictionary = sample.train();
+  const auto live_after = [&](const RecordGrowth& growth) {
+    return static_cast<double>(estimate_live_bytes(env_.get(), *env_.latest(), growth));
+  };
+  const double growth = live_after(estimate_growth(env_, *dictionary)) / live_after({});
+  return {std::move(dictionary), static_cast<std::uint64_t>(growth * static_cast<double>(sizes.live))};
 }
 
 std::uint64_t Space::estimate_compressed() { return plan_conversion(true).live_bytes; }

@@ -211,6 +211,17 @@ Result<RecordView> decode_record(std::string_view key, std::string_view stored,
   return record;
 }
 
+std::string_view guess_value(std::string_view pages, const lmdb::Dictionary* dictionary,
+                             std::string& buffer) {
+  const std::string_view body = body_of(pages);
+  // LMDB pads with zeros, but the value may end with some too.
+  if (!is_compressed(pages))
+    return body.substr(0, std::max(body.find_last_not_of('\0') + 1, body.size() / 2));
+  buffer.resize(value_size(pages));
+  if (dictionary == nullptr || !dictionary->decompress(lmdb::first_frame(body), buffer)) return {};
+  return buffer;
+}
+
 void fill_expiry(char* bytes, std::uint64_t at_ms) {
   for (int shift = 56; shift >= 0; shift -= 8) *bytes++ = static_cast<char>(at_ms >> shift & 0xff);
 }

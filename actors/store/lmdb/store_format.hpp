@@ -19,7 +19,8 @@
 //               "reached" -> position, seal: a checkpoint that was cut short wrote events up to there
 //               "import" -> begun u8, ended u8, until position, records u64, bytes u64, next key, seal:
 //               only while a copy is being taken
-//               "dictionary" -> zstd dictionary, seal: of all compressed values. It never changes
+//               "dictionary" -> zstd dictionary, seal: of all compressed values. Only the blank one is
+//               ever replaced
 //               "saved" -> u64, seal: the sum of saved_bytes() over all records
 //   dictionary := a file of its own, with the same bytes as that entry
 //   scrub    := a file of its own: completed_at u64 (ms), where to resume, seal
@@ -80,6 +81,9 @@ Result<RecordHead> verify_record(std::string_view key, std::string_view stored);
 /// dictionary. Errors: corrupt.
 Result<RecordView> decode_record(std::string_view key, std::string_view stored,
                                  const lmdb::Dictionary* dictionary, std::string& buffer);
+/// For estimates only: about the value of the record that fills `pages` up to some padding. Without its key
+/// and size it cannot be verified. Empty if it does not decompress.
+std::string_view guess_value(std::string_view pages, const lmdb::Dictionary* dictionary, std::string& buffer);
 
 /// A key of "expiry".
 std::string encode_expiry(std::uint64_t at_ms, std::string_view key);

@@ -230,6 +230,10 @@ TEST_F(Compaction, SparesAHardLink) {
 class ScriptedSpace : public StoreSpace {
  public:
   StoreSizes measure() override { return sizes; }
+  std::uint64_t estimate_compressed() override {
+    ++estimates;
+    return sizes.live - gain;
+  }
   Result<void> begin_compaction() override {
     ++attempts;
     steps_left_ = 2;
@@ -246,6 +250,8 @@ class ScriptedSpace : public StoreSpace {
   StoreSizes sizes;
   bool has_room = true;
   int attempts = 0;
+  std::uint64_t gain = 0;  // by a new dictionary
+  int estimates = 0;
 
  private:
   int steps_left_ = 0;
@@ -254,7 +260,7 @@ class ScriptedSpace : public StoreSpace {
 class CompactionPolicy : public testing::Test {
  protected:
   void checkpoint(std::uint64_t live_mib, std::uint64_t allocated_mib) {
-    space_.sizes = {live_mib << 20U, allocated_mib << 20U};
+    space_.sizes = {.live = live_mib << 20U, .allocated = allocated_mib << 20U, .compresses = compresses_};
     compactor_.on_written(0);
     pass(0s);
   }
@@ -264,6 +270,7 @@ class CompactionPolicy : public testing::Test {
     while (compactor_.wake_at() <= now_);
   }
 
+  bool compresses_ = false;
   ScriptedSpace space_;
   CompactorOptions options_;
   Compactor compactor_{{}, space_, options_};
@@ -295,6 +302,32 @@ TEST_F(CompactionPolicy, WaitsForTheEndOfAMassDeleteAndForOtherShards) {
   pass(1s);
   EXPECT_EQ(space_.attempts, 1);
   EXPECT_FALSE(*options_.node_is_compacting);
+}
+
+TEST_F(CompactionPolicy, ReplacesADictionaryThatAGrowingStoreHasOutdated) {
+  for (const std::uint64_t live : {10U, 100U}) checkpoint(live, live);
+  compresses_ = true;
+  for (const std::uint64_t live : {110U, 120U, 130U}) checkpoint(live, live);
+  EXPECT_EQ(space_.estimates, 0);
+  space_.gain = 30U << 20U;
+  for (const std::uint64_t live : {140U, 150U}) checkpoint(live, live);
+  EXPECT_EQ(space_.estimates, 1);
+  EXPECT_EQ(space_.attempts, 0);
+  space_.gain = 60U << 20U;
+  for (const std::uint64_t live : {200U, 210U}) checkpoint(live, live);
+  pass(1h);
+  EXPECT_EQ(space_.attempts, 1);
+}
+
+TEST_F(CompactionPolicy, GivesUpANewDictionaryOnceCompressionIsOff) {
+  compresses_ = true;
+  space_.has_room = false;
+  space_.gain = 60U << 20U;
+  for (const std::uint64_t live : {10U, 100U}) checkpoint(live, live);
+  EXPECT_EQ(space_.attempts, 1);
+  space_.sizes.compresses = false;
+  pass(1h);
+  EXPECT_EQ(space_.attempts, 1);
 }
 
 TEST_F(CompactionPolicy, RetriesLaterWithoutRoomButAnswersARequestAtOnce) {

@@ -7,6 +7,7 @@
 #include <map>
 #include <random>
 #include <unistd.h>
+#include <utility>
 
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/lmdb/dictionary_file.hpp"
@@ -30,9 +31,9 @@ class Compression : public testing::Test {
     store_.reset();
     std::filesystem::remove_all(folder_);
   }
-  void reopen() {
+  void reopen(const LmdbOptions& options = {.transaction_bytes = 512 << 10}) {
     store_.reset();
-    store_ = std::move(*LmdbStore::open(folder_, ShardId{1}, {.transaction_bytes = 512 << 10}));
+    store_ = std::move(*LmdbStore::open(folder_, ShardId{1}, options));
   }
 
   std::string text(std::size_t size) {
@@ -133,20 +134,23 @@ TEST_F(Compression, ACheckpointCompressesAndReadersSeePlainValuesOfAnySize) {
 }
 
 TEST_F(Compression, SmallCheckpointsAddUpToADictionary) {
-  for (int keys = 100; keys <= 2000 && !spare(); keys += 100)
+  for (int keys = 100; keys <= 2000; keys += 100)
     write(
         keys, [&] { return text(600); }, keys / 100);
   for (int step = 3; step < 9; ++step)
     write(
         2000, [&] { return text(300); }, step);
+  EXPECT_FALSE(spare()->is_blank());
   EXPECT_GT(sizes().saved, 0U);
   expect_model();
 }
 
 TEST_F(Compression, RandomValuesTrainNoDictionaryButLaterTextDoes) {
   write(1000, [&] { return noise(600); });
-  EXPECT_EQ(survey().dictionary, "");
+  EXPECT_TRUE(spare()->is_blank());
+  EXPECT_EQ(sizes().saved, 0U);
   fill();
+  EXPECT_FALSE(spare()->is_blank());
   EXPECT_GT(sizes().saved, 0U);
 }
 
@@ -280,6 +284,175 @@ TEST_F(Compression, TheSecondCopyOfTheDictionaryIsRepaired) {
   std::filesystem::remove(folder_ + "/dictionary");
   reopen();
   EXPECT_TRUE(spare());
+}
+
+/// Several kinds of values in one store.
+class MixedCompression : public Compression {
+ protected:
+  /// Only a dictionary compresses it.
+  std::string profile() { return preamble_ + std::to_string(random_()); }
+  std::string hex(std::size_t size) {
+    std::string value(size, '\0');
+    for (char& digit : value) digit = "0123456789abcdef"[random_() % 16];
+    return value;
+  }
+  void add(const std::string& prefix, int count, const std::function<std::string()>& value_of) {
+    for (int i = 0; i < count; ++i)
+      added_.emplace_back(&*model_.insert_or_assign(prefix + std::to_string(i), value_of()).first);
+  }
+  /// Of what has been added since the last one.
+  void checkpoint() {
+    Memtable table;
+    ++applied_.seq.value;
+    for (const auto* one : std::exchange(added_, {})) table.set(one->first, {applied_, false, one->second});
+    table.seal();
+    ASSERT_TRUE(store_->write(table, applied_));
+  }
+  void import_model() {
+    std::vector<RecordView> chunk;
+    chunk.reserve(model_.size());
+    for (const auto& [key, value] : model_) chunk.push_back({key, applied_, value, 0});
+    ASSERT_TRUE(store_->begin_import(applied_));
+    ASSERT_TRUE(store_->import(chunk, "", applied_));
+  }
+  /// Leaves an empty store without a dictionary.
+  void clear() {
+    store_.reset();
+    std::filesystem::remove(folder_ + "/data.mdb");
+    model_.clear();
+    added_.clear();
+    reopen();
+  }
+  /// Turns compression on, and compacts.
+  void expect_estimate() {
+    const std::uint64_t estimate = store_->space()->estimate_compressed();
+    EXPECT_EQ(store_->space()->estimate_compressed(), estimate);
+    store_->set_compression(true);
+    compact();
+    const auto size = static_cast<double>(std::filesystem::file_size(folder_ + "/data.mdb"));
+    EXPECT_NEAR(static_cast<double>(estimate), size, size / 4);
+  }
+
+  std::string preamble_ = noise(290);
+  std::vector<const std::pair<const std::string, std::string>*> added_;
+};
+
+TEST_F(MixedCompression, TheOrderOfKeysDoesNotMatter) {
+  for (const char* prefix : {"a/", "r/"}) {
+    for (const std::string way : {"checkpoint", "compaction", "snapshot"}) {
+      SCOPED_TRACE(prefix + way);
+      clear();
+      add(prefix, 1000, [&] { return profile(); });
+      add("m/", 6000, [&] { return noise(300); });
+      store_->set_compression(way != "compaction");
+      way == "snapshot" ? import_model() : checkpoint();
+      if (way == "compaction") expect_estimate();
+      EXPECT_GT(sizes().saved, 1000U * 250);
+    }
+  }
+  expect_model();
+}
+
+TEST_F(MixedCompression, LargeValuesCountByTheirBytes) {
+  store_->set_compression(false);
+  add("token/", 6000, [&] { return noise(1500); });
+  add("page/", 300, [&] { return text(30'000 + random_() % 30'000); });
+  add("video/", 3, [&] { return text(500'000); });
+  checkpoint();
+  expect_estimate();
+  EXPECT_GT(sizes().saved, 300U * 30'000);
+  expect_estimate();
+  expect_model();
+}
+
+TEST_F(MixedCompression, AFewLeavesWithLargeValuesTrainTheDictionary) {
+  store_->set_compression(false);
+  preamble_ = noise(7000);
+  add("a/", 3000, [&] { return noise(1500); });
+  add("m/", 200, [&] { return profile(); });
+  add("z/", 3000, [&] { return noise(1500); });
+  checkpoint();
+  expect_estimate();
+  EXPECT_GT(sizes().saved, 200U * 6000);
+}
+
+TEST_F(MixedCompression, TheEstimateIgnoresDeletedValues) {
+  store_->set_compression(false);
+  write(300, [&] { return text(20'000); });
+  add("photo/", 100, [&] { return noise(20'000); });
+  checkpoint();
+  write(300, [] { return ""; });
+  expect_estimate();
+}
+
+TEST_F(MixedCompression, AValueThatShrinksByItselfNeedsNoTraining) {
+  add("token/", 3000, [&] { return noise(600); });
+  add("rare", 1, [&] { return text(1500); });
+  checkpoint();
+  const std::uint64_t saved = sizes().saved;
+  EXPECT_GT(saved, 1000U);
+  compact();
+  EXPECT_TRUE(spare()->is_blank());
+  EXPECT_EQ(sizes().saved, saved);
+  expect_model();
+
+  add("user/", 8000, [&] { return profile(); });
+  checkpoint();
+  EXPECT_GT(sizes().saved, 8000U * 250);
+  EXPECT_EQ(spare()->bytes(), survey().dictionary);
+  expect_model();
+  reopen();
+  expect_model();
+}
+
+TEST_F(MixedCompression, ADictionaryOfOtherValuesDoesNoHarm) {
+  fill();
+  lmdb::RecordEncoder trained(false, spare().get());
+  lmdb::RecordEncoder blank(false, lmdb::Dictionary::blank().get());
+  for (const std::size_t size : {200U, 500U, 1000U}) {
+    std::string value = hex(size);
+    for (char& digit : value) digit = static_cast<char>(digit ^ 0x80);
+    const RecordView record{"key", applied_, value, 0};
+    EXPECT_EQ(blank.encode(record).plain_bytes, size);
+    EXPECT_LE(trained.encode(record).size(), blank.encode(record).size());
+    add("other/" + std::to_string(size), 1, [&] { return value; });
+  }
+  checkpoint();
+  expect_model();
+}
+
+TEST_F(MixedCompression, AnUnknownPageFormatIsSampledToo) {
+  reopen({.library = lmdb_layout::Library{1, 0}});
+  add("a/", 8000, [&] { return noise(600); });
+  add("r/", 8000, [&] { return profile(); });
+  add("s/", 100, [&] { return text(20'000); });
+  checkpoint();
+  expect_estimate();
+  EXPECT_GT(sizes().saved, 8000U * 250);
+}
+
+TEST_F(MixedCompression, DamagedPagesDoNotCrashTheSampling) {
+  add("a/", 500, [&] { return text(200); });
+  add("b/", 10, [&] { return hex(9000); });
+  checkpoint();
+  store_->set_compression(false);
+  add("c/", 10, [&] { return text(5000); });
+  checkpoint();
+  const std::string sound = contents("/data.mdb");
+  const auto page_bytes = static_cast<std::size_t>(getpagesize());
+  const auto overwrite = [&](const std::string& bytes) { std::fstream(folder_ + "/data.mdb") << bytes; };
+  for (std::size_t round = 0; round < 200; ++round) {
+    std::string damaged = sound;
+    for (std::size_t page = 2 * page_bytes; page < sound.size(); page += page_bytes) {
+      // Headers and offsets are at the start of a page, and a branch's nodes at its end.
+      const std::size_t at = random_() % (round % 3 == 0 ? page_bytes : 64);
+      damaged[page + (round % 3 == 1 ? page_bytes - 1 - at : at)] = static_cast<char>(random_());
+    }
+    overwrite(damaged);
+    EXPECT_GT(store_->space()->estimate_compressed(), 0U);
+  }
+  overwrite(sound);
+  expect_model();
 }
 
 }  // namespace
