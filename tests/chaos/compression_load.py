@@ -1,4 +1,4 @@
-"""A user who overwrites values that compress, while an operator turns compression on and off, and compacts."""
+"""A user who overwrites values that compress and others that do not, while an operator turns compression on and off, and compacts."""
 
 import itertools
 import random
@@ -8,11 +8,14 @@ import distrikv
 from clients import CODES, TIMEOUT_S, TRANSIENT, Hosts, attempt, curl, until_done
 from commands import Commands
 from nodes import PATIENCE_S, eventually
-from orders import SAVED_METRIC, order
+from orders import SAVED_METRIC, order, token
 
 ORDERS = "orders/"
 # The keys with the tag give one shard enough values for a dictionary, however the slots are spread.
-KEYS = [f"{ORDERS}{tag}{number}" for tag, count in (("{tag}", 200), ("", 600)) for number in range(count)]
+JSON_KEYS = [f"{ORDERS}{tag}{number}" for tag, count in (("{tag}", 200), ("", 600)) for number in range(count)]
+# Tokens do not compress, and sort first. Digests compress best without the dictionary, and sort last.
+TOKENS, DIGESTS = f"{ORDERS}-token/", f"{ORDERS}~digest/"
+KEYS = JSON_KEYS + [f"{prefix}{number}" for prefix, count in ((TOKENS, 600), (DIGESTS, 100)) for number in range(count)]
 SIZES = (100, 300, 1000, 3000, 6000)
 # The last two are replicated in pieces.
 LARGE_SIZES = {f"{ORDERS}large/{size}": size for size in (65_536, 540_000, 800_000)}
@@ -22,6 +25,10 @@ BATCH, PAUSE_S, LARGE_PAUSE_S, SWITCH_PAUSE_S = 8, 0.2, 1.5, 2
 
 def value_of(key: str, serial: int) -> bytes:
     """It begins with its serial number."""
+    if key.startswith(TOKENS):
+        return f"{serial} {token(f'{key} {serial}')}".encode()
+    if key.startswith(DIGESTS):
+        return f"{serial} {random.Random(f'{key} {serial}').randbytes(250).hex().upper()}".encode()
     return f"{serial} {order(f'{key} {serial}', LARGE_SIZES.get(key) or SIZES[serial % len(SIZES)])}"[:LARGE_SIZES.get(key)].encode()
 
 
@@ -110,7 +117,8 @@ class CompressionLoad:
         """After stop(), on a healed cluster. Leaves the values compressed."""
         self._succeed("compression on")
         self._succeed("compact")
-        saved_bytes = eventually(self._saved_bytes, "some records are compressed")
+        least_bytes = sum(len(value_of(key, self._acknowledged[key])) for key in JSON_KEYS) // 2
+        saved_bytes = eventually(lambda: saved if (saved := self._saved_bytes()) > least_bytes else 0, "the JSON values are compressed")
         self._journal.results.append(f"compression saved up to {max(self._savings) >> 10} KiB under faults, and {saved_bytes >> 10} KiB in the end")
         with distrikv.Client([f"{host}:7001" for host in self._hosts()], PATIENCE_S) as client:
             found = until_done(lambda: {item.key.decode(): item.value for item in client.scan(ORDERS)})
