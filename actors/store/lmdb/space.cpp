@@ -231,13 +231,18 @@ Result<void> Space::release_free_pages() {
 Result<bool> Space::repack() { return is_name_unsynced_ || rewrite_ || import_ ? false : repacker_.step(); }
 
 /// LMDB keeps the memory of dirty pages until the environment is closed. The reader must not wait for that,
-/// so it moves to a second environment on the same file. LMDB allows this only with another lock file.
+/// so it moves to a second environment on the same file.
+///
+/// lmdb.h forbids opening a file twice in a process, because of the lock file: the second open would reset
+/// its table of readers, and a close would drop the process's locks on it. So the second environment gets a
+/// new lock file. Neither then knows the other's readers, which is safe because nothing is written while both
+/// are open: this is the only writer's thread, and the data folder's lock keeps other processes out.
 void Space::release_memory() {
   const std::uint64_t allocated = data_file_bytes(env_.folder());
   if (std::min<std::uint64_t>(most_dirty_bytes_, allocated) <= kKeptDirtyBytes || rewrite_ || import_ ||
       env_.get() == nullptr || env_.room() < kLeastRoomForClients || !env_.refresh())
     return;
-  ::unlink((env_.folder() + "/lock.mdb").c_str());
+  if (::unlink((env_.folder() + "/lock.mdb").c_str()) != 0 && errno != ENOENT) return;
   {
     Environment other(env_.folder(), options_.library, options_.min_map_bytes,
                       [](MDB_txn*) { return Result<void>{}; });

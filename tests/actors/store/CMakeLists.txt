@@ -4,6 +4,6 @@ dkv_test(store_test LABEL unit
   USES dkv_store dkv_runtime dkv_sim_base rapidcheck PkgConfig::lmdb)
 # A program of its own: it stands between LMDB and libc.
 dkv_test(lmdb_crash_test LABEL unit SOURCES lmdb_crash_test.cpp USES dkv_store dkv_runtime ${CMAKE_DL_LIBS})
-# Also one of its own: it replaces libc's statvfs and fsync.
+# Also one of its own: it replaces libc's statvfs, fsync and unlink.
 dkv_test(low_disk_test LABEL unit SOURCES low_disk_test.cpp USES dkv_store dkv_runtime)
 dkv_test(damage_test LABEL unit SOURCES damage_test.cpp USES dkv_store dkv_runtime PkgConfig::xxhash)

@@ -1,6 +1,7 @@
 // An LMDB store on a disk that reports little free space.
 #include <cerrno>
 #include <cstdlib>
+#include <fcntl.h>
 #include <filesystem>
 #include <fstream>
 #include <gtest/gtest.h>
@@ -10,9 +11,11 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <thread>
+#include <unistd.h>
 #include <utility>
 #include <vector>
 
+#include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/checkpoint_turn.hpp"
 #include "actors/store/disk_budget.hpp"
@@ -25,6 +28,7 @@ constexpr fsblkcnt_t kAmpleMib = 1000;
 constexpr fsblkcnt_t kReserveMib = 64;
 fsblkcnt_t free_mib = kAmpleMib;
 bool next_sync_fails = false;
+bool next_unlink_fails = false;
 }  // namespace
 
 extern "C" {
@@ -41,6 +45,11 @@ int fdatasync(int) { return 0; }
 int fsync(int) {
   errno = EIO;
   return std::exchange(next_sync_fails, false) ? -1 : 0;
+}
+
+int unlink(const char* path) noexcept {
+  errno = EIO;
+  return std::exchange(next_unlink_fails, false) ? -1 : unlinkat(AT_FDCWD, path, 0);
 }
 
 }  // extern "C"
@@ -265,6 +274,24 @@ TEST(CheckpointTurn, WaitsOnlyIfBothDoNotFit) {
   has_ended = true;
   slow.reset();
   large.join();
+}
+
+TEST_F(LowDisk, ReleasingMemoryNeverOpensALockFileTwice) {
+  // Each check drops the lock, and only a new lock file brings it back.
+  for (const bool fails : {true, false}) {
+    ASSERT_TRUE(write(60, 1, 100'000).has_value());
+    next_unlink_fails = fails;
+    store_->space()->release_memory();
+    EXPECT_FALSE(next_unlink_fails);
+    // Closing one of two descriptors would have dropped LMDB's lock.
+    const Descriptor file(::open((folder_ + "/lock.mdb").c_str(), O_RDWR | O_CLOEXEC));
+    struct flock wanted {};
+    wanted.l_type = F_WRLCK;
+    wanted.l_len = 1;
+    ASSERT_EQ(::fcntl(file.get(), F_OFD_GETLK, &wanted), 0);
+    EXPECT_EQ(wanted.l_type, F_RDLCK) << fails;
+    expect_model();
+  }
 }
 
 }  // namespace
