@@ -1,6 +1,7 @@
 // `distrikv`: the command-line client of a cluster.
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/parser.hpp"
+#include "gateway/cli/wait.hpp"
 #include "gateway/program/first_process.hpp"
 #include "gateway/program/standard_streams.hpp"
 
@@ -8,6 +9,7 @@ int main(int argc, char** argv) {
   using namespace dkv::cli;
   dkv::keep_standard_streams();
   dkv::end_on_signals_as_first_process();
+  Wait::show_awaited_nodes();
   Commands commands;  // command_index.cpp orders them for --help
   add_key_commands(commands);
   add_range_commands(commands);

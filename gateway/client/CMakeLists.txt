@@ -1,6 +1,6 @@
 dkv_library(dkv_client
   SOURCES transport.cpp # first: see the includes of http_connection.cpp
-          batch.cpp batch_table.cpp client.cpp cluster.cpp credentials_source.cpp dialer.cpp dispatcher.cpp first_contact.cpp flight_table.cpp
+          awaiting.cpp batch.cpp batch_table.cpp client.cpp cluster.cpp credentials_source.cpp dialer.cpp dispatcher.cpp first_contact.cpp flight_table.cpp
           guard_queue.cpp http_connection.cpp http_reply.cpp http_requester.cpp pending_batches.cpp questions.cpp recovery.cpp reply_handler.cpp retry_queue.cpp
           route_table.cpp scan_round.cpp sender.cpp topology_source.cpp transaction.cpp watch.cpp watch_nodes.cpp
           lease.cpp lease_state.cpp renewer.cpp wait.cpp waiting_node.cpp

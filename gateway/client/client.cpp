@@ -211,7 +211,7 @@ Result<void> Client::wait_any(std::chrono::milliseconds timeout, Completion& com
     if (!is_first && Clock::now() >= until) {
       return Error{Errc::unavailable, "no batch finished within the timeout"};
     }
-    dispatcher().turn(until);
+    dispatcher().await_any(until);
   }
 }
 

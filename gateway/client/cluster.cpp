@@ -68,6 +68,28 @@ Error Cluster::obstacle(Peer peer) const {
   return {blames_login ? Errc::unauthenticated : Errc::unavailable, transport_.obstacle(peer)};
 }
 
+std::string Cluster::name_nodes(const std::vector<Peer>& peers) const {
+  constexpr std::size_t kMostNamed = 3;
+  const RouteTable* routes = topology_.routes();
+  std::string text;
+  for (std::size_t i = 0; i < peers.size(); ++i) {
+    if (i == kMostNamed) return text + " and " + std::to_string(peers.size() - i) + " more";
+    text += i == 0 ? (peers.size() == 1 ? "node " : "nodes ") : i + 1 == peers.size() ? " and " : ", ";
+    std::string name = transport_.endpoint(peers[i]);
+    for (std::size_t n = 0; routes != nullptr && n < routes->nodes().size(); ++n) {
+      if (routes->nodes()[n] == peers[i]) name = routes->topology()->nodes[n].name;
+    }
+    text += name;
+  }
+  return text;
+}
+
+std::string Cluster::name_shard(ShardId shard) const {
+  const Topology& topology = *topology_.routes()->topology();
+  const ShardInfo* info = topology.find_shard(shard);
+  return info == nullptr ? "" : "shard " + info->name + " on node " + topology.find_node(info->primary)->name;
+}
+
 Error Cluster::topology_problem() const {
   for (const Peer seed : topology_.seeds()) {
     if (transport_.is_refusing(seed)) return obstacle(seed);

@@ -47,6 +47,10 @@ class Cluster {
   Error on_error(Peer peer, const Error& error);
   /// Why messages to the peer have not left.
   Error obstacle(Peer peer) const;
+  /// "node a", "nodes a, b and 3 more". A node that the topology lacks is named by its endpoint.
+  std::string name_nodes(const std::vector<Peer>& peers) const;
+  /// "shard s1 on node a". Requires a topology.
+  std::string name_shard(ShardId shard) const;
   /// Why there is no topology yet.
   Error topology_problem() const;
   /// Whether a seed refuses the login, and no other is likely to answer.

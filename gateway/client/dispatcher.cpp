@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "gateway/client/awaiting.hpp"
 #include "topology/codec.hpp"
 
 namespace dkv::client {
@@ -99,8 +100,30 @@ std::optional<Time> Dispatcher::extension(Ticket ticket, Clock::duration silence
 
 std::optional<Completion> Dispatcher::wait(Ticket ticket) {
   flush();
+  const Awaiting awaiting([this, ticket] { return name_awaited(batches_.find(ticket)); });
   while (is_pending(ticket)) turn(Time::max());
   return batches_.take(ticket);
+}
+
+void Dispatcher::await_any(Time until) {
+  Awaiting awaiting([this] { return name_awaited(batches_.most_urgent()); });
+  // Callers ask again and again. In a pipeline, a batch also waits for those before it.
+  if (has_pending()) awaiting.count_from(batches_.most_urgent()->began + Awaiting::kQuietTime);
+  const std::size_t completed = batches_.completed();
+  do {
+    turn(until);
+  } while (batches_.completed() == completed && has_pending() && Clock::now() < until);
+}
+
+std::string Dispatcher::name_awaited(const Batch* batch) const {
+  const RouteTable* routes = cluster_.topology().routes();
+  if (routes == nullptr) return cluster_.name_nodes(cluster_.topology().seeds());
+  if (batch == nullptr || batch->wait) return {};
+  for (std::uint32_t place = 0; place < batch->finished.size(); ++place) {
+    if (!batch->finished[place])
+      return cluster_.name_shard(routes->route_of(batch->routing_key(place, *routes->topology())).shard);
+  }
+  return {};
 }
 
 std::vector<Completion> Dispatcher::poll(Time until) {
@@ -122,6 +145,7 @@ void Dispatcher::pause(Clock::duration longest) {
 
 std::vector<Result<rpc::Reply>> Dispatcher::ask_each(std::span<Question> questions,
                                                      const Patience& patience) {
+  const Awaiting awaiting([this] { return cluster_.name_nodes(questions_.awaited()); });
   return questions_.ask_each(questions, patience, [this](Time until) { turn(until); });
 }
 
@@ -141,7 +165,7 @@ void Dispatcher::turn(Time until) {
   // Somebody may be waiting for just what a deadline has ended.
   if (batches_.completed() != completed) until = now;
   const Time wake = std::min({until, next_expiry(), retries_.next_due(), sender_.next_due(),
-                              cluster_.topology().next_ask(flights_.doubt_at())});
+                              cluster_.topology().next_ask(flights_.doubt_at()), Awaiting::report(now)});
   Transport& transport = cluster_.transport();
   receive(wake, questions_.is_waiting() ? std::nullopt : flights_.only_peer());
   for (const Peer peer : transport.take_refusing()) on_refused_handshake(peer);
@@ -258,6 +282,7 @@ TopologyPtr Dispatcher::topology() const {
 }
 
 Result<TopologyPtr> Dispatcher::await_topology(Time deadline) {
+  const Awaiting awaiting([this] { return name_awaited(nullptr); });
   LoginGrace grace;
   while (!topology()) {
     const Time now = Clock::now();

@@ -59,6 +59,8 @@ class Dispatcher {
   bool is_pending(Ticket ticket) { return batches_.find(ticket) != nullptr; }
   /// Waits until the batch is finished. Returns nothing for an unknown ticket.
   std::optional<Completion> wait(Ticket ticket);
+  /// The same for any batch, at most until `until`.
+  void await_any(Time until);
   /// The next one into `completion`, whose memory another batch will use. False when there is none.
   bool take_any(Completion& completion) { return batches_.take_any(completion); }
 
@@ -79,6 +81,7 @@ class Dispatcher {
   Ticket start(std::span<const Operation> operations, CallOptions how, bool atomic,
                PendingBatches::Storage storage);
   bool must_wait(std::span<const Operation> operations);
+  std::string name_awaited(const Batch* batch) const;
   Time next_expiry() const;
   void check_first_waits(Time now);
   void ask_for_topology(Time now);

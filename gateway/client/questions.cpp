@@ -61,6 +61,17 @@ bool Questions::is_waiting() const {
   return std::any_of(asked_.begin(), asked_.end(), [](const Asked& asked) { return !asked.answer; });
 }
 
+std::vector<Peer> Questions::awaited() const {
+  std::vector<Peer> peers;
+  for (const Asked& asked : asked_) {
+    const bool is_working =
+        asked.question.request.type == rpc::Type::control && !transport_.has_unsent(asked.peer);
+    if (!asked.answer && !is_working && std::ranges::count(peers, asked.peer) == 0)
+      peers.push_back(asked.peer);
+  }
+  return peers;
+}
+
 void Questions::send(Asked& asked) {
   const auto peer = transport_.peer(asked.question.endpoint);
   asked.question.request.request_id = cluster_.next_request_id();

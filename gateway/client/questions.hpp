@@ -40,6 +40,8 @@ class Questions {
   std::vector<Result<rpc::Reply>> ask_each(std::span<Question> questions, const Patience& patience,
                                            const std::function<void(Time)>& turn);
   bool is_waiting() const;
+  /// The nodes that have not answered. One that has received a control request is expected to take its time.
+  std::vector<Peer> awaited() const;
 
   /// Ignores a message that answers no open question.
   void on_reply(Peer peer, std::uint64_t id, Result<rpc::Reply> reply);

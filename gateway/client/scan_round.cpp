@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "gateway/client/awaiting.hpp"
 #include "topology/codec.hpp"
 #include "topology/token_scope.hpp"
 
@@ -30,6 +31,8 @@ bool has_same_slots(ShardId shard, const Topology& a, const Topology& b) {
 
 Result<std::vector<rpc::ScanReply>> ScanRound::run(Session& session) {
   std::vector<ShardId> missing = missing_shards();
+  const Awaiting awaiting(
+      [&] { return missing.empty() ? "" : dispatcher_.cluster().name_shard(missing.front()); });
   LoginGrace grace;
   for (std::size_t attempt = 0;; ++attempt) {
     const TopologyPtr before = dispatcher_.topology();
