@@ -7,6 +7,7 @@
 #include "topology/endpoint.hpp"
 #include "topology/members.hpp"
 #include "topology/min_in_sync.hpp"
+#include "topology/plan/choose_keeper.hpp"
 #include "topology/plan/heal_commands.hpp"
 #include "topology/plan/heal_step.hpp"
 #include "topology/plan/plan_step.hpp"
@@ -191,17 +192,6 @@ bool can_vote(const Keeper& keeper, const KeeperFolders& folders) {
   return folder != folders.end() && folder->second == keeper.incarnation;
 }
 
-/// The nodes that answer, and are neither keepers, drained nor being removed.
-std::vector<NodeId> seat_takers(const Topology& topology, const NodeSurvey& nodes) {
-  std::vector<NodeId> takers;
-  for (const NodeInfo& node : topology.nodes) {
-    if (nodes.contains(node.id) && !is_keeper(topology, node.id) && !is_drained(topology, node.id) &&
-        !contains(topology.leaving, node.id))
-      takers.push_back(node.id);
-  }
-  return takers;
-}
-
 /// Each keeper that is being removed needs a successor of its own. A dead one loses its copies first.
 Result<void> check_successor(const Topology& topology, const NodeInfo& leaving, const NodeSurvey& nodes) {
   if (!is_keeper(topology, leaving.id) || !nodes.contains(leaving.id)) return {};
@@ -297,11 +287,7 @@ Planned remove_copies(const Topology& topology, const NodeInfo& leaving, const N
 }
 
 Planned give_seat_away(const Topology& topology, const NodeInfo& leaving, const NodeSurvey& nodes) {
-  std::set<NodeId> unfit;
-  for (const auto& [node, facts] : nodes) {
-    if (facts.is_full || facts.fitness >= Fitness::sick) unfit.insert(node);
-  }
-  const auto taker = pick_apart(topology, staying_keepers(topology), seat_takers(topology, nodes), {}, unfit);
+  const auto taker = choose_keeper(topology, nodes, staying_keepers(topology));
   if (!taker)
     return refusal(leaving.name + " has no copies left, but stays a keeper, because no reachable node can " +
                    "replace it: add one, and repeat this command");
