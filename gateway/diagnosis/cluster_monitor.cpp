@@ -142,7 +142,7 @@ Result<std::string> ClusterMonitor::query(bool with_requests) {
   diagnosis.add_all(security.findings);
   add_unfinished_restore(*client_, *view, diagnosis);
   auto slowness = std::make_shared<const ClusterSlowness>(ask_for_slowness(*client_, *view, with_requests));
-  add_slow_findings(*slowness, diagnosis);
+  add_slow_findings(*view, *slowness, diagnosis);
   {
     const std::lock_guard lock(mutex_);
     slowness_ = with_requests ? std::move(slowness) : nullptr;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <set>
+#include <utility>
 
 #include "messages/compat.hpp"
 #include "topology/inner.hpp"
@@ -57,6 +58,29 @@ TopologyPtr newest_of(Client& client, const TopologyPtr& known, const std::vecto
   return told ? *told : known;
 }
 
+std::vector<Result<NodeStatus>> ask_in_detail(Observer& client, const std::vector<std::string>& endpoints,
+                                              StatusDetail detail) {
+  return detail == StatusDetail::usage ? client.status_with_usage(endpoints)
+                                       : client.status_with_disk(endpoints);
+}
+
+/// The answers that came before the wait for a silent node are out of date, and their nodes may have died since.
+void refresh_answers(Observer& client, const std::vector<std::string>& endpoints, StatusDetail detail,
+                     std::vector<Result<NodeStatus>>& statuses) {
+  for (std::size_t asked = statuses.size();;) {
+    std::vector<std::string> answering;
+    for (std::size_t i = 0; i < statuses.size(); ++i) {
+      if (statuses[i]) answering.push_back(endpoints[i]);
+    }
+    if (std::exchange(asked, answering.size()) == answering.size()) return;
+    auto fresh = ask_in_detail(client, answering, detail);
+    auto next = fresh.begin();
+    for (Result<NodeStatus>& status : statuses) {
+      if (status) status = std::move(*next++);
+    }
+  }
+}
+
 /// Asks all nodes but those in `silent`, whose timeout has been waited for already. Adds to `silent`, which
 /// is keyed by rpc address. `endpoints` gets the address at which each node was asked last.
 std::vector<Result<NodeStatus>> ask_for_statuses(Observer& client, const std::vector<NodeInfo>& nodes,
@@ -66,9 +90,9 @@ std::vector<Result<NodeStatus>> ask_for_statuses(Observer& client, const std::ve
   std::erase_if(asked, [&](const NodeInfo& node) { return silent.contains(node.rpc); });
   endpoints.resize(asked.size());
   std::ranges::transform(asked, endpoints.begin(), &NodeInfo::rpc);
-  auto statuses = detail == StatusDetail::usage ? client.status_with_usage(endpoints)
-                                                : client.status_with_disk(endpoints);
+  auto statuses = ask_in_detail(client, endpoints, detail);
   client.try_detours(asked, endpoints, statuses);
+  refresh_answers(client, endpoints, detail, statuses);
   for (std::size_t i = 0; i < nodes.size(); ++i) {
     if (!silent.contains(nodes[i].rpc)) continue;
     endpoints.insert(endpoints.begin() + static_cast<std::ptrdiff_t>(i), nodes[i].rpc);
@@ -97,6 +121,10 @@ Result<ClusterIdentity> Observer::identity_at(const std::string& endpoint) const
   const auto reported = client_of(endpoint).reported_topology_of(endpoint);
   if (!reported) return reported.error();
   return reported->identity();
+}
+
+bool Observer::answers_anew(const std::string& endpoint) const {
+  return Client(options_).status(endpoint).has_value();
 }
 
 std::vector<NodeInfo> Observer::nodes_of(const Topology& topology) const {
@@ -151,6 +179,25 @@ std::string list_shards(const std::vector<std::string>& names) {
   return (names.size() == 1 ? "shard " : "shards ") + list(names);
 }
 
+std::string list_briefly(std::vector<std::string> names) {
+  constexpr std::size_t kAlwaysListed = 4;
+  constexpr std::size_t kMostListed = 6;
+  constexpr std::size_t kMostListedBytes = 48;
+  if (names.size() <= kAlwaysListed) return list(names);
+  std::size_t count = 0;
+  for (std::size_t bytes = 0; count < std::min(names.size(), kMostListed) && bytes < kMostListedBytes; ++count)
+    bytes += names[count].size();
+  if (const std::size_t rest = names.size() - count; rest > 1) {
+    names.resize(count);
+    names.push_back(std::to_string(rest) + " more");
+  }
+  return list(names);
+}
+
+std::string name_shards(const std::vector<std::string>& names) {
+  return (names.size() == 1 ? "shard " : "shards ") + list_briefly(names);
+}
+
 std::string duties_of(const Topology& topology, NodeId node) {
   std::map<std::string, std::vector<std::string>> shards;  // by role
   for (const ShardInfo& shard : topology.shards) {
@@ -158,7 +205,7 @@ std::string duties_of(const Topology& topology, NodeId node) {
   }
   std::string duties;
   for (const auto& [role, names] : shards)
-    duties += (duties.empty() ? "" : " and ") + role + " of " + list_shards(names);
+    duties += (duties.empty() ? "" : " and ") + role + " of " + name_shards(names);
   return duties;
 }
 
@@ -221,14 +268,6 @@ std::vector<std::string> ClusterView::silent_nodes() const {
   std::vector<std::string> names;
   for (const Answer& answer : answers) {
     if (!answer.status) names.push_back(answer.node->name);
-  }
-  return names;
-}
-
-std::vector<std::string> ClusterView::available_nodes() const {
-  std::vector<std::string> names;
-  for (const Answer& answer : answers) {
-    if (answer.status && !contains(topology->leaving, answer.node->id)) names.push_back(answer.node->name);
   }
   return names;
 }

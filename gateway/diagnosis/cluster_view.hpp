@@ -22,6 +22,8 @@ class Observer : public Client {
   Result<Topology> any_topology_of(const std::string& endpoint) const;
   /// The identity of that cluster. Errors: as any_topology_of().
   Result<ClusterIdentity> identity_at(const std::string& endpoint) const;
+  /// Whether the node answers on a new connection.
+  bool answers_anew(const std::string& endpoint) const;
   /// The nodes, with the addresses at which this client reaches them.
   std::vector<NodeInfo> nodes_of(const Topology& topology) const;
   /// From now on, look_at_cluster() also looks for silent nodes at the seeds, and at their addresses for
@@ -64,9 +66,7 @@ struct ClusterView {
   bool takes_writes(ShardId shard) const;
   std::size_t slots_of(ShardId shard) const;
   std::vector<std::string> silent_nodes() const;
-  /// The nodes that answer and are not being removed.
-  std::vector<std::string> available_nodes() const;
-  /// Those of them that are not drained either, and so may get a copy or a primary.
+  /// The nodes that answer and are neither drained nor being removed, and so may get a copy or a primary.
   std::vector<NodeId> willing_nodes() const;
   /// The keepers that no node reaches.
   std::vector<std::string> missing_keepers() const;
@@ -84,6 +84,12 @@ std::string list(const std::vector<std::string>& names);
 
 /// "shard a", "shards a and b".
 std::string list_shards(const std::vector<std::string>& names);
+
+/// As list(), but a long one ends in "and 52 more".
+std::string list_briefly(std::vector<std::string> names);
+
+/// As list_shards(), with list_briefly().
+std::string name_shards(const std::vector<std::string>& names);
 
 /// "primary of shard delhi and replica of shard mumbai"; empty for a node without a shard.
 std::string duties_of(const Topology& topology, NodeId node);
@@ -108,7 +114,8 @@ Result<void> check_admitted(const std::vector<Result<NodeStatus>>& statuses);
 
 enum class StatusDetail : std::uint8_t { basic, usage };
 
-/// Asks every node, all at once. Errors: unavailable when none tells a topology; those of check_admitted().
+/// Asks every node, all at once. After a wait for a silent node, it asks the others again. Errors: unavailable
+/// when none tells a topology; those of check_admitted().
 Result<ClusterView> look_at_cluster(Observer& client, StatusDetail detail = StatusDetail::basic);
 
 }  // namespace dkv

@@ -7,6 +7,7 @@
 #include <tuple>
 
 #include "gateway/diagnosis/damage_findings.hpp"
+#include "gateway/diagnosis/down_nodes.hpp"
 #include "gateway/diagnosis/fill_progress.hpp"
 #include "gateway/diagnosis/tolerance.hpp"
 #include "gateway/diagnosis/wire_problems.hpp"
@@ -39,7 +40,8 @@ std::optional<CopySymptom> own_symptom(const std::string& node, const MemberStat
     finding.code = FindingCode::disk_full;
     finding.impact = {"Reads and deletes continue."};
     finding.automatic = {"Writes resume when there is free space."};
-    finding.actions.push_back({"To see which prefixes use the space, run:", "distrikv usage"});
+    finding.actions.push_back(
+        {"To see which prefixes use the space, run:", AdvisedCommand::for_cluster({"usage"})});
     if (!copy.is_volatile)
       finding.actions.push_back({.text = "Free disk space or delete keys.", .risk = Risk::lasting});
   } else if (problem.empty() && fill && fill->is_snapshot) {
@@ -83,7 +85,26 @@ std::optional<CopySymptom> replica_symptom(const ClusterView& view, const ShardI
   return CopySymptom{"",
                      {.code = FindingCode::replica_behind,
                       .what = ": the replica on " + node + " is not in sync yet, so it cannot take over.",
-                      .automatic = {"It joins the in-sync set once it has caught up."}}};
+                      .automatic = {"It joins the in-sync set once it has caught up."},
+                      .cause = view.has_register_majority() ? std::nullopt : std::optional(Cause::outage())}};
+}
+
+/// The outage, if the copy only waits for the keepers or for a node that is down.
+std::optional<Cause> cause_of_waiting(const ClusterView& view, const ShardInfo* shard,
+                                      const MemberStatus& copy) {
+  const compat::State state = compat::state_of(copy);
+  const bool waits = copy.problem.empty()
+                         ? state != compat::State::failed && state != compat::State::read_only
+                         : state == compat::State::starting || state == compat::State::comparing ||
+                               copy.state == "no_lease" || copy.state == "primary_silent";
+  if (!waits) return {};
+  if (!view.has_register_majority()) return Cause::outage();
+  return shard != nullptr && view.server_of(shard->id) == nullptr ? outage_of(view, *shard) : std::nullopt;
+}
+
+/// What a primary says of a sick replica. Empty if nothing.
+std::string reason_against(const MemberStatus& primary, const std::string& node) {
+  return problem_of(primary).replicas[node];
 }
 
 bool has_bad_link(const Diagnosis& diagnosis, const std::string& node) {
@@ -131,7 +152,7 @@ enum class ShardService : std::uint8_t { none, reads, writes };
 
 std::string describe_service(ShardService service, std::size_t in_sync, std::size_t wanted,
                              const std::vector<std::string>& names) {
-  const std::string shards = as_sentence(list_shards(names));
+  const std::string shards = as_sentence(name_shards(names));
   const bool is_one = names.size() == 1;
   if (service == ShardService::none) return shards + (is_one ? " is" : " are") + " not served.";
   if (service == ShardService::reads) return shards + (is_one ? " refuses" : " refuse") + " writes.";
@@ -151,13 +172,21 @@ Findings exclusion_symptoms(const ClusterView& view, const std::string& node, co
   for (const ShardInfo& shard : view.topology->shards) {
     const MemberStatus* primary = view.member(shard.primary, shard.id);
     if (primary != nullptr && !has_bad_link(diagnosis, view.name_of(shard.primary)))
-      reasons.insert(problem_of(*primary).replicas[node]);
+      reasons.insert(reason_against(*primary, node));
   }
   Findings symptoms;
   for (const std::string& reason : reasons) {
-    if (!reason.empty()) symptoms.push_back(finding_from(FindingCode::replica_sick, reason + "."));
+    if (reason.empty()) continue;
+    symptoms.push_back(blames_speed(reason) ? slow_replica_symptom(node)
+                                            : finding_from(FindingCode::replica_sick, reason + "."));
   }
   return symptoms;
+}
+
+Finding slow_replica_symptom(const std::string& node) {
+  return {.code = FindingCode::replica_sick,
+          .what = "node " + node + " has been slow or silent.",
+          .actions = {{"If this lasts, check its disk and its network."}}};
 }
 
 Findings copy_symptoms(const ClusterView& view, const Answer& answer, const Diagnosis& diagnosis) {
@@ -177,6 +206,7 @@ Findings copy_symptoms(const ClusterView& view, const Answer& answer, const Diag
     auto own = own_symptom(node.name, copy, fill);
     if (own && problem_of(copy).cannot_set_aside && can_start_empty(view, node.id))
       own->finding.actions.push_back(empty_start_remedy(node.name));
+    if (own) own->finding.cause = cause_of_waiting(view, shard, copy);
     add(own, copy.shard_name);
     if (shard != nullptr) add(replica_symptom(view, *shard, node.name, copy), shard->name);
   }
@@ -191,16 +221,18 @@ Findings copy_symptoms(const ClusterView& view, const Answer& answer, const Diag
   }
   Findings symptoms;
   for (auto& [symptom, shards] : groups) {
-    symptom.finding.what.insert(0, symptom.before + list_shards(shards));
+    symptom.finding.what.insert(0, symptom.before + name_shards(shards));
     symptoms.push_back(std::move(symptom.finding));
   }
   return symptoms;
 }
 
-std::vector<std::string> impact_on_shards(const ClusterView& view, NodeId node) {
+std::vector<std::string> impact_on_shards(const ClusterView& view,
+                                          const std::vector<const ShardInfo*>& shards) {
   std::map<std::tuple<ShardService, std::size_t, std::size_t>, std::vector<std::string>> groups;
-  for (const ShardInfo& shard : view.topology->shards) {
-    if (!is_member(shard, node) || lacks_repair_source(view, shard)) continue;
+  for (const ShardInfo* one : shards) {
+    const ShardInfo& shard = *one;
+    if (lacks_repair_source(view, shard)) continue;
     if (view.takes_writes(shard.id)) {
       const std::size_t wanted = 1 + shard.replicas.size() - shard.stand_ins.size();
       const std::size_t in_sync = std::min(wanted, tolerance_of(view, shard).data + 1);
@@ -211,11 +243,29 @@ std::vector<std::string> impact_on_shards(const ClusterView& view, NodeId node) 
     }
   }
   std::vector<std::string> impact;
-  for (const auto& [state, shards] : groups) {
+  for (const auto& [state, names] : groups) {
     const auto [service, in_sync, wanted] = state;
-    impact.push_back(describe_service(service, in_sync, wanted, shards));
+    impact.push_back(describe_service(service, in_sync, wanted, names));
   }
-  if (duties_of(*view.topology, node).empty()) impact.emplace_back("It holds no copy of any shard.");
+  return impact;
+}
+
+std::vector<std::string> impact_of_node(const ClusterView& view, NodeId node) {
+  const std::string& name = view.name_of(node);
+  std::vector<const ShardInfo*> shards;
+  std::vector<std::string> left_out;
+  for (const ShardInfo& shard : view.topology->shards) {
+    if (!is_member(shard, node)) continue;
+    shards.push_back(&shard);
+    if (view.answers_at(node) && view.takes_writes(shard.id) &&
+        blames_speed(reason_against(*serving_copy(view, shard), name)))
+      left_out.push_back(shard.name);
+  }
+  if (shards.empty()) return {"It holds no copy of any shard."};
+  std::vector<std::string> impact = impact_on_shards(view, shards);
+  if (!left_out.empty())
+    impact.push_back("Writes to " + name_shards(left_out) + " do not wait for " + name +
+                     " until it keeps pace.");
   return impact;
 }
 

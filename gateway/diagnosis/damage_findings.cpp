@@ -99,10 +99,11 @@ Finding manual_repair(const ClusterView& view, const ShardInfo& shard, const Rep
   const std::string& other = sources.newest_behind->name;
   const NodeInfo* server = view.server_of(shard.id);
   finding.details = {"The copy on " + other + " has no known damage, but is not in sync."};
-  actions.push_back({.text = "To use the copy on " + other + " instead and lose the writes that it lacks, " +
-                             (server == nullptr ? "" : "stop " + server->name + " and ") + "run:",
-                     .command = "distrikv promote " + shard.name + " --to " + other + " --force",
-                     .risk = Risk::data_loss});
+  actions.push_back(
+      {.text = "To use the copy on " + other + " instead and lose the writes that it lacks, " +
+               (server == nullptr ? "" : "stop " + server->name + " and ") + "run:",
+       .command = AdvisedCommand::for_cluster({"promote", shard.name, "--to", other, "--force"}),
+       .risk = Risk::data_loss});
   return finding;
 }
 

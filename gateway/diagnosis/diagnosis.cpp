@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "gateway/diagnosis/damage_findings.hpp"
+#include "gateway/diagnosis/down_nodes.hpp"
 #include "gateway/diagnosis/keeper_findings.hpp"
 #include "gateway/diagnosis/moves.hpp"
+#include "gateway/diagnosis/node_choice.hpp"
 #include "gateway/diagnosis/node_findings.hpp"
 #include "gateway/diagnosis/outage_findings.hpp"
 #include "gateway/diagnosis/primary_spread.hpp"
@@ -17,6 +19,7 @@
 #include "messages/size_text.hpp"
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
+#include "topology/plan/choose_keeper.hpp"
 
 namespace dkv {
 
@@ -51,22 +54,22 @@ Finding zero_weight_notice(const ClusterView& view, const ShardInfo& shard) {
   const SlotMap& goal = view.topology->goal;
   // The topology does not record the weight that the shard had, or was to get.
   constexpr const char* kWeightNote = "with weight 1, unless you add --weight N";
-  const std::string remove = "distrikv shard remove " + shard.name;
-  std::string add = "distrikv shard add " + shard.name + " " + view.name_of(shard.primary);
+  const auto remove = AdvisedCommand::for_cluster({"shard", "remove", shard.name});
+  AdvisedCommand::Words add{"shard", "add", shard.name, view.name_of(shard.primary)};
   Finding finding{FindingCode::shard_changing, {.shard = shard.name}, "Shard " + shard.name};
   if (slots == 0) {
-    for (const NodeId replica : shard.replicas) add += " " + view.name_of(replica);
-    if (shard.store == StoreKind::memory) add += " --volatile";
+    for (const NodeId replica : shard.replicas) add.push_back(view.name_of(replica));
+    if (shard.store == StoreKind::memory) add.emplace_back("--volatile");
     finding.what += " has no slots: it is being added or removed.";
     finding.actions = {{"If its removal was interrupted, run:", remove},
-                       {"If its addition was interrupted, run:", add, kWeightNote}};
+                       {"If its addition was interrupted, run:", AdvisedCommand::for_cluster(add), kWeightNote}};
   } else if (std::find(goal.begin(), goal.end(), shard.id) == goal.end()) {
     finding.what += " is being removed and still has " + std::to_string(slots) + " slots.";
     finding.actions.push_back({"To finish, run:", remove});
   } else {
     finding.what += " was being removed and still has " + std::to_string(slots) + " slots: migration was stopped.";
-    finding.actions = {{.text = "To continue, run:", .command = "distrikv rebalance"},
-                       {"To keep the shard, run:", add, kWeightNote}};
+    finding.actions = {{.text = "To continue, run:", .command = AdvisedCommand::for_cluster({"rebalance"})},
+                       {"To keep the shard, run:", AdvisedCommand::for_cluster(add), kWeightNote}};
   }
   return finding;
 }
@@ -75,15 +78,22 @@ Finding zero_weight_notice(const ClusterView& view, const ShardInfo& shard) {
 void add_keeper_notice(const ClusterView& view, Diagnosis& diagnosis) {
   const Topology& topology = *view.topology;
   if (topology.keepers.size() > 1 || !has_register_restarted(topology)) return;
-  const std::string& keeper = view.name_of(topology.keepers.front().node);
-  std::vector<std::string> others = view.available_nodes();
-  if (std::erase(others, keeper) == 0 || others.size() < 2) return;
+  std::vector<NodeId> keepers{topology.keepers.front().node};
+  const NodeSurvey nodes = survey_of(view);
+  if (!nodes.contains(keepers.front())) return;
+  const std::string& keeper = view.name_of(keepers.front());
+  AdvisedCommand::Words command{"node", "keepers", keeper};
+  while (keepers.size() < 3) {
+    const auto next = choose_keeper(topology, nodes, keepers);
+    if (!next) return;
+    keepers.push_back(*next);
+    command.push_back(view.name_of(*next));
+  }
   diagnosis.add({.code = FindingCode::single_keeper,
                  .subject = {keeper},
                  .what = keeper + " is the only keeper.",
                  .impact = {"No failover is possible while it is down."},
-                 .actions = {{"To have three, run:",
-                              "distrikv node keepers " + keeper + " " + others[0] + " " + others[1]}}});
+                 .actions = {{"To have three, run:", AdvisedCommand::for_cluster(command)}}});
 }
 
 /// These often pass by themselves.
@@ -110,7 +120,7 @@ void add_capacity_notices(const Answer& node, Diagnosis& diagnosis) {
                    .what = "Shard " + member.shard_name + " on " + name + " has " +
                            format_size(usage.allocated_bytes - usage.live_bytes) + " of unused disk space.",
                    .actions = {{"To free it now, run:",
-                                "distrikv compact --shard " + member.shard_name + " --on " + name}}});
+                                AdvisedCommand::for_cluster({"compact", "--shard", member.shard_name, "--on", name})}}});
   }
 }
 
@@ -129,12 +139,16 @@ void add_address_warnings(const ClusterView& view, Diagnosis& diagnosis) {
 
 void add_shard_notices(const ClusterView& view, Diagnosis& diagnosis) {
   const Topology& topology = *view.topology;
-  for (const Move& move : moves_of(view))
-    diagnosis.add({FindingCode::slots_moving, {.shard = move.to->name}, "Migrating " + describe(move) + "."});
+  for (const Move& move : moves_of(view)) {
+    Finding notice{FindingCode::slots_moving, {.shard = move.to->name}, "Migrating " + describe(move) + "."};
+    const auto is_stopped = [&](const ShardInfo* shard) { return !view.takes_writes(shard->id) && outage_of(view, *shard); };
+    if (!view.has_register_majority() || is_stopped(move.from) || is_stopped(move.to)) notice.cause = Cause::outage();
+    diagnosis.add(std::move(notice));
+  }
   if (const std::string rate = describe_rate(topology); !rate.empty()) {
     diagnosis.add({.code = FindingCode::migration_limited,
                    .what = "Migration is " + rate + ".",
-                   .actions = {{.text = "For normal speed, run:", .command = "distrikv rebalance --resume"}}});
+                   .actions = {{.text = "For normal speed, run:", .command = AdvisedCommand::for_cluster({"rebalance", "--resume"})}}});
   }
   for (const ShardInfo& shard : topology.shards) {
     if (shard.weight == 0) diagnosis.add(zero_weight_notice(view, shard));
@@ -154,14 +168,14 @@ void add_node_notices(const ClusterView& view, Diagnosis& diagnosis) {
     diagnosis.add({.code = FindingCode::node_leaving,
                    .subject = {name},
                    .what = "Node " + name + " is being removed" + (duties.empty() ? "" : " and is still ") + duties + ".",
-                   .actions = {{"To finish, run:", "distrikv node remove " + name}}});
+                   .actions = {{"To finish, run:", AdvisedCommand::for_cluster({"node", "remove", name})}}});
   }
   for (const NodeId id : topology.drained) {
     const std::string& name = view.name_of(id);
     diagnosis.add({.code = FindingCode::node_drained,
                    .subject = {name},
                    .what = "Node " + name + " is drained: it gets no primaries and no new copies.",
-                   .actions = {{"To end that, run:", "distrikv node undrain " + name}}});
+                   .actions = {{"To end that, run:", AdvisedCommand::for_cluster({"node", "undrain", name})}}});
   }
 }
 

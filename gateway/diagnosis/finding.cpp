@@ -31,7 +31,7 @@ std::string one_line(const Finding& finding) {
   }
   for (const Remedy& action : finding.actions) {
     append_sentence(line, action.text);
-    if (!action.command.empty()) line += " " + action.command;
+    if (!action.command.empty()) line += " " + action.command.text();
     if (!action.note.empty()) line += " (" + action.note + ").";
   }
   return line;

@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "gateway/diagnosis/advised_command.hpp"
 #include "gateway/diagnosis/finding_codes.hpp"
 
 namespace dkv {
@@ -29,11 +30,19 @@ enum class Risk : std::uint8_t {
 
 /// Something that the operator can do.
 struct Remedy {
-  std::string text;       // a sentence, or the words before the command: "To finish, run:"
-  std::string command{};  // works as written, apart from placeholders in capitals and "..."
-  std::string note{};     // a clause about the command, shown in parentheses
+  std::string text;          // a sentence, or the words before the command: "To finish, run:"
+  AdvisedCommand command{};  // works as written, apart from placeholders in capitals and "..."
+  std::string note{};        // a clause about the command, shown in parentheses
   Risk risk = Risk::none;
   bool operator==(const Remedy&) const = default;
+};
+
+/// The failure that explains a finding. Findings with the same cause are shown as one (folding.hpp).
+struct Cause {
+  std::string node;  // a running node that has a problem of its own
+  /// All nodes that are down, and the loss of the keepers' majority.
+  static Cause outage() { return {}; }
+  bool operator==(const Cause&) const = default;
 };
 
 /// Each text is a short sentence with its period. A part that has nothing to say stays empty.
@@ -45,6 +54,7 @@ struct Finding {
   std::vector<std::string> impact{};     // what it means for the data and the requests
   std::vector<std::string> automatic{};  // what the cluster will do by itself, or why it will not
   std::vector<Remedy> actions{};         // safest first
+  std::optional<Cause> cause{};          // only if the finding ends together with it
 
   Severity severity() const { return severity_of(code); }
   /// Whether it makes the cluster unhealthy.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <nlohmann/json.hpp>
+#include <set>
 #include <tuple>
 
 #include "gateway/diagnosis/damage_findings.hpp"
@@ -45,7 +46,7 @@ std::string progress_of_task(const ClusterView& view, const HealTask& task) {
 
 std::string describe_copy_task(const HealTask& task, const std::vector<std::string>& names,
                                const std::string& when) {
-  const std::string shards = list_shards(names);
+  const std::string shards = name_shards(names);
   const std::string stand_in = task.target.empty() ? "stand-in" : "stand-in on " + task.target;
   switch (task.state) {
     case HealState::waiting:
@@ -65,12 +66,24 @@ bool is_held_up(const HealTask& task) {
   return task.state == HealState::stopped || task.state == HealState::blocked;
 }
 
-std::string describe_task(const HealTask& task, const std::vector<std::string>& shards) {
+/// Tasks that differ only in their shards and nodes.
+struct HealGroup {
+  HealTask latest;
+  std::set<std::string> shards;
+  std::set<std::string> nodes;
+};
+
+std::string describe_task(const HealGroup& group) {
+  const HealTask& task = group.latest;
+  const std::vector<std::string> shards(group.shards.begin(), group.shards.end());
+  const std::string nodes = list({group.nodes.begin(), group.nodes.end()});
   const std::string when = task.due_ms == 0 ? "" : " in " + format_time_left(task.due_ms);
   if (task.subject == HealSubject::copy) return describe_copy_task(task, shards, when);
-  const std::string what = task.subject == HealSubject::keeper    ? "Its seat as a keeper"
-                           : task.subject == HealSubject::primary ? "The primary of " + list_shards(shards)
-                                                                  : "Its copy of " + list_shards(shards);
+  const std::string what = task.subject == HealSubject::keeper
+                               ? (group.nodes.size() == 1 ? "The keeper on " : "The keepers on ") + nodes
+                           : task.subject == HealSubject::primary
+                               ? "The primary of " + name_shards(shards)
+                               : "The copy of " + name_shards(shards) + " on " + nodes;
   const std::string to = task.target.empty() ? "" : " to " + task.target;
   if (is_held_up(task)) return what + " cannot move" + to;
   return what + (task.state == HealState::working ? " is moving" + to : " will move" + to + when);
@@ -87,6 +100,20 @@ std::vector<std::string> shards_without_spare_node(const ClusterView& view) {
   return names;
 }
 
+/// Whether a seat is held up for the same reason as a copy. The healer words a lack of nodes differently for
+/// each.
+bool shares_obstacle(const ClusterView& view, const HealTask& seat, const HealTask& copy) {
+  if (seat.subject != HealSubject::keeper || copy.subject != HealSubject::copy || !is_held_up(seat) ||
+      copy.state != seat.state)
+    return false;
+  const ShardInfo* shard = view.topology->find_shard(copy.shard);
+  const auto is_taken = [&](NodeId node) {
+    return is_keeper(*view.topology, node) && is_member(*shard, node);
+  };
+  return seat.reason == copy.reason ||
+         (shard != nullptr && std::ranges::all_of(view.willing_nodes(), is_taken));
+}
+
 std::string describe_heal_settings(const ClusterView& view) {
   const HealSettings& settings = view.topology->healing;
   if (!view.has_register_majority()) return "Healing needs a majority of the keepers.";
@@ -100,7 +127,7 @@ std::string describe_heal_settings(const ClusterView& view) {
   const std::vector<std::string> crowded = shards_without_spare_node(view);
   if (crowded.empty()) return text + ".";
   return text + ", but there is no spare node" +
-         (crowded.size() == view.topology->shards.size() ? "" : " for " + list_shards(crowded)) + ".";
+         (crowded.size() == view.topology->shards.size() ? "" : " for " + name_shards(crowded)) + ".";
 }
 
 }  // namespace
@@ -141,24 +168,22 @@ bool will_move_a_primary(const std::vector<HealTask>& tasks) {
 }
 
 std::vector<std::string> describe_heal_tasks(const ClusterView& view, const std::vector<HealTask>& tasks,
-                                             const std::string& node) {
-  struct Group {
-    HealTask latest;
-    std::vector<std::string> shards;
-  };
-  std::map<std::tuple<HealSubject, HealState, std::string, std::string>, Group> groups;
+                                             const std::vector<std::string>& nodes) {
+  std::map<std::tuple<HealSubject, HealState, std::string, std::string>, HealGroup> groups;
   for (const HealTask& task : tasks) {
-    if (task.node != node) continue;
-    Group& group = groups[{task.subject, task.state, task.target, task.reason}];
+    if (std::ranges::find(nodes, task.node) == nodes.end()) continue;
+    HealGroup& group = groups[{task.subject, task.state, task.target, task.reason}];
     if (task.due_ms >= group.latest.due_ms) group.latest = task;
-    group.shards.push_back(task.shard + progress_of_task(view, task));
+    group.shards.insert(task.shard + progress_of_task(view, task));
+    group.nodes.insert(task.node);
   }
   std::vector<std::string> sentences;
-  for (auto& [key, group] : groups) {
-    std::ranges::sort(group.shards);
-    const std::string& reason = group.latest.reason;
-    sentences.push_back(
-        as_sentence(describe_task(group.latest, group.shards) + (reason.empty() ? "" : ": " + reason) + "."));
+  for (const auto& entry : groups) {
+    const HealTask& task = entry.second.latest;
+    const bool is_explained = std::ranges::any_of(
+        groups, [&](const auto& other) { return shares_obstacle(view, task, other.second.latest); });
+    const std::string reason = is_explained ? " either" : task.reason.empty() ? "" : ": " + task.reason;
+    sentences.push_back(as_sentence(describe_task(entry.second) + reason + "."));
   }
   return sentences;
 }

@@ -17,9 +17,9 @@ bool cannot_heal(const std::vector<HealTask>& tasks, const std::string& shard);
 
 bool will_move_a_primary(const std::vector<HealTask>& tasks);
 
-/// The sentences about the tasks that concern this node. Empty if there is none.
+/// The sentences about the tasks that concern these nodes. Empty if there is none.
 std::vector<std::string> describe_heal_tasks(const ClusterView& view, const std::vector<HealTask>& tasks,
-                                             const std::string& node);
+                                             const std::vector<std::string>& nodes);
 
 /// A few lines: how many nodes the shards can lose, and whether and when they would heal.
 std::vector<std::string> healing_summary(const ClusterView& view);

@@ -5,7 +5,9 @@
 #include <utility>
 #include <vector>
 
+#include "messages/compat.hpp"
 #include "topology/lineage.hpp"
+#include "topology/stand_ins.hpp"
 
 namespace dkv {
 
@@ -59,6 +61,13 @@ bool is_rollback(const ClusterView& view, const ShardInfo& shard) {
 bool is_ahead(const ClusterView& view, const ShardInfo& shard, NodeId one, NodeId other) {
   const MemberStatus& first = *view.member(one, shard.id);
   const MemberStatus& second = *view.member(other, shard.id);
+  // A copy stays closed, without a position, until its node reaches the keepers.
+  const auto is_closed = [](const MemberStatus& copy) {
+    return compat::state_of(copy) == compat::State::starting;
+  };
+  if ((is_closed(first) || is_closed(second)) &&
+      has_current_copy(shard, one) != has_current_copy(shard, other))
+    return has_current_copy(shard, one);
   if (is_rollback(view, shard) && reports_own_epoch(shard, first) && reports_own_epoch(shard, second))
     return weight_of_side(view, shard, one) > weight_of_side(view, shard, other);
   return end_in_different_epochs(shard, first, second) ? first.epoch > second.epoch

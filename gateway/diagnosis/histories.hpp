@@ -19,6 +19,7 @@ bool is_rollback(const ClusterView& view, const ShardInfo& shard);
 /// Whether `one` has the better copy to promote, so that all shards continue with the same history. Usually
 /// the later epoch wins, as it does where a shard needs no operator. After a rollback, the node wins that an
 /// operator has chosen for another shard, or else the one with the most events in all such shards.
+/// If a copy is not open yet, the one wins that the topology has in sync.
 bool is_ahead(const ClusterView& view, const ShardInfo& shard, NodeId one, NodeId other);
 
 /// "a and b end at event 90 of epoch 5; c ends at event 7 of epoch 1000006". Empty unless two copies

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "messages/compat.hpp"
+#include "topology/min_in_sync.hpp"
 #include "topology/placement.hpp"
 
 namespace dkv {
@@ -16,6 +17,10 @@ std::string obstacle(const ClusterView& view, const ShardInfo& from, const Shard
     if (view.server_of(shard->id) == nullptr) return "shard " + shard->name + " is available";
   }
   if (!view.takes_writes(to.id)) return "shard " + to.name + " accepts writes";
+  // The source hands over no slot that too few copies have (R25).
+  if (has_too_few_in_sync(*view.topology, from) ||
+      compat::lacks_copies(*view.member(view.server_of(from.id)->id, from.id)))
+    return "enough replicas of shard " + from.name + " are in sync";
   if (!view.has_register_majority()) return "a majority of the keepers is reachable";
   return {};
 }

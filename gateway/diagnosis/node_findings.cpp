@@ -6,10 +6,12 @@
 
 #include "gateway/diagnosis/copy_findings.hpp"
 #include "gateway/diagnosis/damage_findings.hpp"
+#include "gateway/diagnosis/down_nodes.hpp"
 #include "gateway/diagnosis/heal_findings.hpp"
+#include "gateway/diagnosis/node_choice.hpp"
 #include "topology/endpoint.hpp"
-#include "topology/lineage.hpp"
 #include "topology/members.hpp"
+#include "topology/plan/choose_keeper.hpp"
 #include "topology/plan/plan.hpp"
 
 namespace dkv {
@@ -21,26 +23,25 @@ using Symptom = std::optional<Finding>;
 // ---- its removal
 
 Result<Step> removal_step(const ClusterView& view, const NodeInfo& node) {
-  KeeperFolders answering;
-  for (const Answer& answer : view.answers) {
-    if (answer.status) answering[answer.node->id] = 1;  // any folder will do, as the step is not proposed
-  }
-  return next_step(*view.topology, {rpc::ControlAction::remove_node, "", node.name}, answering);
+  const NodeSurvey nodes = survey_of(view);
+  KeeperFolders folders;
+  for (const auto& [id, facts] : nodes) folders[id] = facts.keeper_folder;
+  return next_step(*view.topology, {rpc::ControlAction::remove_node, "", node.name}, folders, nodes);
 }
 
 /// The command that cancels a node's removal.
-std::string add_node_command(const NodeInfo& node) {
+AdvisedCommand add_node_command(const NodeInfo& node) {
   const std::string host = parse_endpoint(node.peer)->host;
   const std::string clients = parse_endpoint(node.rpc)->host;
-  std::string command = "distrikv node add " + node.name + " --host " + host;
-  if (clients != host) command += " --clients " + clients;
-  for (const auto& [option, address] : {std::pair{" --http ", &node.http},
-                                        {" --rpc ", &node.rpc},
-                                        {" --events ", &node.events},
-                                        {" --peer ", &node.peer},
-                                        {" --watch ", &node.watch}})
-    command += option + std::to_string(parse_endpoint(*address)->port);
-  return command;
+  AdvisedCommand::Words words{"node", "add", node.name, "--host", host};
+  if (clients != host) words.insert(words.end(), {"--clients", clients});
+  for (const auto& [option, address] : {std::pair{"--http", &node.http},
+                                        {"--rpc", &node.rpc},
+                                        {"--events", &node.events},
+                                        {"--peer", &node.peer},
+                                        {"--watch", &node.watch}})
+    words.insert(words.end(), {option, std::to_string(parse_endpoint(*address)->port)});
+  return AdvisedCommand::for_cluster(std::move(words));
 }
 
 /// Nothing unless the node is being removed, and the next step would be refused.
@@ -53,44 +54,38 @@ Symptom removal_symptom(const ClusterView& view, const NodeInfo& node) {
                  .actions = {{"To keep the node instead, run:", add_node_command(node)}}};
 }
 
-/// Nothing unless the cluster could remove the node as it is now.
+/// Whether the running nodes can take all copies and seats of the lost ones.
+bool has_successors(const ClusterView& view, const std::vector<const NodeInfo*>& lost) {
+  const auto seats =
+      std::ranges::count_if(lost, [&](const NodeInfo* node) { return is_keeper(*view.topology, node->id); });
+  return seats <= std::ssize(seat_takers(*view.topology, survey_of(view))) &&
+         std::ranges::all_of(lost,
+                             [&](const NodeInfo* node) { return removal_step(view, *node).has_value(); });
+}
+
+/// Nothing unless the cluster could remove the node as it is now. Several dead nodes go together.
 std::optional<Remedy> way_to_replace(const ClusterView& view, const NodeInfo& node) {
-  const auto& shards = view.topology->shards;
-  const bool is_needed = std::any_of(shards.begin(), shards.end(), [&](const ShardInfo& shard) {
-    return is_member(shard, node.id) &&
+  const std::vector<std::string> down = down_nodes(view);
+  const AdvisedCommand recover = down.size() > 1 ? recover_command(view) : AdvisedCommand();
+  const std::vector<std::string> names = recover.empty() ? std::vector{node.name} : down;
+  std::vector<const NodeInfo*> lost;
+  lost.reserve(names.size());
+  for (const std::string& name : names) lost.push_back(view.topology->find_node(name));
+  const bool is_needed = std::ranges::any_of(view.topology->shards, [&](const ShardInfo& shard) {
+    return std::ranges::any_of(lost, [&](const NodeInfo* one) { return is_member(shard, one->id); }) &&
            (view.server_of(shard.id) == nullptr || lacks_repair_source(view, shard));
   });
-  if (is_needed || !view.has_register_majority() || contains(view.topology->leaving, node.id)) return {};
-  const bool has_seat_taker =
-      !is_keeper(*view.topology, node.id) || std::ranges::any_of(view.willing_nodes(), [&](NodeId other) {
-        return !is_keeper(*view.topology, other);
-      });
-  return Remedy{.text = std::string("If it is permanently lost, ") +
-                        (has_seat_taker && removal_step(view, node) ? "run:" : "join a new node, then run:"),
-                .command = "distrikv node remove " + node.name,
-                .risk = Risk::lasting};
+  const bool is_leaving = recover.empty() && contains(view.topology->leaving, node.id);
+  if (is_needed || is_leaving || !view.has_register_majority()) return {};
+  const char* join = recover.empty() ? "join a new node, then " : "join new nodes, then ";
+  return Remedy{
+      .text = "If " + list(names) + (recover.empty() ? " is" : " are") + " permanently lost, " +
+              (has_successors(view, lost) ? "" : join) + "run:",
+      .command = recover.empty() ? AdvisedCommand::for_cluster({"node", "remove", node.name}) : recover,
+      .risk = Risk::lasting};
 }
 
 // ---- the node itself
-
-/// The topology does not list the nodes that were given up, but it knows none of their folders.
-bool may_be_given_up(const Topology& topology, NodeId node) {
-  const bool is_registered =
-      std::any_of(topology.keepers.begin(), topology.keepers.end(),
-                  [&](const Keeper& keeper) { return keeper.node == node; }) ||
-      std::any_of(topology.shards.begin(), topology.shards.end(),
-                  [&](const ShardInfo& shard) { return folder_of(shard, node) != nullptr; });
-  return !is_registered && has_register_restarted(topology);
-}
-
-/// Also true for about a second after the node has died.
-bool is_heard_by_others(const ClusterView& view, const NodeInfo& node) {
-  return view.reached_by(node.name) > 0 ||
-         std::ranges::any_of(view.topology->shards, [&](const ShardInfo& shard) {
-           return view.server_of(shard.id) != nullptr &&
-                  view.sync_state(shard, node.id) == SyncState::in_sync;
-         });
-}
 
 Finding silence_symptom(const ClusterView& view, const Answer& answer) {
   const NodeInfo& node = *answer.node;
@@ -100,23 +95,14 @@ Finding silence_symptom(const ClusterView& view, const Answer& answer) {
   Finding finding{.code = FindingCode::node_unreachable,
                   .what = node.name + " is unreachable at " + node.rpc +
                           (duties.empty() ? "" : " (" + duties + ")") +
-                          (has_host_name ? ": " + answer.status.error().message : "") + "."};
+                          (has_host_name ? ": " + answer.status.error().message : "") + ".",
+                  .cause = Cause::outage()};
+  if (is_heard_by_others(view, node.name)) finding.details = {"Other nodes have just heard from it."};
   auto& actions = finding.actions;
-  if (may_be_given_up(*view.topology, node.id)) {
-    actions.push_back(
-        {"If it was given up (--give-up-missing), never start it with its old data folder: use an "
-         "empty one. Keep the old one, which may hold lost writes: distrikv export --data reads it."});
-  }
-  actions.push_back(
-      {"Start it if it is down, with its usual options:", "distrikvd --node " + node.name + " ..."});
-  if (is_heard_by_others(view, node)) {
-    finding.details = {"Other nodes have just heard from it."};
-    actions.push_back({"If it still runs, check its firewall, its disk and its load."});
-    actions.push_back(
-        {"If it runs behind NAT, name its published rpc port with --node, or run this command on a node."});
-  } else {
-    actions.push_back({"If it still runs, check its log and the network."});
-  }
+  if (auto warning = given_up_warning(view, {node.name})) actions.push_back(std::move(*warning));
+  actions.push_back({"Start " + node.name + " if it is down, with its usual options:",
+                     AdvisedCommand::local({"distrikvd", "--node", node.name, "..."})});
+  for (Remedy& check : silence_checks(view, {node.name})) actions.push_back(std::move(check));
   if (auto replacement = way_to_replace(view, node)) actions.push_back(std::move(*replacement));
   return finding;
 }
@@ -130,8 +116,7 @@ Finding absence_symptom(const ClusterView& view, const Answer& answer) {
             .what = name + " is down: " + error.message + ".",
             .actions = {{"Stop that process and start " + name + "."}}};
   }
-  if (error.code != Errc::unauthenticated && error.code != Errc::forbidden)
-    return silence_symptom(view, answer);
+  if (is_down(answer)) return silence_symptom(view, answer);
   return {.code = FindingCode::credentials_refused,
           .what = name + " cannot be checked with these credentials: " + error.message + ".",
           .actions = {{"If the fault is the node's, restart it with the current --credentials folder and the "
@@ -141,7 +126,8 @@ Finding absence_symptom(const ClusterView& view, const Answer& answer) {
 Finding isolation_symptom(const ClusterView& view, const std::string& name, const NodeStatus& status) {
   Finding finding{.code = FindingCode::node_isolated,
                   .what = name + " is isolated: it cannot reach a majority of the keepers.",
-                  .impact = {"It receives no topology changes and cannot become primary."}};
+                  .impact = {"Node " + name + " receives no topology changes and cannot become primary."}};
+  if (!view.has_register_majority()) finding.cause = Cause::outage();
   const auto& keepers = view.topology->keepers;
   const auto running =
       std::ranges::count_if(keepers, [&](const Keeper& keeper) { return view.answers_at(keeper.node); });
@@ -185,9 +171,11 @@ Symptom missing_keeper_symptom(const ClusterView& view, const Answer& keeper) {
   if (!view.has_register_majority()) return {};
   const std::size_t seats = view.topology->keepers.size();
   Finding finding{.code = FindingCode::keeper_unreachable,
-                  .impact = {"It is a keeper: " + std::to_string(seats - view.missing_keepers().size()) +
+                  .impact = {"Node " + keeper.node->name +
+                             " is a keeper: " + std::to_string(seats - view.missing_keepers().size()) +
                              " of " + std::to_string(seats) + " remain, and a majority is " +
                              std::to_string(seats / 2 + 1) + "."}};
+  if (!keeper.status) finding.cause = Cause::outage();
   if (keeper.status) {
     finding.what = "keeper " + keeper.node->name + " is unreachable.";
     finding.automatic = {"A keeper with an empty data folder is admitted within seconds."};
@@ -244,9 +232,12 @@ void write_finding(const std::string& node, NodeProblem& problem, Diagnosis& dia
     if (ailment != Ailment::slow || problem.ailments.size() == 1) parts.push_back(finding);
   }
   parts.insert(parts.end(), problem.symptoms.begin(), problem.symptoms.end());
+  if (!problem.ailments.empty()) std::erase(parts, slow_replica_symptom(node));
   parts = by_severity(std::move(parts));
   Finding whole{parts.front().code, {node}, std::exchange(parts.front().what, {})};
   whole.impact = problem.impact;
+  if (std::ranges::all_of(parts, [](const Finding& part) { return part.cause.has_value(); }))
+    whole.cause = Cause::outage();
   for (const Finding& part : parts) absorb(whole, part);
   whole.automatic.insert(whole.automatic.end(), problem.healing.begin(), problem.healing.end());
   if (problem.index) {
@@ -266,11 +257,11 @@ void add_node_findings(const ClusterView& view, Diagnosis& diagnosis) {
   for (const Answer& answer : view.answers) {
     const std::string& name = answer.node->name;
     Findings symptoms = symptoms_of(view, answer, diagnosis);
-    std::vector<std::string> healing = describe_heal_tasks(view, tasks, name);
+    std::vector<std::string> healing = describe_heal_tasks(view, tasks, {name});
     if (!symptoms.empty() || diagnosis.nodes.contains(name)) {
       NodeProblem& problem = diagnosis.nodes[name];
       problem.symptoms = std::move(symptoms);
-      problem.impact = impact_on_shards(view, answer.node->id);
+      problem.impact = impact_of_node(view, answer.node->id);
       problem.healing = std::move(healing);
       write_finding(name, problem, diagnosis);
     } else if (!healing.empty()) {

@@ -1,9 +1,12 @@
 #include "gateway/diagnosis/outage_findings.hpp"
 
 #include <algorithm>
+#include <set>
 
 #include "gateway/diagnosis/damage_findings.hpp"
+#include "gateway/diagnosis/down_nodes.hpp"
 #include "gateway/diagnosis/histories.hpp"
+#include "gateway/diagnosis/node_choice.hpp"
 #include "messages/compat.hpp"
 #include "topology/members.hpp"
 #include "topology/min_in_sync.hpp"
@@ -28,10 +31,11 @@ Finding shortage_problem(const ClusterView& view, const ShardInfo& shard, const 
     if (view.answers_at(node) && !contains(shard.in_sync, node)) running.push_back(view.name_of(node));
   }
   if (copies_in_sync(shard) + running.size() < copies_for_write(*view.topology, shard)) {
-    finding.actions = {{.text = "Start its replicas, or add one on another node with shard add-copy."},
-                       {.text = "To accept writes on fewer copies, run:",
-                        .command = "distrikv min-in-sync " + std::to_string(copies_in_sync(shard)),
-                        .risk = Risk::lasting}};
+    finding.actions = {
+        {.text = "Start its replicas, or add one on another node with shard add-copy."},
+        {.text = "To accept writes on fewer copies, run:",
+         .command = AdvisedCommand::for_cluster({"min-in-sync", std::to_string(copies_in_sync(shard))}),
+         .risk = Risk::lasting}};
     return finding;
   }
   finding.automatic = {"Writes resume when enough replicas have caught up."};
@@ -42,12 +46,28 @@ Finding shortage_problem(const ClusterView& view, const ShardInfo& shard, const 
   return finding;
 }
 
+/// The outage, or else a running node whose problem keeps the replicas out of sync.
+std::optional<Cause> cause_of_shortage(const ClusterView& view, const ShardInfo& shard,
+                                       const Diagnosis& diagnosis) {
+  if (auto outage = outage_of(view, shard)) return outage;
+  const std::string& primary = view.name_of(shard.primary);
+  const auto problem = diagnosis.nodes.find(primary);
+  if (problem != diagnosis.nodes.end() && problem->second.ailments.contains(Ailment::bad_link))
+    return Cause{primary};
+  for (const NodeId node : shard.replicas) {
+    if (!contains(shard.in_sync, node) && diagnosis.nodes.contains(view.name_of(node)))
+      return Cause{view.name_of(node)};
+  }
+  return {};
+}
+
 /// The copies of a shard that nobody serves, by what becomes of them.
 struct Copies {
   std::vector<std::string> heirs;      // in sync: they take over
   std::vector<std::string> needed;     // do not answer, and may have everything
   std::vector<std::string> silent;     // do not answer
   bool compare = false;                // they are finding out who has most
+  bool are_whole = true;               // none that answers is damaged, failed or partial
   const NodeInfo* best = nullptr;      // for an operator to go on with
   const MemberStatus* most = nullptr;  // what that one has
 };
@@ -64,14 +84,15 @@ Copies copies_of(const ClusterView& view, const ShardInfo& shard) {
       if (is_in_sync) copies.needed.push_back(answer.node->name);
       continue;
     }
+    const bool is_whole = !is_damaged(*copy) && compat::state_of(*copy) != compat::State::copying &&
+                          compat::state_of(*copy) != compat::State::failed;
+    copies.are_whole = copies.are_whole && is_whole;
     if (is_damaged(*copy)) continue;
     copies.compare = copies.compare || compat::state_of(*copy) == compat::State::comparing;
     // One that compares may be waiting for a node that never returns.
     const bool can_lead = !waits_for_operator(*copy) && compat::state_of(*copy) != compat::State::comparing &&
                           compat::state_of(*copy) != compat::State::failed;
     if (contains(shard.in_sync, node) && can_lead) copies.heirs.push_back(answer.node->name);
-    const bool is_whole =
-        compat::state_of(*copy) != compat::State::copying && compat::state_of(*copy) != compat::State::failed;
     if (is_whole && (copies.best == nullptr || is_ahead(view, shard, node, copies.best->id))) {
       copies.best = answer.node;
       copies.most = copy;
@@ -80,55 +101,69 @@ Copies copies_of(const ClusterView& view, const ShardInfo& shard) {
   return copies;
 }
 
-/// The command that promotes the best replica. Empty if no suitable one is reachable. A damaged one is not.
-std::string promote_command(const ClusterView& view, const ShardInfo& shard) {
+/// The node to continue with. Null if no suitable copy is reachable. A damaged one is not.
+const NodeInfo* best_survivor(const ClusterView& view, const ShardInfo& shard) {
   const NodeInfo* server = view.server_of(shard.id);
-  if (server != nullptr && is_damaged(*view.member(server->id, shard.id))) return {};
-  const NodeInfo* best = server != nullptr ? server : copies_of(view, shard).best;
+  if (server == nullptr) return copies_of(view, shard).best;
+  return is_damaged(*view.member(server->id, shard.id)) ? nullptr : server;
+}
+
+/// Empty if there is no best_survivor().
+AdvisedCommand promote_command(const ClusterView& view, const ShardInfo& shard) {
+  const NodeInfo* best = best_survivor(view, shard);
   if (best == nullptr) return {};
-  return "distrikv promote " + shard.name + " --to " + best->name +
-         (view.has_register_majority() ? "" : " --give-up-missing") + " --force";
+  AdvisedCommand::Words words{"promote", shard.name, "--to", best->name};
+  if (!view.has_register_majority()) words.emplace_back("--give-up-missing");
+  words.emplace_back("--force");
+  return AdvisedCommand::for_cluster(std::move(words));
 }
 
 /// Does nothing without a command.
-void advise_promotion(Finding& finding, const std::string& condition, const std::string& command) {
+void advise_promotion(Finding& finding, const std::string& condition, const AdvisedCommand& command) {
   if (command.empty()) return;
   finding.actions.push_back(
       {condition + ", run:", command, "shows what would be lost and asks for confirmation", Risk::data_loss});
 }
 
 std::string only_if_lost(const std::vector<std::string>& nodes) {
-  return nodes.size() == 1 ? "Only if it is permanently lost" : "Only if all of them are permanently lost";
+  return "Only if " + list(nodes) + (nodes.size() == 1 ? " is" : " are") + " permanently lost";
 }
 
-Remedy start_with_data(const std::vector<std::string>& nodes) {
-  return {"Start " + list(nodes) +
-          (nodes.size() == 1 ? " with its data folder." : " with their data folders.")};
+/// Advises `recover`, unless recover_command() is empty. `shard` is the one that the finding is about, if
+/// any.
+bool advise_recovery(const ClusterView& view, const ShardInfo* shard, Finding& finding) {
+  const AdvisedCommand command = recover_command(view);
+  std::set<std::string> best;
+  for (const ShardInfo& one : view.topology->shards) {
+    if (const NodeInfo* node = shard == nullptr || shard == &one ? best_survivor(view, one) : nullptr)
+      best.insert(node->name);
+  }
+  if (command.empty() || best.empty()) return false;
+  const std::string copies = shard != nullptr ? "copy of shard " + shard->name + " is" : "copies are";
+  finding.actions.push_back({only_if_lost(down_nodes(view)) + ", run:", command,
+                             "shows what would be lost and asks for confirmation; the best remaining " +
+                                 copies + " on " + list_briefly({best.begin(), best.end()}),
+                             Risk::data_loss});
+  return true;
 }
 
 /// For a shard none of whose nodes answers: how to serve its slots again, if that is possible now.
 void advise_empty_restart(const ClusterView& view, const ShardInfo& shard, Finding& finding) {
   const auto answers = [&](NodeId node) { return view.answers_at(node); };
-  const std::vector<std::string> nodes = view.available_nodes();
-  if (answers(shard.primary) || std::ranges::any_of(shard.replicas, answers) || nodes.empty() ||
+  if (answers(shard.primary) || std::ranges::any_of(shard.replicas, answers) ||
       view.slots_of(shard.id) == 0 || !view.has_register_majority())
     return;
+  const NodeSurvey nodes = survey_of(view);
+  const auto place =
+      choose_place(Capacity(*view.topology, nodes), {.shard = &shard, .tolerated = NodeObstacle::sick});
+  if (!place) return;
+  const std::string& node = view.name_of(place->node);
   finding.actions.push_back(
-      {.text =
-           "If all its nodes are permanently lost, so are its keys. To continue with an empty shard, run:",
-       .command = "distrikv shard add-copy " + shard.name + " " + nodes.front() + " && distrikv promote " +
-                  shard.name + " --to " + nodes.front() + " --force",
+      {.text = "If all nodes of shard " + shard.name +
+               " are permanently lost, so are its keys. To continue with an empty shard, run:",
+       .command = AdvisedCommand::for_cluster({"shard", "add-copy", shard.name, node})
+                      .then({"promote", shard.name, "--to", node, "--force"}),
        .risk = Risk::data_loss});
-}
-
-/// A copy that is starting may yet turn out to be empty or replaced.
-bool has_running_current_copy(const ClusterView& view, const ShardInfo& shard) {
-  return std::ranges::any_of(view.topology->nodes, [&](const NodeInfo& node) {
-    const MemberStatus* copy = view.member(node.id, shard.id);
-    return copy != nullptr && has_current_copy(shard, node.id) && copy->durable != Seq{} &&
-           !is_damaged(*copy) && !waits_for_operator(*copy) &&
-           compat::state_of(*copy) != compat::State::starting;
-  });
 }
 
 // Each of the next three adds the way back to `finding`, and returns what the shard waits for.
@@ -138,8 +173,14 @@ std::string await_silent_copies(const ClusterView& view, const ShardInfo& shard,
   const auto& down = copies.needed.empty() ? copies.silent : copies.needed;
   finding.impact.push_back("Its latest writes may be only on " + list(down) + ".");
   finding.automatic = {"The cluster waits, because a failover could lose writes."};
-  finding.actions.push_back(start_with_data(down));
-  advise_promotion(finding, only_if_lost(down), promote_command(view, shard));
+  finding.actions = start_remedies(view, down);
+  finding.cause = outage_of(view, shard);
+  // Without a majority, `recover` comes first. But it never chooses an empty or partial copy, or between
+  // histories.
+  const bool is_choice_clear = copies.are_whole && copies.most != nullptr && copies.most->durable != Seq{} &&
+                               describe_histories(view, shard).empty();
+  if (!((is_choice_clear || !view.has_register_majority()) && advise_recovery(view, &shard, finding)))
+    advise_promotion(finding, only_if_lost(down), promote_command(view, shard));
   advise_empty_restart(view, shard, finding);
   return copies.needed.empty() ? "all its replicas can be compared"
                                : "its primary or an in-sync replica is back";
@@ -147,7 +188,7 @@ std::string await_silent_copies(const ClusterView& view, const ShardInfo& shard,
 
 std::string await_promotion(const ClusterView& view, const ShardInfo& shard, const Copies& copies,
                             Finding& finding) {
-  const std::string promote = promote_command(view, shard);
+  const AdvisedCommand promote = promote_command(view, shard);
   finding.automatic = {"The cluster waits, because any choice could lose writes."};
   if (copies.most != nullptr && copies.most->durable == Seq{}) {
     advise_promotion(finding, "If no node with its data can be restored", promote);
@@ -182,6 +223,7 @@ std::string await_service(const ClusterView& view, const ShardInfo& shard, Findi
   if (is_starting || (!has_primary && !copies.heirs.empty())) {
     if (has_running_current_copy(view, shard))
       finding.impact.emplace_back("A running node has every committed write.");
+    finding.cause = outage_of(view, shard);
     if (!view.has_register_majority()) return "a majority of the keepers is reachable";
     if (is_starting) return "its primary " + view.name_of(shard.primary) + " is ready";
     finding.automatic = {"The failover normally takes less than two seconds."};
@@ -198,12 +240,7 @@ Finding unserved_shard_problem(const ClusterView& view, const ShardInfo& shard) 
   const std::size_t slots = view.slots_of(shard.id);
   Finding finding{slots > 0 ? FindingCode::shard_unavailable : FindingCode::new_shard_unavailable,
                   {.shard = shard.name}};
-  if (slots > 0) {
-    const std::size_t percent = std::max<std::size_t>(1, (slots * 100 + kSlotCount / 2) / kSlotCount);
-    finding.impact.push_back(slots == kSlotCount
-                                 ? "Requests fail for all keys."
-                                 : "Requests fail for about " + std::to_string(percent) + "% of the keys.");
-  }
+  if (slots > 0) finding.impact.push_back(describe_failing_keys(slots));
   const std::string awaited = await_service(view, shard, finding);
   finding.what = "shard " + shard.name +
                  (slots > 0 ? " is unavailable" : " has no slots and cannot receive any") + " until " +
@@ -211,8 +248,8 @@ Finding unserved_shard_problem(const ClusterView& view, const ShardInfo& shard) 
   if (slots > 0) return finding;
   finding.impact = {"No key is affected."};
   if (!view.answers_at(shard.primary)) {
-    finding.actions.push_back({.text = "To remove it, run:",
-                               .command = "distrikv shard remove " + shard.name,
+    finding.actions.push_back({.text = "To remove shard " + shard.name + ", which has no slots, run:",
+                               .command = AdvisedCommand::for_cluster({"shard", "remove", shard.name}),
                                .risk = Risk::lasting});
     std::ranges::stable_sort(finding.actions, {}, &Remedy::risk);
   }
@@ -232,14 +269,16 @@ Finding lost_majority_problem(const ClusterView& view, const std::vector<std::st
           (alive > seats / 2
                ? "no node reaches a majority."
                : std::to_string(alive) + " of " + std::to_string(seats) + " is not a majority."),
-      .impact = {"The topology cannot change. Shards keep their primaries, and no replica can take over."}};
+      .impact = {"The topology cannot change. Shards keep their primaries, and no replica can take over."},
+      .cause = Cause::outage()};
   const std::vector<std::string> silent = view.silent_nodes();
   if (silent.empty()) {
     finding.details = {"All nodes are running."};
     finding.actions.push_back({"If this persists, check the network between the peer ports."});
     return finding;
   }
-  finding.actions.push_back(start_with_data(silent));
+  finding.actions = start_remedies(view, silent);
+  if (advise_recovery(view, nullptr, finding)) return finding;
   const auto& shards = view.topology->shards;
   const auto with_copy = std::ranges::find_if(
       shards, [&](const ShardInfo& shard) { return !promote_command(view, shard).empty(); });
@@ -261,9 +300,27 @@ void add_outage_findings(const ClusterView& view, Diagnosis& diagnosis) {
       diagnosis.add(unserved_shard_problem(view, shard));
     } else if (const MemberStatus& primary = *view.member(server->id, shard.id);
                compat::lacks_copies(primary) && !is_damaged(primary)) {
-      diagnosis.add(shortage_problem(view, shard, *server));
+      Finding finding = shortage_problem(view, shard, *server);
+      finding.cause = cause_of_shortage(view, shard, diagnosis);
+      diagnosis.add(std::move(finding));
     }
   }
+}
+
+/// A copy that is starting may yet turn out to be empty or replaced.
+bool has_running_current_copy(const ClusterView& view, const ShardInfo& shard) {
+  return std::ranges::any_of(view.topology->nodes, [&](const NodeInfo& node) {
+    const MemberStatus* copy = view.member(node.id, shard.id);
+    return copy != nullptr && has_current_copy(shard, node.id) && copy->durable != Seq{} &&
+           !is_damaged(*copy) && !waits_for_operator(*copy) &&
+           compat::state_of(*copy) != compat::State::starting;
+  });
+}
+
+std::string describe_failing_keys(std::size_t slots) {
+  if (slots == kSlotCount) return "Requests fail for all keys.";
+  const std::size_t percent = std::max<std::size_t>(1, (slots * 100 + kSlotCount / 2) / kSlotCount);
+  return "Requests fail for about " + std::to_string(percent) + "% of the keys.";
 }
 
 }  // namespace dkv

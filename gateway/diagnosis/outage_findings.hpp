@@ -1,11 +1,18 @@
 // Shards that refuse reads or writes, and keepers without a majority. Each has a remedy of its own, so it is
-// not part of a node's problem. Does no I/O.
+// a finding of its own, with a link to its cause. Does no I/O.
 #pragma once
 
 #include "gateway/diagnosis/diagnosis.hpp"
 
 namespace dkv {
 
+/// Call it after add_node_findings(), whose problems may be the cause.
 void add_outage_findings(const ClusterView& view, Diagnosis& diagnosis);
+
+/// Whether a running node is known to have every committed write of the shard.
+bool has_running_current_copy(const ClusterView& view, const ShardInfo& shard);
+
+/// "Requests fail for about 17% of the keys."
+std::string describe_failing_keys(std::size_t slots);
 
 }  // namespace dkv

@@ -117,7 +117,8 @@ void add_spread_notice(const ClusterView& view, Diagnosis& diagnosis) {
   if (const auto moves = primary_moves(view); !moves.empty()) {
     diagnosis.add({.code = FindingCode::primaries_uneven,
                    .what = "The primaries are spread unevenly.",
-                   .actions = {{"To hand over " + describe(view, moves) + ", run:", "distrikv rebalance"}}});
+                   .actions = {{"To hand over " + describe(view, moves) + ", run:",
+                                AdvisedCommand::for_cluster({"rebalance"})}}});
   }
 }
 

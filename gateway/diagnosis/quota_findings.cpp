@@ -1,7 +1,6 @@
 #include "gateway/diagnosis/quota_findings.hpp"
 
 #include <algorithm>
-#include <cctype>
 #include <string>
 #include <utility>
 
@@ -18,14 +17,11 @@ std::uint64_t lasting_bytes(const QuotaStatus& quota) {
   return quota.bytes - (quota.evicts ? std::min(quota.evictable_bytes, quota.bytes) : 0);
 }
 
-std::string usage_command_for(const std::string& prefix) {
-  if (prefix.empty()) return "distrikv usage";
-  const bool is_plain = std::ranges::all_of(prefix, [](unsigned char c) {
-    return std::isalnum(c) != 0 ||
-           std::string_view("/:._-=@").find(static_cast<char>(c)) != std::string::npos;
-  });
-  return std::string(prefix.starts_with('-') ? "distrikv usage -- " : "distrikv usage ") +
-         (is_plain ? prefix : bash_quoted(prefix));
+AdvisedCommand usage_command_for(const std::string& prefix) {
+  AdvisedCommand::Words words{"usage"};
+  if (prefix.starts_with('-')) words.emplace_back("--");
+  if (!prefix.empty()) words.push_back(prefix);
+  return AdvisedCommand::for_cluster(std::move(words));
 }
 
 Finding full_quota_warning(const QuotaStatus& quota) {

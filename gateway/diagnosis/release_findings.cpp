@@ -28,7 +28,7 @@ Finding outdated_node_problem(const std::string& node, const ReleaseNumber& rele
           .impact = {"It cannot serve."},
           .actions = {{"Upgrade it."},
                       {.text = "To do without it, run:",
-                       .command = "distrikv node remove " + node,
+                       .command = AdvisedCommand::for_cluster({"node", "remove", node}),
                        .risk = Risk::lasting}}};
 }
 
@@ -63,7 +63,7 @@ std::optional<Finding> enable_advice(const ClusterView& view, bool is_mixed) {
     Finding finding{.code = FindingCode::features_off,
                     .what = "All nodes are upgraded, but the new features are off.",
                     .actions = {{.text = "Enabling them rules out a downgrade. To enable them, run:",
-                                 .command = "distrikv enable",
+                                 .command = AdvisedCommand::for_cluster({"enable"}),
                                  .risk = Risk::lasting}}};
     if (!topology.resilience)
       finding.details = {"With them, a shard with three copies needs two for a write."};
@@ -73,10 +73,10 @@ std::optional<Finding> enable_advice(const ClusterView& view, bool is_mixed) {
       std::ranges::none_of(topology.shards, has_spare_copy))
     return {};
   // The plain command keeps this setting.
-  return Finding{
-      .code = FindingCode::one_copy_writes,
-      .what = "min_in_sync is 1, so a write may be on one disk only.",
-      .actions = {{.text = "To require two of three copies, run:", .command = "distrikv enable resilience"}}};
+  return Finding{.code = FindingCode::one_copy_writes,
+                 .what = "min_in_sync is 1, so a write may be on one disk only.",
+                 .actions = {{.text = "To require two of three copies, run:",
+                              .command = AdvisedCommand::for_cluster({"enable", "resilience"})}}};
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 
 #include "actors/runtime/measures.hpp"
 #include "actors/runtime/request_thread.hpp"
+#include "gateway/diagnosis/folding.hpp"
 #include "gateway/diagnosis/heal_findings.hpp"
 #include "gateway/diagnosis/moves.hpp"
 #include "gateway/diagnosis/primary_spread.hpp"
@@ -140,7 +141,7 @@ Report report_finding(const Finding& finding) {
   Report actions = Report::array();
   for (const Remedy& action : finding.actions) {
     actions.push_back({{"text", action.text},
-                       {"command", action.command},
+                       {"command", action.command.text()},
                        {"note", action.note},
                        {"risk", kRisks.at(static_cast<std::size_t>(action.risk))}});
   }
@@ -152,6 +153,22 @@ Report report_finding(const Finding& finding) {
           {"impact", finding.impact},
           {"automatic", finding.automatic},
           {"actions", std::move(actions)}};
+}
+
+/// Adds `findings`, and the `causes` that some of them are folded under.
+void report_findings(const ClusterView& view, const Diagnosis& diagnosis, Report& json) {
+  std::vector<FoldedFinding> causes = fold_findings(view, diagnosis);
+  std::erase_if(causes, [](const FoldedFinding& one) { return one.parts.empty(); });
+  json["findings"] = Report::array();
+  for (const Finding& finding : by_severity(diagnosis.findings)) {
+    Report entry = report_finding(finding);
+    for (std::size_t i = 0; i < causes.size(); ++i) {
+      if (std::ranges::find(causes[i].parts, finding) != causes[i].parts.end()) entry["cause"] = i;
+    }
+    json["findings"].push_back(std::move(entry));
+  }
+  json["causes"] = Report::array();
+  for (const FoldedFinding& cause : causes) json["causes"].push_back(report_finding(cause.finding));
 }
 
 }  // namespace
@@ -187,9 +204,7 @@ Report report_json(const ClusterView& view, const Diagnosis& diagnosis) {
   json["min_in_sync"] = topology.min_in_sync;
   json["quotas"] = http::quotas_json(quotas_of(view), true);
   json["notices"] = diagnosis.lines(Severity::notice);
-  json["findings"] = Report::array();
-  for (const Finding& finding : by_severity(diagnosis.findings))
-    json["findings"].push_back(report_finding(finding));
+  report_findings(view, diagnosis, json);
   return json;
 }
 

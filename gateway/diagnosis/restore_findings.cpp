@@ -23,7 +23,7 @@ void add_unfinished_restore(Client& client, const ClusterView& view, Diagnosis& 
                  .what = "The restore of point " + point + " is unfinished.",
                  .impact = {"Keys are missing."},
                  .actions = {{"Unless it is still running, resume it with:",
-                              "distrikv restore BACKUP_DIR --point " + point}}});
+                              AdvisedCommand::for_cluster({"restore", "BACKUP_DIR", "--point", point})}}});
 }
 
 }  // namespace dkv

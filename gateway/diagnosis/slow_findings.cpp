@@ -14,11 +14,13 @@ namespace {
 
 /// The slow copies of one node.
 struct SlowShards {
-  std::vector<std::string> names;
+  std::vector<std::string> delayed;  // the shards whose writes still wait for the node
   std::uint64_t takes_ms = 0;
 
-  void add(const SlowCopy& copy) {
-    names.push_back(copy.shard);
+  void add(const ClusterView& view, NodeId node, const SlowCopy& copy) {
+    const ShardInfo* shard = view.topology->find_shard(copy.shard);
+    if (shard != nullptr && (shard->primary == node || view.sync_state(*shard, node) != SyncState::behind))
+      delayed.push_back(copy.shard);
     takes_ms = std::max(takes_ms, copy.takes_ms);
   }
 };
@@ -57,36 +59,50 @@ ClusterSlowness ask_for_slowness(Observer& client, const ClusterView& view, bool
                                        "its release does not record slow requests");
 }
 
-void add_slow_findings(const ClusterSlowness& nodes, Diagnosis& diagnosis) {
+void add_slow_findings(const ClusterView& view, const ClusterSlowness& nodes, Diagnosis& diagnosis) {
   std::map<std::string, SlowShards> disks;
   std::map<std::string, SlowShards> replicas;
   for (const auto& [node, report] : nodes) {
     if (!report) continue;
-    for (const SlowCopy& copy : report->copies)
-      (copy.replica.empty() ? disks[node] : replicas[copy.replica]).add(copy);
+    for (const SlowCopy& copy : report->copies) {
+      const NodeInfo* slow = view.topology->find_node(copy.replica.empty() ? node : copy.replica);
+      if (slow != nullptr && view.answers_at(slow->id))
+        (copy.replica.empty() ? disks : replicas)[slow->name].add(view, slow->id, copy);
+    }
   }
   const auto add = [&](const std::string& node, Ailment ailment, const std::string& symptom) {
     add_ailment(diagnosis, node, ailment, ailment_finding(node, ailment, symptom));
   };
   for (const auto& [node, shards] : disks) {
     add(node, Ailment::slow_disk,
-        "has a slow disk: a sync takes about " + std::to_string(shards.takes_ms) +
-            " ms, which delays writes to " + list_shards(shards.names));
+        "has a slow disk: a sync takes about " + std::to_string(shards.takes_ms) + " ms" +
+            (shards.delayed.empty() ? "" : ", which delays writes to " + name_shards(shards.delayed)));
   }
   for (const auto& [node, shards] : replicas) {
+    const std::string time = "about " + std::to_string(shards.takes_ms) + " ms";
     add(node, Ailment::slow,
-        "is a slow replica: writes to " + list_shards(shards.names) + " wait about " +
-            std::to_string(shards.takes_ms) + " ms for it");
+        shards.delayed.empty()
+            ? "is a slow replica: it took " + time + " to confirm a write"
+            : "is a slow replica: writes to " + name_shards(shards.delayed) + " wait " + time + " for it");
   }
 }
 
 void add_lost_packets(Observer& client, const ClusterView& view, Diagnosis& diagnosis) {
-  const auto replies = client.large_replies(client.answering_endpoints(view));
-  auto next = replies.begin();
+  const std::vector<std::string> endpoints = client.answering_endpoints(view);
+  const auto replies = client.large_replies(endpoints);
+  std::size_t asked = 0;
   for (const Answer& answer : view.answers) {
     if (!answer.status) continue;
-    const auto& reply = *next++;
+    const std::string& endpoint = endpoints[asked];
+    const auto& reply = replies[asked++];
     if (reply || reply.error().code != Errc::unavailable) continue;
+    if (!client.answers_anew(endpoint)) {
+      diagnosis.add({.code = FindingCode::node_unreachable,
+                     .subject = {answer.node->name},
+                     .what = "node " + answer.node->name + " stopped answering during this check.",
+                     .actions = {{"To see the impact, run:", AdvisedCommand::for_cluster({"status"})}}});
+      continue;
+    }
     add_ailment(diagnosis, answer.node->name, Ailment::bad_link,
                 {.code = FindingCode::bad_link,
                  .what = "node " + answer.node->name + " sent a small reply, but a large one did not arrive.",

@@ -21,10 +21,10 @@ using ClusterSlowness = std::vector<NodeSlowness>;
 ClusterSlowness ask_for_slowness(Observer& client, const ClusterView& view, bool with_requests);
 
 /// Reports each node with a slow disk, and each other node that primaries wait for.
-void add_slow_findings(const ClusterSlowness& nodes, Diagnosis& diagnosis);
+void add_slow_findings(const ClusterView& view, const ClusterSlowness& nodes, Diagnosis& diagnosis);
 
-/// Reports each node that has answered for `view`, but cannot send a large reply. Call it last:
-/// a lost packet blocks the connection.
+/// Reports each node that has answered for `view`, but cannot send a large reply, or has stopped since.
+/// Call it last: a lost packet blocks the connection.
 void add_lost_packets(Observer& client, const ClusterView& view, Diagnosis& diagnosis);
 
 struct RecordedRequest {

@@ -5,9 +5,9 @@
 #include <tuple>
 
 #include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/diagnosis/node_choice.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/stand_ins.hpp"
-#include "topology/zones.hpp"
 
 namespace dkv {
 
@@ -38,6 +38,14 @@ std::string tolerance_line(const std::string& shards, bool takes_writes, const T
   if (writes == 0) return "One more failure can stop writes to " + shards + ". " + survival;
   return "Writes to " + shards + " survive the loss of " + more_nodes(writes) +
          (data > writes ? ", and the data survives the loss of " + std::to_string(data) : "") + ".";
+}
+
+Remedy way_to_add_copy(const ClusterView& view, const Capacity& capacity, const ShardInfo& shard) {
+  const NewCopy copy = further_copy(capacity, shard);
+  const auto place = choose_place(capacity, copy);
+  if (!place) return {explain_no_place(capacity, copy) + " Fix that, or join a new node."};
+  return {"To add a copy, run:",
+          AdvisedCommand::for_cluster({"shard", "add-copy", shard.name, view.name_of(place->node)})};
 }
 
 }  // namespace
@@ -89,29 +97,31 @@ std::vector<std::string> describe_tolerance(const ClusterView& view) {
     const auto [takes_writes, writes, data] = state;
     const bool is_all = shards.size() > 1 && shards.size() == view.topology->shards.size();
     lines.push_back(
-        tolerance_line(is_all ? "every shard" : list_shards(shards), takes_writes, {writes, data}));
+        tolerance_line(is_all ? "every shard" : name_shards(shards), takes_writes, {writes, data}));
   }
   return lines;
 }
 
 std::optional<Finding> single_copy_warning(const ClusterView& view) {
   const Topology& topology = *view.topology;
+  const NodeSurvey nodes = survey_of(view);
+  const Capacity capacity(topology, nodes);
+  const std::vector<NodeId> willing = view.willing_nodes();
   std::vector<std::string> shards;
-  std::string command;
+  Remedy remedy;
   for (const ShardInfo& shard : topology.shards) {
     const bool is_lasting = shard.store != StoreKind::memory && shard.weight > 0;
     if (!shard.replicas.empty() || !is_lasting || view.server_of(shard.id) == nullptr) continue;
-    const auto node = pick_apart(topology, {shard.primary}, view.willing_nodes(), copies_by_node(topology));
-    if (!node) continue;
-    if (shards.empty()) command = "distrikv shard add-copy " + shard.name + " " + view.name_of(*node);
+    if (std::ranges::all_of(willing, [&](NodeId node) { return node == shard.primary; })) continue;
+    if (remedy.command.empty()) remedy = way_to_add_copy(view, capacity, shard);
     shards.push_back(shard.name);
   }
   if (shards.empty()) return {};
   return Finding{.code = FindingCode::single_copy,
                  .subject = {.shard = shards.size() == 1 ? shards.front() : ""},
-                 .what = list_shards(shards) + (shards.size() == 1 ? " has" : " have") + " only one copy.",
+                 .what = name_shards(shards) + (shards.size() == 1 ? " has" : " have") + " only one copy.",
                  .impact = {"The loss of one disk loses data."},
-                 .actions = {{"To add a copy, run:", command}}};
+                 .actions = {std::move(remedy)}};
 }
 
 }  // namespace dkv

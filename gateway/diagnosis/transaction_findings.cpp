@@ -1,5 +1,7 @@
 #include "gateway/diagnosis/transaction_findings.hpp"
 
+#include "gateway/diagnosis/down_nodes.hpp"
+
 namespace dkv {
 
 namespace {
@@ -16,7 +18,8 @@ Finding locked_keys_problem(const ClusterView& view, const ShardInfo& shard, con
     finding.actions.push_back(
         {"If this persists, check both primaries' logs, and the network between their peer ports."});
   } else {
-    finding.automatic = {"The locks end when that shard accepts writes again."};
+    finding.automatic = {"Locked keys are released when the awaited shard accepts writes again."};
+    if (home != nullptr) finding.cause = outage_of(view, *home);
   }
   return finding;
 }

@@ -45,6 +45,10 @@ CopyProblem problem_of(const MemberStatus& copy) {
   return problem;
 }
 
+bool blames_speed(const std::string& reason) {
+  return reason.find(" has been slow or silent") != std::string::npos;
+}
+
 Finding finding_from(FindingCode code, const std::string& text, Risk risk) {
   Finding finding{code};
   const std::vector<std::string> sentences = split_wire_text(text, ". ", true);

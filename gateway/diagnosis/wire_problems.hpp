@@ -22,6 +22,9 @@ struct CopyProblem {
 
 CopyProblem problem_of(const MemberStatus& copy);
 
+/// Whether an entry of CopyProblem::replicas says that the replica is slow, and not that its disk is full.
+bool blames_speed(const std::string& reason);
+
 /// The first sentence becomes `what`, advice becomes actions, and the rest details. A final command has
 /// `risk`. one_line() gives the same text back.
 Finding finding_from(FindingCode code, const std::string& text, Risk risk = Risk::none);

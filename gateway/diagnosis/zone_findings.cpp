@@ -3,7 +3,9 @@
 #include <algorithm>
 #include <optional>
 
+#include "gateway/diagnosis/node_choice.hpp"
 #include "topology/members.hpp"
+#include "topology/plan/choose_keeper.hpp"
 #include "topology/zones.hpp"
 
 namespace dkv {
@@ -23,16 +25,10 @@ std::optional<NodeId> most_crowded(const Topology& topology, const std::vector<N
   return found;
 }
 
-/// A reachable node that would spread the group more evenly if it replaced `crowded`.
-std::optional<NodeId> better_node(const ClusterView& view, const std::vector<NodeId>& group, NodeId crowded,
-                                  const CopyCounts& load) {
-  const Topology& topology = *view.topology;
-  std::vector<NodeId> candidates = view.willing_nodes();
-  std::erase_if(candidates, [&](NodeId node) { return topology.find_node(node)->zone.empty(); });
-  const auto best = pick_apart(topology, group, candidates, load);
-  if (!best || count_in_zone_of(topology, *best, group) + 1 >= count_in_zone_of(topology, crowded, group))
-    return std::nullopt;
-  return best;
+/// Whether the group would be spread more evenly with `node` in place of `crowded`.
+bool spreads_better(const Topology& topology, const std::vector<NodeId>& group, NodeId crowded, NodeId node) {
+  return !topology.find_node(node)->zone.empty() &&
+         count_in_zone_of(topology, node, group) + 1 < count_in_zone_of(topology, crowded, group);
 }
 
 /// "a and b are in zone north".
@@ -45,8 +41,9 @@ std::string describe_crowd(const Topology& topology, const std::vector<NodeId>& 
   return list(names) + " are in zone " + zone;
 }
 
-/// Counts the advised move in `load`, so that the advice for all shards does not fill one node.
-std::optional<Finding> shard_zone_warning(const ClusterView& view, const ShardInfo& shard, CopyCounts& load) {
+/// Counts the advised move in `capacity`, so that the advice for all shards does not fill one node.
+std::optional<Finding> shard_zone_warning(const ClusterView& view, const ShardInfo& shard,
+                                          Capacity& capacity) {
   const Topology& topology = *view.topology;
   const std::vector<NodeId> copies = staying_copies(topology, shard);
   const auto crowded = most_crowded(topology, copies);
@@ -58,13 +55,22 @@ std::optional<Finding> shard_zone_warning(const ClusterView& view, const ShardIn
   const bool is_in_one_zone = count_in_zone_of(topology, *crowded, copies) == copies.size();
   finding.impact.emplace_back(is_in_one_zone ? "The shard fails with that zone."
                                              : "They fail together with that zone.");
-  if (const auto to = better_node(view, copies, *crowded, load)) {
-    ++load[*to];
-    --load[*crowded];
-    finding.actions.push_back({"To separate them, run:",
-                               "distrikv shard add-copy " + shard.name + " " + view.name_of(*to) +
-                                   " && distrikv shard remove-copy " + shard.name + " " +
-                                   view.name_of(*crowded) + " --copies " + std::to_string(copies.size())});
+  const auto spreads = [&](NodeId node) { return spreads_better(topology, copies, *crowded, node); };
+  const NewCopy copy = further_copy(capacity, shard);
+  if (const auto to = choose_place(capacity, copy, [&](const NodeFit& fit) { return spreads(fit.node); })) {
+    capacity.add_copy(to->node, shard.store, copy.bytes);
+    capacity.discount_copy(*crowded, shard.store);
+    finding.actions.push_back(
+        {"To separate them, run:",
+         AdvisedCommand::for_cluster({"shard", "add-copy", shard.name, view.name_of(to->node)})
+             .then({"shard", "remove-copy", shard.name, view.name_of(*crowded), "--copies",
+                    std::to_string(copies.size())})});
+    return finding;
+  }
+  if (std::ranges::any_of(view.willing_nodes(),
+                          [&](NodeId node) { return !is_member(shard, node) && spreads(node); })) {
+    finding.actions.push_back(
+        {explain_no_place(capacity, copy) + " Fix that, or join a node in another zone."});
     return finding;
   }
   if (!is_in_one_zone) return {};
@@ -72,9 +78,9 @@ std::optional<Finding> shard_zone_warning(const ClusterView& view, const ShardIn
   return finding;
 }
 
-std::optional<Finding> keeper_zone_warning(const ClusterView& view) {
+std::optional<Finding> keeper_zone_warning(const ClusterView& view, NodeSurvey nodes) {
   const Topology& topology = *view.topology;
-  std::vector<NodeId> keepers = staying_keepers(topology);
+  const std::vector<NodeId> keepers = staying_keepers(topology);
   const auto crowded = most_crowded(topology, keepers);
   // A removal chooses the next keeper itself.
   if (!crowded || keepers.size() < topology.keepers.size()) return {};
@@ -82,11 +88,12 @@ std::optional<Finding> keeper_zone_warning(const ClusterView& view) {
                   .what = "the keepers " + describe_crowd(topology, keepers, *crowded) + "."};
   const bool has_majority = count_in_zone_of(topology, *crowded, keepers) > keepers.size() / 2;
   if (has_majority) finding.impact = {"No failover is possible if that zone fails."};
-  if (const auto to = better_node(view, keepers, *crowded, {})) {
-    std::replace(keepers.begin(), keepers.end(), *crowded, *to);
-    std::string command = "distrikv node keepers";
-    for (const NodeId node : keepers) command += " " + view.name_of(node);
-    finding.actions.push_back({"To separate them, run:", command});
+  std::erase_if(nodes,
+                [&](const auto& node) { return !spreads_better(topology, keepers, *crowded, node.first); });
+  if (const auto to = choose_keeper(topology, nodes, keepers)) {
+    AdvisedCommand::Words command{"node", "keepers"};
+    for (const NodeId node : keepers) command.push_back(view.name_of(node == *crowded ? *to : node));
+    finding.actions.push_back({"To separate them, run:", AdvisedCommand::for_cluster(command)});
     return finding;
   }
   if (!has_majority) return {};
@@ -103,8 +110,8 @@ std::optional<Finding> missing_zone_warning(const Topology& topology) {
   return Finding{
       .code = FindingCode::zone_missing,
       .what = list(names) + (names.size() == 1 ? " has" : " have") + " no zone, unlike the other nodes.",
-      .actions = {
-          {"Set one with --zone at startup, or with:", "distrikv node zone " + names.front() + " ZONE"}}};
+      .actions = {{"Set one with --zone at startup, or with:",
+                   AdvisedCommand::for_cluster({"node", "zone", names.front(), "ZONE"})}}};
 }
 
 }  // namespace
@@ -116,9 +123,10 @@ void add_zone_warnings(const ClusterView& view, Diagnosis& diagnosis) {
     if (warning) diagnosis.add(std::move(*warning));
   };
   add(missing_zone_warning(topology));
-  add(keeper_zone_warning(view));
-  CopyCounts load = copies_by_node(topology);
-  for (const ShardInfo& shard : topology.shards) add(shard_zone_warning(view, shard, load));
+  const NodeSurvey nodes = survey_of(view);
+  add(keeper_zone_warning(view, nodes));
+  Capacity capacity(topology, nodes);
+  for (const ShardInfo& shard : topology.shards) add(shard_zone_warning(view, shard, capacity));
 }
 
 }  // namespace dkv

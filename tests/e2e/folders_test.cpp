@@ -172,7 +172,7 @@ TEST_F(ThreeKeepers, OneWholeCopyGoesOnAloneOnceAnOperatorGivesUpTheOthers) {
   ASSERT_TRUE(all_is_well()) << distrikv({"status"}).out;
   for (const std::string& node : members_) cluster_.kill(node);
   cluster_.start({"pune"});
-  const std::string command = "distrikv promote delhi --to pune --give-up-missing";
+  const std::string command = "distrikv recover --lost ";
   Finished status;
   EXPECT_TRUE(eventually(kReadyTimeout,
                          [&] {

@@ -5,9 +5,11 @@
 #include <map>
 #include <tuple>
 
+#include "gateway/diagnosis/folding.hpp"
 #include "gateway/diagnosis/heal_findings.hpp"
 #include "gateway/diagnosis/node_findings.hpp"
 #include "gateway/diagnosis/primary_spread.hpp"
+#include "gateway/diagnosis/slow_findings.hpp"
 #include "gateway/diagnosis/tolerance.hpp"
 #include "gateway/diagnosis/wire_problems.hpp"
 #include "messages/compat.hpp"
@@ -96,6 +98,28 @@ class Diagnose : public ::testing::Test {
     expect_words(problems.front(), phrases);
   }
 
+  bool advises(const std::string& command) const {
+    return std::ranges::any_of(diagnose(view_, 0).findings, [&](const Finding& finding) {
+      return std::ranges::find(finding.actions, AdvisedCommand(command), &Remedy::command) !=
+             finding.actions.end();
+    });
+  }
+
+  /// The text of the only finding that a person sees.
+  std::string only_folded() const {
+    const auto folded = fold_findings(view_, diagnose(view_, 0));
+    EXPECT_EQ(folded.size(), 1U) << one_line(folded.back().finding);
+    return one_line(folded.at(0).finding);
+  }
+
+  /// Makes the view of a cluster whose keepers are a, b and c, after a and b have died.
+  void lose_most_keepers() {
+    topology_.keepers.resize(3);
+    look("ab");
+    for (const char name : std::string("cde")) node(name).isolated = true;
+    for (MemberStatus& copy : node('c').members) copy.durable = Seq{7};
+  }
+
   /// In `status` and in the metrics.
   void expect_tolerance(std::size_t writes, std::size_t data) {
     for (const Tolerance found :
@@ -118,7 +142,8 @@ TEST_F(Diagnose, ADeadNodeAndItsFillingStandInAreOneProblem) {
   node('d').members[0].copied_records = 30;
   node('d').members[0].fill_per_minute = 120;
   judge('a', 'c', Ailment::bad_link);
-  expect_one_problem({"c is unreachable", "(replica of shards s1 and s2)", "It is a keeper: 4 of 5 remain",
+  expect_one_problem({"c is unreachable", "(replica of shards s1 and s2)",
+                      "Node c is a keeper: 4 of 5 remain",
                       "stand-in on d is filling for shard s1 (30 of about 90 records, about 30 s left)",
                       "Shard s2 cannot heal: no room"});
 }
@@ -128,12 +153,12 @@ TEST_F(Diagnose, WhatPrimariesSayOfASickReplicaIsPartOfItsProblem) {
   for (MemberStatus& primary : node('a').members) primary.problem = "node c has been slow or silent";
   judge('a', 'c', Ailment::slow);
   judge('c', 'c', Ailment::slow_disk);
-  expect_one_problem({"node c has a slow disk", "has been slow or silent", "replica of shards s1 and s2"});
+  expect_one_problem({"node c has a slow disk", "do not wait for c", "replica of shards s1 and s2"});
   Diagnosis diagnosis = diagnose(view_, 0);
   add_ailment(diagnosis, "c", Ailment::slow_disk, {.code = FindingCode::disk_slow, .what = "measured."});
   ASSERT_EQ(diagnosis.findings.size(), 1U);
   EXPECT_EQ(diagnosis.findings[0].what, "measured.");
-  expect_words(diagnosis.findings[0].details.at(0), {"Node c has been"});
+  expect_words(diagnosis.findings[0].details.at(0), {"replica of shards s1 and s2"});
   node('a').members[0].problem = "cannot commit; node c has been slow or silent";
   expect_words(list(problems_of(view_)), {"a, primary of shard s1: cannot commit"});
 }
@@ -296,6 +321,170 @@ TEST_F(Diagnose, MixedReleasesAreANoticeThatReplacesTheAdviceToEnable) {
   EXPECT_TRUE(problems_of(view_).empty());
 }
 
+TEST_F(Diagnose, WhicheverNodesAreDownTheyAreOneShortFinding) {
+  for (std::uint32_t number = 3; number <= 60; ++number) {
+    const auto holder = [&](std::uint32_t offset) {
+      return id(static_cast<char>('a' + (number + offset) % 5));
+    };
+    topology_.shards.push_back(
+        {ShardId{number}, "s" + std::to_string(number), 1, holder(0), {holder(1), holder(2)}, {}});
+  }
+  for (std::size_t slot = 0; slot < kSlotCount; ++slot)
+    topology_.slots[slot] = topology_.shards[slot % 60].id;
+  const std::string names = "abcde";
+  for (unsigned mask = 1; mask < 31; ++mask) {
+    std::string dead;
+    for (unsigned i = 0; i < names.size(); ++i) dead += (mask >> i & 1U) != 0 ? names.substr(i, 1) : "";
+    for (ShardInfo& shard : topology_.shards) shard.in_sync = shard.replicas;
+    look(dead);
+    const Diagnosis diagnosis = diagnose(view_, 0);
+    const auto folded = fold_findings(view_, diagnosis);
+    ASSERT_EQ(folded.size(), 1U) << dead << ": " << one_line(folded.back().finding);
+    EXPECT_EQ(folded[0].parts, by_severity(diagnosis.findings)) << dead;
+    EXPECT_EQ(folded[0].finding.severity(), Severity::critical) << dead;
+    EXPECT_LT(one_line(folded[0].finding).size(), 1300U) << one_line(folded[0].finding);
+    EXPECT_TRUE(std::ranges::is_sorted(folded[0].finding.actions, {}, &Remedy::risk)) << dead;
+  }
+}
+
+TEST_F(Diagnose, FoldingHidesNoProblemThatOutlastsTheOutage) {
+  lose_most_keepers();
+  MemberStatus& copy = node('c').members[0];
+  copy.ready = false;
+  copy.state = "no_lease";
+  copy.problem = "no lease from an in-sync replica";
+  expect_words(only_folded(),
+               {"a and b are unreachable", "Requests fail for all keys", "1 of 3 keepers remains",
+                "Running nodes have every committed write", "Start a and b with their data folders"});
+  copy.state = "catching_up";
+  copy.problem = "the disk is full";
+  judge('d', 'd', Ailment::hung_disk);
+  const auto folded = fold_findings(view_, diagnose(view_, 0));
+  ASSERT_EQ(folded.size(), 3U);
+  expect_words(one_line(folded[1].finding), {"the disk is full"});
+  EXPECT_EQ(folded[2].finding.code, FindingCode::disk_hung);
+}
+
+TEST_F(Diagnose, ShardsThatRefuseWritesFoldUnderTheSickNode) {
+  look("", "bc");
+  judge('a', 'a', Ailment::bad_link);
+  expect_words(only_folded(), {"node a has a bad link", "Shards s1 and s2 refuse writes", "Writes resume"});
+  EXPECT_EQ(fold_findings(view_, diagnose(view_, 0)).at(0).finding.severity(), Severity::critical);
+}
+
+TEST_F(Diagnose, NoFindingAdvisesTheOldFolderOfANodeThatWasGivenUp) {
+  topology_.keepers = {{id('c'), 1}};
+  topology_.is_rebuilt = true;
+  look("ab", "c");
+  const std::string all = list(problems_of(view_)) + only_folded();
+  expect_words(all, {"never start it with its old data folder"});
+  for (const char* advice : {"with its data folder", "with their data folders"})
+    EXPECT_EQ(all.find(advice), std::string::npos) << all;
+}
+
+TEST_F(Diagnose, OfCopiesThatAreNotOpenTheOneInSyncIsAdvised) {
+  look("ade", "b");
+  for (const char name : std::string("bc")) {
+    node(name).isolated = true;
+    for (MemberStatus& copy : node(name).members) compat::set_state(copy, compat::State::starting);
+  }
+  expect_words(only_folded(), {"distrikv recover --lost a,d,e", "the best remaining copies are on c)"});
+  view_.answers[3].status = Error{Errc::unauthenticated, "refused"};
+  EXPECT_TRUE(advises("distrikv promote s1 --to c --give-up-missing --force")) << "recover cannot check d";
+}
+
+TEST_F(Diagnose, LostNodesAreReplacedByOneCommand) {
+  const auto commands = [&] {
+    std::vector<std::string> texts;
+    const auto folded = fold_findings(view_, diagnose(view_, 0));
+    for (const Remedy& action : folded.at(0).finding.actions) {
+      if (action.risk != Risk::none) texts.push_back(action.command.text());
+    }
+    return list(texts);
+  };
+  look("e");
+  EXPECT_EQ(commands(), "distrikv node remove e");
+  look("de");
+  EXPECT_EQ(commands(), "distrikv recover --lost d,e");
+  look("a", "bc");
+  EXPECT_EQ(commands(), "distrikv promote s1 --to b --force") << "recover never chooses an empty copy";
+  for (MemberStatus& copy : node('c').members) copy.durable = Seq{7};
+  EXPECT_EQ(commands(), "distrikv recover --lost a");
+  lose_most_keepers();
+  EXPECT_EQ(commands(), "distrikv recover --lost a,b");
+}
+
+TEST_F(Diagnose, AnAdvisedCopyGoesWhereItFits) {
+  constexpr std::uint64_t kMiB = 1 << 20;
+  for (NodeInfo& info : topology_.nodes) info.zone = info.name < "d" ? "north" : "zone-" + info.name;
+  topology_.shards[1] = {ShardId{2}, "s2", 1, id('a'), {}, {}};
+  look("");
+  for (MemberStatus& copy : node('a').members) copy.usage.live_bytes = 20 * kMiB;
+  node('b').health = node('c').health = node('d').health = NodeHealth{64 * kMiB, 17 * kMiB};
+  node('e').health = NodeHealth{64 * kMiB, 60 * kMiB};
+  EXPECT_TRUE(advises("distrikv shard add-copy s1 e && distrikv shard remove-copy s1 c --copies 3"));
+  EXPECT_TRUE(advises("distrikv shard add-copy s2 e"));
+  node('e').health = node('d').health;
+  const std::string warnings = list(diagnose(view_, 0).lines(Severity::warning));
+  expect_words(warnings, {"s2 has only one copy", "are in zone north", "e has too little free space"});
+  EXPECT_EQ(warnings.find("add-copy"), std::string::npos);
+}
+
+TEST_F(Diagnose, AdvisedKeepersAreInDifferentZonesAndHealthy) {
+  for (NodeInfo& info : topology_.nodes)
+    info.zone = info.name < "c" ? "north" : info.name < "e" ? "south" : "west";
+  topology_.keepers = {{id('a'), 1}};
+  topology_.is_rebuilt = true;
+  look("");
+  for (Answer& answer : view_.answers) answer.status->health = NodeHealth{1 << 30, 1 << 29};
+  EXPECT_TRUE(advises("distrikv node keepers a c e"));
+  node('c').health->free_bytes = 0;
+  EXPECT_TRUE(advises("distrikv node keepers a d e"));
+}
+
+TEST_F(Diagnose, AMigrationSaysThatItWaitsForAReplicaOfItsSource) {
+  topology_.shards[1] = {ShardId{2}, "s2", 1, id('d'), {id('e')}, {id('e')}};
+  topology_.placement = 1;
+  topology_.goal = topology_.slots;
+  topology_.goal[0] = ShardId{2};
+  look("", "bc");
+  expect_words(list(diagnose(view_, 0).lines(Severity::notice)),
+               {"1 slot from s1 to s2: waiting until enough replicas of shard s1 are in sync"});
+}
+
+TEST_F(Diagnose, ASlowDiskDelaysOnlyTheShardsThatWaitForIt) {
+  std::erase(topology_.shards[1].in_sync, id('c'));
+  look("e");
+  node('a').members[1].problem =
+      "node c has been slow or silent, so writes do not wait for it. If this lasts, check it";
+  SlowReport of_c;
+  of_c.copies = {{"s1", "", 400}, {"s2", "", 400}};
+  SlowReport of_a;
+  of_a.copies = {{"s1", "e", 900}};
+  Diagnosis diagnosis = diagnose(view_, 0);
+  add_slow_findings(view_, {{"a", of_a}, {"c", of_c}}, diagnosis);
+  const std::string text = one_line(diagnosis.findings.at(*diagnosis.nodes.at("c").index));
+  expect_words(text, {"which delays writes to shard s1.", "Writes to shard s2 do not wait for c"});
+  EXPECT_EQ(text.find("slow or silent"), std::string::npos) << text;
+  EXPECT_TRUE(diagnosis.nodes.at("e").ailments.empty()) << "a dead node is not slow";
+}
+
+TEST_F(Diagnose, WhatStopsTheHealingOfCopiesAndSeatIsSaidOnce) {
+  look("c");
+  node('a').healing->tasks = {{HealSubject::copy, HealState::stopped, "s1", "c", "", 0, "healing is off"},
+                              {HealSubject::keeper, HealState::stopped, "", "c", "", 0, "healing is off"}};
+  expect_one_problem({"Shard s1 cannot heal: healing is off. The keeper on c cannot move either. Start c "});
+}
+
+TEST(AdvisedCommands, QuoteTheirArgumentsAndTakeOptionsInEachStep) {
+  const auto command = AdvisedCommand::for_cluster({"usage", "--", "-a b;"}).then({"status"});
+  EXPECT_EQ(command.text(), "distrikv usage -- $'-a b;' && distrikv status");
+  EXPECT_EQ(command.text({"--node", "h:1"}),
+            "distrikv usage --node h:1 -- $'-a b;' && distrikv status --node h:1");
+  EXPECT_EQ(AdvisedCommand::local({"distrikvd", "--node", "a"}).text({"--node", "h:1"}),
+            "distrikvd --node a");
+}
+
 TEST(WireProblems, TheSafeAdviceOfANodeIsAStepBeforeItsCommand) {
   const Finding finding = finding_from(
       "most keepers have started with empty or other data folders (b, c). The copies may be stale. Check the "
@@ -318,7 +507,7 @@ TEST(WireProblems, TheTextsOfReleasedNodesGetTheirCodesAndKeepTheirWords) {
   for (const auto& [text, code, command] : cases) {
     const Finding finding = finding_from(text + command);
     EXPECT_EQ(finding.code, code) << text;
-    EXPECT_EQ(finding.actions.empty() ? "" : finding.actions.back().command, command);
+    EXPECT_EQ(finding.actions.empty() ? "" : finding.actions.back().command.text(), command);
     EXPECT_EQ(one_line(finding), text + command);
   }
 }
@@ -357,12 +546,6 @@ class DiagnoseRollback : public Diagnose {
         copy.durable = Seq{!is_survivor ? 20U : i == 0 ? 50U : 19U};
       }
     }
-  }
-
-  bool advises(const std::string& command) const {
-    return std::ranges::any_of(diagnose(view_, 0).findings, [&](const Finding& finding) {
-      return std::ranges::find(finding.actions, command, &Remedy::command) != finding.actions.end();
-    });
   }
 };
 

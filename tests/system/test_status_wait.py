@@ -44,6 +44,7 @@ class StatusWait(SystemTest):
         report = checking.communicate(timeout=4 * PATIENCE_S)[0]
         self.assertEqual(checking.returncode, 3, report)
         self.assertNotIn("MTU", report)
+        self.assertIn("a is unreachable at", report)
 
     def test_a_refusal_ends_it(self) -> None:
         cluster = self.cluster({"s": ["a"]}, ["a"], secure=True)

@@ -45,7 +45,16 @@ class LabelledLines {
   std::string label_;
 };
 
-void print_actions(const std::vector<Remedy>& actions, LabelledLines& out) {
+AdvisedCommand::Words connection_words(const GlobalOptions& options) {
+  AdvisedCommand::Words words;
+  for (const std::string& nodes : options.nodes) words.insert(words.end(), {"--node", nodes});
+  if (!options.topology_file.empty()) words.insert(words.end(), {"--topology", options.topology_file});
+  if (options.credentials) words.insert(words.end(), {"--credentials", *options.credentials});
+  if (options.allow_open) words.emplace_back("--allow-open");
+  return words;
+}
+
+void print_actions(const std::vector<Remedy>& actions, const GlobalOptions& options, LabelledLines& out) {
   out.label("  To do");
   for (std::size_t i = 0; i < actions.size(); ++i) {
     const Remedy& action = actions[i];
@@ -56,12 +65,14 @@ void print_actions(const std::vector<Remedy>& actions, LabelledLines& out) {
     } else {
       out.wrapped(action.text, number);
     }
-    if (!action.command.empty()) out.line(indent + "  " + paint(action.command, Tone::plain, true));
+    if (!action.command.empty())
+      out.line(indent + "  " + paint(action.command.text(connection_words(options)), Tone::plain, true));
     if (!action.note.empty()) out.wrapped("(" + action.note + ")", indent);
   }
 }
 
-void print_block(const Finding& finding) {
+void print_block(const FoldedFinding& folded, const GlobalOptions& options) {
+  const Finding& finding = folded.finding;
   constexpr std::array kLabels{"CRITICAL", "PROBLEM", "WARNING", "NOTICE"};
   constexpr std::array kTones{Tone::bad, Tone::bad, Tone::warning, Tone::plain};
   const auto severity = static_cast<std::size_t>(finding.severity());
@@ -73,14 +84,20 @@ void print_block(const Finding& finding) {
   out.sentences("  Details", finding.details);
   out.sentences("  Impact", finding.impact);
   out.sentences("  Automatic", finding.automatic);
-  print_actions(finding.actions, out);
+  print_actions(finding.actions, options, out);
+  if (folded.parts.empty()) return;
+  out.sentences("  Includes", {std::to_string(folded.parts.size()) + " findings. To list them, add --all."});
 }
 
 }  // namespace
 
-void print_findings(const Diagnosis& diagnosis) {
+void print_folded_findings(const std::vector<FoldedFinding>& findings, const GlobalOptions& options) {
+  for (const FoldedFinding& finding : findings) print_block(finding, options);
+}
+
+void print_findings(const Diagnosis& diagnosis, const GlobalOptions& options) {
   if (isatty(STDOUT_FILENO) != 0) {
-    for (const Finding& finding : by_severity(diagnosis.findings)) print_block(finding);
+    for (const Finding& finding : by_severity(diagnosis.findings)) print_block({finding}, options);
     return;
   }
   for (const std::string& line : diagnosis.lines(Severity::warning)) print_escaped("Warning: " + line);

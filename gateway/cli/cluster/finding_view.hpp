@@ -1,12 +1,18 @@
 // Prints the findings of a diagnosis.
 #pragma once
 
-#include "gateway/diagnosis/diagnosis.hpp"
+#include <vector>
+
+#include "gateway/cli/global_options.hpp"
+#include "gateway/diagnosis/folding.hpp"
 
 namespace dkv::cli {
 
-/// In a pipe or a file, one line for each finding. On a terminal, a block with a line for each part, where
-/// commands are never wrapped.
-void print_findings(const Diagnosis& diagnosis);
+/// In a pipe or a file, one line for each finding. On a terminal, a block with a line for each part. There,
+/// commands are never wrapped, and get those of the `options` that select the cluster.
+void print_findings(const Diagnosis& diagnosis, const GlobalOptions& options);
+
+/// The blocks for a terminal, with the consequences left out.
+void print_folded_findings(const std::vector<FoldedFinding>& findings, const GlobalOptions& options);
 
 }  // namespace dkv::cli

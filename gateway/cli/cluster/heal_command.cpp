@@ -16,7 +16,7 @@ void print_healing(const ClusterView& view) {
   const std::vector<HealTask> tasks = heal_tasks(view);
   for (const Answer& answer : view.answers) {
     const std::string& name = answer.node->name;
-    const std::vector<std::string> healing = describe_heal_tasks(view, tasks, name);
+    const std::vector<std::string> healing = describe_heal_tasks(view, tasks, {name});
     if (answer.status && healing.empty()) continue;
     std::string line = "Node " + name + (answer.status ? " is running." : " is unreachable.");
     for (const std::string& sentence : healing) line += " " + sentence;

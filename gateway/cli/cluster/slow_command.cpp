@@ -37,7 +37,8 @@ std::vector<Cell> slow_row(const std::string& node, const SlowRequest& request, 
           text_cell(request.key)};
 }
 
-void print_slow_requests(const ClusterSlowness& nodes) {
+void print_slow_requests(const ClusterView& view, const ClusterSlowness& nodes,
+                         const GlobalOptions& options) {
   const auto requests = recorded_requests(nodes);
   Table table({"AGE", "NODE", "SHARD", "OPERATION", "OUTCOME", "USER", "CLIENT", "REQUEST", "REPLY", "TOOK",
                "WHERE", "KEY"});
@@ -54,8 +55,8 @@ void print_slow_requests(const ClusterSlowness& nodes) {
     }
   }
   Diagnosis diagnosis;
-  add_slow_findings(nodes, diagnosis);
-  print_findings(diagnosis);
+  add_slow_findings(view, nodes, diagnosis);
+  print_findings(diagnosis, options);
 }
 
 class SlowCommand final : public Command {
@@ -79,7 +80,7 @@ class SlowCommand final : public Command {
     const auto view = look_at_cluster(client);
     if (!view) return view.error();
     const ClusterSlowness nodes = ask_for_slowness(client, *view, true);
-    options.json ? print(slow_json(nodes, true)) : print_slow_requests(nodes);
+    options.json ? print(slow_json(nodes, true)) : print_slow_requests(*view, nodes, options);
     int code = kOk;
     for (const auto& [node, report] : nodes) {
       if (report) continue;

@@ -1,5 +1,6 @@
 // `distrikv status`: prints a ClusterView and its Diagnosis as a table or as JSON.
 #include <algorithm>
+#include <array>
 #include <cstdio>
 #include <ctime>
 #include <map>
@@ -31,6 +32,8 @@ namespace {
 
 Cell sync_cell(const ClusterView& view, const ShardInfo& shard, NodeId node) {
   const SyncState state = view.sync_state(shard, node);
+  // Only a majority of the keepers can take a dead node out of the in-sync set.
+  if (state == SyncState::in_sync && view.member(node, shard.id) == nullptr) return {"was", Tone::warning};
   if (state == SyncState::in_sync) return {"yes", Tone::good};
   return {state == SyncState::joining ? "joining" : "no", Tone::warning};
 }
@@ -163,13 +166,12 @@ void print_verdict(const ClusterView& view, const Diagnosis& diagnosis) {
     if (is_well) print_escaped("All is well" + counts);
     return;
   }
-  const Findings findings = by_severity(diagnosis.findings);
   const std::size_t warnings = diagnosis.lines(Severity::warning).size();
   Cell verdict{"All is well", Tone::good};
   if (!diagnosis.is_writable) {
     verdict = {served == 0 ? "No shard serves" : "Some requests fail", Tone::bad};
   } else if (!is_well) {
-    verdict = findings.front().severity() == Severity::critical
+    verdict = by_severity(diagnosis.findings).front().severity() == Severity::critical
                   ? Cell{"Critical, but every shard accepts writes", Tone::bad}
                   : Cell{"Degraded, but every shard accepts writes", Tone::warning};
   } else if (warnings > 0) {
@@ -177,11 +179,9 @@ void print_verdict(const ClusterView& view, const Diagnosis& diagnosis) {
     verdict.tone = Tone::warning;
   }
   std::printf("\n%s%s\n", paint(verdict.text, verdict.tone, true).c_str(), counts.c_str());
-  // It may have scrolled out of view.
-  if (!is_well && findings.size() > 2) print_prose("Start with the first finding: " + as_sentence(findings.front().what));
 }
 
-void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis, const SecurityFindings& security) {
+void print_cluster_summary(const ClusterView& view, const SecurityFindings& security) {
   const Topology& topology = *view.topology;
   std::printf("\n");
   print_keepers(view);
@@ -191,8 +191,16 @@ void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis, const 
   }
   print_counts(view);
   if (!security.summary.empty()) print_prose(security.summary);
-  print_findings(diagnosis);
+}
+
+void print_diagnosis(const ClusterView& view, const Diagnosis& diagnosis, const GlobalOptions& options, bool shows_all) {
+  const bool is_terminal = isatty(STDOUT_FILENO) != 0;
+  const std::vector<FoldedFinding> folded = fold_findings(view, diagnosis);
+  is_terminal && !shows_all ? print_folded_findings(folded, options) : print_findings(diagnosis, options);
   print_verdict(view, diagnosis);
+  // It may have scrolled out of view.
+  if (is_terminal && !shows_all && folded.size() > 2 && diagnosis.has_problems())
+    print_prose("Start with the first finding: " + as_sentence(folded.front().finding.what));
 }
 
 /// Leaves its client in `observer`, for further questions.
@@ -203,27 +211,35 @@ Result<ClusterView> look_once(const GlobalOptions& options, std::optional<Observ
   return look_at_cluster(*observer, StatusDetail::usage);
 }
 
+/// Nodes that have just started are a moment apart: they have different topologies, or replicas still join.
+bool is_settling(const ClusterView& view) {
+  constexpr std::array kPassing{FindingCode::node_starting,  FindingCode::node_isolated,   FindingCode::topology_outdated,
+                                FindingCode::keeper_joining, FindingCode::keeper_cut_off,  FindingCode::keeper_unreachable,
+                                FindingCode::copy_missing,   FindingCode::copy_not_ready,  FindingCode::copy_problem,
+                                FindingCode::replica_behind, FindingCode::replica_not_heard};
+  const auto may_pass = [&](const Finding& finding) { return std::ranges::count(kPassing, finding.code) > 0; };
+  return view.silent_nodes().empty() && std::ranges::any_of(diagnose(view, 0).findings, may_pass);
+}
+
 /// Returns the last result at the timeout. Each attempt chooses its seeds again, since other nodes may have started.
 Result<ClusterView> await_writable(GlobalOptions options, std::optional<Observer>& observer) {
   constexpr std::chrono::milliseconds kInterval{100};
+  constexpr std::chrono::seconds kSettlingTime{3};
   const Wait wait("the shards", options.timeout ? *options.timeout : std::chrono::nanoseconds::max());
   const Wait silence(Wait::kSilent, kDefaultTimeout);
+  Wait settling(Wait::kSilent, kSettlingTime);
   if (options.timeout > kDefaultTimeout) options.timeout.reset();  // a dead node would use all of it
   for (bool has_warned = false;;) {
     Result<ClusterView> view = Error{Errc::unavailable, kNoDefaultNode};
     if (has_nodes_to_contact(options)) view = look_once(options, observer);
-    const bool is_final = view ? accepts_all_writes(*view) : exit_code_of(view.error().code) != kUnavailable;
+    const bool is_writable = view && accepts_all_writes(*view);
+    if (!is_writable) settling.restart();
+    const bool is_final = view ? is_writable && !(settling.has_time() && is_settling(*view))
+                               : exit_code_of(view.error().code) != kUnavailable;
     if (is_final || !wait.try_pause(kInterval)) return view;
     if (!view && !silence.has_time() && !std::exchange(has_warned, true))
       warn("waiting for the cluster: " + view.error().message);
   }
-}
-
-/// A node that stops during the check looks like one with a bad link, and its first answer is out of date.
-bool has_lost_a_node(Observer& client, const ClusterView& view, const Diagnosis& diagnosis) {
-  if (std::ranges::count(diagnosis.findings, FindingCode::bad_link, &Finding::code) == 0) return false;
-  const auto statuses = client.status_with_disk(client.answering_endpoints(view));
-  return std::ranges::any_of(statuses, [](const Result<NodeStatus>& status) { return !status; });
 }
 
 class StatusCommand final : public Command {
@@ -246,6 +262,7 @@ class StatusCommand final : public Command {
 
   void declare(Usage& usage) override {
     usage.flag("--wide", is_wide_, "Show all columns, as in a pipe or a file");
+    usage.flag("--all", shows_all_, "Show each finding, and not one for each cause");
     usage.flag("--wait", waits_, "First wait until every shard accepts writes: for --timeout if it is set, else without a limit");
   }
 
@@ -262,14 +279,14 @@ class StatusCommand final : public Command {
         inspect_security(*view, credentials ? credentials->ca_pem : "", CaOwner::user, now);
     diagnosis.add_all(security.findings);
     add_unfinished_restore(client, *view, diagnosis);
-    add_slow_findings(ask_for_slowness(client, *view, false), diagnosis);
+    add_slow_findings(*view, ask_for_slowness(client, *view, false), diagnosis);
     add_lost_packets(client, *view, diagnosis);
-    if (!std::exchange(is_repeat_, true) && has_lost_a_node(client, *view, diagnosis)) return run(options);
     if (options.json) {
       print(report_json(*view, diagnosis));
     } else {
       print_table(*view, now_ms, is_wide_ || isatty(STDOUT_FILENO) == 0);
-      print_diagnosis(*view, diagnosis, security);
+      print_cluster_summary(*view, security);
+      print_diagnosis(*view, diagnosis, options, shows_all_);
     }
     return diagnosis.is_writable ? kOk : kUnavailable;
   }
@@ -277,7 +294,7 @@ class StatusCommand final : public Command {
  private:
   bool is_wide_ = false;
   bool waits_ = false;
-  bool is_repeat_ = false;
+  bool shows_all_ = false;
 };
 
 }  // namespace

@@ -39,6 +39,23 @@ class OperatorTest(ScriptedTest):
         self.expect(self.distrikv("status", ask=["alpha"], timeout="2"), 0, "gamma is unreachable")
         self.assertEqual(asked.count(("gamma", STATUS)), 1)
 
+    def test_status_wait_gives_replicas_a_moment_to_join(self):
+        asked = []
+
+        def join_late(name):
+            asked.append(name)
+            if asked.count("alpha") == 3:
+                self.cluster.in_sync = ["beta", "gamma"]
+        self.cluster.on_status = join_late
+        self.expect(self.distrikv("status", "--wait", ask=["alpha"], timeout="30"), 0, "All is well")
+
+    def test_every_command_asks_again_after_it_has_waited_for_a_silent_node(self):
+        def die_after_one_answer(name):
+            if name == "beta":
+                self.cluster.down.add(name)
+        self.cluster.on_status, self.cluster.down = die_after_one_answer, {"gamma"}
+        self.expect(self.distrikv("heal", ask=["alpha"], timeout="1"), 0, "Node beta is unreachable", "Node gamma is unreachable")
+
     def test_all_is_well_only_when_every_replica_is_in_sync_and_every_keeper_counts(self):
         self.assertNotIn("All is well", self.distrikv("status").stdout.decode())
         self.expect(self.distrikv("status"), 0, "the replica on gamma is not in sync yet")
@@ -53,7 +70,7 @@ class OperatorTest(ScriptedTest):
         self.cluster.down = {"alpha", "beta"}
         self.cluster.isolated = {"gamma"}
         self.expect(self.distrikv("status", timeout="1"), 3, "Start alpha and beta with their data folders",
-                    "distrikv promote city --to gamma --give-up-missing")
+                    "distrikv recover --lost alpha,beta")
 
     def test_status_says_when_only_an_operator_can_choose_a_copy(self):
         self.cluster.in_sync = []
@@ -71,16 +88,16 @@ class OperatorTest(ScriptedTest):
     def test_status_says_who_takes_over_from_a_dead_primary(self):
         self.cluster.down = {"alpha"}
         self.expect(self.distrikv("status", timeout="1"), 3, "alpha is unreachable", "city is unavailable",
-                    "until an in-sync replica (beta) takes over", "It is a keeper: 2 of 3 remain, and a majority is 2")
+                    "until an in-sync replica (beta) takes over", "Node alpha is a keeper: 2 of 3 remain, and a majority is 2")
 
     def test_a_dead_node_is_one_problem(self):
         self.cluster.in_sync, self.cluster.down = ["beta"], {"gamma"}
         shown = json.loads(self.distrikv("status", "--json", timeout="1").stdout)
         [problem], finding = shown["problems"], shown["findings"][0]
-        self.assertRegex(problem, "^gamma is unreachable .* It is a keeper.* cannot heal: .* run: distrikv node remove gamma$")
+        self.assertRegex(problem, "^gamma is unreachable .* Node gamma is a keeper.* cannot heal: .* run: distrikv node remove gamma$")
         self.assertEqual((finding["code"], finding["severity"], finding["subject"]), ("node_unreachable", "problem", {"node": "gamma"}))
         self.assertEqual(finding["impact"], ["Shard city serves reads and writes, with 2 of 3 copies in sync.",
-                                             "It is a keeper: 2 of 3 remain, and a majority is 2."])
+                                             "Node gamma is a keeper: 2 of 3 remain, and a majority is 2."])
         self.assertIn("cannot heal", finding["automatic"][0])
         self.assertEqual([(action["command"], action["risk"]) for action in finding["actions"]],
                          [("distrikvd --node gamma ...", "none"), ("", "none"), ("distrikv node remove gamma", "lasting")])
@@ -88,18 +105,18 @@ class OperatorTest(ScriptedTest):
     def test_status_says_how_to_go_on_without_any_in_sync_member(self):
         self.cluster.down = {"alpha", "beta"}
         self.expect(self.distrikv("status", timeout="1"), 3, "Start alpha and beta",
-                    "distrikv promote city --to gamma --give-up-missing", "1 of 3 is not a majority")
+                    "distrikv recover --lost alpha,beta", "1 of 3 is not a majority")
 
     def test_status_names_a_command_when_an_in_sync_replica_waits_for_a_dead_node(self):
         self.cluster.down = {"alpha"}
         self.cluster.said = {"beta": (False, "comparing", "it leads only once it knows what alpha has")}
-        self.expect(self.distrikv("status", timeout="1"), 3, "Start alpha", "distrikv promote city --to beta --force")
+        self.expect(self.distrikv("status", timeout="1"), 3, "Start alpha", "distrikv recover --lost alpha", "copy of shard city is on beta")
 
     def test_status_claims_no_majority_while_every_node_is_isolated(self):
         self.cluster.down = {"gamma"}
         self.expect(self.distrikv("status", timeout="1"), 0, "2 of 3 remain, and a majority is 2", "distrikv node remove gamma")
         self.cluster.isolated = {"alpha", "beta"}
-        self.expect(self.distrikv("status", timeout="1"), 0, "no replica can take over", "--give-up-missing --force")
+        self.expect(self.distrikv("status", timeout="1"), 0, "no replica can take over", "distrikv recover --lost gamma")
 
     def test_status_names_isolated_nodes_and_those_that_are_behind(self):
         self.cluster.isolated = {"beta"}

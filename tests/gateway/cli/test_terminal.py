@@ -27,7 +27,7 @@ class TerminalTest(OneNodeTest):
         with open(screen, "rb", buffering=0) as file, contextlib.suppress(OSError):  # EIO at the end
             while chunk := file.read(4096):
                 shown += chunk
-        return shown.decode().replace("\r\x1b[K", "")
+        return re.sub("\r\x1b\\[K(Waiting for [^\r]*)?", "", shown.decode())
 
     def test_records_are_escaped(self):
         self.distrikv("set", HOSTILE, HOSTILE + "\n\tend")
@@ -60,7 +60,7 @@ class TerminalTest(OneNodeTest):
         shown = re.sub("\x1b\\[\\d+m", "", self.on_terminal("status", "--timeout=2"))
         self.assertLessEqual(max(map(len, shown.splitlines())), 100)
         self.assertRegex(shown, rf"(?s)\nPROBLEM +{name} is unreachable .*\[node_unreachable]\n  Impact +It holds no copy.*\n"
-                                rf"  To do +1\. Start it .*\n +distrikv node remove {name}\n")
+                                rf"  To do +1\. Start {name} .*\n +distrikv node remove {name} --node {self.node}\n")
         self.assertTrue(shown.endswith("\nDegraded, but every shard accepts writes: 1 of 2 nodes reachable, 1 of 1 shards available.\n"), shown)
         last_line = self.distrikv("status", "--timeout=2").stdout.decode().splitlines()[-1]
         self.assertRegex(last_line, f"^! {name} is unreachable .* It holds no copy.* run: distrikv node remove {name}$")

@@ -1,0 +1,48 @@
+#include "gateway/diagnosis/advised_command.hpp"
+
+#include <algorithm>
+#include <string_view>
+
+#include "gateway/text/escaping.hpp"
+
+namespace dkv {
+
+namespace {
+
+std::string shell_line(const AdvisedCommand::Words& words) {
+  constexpr std::string_view kUnquoted =
+      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/:.,_-=@";
+  std::string line;
+  for (const std::string& word : words) {
+    if (!line.empty()) line += ' ';
+    line +=
+        !word.empty() && word.find_first_not_of(kUnquoted) == std::string::npos ? word : bash_quoted(word);
+  }
+  return line;
+}
+
+}  // namespace
+
+AdvisedCommand AdvisedCommand::for_cluster(Words arguments) {
+  return AdvisedCommand().then(std::move(arguments));
+}
+
+AdvisedCommand AdvisedCommand::local(const Words& words) { return shell_line(words); }
+
+AdvisedCommand AdvisedCommand::then(Words arguments) const {
+  AdvisedCommand longer = *this;
+  longer.steps_.push_back(std::move(arguments));
+  return longer;
+}
+
+std::string AdvisedCommand::text(const Words& options) const {
+  std::string line = line_;
+  for (Words words : steps_) {
+    words.insert(std::ranges::find(words, "--"), options.begin(), options.end());
+    line += line.empty() ? "distrikv " : " && distrikv ";
+    line += shell_line(words);
+  }
+  return line;
+}
+
+}  // namespace dkv
