@@ -117,6 +117,7 @@ interface ClusterReport {
   warnings: string[];
   notices: string[];
   findings: Finding[];
+  causes: Finding[];
   quotas: QuotaStatus[];
   seen_by: string;
   time_ms: number;
@@ -131,6 +132,8 @@ interface Finding {
   impact: string[];
   automatic: string[];
   actions: { text: string; command: string; note: string; risk: "none" | "lasting" | "data_loss" }[];
+  /** An index into the report's causes. */
+  cause?: number;
 }
 
 interface Sender {

@@ -474,6 +474,22 @@ class Dashboard(unittest.TestCase):
         self.page.see("No slots are moving")
         self.page.see("s3 94%", "[aria-label='Slot ring']")
 
+    def test_two_dead_keepers_are_one_finding(self) -> None:
+        (self.folder / "outage").mkdir()
+        cluster = self.enterContext(contextlib.closing(nodes.Cluster(self.folder / "outage", {"s1": [*"cab"], "s2": [*"abc"]}, "abc")))
+        cluster.start(*"abc")
+        cluster.wait_healthy()
+        self.addCleanup(self.page.open, "about:blank")
+        cluster.kill("a", "b")
+        self.page.open(f"http://{cluster.hosts['c']}:8080/ui/")
+        self.page.see("6 findings", "#diagnosis [data-id=no_keeper_majority] summary")
+        self.assertEqual([text.partition(" at ")[0] for text in self.page.texts("#diagnosis .bad b")], ["a and b are unreachable"])
+        self.page.see("1 / 4", ".tiles")
+        self.page.act("css selector", "#diagnosis summary", "click", {})
+        cluster.kill("c")
+        self.page.see("No current data")
+        self.page.see("Shard s2 is unavailable", "#diagnosis details[open]")
+
     def test_scrubs_and_damage_are_shown_with_the_remedy(self) -> None:
         (self.folder / "damaged").mkdir()
         cluster = self.enterContext(contextlib.closing(nodes.Cluster(self.folder / "damaged", {"s": ["a"]}, "a")))

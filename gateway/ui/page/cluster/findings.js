@@ -1,4 +1,4 @@
-// The findings of `distrikv status`, with a line for each of their parts.
+// The findings of `distrikv status`, with a line for each of their parts. Consequences are folded under their cause.
 
 import { badge, banner, h } from "../dom.js";
 
@@ -22,20 +22,40 @@ function part(label, sentences) {
   return sentences.length > 0 ? [h("dt", {}, label), h("dd", {}, ...sentences.map((text) => h("div", {}, text)))] : [];
 }
 
-/** @param {Finding} finding */
-function findingBanner({ code, severity, what, details, impact, automatic, actions }) {
+/** @param {Finding[]} findings */
+function included(findings) {
+  if (findings.length === 0) return [];
+  return [h("dt", {}, "Includes"), h("dd", {}, h("details", {}, h("summary", {}, `${findings.length} findings`),
+    ...findings.map(({ what, code }) => h("div", {}, what, " ", h("span", { class: "tag" }, code)))))];
+}
+
+/** @param {Finding} finding @param {Finding[]} consequences */
+function findingBanner({ code, severity, what, details, impact, automatic, actions }, consequences) {
   const [title, tone] = SEVERITIES[severity];
   const steps = actions.length > 0 ? [h("dt", {}, "To do"), h("dd", {}, h("ol", {}, ...actions.map(step)))] : [];
   return h("dl", { class: `banner finding ${tone}`, "data-id": code },
     h("dt", {}, title), h("dd", {}, h("b", {}, what), " ", h("span", { class: "tag" }, code)),
-    ...part("Details", details), ...part("Impact", impact), ...part("Automatic", automatic), ...steps);
+    ...part("Details", details), ...part("Impact", impact), ...part("Automatic", automatic), ...steps, ...included(consequences));
+}
+
+/**
+ * A cause takes the place of its worst consequence.
+ * @param {ClusterReport} report
+ */
+function banners({ findings, causes }) {
+  return findings.flatMap((finding) => {
+    const cause = causes[finding.cause ?? -1];
+    if (!cause) return findingBanner(finding, []);
+    const consequences = findings.filter((other) => other.cause === finding.cause);
+    return consequences[0] === finding ? findingBanner(cause, consequences) : [];
+  });
 }
 
 /** @param {ClusterReport} report */
 export function diagnosis(report) {
   return [
     report.writable && report.findings.length === 0 && banner("good", h("b", {}, "All is well. "), "There is nothing to do."),
-    ...report.findings.map(findingBanner),
+    ...banners(report),
     report.nodes.length > 1 && report.problems.length > 0 &&
       h("div", { class: "muted", id: "healing" }, ...report.healing.summary.map((line) => h("p", {}, line))),
   ];

@@ -2,6 +2,7 @@
 
 import { badge, banner, h } from "../dom.js";
 import { compact, counted, duration, number, size } from "../format.js";
+import { isInSync } from "./tables.js";
 
 /** @param {ClusterReport} report */
 export function heading(report) {
@@ -51,7 +52,7 @@ export function tiles(report) {
   return [
     fraction("Nodes", "reachable", report.nodes.map((node) => node.reachable), "warning"),
     fraction("Shards", "available", report.shards.map((shard) => shard.served), "bad"),
-    fraction("Replicas", "in sync", replicas.map((replica) => replica.sync === "in_sync"), "warning"),
+    fraction("Replicas", "in sync", replicas.map(isInSync), "warning"),
     tile("Keys", total("keys") < 1e6 ? number(total("keys")) : compact(total("keys")), note),
     tile("Data", size(total("bytes")), note),
     backupTile(report),

@@ -39,6 +39,12 @@ export function isDamaged(report, shard, name) {
   return members.some((member) => member.shard === shard.name && member.damage);
 }
 
+/**
+ * A dead node stays in the in-sync set while the keepers have no majority.
+ * @param {ShardReport["replicas"][number]} replica
+ */
+export const isInSync = ({ sync, lag_events: lag }) => sync === "in_sync" && lag !== undefined;
+
 /** @param {ClusterReport} report @param {ShardReport} shard */
 function healingBadge(report, shard) {
   if (report.healing.blocked_shards.includes(shard.name)) return badge("bad", "Cannot heal");
@@ -64,7 +70,7 @@ function replicaBadge({ node: name, sync, lag_events: lag, stands_in_for: origin
 
 /** @param {ClusterReport} report @param {ShardReport} shard */
 function failoverButton(report, shard) {
-  const candidates = shard.replicas.filter(({ node, sync }) => sync === "in_sync" && !isDamaged(report, shard, node));
+  const candidates = shard.replicas.filter((replica) => isInSync(replica) && !isDamaged(report, shard, replica.node));
   const isPossible = candidates.length > 0;
   return button("Fail over", () => failOver(shard, candidates), {
     class: "small",
