@@ -13,7 +13,7 @@ namespace dkv {
 namespace {
 
 TEST(NodeLayout, SavesARemovalButNotATopologyThatHasForgottenTheNode) {
-  const std::string path = testing::TempDir() + "distrikv-layout-" + std::to_string(::getpid());
+  const std::string path = ::testing::TempDir() + "distrikv-layout-" + std::to_string(::getpid());
   Topology without = *parse_topology(*generate_toml({.shards = 1, .base = "127.0.0.2"}), "test.toml");
   without.transactions = without.resilience = without.format_8 = without.format_9 = true;
   without.version = without.change = without.layout = 5;
