@@ -118,8 +118,8 @@ void PrimaryActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) 
         copy().room().disk().ledger().note_report(from.node, room.headroom, now);
       },
       [&](peer::PullRequest& request) { readers_.on_pull(from, request, out); },
-      [&](peer::PullReply& reply) {
-        if (is_transfer_notice(reply)) core_.replicas.on_transfer(from.node, now);
+      [&](peer::PullReply&) {
+        if (is_transfer_notice(envelope)) core_.replicas.on_transfer(from.node, now);
       },
       [&](peer::SnapshotRequest& request) { readers_.on_snapshot(from, request, now, out); },
       [&](peer::ChangesRequest& request) { readers_.on_changes(from, request, now, out); },

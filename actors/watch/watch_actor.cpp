@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "actors/runtime/arrival_notice.hpp"
+#include "actors/runtime/transfer_notice.hpp"
 #include "messages/watch_progress.hpp"
 #include "topology/raise.hpp"
 #include "topology/token_scope.hpp"
@@ -104,7 +104,7 @@ std::vector<ShardId> shards_without_slots(const Topology& topology) {
 }  // namespace
 
 void WatchActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
-  if (is_arrival_notice(envelope)) return note_arrival(envelope.from.node, now);
+  if (is_transfer_notice(envelope)) return note_arrival(envelope.from.node, now);
   std::visit([&](auto& message) { handle(std::move(message), now, out); }, envelope.message);
 }
 

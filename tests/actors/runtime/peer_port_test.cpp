@@ -35,7 +35,7 @@ Script member(GotList got, Address to, std::function<Message()> first) {
                             got->add({envelope.from, std::move(body)});
                           },
                           [&](peer::PullReply& body) {
-                            if (!is_transfer_notice(body)) got->add({envelope.from, std::move(body)});
+                            if (!is_transfer_notice(envelope)) got->add({envelope.from, std::move(body)});
                           },
                           [](auto&) {}},
                envelope.message);

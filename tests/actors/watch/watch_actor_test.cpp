@@ -3,7 +3,7 @@
 
 #include <map>
 
-#include "actors/runtime/arrival_notice.hpp"
+#include "actors/runtime/transfer_notice.hpp"
 #include "messages/limits.hpp"
 #include "tests/actors/watch/watch_kit.hpp"
 
@@ -40,9 +40,9 @@ TEST_F(Watcher, ProgressNamesAShardThatDoesNotAnswer) {
 TEST_F(Watcher, AShardWhoseAnswerIsArrivingIsNotUnreachable) {
   world_.tell(RegisterReach{false});
   begin(1, "a", at(3, 10));
-  const Envelope notice = arrival_notice(kPrimaryNode, {});
+  const Envelope notice = transfer_notice(kPrimaryNode, {});
   for (int i = 0; i < 10; ++i) {
-    world_.tell(std::get<peer::ChangesReply>(notice.message), notice.from);
+    world_.tell(std::get<peer::PullReply>(notice.message), notice.from);
     world_.pass(1s);
     EXPECT_EQ(world_.said<WatchNews>().shard_name, "");
   }

@@ -5,7 +5,6 @@
 #include <random>
 #include <type_traits>
 
-#include "actors/runtime/arrival_notice.hpp"
 #include "actors/runtime/transfer_notice.hpp"
 #include "actors/runtime/zmq/socket/authenticator.hpp"
 #include "messages/limits.hpp"
@@ -375,12 +374,13 @@ void PeerPort::take(std::string_view routing_id, std::string_view bytes, std::ve
     link.pieces.got(*receipt, now);
     for (const Question& question : link.pieces.report_slow_answers(now)) {
       if (const auto shard = pulled_shard(question))
-        arrived.push_back(transfer_notice(from, shared_.options.self, *shard));
+        arrived.push_back(transfer_notice(from, {shared_.options.self, Role::member, *shard}));
     }
     send_pieces(link, now);
   } else if (const auto* piece = std::get_if<peer::Piece>(&message->body)) {
     take(link, *piece, now, arrived);
-    if (link.arriving.is_notice_due(now)) arrived.push_back(arrival_notice(from, shared_.options.self));
+    if (link.arriving.is_notice_due(now))
+      arrived.push_back(transfer_notice(from, {shared_.options.self, Role::watcher, {}}));
   } else {
     deliver(std::move(*message), arrived);
   }
