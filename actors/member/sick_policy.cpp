@@ -111,8 +111,8 @@ bool SickPolicy::is_sound(NodeId node, bool needs_room, TimePoint now) const {
   return is_responsive(node, now) && !in_sync_.is_stopping(node) && !in_sync_.is_damaged(node, now);
 }
 
-/// Enough other copies are in sync and count, and `node` is not the only one outside their zone.
-bool SickPolicy::may_spare(NodeId node, const auto& counts) const {
+/// Enough others among the primary and `replicas` count, and `node` is not the only one outside their zone.
+bool SickPolicy::may_spare(NodeId node, const std::vector<NodeId>& replicas, const auto& counts) const {
   if (!view_.rules.keep_two) return true;
   unsigned others = 0;
   const std::string* zone = nullptr;  // of the first other copy
@@ -123,14 +123,15 @@ bool SickPolicy::may_spare(NodeId node, const auto& counts) const {
     if (others++ == 0) zone = &its_zone;
     is_one_zone = is_one_zone && its_zone == *zone;
   };
-  std::ranges::for_each(view_.shard->in_sync, count);
+  std::ranges::for_each(replicas, count);
   count(view_.self.node);
   if (zone == nullptr || others < std::max(view_.topology->min_in_sync, 2U)) return false;
   return zone->empty() || !is_one_zone || view_.topology->find_node(node)->zone == *zone;
 }
 
 bool SickPolicy::may_spare(NodeId node, bool needs_room, TimePoint now) const {
-  return may_spare(node, [&](NodeId other) { return is_sound(other, needs_room, now); });
+  return may_spare(node, view_.shard->in_sync,
+                   [&](NodeId other) { return is_sound(other, needs_room, now); });
 }
 
 const char* SickPolicy::reason_to_leave(NodeId node, TimePoint now) const {
@@ -151,7 +152,8 @@ bool SickPolicy::holds_back(NodeId node, TimePoint now) const {
     return !condition_of(other, now).is_low && !in_sync_.is_stopping(other) &&
            !in_sync_.is_damaged(other, now);
   };
-  if (condition.is_low && view_.rules.admit_with_room && may_spare(node, has_space)) return true;
+  if (condition.is_low && view_.rules.admit_with_room && may_spare(node, view_.shard->in_sync, has_space))
+    return true;
   const auto found = replicas_.find(node);
   const bool is_on_probation = found != replicas_.end() && found->second.probation.holds_back(now);
   return (is_on_probation || sickness_of(node, now) != nullptr) && may_spare(node, condition.is_full, now);
@@ -261,18 +263,14 @@ bool SickPolicy::allows_return(NodeId node, TimePoint now) const {
 void SickPolicy::review_own_disk(TimePoint now, Effects& out) {
   // A log that cannot take its last frame never drains, so a handover would fail.
   const bool is_blocked = primary_.log_blocked_for(now) >= view_.timing.grace;
-  // A replica that is out of sync counts too, because its snapshot may be waiting for that frame.
-  const auto can_others_write = [&] {
-    const auto has_space = [&](NodeId node) {
-      return was_heard_lately(node, now) && !condition_of(node, now).is_low;
-    };
-    return std::ranges::count_if(view_.shard->replicas, has_space) >=
-               std::max(view_.topology->min_in_sync, 2U) &&
-           in_sync_.best_successor(now, [&](NodeId node) { return is_sound(node, true, now); });
+  const auto has_space = [&](NodeId node) {
+    return was_heard_lately(node, now) && !condition_of(node, now).is_low;
   };
   if (!(is_blocked || view_.has_hung_disk(now)) || !view_.rules.leave_sick_disk) {
     is_hung_ = false;
-  } else if (!is_hung_ && is_blocked && can_others_write()) {
+  } else if (!is_hung_ && is_blocked && may_spare(view_.self.node, view_.shard->replicas, has_space) &&
+             in_sync_.best_successor(now, [&](NodeId node) { return is_sound(node, true, now); })) {
+    // A replica that is out of sync counts too, because its snapshot may be waiting for that frame.
     is_hung_ = true;
     view_.log(LogLevel::warning, "this node's log has no space left: pausing heartbeats", out);
   } else if (!is_hung_ && view_.has_hung_disk(now) && backoff_.allows_move(now)) {

@@ -6,6 +6,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include "actors/member/own_condition.hpp"
 #include "actors/member/pace.hpp"
@@ -87,7 +88,7 @@ class SickPolicy {
   bool misses_heartbeats(NodeId node, TimePoint now) const;
   bool is_responsive(NodeId node, TimePoint now) const;
   bool is_sound(NodeId node, bool needs_room, TimePoint now) const;
-  bool may_spare(NodeId node, const auto& counts) const;
+  bool may_spare(NodeId node, const std::vector<NodeId>& replicas, const auto& counts) const;
   bool may_spare(NodeId node, bool needs_room, TimePoint now) const;
   bool is_slow_but_needed(NodeId node, TimePoint now) const;
   bool is_receiving_but_needed(NodeId node, TimePoint now) const;
