@@ -30,6 +30,8 @@ Epoch CopySurvey::newest_epoch() const {
   return newest;
 }
 
+/// The heads say which copy is later, and has_up_to() what this one lacks. The latter alone would block an
+/// election, because any failover can leave uncommitted events on an earlier copy.
 bool CopySurvey::allows(const peer::CopyState& other, Standing standing, Epoch newest) const {
   const Position own = head_of(own_);
   const Position head = head_of(other.epochs);

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "actors/reply.hpp"
+#include "messages/epoch_comparison.hpp"
 #include "messages/limits.hpp"
 #include "topology/last_moves.hpp"
 #include "topology/members.hpp"
@@ -12,6 +13,13 @@ namespace dkv {
 namespace {
 // Concurrent log reads. Each replica needs only one.
 constexpr std::size_t kMaxPulls = 64;
+
+/// N1: the replica's last epoch has the number of one of `epochs`, but another primary wrote it.
+bool ends_in_other_epoch(const peer::PullRequest& request, const EpochList& epochs) {
+  const Position last = request.from;
+  return !last_common({{last.epoch, last.seq, last.seq, epochs.name_of(last.epoch)}},
+                      {{last.epoch, last.seq, last.seq, request.name}});
+}
 }  // namespace
 
 void PullServer::on_request(const Address& from, const peer::PullRequest& request, std::uint64_t& next_token,
@@ -23,9 +31,8 @@ void PullServer::on_request(const Address& from, const peer::PullRequest& reques
       return;
   }
   const EpochList& epochs = state_.copy.reserved().epochs();
-  if (const auto name = epochs.name_of(request.from.epoch);
-      name != 0 && request.name != 0 && name != request.name) {
-    peer::PullReply reply = reply_to(request, peer::PullOutcome::diverged);  // N1
+  if (ends_in_other_epoch(request, epochs)) {
+    peer::PullReply reply = reply_to(request, peer::PullOutcome::diverged);
     reply.epochs = epochs.history_with({{state_.head.epoch, state_.head.seq, state_.head.seq}});
     return out.send(from, std::move(reply));
   }
