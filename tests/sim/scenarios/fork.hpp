@@ -43,10 +43,7 @@ class Fork {
       cluster.run_for(30ms);
     }
   }
-  void command(NodeId node, rpc::Control control) const {
-    world.tell({node, Role::router, {}}, {node, Role::steward, {}}, ChangeLayout{0, std::move(control)});
-    cluster.run_for(2s);
-  }
+  void command(NodeId node, rpc::Control control) const { run_command(cluster, node, std::move(control)); }
   /// Each step is a topology version without an epoch.
   void raise_version(NodeId node, std::uint64_t steps) const {
     for (std::uint64_t i = 1; i <= steps; ++i)

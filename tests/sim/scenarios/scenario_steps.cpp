@@ -23,6 +23,12 @@ void wait_for_leader(FailoverCluster& cluster, NodeId node, Duration most) {
                     [&] { return cluster.leader(kShard) == node; });
 }
 
+void run_command(FailoverCluster& cluster, NodeId node, rpc::Control command, Duration time) {
+  cluster.world().tell({node, Role::router, {}}, {node, Role::steward, {}},
+                       ChangeLayout{0, std::move(command)});
+  cluster.run_for(time);
+}
+
 void ask_both(FailoverCluster& cluster, Duration time) {
   const TimePoint end = cluster.world().now() + time;
   for (int i = 0; cluster.world().now() < end; ++i) {

@@ -14,6 +14,8 @@ bool in_sync(FailoverCluster& cluster, NodeId node);
 /// A leads, and every other member is in sync and level with it.
 void settle(FailoverCluster& cluster);
 void wait_for_leader(FailoverCluster& cluster, NodeId node, Duration most = 6s);
+/// Gives `command` to the node's steward, and lets `time` pass.
+void run_command(FailoverCluster& cluster, NodeId node, rpc::Control command, Duration time = 2s);
 /// A and B are asked for the same, whoever leads.
 void ask_both(FailoverCluster& cluster, Duration time);
 

@@ -12,12 +12,6 @@ void settle_at_newest_format(FailoverCluster& cluster) {
   settle(cluster);
 }
 
-void run_command(FailoverCluster& cluster, NodeId node, rpc::Control command) {
-  cluster.world().tell({node, Role::router, {}}, {node, Role::steward, {}},
-                       ChangeLayout{0, std::move(command)});
-  cluster.run_for(2s);
-}
-
 // ---- nodes that stay away
 
 /// C still gets every frame.

@@ -122,9 +122,7 @@ void patient_node_rebuilds_the_keepers(FailoverCluster& cluster) {
 void raised_volumes_overrule_a_rebuild(FailoverCluster& cluster) {
   constexpr const char* kRebuiltKey = "key-0";
   leave_c_behind(cluster);
-  cluster.world().tell({kA, Role::router, {}}, {kA, Role::steward, {}},
-                       ChangeLayout{0, {rpc::ControlAction::raise_epochs, "", "", {}, kFirstRaisedVersion}});
-  cluster.run_for(4s);
+  run_command(cluster, kA, {rpc::ControlAction::raise_epochs, "", "", {}, kFirstRaisedVersion}, 4s);
   if (!is_raised(cluster.newest_of(kShard).epoch.value)) cluster.violated("the epochs were not raised");
   outgrow_the_log(cluster, kA);
   Volumes volumes(cluster);
