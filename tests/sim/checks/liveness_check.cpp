@@ -49,8 +49,9 @@ std::vector<NodeId> LivenessCheck::sound_in_sync_copies(const ShardInfo& shard) 
     const MemberActor* member = cluster_.member(node, shard.id);
     const std::uint64_t folder =
         member != nullptr ? member->incarnation() : world_.incarnation_of(node, shard.id);
-    return !knows_folder(shard, node, folder) || world_.is_damaged(node, shard.id) ||
-           world_.has_bad_log_sector(node, shard.id);
+    const bool is_damaged =
+        world_.is_damaged(node, shard.id) && !world_.store_of(node, shard.id)->damage()->is_passing;
+    return !knows_folder(shard, node, folder) || is_damaged || world_.has_bad_log_sector(node, shard.id);
   });
   return nodes;
 }

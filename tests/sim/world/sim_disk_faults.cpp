@@ -22,7 +22,7 @@ void SimWorld::interrupt_disk(NodeId id, Duration time, bool syncs_too) {
     if (std::exchange(folder.platter.reads_fail, true)) continue;
     folder.platter.sync_fails = syncs_too;
     const auto store = folder.store && !folder.store->damage() ? folder.store : nullptr;
-    if (store) store->set_damage(StoreDamage{"", "\xff\xff\xff", true, true});
+    if (store) store->set_damage(StoreDamage{"", "\xff\xff\xff", true, true, true});
     at(now_ + time, [this, id, store, of = shard] {
       if (store) store->set_damage(std::nullopt);
       Platter& platter = nodes_.at(id).folders[of].platter;

@@ -21,6 +21,7 @@ struct StoreDamage {
   std::string to;
   bool is_unopenable = false;
   bool is_read_error = false;  // the bytes are intact
+  bool is_passing = false;     // it ends by itself
 
   bool covers(std::string_view key) const { return key >= from && key < to; }
 };
