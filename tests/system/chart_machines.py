@@ -20,10 +20,13 @@ def chart_source(host: str, initial_hosts: Iterable[str]) -> list[str]:
     return ["--host", host, "--initial-hosts", ",".join(initial_hosts)]
 
 
+def is_in_shard(key: str, shard: Any) -> bool:
+    return any(first <= distrikv.slot_of(key.encode()) <= last for first, last in shard["slots"])
+
+
 def key_of_each(shards: Sequence[Any], stem: str) -> list[str]:
     """A key for each of a topology's shards that has slots."""
-    return [next(key for key in (f"{stem}{number}" for number in itertools.count())
-                 if any(first <= distrikv.slot_of(key.encode()) <= last for first, last in shard["slots"]))
+    return [next(key for key in (f"{stem}{number}" for number in itertools.count()) if is_in_shard(key, shard))
             for shard in shards if shard["slots"]]
 
 

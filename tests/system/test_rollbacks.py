@@ -5,7 +5,7 @@ import pathlib
 import re
 import shutil
 
-import distrikv
+from chart_machines import is_in_shard
 from nodes import Cluster, eventually
 from system_test import SystemTest
 
@@ -74,8 +74,8 @@ class RollbackTest(SystemTest):
         eventually(lambda: keys <= self.keys_reported(cluster), "status reports all keys as a problem")
 
     def keys_of_shard(self, cluster, name, keys):
-        slots = next(shard["slots"] for shard in cluster.http("a", "GET", "/v1/topology").json()["shards"] if shard["name"] == name)
-        owned = {key for key in keys if any(first <= distrikv.slot_of(key.encode()) <= last for first, last in slots)}
+        shard = next(shard for shard in cluster.http("a", "GET", "/v1/topology").json()["shards"] if shard["name"] == name)
+        owned = {key for key in keys if is_in_shard(key, shard)}
         self.assertTrue(owned)
         return owned
 

@@ -1,9 +1,8 @@
 """Transactions through HTTP and the CLI, on real nodes."""
 
-import itertools
 import json
 
-import distrikv
+from chart_machines import key_of_each
 from nodes import eventually
 from system_test import SystemTest
 
@@ -37,10 +36,7 @@ class TransactionTest(SystemTest):
 
     def keys(self, stem):
         """A key of each shard, in the order of the shards."""
-        shards = self.nodes.http("a", "GET", "/v1/topology").json()["shards"]
-        return [next(key for key in (f"{stem}{number}" for number in itertools.count())
-                     if any(first <= distrikv.slot_of(key.encode()) <= last for first, last in shard["slots"]))
-                for shard in shards]
+        return key_of_each(self.nodes.http("a", "GET", "/v1/topology").json()["shards"], stem)
 
     def send(self, *operations, node="a", atomic=True, once=None, headers=None, credentials=None):
         headers = {**({"Idempotency-Key": once} if once else {}), **(headers or {})}
