@@ -309,6 +309,10 @@ bool ZmqWorld::has_hung_thread(Duration limit) const {
                              [&](const auto& turn) { return turn.began_at.load() < long_ago; });
 }
 
+std::string ZmqWorld::explain_slow_links() const {
+  return impl_->shared_.slow_links.explanation(runtime::boot_now());
+}
+
 const WorldCounters& ZmqWorld::counters() const { return impl_->shared_.counters; }
 
 }  // namespace dkv

@@ -143,6 +143,10 @@ class ZmqWorld {
   /// Whether a request thread has been in one turn for longer than `limit`. Any thread; never waits.
   bool has_hung_thread(Duration limit) const;
 
+  /// A clause for the error of a write that has timed out: it names the links to other nodes that large
+  /// messages have just crossed slowly. Usually empty. Any thread.
+  std::string explain_slow_links() const;
+
   const WorldCounters& counters() const;
 
  private:

@@ -80,6 +80,8 @@ class Backend {
   virtual TrafficSampler* sampler() { return nullptr; }
   /// Whether a request thread has stopped serving. Never waits.
   virtual bool has_hung_thread() { return false; }
+  /// See ZmqWorld::explain_slow_links().
+  virtual std::string explain_slow_links() { return {}; }
   /// The watcher answers through HttpServer::tell().
   virtual void tell_watcher(WatchCommand command) = 0;
 };

@@ -59,7 +59,10 @@ Coordinator::Coordinator(ZmqWorld& world, const Options& options, const RequestL
       clients_(loop.client, loop.router,
                std::clamp(options.memory_budget / kBudgetPerClient, kMinClients, kMaxClients)),
       reads_({loop.client, loop.router, options.budgets[MemoryUse::cluster_reads]}),
-      writes_({loop.client, loop.router, options.budgets[MemoryUse::cluster_writes]}),
+      writes_({.client = loop.client,
+               .router = loop.router,
+               .budget = options.budgets[MemoryUse::cluster_writes],
+               .explain_slow_links = [&world] { return world.explain_slow_links(); }}),
       waits_({loop.client, loop.router, options.budgets[MemoryUse::cluster_writes],
               options.budgets[MemoryUse::cluster_waits]}) {}
 
@@ -111,6 +114,8 @@ Result<lease_admin::Entry> Coordinator::revoke_lease(const LeaseId& lease, bool 
 }
 
 bool Coordinator::has_hung_thread() { return world_.has_hung_thread(kHungTurn); }
+
+std::string Coordinator::explain_slow_links() { return world_.explain_slow_links(); }
 
 void Coordinator::tell_watcher(WatchCommand command) {
   std::visit([&](auto& one) { world_.tell_watcher(std::move(one)); }, command);

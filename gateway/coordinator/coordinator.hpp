@@ -50,6 +50,7 @@ class Coordinator final : public Backend {
   }
   TrafficSampler* sampler() override { return options_.sampler; }
   bool has_hung_thread() override;
+  std::string explain_slow_links() override;
   void tell_watcher(WatchCommand command) override;
 
   /// Tells which keys are local, so that their batches go straight to the router. Any thread.

@@ -379,7 +379,11 @@ void RequestLoop::send_apart(client::Dispatcher& client, SenderId sender, const 
 
 void RequestLoop::finish(PendingMap::iterator pending, rpc::Reply reply) {
   if (auto* results = std::get_if<std::vector<OperationResult>>(&reply.body)) {
-    for (OperationResult& result : *results) blame_node_key(result.code, result.message);
+    for (OperationResult& result : *results) {
+      blame_node_key(result.code, result.message);
+      if (result.code == Errc::unknown_outcome && options_.explain_slow_links)
+        result.message += options_.explain_slow_links();
+    }
   }
   CallPtr call = std::move(pending->second.call);
   router_->end_call(*call);

@@ -7,8 +7,10 @@
 
 #include <array>
 #include <atomic>
+#include <functional>
 #include <map>
 #include <mutex>
+#include <string>
 #include <thread>
 #include <unordered_map>
 #include <vector>
@@ -39,6 +41,8 @@ class RequestLoop {
     BudgetPtr budget = make_budget();
     /// The same for requests that have time left to wait. Nothing else may draw on it.
     BudgetPtr wait_budget = make_budget();
+    /// Optional. Its text is appended to the error of a write with an unknown outcome.
+    std::function<std::string()> explain_slow_links{};
   };
 
   /// The thread starts with the first request that needs it. Throws what RouterLink throws.

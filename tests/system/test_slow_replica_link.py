@@ -3,7 +3,7 @@
 import random
 
 import distrikv
-from nodes import PATIENCE_S, Cluster, eventually
+from nodes import PATIENCE_S, Cluster, Response, eventually
 from slow_link import NODE_PORTS, SlowLink
 from system_test import SystemTest
 
@@ -49,3 +49,22 @@ class SlowReplicaLink(SystemTest):
         cluster = self.start("a", "b")
         self.put_until_acknowledged()
         self.assertRegex(cluster.log("a") + cluster.log("b"), "the link to replica [ab] is slow")
+
+    def expect_timeout_to_name_the_link(self, node: str) -> None:
+        cluster = self.start("a", "b")
+        value = VALUE * 2  # more than the link carries before the timeout
+        answers: list[Response] = []
+
+        def is_acknowledged() -> bool:
+            answers.append(cluster.http(node, "PUT", "/v1/kv/large?forward=true", value, {"Idempotency-Key": "large"}))
+            return answers[-1].status < 300
+
+        eventually(is_acknowledged, "a retry is acknowledged")
+        self.assertRegex(b" ".join(answer.body for answer in answers if answer.status == 504), b"link to node [ab] is slow")
+        self.assertTrue(self.client.get("large") == value)
+
+    def test_an_http_timeout_names_the_link(self) -> None:
+        self.expect_timeout_to_name_the_link("a")
+
+    def test_the_timeout_of_a_forwarded_write_names_the_link(self) -> None:
+        self.expect_timeout_to_name_the_link("b")

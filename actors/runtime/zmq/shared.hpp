@@ -12,6 +12,7 @@
 #include "actors/runtime/zmq/backlog.hpp"
 #include "actors/runtime/zmq/current_turn.hpp"
 #include "actors/runtime/zmq/peer/known_founders.hpp"
+#include "actors/runtime/zmq/peer/slow_links.hpp"
 #include "actors/runtime/zmq_world.hpp"
 #include "topology/inner.hpp"
 
@@ -32,6 +33,7 @@ struct Shared {
   std::set<std::string> unresolved{};      // host names that were reported as such; main thread only
   KnownFounders founders{};
   ActiveSenders senders{};
+  SlowLinks slow_links{};
   std::vector<Backlog> backlogs = std::vector<Backlog>(options.threads);  // by Origin::thread
   std::vector<CurrentTurn> turns = std::vector<CurrentTurn>(options.threads);
   /// Request threads that have not begun to stop, or still owe replies.

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gateway/http/kv/key_api.hpp"
+#include "messages/no_reply.hpp"
 
 namespace dkv::http {
 
@@ -133,6 +134,12 @@ bool CallQueue::extends(Held& held) {
   if (!extended || extended->load() + kForwardSlack <= slice_.now()) return false;
   connections_.await(held, extended->load() + kForwardSlack);
   return true;
+}
+
+Error CallQueue::timeout_error(const Held& held) {
+  Error error = rpc::no_reply(held.exchange().has_writes());
+  if (error.code == Errc::unknown_outcome) error.message += backend_.explain_slow_links();
+  return error;
 }
 
 void CallQueue::ask_again(Held& held) {

@@ -37,6 +37,8 @@ class CallQueue {
   void end_pause(Held& held);
   /// At the deadline of a call: adopts a later one, if the backend has set that for a slow transfer.
   bool extends(Held& held);
+  /// The error of a call that has no reply at its deadline.
+  Error timeout_error(const Held& held);
   /// The connection that waits for this reply, or null.
   Held* sender_of(std::uint64_t id) const;
 

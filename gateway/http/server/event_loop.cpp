@@ -7,7 +7,6 @@
 #include <system_error>
 
 #include "gateway/http/server/pressure.hpp"
-#include "messages/no_reply.hpp"
 
 namespace dkv::http {
 
@@ -457,7 +456,7 @@ void EventLoop::give_up(Held& held) {
   if (is_owed_reply && is_listening() && calls_.extends(held)) return;
   held.may_forward = false;  // there is no time left
   held.exchange().abandon();
-  const Error error = is_owed_reply ? rpc::no_reply(held.exchange().has_writes()) : *waiting->ended;
+  const Error error = is_owed_reply ? calls_.timeout_error(held) : *waiting->ended;
   answer(held, answered_call({held.call_id, error}));
 }
 

@@ -6,6 +6,8 @@
 #include <variant>
 #include <vector>
 
+#include "actors/runtime/zmq/peer/slow_links.hpp"
+
 namespace dkv::test {
 namespace {
 
@@ -81,6 +83,17 @@ TEST(Pieces, ReportSlowAnswersOnlyWhileTheLinkDelivers) {
   EXPECT_TRUE(deliver_piece(begin + 410ms).empty());
   sender.got({99, 1}, begin + 900ms);  // of no piece that is on its way
   EXPECT_TRUE(sender.report_slow_answers(begin + 900ms).empty());
+}
+
+TEST(SlowLinks, AreNamedOnlyForAWhile) {
+  runtime::SlowLinks links;
+  const TimePoint start = TimePoint{} + 1h;
+  EXPECT_EQ(links.explanation(start), "");
+  links.note("b", start);
+  links.note("c", start + 2s);
+  EXPECT_EQ(links.explanation(start + 3s), "; this node's links to nodes b, c are slow");
+  EXPECT_EQ(links.explanation(start + 6s), "; this node's link to node c is slow");
+  EXPECT_EQ(links.explanation(start + 8s), "");
 }
 
 TEST(Pieces, LeaveRoomForHeartbeatsOnSlowLinks) {

@@ -66,6 +66,7 @@ class Link {
   /// It was opened only a moment ago, and the other node has not answered yet.
   bool calls(TimePoint now) const { return is_open_ && now < waits_until_; }
 
+  std::string node_name{};
   Greeting greeting{};
   PieceSender pieces{};
   TimePoint arrival_began{};  // of the message in `arriving`

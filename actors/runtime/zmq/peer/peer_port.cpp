@@ -200,6 +200,7 @@ void PeerPort::link_to(const std::vector<NodeInfo>& nodes) {
     const auto opening = [this, id = node.id] { return opening_for(id); };
     Link& link = outgoing_.try_emplace(node.id, dialer, node.id, node.peer, admission_.process(), opening)
                      .first->second;
+    link.node_name = node.name;
     if (nodes.size() <= kFewNodes) link.open(boot_now());
   }
 }
@@ -373,6 +374,7 @@ void PeerPort::take(std::string_view routing_id, std::string_view bytes, std::ve
   } else if (const auto* receipt = std::get_if<peer::PieceReceipt>(&message->body)) {
     link.pieces.got(*receipt, now);
     for (const Question& question : link.pieces.report_slow_answers(now)) {
+      shared_.slow_links.note(link.node_name, now);
       if (const auto shard = pulled_shard(question))
         arrived.push_back(transfer_notice(from, {shared_.options.self, Role::member, *shard}));
     }
@@ -391,6 +393,7 @@ void PeerPort::take(Link& link, const peer::Piece& piece, TimePoint now, std::ve
   const auto whole = link.arriving.take(piece, receipt);
   if (receipt) send_whole(link, *receipt, now);
   if (piece.offset == 0) link.arrival_began = now;
+  if (receipt && now - link.arrival_began >= kSlowAnswer) shared_.slow_links.note(link.node_name, now);
   if (!whole) return;
   auto message = open(*whole);
   if (!message || !outgoing_.contains(message->from)) return;

@@ -17,8 +17,6 @@ constexpr Duration kMostQueue = 50ms;
 constexpr Duration kIdle = 1s;
 /// A piece that is without a receipt for so long is lost.
 constexpr Duration kPatience = 2s;
-/// Questions are repeated after this time at the earliest.
-constexpr Duration kSlowAnswer = 300ms;
 /// Enough to read the largest answer again.
 constexpr Duration kAnswerMemory = 1s;
 constexpr Duration kArrivalNoticeInterval = 500ms;

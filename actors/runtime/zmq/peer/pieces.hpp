@@ -18,6 +18,9 @@
 
 namespace dkv::runtime {
 
+/// Questions are repeated after this time at the earliest.
+inline constexpr Duration kSlowAnswer = 300ms;
+
 /// Messages of up to so many bytes travel as they are.
 inline constexpr std::size_t kSmallestPiece = std::size_t{16} << 10;
 
