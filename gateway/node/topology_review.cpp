@@ -5,6 +5,7 @@
 
 #include "gateway/node/bootstrap/discovery.hpp"
 #include "gateway/node/bootstrap/forgotten_node.hpp"
+#include "gateway/node/bootstrap/initial_hosts.hpp"
 #include "gateway/node/folder/saved_state.hpp"
 #include "messages/compat.hpp"
 #include "topology/removed_nodes.hpp"
@@ -15,6 +16,8 @@ namespace {
 
 constexpr std::chrono::seconds kFirstAsksOthersAfter{3};
 constexpr std::chrono::seconds kAsksOthersAfter{10};
+/// Short, because clients may write to the wrong store meanwhile.
+constexpr std::chrono::seconds kAsksListedAfter{3};
 /// After the start, for an empty replica to get its first keys.
 constexpr std::chrono::seconds kFirstCatchUpTime{10};
 
@@ -66,7 +69,27 @@ std::optional<ReportedTopology> TopologyReview::check_introductions() {
   return if_outdated_by(introduced(), false);
 }
 
+/// Repeats check_not_apart(), because the listed hosts may have been down when this node started.
+bool TopologyReview::is_apart() {
+  if (is_apart_.valid()) return is_apart_.wait_for(0s) == std::future_status::ready && is_apart_.get();
+  const auto now = std::chrono::steady_clock::now();
+  const TopologyPtr known = layout_.known();
+  if (now < asks_listed_at_ || known->nodes.size() != 1 ||
+      unknown_listed_endpoints(setup_.options, *known).empty())
+    return false;
+  asks_listed_at_ = now + kAsksListedAfter;
+  is_apart_ = std::async(std::launch::async, [this, known] {
+    try {
+      return !check_not_apart(setup_.security, setup_.options, *known);
+    } catch (const std::exception&) {  // out of memory or descriptors
+      return false;
+    }
+  });
+  return false;
+}
+
 std::optional<ReportedTopology> TopologyReview::ask_others(bool is_isolated) {
+  if (is_apart()) return ReportedTopology{};  // the restart refuses, and says why
   if (answer_.valid()) {
     if (answer_.wait_for(0s) != std::future_status::ready) return std::nullopt;
     return if_outdated_by(answer_.get(), true);

@@ -41,6 +41,7 @@ class TopologyReview {
  private:
   ReportedTopology introduced();
   std::vector<NodeId> silent();
+  bool is_apart();
   std::optional<ReportedTopology> ask_while_isolated();
   std::optional<ReportedTopology> if_outdated_by(const ReportedTopology& reported, bool is_cut_off);
   bool is_outdated_by(const ReportedTopology& reported, bool is_cut_off);
@@ -57,6 +58,8 @@ class TopologyReview {
   const std::chrono::steady_clock::time_point started_ = std::chrono::steady_clock::now();
   std::chrono::steady_clock::time_point asks_at_;
   std::future<ReportedTopology> answer_;
+  std::chrono::steady_clock::time_point asks_listed_at_{};
+  std::future<bool> is_apart_;
   bool has_refused_to_leave_ = false;
 };
 

@@ -2,6 +2,7 @@
 
 import json
 import pathlib
+import re
 import socket
 import subprocess
 import tempfile
@@ -170,6 +171,39 @@ class InitialHostsTest(SystemTest):
                                "--host", host, "--node", "a"], capture_output=True, text=True, timeout=PATIENCE_S, check=False)
         self.assertIn("the cluster already has a node a", twin.stderr)
         self.assertEqual(len(first.http("a", "GET", "/v1/topology").json()["nodes"]), 1)
+
+    def test_a_node_that_has_become_a_one_node_store_does_not_serve_beside_its_cluster(self):
+        cluster = self.listed()
+        self.form(cluster, *"abc")
+        self.succeeds(cluster.cli("set", "city", "Delhi"))
+        cluster.wait_healthy()
+        cluster.kill("c")
+        cluster.wipe("c")
+        cluster.launch("c", [cluster.programs / "distrikvd", "--data", cluster.data("c"), "--host", cluster.hosts["c"]])
+        eventually(lambda: cluster.http("c", "PUT", "/v1/kv/stray", b"1").status < 300, "the store takes a write")
+        cluster.kill(*"abc")
+
+        self.form(cluster, "c")  # it cannot know yet
+        cluster.start("a", "b")
+        self.assertEqual(cluster.processes["c"].wait(PATIENCE_S), 3)
+        starts = cluster.log("c").count("ready:")
+        cluster.start("c")
+        self.assertEqual(cluster.processes["c"].wait(PATIENCE_S), 3)
+        self.assertEqual(cluster.log("c").count("ready:"), starts)
+
+        advice = re.search("`distrikv (.*)`, empty the folder", cluster.log("c").splitlines()[-1])
+        self.assertEqual(json.loads(self.succeeds(cluster.cli(*advice[1].split())))["key"], "stray")
+        cluster.wipe("c")
+        self.form(cluster, "c")
+        self.assertEqual(cluster.http("c", "GET", "/v1/kv/city").body, b"Delhi")
+
+    def test_empty_listed_nodes_join_a_one_node_store(self):
+        cluster = self.listed("ab")
+        cluster.launch("a", [cluster.programs / "distrikvd", "--data", cluster.data("a"), "--host", cluster.hosts["a"]])
+        eventually(lambda: cluster.http("a", "PUT", "/v1/kv/city", b"Delhi").status < 300, "the store takes a write")
+        cluster.kill("a")
+        self.form(cluster, "a", "b")
+        self.assertEqual(cluster.http("b", "GET", "/v1/kv/city").body, b"Delhi")
 
     def test_port_options_apply_to_a_one_node_store_and_to_initial_hosts(self):
         cluster = self.listed("ab")

@@ -248,6 +248,8 @@ Result<FirstTopology> first_topology(const TopologySources& sources) {
     first.accepted = *accepted;
   }
   if (first.is_removed) return first;
+  if (auto member = check_not_apart(sources.security, sources.options, topology); !member)
+    return member.error();
   warn_of_ignored_host(*self, sources);
   warn_of_ignored_options(topology, *self, sources);
   const auto address = await_listen_address(sources, topology);

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "gateway/node/bootstrap/discovery.hpp"
+#include "gateway/node/bootstrap/one_node_store.hpp"
 #include "gateway/node/bootstrap/waiting_ports.hpp"
 #include "gateway/node/folder/data_folder.hpp"
 #include "topology/endpoint.hpp"
@@ -298,15 +299,42 @@ Result<ReportedTopology> form_or_join(const TopologySources& sources) {
   return ClusterSearch(sources, *sources.options.initial).run();
 }
 
+std::vector<std::string> unknown_listed_endpoints(const DaemonOptions& options, const Topology& known,
+                                                  std::vector<std::string> endpoints) {
+  if (!options.initial) return {};
+  for (const GenerateHost& one : options.initial->hosts)
+    endpoints.push_back(rpc_endpoint_at(one.host, options.ports));
+  for (const NodeInfo& node : known.nodes) std::erase(endpoints, inner_addresses(node).rpc);
+  return endpoints;
+}
+
 ReportedTopology ask_initial_hosts(const TopologySources& sources, const Topology& known,
                                    const ClusterIdentity& own) {
-  DKV_ASSERT(sources.options.initial.has_value());
-  std::vector<std::string> endpoints = sources.options.join;
-  for (const GenerateHost& one : sources.options.initial->hosts)
-    endpoints.push_back(rpc_endpoint_at(one.host, sources.options.ports));
-  for (const NodeInfo& node : known.nodes) std::erase(endpoints, inner_addresses(node).rpc);
+  const auto endpoints = unknown_listed_endpoints(sources.options, known, sources.options.join);
   const auto told = ask_for_topology(sources.security, endpoints, own);
   return told && !told->is_other_cluster_than(own) ? *told : ReportedTopology{};
+}
+
+Result<void> check_not_apart(const NodeSecurity& security, const DaemonOptions& options,
+                             const Topology& known) {
+  if (known.nodes.size() != 1) return {};
+  for (const auto& [endpoint, reported] :
+       ask_each_for_topology(security, unknown_listed_endpoints(options, known))) {
+    if (!reported || !is_of_running_cluster(*reported) || reported->topology->id == known.id) continue;
+    const Topology& cluster = *reported->topology;
+    // A cluster that has shrunk to one node may still list hosts that strangers have now.
+    const bool expects_node =
+        std::ranges::count(cluster.nodes, known.nodes.front().peer, &NodeInfo::peer) > 0;
+    if (!expects_node && !began_as_one_node_store(known)) continue;
+    return Error{
+        Errc::in_use,
+        "the data folder " + options.data + " holds a separate one-node store, but " + endpoint +
+            " belongs to the cluster " + cluster.name +
+            ". To join that cluster, save the store's keys with `distrikv export --data " + options.data +
+            "`, empty the folder, and start the node again. To keep the store, remove that cluster's "
+            "hosts from the options"};
+  }
+  return {};
 }
 
 }  // namespace dkv

@@ -32,12 +32,15 @@ std::string toml_assignment(const std::string& key, const std::string& value) {
 
 }  // namespace
 
+bool began_as_one_node_store(const Topology& topology) {
+  return topology.name.starts_with(kOneNodeStorePrefix);
+}
+
 Result<TopologyPtr> one_node_store(const TopologySources& sources, const TopologyPtr& saved) {
   const std::string host = sources.options.host.empty() ? "127.0.0.1" : sources.options.host;
   if (const auto valid = node_addresses(host, sources.options.clients); !valid) return valid.error();
-  const std::string name = saved && saved->name.starts_with(kOneNodeStorePrefix)
-                               ? saved->name
-                               : new_store_name(sources.options.data);
+  const std::string name =
+      saved && began_as_one_node_store(*saved) ? saved->name : new_store_name(sources.options.data);
   const std::string text =
       "[cluster]\n" + toml_assignment("name", name) +  //
       "[[node]]\n" + toml_assignment("name", sources.options.node) + toml_assignment("host", host) +
