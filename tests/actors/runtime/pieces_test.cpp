@@ -123,6 +123,20 @@ TEST(Pieces, LeaveRoomForHeartbeatsOnALinkThatIsFastAtFirst) {
   EXPECT_LT(link.longest_wait, 150ms);
 }
 
+/// The replica has waited 300 ms for the published frame, and pulls it now.
+TEST(Pieces, LeaveRoomForHeartbeatsOnALinkThatHasJustSlowed) {
+  PieceSender sender;
+  Link link{100e6, 100us};
+  ASSERT_TRUE(sender.add(message_of(2'000'000), {}, link.now));
+  link.carry(sender);
+  link.bytes_per_second = 0.5e6;
+  link.now += 300ms;
+  ASSERT_TRUE(sender.add(message_of(2'000'000), {}, link.now));
+  link.carry(sender);
+  EXPECT_EQ(link.arrived.size(), 2U);
+  EXPECT_LT(link.longest_wait, 150ms);
+}
+
 TEST(Pieces, TakeOneAnswerToEachQuestion) {
   PieceSender sender;
   const Question question{2, 7, 8, 9};

@@ -13,8 +13,9 @@ constexpr std::size_t kMaxWaitingBytes = std::size_t{64} << 20;
 constexpr std::size_t kWidestWindow = std::size_t{4} << 20;
 /// What leaves behind the pieces waits for so long, and for one piece, on a slow link.
 constexpr Duration kMostQueue = 50ms;
-/// After such a pause the way may be another one.
-constexpr Duration kIdle = 1s;
+/// After such a pause the link may have become slow. It is shorter than the time in which a subscriber gives
+/// up on a slow frame and pulls it. TCP starts slowly again after about the same pause.
+constexpr Duration kIdle = 250ms;
 /// A piece that is without a receipt for so long is lost.
 constexpr Duration kPatience = 2s;
 /// Enough to read the largest answer again.
