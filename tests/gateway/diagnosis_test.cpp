@@ -373,7 +373,7 @@ TEST_F(Diagnose, ShardsThatRefuseWritesFoldUnderTheSickNode) {
 }
 
 TEST_F(Diagnose, NoFindingAdvisesTheOldFolderOfANodeThatWasGivenUp) {
-  topology_.keepers = {{id('c'), 1}};
+  topology_.keepers = {{id('c'), 1}, {id('d'), 1}, {id('e'), 1}};
   topology_.is_rebuilt = true;
   look("ab", "c");
   const std::string all = list(problems_of(view_)) + only_folded();
