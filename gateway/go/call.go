@@ -195,7 +195,7 @@ func (c *call) onAnswer(ctx context.Context, a *attempt, read func(*reply) error
 		if !isAny(err, ErrOverloaded) {
 			c.blameShard(a)
 		}
-		if c.latest == nil {
+		if c.latest == nil && !c.keepsTurn() {
 			c.turn.pause(err)
 		}
 	}
@@ -203,6 +203,9 @@ func (c *call) onAnswer(ctx context.Context, a *attempt, read func(*reply) error
 	c.client.nodes.avoid(a.node)
 	return c.inDoubt && c.effect == unrepeatable, err
 }
+
+// keepsTurn reports whether an overdue attempt still counts toward MaxCalls.
+func (c *call) keepsTurn() bool { return len(c.open) > 0 && !c.client.config.YieldStalledCalls }
 
 // blameShard reports an attempt that has failed or has no answer.
 func (c *call) blameShard(a *attempt) {
@@ -238,11 +241,13 @@ func (c *call) onTimer(ctx context.Context) time.Duration {
 		}
 		c.suspect(a)
 		c.latest, c.failure = nil, newError(ErrUnavailable, "no reply from %v", a.node.url)
-		c.turn.pause(c.failure)
+		if !c.keepsTurn() {
+			c.turn.pause(c.failure)
+		}
 	}
 	left := c.timeLeft()
 	if left > c.minReplyTime() && (c.effect != unrepeatable || len(c.open) == 0) {
-		if c.pool != callPool {
+		if c.pool != callPool || c.keepsTurn() {
 			c.startAttempt(ctx)
 			return smaller(c.patience, left)
 		}

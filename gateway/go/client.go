@@ -35,6 +35,9 @@ type Config struct {
 	// MaxCalls is the number of calls that run at once, by default 256. The others queue, and so does a call
 	// between its attempts. Waits, watches, renewals and releases do not count.
 	MaxCalls int
+	// YieldStalledCalls lets a call make way for others while its overdue request stays open, so that more than
+	// MaxCalls can be open. It is always on if MaxCalls is not set.
+	YieldStalledCalls bool
 	// AtMostOnce sends writes without an idempotency key, which saves disk space on the nodes.
 	// A write that gets no reply is then not resent, and fails with ErrUnknownOutcome.
 	AtMostOnce bool
@@ -69,7 +72,7 @@ func New(config Config) (*Client, error) {
 		config.Timeout = defaultTimeout
 	}
 	if config.MaxCalls == 0 {
-		config.MaxCalls = defaultMaxCalls
+		config.MaxCalls, config.YieldStalledCalls = defaultMaxCalls, true
 	}
 	switch {
 	case config.Timeout < time.Millisecond || config.Timeout > maxTimeout:

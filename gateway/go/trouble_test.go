@@ -106,6 +106,25 @@ func TestACallGivesUpItsTurnBetweenAttempts(t *testing.T) {
 	is(t, errorOf(c.Get(within(t, patience), "k")), nil)
 }
 
+func TestAnOverdueRequestCountsTowardMaxCallsUnlessItMayYield(t *testing.T) {
+	t.Parallel()
+	for _, yields := range []bool{false, true} {
+		node := newFakeNode(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/v1/kv" {
+				hang(w, r)
+				return
+			}
+			answer(200, "")(w, r)
+		})
+		c := newClient(t, distrikv.Config{MaxCalls: 1, YieldStalledCalls: yields, Timeout: 8 * time.Second}, node.URL)
+		stalled, cancel := context.WithCancel(ctx)
+		defer cancel()
+		go c.Count(stalled, "")
+		eventually(t, "the scan is sent", func() bool { return node.requests.Load() > 0 })
+		equal(t, errorOf(c.Get(within(t, 5*time.Second), "k")) == nil, yields)
+	}
+}
+
 func TestADeadShardsCallsWaitInTheClient(t *testing.T) {
 	t.Parallel()
 	var attempts atomic.Int32

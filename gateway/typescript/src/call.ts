@@ -129,7 +129,7 @@ export class Call {
   /** A request that stays open after its call keeps the turn, which bounds their number. */
   async #end(): Promise<void> {
     const overdue = this.#open.takeOverdue();
-    const last = this.#turn && overdue.pop();
+    const last = this.#turn && this.nodes.turns.yields && overdue.pop();
     for (const transfer of overdue) transfer.abort();
     if (last) await this.nodes.abandoned.finish(last);
     if (this.#turn) this.nodes.turns.end(this.#turn);

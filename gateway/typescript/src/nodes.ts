@@ -28,8 +28,10 @@ export interface ClientOptions {
   ack?: "committed" | "local" | undefined;
   /** Each write's result then stays on disk for ten minutes. False saves that, but such a write cannot be resent. Default: true. */
   exactlyOnce?: boolean | undefined;
-  /** How many calls run at once. Waits, locks, watches and renewals do not count, and stalled calls make way for others. Default: 64. */
+  /** How many calls run at once. Waits, locks, watches and renewals do not count. Default: 64. */
   maxConnections?: number | undefined;
+  /** Lets stalled calls make way for others, so that up to five times maxConnections are open. Default: true, unless you set that limit. */
+  yieldStalledCalls?: boolean | undefined;
   /** Replaces the global fetch, for example to trust a private CA. The client then does not check which cluster a node belongs to. */
   fetch?: Fetch | undefined;
   /** False skips the request for /v1/topology that tells whether a node still belongs to the client's cluster. Default: true. */
@@ -192,7 +194,7 @@ export class Nodes {
     this.#lateMs = Math.max(LEAST_LATE_MS, LATE_SHARE * this.timeoutMs);
     this.ack = options.ack;
     this.exactlyOnce = options.exactlyOnce ?? true;
-    this.turns = new Turns(options.maxConnections ?? DEFAULT_CONNECTIONS, this.#lateMs);
+    this.turns = new Turns(options.maxConnections ?? DEFAULT_CONNECTIONS, this.#lateMs, options.yieldStalledCalls ?? options.maxConnections === undefined);
     const { nodes, token } = options;
     if (typeof nodes !== "function") this.#urls();
     this.hasOneRoute = typeof nodes !== "function" && typeof token !== "function";

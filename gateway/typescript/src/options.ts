@@ -17,7 +17,7 @@ export type WriteName = keyof typeof OF_OPERATION;
 
 const OF_CALL = {
   ...OF_OPERATION,
-  client: ["nodes", "token", "timeoutMs", "ack", "exactlyOnce", "maxConnections", "fetch", "checkCluster"],
+  client: ["nodes", "token", "timeoutMs", "ack", "exactlyOnce", "maxConnections", "yieldStalledCalls", "fetch", "checkCluster"],
   read: READ,
   batch: [...READ, "idempotencyKey"],
   call: CALL,

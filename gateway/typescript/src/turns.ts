@@ -1,7 +1,7 @@
 // Limits the calls that run at once, because each needs a connection.
 //
-// A node holds a request to a dead shard for seconds, and the client cannot tell which keys that shard has. So such calls make way
-// for new ones: an unanswered request is parked, which means that it stays open without its turn, and retries have their own turns.
+// A node holds a request to a dead shard for seconds. So such calls may make way for new ones: an unanswered request is parked,
+// which means that it stays open without its turn, and retries have their own turns.
 import { Unavailable } from "./errors.js";
 import { Queue } from "./queue.js";
 import { hasRequestLimit } from "./request_limit.js";
@@ -27,6 +27,8 @@ export interface Turn {
 }
 
 export class Turns {
+  /** Otherwise a call keeps its turn until it ends, and none of its requests stays open longer. */
+  readonly yields: boolean;
   readonly #calls: Queue;
   readonly #retries: Queue;
   /** The oldest comes first. */
@@ -38,11 +40,12 @@ export class Turns {
   #slowest = { ms: 0, since: new Stopwatch() };
 
   /** While no stalls are expected, a request is parked only after `lateMs`. */
-  constructor(count: number, private readonly lateMs: number) {
+  constructor(count: number, private readonly lateMs: number, mayYield: boolean) {
     if (!(count >= 1) || Math.floor(count) !== count) throw new RangeError(`maxConnections must be a positive integer, not ${String(count)}`);
     this.#calls = new Queue(count);
     this.#retries = new Queue(count);
-    this.#freeParking = hasRequestLimit() ? 0 : PARKED_PER_TURN * count;
+    this.yields = mayYield && !hasRequestLimit();
+    this.#freeParking = this.yields ? PARKED_PER_TURN * count : 0;
   }
 
   get expectsStalls(): boolean {
@@ -65,7 +68,7 @@ export class Turns {
 
   /** Whether a call that should make way after this attempt can keep its turn. A retry's pauses limit the rate of prompt refusals. */
   mayKeep({ state }: Turn, attempt: Stopwatch): boolean {
-    return hasRequestLimit() || (state === "retrying" && (!this.#retries.hasWaiters || attempt.elapsedMs < LONG_RETRY_MS));
+    return !this.yields || (state === "retrying" && (!this.#retries.hasWaiters || attempt.elapsedMs < LONG_RETRY_MS));
   }
 
   /** Ends `first` once it has a turn for the call's retries. Undefined at the timeout, or if the signal is aborted. */

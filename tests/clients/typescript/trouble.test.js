@@ -5,6 +5,7 @@ import { test } from "node:test";
 import { connect, eventually, kv } from "./cluster.js";
 import { echo, ignore, mockNode } from "./mock_node.js";
 
+const ONE_TURN = { maxConnections: 1, yieldStalledCalls: true };
 const refuse = ({ response }) => response.writeHead(503).end(JSON.stringify({ error: { code: "unavailable", message: "no primary" } }));
 const callsFor = (node, key) => node.calls.filter(({ keys }) => keys.includes(key));
 const isEnough = (reason) => reason === "enough";
@@ -16,16 +17,36 @@ function startPut(t, client, key) {
   t.after(() => controller.abort());
 }
 
+test("a given maxConnections also limits stalled calls", async (t) => {
+  for (const stall of [ignore, refuse]) {
+    const node = await mockNode(t, (call) => (call.keys.includes("dead") ? stall : echo)(call));
+    const client = connect({ nodes: node.url, maxConnections: 1, timeoutMs: 1000 });
+    startPut(t, client, "dead");
+    await assert.rejects(client.get("k", { timeoutMs: 2000 }), /not sent/);
+    assert.deepEqual(callsFor(node, "k"), []);
+  }
+});
+
+test("with a given maxConnections, each abort frees its turn", async (t) => {
+  let controller;
+  const node = await mockNode(t, (call) => (call.keys.includes("dead") ? controller.abort("enough") : echo(call)));
+  const client = connect({ nodes: node.url, maxConnections: 1 });
+  for (let count = 0; count < 12; count++) {
+    controller = new AbortController();
+    await assert.rejects(client.get("dead", { signal: controller.signal, timeoutMs: 8000 }), isEnough);
+  }
+});
+
 test("calls that are refused again and again hold no turn", async (t) => {
   const node = await mockNode(t, (call) => (call.keys.includes("dead") ? refuse : echo)(call));
-  const client = connect({ nodes: node.url, maxConnections: 1 });
+  const client = connect({ nodes: node.url, ...ONE_TURN });
   for (let count = 0; count < 8; count++) startPut(t, client, "dead");
   assert.equal(await client.get("k"), "k");
 });
 
 test("unanswered writes make way without being resent, up to a limit", async (t) => {
   const node = await mockNode(t, (call) => call.keys.includes("dead") || echo(call));
-  const client = connect({ nodes: node.url, maxConnections: 1, timeoutMs: 1000, exactlyOnce: false });
+  const client = connect({ nodes: node.url, ...ONE_TURN, timeoutMs: 1000, exactlyOnce: false });
   for (let count = 0; count < 3; count++) startPut(t, client, "dead");
   assert.equal(await client.get("k", { timeoutMs: 60_000 }), "k");
   startPut(t, client, "dead");
@@ -35,7 +56,7 @@ test("unanswered writes make way without being resent, up to a limit", async (t)
 
 test("a late answer counts while its call waits for a turn among the retries", async (t) => {
   const node = await mockNode(t, (call) => (call.keys.includes("dead") ? refuse(call) : call.keys.length === 0 && echo(call)));
-  const client = connect({ nodes: node.url, maxConnections: 1, timeoutMs: 300_000 });
+  const client = connect({ nodes: node.url, ...ONE_TURN, timeoutMs: 300_000 });
   startPut(t, client, "dead");
   await eventually(() => node.calls.length > 3);
   const late = client.get("late", { timeoutMs: 12_000 });
