@@ -168,6 +168,20 @@ class AnyLibrary(ContractTest):
 class HttpLibrary(AnyLibrary):
     """These clients choose among nodes that forward, and work behind proxies."""
 
+    def test_a_stream_of_calls_to_a_frozen_shard_delays_no_other(self) -> None:
+        self.start_nodes(ON_A_AND_C)
+        keys = self.keys("s2", 30)  # 150 a second, each held for seconds, need more connections than a client has
+        application = self.application("ab")
+        self.nodes.freeze("c")
+
+        def is_answered() -> bool:
+            application.start_all(Call("get", key) for key in keys)
+            call = application.start("get", self.key, 1000)
+            time.sleep(0.2)
+            return call.succeeds()
+
+        eventually(lambda: all(is_answered() for _ in range(2 * SERIES)), "all reads of the healthy shard succeed")
+
     def test_an_abandoned_call_condemns_no_live_node(self) -> None:
         self.start_nodes(ON_A_AND_C, relayed=True)
         [key] = self.keys("s2", 1)

@@ -1,4 +1,5 @@
 // The requests of one call that are still open. One that was silent stays open beside its retry, so that a late answer counts.
+import type { Route } from "./nodes.js";
 import { hasRequestLimit } from "./request_limit.js";
 import type { Stopwatch } from "./time.js";
 import type { Incoming, Transfer } from "./transport.js";
@@ -17,6 +18,8 @@ export class Attempts {
   readonly asked = new Set<string>();
   /** The node of the latest attempt. Undefined if the client has held that attempt back. */
   node: string | undefined;
+  /** Of the latest attempt. */
+  route: Route | undefined;
   /** The nodes that have left an attempt unanswered. */
   readonly silent: string[] = [];
   #answered: Attempt | undefined;

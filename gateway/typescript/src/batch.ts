@@ -27,7 +27,8 @@ export function batchRequest(nodes: Pick<Nodes, "ack">, operations: readonly Ope
   key?: string): HttpRequest {
   const modes = (nodes.ack === undefined ? "" : `,"ack":${JSON.stringify(nodes.ack)}`) + (options.fromReplica ? ',"read":"replica"' : "");
   const body = `{"atomic":${String(atomic)}${modes},"operations":[${operations.map(operationJson).join(",")}]}`;
-  return { method: "POST", path: "/v1/batch", headers: { "Content-Type": "application/json", "Idempotency-Key": key }, body };
+  const needs = options.fromReplica ? undefined : operations;
+  return { method: "POST", path: "/v1/batch", headers: { "Content-Type": "application/json", "Idempotency-Key": key }, body, needs };
 }
 
 /** A put as a request of its own. It cannot have `if_value`. */
@@ -35,7 +36,7 @@ export function putRequest(nodes: Nodes, path: string, fields: Fields, key?: str
   const headers = { "Content-Type": fields.content_type && toBinary(fields.content_type), "If-Match": fields.if_match,
     "If-None-Match": fields.if_none_match, "Idempotency-Key": key };
   const query = { forward: true, ack: nodes.ack, ttl: fields.ttl, lease: fields.lease };
-  return { method: "PUT", path, query, headers, body: toBytes(fields.value ?? "") };
+  return { method: "PUT", path, query, headers, body: toBytes(fields.value ?? ""), needs: [{ fields }] };
 }
 
 export function resultsOf(reply: Reply, operations: readonly Operation[]): ResultJson[] {
@@ -106,6 +107,7 @@ export async function execute(nodes: Nodes, operations: readonly Operation[], op
       const isRepeatable = effect !== "unsafe" || errors.every((error) => error && !(error instanceof UnknownOutcome));
       const error = errors.find(Boolean);
       if (error && isRepeatable) throw withoutEffect(error); // each operation keeps its own doubt
+      call.isRefused = error !== undefined;
     });
   } catch (error) {
     if (!(error instanceof DistriKVError) || options.signal?.aborted) throw error;

@@ -3,6 +3,8 @@ import { Attempts } from "./attempts.js";
 import type { Query } from "./bytes.js";
 import { ConditionFailed, DistriKVError, InternalError, isTransient, LeaseEnded, NotACounter, Unavailable, UnknownOutcome } from "./errors.js";
 import { checkedTimeout, type HttpRequest, LONGEST_TIMEOUT_MS, type Nodes, type Reply } from "./nodes.js";
+import type { Needs } from "./outages.js";
+import type { Queue } from "./queue.js";
 import { Backoff, durationText, Stopwatch, withAnySignal } from "./time.js";
 import { SMALL_BODY_BYTES } from "./transport.js";
 import { STALL_MS, type Turn } from "./turns.js";
@@ -84,8 +86,12 @@ const FIRST_WAIT_PATIENCE_MS = 2000;
 export class Call {
   /** Whether an attempt has ended with an unknown outcome. */
   isInDoubt = false;
+  /** Whether the reply that ended it was a failure that a retry could have changed. */
+  isRefused = false;
   readonly #open = new Attempts();
   #turn: Turn | undefined;
+  /** The queue of an outage, in which it has a place. */
+  #queue: Queue | undefined;
   #refusals = 0;
 
   constructor(private readonly nodes: Nodes, private readonly effect: Effect, private readonly options: CallOptions,
@@ -111,19 +117,36 @@ export class Call {
     });
   }
 
-  async #inTurn<T>({ isStream, body }: HttpRequest, work: (timeoutMs: number) => Promise<T>): Promise<T> {
+  async #inTurn<T>({ isStream, body, needs }: HttpRequest, work: (timeoutMs: number) => Promise<T>): Promise<T> {
     const { nodes, options } = this;
     const timeoutMs = checkedTimeout(options.timeoutMs ?? nodes.timeoutMs);
     // Waits and watches would keep their turns for long, and a renewal that waited for one would come too late.
-    if (!this.wait && !isStream && !options.isUrgent) this.#turn = await nodes.turns.take(timeoutMs, options.signal);
-    if ((body?.length ?? 0) >= SMALL_BODY_BYTES) this.#pin();
+    const needsTurn = !this.wait && !isStream && !options.isUrgent;
     try {
+      if (needsTurn) await this.#takeTurn(needs, timeoutMs);
+      if ((body?.length ?? 0) >= SMALL_BODY_BYTES) this.#pin();
       const result = await work(timeoutMs);
       if (this.#turn) nodes.turns.noteSuccess(this.#turn);
+      if (!this.isRefused) nodes.outages.noteAnswer(needs);
       return result;
     } finally {
       void this.#end();
     }
+  }
+
+  /** Looks for an outage once it has a turn, because that may have become known while the call waited. */
+  async #takeTurn(needs: Needs | undefined, timeoutMs: number): Promise<void> {
+    const { turns, outages } = this.nodes;
+    const { signal } = this.options;
+    let turn = await turns.take(timeoutMs, signal);
+    for (let queue = outages.queueFor(needs); queue && queue !== this.#queue; queue = outages.queueFor(needs)) {
+      await turns.tradeFor(queue, turn, timeoutMs, signal);
+      this.#queue?.giveBack();
+      this.#queue = queue;
+      turn = await turns.take(timeoutMs, signal, turn.started);
+    }
+    if (needs) turn.onLate = () => { if (this.#open.route) void outages.noteLate(needs, this.#open.route); };
+    this.#turn = turn;
   }
 
   /** A request that stays open after its call keeps the turn, which bounds their number. */
@@ -133,6 +156,7 @@ export class Call {
     for (const transfer of overdue) transfer.abort();
     if (last) await this.nodes.abandoned.finish(last);
     if (this.#turn) this.nodes.turns.end(this.#turn);
+    this.#queue?.giveBack();
   }
 
   async #attempts<T>(request: HttpRequest, read: (reply: Reply) => T, retryMs: number, timeoutMs: number): Promise<T> {

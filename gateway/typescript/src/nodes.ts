@@ -1,9 +1,10 @@
 // The nodes of a client: which to ask next, and one HTTP exchange with it. call.ts decides about retries.
 import { Abandoned } from "./abandoned.js";
-import type { Attempt, Attempts } from "./attempts.js";
+import { type Attempt, Attempts } from "./attempts.js";
 import { type Bytes, joined, type Query, queryString } from "./bytes.js";
 import { ClusterCheck, NotSent } from "./cluster_check.js";
 import { DistriKVError, type ErrorJson, errorOf, Unavailable, UnknownOutcome } from "./errors.js";
+import { type Needs, Outages } from "./outages.js";
 import { pageUrl } from "./request_limit.js";
 import { Rotation } from "./rotation.js";
 import { readBody, Silence } from "./silence.js";
@@ -50,6 +51,8 @@ export interface HttpRequest {
   query?: Query;
   headers?: Record<string, string | undefined>;
   body?: Bytes;
+  /** Its operations, unless a replica may answer. */
+  needs?: Needs | undefined;
   /** Of a request that several callers share. */
   route?: Route | undefined;
   /** The body of a success is left unread. */
@@ -165,6 +168,7 @@ export class Nodes {
   readonly ack: ClientOptions["ack"];
   readonly exactlyOnce: boolean;
   readonly turns: Turns;
+  readonly outages: Outages;
   /** Whether all callers have the same route. */
   readonly hasOneRoute: boolean;
   readonly abandoned = new Abandoned();
@@ -194,7 +198,9 @@ export class Nodes {
     this.#lateMs = Math.max(LEAST_LATE_MS, LATE_SHARE * this.timeoutMs);
     this.ack = options.ack;
     this.exactlyOnce = options.exactlyOnce ?? true;
-    this.turns = new Turns(options.maxConnections ?? DEFAULT_CONNECTIONS, this.#lateMs, options.yieldStalledCalls ?? options.maxConnections === undefined);
+    const turnCount = options.maxConnections ?? DEFAULT_CONNECTIONS;
+    this.turns = new Turns(turnCount, this.#lateMs, options.yieldStalledCalls ?? options.maxConnections === undefined);
+    this.outages = new Outages(turnCount, (route) => this.#topology(route));
     const { nodes, token } = options;
     if (typeof nodes !== "function") this.#urls();
     this.hasOneRoute = typeof nodes !== "function" && typeof token !== "function";
@@ -229,7 +235,7 @@ export class Nodes {
    */
   async exchange(request: HttpRequest, attempts: Attempts, patienceMs: number, waitMs: number, signal: AbortSignal | undefined): Promise<Reply> {
     const { method, body } = request;
-    const { urls, token } = request.route ?? await this.route(signal);
+    const { urls, token } = (attempts.route = request.route ?? await this.route(signal));
     const node = this.#rotation.acquire(urls, attempts);
     try {
       if (attempts.answered) return await this.#receive(request, attempts.answered, attempts, patienceMs, 0, signal);
@@ -255,10 +261,24 @@ export class Nodes {
     return this.#rotation.isDown(node);
   }
 
-  /** With TLS, the certificate identifies the cluster. A page may be unable to read the topology, and a given fetch may be a mock. */
+  /** A page may be unable to, and a given fetch may be a mock. */
+  get #mayReadTopology(): boolean {
+    return this.#options.checkCluster !== false && !this.#options.fetch && !pageUrl();
+  }
+
+  /** With TLS, the certificate identifies the cluster. */
   #send(request: Outgoing): Transfer {
-    const needsCheck = this.#options.checkCluster !== false && request.node.startsWith("http:") && !this.#options.fetch && !pageUrl();
-    return needsCheck ? this.#clusterCheck.send(request) : this.#transport(request);
+    return request.node.startsWith("http:") && this.#mayReadTopology ? this.#clusterCheck.send(request) : this.#transport(request);
+  }
+
+  async #topology(route: Route): Promise<unknown> {
+    if (!this.#mayReadTopology) return { shards: [] };
+    const attempts = new Attempts();
+    try {
+      return (await this.exchange({ method: "GET", path: "/v1/topology", route, isUrgent: true }, attempts, LEAST_LATE_MS, 0, undefined)).json();
+    } finally {
+      for (const transfer of attempts.takeOverdue()) transfer.abort();
+    }
   }
 
   async #receive(request: HttpRequest, attempt: Attempt, attempts: Attempts, patienceMs: number, waitMs: number,

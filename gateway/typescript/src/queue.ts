@@ -43,6 +43,12 @@ export class Queue {
     next?.();
   }
 
+  /** Ends the limit for good. */
+  open(): void {
+    this.free = Infinity;
+    while (this.hasWaiters) this.giveBack();
+  }
+
   noteSuccess(): void {
     if (this.hasWaiters) this.#lastSuccess = new Stopwatch();
   }

@@ -24,6 +24,8 @@ export interface Turn {
   readonly started: Stopwatch;
   readonly taken: Stopwatch;
   state: "running" | "parked" | "retrying" | "ended";
+  /** Called once, if the call is late while others wait for a turn. It runs in another call's async context. */
+  onLate?: (() => void) | undefined;
 }
 
 export class Turns {
@@ -53,8 +55,8 @@ export class Turns {
   }
 
   /** A queue that moves fails no call, and one that does not move fails them all within `timeoutMs`. Call end() afterwards. */
-  async take(timeoutMs: number, signal: AbortSignal | undefined): Promise<Turn> {
-    const place = this.#calls.take(new Stopwatch(), LONGEST_SHARE * timeoutMs, signal);
+  async take(timeoutMs: number, signal: AbortSignal | undefined, began = new Stopwatch()): Promise<Turn> {
+    const place = this.#calls.take(began, LONGEST_SHARE * timeoutMs, signal);
     if (this.#calls.hasWaiters && !this.#isParking) void this.#parkWhileCallsWait();
     const started = await place;
     if (!started) {
@@ -64,6 +66,14 @@ export class Turns {
     const turn: Turn = { started, taken: new Stopwatch(), state: "running" };
     this.#parkable.add(turn);
     return turn;
+  }
+
+  /** Ends the turn, and takes a place in the queue of a shard that does not answer. */
+  async tradeFor(queue: Queue, turn: Turn, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+    this.end(turn);
+    if (await queue.take(turn.started, LONGEST_SHARE * timeoutMs, signal)) return;
+    signal?.throwIfAborted();
+    throw new Unavailable("the call was not sent: its shard does not answer");
   }
 
   /** Whether a call that should make way after this attempt can keep its turn. A retry's pauses limit the rate of prompt refusals. */
@@ -122,7 +132,10 @@ export class Turns {
   #parkLateRequests(): void {
     const lateMs = Math.max(this.expectsStalls ? STALL_MS : this.lateMs, 2 * this.#slowestMs);
     for (const turn of this.#parkable) {
-      if (this.#freeParking === 0 || turn.taken.elapsedMs < lateMs) return;
+      if (turn.taken.elapsedMs < lateMs) return;
+      turn.onLate?.();
+      turn.onLate = undefined;
+      if (this.#freeParking === 0) continue;
       this.end(turn);
       this.#freeParking--;
       turn.state = "parked";

@@ -37,6 +37,7 @@ class Package(SystemTest):
     def setUpClass(cls) -> None:
         cls.folder = pathlib.Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
         shutil.copytree(HERE, cls.folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("node_modules"))
+        shutil.copy(ROOT / "topology/slot_vectors.json", cls.folder)
         cls.output(ROOT / "scripts/package", "--npm", "--out", cls.folder)
         # One command: it follows the lock file, and adds the tarball.
         cls.output("npm", "install", "--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline", *cls.folder.glob("*.tgz"))

@@ -1,6 +1,8 @@
 // Dead shards, silent nodes and impatient callers, where tests/contract does not cover them. run.py runs it with each entry point.
 import assert from "node:assert/strict";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
 import { test } from "node:test";
 import { connect, eventually, kv } from "./cluster.js";
 import { echo, ignore, mockNode } from "./mock_node.js";
@@ -52,6 +54,31 @@ test("unanswered writes make way without being resent, up to a limit", async (t)
   startPut(t, client, "dead");
   await assert.rejects(client.get("k", { timeoutMs: 2000 }), /not sent/);
   await eventually(() => callsFor(node, "dead").length === 4);
+});
+
+test("any number of calls to a dead shard wait in the client, until it answers", async (t) => {
+  const isDead = ({ keys }) => keys.some((key) => key.startsWith("{c}")); // the tag is in the upper half of the slots
+  const node = await mockNode(t, (call) => isDead(call) || echo(call));
+  node.describe = (response) => response.end(JSON.stringify({ shards: [{ name: "sound", slots: [[0, 8191]] }, { name: "dead", slots: [[8192, 16383]] }] }));
+  const client = connect({ nodes: node.url, maxConnections: 4, yieldStalledCalls: true, timeoutMs: 1000 });
+  const puts = Array.from({ length: 200 }, (_, number) => client.put(`{c}${number}`, "v", { timeoutMs: 300_000 }));
+  assert.equal(await client.get("a", { timeoutMs: 60_000 }), "a");
+  await assert.rejects(client.get("{c}"), { name: "Unavailable", message: /not sent: its shard does not answer/ });
+  const held = node.calls.filter(isDead);
+  assert.ok(held.length <= 16, `${held.length} requests`);
+  node.handle = echo;
+  held.forEach(echo);
+  await Promise.all(puts);
+});
+
+test("slots are those of the nodes, at every length of a key", () => {
+  const require = createRequire(import.meta.url);
+  const { slotOf, xxh3 } = require(require.resolve("distrikv").replace(/index\.js$/, "slots.js"));
+  const { vectors } = JSON.parse(readFileSync("slot_vectors.json"));
+  assert.deepEqual(vectors.map(({ key_hex: hex }) => slotOf(Buffer.from(hex, "hex"))), vectors.map(({ slot }) => slot));
+  const key = Uint8Array.from({ length: 1024 }, (_, index) => (index * 7) % 251);
+  const sum = [...key.keys()].reduce((total, index) => total + xxh3(key.subarray(0, index + 1)), 0n);
+  assert.equal(BigInt.asUintN(64, sum), 4145069529367215758n); // of libxxhash; see gateway/go/shard_map_test.go
 });
 
 test("a late answer counts while its call waits for a turn among the retries", async (t) => {
