@@ -115,12 +115,14 @@ func (c *Client) putInOrder(ctx context.Context, put Op, slice time.Duration) (V
 // sendWaitingPut reads the key now and then, because no probe finds a frozen node behind a TCP balancer.
 // If the key is free, it gives up the put with ErrConditionFailed. Should that still succeed, a later read shows it.
 func (c *Client) sendWaitingPut(ctx context.Context, put *Op, r request) (Result, error) {
+	c.openWaits.Add(1)
+	defer c.openWaits.Add(-1)
 	waiting, stop := context.WithCancel(ctx)
 	defer stop()
 	seen := make(chan Result, 1)
 	go func() {
 		o := &options{pool: waitPool, timeout: smaller(c.config.Timeout, 2*keySlice)}
-		for r.wait > 0 && sleep(waiting, keySlice) {
+		for r.wait > 0 && sleep(waiting, c.stretched(keySlice)) {
 			if key, err := c.do(waiting, OpGet(put.key), o); err == nil && (key.Missing || key.Lease == put.options.lease) {
 				seen <- key
 				stop()

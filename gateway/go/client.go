@@ -62,6 +62,7 @@ type Client struct {
 	transfers   callQueue // weighs large bodies
 	transports  [poolCount]http.RoundTripper
 	uploadBytes atomic.Int64 // of all running calls, which share the machine's link
+	openWaits   atomic.Int32
 	lifetime    context.Context
 	stop        context.CancelFunc
 }

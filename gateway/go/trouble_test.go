@@ -125,6 +125,21 @@ func TestAnOverdueRequestCountsTowardMaxCallsUnlessItMayYield(t *testing.T) {
 	}
 }
 
+func TestManyWaitsRepeatTheirRequestsLessOften(t *testing.T) {
+	t.Parallel()
+	var isLong atomic.Bool
+	node := newFakeNode(t, answer(200, ""), func(w http.ResponseWriter, r *http.Request) {
+		if slice, _ := time.ParseDuration(r.URL.Query().Get("wait")); slice > 2400*time.Millisecond {
+			isLong.Store(true)
+		}
+		hang(w, r)
+	})
+	c := newClient(t, distrikv.Config{}, node.URL)
+	must(c.Get(ctx, "k"))
+	go together(50, func(int) { _, _ = c.Wait(ctx, "k", distrikv.Version{}) })
+	eventually(t, "a request waits longer", isLong.Load)
+}
+
 func TestADeadShardsCallsWaitInTheClient(t *testing.T) {
 	t.Parallel()
 	var attempts atomic.Int32

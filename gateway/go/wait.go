@@ -10,6 +10,13 @@ import (
 // one is alive. Each request for a prefix makes the node read it.
 const keySlice, prefixSlice = 2 * time.Second, 5 * time.Second
 
+// Each open wait lengthens the slices by this much, so that thousands of idle waits do not load the nodes.
+const slicePerWait = 10 * time.Millisecond
+
+func (c *Client) stretched(slice time.Duration) time.Duration {
+	return smaller(longestWait, slice+slicePerWait*time.Duration(c.openWaits.Load()-1))
+}
+
 // Wait blocks while the key has this version, and then returns the key or ErrNotFound. With the zero Version it waits
 // for the key to exist. It lasts through outages until the context ends, unless no node has ever answered this client.
 func (c *Client) Wait(ctx context.Context, key string, version Version) (Entry, error) {
@@ -52,12 +59,14 @@ func (c *Client) WaitPrefix(ctx context.Context, prefix string, version Version)
 
 // waitFor repeats a waiting read until read reports a change.
 func (c *Client) waitFor(ctx context.Context, r request, slice time.Duration, known Version, read func(*reply) (bool, error)) error {
+	c.openWaits.Add(1)
+	defer c.openWaits.Add(-1)
 	r.waits, r.pool = true, waitPool
 	r.setHeader("If-None-Match", known.etag())
 	for {
 		// A node that holds a request looks like a wrong address, so the first one must be answered at once.
 		if c.nodes.hasAnswered.Load() {
-			r.wait = slice
+			r.wait = c.stretched(slice)
 		}
 		changed := false
 		err := c.send(ctx, r, func(answer *reply) (err error) {
