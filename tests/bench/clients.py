@@ -29,6 +29,7 @@ APPLICATIONS = Path(__file__).resolve().with_name("applications")
 FOLDER = "clients"
 PART = Part("scripts/bench clients --write")
 KEYS = 1000
+RECORDS = {f"key:{number:012}": "v" * VALUE_BYTES for number in range(KEYS)}
 IOREDIS = "6.2.0"
 WORKS = {"get": "get", "put": "put", "32": "32 gets at once", "batch": "100 gets in a batch"}
 
@@ -70,7 +71,8 @@ class Application(Load):
             self.process.kill()
             raise Failed(f"{' '.join(self.command)} failed: {self.process.stderr.read().strip()}") from None
         others = Meter.busy_seconds() - busy - (self.server.cpu_seconds() - served) - found["cpu_seconds"]
-        return {"cpu_us": 1e6 * found["cpu_seconds"] / found["calls"], "p50_us": found["p50_us"], "p99_us": found["p99_us"],
+        return {"calls": found["calls"], "cpu_us": 1e6 * found["cpu_seconds"] / found["calls"],
+                "p50_us": found["p50_us"], "p99_us": found["p99_us"],
                 "others_share": max(0.0, others / ((time.monotonic() - start) * machine()["processors"]))}
 
 
@@ -102,10 +104,9 @@ def prepare(name: str, folder: Path) -> tuple[list[str], str]:
 
 
 def fill(node: Ours, peer: Redis) -> None:
-    records = {f"key:{number:012}": "v" * VALUE_BYTES for number in range(KEYS)}
     with distrikv.Client(node.endpoint, timeout=60) as ours, redis.Redis(HOST, peer.port) as theirs:
-        ours.put_many(records)
-        theirs.mset(records)
+        ours.put_many(RECORDS)
+        theirs.mset(RECORDS)
 
 
 def measure_row(row: str, command: list[str], node: Ours, peer: Redis, options: argparse.Namespace) -> list[Figures]:
