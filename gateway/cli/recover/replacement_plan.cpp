@@ -3,8 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "actors/store/disk_level.hpp"
-#include "gateway/diagnosis/sick_findings.hpp"
+#include "gateway/diagnosis/node_choice.hpp"
 #include "messages/compat.hpp"
 #include "topology/lineage.hpp"
 #include "topology/plan/copy_edits.hpp"
@@ -21,18 +20,12 @@ constexpr std::size_t kSafeKeeperCount = 3;
 /// A rehearsed change is never proposed, so any number will do for it and for a keeper's folder.
 constexpr std::uint64_t kRehearsalId = 1;
 
+/// A node that reports no health, as older releases do, must still be able to take a lost node's place.
 NodeSurvey survey_of_survivors(const ClusterView& view) {
-  NodeSurvey nodes;
-  const auto sick = find_sick_nodes(view);
-  for (const Answer& answer : view.answers) {
-    if (!answer.status) continue;
-    const NodeHealth health = answer.status->health.value_or(NodeHealth{});
-    const DiskLevel level = DiskLevel::of(health.free_bytes, health.disk_bytes);
-    NodeFacts& facts = nodes[answer.node->id];
-    facts = {kRehearsalId, health.free_bytes, health.disk_bytes, level.room < level.reserve,
-             sick.contains(answer.node->id) ? Fitness::sick : Fitness::sound};
-    for (const MemberStatus& copy : answer.status->members)
-      facts.copy_bytes[copy.shard_name] = copy.usage.live_bytes + copy.usage.log_bytes;
+  NodeSurvey nodes = survey_of(view);
+  for (auto& [node, facts] : nodes) {
+    facts.keeper_folder = kRehearsalId;
+    if (facts.fitness == Fitness::doubtful) facts.fitness = Fitness::sound;
   }
   return nodes;
 }
