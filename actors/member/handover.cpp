@@ -128,7 +128,8 @@ void Handover::propose(const InSyncSet& in_sync, TimePoint now, Effects& out) {
     std::erase(*nodes, attempt_->to);
     nodes->push_back(view_.self.node);
   }
-  attempt_->epoch = next.epoch;
+  attempt_->epoch = offered_term_ = next.epoch;
+  offered_to_ = attempt_->to;
   // Another copy may have failed during the drain.
   if (attempt_->leaves && in_sync.policy().reason_to_leave(view_.self.node, now) != nullptr)
     next.in_sync.pop_back();

@@ -21,6 +21,11 @@ class Handover {
   /// While this holds, the member must refuse all requests.
   bool is_active() const { return attempt_.has_value(); }
 
+  /// Whether the term of that epoch has ended because this member asked for it.
+  bool has_handed_over(Epoch term) const {
+    return term == offered_term_ && view_.shard->primary == offered_to_;
+  }
+
   /// Starts a handover to `to`, or to the best replica if `to` is 0. Replies once, now or when the handover
   /// ends. Requires a serving primary.
   void request(const Requester& requester, NodeId to, const InSyncSet& in_sync, TimePoint now, Effects& out);
@@ -58,6 +63,8 @@ class Handover {
   PlannedStop& stop_;
   MoveBackoff& backoff_;
   std::optional<Attempt> attempt_;
+  Epoch offered_term_;  // of the last proposal
+  NodeId offered_to_;   // likewise
   TimePoint removal_retry_at_{};
   TimePoint damage_retry_at_{};
   TimePoint sickness_retry_at_{};

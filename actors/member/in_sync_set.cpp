@@ -1,6 +1,7 @@
 #include "actors/member/in_sync_set.hpp"
 
 #include <algorithm>
+#include <string_view>
 #include <utility>
 
 #include "actors/primary/primary_actor.hpp"
@@ -9,6 +10,8 @@
 namespace dkv {
 
 namespace {
+// The only reason to drop a replica that is not a fault.
+constexpr const char* kWasStopped = " was stopped";
 // A counted replica delays every commit until it has caught up.
 constexpr std::uint64_t kMaxCandidateLagEvents = 10'000;
 // A stopping replica is dropped after this delay. When the whole cluster is stopped, the primary is stopping
@@ -87,7 +90,7 @@ void InSyncSet::review(TimePoint now, Effects& out) {
 const char* InSyncSet::reason_to_drop(NodeId node, TimePoint now) const {
   if (now >= lease_.until(node)) {
     if (sources_.is_damaged(node, 0, now)) return " needs repair";
-    if (is_stopping(node)) return " was stopped";
+    if (is_stopping(node)) return kWasStopped;
     // After a pause of this node, the replica may have taken over.
     if (now >= term_.grants_due_at() || blocks_commits(node, now)) return " is silent";
   }
@@ -97,7 +100,8 @@ const char* InSyncSet::reason_to_drop(NodeId node, TimePoint now) const {
 }
 
 void InSyncSet::drop(NodeId node, const char* reason, TimePoint now, Effects& out) {
-  view_.log(LogLevel::warning,
+  const bool is_planned = reason == std::string_view(kWasStopped);
+  view_.log(is_planned ? LogLevel::info : LogLevel::warning,
             "replica " + view_.node_name(node) + reason + ": dropping it from the in-sync set", out);
   ShardInfo next = *view_.shard;
   std::erase(next.in_sync, node);

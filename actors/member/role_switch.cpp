@@ -37,7 +37,8 @@ void RoleSwitch::step_down(TimePoint now, Effects& out) {
   const std::string reason = core_.view.is_superseded             ? "the register has been rebuilt"
                              : core_.view.is_registered_primary() ? "the shard has entered a new epoch"
                                                                   : "another node is the shard's primary now";
-  core_.view.log(LogLevel::warning, "stepping down: " + reason, out);
+  const bool is_planned = core_.handover.has_handed_over(core_.term.epoch());
+  core_.view.log(is_planned ? LogLevel::info : LogLevel::warning, "stepping down: " + reason, out);
   const char* cause = core_.in_sync->policy().suspects_own_network()
                           ? ", because this node's links to the replicas were too slow or down"
                           : "";

@@ -84,7 +84,9 @@ Result<void> Api::check_caller(Request& request, Login& login, bool awaits_body)
   const Route* route = target ? route_of(request, target->path) : nullptr;
   auto caller = authenticate(*options_.access, request, route, login);
   if (!caller) {
-    options_.access->log_refusal("http", request.address, caller.error().message);
+    // That is how the dashboard finds out whether it must ask for a token.
+    const bool asks_for_login = target && target->path == "/v1/whoami" && !request.fields.authorization;
+    if (!asks_for_login) options_.access->log_refusal("http", request.address, caller.error().message);
     return caller.error();
   }
   request.caller = std::move(*caller);

@@ -127,8 +127,8 @@ void RpcPort::send_now(std::vector<RpcReply>& replies) {
     if (result == SendResult::unreachable)
       tell(thread_of(routing_id), [id = std::string(routing_id)](RpcDoor& door) { door.note_left(id); });
     ++shared_.counters.replies_dropped;
-    dropped_.say(shared_, result == SendResult::full ? kClientStalled
-                                                     : "dropped an rpc reply: the client disconnected");
+    // A client that asks several nodes leaves once it has its answer.
+    if (result == SendResult::full) dropped_.say(shared_, kClientStalled);
   }
   replies.clear();
   awaited().touched();
