@@ -66,8 +66,8 @@ struct NodeOptions {
   std::function<DiskHealth()> disk_health{};
   /// For the planners. It is called on the keeper's thread.
   std::function<std::vector<peer::CopySize>()> copy_sizes{};
-  /// NodeStatus::problems. Like disk_health, it is called on any request thread, and must not wait.
-  std::function<std::vector<std::string>()> problems{};
+  /// For NodeStatus::problems. Like disk_health, it is called on any request thread, and must not wait.
+  std::function<std::vector<NodeCondition>()> problems{};
   /// The request thread of a copy's member and clock. Without it, the shard's id decides.
   std::function<std::size_t(const ShardInfo&)> place_copy{};
   UserPolicy user_policy{};

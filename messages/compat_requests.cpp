@@ -29,8 +29,8 @@ bool drop_newest_scan_detail(rpc::Request& request) {
 
 bool drop_newest_detail(rpc::Request& request) {
   if (request.type == rpc::Type::status) {
-    return clear_first_set({&request.reads_format_8, &request.with_problems, &request.with_trust,
-                            &request.with_disk, &request.with_usage, &request.whole});
+    return clear_first_set({&request.with_conditions, &request.reads_format_8, &request.with_problems,
+                            &request.with_trust, &request.with_disk, &request.with_usage, &request.whole});
   }
   if (request.type == rpc::Type::topology) {  // `whole` stays: its callers cannot do with less
     return clear_first_set({&request.reads_format_9, &request.reads_format_8,

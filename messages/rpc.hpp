@@ -244,6 +244,8 @@ struct Request {
   bool reads_format_9 = false;
   /// Of the status: nothing but the quotas that the caller may see. Any user may ask. Requires `reads_format_8`.
   bool only_quotas = false;
+  /// Of the status: with its `conditions`. Requires `reads_format_8`. 0.5.0 refuses it.
+  bool with_conditions = false;
   /// Of the status: with its `problems`. Requires `with_disk`. 0.2.0 refuses it.
   bool with_problems = false;
   /// Of `slow`: the report is kProbeBytes of filler, which tests the network. 0.2.0 refuses it.

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "messages/condition.hpp"
 #include "messages/heal_status.hpp"
 #include "messages/ids.hpp"
 #include "messages/node_health.hpp"
@@ -105,6 +106,7 @@ struct MemberStatus {
   /// How fast a replica catches up: the records of a snapshot, or else events. 0: unknown. On the wire it
   /// has the place of a primary's `lease_ms`.
   std::uint64_t fill_per_minute = 0;
+  std::optional<CopyProblem> problem_parts{};  // over rpc, only with NodeStatus::conditions
   bool operator==(const MemberStatus&) const = default;
 };
 
@@ -197,6 +199,8 @@ struct NodeStatus {
   std::optional<NodeThreads> threads{};  // only with both Request::with_problems and Request::with_usage
   std::optional<HealStatus> healing{};   // only with Request::reads_format_8
   std::optional<NodeHealth> health{};    // only with Request::reads_format_8
+  /// Only with Request::with_conditions. Each of `problems` is the text of one of them.
+  std::optional<std::vector<NodeCondition>> conditions{};
   bool operator==(const NodeStatus&) const = default;
 };
 

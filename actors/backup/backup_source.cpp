@@ -40,6 +40,10 @@ void BackupSource::on_query(CallPtr asker, Position committed, TimePoint now, Ef
   if (known != 0 && !history_->contains(known) && !std::holds_alternative<backup::CheckQuery>(step))  // B8
     return refuse(call, {Errc::condition_failed, "the primary does not know the backup's history"}, out);
   if (const auto* completed = std::get_if<backup::Completed>(&step)) {
+    // Only `backup --follow` reports several points in one run.
+    const std::uint64_t before = std::exchange(runs_.at(call.query.run).completed_ms, completed->unix_ms);
+    if (before != 0 && before != completed->unix_ms)
+      state_.copy.measures().followed_ms.set(completed->unix_ms);
     note_backup(completed->unix_ms, out);
     answer(call, {}, out);
   } else if (std::holds_alternative<backup::FramesQuery>(step)) {

@@ -69,6 +69,7 @@ class BackupSource {
   struct Run {
     Seq log_needed_after;
     TimePoint forgotten_at;
+    std::uint64_t completed_ms = 0;  // Unix time of its last restore point
   };
 
   void note_backup(std::uint64_t unix_ms, Effects& out);

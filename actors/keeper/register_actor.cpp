@@ -27,7 +27,7 @@ void RegisterActor::on_turn_end(TimePoint now, Effects& out) {
   proposer_.expire_changes(now, out);
   tend_round(now, out);
   if (now >= learner_.next_poll_at()) {
-    judge_poll(now, out);
+    if (learner_.judge_poll()) proposer_.want_repair(now);
     learner_.begin_poll(now, out);
     rebuilder_.recall(reach_.isolated, now, out);
     addresses_.ask_nodes(out);
@@ -205,11 +205,6 @@ bool RegisterActor::take_in(const peer::RegisterState& message, const Address& f
   if (find_keeper(seats, from.node) != nullptr || (*topology)->version <= seats.version) return true;
   learner_.set_seats(*topology);  // it has got a keeper's seat since: those that it knows are asked next
   return false;
-}
-
-void RegisterActor::judge_poll(TimePoint now, Effects& out) {
-  rebuilder_.log_problem(now, out);
-  if (learner_.judge_poll()) proposer_.want_repair(now);
 }
 
 /// A keeper with a new folder does not count until it is admitted.

@@ -64,7 +64,6 @@ class RegisterActor final : public Actor {
   void learn(const Balloted& chosen, Effects& out);
   void note_history(const Balloted& accepted, Effects& out);
   bool take_in(const peer::RegisterState& message, const Address& from, TimePoint now, Effects& out);
-  void judge_poll(TimePoint now, Effects& out);
   KeeperContacts::Folders reached_keepers(TimePoint now) const;
   void watch_reach(TimePoint now, Effects& out);
 

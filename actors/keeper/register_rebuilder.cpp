@@ -113,7 +113,7 @@ void RegisterRebuilder::on_round_failed(const Round& round, unsigned failures, T
   refuses_bootstrap_ =
       options_.expects_cluster && remembered().change == 0 && (refuses_bootstrap_ || is_stuck);
   if (round.may_begin_anew(true) || !round.newest()) seeks_all_ = true;
-  if (seeks_all_ && !round.accepting() && failures > 2 && !said_waiting_ && problem(now).empty()) {
+  if (seeks_all_ && !round.accepting() && failures > 2 && !said_waiting_ && !problem(now)) {
     const std::string nodes = awaited(round);  // none, if the round lost to another node's
     said_waiting_ = !nodes.empty();
     if (said_waiting_) out.log(LogLevel::info, "register: bootstrap is waiting for nodes: " + nodes);
@@ -215,24 +215,24 @@ std::vector<NodeId> RegisterRebuilder::lost_majority(TimePoint now) const {
   return lost;
 }
 
-std::string RegisterRebuilder::problem(TimePoint now) const {
+std::optional<NodeCondition> RegisterRebuilder::problem(TimePoint now) const {
   if (refuses_bootstrap_) {
-    return "no data folder holds the cluster, and --existing-cluster forbids forming one. Check that the "
-           "volumes are mounted. To form a new cluster, restart the nodes without that option";
+    return NodeCondition{
+        .code = kNodeProblemCode,
+        .text =
+            "no data folder holds the cluster, and --existing-cluster forbids forming one. Check that the "
+            "volumes are mounted. To form a new cluster, restart the nodes without that option"};
   }
   const std::vector<NodeId> lost = lost_majority(now);
-  if (lost.empty()) return {};
-  return std::string(kLostKeepers) + " (" + names_of(lost) +
-         "). The remaining copies may be stale, so no shard gets a new primary. Check that the volumes are "
-         "mounted, and restart those nodes. Only if the folders are permanently lost" +
-         (remembered().is_rebuilt ? ", or if these are from before the last rebuild" : "") +
-         ", start all nodes and run: distrikv rebuild-keepers";
-}
-
-void RegisterRebuilder::log_problem(TimePoint now, Effects& out) {
-  const std::string waits_for = problem(now);
-  if (std::exchange(logged_problem_, waits_for) != waits_for && !waits_for.empty())
-    out.log(LogLevel::error, "register: " + waits_for);
+  if (lost.empty()) return std::nullopt;
+  return NodeCondition{
+      .code = kKeepersLostCode,
+      .text =
+          std::string(kLostKeepers) + " (" + names_of(lost) +
+          "). The remaining copies may be stale, so no shard gets a new primary. Check that the volumes are "
+          "mounted, and restart those nodes. Only if the folders are permanently lost" +
+          (remembered().is_rebuilt ? ", or if these are from before the last rebuild" : "") +
+          ", start all nodes and run: distrikv rebuild-keepers"};
 }
 
 bool RegisterRebuilder::answer_command(const ChangeLayout& message, const Address& from, TimePoint now,

@@ -47,10 +47,8 @@ class RegisterRebuilder {
 
   /// The keepers that answer from folders whose votes do not count. None, if the others are a majority.
   std::vector<NodeId> lost_majority(TimePoint now) const;
-  /// What an operator must resolve, or an empty string.
-  std::string problem(TimePoint now) const;
-  /// Logs problem() if it has changed.
-  void log_problem(TimePoint now, Effects& out);
+  /// What an operator must resolve.
+  std::optional<NodeCondition> problem(TimePoint now) const;
   /// Answers `rebuild-keepers`. Returns whether the command gives consent.
   bool answer_command(const ChangeLayout& message, const Address& from, TimePoint now, Effects& out) const;
   /// Waives R28 for a limited time.
@@ -100,7 +98,6 @@ class RegisterRebuilder {
   TimePoint gives_up_at_ = kNever;
 
   bool said_waiting_ = false;
-  std::string logged_problem_;
 };
 
 }  // namespace dkv

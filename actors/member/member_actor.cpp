@@ -129,7 +129,7 @@ void MemberActor::review(TimePoint now, Effects& out) {
   core_.view.fitness = core_.view.fitness_of(core_.view.self.node, core_.condition.get(), now);
   if (core_.replica && !core_.repair.is_released()) {
     const auto mandate = core_.election.tick(*core_.replica, now, out);
-    if (mandate && (!core_.view.rules.keep_moved || core_.replica->prepare_to_lead(now, out)))
+    if (mandate && (!core_.view.rules.keep_moved || core_.replica->prepare_to_lead(now)))
       roles_.become_primary(*mandate, now, out);
   }
   if (core_.is_leading()) duties_.tick(now, out);

@@ -22,6 +22,13 @@ void explain_health(const MemberCore& core, TimePoint now, MemberStatus& status)
   if (!problem.empty()) status.problem += (status.problem.empty() ? "" : "; ") + problem;
   core.repair.explain(core.has_successor(now), now, status);
 }
+
+/// Older clients read one sentence, which also has the clauses about the replicas.
+void join_problem_parts(MemberStatus& status) {
+  status.problem_parts->own = status.problem;
+  for (const SickReplica& replica : status.problem_parts->replicas)
+    status.problem += (status.problem.empty() ? "" : "; ") + replica.text;
+}
 }  // namespace
 
 MemberStatus member_status(const MemberCore& core, const OperatorCommands& commands, const StatusQuery& query,
@@ -29,7 +36,8 @@ MemberStatus member_status(const MemberCore& core, const OperatorCommands& comma
   MemberStatus status;
   if (core.primary) {
     status = core.primary->status(now);
-    if (core.is_leading()) core.in_sync->policy().explain(now, status.problem);
+    status.problem_parts.emplace();
+    if (core.is_leading()) core.in_sync->policy().explain(now, status);
   } else if (core.replica) {
     status = core.replica->status(now);
     core.election.explain(*core.replica, status);
@@ -40,10 +48,12 @@ MemberStatus member_status(const MemberCore& core, const OperatorCommands& comma
     }
   } else {
     status.shard = core.view.self.shard;
+    status.problem_parts.emplace();
     compat::set_state(status, compat::State::starting);
     if (core.view.shard == nullptr) status.problem = "waiting for a majority of the cluster's keepers";
   }
   explain_health(core, now, status);
+  join_problem_parts(status);
   const ShardMeasures& measures = *core.options.copy.measures;
   status.scrubbed_ms = measures.scrubbed_ms.value();
   status.transactions.commits = measures.transaction_commits.value();

@@ -167,7 +167,7 @@ void Repair::tick(bool may_leave, TimePoint now, Effects& out) {
   if (!is_wanted() || is_released_) return;
   if (view_.health->is_damaged() && !view_.health->is_in_doubt() && !std::exchange(is_damage_logged_, true)) {
     requested_in_.reset();
-    view_.log(LogLevel::error, "this copy is damaged: " + view_.health->damage(), out);
+    view_.log(LogLevel::error, "found that it is damaged: " + view_.health->damage(), out);
   }
   if (need_ != Need::room) follow_node();
   if (requested_in_) review_request(now, out);
@@ -200,6 +200,7 @@ void Repair::review_request(TimePoint now, Effects& out) {
                              : ordered_in_ == epoch ? ""
                                                     : room_advice();
   if (reason.empty()) return;
+  is_cancelled_for_room_ = reason == room_advice();
   requested_in_.reset();
   ordered_in_.reset();
   withdraw_from_node();
@@ -233,23 +234,25 @@ TimePoint Repair::wake_at() const {
 }
 
 void Repair::explain(bool has_successor, TimePoint now, MemberStatus& status) const {
+  CopyProblem& parts = *status.problem_parts;
   const auto add_problem = [&](const std::string& text) {
     status.problem = status.problem.empty() ? text : text + "; " + status.problem;
   };
   if (!is_wanted()) {
-    if (!cancellation_.empty() && now < cancellation_shown_until_) add_problem(cancellation_);
-    return;
+    if (cancellation_.empty() || now >= cancellation_shown_until_) return;
+    parts.lacks_room_for_repair = is_cancelled_for_room_;
+    return add_problem(cancellation_);
   }
   if (need_ != Need::none && !view_.health->is_damaged()) {
     if (ordered_in_) status.state = kAwaitingRepair;
     if (need_ == Need::room) status.problem.clear();
-    return add_problem("this copy needs a snapshot. " + next_step(has_successor));
+    return add_problem("this copy needs a snapshot. " + next_step(has_successor, parts));
   }
   status.damage = view_.health->damage();
   // A failed log or checkpoint has put the same text there.
   if (!status.damage.empty() && status.problem.starts_with(status.damage)) status.problem.clear();
   add_problem((status.damage.empty() ? "a repair was requested" : "this copy is damaged: " + status.damage) +
-              (view_.shard == nullptr ? "" : ". " + next_step(has_successor)));
+              (view_.shard == nullptr ? "" : ". " + next_step(has_successor, parts)));
   if (status.primary) return;
   if (status.ready || status.damage.empty()) status.state = kAwaitingRepair;
   status.ready = false;
@@ -268,7 +271,7 @@ std::string Repair::room_advice() const {
          "distrikv verify " + shard + " --repair " + view_.node_name(view_.self.node) + " --overwrite";
 }
 
-std::string Repair::next_step(bool has_successor) const {
+std::string Repair::next_step(bool has_successor, CopyProblem& parts) const {
   const ShardInfo& shard = *view_.shard;
   std::vector<std::string> replicas;
   replicas.reserve(shard.replicas.size());
@@ -282,8 +285,10 @@ std::string Repair::next_step(bool has_successor) const {
   const std::string& primary = view_.node_name(shard.primary);
   if (refused_in_ == shard.epoch && shard.epoch != Epoch{})
     return "The primary " + primary + (need_ == Need::none ? " is damaged too, " : " is damaged, ") + salvage;
-  if (lacks_room() && !is_leaving_ && ordered_in_ != shard.epoch) return kNotRebuilt + room_advice();
-  if (!lacks_room() && obstacle_ && !obstacle_->text.empty()) return kNotRebuilt + obstacle_->text;
+  parts.lacks_room_for_repair = lacks_room() && !is_leaving_ && ordered_in_ != shard.epoch;
+  parts.is_repair_blocked =
+      parts.lacks_room_for_repair || (!lacks_room() && obstacle_ && !obstacle_->text.empty());
+  if (parts.is_repair_blocked) return kNotRebuilt + (lacks_room() ? room_advice() : obstacle_->text);
   if (is_leaving_) return "It is leaving the in-sync set, and will then be rebuilt";
   return "It will be rebuilt once the primary " + primary + " has scrubbed its own store" +
          (view_.topology->resilience ? "" : ". A primary older than 0.2.0 cannot do that; upgrade it");

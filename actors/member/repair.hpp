@@ -77,7 +77,8 @@ class Repair {
   void review_request(TimePoint now, Effects& out);
   void dispose(Disposal disposal, Effects& out);
   std::string room_advice() const;
-  std::string next_step(bool has_successor) const;
+  /// Notes in `parts` what blocks the repair.
+  std::string next_step(bool has_successor, CopyProblem& parts) const;
 
   const ShardView& view_;
   std::optional<Epoch> requested_in_;
@@ -88,6 +89,7 @@ class Repair {
   Epoch overwrite_in_;
   std::string cancellation_;  // of the last request, for the status
   TimePoint cancellation_shown_until_{};
+  bool is_cancelled_for_room_ = false;
   bool is_damage_logged_ = false;
   bool is_node_asked_ = false;
   std::optional<CopyHealth::Obstacle> obstacle_;

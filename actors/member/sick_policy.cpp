@@ -204,7 +204,12 @@ bool SickPolicy::is_worth_waiting_for(NodeId node, TimePoint now) const {
   return view_.rules.wait_for_slow && pace_.is_syncing_slowly(node, now) && is_slow_but_needed(node, now);
 }
 
-void SickPolicy::explain(TimePoint now, std::string& problem) const {
+void SickPolicy::explain(TimePoint now, MemberStatus& status) const {
+  std::string& problem = status.problem;
+  const auto blame = [&](NodeId node, const char* reason, bool is_slow = false) {
+    const std::string& name = view_.node_name(node);
+    status.problem_parts->replicas.push_back({name, "node " + name + reason, is_slow});
+  };
   if (suspected_at_ && awaits_takeover(now)) {
     problem = "it cannot send large packets, and waits for node " +
               view_.node_name(view_.shard->in_sync.front()) +
@@ -215,13 +220,14 @@ void SickPolicy::explain(TimePoint now, std::string& problem) const {
     if (!contains(view_.shard->replicas, node) || view_.is_in_sync(node) || in_sync_.is_stopping(node) ||
         now - replica.heard_at >= view_.timing.lease || !holds_back(node, now))
       continue;
-    problem += (problem.empty() ? "node " : "; node ") + view_.node_name(node);
     const peer::CopyCondition condition = condition_of(node, now);
-    problem += condition.is_full ? " has a full disk, so writes do not wait for it. Free some space there"
-               : condition.is_low
-                   ? " has a nearly full disk, so writes do not wait for it. Free some space there"
-                   : " has been slow or silent, so writes do not wait for it until it keeps pace. If this "
-                     "lasts, check its disk and its network";
+    blame(node,
+          condition.is_full ? " has a full disk, so writes do not wait for it. Free some space there"
+          : condition.is_low
+              ? " has a nearly full disk, so writes do not wait for it. Free some space there"
+              : " has been slow or silent, so writes do not wait for it until it keeps pace. If this "
+                "lasts, check its disk and its network",
+          !condition.is_full && !condition.is_low);
   }
   if (awaited_receiver_ && view_.is_in_sync(*awaited_receiver_)) {
     problem += problem.empty() ? "" : "; ";
@@ -231,8 +237,7 @@ void SickPolicy::explain(TimePoint now, std::string& problem) const {
   for (const NodeId node : view_.shard->in_sync) {
     // A replica is also busy when one large write has filled its share of the memory.
     if (!is_slow_but_needed(node, now) || !pace_.keeps_writes_waiting(node, now)) continue;
-    problem += (problem.empty() ? "node " : "; node ") + view_.node_name(node);
-    problem += " has a slow disk, and writes wait for it until a faster copy is in sync";
+    blame(node, " has a slow disk, and writes wait for it until a faster copy is in sync");
   }
 }
 

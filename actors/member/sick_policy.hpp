@@ -69,8 +69,8 @@ class SickPolicy {
   std::optional<Refuge> refuge(TimePoint now) const;
   /// G4: a lent shard may return to `node`.
   bool allows_return(NodeId node, TimePoint now) const;
-  /// Adds the running replicas that are held back, or slow but needed, to the primary's `problem`.
-  void explain(TimePoint now, std::string& problem) const;
+  /// Adds the running replicas that are held back, or slow but needed, to the primary's `problem_parts`.
+  void explain(TimePoint now, MemberStatus& status) const;
 
  private:
   struct Replica {

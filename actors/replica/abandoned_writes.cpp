@@ -39,10 +39,10 @@ std::optional<Truth> AbandonedWrites::guess_loss(const Range& range, Epoch epoch
   return was_cut ? std::optional(std::max(*was_cut, is_other_register)) : std::nullopt;
 }
 
-bool AbandonedWrites::begin(const Range& range, bool is_precaution, TimePoint now, Effects& out) {
+bool AbandonedWrites::begin(const Range& range, bool is_precaution, TimePoint now) {
   if (now < retry_at_) return false;
   if (!range.after && range.part == Part::all && store_->room() < store_->bytes()) {
-    fail("the disk has no room for a second copy", now, out);
+    fail("the disk has no room for a second copy", now);
     return false;
   }
   step_ = Step::due;
@@ -67,7 +67,7 @@ void AbandonedWrites::send_records(TimePoint now, Effects& out) {
   const auto chunk = read_record_chunk(state_.copy, next_key_, state_.options.snapshot_chunk_bytes, disk_);
   if (disk_.is_pending()) return;
   disk_ = {};
-  if (!chunk) return fail(chunk.error().message, now, out);
+  if (!chunk) return fail(chunk.error().message, now);
   const auto records = decode_records(chunk->records);
   DKV_ASSERT(records.has_value());
   next_key_ = chunk->next_key;
@@ -85,20 +85,18 @@ void AbandonedWrites::send_records(TimePoint now, Effects& out) {
   out.send(state_.log_address(), SetAsideWrites{std::exchange(is_first_, false), std::move(frame)});
 }
 
-void AbandonedWrites::handle(const WritesSetAside& message, TimePoint now, Effects& out) {
-  if (message.error) return fail(message.error->message, now, out);
+void AbandonedWrites::handle(const WritesSetAside& message, TimePoint now) {
+  if (message.error) return fail(message.error->message, now);
   problem_.clear();
   is_kept_ = step_ == Step::finishing;
   step_ = is_kept_ ? Step::idle : Step::due;
 }
 
-void AbandonedWrites::fail(const std::string& cause, TimePoint now, Effects& out) {
+void AbandonedWrites::fail(const std::string& cause, TimePoint now) {
   step_ = Step::idle;
   retry_at_ = now + kSetAsideRetry;
-  const std::string problem =
-      "cannot set aside writes that the primary may lack: " + cause +
-      ". Free disk space, or stop the node and move this shard's folder to another disk";
-  if (std::exchange(problem_, problem) != problem) state_.log(LogLevel::error, problem_, out);
+  problem_ = "cannot set aside writes that the primary may lack: " + cause +
+             ". Free disk space, or stop the node and move this shard's folder to another disk";
 }
 
 }  // namespace dkv

@@ -35,8 +35,8 @@ class AbandonedWrites {
   /// Nothing until the topology has that epoch.
   std::optional<Truth> would_lose(const Range& range, Proof proof, Epoch epoch) const;
   /// Starts to set it aside. The log must not change while is_active(). False if that is not possible now.
-  bool begin(const Range& range, bool is_precaution, TimePoint now, Effects& out);
-  void handle(const WritesSetAside& message, TimePoint now, Effects& out);
+  bool begin(const Range& range, bool is_precaution, TimePoint now);
+  void handle(const WritesSetAside& message, TimePoint now);
   /// Sends the next step, if one is due.
   void end_turn(TimePoint now, Effects& out);
 
@@ -51,7 +51,7 @@ class AbandonedWrites {
 
   std::optional<Truth> guess_loss(const Range& range, Epoch epoch) const;
   void send_records(TimePoint now, Effects& out);
-  void fail(const std::string& cause, TimePoint now, Effects& out);
+  void fail(const std::string& cause, TimePoint now);
 
   ReplicaState& state_;
   std::shared_ptr<Store> store_;

@@ -56,8 +56,7 @@ void Aligner::on_local_epochs(const LogEpochs& message, TimePoint now, Effects& 
     // N9: a migration of the primary's history may also have deleted records that both had.
     const bool is_tail_enough =
         is_in_log && (has_registered_moves() || !core_.state.options.rules.keep_whole);
-    if (!may_discard({is_tail_enough ? common : std::nullopt, core_.log.head()}, Proof::missing, now, out))
-      return;
+    if (!may_discard({is_tail_enough ? common : std::nullopt, core_.log.head()}, Proof::missing, now)) return;
     core_.state.log(LogLevel::warning,
                     "discarding its history up to " + to_string(core_.log.head()) +
                         ": it was not in sync when another replica became primary, by force or "
@@ -65,7 +64,7 @@ void Aligner::on_local_epochs(const LogEpochs& message, TimePoint now, Effects& 
                     out);
     return snapshots_.begin("the primary has a different history", now, out);
   }
-  if (may_discard({common, core_.log.head()}, proof, now, out))
+  if (may_discard({common, core_.log.head()}, proof, now))
     out.send(core_.state.log_address(), CutLog{*common});
 }
 
@@ -76,17 +75,17 @@ void Aligner::on_read_failed() {
 }
 
 void Aligner::replace_copy(Proof proof, TimePoint now, Effects& out) {
-  if (!may_discard({std::nullopt, core_.log.head()}, proof, now, out)) return;
+  if (!may_discard({std::nullopt, core_.log.head()}, proof, now)) return;
   const char* why = proof == Proof::missing ? "the primary's log does not continue this copy's history after "
                                             : "the primary's log no longer holds the events after ";
   snapshots_.begin(why + to_string(core_.log.head()), now, out);
 }
 
 /// N2 and R29. If not, the logs are compared again later.
-bool Aligner::may_discard(const AbandonedWrites::Range& range, Proof proof, TimePoint now, Effects& out) {
+bool Aligner::may_discard(const AbandonedWrites::Range& range, Proof proof, TimePoint now) {
   const auto loses = abandoned_.would_lose(range, proof, core_.upstream.highest_epoch);
   if (loses == Truth::no) return true;
-  if (loses && abandoned_.begin(range, loses == Truth::unknown, now, out)) {
+  if (loses && abandoned_.begin(range, loses == Truth::unknown, now)) {
     core_.state.phase = ReplicaPhase::cutting;
     core_.upstream.aligned_epoch = Epoch{};
   } else {
@@ -95,8 +94,8 @@ bool Aligner::may_discard(const AbandonedWrites::Range& range, Proof proof, Time
   return false;
 }
 
-void Aligner::on_set_aside(const WritesSetAside& message, TimePoint now, Effects& out) {
-  abandoned_.handle(message, now, out);
+void Aligner::on_set_aside(const WritesSetAside& message, TimePoint now) {
+  abandoned_.handle(message, now);
   resume_after_set_aside(now);
 }
 
@@ -136,7 +135,7 @@ bool Aligner::has_registered_moves() const {
   return has_same_moves(*core_.state.topology, core_.state.self.shard, core_.log.head(), core_.log.epochs());
 }
 
-bool Aligner::prepare_to_lead(TimePoint now, Effects& out) {
+bool Aligner::prepare_to_lead(TimePoint now) {
   const Topology& topology = *core_.state.topology;
   const EpochList epochs = core_.log.epochs();
   // Migrations from before format 9 are on no list, so only a cut tells that the register may lack them.
@@ -151,7 +150,7 @@ bool Aligner::prepare_to_lead(TimePoint now, Effects& out) {
   using Part = AbandonedWrites::Part;
   const Part part = has_foreign_tail ? Part::foreign_and_unapplied : Part::foreign;
   const Proof proof = has_other_moves == Truth::yes ? Proof::missing : Proof::unknown;
-  if (may_discard({std::nullopt, core_.log.head(), part}, proof, now, out)) return true;
+  if (may_discard({std::nullopt, core_.log.head(), part}, proof, now)) return true;
   awaits_set_aside_ = !abandoned_.is_active();
   return false;
 }

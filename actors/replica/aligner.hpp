@@ -23,14 +23,14 @@ class Aligner {
   void on_mismatch(peer::PullReply message, TimePoint now, Effects& out);
   void on_local_epochs(const LogEpochs& message, TimePoint now, Effects& out);
   void on_read_failed();
-  void on_set_aside(const WritesSetAside& message, TimePoint now, Effects& out);
+  void on_set_aside(const WritesSetAside& message, TimePoint now);
   void end_turn(TimePoint now, Effects& out);
   TimePoint wake_at() const { return awaits_set_aside_ ? abandoned_.retry_at() : kNever; }
 
   /// ReplicaActor describes these three.
   std::vector<EpochRange> history(std::vector<EpochRange> log) const;
   bool has_registered_moves() const;
-  bool prepare_to_lead(TimePoint now, Effects& out);
+  bool prepare_to_lead(TimePoint now);
 
   /// prepare_to_lead() has failed, and may be repeated at wake_at().
   bool awaits_set_aside() const { return awaits_set_aside_; }
@@ -40,7 +40,7 @@ class Aligner {
  private:
   void find_common(std::vector<EpochRange> theirs, Effects& out);
   void replace_copy(Proof proof, TimePoint now, Effects& out);
-  bool may_discard(const AbandonedWrites::Range& range, Proof proof, TimePoint now, Effects& out);
+  bool may_discard(const AbandonedWrites::Range& range, Proof proof, TimePoint now);
   void resume_after_set_aside(TimePoint now);
   void diverge(TimePoint now, Effects& out);
   void ask_again_later(TimePoint now);

@@ -27,7 +27,7 @@ void ReplicaActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) 
       [&](peer::PullReply& reply) { follower_.on_pulled(std::move(reply), now, out); },
       [&](LogEpochs& epochs) { aligner_.on_local_epochs(epochs, now, out); },
       [&](LogReadFailed&) { aligner_.on_read_failed(); },
-      [&](WritesSetAside& result) { aligner_.on_set_aside(result, now, out); },
+      [&](WritesSetAside& result) { aligner_.on_set_aside(result, now); },
       [&](peer::SnapshotReply& reply) { snapshots_.on_reply(std::move(reply), now, out); },
       [&](ImportBegun& begun) { snapshots_.on_import_begun(begun, out); },
       [&](RecordsImported& imported) { snapshots_.on_imported(imported, now, out); },

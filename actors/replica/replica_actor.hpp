@@ -44,7 +44,7 @@ class ReplicaActor : public Actor {
   /// N8: call before it leads. If the register may have other migrations than this copy, it first sets
   /// aside the records that a primary would delete as another shard's. Returns whether that is done or
   /// needless.
-  bool prepare_to_lead(TimePoint now, Effects& out) { return aligner_.prepare_to_lead(now, out); }
+  bool prepare_to_lead(TimePoint now) { return aligner_.prepare_to_lead(now); }
   /// R31: appends frames of the register's epoch that another replica has sent. Returns whether it took any.
   bool append_tail(std::string_view frames, Effects& out);
   /// Since it began this process it has been level with the primary of the newest epoch that it knows.

@@ -34,6 +34,10 @@ MemberStatus replica_status(const ReplicaCore& core, const LogFollower& follower
   status.shard = core.state.self.shard;
   if (core.state.topology) status.shard_name = core.state.shard().name;
   status.ready = is_caught_up(core, now);
+  status.problem_parts = CopyProblem{
+      .cannot_set_aside = core.state.phase == ReplicaPhase::diverged && !aligner.problem().empty(),
+      .hears_no_primary =
+          core.state.is_following() && (!core.upstream.heard_at || is_upstream_silent(core.upstream, now))};
   status.problem = !core.state.problem.empty()   ? core.state.problem
                    : !core.log.problem().empty() ? core.log.problem()
                                                  : core.state.copy.checkpoints().failures().last.message;

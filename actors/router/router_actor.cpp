@@ -30,10 +30,16 @@ std::set<std::string_view> repeated_attached_keys(std::span<const Operation> ope
   }
   return repeated;
 }
+
+/// Older clients read only the sentence.
+void add_node_problem(NodeCondition problem, NodeStatus& status) {
+  status.problems.push_back(problem.text);
+  if (status.conditions) status.conditions->push_back(std::move(problem));
+}
 }  // namespace
 
 RouterActor::RouterActor(Address self, std::size_t max_value_bytes, std::function<DiskHealth()> disk_health,
-                         std::function<std::vector<std::string>()> problems,
+                         std::function<std::vector<NodeCondition>()> problems,
                          std::function<std::vector<QuotaStatus>()> quotas,
                          std::function<HealStatus()> healing,
                          std::function<NodeHealth(TimePoint)> health)
@@ -385,7 +391,10 @@ void RouterActor::query_status(CallPtr&& call, Effects& out) {
   if (request.with_usage) gathering.status.usage.emplace();           // the port fills it in
   if (request.with_usage && request.with_problems) gathering.status.threads.emplace();  // likewise
   if (request.with_disk) gathering.status.disk = disk_health_ ? disk_health_() : DiskHealth{};
-  if (request.with_problems && problems_) gathering.status.problems = problems_();
+  if (request.with_conditions) gathering.status.conditions.emplace();
+  if (request.with_problems && problems_) {
+    for (NodeCondition& problem : problems_()) add_node_problem(std::move(problem), gathering.status);
+  }
   if (request.reads_format_8 && health_) gathering.status.health = health_(now_);
   gathering.status.quotas = std::move(quotas);
   if (request.reads_format_8) gathering.status.healing = healing_ ? healing_() : HealStatus{};
@@ -416,8 +425,8 @@ void RouterActor::handle(RegisterReport message, Effects& out) {
   if (gathering == status_gatherings_.end()) return;
   gathering->second.status.isolated = message.isolated;
   gathering->second.status.keepers = std::move(message.keepers);
-  if (gathering->second.call->request.with_problems && !message.problem.empty())
-    gathering->second.status.problems.push_back(std::move(message.problem));
+  if (gathering->second.call->request.with_problems && message.condition)
+    add_node_problem(std::move(*message.condition), gathering->second.status);
   finish_part(gathering, out);
 }
 

@@ -25,7 +25,7 @@ class RouterActor : public Actor {
 
   /// The functions must not wait.
   RouterActor(Address self, std::size_t max_value_bytes, std::function<DiskHealth()> disk_health = {},
-              std::function<std::vector<std::string>()> problems = {},
+              std::function<std::vector<NodeCondition>()> problems = {},
               std::function<std::vector<QuotaStatus>()> quotas = {},
               std::function<HealStatus()> healing = {},
               std::function<NodeHealth(TimePoint)> health = {});
@@ -91,7 +91,7 @@ class RouterActor : public Actor {
   std::string name_;  // of this node; the topology no longer has it once the node is removed
   std::size_t max_value_bytes_;
   std::function<DiskHealth()> disk_health_;
-  std::function<std::vector<std::string>()> problems_;
+  std::function<std::vector<NodeCondition>()> problems_;
   std::function<std::vector<QuotaStatus>()> quotas_;
   std::function<HealStatus()> healing_;
   std::function<NodeHealth(TimePoint)> health_;

@@ -86,6 +86,7 @@ struct ShardMeasures {
   Tally checkpoints;
   Tally checkpoints_failed;
   Tally backed_up_ms;  // Unix time of the last backup that was reported to this copy; 0: none
+  Tally followed_ms;   // likewise, of the last one that `backup --follow` reported to it as the primary
   Tally live_bytes;    // see ShardUsage
   Tally allocated_bytes;
   Tally compression_saved_bytes;

@@ -378,7 +378,7 @@ struct RegisterReport {
   std::uint64_t token = 0;
   bool isolated = true;
   std::vector<KeeperStatus> keepers;
-  std::string problem{};  // why the register waits for an operator; may be empty
+  std::optional<NodeCondition> condition{};  // why the register waits for an operator
 };
 
 /// registrar -> the keeper beside it: this was chosen at that ballot.

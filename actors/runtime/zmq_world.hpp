@@ -76,6 +76,8 @@ struct ZmqWorldOptions {
   std::function<NodeResources()> resources{};
   /// For NodeStatus::threads. Called on any request thread, so it must not wait.
   std::function<NodeThreads(const NodeStatus&)> thread_load{};
+  /// Adds to NodeStatus::conditions. Likewise.
+  std::function<void(NodeStatus&)> add_conditions{};
   /// Request threads, up to kMaxRequestThreads. Each needs a router.
   std::size_t threads = 1;
 };

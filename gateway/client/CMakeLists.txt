@@ -21,7 +21,7 @@ endif()
 install(TARGETS dkv_client dkv_topology dkv_messages ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR})
 foreach(header gateway/client/client.hpp gateway/client/lease.hpp gateway/client/options.hpp gateway/client/transaction.hpp gateway/client/watch.hpp
     messages/ids.hpp messages/lease.hpp messages/limits.hpp messages/once.hpp messages/operation.hpp messages/reserved/keys.hpp messages/result.hpp
-    messages/heal_status.hpp messages/node_health.hpp messages/quota.hpp messages/rpc.hpp messages/scan.hpp messages/session.hpp messages/status.hpp messages/user.hpp topology/slot_map.hpp topology/topology.hpp)
+    messages/condition.hpp messages/heal_status.hpp messages/node_health.hpp messages/quota.hpp messages/rpc.hpp messages/scan.hpp messages/session.hpp messages/status.hpp messages/user.hpp topology/slot_map.hpp topology/topology.hpp)
   cmake_path(GET header PARENT_PATH folder)
   install(FILES ${PROJECT_SOURCE_DIR}/${header} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/distrikv/${folder})
 endforeach()

@@ -56,7 +56,7 @@ rpc::Request status_request(bool whole, bool with_usage, bool with_disk, bool wi
   request.type = rpc::Type::status;
   request.whole = whole;
   request.with_usage = with_usage;
-  request.with_disk = request.with_problems = request.reads_format_8 = with_disk;
+  request.with_disk = request.with_problems = request.reads_format_8 = request.with_conditions = with_disk;
   request.with_trust = with_trust;
   return request;
 }

@@ -3,14 +3,13 @@
 #include <algorithm>
 #include <map>
 #include <optional>
-#include <set>
 #include <tuple>
 
 #include "gateway/diagnosis/damage_findings.hpp"
 #include "gateway/diagnosis/down_nodes.hpp"
 #include "gateway/diagnosis/fill_progress.hpp"
+#include "gateway/diagnosis/reported_conditions.hpp"
 #include "gateway/diagnosis/tolerance.hpp"
-#include "gateway/diagnosis/wire_problems.hpp"
 #include "messages/compat.hpp"
 #include "topology/members.hpp"
 #include "topology/stand_ins.hpp"
@@ -102,11 +101,6 @@ std::optional<Cause> cause_of_waiting(const ClusterView& view, const ShardInfo* 
   return shard != nullptr && view.server_of(shard->id) == nullptr ? outage_of(view, *shard) : std::nullopt;
 }
 
-/// What a primary says of a sick replica. Empty if nothing.
-std::string reason_against(const MemberStatus& primary, const std::string& node) {
-  return problem_of(primary).replicas[node];
-}
-
 bool has_bad_link(const Diagnosis& diagnosis, const std::string& node) {
   const auto found = diagnosis.nodes.find(node);
   return found != diagnosis.nodes.end() && found->second.ailments.contains(Ailment::bad_link);
@@ -168,17 +162,18 @@ std::string describe_service(ShardService service, std::size_t in_sync, std::siz
 }  // namespace
 
 Findings exclusion_symptoms(const ClusterView& view, const std::string& node, const Diagnosis& diagnosis) {
-  std::set<std::string> reasons;
+  std::map<std::string, bool> reasons;  // whether it is slow, by the text
   for (const ShardInfo& shard : view.topology->shards) {
     const MemberStatus* primary = view.member(shard.primary, shard.id);
-    if (primary != nullptr && !has_bad_link(diagnosis, view.name_of(shard.primary)))
-      reasons.insert(reason_against(*primary, node));
+    if (primary == nullptr || has_bad_link(diagnosis, view.name_of(shard.primary))) continue;
+    const SickReplica reason = problem_of(*primary).about(node);
+    reasons.emplace(reason.text, reason.is_slow);
   }
   Findings symptoms;
-  for (const std::string& reason : reasons) {
+  for (const auto& [reason, is_slow] : reasons) {
     if (reason.empty()) continue;
-    symptoms.push_back(blames_speed(reason) ? slow_replica_symptom(node)
-                                            : finding_from(FindingCode::replica_sick, reason + "."));
+    symptoms.push_back(is_slow ? slow_replica_symptom(node)
+                               : finding_from(FindingCode::replica_sick, reason + "."));
   }
   return symptoms;
 }
@@ -258,7 +253,7 @@ std::vector<std::string> impact_of_node(const ClusterView& view, NodeId node) {
     if (!is_member(shard, node)) continue;
     shards.push_back(&shard);
     if (view.answers_at(node) && view.takes_writes(shard.id) &&
-        blames_speed(reason_against(*serving_copy(view, shard), name)))
+        problem_of(*serving_copy(view, shard)).about(name).is_slow)
       left_out.push_back(shard.name);
   }
   if (shards.empty()) return {"It holds no copy of any shard."};

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "gateway/diagnosis/wire_problems.hpp"
+#include "gateway/diagnosis/reported_conditions.hpp"
 #include "messages/compat.hpp"
 #include "messages/repair.hpp"
 #include "topology/members.hpp"

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gateway/diagnosis/damage_findings.hpp"
+#include "gateway/diagnosis/disk_findings.hpp"
 #include "gateway/diagnosis/down_nodes.hpp"
 #include "gateway/diagnosis/keeper_findings.hpp"
 #include "gateway/diagnosis/moves.hpp"
@@ -14,7 +15,7 @@
 #include "gateway/diagnosis/release_findings.hpp"
 #include "gateway/diagnosis/tolerance.hpp"
 #include "gateway/diagnosis/transaction_findings.hpp"
-#include "gateway/diagnosis/wire_problems.hpp"
+#include "gateway/diagnosis/reported_conditions.hpp"
 #include "gateway/diagnosis/zone_findings.hpp"
 #include "messages/size_text.hpp"
 #include "topology/lineage.hpp"
@@ -29,7 +30,7 @@ namespace {
 void add_reported_problems(const ClusterView& view, Diagnosis& diagnosis) {
   for (const Answer& answer : view.answers) {
     if (!answer.status) continue;
-    for (const std::string& problem : answer.status->problems) {
+    for (const NodeCondition& problem : node_problems_of(*answer.status)) {
       Finding finding = finding_from(problem);
       finding.subject.node = answer.node->name;
       finding.what.insert(0, "node " + answer.node->name + ": ");
@@ -41,7 +42,7 @@ void add_reported_problems(const ClusterView& view, Diagnosis& diagnosis) {
 void add_problems(const ClusterView& view, Diagnosis& diagnosis) {
   // The other findings follow from this one, and their advice would mislead.
   if (const auto lost = find_lost_keepers(view); lost && view.silent_nodes().empty())
-    return diagnosis.add(finding_from(lost->problem));
+    return diagnosis.add(finding_from(NodeCondition{.code = kKeepersLostCode, .text = lost->problem}));
   add_damage_findings(view, diagnosis);
   add_node_findings(view, diagnosis);
   add_reported_problems(view, diagnosis);
@@ -201,6 +202,8 @@ Diagnosis diagnose(const ClusterView& view, std::uint64_t now_ms) {
   add_zone_warnings(view, diagnosis);
   add_address_warnings(view, diagnosis);
   add_scrub_warnings(view, now_ms, diagnosis);
+  add_disk_warnings(view, diagnosis);
+  for (Finding& warning : backup_warnings(view)) diagnosis.add(std::move(warning));
   if (auto warning = single_copy_warning(view)) diagnosis.add(std::move(*warning));
   add_keeper_notice(view, diagnosis);
   for (const Answer& node : view.answers) add_capacity_notices(node, diagnosis);

@@ -1,9 +1,12 @@
 // The kinds of findings. Programs match their names, so a released name never changes. To add one, give it a
-// row in finding_codes.cpp and in gateway/docs/recovery.md.
+// row in finding_codes.cpp and in gateway/docs/findings.md.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
+#include <optional>
 #include <span>
+#include <string>
 #include <string_view>
 
 namespace dkv {
@@ -66,6 +69,8 @@ enum class FindingCode : std::uint8_t {
   client_address_unreachable,
   old_files_kept,
   scrub_overdue,
+  disk_almost_full,
+  backup_stalled,
   quota_full,
   quota_evicts_new_keys,
   token_expiring,
@@ -94,9 +99,19 @@ struct FindingKind {
   FindingCode code;
   std::string_view name;
   Severity severity;
+  /// The rule in scripts/prometheus/alerts.yml, which is also a section of the manual's runbook. May be
+  /// empty.
+  std::string_view alert{};
+  /// Set if a node can have it as a NodeCondition: how long that must last before the node logs it. Failovers
+  /// and restarts cause shorter ones.
+  std::optional<std::chrono::seconds> delay{};
 };
 
 std::span<const FindingKind> finding_kinds();
+/// Null for a name that this release does not have.
+const FindingKind* find_finding_kind(std::string_view name);
+/// The page and section of the manual, or an empty string.
+std::string runbook_of(FindingCode code);
 std::string_view name_of(FindingCode code);
 Severity severity_of(FindingCode code);
 std::string_view name_of(Severity severity);

@@ -9,6 +9,7 @@
 
 #include "gateway/diagnosis/ca_rotation.hpp"
 #include "topology/access/keys.hpp"
+#include "topology/access/pem.hpp"
 #include "topology/access/tls.hpp"
 #include "topology/access/token_expiry.hpp"
 #include "topology/endpoint.hpp"
@@ -25,16 +26,31 @@ std::string date_of(std::int64_t unix_time) {
   return text.data();
 }
 
-Finding expiry_problem(const std::string& node, std::int64_t expires, std::int64_t now) {
+/// Nodes that share one certificate have no folder of their own under DIR/nodes.
+std::vector<Remedy> renewal_advice(const std::string& node, const std::string& certificate_pem) {
+  const std::string issued_to = pem::issued_name(certificate_pem);
+  if (issued_to.empty()) {
+    return {{"Get a new certificate from your CA, and replace cert.pem and key.pem on " + node + "."},
+            {"If the date stays, its CA expires: replace ca.pem too."}};
+  }
+  const std::string& folder = issued_to == pem::kSharedName ? issued_to : node;
+  return {
+      {"Renew it with:", AdvisedCommand::local({"distrikv", "credentials", "issue", "DIR", "--node", folder}),
+       "then copy cert.pem and key.pem from DIR/nodes/" + folder +
+           (folder == node ? " to the node" : " to every node that uses them")},
+      {.text = "If the date stays, its CA expires. See:", .command = "distrikv credentials rotate --help"}};
+}
+
+Finding expiry_problem(const std::string& node, const SecurityStatus& status, std::int64_t now) {
+  const bool has_expired = status.certificate_expires <= now;
   return {.code = FindingCode::certificate_expiring,
           .subject = {node},
-          .what = "the certificate of " + node + (expires <= now ? " expired on " : " expires on ") +
-                  date_of(expires) + ".",
-          .impact = {expires <= now ? "HTTPS to it fails." : "HTTPS to it will fail from then on."},
-          .actions = {{"Renew it with:", "distrikv credentials issue DIR --node " + node,
-                       "then copy cert.pem and key.pem to the node"},
-                      {.text = "If the date stays, its CA expires. See:",
-                       .command = "distrikv credentials rotate --help"}}};
+          .what = "the certificate of " + node + (has_expired ? " expired on " : " expires on ") +
+                  date_of(status.certificate_expires) + ".",
+          .impact = {has_expired ? "HTTPS to it fails, for HTTP clients, the dashboard and Prometheus."
+                                 : "HTTPS to it will fail from then on.",
+                     "Replication, the CLI and the Python and C++ clients do not need it."},
+          .actions = renewal_advice(node, status.certificate_pem)};
 }
 
 /// Why a caller that trusts `ca_pem` rejects the node's certificate, apart from its own dates. Empty if not.
@@ -184,7 +200,7 @@ SecurityFindings inspect_security(const ClusterView& view, const std::string& ca
     const std::int64_t expires = status.certificate_expires;
     if (expires == 0) continue;
     if (now >= (status.trust ? status.trust->renewal_due : expires - kExpiryWarningSeconds))
-      findings.push_back(expiry_problem(answer.node->name, expires, now));
+      findings.push_back(expiry_problem(answer.node->name, status, now));
     if (expires >= first_expiry) continue;
     first_expiry = expires;
     result.summary = "Certificates are valid until " + date_of(expires) + "; that of " + answer.node->name +

@@ -5,6 +5,7 @@ dkv_library(dkv_node
           repair/disk_recovery.cpp folder/unreadable_files.cpp folder/copy_markers.cpp
           bootstrap/forgotten_node.cpp bootstrap/new_clients.cpp bootstrap/own_addresses.cpp bootstrap/registered_host.cpp folder/set_aside_folder.cpp folder/delete_copy.cpp former_copies.cpp
           memory/cgroups.cpp threads/machine_cores.cpp threads/thread_advisor.cpp threads/thread_count.cpp memory/budget_monitor.cpp
+          conditions/condition_log.cpp conditions/own_conditions.cpp
   LINKS dkv_topology dkv_runtime dkv_clock
   USES dkv_actors dkv_client dkv_coordinator dkv_diagnosis dkv_http dkv_text nlohmann_json::nlohmann_json PkgConfig::xxhash)
 

@@ -241,6 +241,7 @@ int run(DaemonOptions& options) {
   auto security =
       NodeSecurity::load(options.credentials, security_mode(options.security), log_line, log_audit_line);
   if (!security) return fail(security.error(), kUsage);
+  ConditionLog conditions(log_line);
   ReportedTopology discovered;
   std::optional<int> code;
   while (!code) {
@@ -255,7 +256,7 @@ int run(DaemonOptions& options) {
     }
     Node::Failure failure;
     const auto node =
-        Node::start({*security, options, *first, log_line, [] { kill(getpid(), kWakeSignal); }}, failure);
+        Node::start({*security, conditions, options, *first, log_line, [] { kill(getpid(), kWakeSignal); }}, failure);
     if (node == nullptr)
       return fail(with_port_option(failure.error, options, *first->topology), exit_code(failure));
     log_line(LogLevel::info, "ready: " + node->description());

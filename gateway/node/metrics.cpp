@@ -407,6 +407,17 @@ void add_node(const NodeStatus& status, const NodeLevels& levels, Page& page) {
       levels.start_time);
 }
 
+void add_condition_counts(const NodeLevels& levels, Page& page) {
+  page.family("distrikv_condition", "gauge",
+              "For how many shards, files or budgets this node has logged a finding that has not ended.");
+  for (const FindingKind& kind : finding_kinds()) {
+    if (!kind.delay) continue;
+    const auto count = levels.conditions.find(kind.code);
+    page.sample(escaped_label("code", std::string(kind.name)),
+                count == levels.conditions.end() ? std::uint64_t{0} : count->second);
+  }
+}
+
 void add_folders(const NodeLevels& levels, Page& page) {
   page.family("distrikv_log_bytes", "gauge", "The log's size on disk.");
   for (const auto& folder : levels.folders) page.sample(shard_label(folder.shard), folder.log_bytes);
@@ -512,6 +523,7 @@ NodeLevels levels_of(const DataFolder& data) {
 std::string metrics_page(const NodeStatus& status, const Measures& measures, const NodeLevels& levels) {
   Page page;
   add_node(status, levels, page);
+  add_condition_counts(levels, page);
   add_memory(measures, levels, page);
   add_budgets(levels.budgets, page);
   const auto total = measures.total();

@@ -2,10 +2,12 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
 #include "actors/runtime/measures.hpp"
+#include "gateway/diagnosis/finding_codes.hpp"
 #include "gateway/node/folder/data_folder.hpp"
 #include "gateway/node/memory/budget_monitor.hpp"
 #include "messages/status.hpp"
@@ -38,6 +40,7 @@ struct NodeLevels {
   std::uint64_t slow_requests = 0;
   std::uint64_t large_requests = 0;
   std::vector<BudgetLevel> budgets{};
+  std::map<FindingCode, std::uint64_t> conditions{};
   TopologyPtr topology{};  // may be null
 };
 

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <chrono>
 #include <cstdlib>
+#include <iterator>
 #include <optional>
 #include <thread>
 
@@ -20,6 +21,7 @@
 #include "gateway/node/bootstrap/foreign_nodes.hpp"
 #include "gateway/node/bootstrap/new_clients.hpp"
 #include "gateway/node/bootstrap/registered_host.hpp"
+#include "gateway/node/conditions/own_conditions.hpp"
 #include "gateway/node/copy_placement.hpp"
 #include "gateway/node/folder/backup_time_files.hpp"
 #include "gateway/node/folder/clock_files.hpp"
@@ -109,6 +111,7 @@ class RunningNode final : public Node {
              .sampler = sampler_,
              .resources = [this] { return resources_of(data_); },
              .thread_load = [this](const NodeStatus& status) { return thread_load(status); },
+             .add_conditions = [this](NodeStatus& status) { add_conditions(status); },
              .threads = options_.threads}),
         coordinator_(
             world_,
@@ -229,6 +232,7 @@ class RunningNode final : public Node {
     former_copies_->tend(runtime::boot_now());
     const auto status = this->status();
     if (!status) return State::serves;
+    if (status->conditions) setup_.conditions.update(*status->conditions, runtime::boot_now());
     if (const auto newer = review_.ask_others(status->isolated)) return restart_from(*newer);
     return has_failed(status->members) ? State::failed : State::serves;
   }
@@ -272,8 +276,8 @@ class RunningNode final : public Node {
   /// Nothing while the actors are too busy to give one.
   std::optional<NodeStatus> status(bool with_usage = false) {
     rpc::Request request;
-    request.with_usage = request.with_problems = with_usage;  // the latter brings the quotas
-    request.reads_format_8 = with_usage;
+    request.with_usage = with_usage;
+    request.with_problems = request.reads_format_8 = request.with_conditions = true;
     request.type = rpc::Type::status;
     request.with_disk = true;
     rpc::Reply reply = world_.call(std::move(request), kStatusTimeout);
@@ -313,6 +317,13 @@ class RunningNode final : public Node {
       compat::set_state(missing, compat::State::starting);
       status.ready = status.ready && is_new_copy(*topology, shard, self_.id);
     }
+  }
+
+  /// Any thread.
+  void add_conditions(NodeStatus& status) {
+    const NodeCircumstances node{self_.id, layout_.newest(), setup_.security.status(), *options_.measures,
+                                 in_ms(std::chrono::system_clock::now().time_since_epoch())};
+    std::ranges::move(find_conditions(status, node), std::back_inserter(*status.conditions));
   }
 
   DiskHealth disk_health() const {
@@ -442,6 +453,7 @@ class RunningNode final : public Node {
     if (status) amend(*status);
     NodeLevels levels = levels_of(data_);
     levels.budgets = budget_monitor_.levels();
+    levels.conditions = setup_.conditions.counts();
     levels.topology = layout_.known();
     levels.start_time = began_;
     levels.slow_requests = slow_log_->slow_count();
@@ -508,8 +520,8 @@ class RunningNode final : public Node {
       return sizes;
     };
     options.problems = [this] {
-      std::vector<std::string> problems = set_aside_.problems();
-      for (std::string& problem : budget_monitor_.problems()) problems.push_back(std::move(problem));
+      std::vector<NodeCondition> problems = set_aside_.problems();
+      for (NodeCondition& problem : budget_monitor_.problems()) problems.push_back(std::move(problem));
       return problems;
     };
     options.crash_loop = data_.crashes() >= kCrashLoop;
@@ -552,7 +564,7 @@ class RunningNode final : public Node {
   NodeInfo self_;
   CopyPlacement placement_{options_.threads, *setup_.first.topology, self_.id};
   DataFolder data_;
-  SetAsideFolder set_aside_{data_, [this](const std::string& text) { setup_.log(LogLevel::warning, text); }};
+  SetAsideFolder set_aside_{data_};
   FilesInUse in_use_;
   KnownIdentity identity_;
   ClockFiles clocks_;

@@ -8,6 +8,7 @@
 
 #include "actors/runtime/actor.hpp"
 #include "gateway/node/bootstrap/first_topology.hpp"
+#include "gateway/node/conditions/condition_log.hpp"
 #include "gateway/node/options.hpp"
 #include "gateway/node/security.hpp"
 #include "messages/result.hpp"
@@ -16,7 +17,8 @@
 namespace dkv {
 
 struct NodeSetup {
-  NodeSecurity& security;  // outlives the node
+  NodeSecurity& security;    // outlives the node
+  ConditionLog& conditions;  // likewise, so that a restart within the process logs their ends
   DaemonOptions options;
   FirstTopology first;                                  // has the node `options.node`
   std::function<void(LogLevel, std::string_view)> log;  // from any thread

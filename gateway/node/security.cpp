@@ -115,7 +115,6 @@ Result<void> NodeSecurity::prepare(const Topology& topology, const NodeInfo& sel
   access_->set_users(topology.users, false);
   recheck_when_valid(*access_->credentials());
   report_problems();
-  warn_of_expiry();
   return {};
 }
 
@@ -128,7 +127,6 @@ Result<void> NodeSecurity::record_in(const std::string& data) const {
 
 bool NodeSecurity::reload() {
   if (!access_) return true;
-  warn_of_expiry();
   const std::string stamps = stamps_of_credentials(folder_);
   const bool is_due = std::time(nullptr) >= recheck_at_;
   if (std::exchange(file_stamps_, stamps) == stamps && !is_due) {
@@ -150,7 +148,6 @@ bool NodeSecurity::reload() {
   access_->set_credentials(std::move(next));
   log_(LogLevel::info, "reloaded the credentials in " + folder_);
   if (taken) file_error_.clear();
-  expiry_warning_at_ = {};
   report_problems();
   return is_reachable || !has_secure_ports();
 }
@@ -199,22 +196,7 @@ void NodeSecurity::report_problems() {
                        ". Run distrikv credentials issue DIR --node " + self_.name + " --host " + http->host +
                        ", and copy that folder to the node");
   }
-  for (const std::string& problem : problems) log_(LogLevel::warning, "node " + self_.name + ": " + problem);
   access_->set_problems(std::move(problems));
-}
-
-void NodeSecurity::warn_of_expiry() {
-  const auto now = std::chrono::steady_clock::now();
-  const Validity validity = access_->credentials()->validity;
-  if (now < expiry_warning_at_ || std::time(nullptr) < validity.renewal_due) return;
-  expiry_warning_at_ = now + std::chrono::hours(24);
-  const std::int64_t seconds = validity.expires - std::time(nullptr);
-  const std::string when = seconds <= 0 ? "has expired"
-                           : seconds < kSecondsPerDay
-                               ? "expires within a day"
-                               : "expires in " + std::to_string(seconds / kSecondsPerDay) + " days";
-  log_(LogLevel::warning, "the certificate in " + folder_ + ", or its CA, " + when +
-                              ": renew it with distrikv credentials issue or rotate");
 }
 
 }  // namespace dkv

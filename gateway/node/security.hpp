@@ -53,7 +53,6 @@ class NodeSecurity {
   Result<void> take_usable_files(NodeCredentials& credentials);
   void recheck_when_valid(const NodeCredentials& credentials);
   void report_problems();
-  void warn_of_expiry();
 
   std::string folder_;
   Log log_;
@@ -64,7 +63,6 @@ class NodeSecurity {
   std::string pending_error_;            // in the files as they are
   std::string file_error_;               // the same, once it has lasted
   std::int64_t recheck_at_ = INT64_MAX;  // Unix time at which a certificate becomes valid
-  std::chrono::steady_clock::time_point expiry_warning_at_{};
 };
 
 }  // namespace dkv

@@ -104,19 +104,33 @@ void list_fields(auto& io, Is<SecurityStatus> auto& m) {
   if (count == 6) io.elements(present(m.trust));
 }
 
+void list_fields(auto& io, Is<NodeCondition> auto& m) {
+  io(wire_name(m.code), wire_name(m.shard), text_of_at_most(m.subject, kMaxRequestBytes),
+     text_of_at_most(m.text, kMaxRequestBytes));
+}
+
+void list_fields(auto& io, Is<SickReplica> auto& m) {
+  io(wire_name(m.node), text_of_at_most(m.text, kMaxRequestBytes), m.is_slow);
+}
+
+void list_fields(auto& io, Is<CopyProblem> auto& m) {
+  io(text_of_at_most(m.own, kMaxRequestBytes), at_most(m.replicas, kAnyCount), m.is_repair_blocked,
+     m.lacks_room_for_repair, m.cannot_set_aside, m.hears_no_primary);
+}
+
 void list_fields(auto& io, Is<NodeStatus> auto& m) {
   const bool has_transactions = std::ranges::any_of(
       m.members, [](const MemberStatus& member) { return member.transactions != TransactionStatus{}; });
   const bool has_leases = std::ranges::any_of(
       m.members, [](const MemberStatus& member) { return member.key_leases != KeyLeaseStatus{}; });
   const std::size_t with_members = has_leases ? 13 : has_transactions ? 12 : 11;
-  const std::size_t with_disk = m.healing             ? 17
+  const std::size_t with_disk = m.healing             ? (m.conditions ? 19 : 17)
                                 : m.threads           ? 16
                                 : !m.quotas.empty()   ? 15
                                 : !m.problems.empty() ? 14
                                                       : with_members;
   const std::size_t count = io.varying_array(!m.security ? 8 : m.disk ? with_disk : m.usage ? 10 : 9);
-  io.require(count >= 8 && count <= 17);
+  io.require((count >= 8 && count <= 17) || count == 19);
   io.elements(wire_name(m.node), wire_name(m.version), m.topology_version, m.topology_change, m.ready,
               m.isolated, at_most(m.keepers, kMaxStatusKeepers), at_most(m.members, kMaxStatusMembers));
   if (count >= 9) io.elements(present(m.security));
@@ -139,6 +153,10 @@ void list_fields(auto& io, Is<NodeStatus> auto& m) {
   if (count < 17) return;
   list_optional(io, m.threads);
   io.elements(present(m.healing));
+  if (count < 19) return;
+  io.elements(at_most(present(m.conditions), kAnyCount));
+  io.array(m.members.size());
+  for (auto& member : m.members) list_optional(io, member.problem_parts);
 }
 
 void rpc::pack_status(Packer& out, const NodeStatus& status) { FieldWriter(out).elements(status); }

@@ -1,31 +1,71 @@
 # Prometheus alert rules. Scrape every node, with one job per cluster. Job names must start with "distrikv".
+# Each `runbook` is a section of the manual. A rule that ends with `unless ... ALERTS` is silent while the alert of its cause fires.
 groups:
   - name: distrikv
     rules:
+      # Prometheus cannot scrape such a node, so its last sample counts.
+      - alert: DistrikvCertificateExpired
+        expr: count by (job) (last_over_time(distrikv_certificate_expiry_timestamp_seconds[1d]) < time() and on (job, instance) up)
+        labels: {severity: critical}
+        annotations:
+          summary: "HTTPS fails on {{ $value }} of the nodes, because their certificate or its CA has expired. Run distrikv status."
+          runbook: findings.md#distrikvcertificateexpired
+
+      - alert: DistrikvNoNodeScraped
+        expr: |
+          max by (job) (up{job=~"distrikv.*"}) == 0
+          unless on (job) ALERTS{alertname="DistrikvCertificateExpired", alertstate="firing"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "No node can be scraped: all are down, or Prometheus's token or CA is wrong. Run distrikv status."
+          runbook: findings.md#distrikvnonodescraped
+
       - alert: DistrikvNodeDown
-        expr: up{job=~"distrikv.*"} == 0
+        expr: |
+          up{job=~"distrikv.*"} == 0 and on (job) up == 1
+          unless on (job, instance) last_over_time(distrikv_certificate_expiry_timestamp_seconds[1d]) < time()
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} does not answer."
+          runbook: findings.md#distrikvnodedown
 
       # The nodes that are down count too, or a shard that lost all its copies would vanish from this rule.
       - alert: DistrikvNoPrimary
         expr: |
           group by (job, shard) (
             distrikv_copy_leased or (last_over_time(distrikv_copy_leased[1d]) and on (job, instance) up == 0)
-          ) unless on (job, shard) distrikv_copy_leased == 1
+          ) and on (job) up == 1 unless on (job, shard) distrikv_copy_leased == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "Shard {{ $labels.shard }} has no serving primary. Run distrikv status."
+          runbook: findings.md#distrikvnoprimary
 
-      - alert: DistrikvNoReplicaInSync
-        expr: max by (job, shard) (distrikv_replicas_in_sync and distrikv_replicas > 0) == 0
-        for: 2m
+      - alert: DistrikvDiskFull
+        expr: sum by (job) (distrikv_condition{code="disk_full"}) > 0
+        for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "Shard {{ $labels.shard }} has no replica in sync and cannot fail over."
+          summary: "{{ $value }} of the shards refuse writes, because a disk is full. Run distrikv status."
+          runbook: findings.md#distrikvdiskfull
+
+      - alert: DistrikvNoSoundCopy
+        expr: sum by (job) (distrikv_condition{code="no_sound_copy"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A shard is damaged, and no sound copy can take over. Run distrikv status."
+          runbook: findings.md#distrikvnosoundcopy
+
+      - alert: DistrikvKeepersLost
+        expr: sum by (job) (distrikv_condition{code="keepers_lost"}) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Most keepers have started with empty or other data folders. Check their volumes."
+          runbook: findings.md#distrikvkeeperslost
 
       - alert: DistrikvTooFewCopies
         expr: max by (job, shard) (distrikv_below_min_in_sync) == 1
@@ -33,13 +73,39 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Shard {{ $labels.shard }} refuses writes: fewer than min_in_sync copies are in sync. Run distrikv status."
+          runbook: findings.md#distrikvtoofewcopies
+
+      - alert: DistrikvNoReplicaInSync
+        expr: |
+          max by (job, shard) (distrikv_replicas_in_sync and distrikv_replicas > 0) == 0
+          unless on (job, shard) ALERTS{alertname="DistrikvTooFewCopies", alertstate="firing"}
+          unless on (job) ALERTS{alertname=~"Distrikv(DiskFull|NoSoundCopy)", alertstate="firing"}
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Shard {{ $labels.shard }} has no replica in sync and cannot fail over."
+          runbook: findings.md#distrikvnoreplicainsync
+
+      - alert: DistrikvNoKeeperMajority
+        expr: |
+          distrikv_keepers_reached * 2 <= distrikv_keepers
+          unless on (job) ALERTS{alertname="DistrikvKeepersLost", alertstate="firing"}
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} reaches no majority of the keepers, which failover needs."
+          runbook: findings.md#distrikvnokeepermajority
 
       - alert: DistrikvCannotHeal
-        expr: max by (job, shard) (distrikv_healing_blocked) == 1
+        expr: |
+          max by (job, shard) (distrikv_healing_blocked) == 1
+          unless on (job, shard) ALERTS{alertname=~"Distrikv(TooFewCopies|NoReplicaInSync)", alertstate="firing"}
+          unless on (job) ALERTS{alertname=~"Distrikv(NoKeeperMajority|DiskFull)", alertstate="firing"}
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "Shard {{ $labels.shard }} lacks a copy and cannot heal. Run distrikv heal."
+          runbook: findings.md#distrikvcannotheal
 
       - alert: DistrikvNodeSick
         expr: max by (job, suspect) (distrikv_node_sick) == 1
@@ -47,34 +113,39 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.suspect }} has a bad disk or link. Run distrikv status."
-
-      - alert: DistrikvNoKeeperMajority
-        expr: distrikv_keepers_reached * 2 <= distrikv_keepers
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.instance }} reaches no majority of the keepers, which failover needs."
+          runbook: findings.md#distrikvnodesick
 
       - alert: DistrikvKeeperUnreachable
-        expr: min by (job) (distrikv_keepers_reached < distrikv_keepers)
+        expr: |
+          min by (job) (distrikv_keepers_reached < distrikv_keepers)
+          unless on (job) up == 0
+          unless on (job) ALERTS{alertname=~"Distrikv(NoKeeperMajority|KeepersLost)", alertstate="firing"}
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "A keeper is unreachable. Run distrikv status."
+          runbook: findings.md#distrikvkeeperunreachable
 
       - alert: DistrikvNodeNotReady
-        expr: distrikv_ready == 0 or max without (shard) (distrikv_copy_read_only) == 1
+        expr: |
+          (distrikv_ready == 0 or max without (shard) (distrikv_copy_read_only) == 1)
+          unless on (job) ALERTS{alertname=~"Distrikv(NoPrimary|DiskFull|NoSoundCopy|NoKeeperMajority|KeepersLost)", alertstate="firing"}
+          unless on (job, instance) ALERTS{alertname="DistrikvCopyDamaged", alertstate="firing"}
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "A copy on {{ $labels.instance }} is full or not ready. Run distrikv status."
+          runbook: findings.md#distrikvnodenotready
 
       - alert: DistrikvKeysStayLocked
-        expr: sum by (job, home) (distrikv_locked_keys) > 0
+        expr: |
+          sum by (job, home) (distrikv_locked_keys) > 0
+          unless on (job, home) label_replace(ALERTS{alertname="DistrikvNoPrimary", alertstate="firing"}, "home", "$1", "shard", "(.*)")
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "Transactions keep {{ $value }} keys locked until shard {{ $labels.home }} answers. Run distrikv status."
+          runbook: findings.md#distrikvkeysstaylocked
 
       - alert: DistrikvLeasesNearLimit
         expr: max by (job, shard) (distrikv_lease_bytes / (distrikv_lease_limit_bytes > 0)) > 0.8
@@ -82,6 +153,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The leases of shard {{ $labels.shard }} use over 80% of their memory. Run distrikv lease list."
+          runbook: findings.md#distrikvleasesnearlimit
 
       # Most samples must be slow, so one long stall does not fire these two.
       - alert: DistrikvSlowDisk
@@ -90,6 +162,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Most syncs on {{ $labels.instance }} take over 100 ms, which delays writes. Check its disk."
+          runbook: findings.md#distrikvslowdisk
 
       - alert: DistrikvSlowReplica
         expr: histogram_quantile(0.5, sum by (job, replica, le) (rate(distrikv_replica_wait_duration_seconds_bucket[5m]))) > 0.25
@@ -97,13 +170,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Writes wait over 250 ms for the replicas on node {{ $labels.replica }}. Run distrikv status."
+          runbook: findings.md#distrikvslowreplica
 
       - alert: DistrikvDiskAlmostFull
-        expr: distrikv_disk_free_bytes / distrikv_disk_bytes < 0.1
+        expr: |
+          distrikv_disk_free_bytes / distrikv_disk_bytes < 0.1
+          unless on (job) ALERTS{alertname="DistrikvDiskFull", alertstate="firing"}
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free. Run distrikv usage."
+          runbook: findings.md#distrikvdiskalmostfull
 
       # An evicting quota at its size is normal, so only the bytes that it cannot evict count.
       - alert: DistrikvQuotaAlmostFull
@@ -112,32 +189,39 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The quota on '{{ $labels.prefix }}' is {{ $value | humanizePercentage }} full. Run distrikv status."
+          runbook: findings.md#distrikvquotaalmostfull
 
       - alert: DistrikvQuotaRefusesWrites
         expr: sum by (job, prefix) (increase(distrikv_quota_refused_writes_total[5m])) > 0
         labels: {severity: warning}
         annotations:
           summary: "The quota on '{{ $labels.prefix }}' refuses writes. Run distrikv quota list."
+          runbook: findings.md#distrikvquotarefuseswrites
 
       # An automatic repair normally ends the damage sooner.
       - alert: DistrikvCopyDamaged
-        expr: distrikv_copy_damaged == 1
+        expr: |
+          distrikv_copy_damaged == 1
+          unless on (job) ALERTS{alertname="DistrikvNoSoundCopy", alertstate="firing"}
         for: 5m
         labels: {severity: critical}
         annotations:
           summary: "Shard {{ $labels.shard }} is damaged on {{ $labels.instance }} and has not been repaired. Run distrikv status."
+          runbook: findings.md#distrikvcopydamaged
 
       - alert: DistrikvCopyRepaired
         expr: distrikv_recent_repairs > 0 unless on (job, instance) distrikv_disk_failing == 1
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.instance }} rebuilt a damaged replica in the last week. Check its disk."
+          runbook: findings.md#distrikvcopyrepaired
 
       - alert: DistrikvDiskFailing
         expr: distrikv_disk_failing == 1
         labels: {severity: critical}
         annotations:
           summary: "The disk of {{ $labels.instance }} damages data repeatedly. Replace it."
+          runbook: findings.md#distrikvdiskfailing
 
       # Without a complete scrub, the time counts from the node's start.
       - alert: DistrikvScrubOverdue
@@ -150,14 +234,17 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The scrub of shard {{ $labels.shard }} on {{ $labels.instance }} is overdue."
+          runbook: findings.md#distrikvscruboverdue
 
       # Older releases report only the expiry.
       - alert: DistrikvCertificateExpires
         expr: |
           (distrikv_certificate_renewal_timestamp_seconds or distrikv_certificate_expiry_timestamp_seconds - 30 * 86400) < time()
+          unless distrikv_certificate_expiry_timestamp_seconds < time()
         labels: {severity: warning}
         annotations:
           summary: "The certificate of {{ $labels.instance }} or its CA expires soon."
+          runbook: findings.md#distrikvcertificateexpires
 
       # Every node reports every user. It goes on after the expiry, until the user is rotated or removed.
       - alert: DistrikvTokenExpires
@@ -165,6 +252,22 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The token of user {{ $labels.user }} expires within 14 days, or has expired. Run distrikv user list."
+          runbook: findings.md#distrikvtokenexpires
+
+      - alert: DistrikvWritesSetAside
+        expr: sum without (code) (distrikv_condition{code="writes_set_aside"}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has saved writes that the cluster lacks. Run distrikv status."
+          runbook: findings.md#distrikvwritessetaside
+
+      - alert: DistrikvBackupStalled
+        expr: sum by (job) (distrikv_condition{code="backup_stalled"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "backup --follow has stopped storing restore points. Check its process."
+          runbook: findings.md#distrikvbackupstalled
 
       # The lowest age that any copy reports. Nodes before 0.5.0 forget it when they restart, so the last week's samples count too.
       - alert: DistrikvBackupIsOld
@@ -175,6 +278,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The last backup of shard {{ $labels.shard }} is more than 26 hours old."
+          runbook: findings.md#distrikvbackupisold
 
       - alert: DistrikvOpenPorts
         expr: distrikv_open_ports > 0
@@ -182,3 +286,4 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.instance }} serves callers without credentials."
+          runbook: findings.md#distrikvopenports

@@ -22,15 +22,15 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {job: distrikv, shard: stuck, severity: critical}
-            exp_annotations: {summary: "Shard stuck has no serving primary. Run distrikv status."}
+            exp_annotations: {summary: "Shard stuck has no serving primary. Run distrikv status.", runbook: findings.md#distrikvnoprimary}
           - exp_labels: {job: distrikv, shard: lost, severity: critical}
-            exp_annotations: {summary: "Shard lost has no serving primary. Run distrikv status."}
+            exp_annotations: {summary: "Shard lost has no serving primary. Run distrikv status.", runbook: findings.md#distrikvnoprimary}
       - {alertname: DistrikvNodeDown, eval_time: 4m, exp_alerts: []}
       - alertname: DistrikvNodeDown
         eval_time: 5m
         exp_alerts:
           - exp_labels: {job: distrikv, instance: a, severity: warning}
-            exp_annotations: {summary: "a does not answer."}
+            exp_annotations: {summary: "a does not answer.", runbook: findings.md#distrikvnodedown}
 
   - name: no replica is in sync, unless the shard has none or the replica only restarts
     interval: 1m
@@ -49,7 +49,7 @@ tests:
         eval_time: 4m
         exp_alerts:
           - exp_labels: {job: distrikv, shard: behind, severity: critical}
-            exp_annotations: {summary: "Shard behind has no replica in sync and cannot fail over."}
+            exp_annotations: {summary: "Shard behind has no replica in sync and cannot fail over.", runbook: findings.md#distrikvnoreplicainsync}
 
   - name: min_in_sync is not met, unless a replica only restarts
     interval: 1m
@@ -62,7 +62,7 @@ tests:
         eval_time: 3m
         exp_alerts:
           - exp_labels: {job: distrikv, shard: short, severity: critical}
-            exp_annotations: {summary: "Shard short refuses writes: fewer than min_in_sync copies are in sync. Run distrikv status."}
+            exp_annotations: {summary: "Shard short refuses writes: fewer than min_in_sync copies are in sync. Run distrikv status.", runbook: findings.md#distrikvtoofewcopies}
 
   - name: a shard cannot heal and a node is sick, unless that passes
     interval: 1m
@@ -77,12 +77,12 @@ tests:
         eval_time: 16m
         exp_alerts:
           - exp_labels: {job: distrikv, shard: stuck, severity: warning}
-            exp_annotations: {summary: "Shard stuck lacks a copy and cannot heal. Run distrikv heal."}
+            exp_annotations: {summary: "Shard stuck lacks a copy and cannot heal. Run distrikv heal.", runbook: findings.md#distrikvcannotheal}
       - alertname: DistrikvNodeSick
         eval_time: 5m
         exp_alerts:
           - exp_labels: {job: distrikv, suspect: c, severity: warning}
-            exp_annotations: {summary: "Node c has a bad disk or link. Run distrikv status."}
+            exp_annotations: {summary: "Node c has a bad disk or link. Run distrikv status.", runbook: findings.md#distrikvnodesick}
 
   - name: keys stay locked, unless their home only fails over
     interval: 1m
@@ -95,7 +95,7 @@ tests:
         eval_time: 3m
         exp_alerts:
           - exp_labels: {job: distrikv, home: down, severity: critical}
-            exp_annotations: {summary: "Transactions keep 5 keys locked until shard down answers. Run distrikv status."}
+            exp_annotations: {summary: "Transactions keep 5 keys locked until shard down answers. Run distrikv status.", runbook: findings.md#distrikvkeysstaylocked}
 
   - name: one keeper fails, then the majority
     interval: 1m
@@ -108,13 +108,13 @@ tests:
         eval_time: 11m
         exp_alerts:
           - exp_labels: {job: distrikv, severity: warning}
-            exp_annotations: {summary: "A keeper is unreachable. Run distrikv status."}
+            exp_annotations: {summary: "A keeper is unreachable. Run distrikv status.", runbook: findings.md#distrikvkeeperunreachable}
       - {alertname: DistrikvNoKeeperMajority, eval_time: 11m, exp_alerts: []}
       - alertname: DistrikvNoKeeperMajority
         eval_time: 13m
         exp_alerts:
           - exp_labels: {job: distrikv, instance: a, severity: critical}
-            exp_annotations: {summary: "a reaches no majority of the keepers, which failover needs."}
+            exp_annotations: {summary: "a reaches no majority of the keepers, which failover needs.", runbook: findings.md#distrikvnokeepermajority}
 
   - name: node a is unwell and node b is well
     interval: 1m
@@ -135,23 +135,23 @@ tests:
         eval_time: 5m
         exp_alerts:
           - exp_labels: {job: distrikv, instance: a, severity: warning}
-            exp_annotations: {summary: "The disk of a has 9% free. Run distrikv usage."}
+            exp_annotations: {summary: "The disk of a has 9% free. Run distrikv usage.", runbook: findings.md#distrikvdiskalmostfull}
       - alertname: DistrikvNodeNotReady
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: distrikv, instance: a, severity: warning}
-            exp_annotations: {summary: "A copy on a is full or not ready. Run distrikv status."}
+            exp_annotations: {summary: "A copy on a is full or not ready. Run distrikv status.", runbook: findings.md#distrikvnodenotready}
       - alertname: DistrikvOpenPorts
         eval_time: 60m
         exp_alerts:
           - exp_labels: {job: distrikv, instance: a, severity: info}
-            exp_annotations: {summary: "a serves callers without credentials."}
+            exp_annotations: {summary: "a serves callers without credentials.", runbook: findings.md#distrikvopenports}
       - {alertname: DistrikvCertificateExpires, eval_time: 10m, exp_alerts: []}
       - alertname: DistrikvCertificateExpires
         eval_time: 11m
         exp_alerts:
           - exp_labels: {job: distrikv, instance: a, severity: warning}
-            exp_annotations: {summary: "The certificate of a or its CA expires soon."}
+            exp_annotations: {summary: "The certificate of a or its CA expires soon.", runbook: findings.md#distrikvcertificateexpires}
 
   - name: a token is reported once, from 14 days before it expires until it is replaced
     interval: 1m
@@ -164,7 +164,7 @@ tests:
         eval_time: 11m
         exp_alerts:
           - exp_labels: {job: distrikv, user: shop, severity: warning}
-            exp_annotations: {summary: "The token of user shop expires within 14 days, or has expired. Run distrikv user list."}
+            exp_annotations: {summary: "The token of user shop expires within 14 days, or has expired. Run distrikv user list.", runbook: findings.md#distrikvtokenexpires}
       - {alertname: DistrikvTokenExpires, eval_time: 25m, exp_alerts: []}
 
   - name: the newest backup of a shard counts, also after its nodes have restarted
@@ -186,9 +186,9 @@ tests:
         eval_time: 60m
         exp_alerts:
           - exp_labels: {job: distrikv, shard: old, severity: warning}
-            exp_annotations: {summary: "The last backup of shard old is more than 26 hours old."}
+            exp_annotations: {summary: "The last backup of shard old is more than 26 hours old.", runbook: findings.md#distrikvbackupisold}
           - exp_labels: {job: distrikv, shard: restarted, severity: warning}
-            exp_annotations: {summary: "The last backup of shard restarted is more than 26 hours old."}
+            exp_annotations: {summary: "The last backup of shard restarted is more than 26 hours old.", runbook: findings.md#distrikvbackupisold}
 
   - name: damage that is not repaired soon, a repair, and a failing disk
     interval: 1m
@@ -206,17 +206,17 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: {job: distrikv, instance: b, shard: stuck, severity: critical}
-            exp_annotations: {summary: "Shard stuck is damaged on b and has not been repaired. Run distrikv status."}
+            exp_annotations: {summary: "Shard stuck is damaged on b and has not been repaired. Run distrikv status.", runbook: findings.md#distrikvcopydamaged}
       - alertname: DistrikvCopyRepaired
         eval_time: 10m
         exp_alerts:
           - exp_labels: {job: distrikv, instance: a, severity: info}
-            exp_annotations: {summary: "a rebuilt a damaged replica in the last week. Check its disk."}
+            exp_annotations: {summary: "a rebuilt a damaged replica in the last week. Check its disk.", runbook: findings.md#distrikvcopyrepaired}
       - alertname: DistrikvDiskFailing
         eval_time: 10m
         exp_alerts:
           - exp_labels: {job: distrikv, instance: b, severity: critical}
-            exp_annotations: {summary: "The disk of b damages data repeatedly. Replace it."}
+            exp_annotations: {summary: "The disk of b damages data repeatedly. Replace it.", runbook: findings.md#distrikvdiskfailing}
 
   - name: a scrub is overdue after two intervals and a day, unless scrubs are off or the node has just started
     interval: 1m
@@ -238,9 +238,9 @@ tests:
         eval_time: 28h
         exp_alerts:
           - exp_labels: {job: distrikv, instance: a, shard: old, severity: warning}
-            exp_annotations: {summary: "The scrub of shard old on a is overdue."}
+            exp_annotations: {summary: "The scrub of shard old on a is overdue.", runbook: findings.md#distrikvscruboverdue}
           - exp_labels: {job: distrikv, instance: a, shard: never, severity: warning}
-            exp_annotations: {summary: "The scrub of shard never on a is overdue."}
+            exp_annotations: {summary: "The scrub of shard never on a is overdue.", runbook: findings.md#distrikvscruboverdue}
 
   - name: a disk or a replica is slow if most of its samples are, and not for a few stalls
     interval: 1m
@@ -267,12 +267,12 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {job: distrikv, instance: c, severity: warning}
-            exp_annotations: {summary: "Most syncs on c take over 100 ms, which delays writes. Check its disk."}
+            exp_annotations: {summary: "Most syncs on c take over 100 ms, which delays writes. Check its disk.", runbook: findings.md#distrikvslowdisk}
       - alertname: DistrikvSlowReplica
         eval_time: 20m
         exp_alerts:
           - exp_labels: {job: distrikv, replica: c, severity: warning}
-            exp_annotations: {summary: "Writes wait over 250 ms for the replicas on node c. Run distrikv status."}
+            exp_annotations: {summary: "Writes wait over 250 ms for the replicas on node c. Run distrikv status.", runbook: findings.md#distrikvslowreplica}
 
   - name: a quota that fills up and refuses writes, and a cache at its size
     interval: 1m
@@ -291,12 +291,12 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: {job: distrikv, prefix: app/, severity: warning}
-            exp_annotations: {summary: "The quota on 'app/' is 95% full. Run distrikv status."}
+            exp_annotations: {summary: "The quota on 'app/' is 95% full. Run distrikv status.", runbook: findings.md#distrikvquotaalmostfull}
       - alertname: DistrikvQuotaRefusesWrites
         eval_time: 12m
         exp_alerts:
           - exp_labels: {job: distrikv, prefix: app/, severity: warning}
-            exp_annotations: {summary: "The quota on 'app/' refuses writes. Run distrikv quota list."}
+            exp_annotations: {summary: "The quota on 'app/' refuses writes. Run distrikv quota list.", runbook: findings.md#distrikvquotarefuseswrites}
       - {alertname: DistrikvQuotaRefusesWrites, eval_time: 19m, exp_alerts: []}
 
   - name: leases near their limit, by the copies that know it
@@ -312,4 +312,182 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: {job: distrikv, shard: leaky, severity: warning}
-            exp_annotations: {summary: "The leases of shard leaky use over 80% of their memory. Run distrikv lease list."}
+            exp_annotations: {summary: "The leases of shard leaky use over 80% of their memory. Run distrikv lease list.", runbook: findings.md#distrikvleasesnearlimit}
+
+  - name: a wrong token is one alert
+    interval: 1m
+    input_series:
+      - {series: 'up{job="distrikv", instance="a"}', values: 1x2 0x20}
+      - {series: 'up{job="distrikv", instance="b"}', values: 1x2 0x20}
+      - {series: 'distrikv_copy_leased{job="distrikv", instance="a", shard="s1"}', values: 1x2 stale}
+      - {series: 'distrikv_copy_leased{job="distrikv", instance="b", shard="s2"}', values: 1x2 stale}
+    alert_rule_test:
+      - alertname: DistrikvNoNodeScraped
+        eval_time: 4m
+        exp_alerts:
+          - exp_labels: {job: distrikv, severity: critical}
+            exp_annotations: {summary: "No node can be scraped: all are down, or Prometheus's token or CA is wrong. Run distrikv status.", runbook: findings.md#distrikvnonodescraped}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DistrikvNoNodeScraped"}', value: 1}
+
+  - name: an expired certificate is one alert, although it ends the scrapes
+    interval: 1m
+    input_series:
+      - {series: 'up{job="distrikv", instance="a"}', values: 1x5 0x20}
+      - {series: 'up{job="distrikv", instance="b"}', values: 1x5 0x20}
+      - {series: 'distrikv_certificate_expiry_timestamp_seconds{job="distrikv", instance="a"}', values: 290x5 stale}
+      - {series: 'distrikv_certificate_expiry_timestamp_seconds{job="distrikv", instance="b"}', values: 290x5 stale}
+      - {series: 'distrikv_copy_leased{job="distrikv", instance="a", shard="s"}', values: 1x5 stale}
+    alert_rule_test:
+      - {alertname: DistrikvCertificateExpires, eval_time: 5m, exp_alerts: []}
+      - alertname: DistrikvCertificateExpired
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: distrikv, severity: critical}
+            exp_annotations: {summary: "HTTPS fails on 2 of the nodes, because their certificate or its CA has expired. Run distrikv status.", runbook: findings.md#distrikvcertificateexpired}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DistrikvCertificateExpired"}', value: 1}
+
+  - name: full disks are one alert
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_disk_bytes{job="distrikv", instance="a"}', values: 100x30}
+      - {series: 'distrikv_disk_free_bytes{job="distrikv", instance="a"}', values: 8x9 1x20}
+      - {series: 'distrikv_copy_read_only{job="distrikv", instance="a", shard="sa"}', values: 0x9 1x20}
+      - {series: 'distrikv_condition{job="distrikv", instance="a", code="disk_full"}', values: 0x9 1x20}
+      - {series: 'distrikv_disk_bytes{job="distrikv", instance="b"}', values: 100x30}
+      - {series: 'distrikv_disk_free_bytes{job="distrikv", instance="b"}', values: 8x9 1x20}
+      - {series: 'distrikv_copy_read_only{job="distrikv", instance="b", shard="sb"}', values: 0x9 1x20}
+      - {series: 'distrikv_condition{job="distrikv", instance="b", code="disk_full"}', values: 0x9 1x20}
+    alert_rule_test:
+      - alertname: DistrikvDiskFull
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {job: distrikv, severity: critical}
+            exp_annotations: {summary: "2 of the shards refuse writes, because a disk is full. Run distrikv status.", runbook: findings.md#distrikvdiskfull}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="DistrikvDiskFull"}', value: 1}
+
+  - name: a dead keeper is one alert
+    interval: 1m
+    input_series:
+      - {series: 'up{job="distrikv", instance="a"}', values: 1x20}
+      - {series: 'up{job="distrikv", instance="c"}', values: 0x20}
+      - {series: 'distrikv_keepers{job="distrikv", instance="a"}', values: 3x20}
+      - {series: 'distrikv_keepers_reached{job="distrikv", instance="a"}', values: 2x20}
+    alert_rule_test:
+      - {alertname: DistrikvKeeperUnreachable, eval_time: 10m, exp_alerts: []}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DistrikvNodeDown"}', value: 1}
+
+  - name: lost keepers are one alert
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_condition{job="distrikv", instance="a", code="keepers_lost"}', values: 1x20}
+      - {series: 'distrikv_keepers{job="distrikv", instance="a"}', values: 3x20}
+      - {series: 'distrikv_keepers_reached{job="distrikv", instance="a"}', values: 1x20}
+      - {series: 'distrikv_ready{job="distrikv", instance="a"}', values: 0x20}
+      - {series: 'distrikv_condition{job="distrikv", instance="b", code="keepers_lost"}', values: 1x20}
+      - {series: 'distrikv_keepers{job="distrikv", instance="b"}', values: 3x20}
+      - {series: 'distrikv_keepers_reached{job="distrikv", instance="b"}', values: 1x20}
+      - {series: 'distrikv_ready{job="distrikv", instance="b"}', values: 0x20}
+    alert_rule_test:
+      - alertname: DistrikvKeepersLost
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: distrikv, severity: critical}
+            exp_annotations: {summary: "Most keepers have started with empty or other data folders. Check their volumes.", runbook: findings.md#distrikvkeeperslost}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DistrikvKeepersLost"}', value: 1}
+
+  - name: a shard whose copies are all damaged is one alert
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_condition{job="distrikv", instance="a", code="no_sound_copy"}', values: 1x20}
+      - {series: 'distrikv_copy_damaged{job="distrikv", instance="a", shard="s"}', values: 1x20}
+      - {series: 'distrikv_copy_damaged{job="distrikv", instance="b", shard="s"}', values: 1x20}
+      - {series: 'distrikv_ready{job="distrikv", instance="b"}', values: 0x20}
+    alert_rule_test:
+      - alertname: DistrikvNoSoundCopy
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {job: distrikv, severity: critical}
+            exp_annotations: {summary: "A shard is damaged, and no sound copy can take over. Run distrikv status.", runbook: findings.md#distrikvnosoundcopy}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DistrikvNoSoundCopy"}', value: 1}
+
+  - name: too few copies are one alert
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_below_min_in_sync{job="distrikv", instance="a", shard="s"}', values: 1x20}
+      - {series: 'distrikv_replicas{job="distrikv", instance="a", shard="s"}', values: 2x20}
+      - {series: 'distrikv_replicas_in_sync{job="distrikv", instance="a", shard="s"}', values: 0x20}
+      - {series: 'distrikv_healing_blocked{job="distrikv", instance="a", shard="s"}', values: 1x20}
+    alert_rule_test:
+      - {alertname: DistrikvNoReplicaInSync, eval_time: 2m, exp_alerts: []}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DistrikvTooFewCopies"}', value: 1}
+
+  - name: a backup has stalled, and writes were set aside
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_condition{job="distrikv", instance="a", code="backup_stalled"}', values: 1x5}
+      - {series: 'distrikv_condition{job="distrikv", instance="b", code="backup_stalled"}', values: 1x5}
+      - {series: 'distrikv_condition{job="distrikv", instance="a", code="writes_set_aside"}', values: 2x5}
+      - {series: 'distrikv_condition{job="distrikv", instance="b", code="writes_set_aside"}', values: 0x5}
+    alert_rule_test:
+      - alertname: DistrikvBackupStalled
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: distrikv, severity: warning}
+            exp_annotations: {summary: "backup --follow has stopped storing restore points. Check its process.", runbook: findings.md#distrikvbackupstalled}
+      - alertname: DistrikvWritesSetAside
+        eval_time: 0m
+        exp_alerts:
+          - exp_labels: {job: distrikv, instance: a, severity: warning}
+            exp_annotations: {summary: "a has saved writes that the cluster lacks. Run distrikv status.", runbook: findings.md#distrikvwritessetaside}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - {labels: '{alertname="DistrikvBackupStalled"}', value: 1}
+          - {labels: '{alertname="DistrikvWritesSetAside"}', value: 1}
+
+  - name: a rolling restart fires nothing
+    interval: 1m
+    input_series:
+      - {series: 'up{job="distrikv", instance="a"}', values: 1 0 0 1 1 1 1 1}
+      - {series: 'distrikv_copy_leased{job="distrikv", instance="a", shard="s"}', values: 1 stale _ 1 1 1 1 1}
+      - {series: 'distrikv_keepers{job="distrikv", instance="a"}', values: 3 stale _ 3 3 3 3}
+      - {series: 'distrikv_keepers_reached{job="distrikv", instance="a"}', values: 3 stale _ 2 2 2 2}
+      - {series: 'up{job="distrikv", instance="b"}', values: 1 1 1 0 0 1 1 1}
+      - {series: 'distrikv_copy_leased{job="distrikv", instance="b", shard="s"}', values: 0 1 1 stale _ 0 0 0}
+      - {series: 'distrikv_keepers{job="distrikv", instance="b"}', values: 3 3 3 stale _ 3 3}
+      - {series: 'distrikv_keepers_reached{job="distrikv", instance="b"}', values: 3 2 2 stale _ 2 2}
+      - {series: 'up{job="distrikv", instance="c"}', values: 1 1 1 1 1 0 0 1}
+      - {series: 'distrikv_copy_leased{job="distrikv", instance="c", shard="s"}', values: 0 0 0 0 0 stale _ 0}
+      - {series: 'distrikv_keepers{job="distrikv", instance="c"}', values: 3 3 3 3 3 stale}
+      - {series: 'distrikv_keepers_reached{job="distrikv", instance="c"}', values: 3 2 2 2 2 stale}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[1h])', eval_time: 7m, exp_samples: []}

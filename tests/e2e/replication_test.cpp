@@ -117,7 +117,7 @@ TEST_F(SmallMemtables, AReplicaTakesOverFromAPrimaryThatCannotReadItsStore) {
   expect_all("kept ");
   EXPECT_EQ(primary(), heir);
   EXPECT_TRUE(eventually(30s, [&] { return has_logged(failing, "the rebuilt copy is in sync"); }));
-  EXPECT_TRUE(has_logged(failing, "this copy is damaged"));
+  EXPECT_TRUE(has_logged(failing, "found that it is damaged"));
   expect_all("kept ");
 }
 

@@ -312,6 +312,34 @@ TEST_F(Diagnose, AnEmptyStartIsOfferedOnlyIfOtherNodesHaveEverything) {
   EXPECT_FALSE(is_offered()) << "c has the only copy of s2";
 }
 
+TEST_F(Diagnose, TheFieldsOfACopyDecideWhateverItsWords) {
+  look("", "c");
+  MemberStatus& copy = node('c').members[0];
+  copy.problem = "any words";
+  copy.problem_parts = CopyProblem{.own = copy.problem, .cannot_set_aside = true};
+  expect_words(list(problems_of(view_)), {"any words", "if no other machine was rolled back"});
+}
+
+TEST_F(Diagnose, TheCodeOfAConditionDecidesWhateverItsWords) {
+  look("");
+  node('a').problems = {"old files are kept in /d"};
+  for (const auto& [sent, code] : {std::pair{"writes_set_aside", FindingCode::writes_set_aside},
+                                   {"of_a_later_release", FindingCode::node_problem}}) {
+    node('a').conditions = std::vector<NodeCondition>{{.code = sent, .text = node('a').problems[0]}};
+    EXPECT_EQ(by_severity(diagnose(view_, 0).findings).at(0).code, code);
+  }
+}
+
+TEST_F(Diagnose, ADiskThatIsAlmostFullIsAWarning) {
+  look("");
+  node('a').health = NodeHealth{100 << 20, 8 << 20};
+  node('b').health = NodeHealth{100 << 20, 10 << 20};
+  const std::vector<std::string> warnings = diagnose(view_, 0).lines(Severity::warning);
+  ASSERT_EQ(warnings.size(), 1U);
+  expect_words(warnings[0], {"disk of a is almost full", "distrikv usage"});
+  EXPECT_TRUE(problems_of(view_).empty());
+}
+
 TEST_F(Diagnose, MixedReleasesAreANoticeThatReplacesTheAdviceToEnable) {
   look("");
   for (const char name : std::string("abcde")) node(name).version = name == 'c' ? "0.5.0" : "0.10.0";
@@ -486,9 +514,9 @@ TEST(AdvisedCommands, QuoteTheirArgumentsAndTakeOptionsInEachStep) {
 }
 
 TEST(WireProblems, TheSafeAdviceOfANodeIsAStepBeforeItsCommand) {
-  const Finding finding = finding_from(
+  const Finding finding = finding_from(read_node_problem(
       "most keepers have started with empty or other data folders (b, c). The copies may be stale. Check the "
-      "volumes. Only if they are lost, run: distrikv rebuild-keepers");
+      "volumes. Only if they are lost, run: distrikv rebuild-keepers"));
   EXPECT_EQ(finding.impact, std::vector<std::string>{"The copies may be stale."});
   ASSERT_EQ(finding.actions.size(), 2U);
   EXPECT_EQ(finding.actions[0], Remedy{"Check the volumes."});
@@ -505,7 +533,7 @@ TEST(WireProblems, TheTextsOfReleasedNodesGetTheirCodesAndKeepTheirWords) {
        FindingCode::keepers_lost, "distrikv rebuild-keepers"},
       {"requests are being refused. Raise --memory.", FindingCode::node_problem, ""}};
   for (const auto& [text, code, command] : cases) {
-    const Finding finding = finding_from(text + command);
+    const Finding finding = finding_from(read_node_problem(text + command));
     EXPECT_EQ(finding.code, code) << text;
     EXPECT_EQ(finding.actions.empty() ? "" : finding.actions.back().command.text(), command);
     EXPECT_EQ(one_line(finding), text + command);

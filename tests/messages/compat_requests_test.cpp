@@ -22,8 +22,8 @@ TEST(OlderForms, AStatusRequestLosesOneDetailAtATime) {
   rpc::Request request;
   request.type = rpc::Type::status;
   request.whole = request.with_usage = request.with_disk = request.with_trust = request.with_problems = true;
-  request.reads_format_8 = request.only_quotas = true;
-  EXPECT_EQ(count_forms(request), 7U);
+  request.reads_format_8 = request.only_quotas = request.with_conditions = true;
+  EXPECT_EQ(count_forms(request), 8U);
 }
 
 TEST(OlderForms, ATopologyRequestStaysWhole) {

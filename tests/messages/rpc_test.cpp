@@ -373,6 +373,26 @@ TEST(Rpc, TheRequestsOfFormatEightHaveTheirDocumentedBytes) {
   EXPECT_EQ(decoded("9601045900009711a0a09000c296a1750090c400a0cef4865700").control->user.expires_at_s, 4'102'444'800U);
 }
 
+TEST(Rpc, AStatusHasItsConditionsOnlyOnRequest) {
+  const std::string asks = test::from_hex("96010359000098c3c2c3c2c3c3c2c3");
+  const auto request = decode_request(asks);
+  EXPECT_TRUE(request.value().with_conditions && !request->only_quotas);
+  EXPECT_EQ(rpc::encode(*request), asks);
+
+  NodeStatus status;
+  status.security.emplace();
+  status.disk.emplace();
+  status.healing.emplace();
+  status.members.resize(2);
+  const auto decoded = [&] {
+    return std::get<NodeStatus>(rpc::decode_reply(rpc::encode(rpc::Reply{1, status}), {}).value().body);
+  };
+  status.members[1].problem_parts = CopyProblem{"own", {{"b", "node b has", true}}, true, false, true, false};
+  EXPECT_FALSE(decoded().members[1].problem_parts);
+  status.conditions = std::vector<NodeCondition>{{"of_a_later_release", "s1", "file", "text"}, {"disk_full"}};
+  EXPECT_EQ(decoded(), status);
+}
+
 TEST(RpcReply, PeeksTheIdInWhicheverFormItIs) {
   for (const std::string& id : {"\x05"s, "\xcc\x05"s, "\xcf\0\0\0\0\0\0\0\x05"s, "\xd0\x05"s, "\xd1\0\x05"s,
                                 "\xd3\0\0\0\0\0\0\0\x05"s}) {

@@ -42,7 +42,8 @@ class Package(SystemTest):
         for package in ("libzmq5", "liblmdb0", r"libsimdjson\d+", "adduser"):
             self.assertRegex(self.read("DEBIAN/control"), rf"(?m)^Depends:.* {package}\b")
         self.assertEqual(self.read("DEBIAN/conffiles"), "/etc/distrikv/backup.env\n/etc/distrikv/distrikvd.toml\n")
-        self.assertIn("DistrikvNoReplicaInSync", self.read("usr/share/distrikv/alerts.yml"))
+        for shipped in (ROOT / "scripts/prometheus").iterdir():
+            self.assertEqual(self.read(f"usr/share/distrikv/{shipped.name}"), shipped.read_text())
         self.assertIn("distrikvd", self.read("usr/share/bash-completion/completions/distrikvd"))
 
     def test_the_package_and_the_portable_tarball_have_completion_for_bash_and_zsh(self) -> None:

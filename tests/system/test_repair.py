@@ -106,7 +106,7 @@ class Repair(SystemTest):
         writer.join()
         self.assertEqual(counts, list(range(1, len(counts) + 1)))
         self.assertIsNone(process.poll())
-        self.assert_logged_times(cluster, "a", "this copy is damaged", 1)
+        self.assert_logged_times(cluster, "a", "found that it is damaged", 1)
 
     def test_each_kind_of_request_goes_on_at_the_next_primary(self) -> None:
         cluster = self.filled("a", "b")

@@ -25,6 +25,12 @@ std::string written_by(const Write& write) {
   return {data, size};
 }
 
+std::string common_name_in(const X509_NAME* name) {
+  std::array<char, 65> text{};
+  X509_NAME_get_text_by_NID(name, NID_commonName, text.data(), text.size());
+  return text.data();
+}
+
 }  // namespace
 
 std::vector<Certificate> certificates(const std::string& text) {
@@ -60,9 +66,15 @@ Result<PrivateKey> private_key(const std::string& text) {
 }
 
 bool is_generated_ca(X509* certificate) {
-  std::array<char, 64> name{};
-  X509_NAME_get_text_by_NID(X509_get_subject_name(certificate), NID_commonName, name.data(), name.size());
-  return std::string_view(name.data()).starts_with(kGeneratedCaName);
+  return common_name_in(X509_get_subject_name(certificate)).starts_with(kGeneratedCaName);
+}
+
+std::string issued_name(const std::string& text) {
+  const std::vector<Certificate> chain = certificates(text);
+  if (chain.empty() ||
+      !common_name_in(X509_get_issuer_name(chain.front().get())).starts_with(kGeneratedCaName))
+    return {};
+  return common_name_in(X509_get_subject_name(chain.front().get()));
 }
 
 std::string text_of(X509* certificate) {

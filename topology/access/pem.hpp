@@ -24,6 +24,11 @@ Result<PrivateKey> private_key(const std::string& text);
 /// Begins the common name of each CA that `distrikv credentials` makes.
 inline constexpr const char* kGeneratedCaName = "distrikv CA ";
 bool is_generated_ca(X509* certificate);
+/// The name of the certificate, and of its folder, that all nodes share.
+inline constexpr const char* kSharedName = "shared";
+/// The name that `distrikv credentials` has issued the first certificate to. Empty if another CA has issued
+/// it.
+std::string issued_name(const std::string& text);
 
 std::string text_of(X509* certificate);
 std::string text_of(EVP_PKEY* key);

@@ -49,6 +49,7 @@ void Doors::complete_report(Call& call, TimePoint now) const {
     }
     if (status->threads && shared_.options.thread_load)
       status->threads = shared_.options.thread_load(*status);
+    if (status->conditions && shared_.options.add_conditions) shared_.options.add_conditions(*status);
   }
   if (auto* topology = std::get_if<rpc::TopologyReply>(&reply.body)) {
     if (call.request.number == rpc::kAsksForSite) topology->site = shared_.founders.site();

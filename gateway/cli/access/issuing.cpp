@@ -5,14 +5,13 @@
 
 #include "gateway/cli/console.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
+#include "topology/access/pem.hpp"
 #include "topology/check.hpp"
 #include "topology/endpoint.hpp"
 
 namespace dkv::cli {
 
 namespace {
-
-constexpr const char* kSharedNode = "shared";
 
 /// What all nodes of a cluster have in common.
 struct SharedFiles {
@@ -65,7 +64,7 @@ Result<HostsByFolder> hosts_to_certify(const Topology* topology, const NewCreden
     return Error{Errc::bad_request,
                  "specify --topology FILE for one folder per node, or --host NAME for one that all share"};
   } else {
-    folders[kSharedNode] = {};
+    folders[pem::kSharedName] = {};
   }
   for (auto& [name, hosts] : folders) {
     if (auto added = add_typed_hosts(hosts, wanted.hosts); !added) return added.error();

@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <iterator>
 #include <set>
 
 #include "actors/log/set_aside_file.hpp"
 #include "actors/runtime/posix_disk.hpp"
+#include "gateway/diagnosis/finding_codes.hpp"
 #include "gateway/node/folder/copy_markers.hpp"
 #include "gateway/node/repair/repairs.hpp"
 #include "messages/repair.hpp"
@@ -52,6 +54,37 @@ std::set<std::filesystem::path> kept_folders_in(const std::filesystem::path& dat
   return folders;
 }
 
+NodeCondition set_aside_file_problem(const std::filesystem::path& file) {
+  const bool is_kept = file.string().ends_with(kPrecautionSuffix);
+  const std::string what =
+      is_kept ? std::string(kKeptFolder) + file.string() + ". " + kPrecaution
+              : "a shard continued without writes that may have been acknowledged, and they were set aside";
+  return {.code = std::string(name_of(is_kept ? FindingCode::old_files_kept : FindingCode::writes_set_aside)),
+          .subject = file.string(),
+          .text = what +
+                  ". Delete the file once you have what you need. To read it, run on that node: distrikv "
+                  "export-set-aside " +
+                  file.string()};
+}
+
+NodeCondition kept_folder_problem(const std::filesystem::path& folder) {
+  std::error_code code;
+  const bool has_diverged = std::filesystem::exists(folder / kDivergedFile, code);
+  const std::string what =
+      has_diverged
+          ? "a removed copy has another history than the cluster, as after a rollback of machines. Keys "
+            "may be missing that only this copy has"
+          : std::string(kKeptFolder) + folder.string() + ". They may hold records that the cluster lacks" +
+                (is_precaution(folder) ? std::string(". ") + kPrecaution : "");
+  return {.code = std::string(
+              name_of(has_diverged ? FindingCode::writes_set_aside : FindingCode::old_files_kept)),
+          .subject = folder.string(),
+          .text = what +
+                  ". Delete the folder when you no longer need it. To read it, run on that node: distrikv "
+                  "export --data " +
+                  folder.string()};
+}
+
 }  // namespace
 
 void SetAsideFolder::collect() {
@@ -71,36 +104,14 @@ void SetAsideFolder::collect() {
       files.insert(has_folder && !code ? target : file);
     }
   }
-  const std::vector<std::string> before = problems();
-  std::vector<std::string> found;
-  for (const std::filesystem::path& file : files) {
-    const std::string what =
-        file.string().ends_with(kPrecautionSuffix)
-            ? std::string(kKeptFolder) + file.string() + ". " + kPrecaution
-            : "a shard continued without writes that may have been acknowledged, and they were set aside";
-    found.push_back(what +
-                    ". Delete the file once you have what you need. To read it, run on that node: distrikv "
-                    "export-set-aside " +
-                    file.string());
-    if (std::ranges::find(before, found.back()) == before.end()) warn_(found.back());
-  }
-  for (const std::filesystem::path& kept : kept_folders_in(data, *shards)) {
-    const std::string what =
-        std::filesystem::exists(kept / kDivergedFile, code)
-            ? "a removed copy has another history than the cluster, as after a rollback of machines. Keys "
-              "may be missing that only this copy has"
-            : std::string(kKeptFolder) + kept.string() + ". They may hold records that the cluster lacks" +
-                  (is_precaution(kept) ? std::string(". ") + kPrecaution : "");
-    found.push_back(what +
-                    ". Delete the folder when you no longer need it. To read it, run on that node: distrikv "
-                    "export --data " +
-                    kept.string());
-  }
+  std::vector<NodeCondition> found;
+  std::ranges::transform(files, std::back_inserter(found), set_aside_file_problem);
+  std::ranges::transform(kept_folders_in(data, *shards), std::back_inserter(found), kept_folder_problem);
   const std::lock_guard lock(mutex_);
   problems_ = std::move(found);
 }
 
-std::vector<std::string> SetAsideFolder::problems() const {
+std::vector<NodeCondition> SetAsideFolder::problems() const {
   const std::lock_guard lock(mutex_);
   return problems_;
 }

@@ -20,7 +20,7 @@ void BudgetMonitor::add(std::string_view name, std::string_view unit, BudgetPtr 
 
 void BudgetMonitor::add_outcomes(BudgetPtr budget) {
   const std::lock_guard lock(mutex_);
-  watched_.push_back({{}, {}, std::move(budget), Kind::outcomes});
+  watched_.push_back({"outcomes", {}, std::move(budget), Kind::outcomes});
 }
 
 void BudgetMonitor::sample(TimePoint now) {
@@ -90,11 +90,13 @@ std::string BudgetMonitor::problem_of(const Watched& watched) const {
          (is_memory ? ". Reduce that load, or raise --memory." : ". Reduce that load, or use more nodes.");
 }
 
-std::vector<std::string> BudgetMonitor::problems() const {
+std::vector<NodeCondition> BudgetMonitor::problems() const {
   const std::lock_guard lock(mutex_);
-  std::vector<std::string> all;
+  std::vector<NodeCondition> all;
   for (const Watched& watched : watched_) {
-    if (watched.is_lasting) all.push_back(problem_of(watched));
+    if (watched.is_lasting)
+      all.push_back(
+          {.code = kNodeProblemCode, .subject = std::string(watched.name), .text = problem_of(watched)});
   }
   return all;
 }

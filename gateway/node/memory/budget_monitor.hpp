@@ -9,6 +9,7 @@
 
 #include "actors/flow/memory_plan.hpp"
 #include "actors/runtime/time.hpp"
+#include "messages/condition.hpp"
 
 namespace dkv {
 
@@ -45,7 +46,7 @@ class BudgetMonitor {
 
   std::vector<BudgetLevel> levels() const;
   /// For NodeStatus::problems: one for each lasting shortage.
-  std::vector<std::string> problems() const;
+  std::vector<NodeCondition> problems() const;
 
  private:
   enum class Kind : std::uint8_t { memory, count, outcomes };

@@ -31,7 +31,7 @@ std::uintmax_t store_bytes_in(const fs::path& folder) {
 Repairs::Repairs(const DataFolder& data, Actions actions)
     : data_(data), actions_(std::move(actions)), history_(data.path()) {
   history_.refresh(std::chrono::system_clock::now());
-  publish_history();
+  recent_repairs_ = history_.count();
 }
 
 std::shared_ptr<CopyHealth> Repairs::track(const ShardInfo& shard) {
@@ -70,7 +70,7 @@ void Repairs::tend(RepairHistory::Time now) {
     }
   }
   for (const auto& [id, state] : released) rebuild(id, state, now);
-  publish_history();
+  recent_repairs_ = history_.count();
 }
 
 void Repairs::write_markers() {
@@ -88,9 +88,6 @@ void Repairs::mark(Copy& copy, const CopyHealth::State& state) const {
 
 void Repairs::assess(Copy& copy, const CopyHealth::State& state) const {
   CopyHealth::Obstacle obstacle = obstacle_to(copy, !state.damage.empty());
-  if (!std::exchange(copy.is_blocked, !obstacle.text.empty()) && copy.is_blocked)
-    log(state.damage.empty() ? LogLevel::warning : LogLevel::error, copy.name,
-        "this copy cannot be set aside and rebuilt: " + obstacle.text);
   copy.is_approved = obstacle.text.empty();
   copy.health->set_obstacle(std::move(obstacle));
 }
@@ -162,10 +159,6 @@ void Repairs::keep_old_folders(Copy& copy) const {
     std::error_code code;
     fs::rename(folder / kDamagedFile, folder / kKeptMarkerFile, code);
     (void)sync_folder(folder.string());
-    log(LogLevel::warning, copy.name,
-        folder.string() +
-            " is kept, because it may hold writes that the shard has lost. Delete it when you no longer need "
-            "it");
   }
 }
 
@@ -177,13 +170,6 @@ void Repairs::delete_old_folders(Copy& copy, const std::string& reason) const {
       log(LogLevel::info, copy.name, reason + "; deleted " + folder.string());
     }
   }
-}
-
-void Repairs::publish_history() {
-  const std::size_t count = history_.count();
-  if (recent_repairs_.exchange(count) >= count || count < RepairHistory::kFailingRepairs) return;
-  actions_.log(LogLevel::error, "this node has rebuilt " + std::to_string(count) +
-                                    " damaged copies in the last week; its disk is probably failing");
 }
 
 DiskHealth Repairs::disk_health() const {

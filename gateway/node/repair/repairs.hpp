@@ -54,7 +54,6 @@ class Repairs {
     std::vector<std::filesystem::path> old_folders{};  // set aside, and with the marker
     bool has_marker = false;
     bool is_salvaged = false;  // it has that file
-    bool is_blocked = false;   // by an obstacle, which has been logged
     bool is_approved = false;  // its member has been told that there is room
   };
 
@@ -65,7 +64,6 @@ class Repairs {
   void rebuild(ShardId id, const CopyHealth::State& state, RepairHistory::Time now);
   void keep_old_folders(Copy& copy) const;
   void delete_old_folders(Copy& copy, const std::string& reason) const;
-  void publish_history();
   void log(LogLevel level, const std::string& shard, const std::string& text) const;
 
   const DataFolder& data_;

@@ -16,6 +16,8 @@ import zmq
 from distrikv.credentials import CredentialsSource
 from nodes import eventually
 from one_node import PROGRAMS, OneNodeTest
+from prometheus import Prometheus
+from system_test import SystemTest
 
 DAY = 86400
 CA = "basicConstraints=critical,CA:TRUE"
@@ -211,3 +213,35 @@ class RenewalTest(OneNodeTest):
         for name, caller in ("one", self.installed), ("two", older_file):
             self.distrikv("user", "add", name, "--out", self.folder / name, "--credentials", caller).check_returncode()
             self.assertEqual(json.loads((self.folder / name).read_text())["ca"], joined(self.ca / "cert.pem"))
+
+
+class SharedCertificate(SystemTest):
+    def test_its_expiry_is_one_alert_and_the_advised_command_renews_it(self):
+        cluster = self.cluster({"s": "ab"}, "a", start=False)
+        cluster.manage_credentials("new", *(f"--host={host}" for host in cluster.hosts.values()))
+        secrets, installed = cluster.credentials_folder, cluster.folder / "installed"
+        shutil.copytree(secrets / "nodes/shared", installed)
+        cluster.credentials, cluster.node_credentials = secrets / "admin.json", lambda _: installed
+        cluster.start(*"ab")
+        cluster.wait_healthy()
+        prometheus = Prometheus(self, cluster)
+
+        def install(folder):
+            for name in "key.pem", "cert.pem":
+                (installed / name).write_text(joined(folder / name))
+
+        (ca := cluster.folder / "ca").mkdir()
+        shutil.copy(secrets / "ca.pem", ca / "cert.pem")
+        shutil.copy(secrets / "ca.key", ca / "key.pem")
+        names = ",".join(f"IP:{host}" for host in cluster.hosts.values())
+        install(certify(cluster.folder / "shared", ca, f"subjectAltName={names}", ends=8))
+        prometheus.wait_for("DistrikvCertificateExpired")
+        self.wait_for_line(cluster, "b", "warning certificate_expiring began")
+        expired = [one for one in json.loads(cluster.cli("status", "--json").stdout)["findings"] if one["code"] == "certificate_expiring"]
+        self.assertIn("Prometheus", expired[0]["impact"][0])
+        [command] = {one["actions"][0]["command"] for one in expired}
+        subprocess.run(command.replace("DIR", str(secrets)).split(), executable=cluster.programs / "distrikv", check=True, capture_output=True)
+        install(secrets / "nodes/shared")
+        cluster.wait_healthy()
+        self.wait_for_line(cluster, "b", "info certificate_expiring ended")
+        prometheus.wait_for()

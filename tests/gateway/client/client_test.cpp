@@ -253,7 +253,7 @@ TEST(Client, AnOlderNodeReportsTheDetailsThatItHas) {
   const auto status = Client(seeded(cluster.node)).status_with_disk({&cluster.node.endpoint(), 1}).front();
   ASSERT_TRUE(status) << status.error().message;
   EXPECT_TRUE(status->disk);
-  EXPECT_EQ(cluster.node.requests(), 3);
+  EXPECT_EQ(cluster.node.requests(), 4);
 }
 
 TEST(Client, TellsTheTopologyAndTheStatusOfNodes) {

@@ -14,7 +14,7 @@ class BudgetMonitorTest : public ::testing::Test {
   std::string problem_after(Duration time) {
     monitor_.sample(now_ += time);
     const auto problems = monitor_.problems();
-    return problems.empty() ? "" : problems.front();
+    return problems.empty() ? "" : problems.front().text;
   }
 
   NodeBudgets budgets_{std::uint64_t{1} << 30};

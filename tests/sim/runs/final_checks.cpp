@@ -33,9 +33,6 @@ bool is_expected(const std::string& alarm) {
       "forced promotion",                  // asked for
       "discarding its history",            // after either
       "keepers have lost their",           // all of them, or most
-      "register: most keepers have",       // and wait for them
-      "--existing-cluster forbids",        // all volumes have vanished
-      "cannot set aside",                  // limit_disks
       "another replica has a longer log",  // its last one was not level when the others were lost
       "ends with invalid data",            // a crash while a log writes
       "the simulated disk",                // interrupt_disk, break_log_sector

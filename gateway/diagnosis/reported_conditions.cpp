@@ -1,0 +1,101 @@
+#include "gateway/diagnosis/reported_conditions.hpp"
+
+#include <algorithm>
+#include <array>
+#include <set>
+#include <utility>
+
+#include "gateway/diagnosis/wire_problems.hpp"
+
+namespace dkv {
+
+namespace {
+
+/// Each keeps its period.
+std::vector<std::string> split_into_sentences(const std::string& text) {
+  std::vector<std::string> sentences;
+  for (std::size_t at = 0; at < text.size();) {
+    const std::size_t end = std::min(text.find(". ", at), text.size());
+    sentences.push_back(text.substr(at, end - at + 1));
+    at = end + 2;
+  }
+  return sentences;
+}
+
+bool is_advice(const std::string& sentence) {
+  constexpr std::array kOpenings{"Check ", "Delete ",  "Free ", "If ",   "Or ",
+                                 "Raise ", "Replace ", "Send ", "Start "};
+  return std::ranges::any_of(kOpenings, [&](const char* opening) { return sentence.starts_with(opening); });
+}
+
+}  // namespace
+
+CopyProblem problem_of(const MemberStatus& copy) {
+  return copy.problem_parts ? *copy.problem_parts : read_copy_problem(copy);
+}
+
+std::vector<NodeCondition> node_problems_of(const NodeStatus& status) {
+  std::vector<NodeCondition> problems;
+  for (const std::string& text : status.problems) {
+    if (!status.conditions) {
+      problems.push_back(read_node_problem(text));
+      continue;
+    }
+    const auto sent = std::ranges::find(*status.conditions, text, &NodeCondition::text);
+    const bool is_known = sent != status.conditions->end() && find_finding_kind(sent->code) != nullptr;
+    problems.push_back(is_known ? *sent : NodeCondition{.code = kNodeProblemCode, .text = text});
+  }
+  return problems;
+}
+
+Finding finding_from(FindingCode code, const std::string& text, Risk risk) {
+  Finding finding{code};
+  const std::vector<std::string> sentences = split_into_sentences(text);
+  for (const std::string& sentence : sentences) {
+    const std::size_t colon =
+        &sentence == &sentences.back() ? sentence.find(": distrikv ") : std::string::npos;
+    if (finding.what.empty()) {
+      finding.what = sentence;
+    } else if (colon != std::string::npos) {
+      finding.actions.push_back(
+          {.text = sentence.substr(0, colon + 1), .command = sentence.substr(colon + 2), .risk = risk});
+    } else if (!finding.actions.empty() || is_advice(sentence)) {
+      finding.actions.push_back({sentence});
+    } else {
+      finding.details.push_back(sentence);
+    }
+  }
+  return finding;
+}
+
+Finding finding_from(const NodeCondition& problem) {
+  const FindingCode code = find_finding_kind(problem.code)->code;
+  Finding finding =
+      finding_from(code, problem.text, code == FindingCode::keepers_lost ? Risk::data_loss : Risk::none);
+  if (code == FindingCode::keepers_lost) finding.impact = std::exchange(finding.details, {});
+  // "Delete the file once you have what you need" must not be a step before the one that reads it.
+  auto& actions = finding.actions;
+  if ((code == FindingCode::old_files_kept || code == FindingCode::writes_set_aside) && actions.size() == 2) {
+    actions.back().text.insert(0, actions.front().text + " ");
+    actions.erase(actions.begin());
+  }
+  return finding;
+}
+
+Findings backup_warnings(const ClusterView& view) {
+  const auto reports_stall = [](const Answer& answer) {
+    return answer.status && answer.status->conditions &&
+           std::ranges::count(*answer.status->conditions, name_of(FindingCode::backup_stalled),
+                              &NodeCondition::code) != 0;
+  };
+  if (std::ranges::none_of(view.answers, reports_stall)) return {};
+  return {Finding{.code = FindingCode::backup_stalled,
+                  .what = "backup --follow has stored no restore point for three minutes or more.",
+                  .impact = {"Later writes cannot be restored."},
+                  .actions = {{.text = "Check its output, and start it again:",
+                               .command = AdvisedCommand::for_cluster({"backup", "DIR", "--follow"})},
+                              {.text = "If you stopped it on purpose, one more backup ends this warning:",
+                               .command = AdvisedCommand::for_cluster({"backup", "DIR"})}}}};
+}
+
+}  // namespace dkv

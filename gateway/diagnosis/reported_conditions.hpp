@@ -1,0 +1,29 @@
+// Turns the conditions that nodes report into findings. Codes and fields decide everything; a text is only
+// laid out. For nodes that send no conditions, wire_problems.hpp supplies them.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/diagnosis/finding.hpp"
+#include "messages/status.hpp"
+
+namespace dkv {
+
+CopyProblem problem_of(const MemberStatus& copy);
+
+/// One for each entry of NodeStatus::problems. A code that this release lacks becomes node_problem.
+std::vector<NodeCondition> node_problems_of(const NodeStatus& status);
+
+/// The first sentence becomes `what`, advice becomes actions, and the rest details. A final command has
+/// `risk`. one_line() gives the same text back.
+Finding finding_from(FindingCode code, const std::string& text, Risk risk = Risk::none);
+
+/// For an entry of node_problems_of(). `what` does not name the node.
+Finding finding_from(const NodeCondition& problem);
+
+/// At most one finding, for all shards whose `backup --follow` has stopped.
+Findings backup_warnings(const ClusterView& view);
+
+}  // namespace dkv

@@ -1,0 +1,50 @@
+// What is wrong on a node, as data. Nodes before 0.6.0 send only sentences.
+#pragma once
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace dkv {
+
+/// A state that a node can see without asking another, and that begins and ends. The first three fields
+/// identify it.
+struct NodeCondition {
+  std::string code;       // a name from gateway/diagnosis/finding_codes.cpp. A later release may add others
+  std::string shard{};    // empty for the whole node
+  std::string subject{};  // such as a file or a budget; may be empty
+  std::string text{};     // for people. It may change while the condition lasts
+  bool operator==(const NodeCondition&) const = default;
+};
+
+// The codes that actors use.
+inline constexpr const char* kKeepersLostCode = "keepers_lost";
+inline constexpr const char* kNodeProblemCode = "node_problem";
+
+/// What a primary says of a replica that it holds back, or waits for.
+struct SickReplica {
+  std::string node;
+  std::string text;
+  bool is_slow = false;  // held back for its speed, and not for a full disk
+  bool operator==(const SickReplica&) const = default;
+};
+
+/// The parts of MemberStatus::problem.
+struct CopyProblem {
+  std::string own{};  // about the copy itself; may be empty
+  std::vector<SickReplica> replicas{};
+  bool is_repair_blocked = false;
+  bool lacks_room_for_repair = false;
+  bool cannot_set_aside = false;  // so it cannot follow its primary
+  bool hears_no_primary = false;  // a replica that is ready to follow one
+
+  /// Its text is empty if the primary says nothing of that node.
+  SickReplica about(std::string_view node) const {
+    const auto found = std::ranges::find(replicas, node, &SickReplica::node);
+    return found == replicas.end() ? SickReplica{} : *found;
+  }
+  bool operator==(const CopyProblem&) const = default;
+};
+
+}  // namespace dkv
