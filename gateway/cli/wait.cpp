@@ -4,7 +4,7 @@
 #include <thread>
 #include <unistd.h>
 
-#include "gateway/client/awaiting.hpp"
+#include "gateway/client/connections/awaiting.hpp"
 #include "gateway/text/escaping.hpp"
 
 namespace dkv::cli {

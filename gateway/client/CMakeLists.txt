@@ -1,9 +1,9 @@
 dkv_library(dkv_client
-  SOURCES transport.cpp # first: see the includes of http_connection.cpp
-          awaiting.cpp batch.cpp batch_table.cpp client.cpp cluster.cpp credentials_source.cpp dialer.cpp dispatcher.cpp first_contact.cpp flight_table.cpp
-          guard_queue.cpp http_connection.cpp http_reply.cpp http_requester.cpp pending_batches.cpp questions.cpp recovery.cpp reply_handler.cpp retry_queue.cpp
-          route_table.cpp scan_round.cpp sender.cpp topology_source.cpp transaction.cpp watch.cpp watch_nodes.cpp
-          lease.cpp lease_state.cpp renewer.cpp wait.cpp waiting_node.cpp
+  SOURCES connections/transport.cpp # first: see the includes of watches/http_connection.cpp
+          connections/awaiting.cpp requests/batch.cpp requests/batch_table.cpp client.cpp routing/cluster.cpp connections/credentials_source.cpp connections/dialer.cpp requests/dispatcher.cpp routing/first_contact.cpp requests/flight_table.cpp
+          requests/guard_queue.cpp watches/http_connection.cpp watches/http_reply.cpp watches/http_requester.cpp requests/pending_batches.cpp requests/questions.cpp requests/recovery.cpp requests/reply_handler.cpp requests/retry_queue.cpp
+          routing/route_table.cpp requests/scan_round.cpp requests/sender.cpp routing/topology_source.cpp transaction.cpp watch.cpp watches/watch_nodes.cpp
+          lease.cpp leases/lease_state.cpp leases/renewer.cpp wait.cpp watches/waiting_node.cpp
   LINKS dkv_topology
   USES PkgConfig::zmq PkgConfig::openssl nlohmann_json::nlohmann_json)
 add_library(distrikv::client ALIAS dkv_client)

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 
-#include "gateway/client/dispatcher.hpp"
-#include "gateway/client/remove_all.hpp"
-#include "gateway/client/request_options.hpp"
-#include "gateway/client/scan_round.hpp"
+#include "gateway/client/requests/dispatcher.hpp"
+#include "gateway/client/requests/remove_all.hpp"
+#include "gateway/client/requests/request_options.hpp"
+#include "gateway/client/requests/scan_round.hpp"
 #include "messages/compat_requests.hpp"
 #include "messages/limits.hpp"
 #include "topology/codec.hpp"

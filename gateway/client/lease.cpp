@@ -4,8 +4,8 @@
 #include <random>
 
 #include "gateway/client/client.hpp"
-#include "gateway/client/dispatcher.hpp"
-#include "gateway/client/renewer.hpp"
+#include "gateway/client/leases/renewer.hpp"
+#include "gateway/client/requests/dispatcher.hpp"
 
 namespace dkv {
 

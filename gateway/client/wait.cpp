@@ -2,8 +2,8 @@
 #include <thread>
 
 #include "gateway/client/client.hpp"
-#include "gateway/client/dispatcher.hpp"
-#include "gateway/client/waiting_node.hpp"
+#include "gateway/client/requests/dispatcher.hpp"
+#include "gateway/client/watches/waiting_node.hpp"
 
 namespace dkv {
 

@@ -5,10 +5,10 @@
 #include <deque>
 #include <thread>
 
-#include "gateway/client/http_requester.hpp"
-#include "gateway/client/login_grace.hpp"
-#include "gateway/client/watch_moves.hpp"
-#include "gateway/client/watch_nodes.hpp"
+#include "gateway/client/watches/http_requester.hpp"
+#include "gateway/client/connections/login_grace.hpp"
+#include "gateway/client/watches/watch_moves.hpp"
+#include "gateway/client/watches/watch_nodes.hpp"
 #include "gateway/text/json_bytes.hpp"
 #include "messages/operation.hpp"
 

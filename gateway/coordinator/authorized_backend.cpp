@@ -4,7 +4,7 @@
 #include <utility>
 
 #include "actors/runtime/traffic_sampler.hpp"
-#include "gateway/client/remove_all.hpp"
+#include "gateway/client/requests/remove_all.hpp"
 #include "messages/authorizer.hpp"
 #include "messages/no_reply.hpp"
 #include "messages/own_bytes.hpp"

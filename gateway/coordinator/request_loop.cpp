@@ -3,8 +3,8 @@
 #include <algorithm>
 
 #include "actors/flow/memory_plan.hpp"
-#include "gateway/client/dispatcher.hpp"
-#include "gateway/client/request_options.hpp"
+#include "gateway/client/requests/dispatcher.hpp"
+#include "gateway/client/requests/request_options.hpp"
 #include "gateway/coordinator/errors.hpp"
 #include "messages/compat_requests.hpp"
 #include "messages/no_reply.hpp"

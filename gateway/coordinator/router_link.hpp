@@ -12,7 +12,7 @@
 #include "actors/flow/read_charge.hpp"
 #include "actors/runtime/call.hpp"
 #include "actors/runtime/descriptor.hpp"
-#include "gateway/client/local_node.hpp"
+#include "gateway/client/connections/local_node.hpp"
 
 namespace dkv {
 

@@ -7,7 +7,7 @@ const (
 )
 
 // watchMoves decides when a watch leaves a node that cannot reach the shards.
-// The rules are explained in gateway/client/watch_moves.hpp.
+// The rules are explained in gateway/client/watches/watch_moves.hpp.
 type watchMoves struct {
 	healthy, unhealthy int // heartbeats
 	retries            int

@@ -14,7 +14,7 @@
 #include "gateway/cli/child_command.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/lock/descendants.hpp"
-#include "gateway/client/renewer.hpp"
+#include "gateway/client/leases/renewer.hpp"
 
 namespace dkv::cli {
 

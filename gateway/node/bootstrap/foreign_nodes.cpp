@@ -5,7 +5,7 @@
 #include <optional>
 #include <utility>
 
-#include "gateway/client/transport.hpp"
+#include "gateway/client/connections/transport.hpp"
 #include "messages/rpc.hpp"
 #include "topology/codec.hpp"
 #include "topology/inner.hpp"

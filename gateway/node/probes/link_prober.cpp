@@ -8,7 +8,7 @@
 
 #include "actors/member/link_probe.hpp"
 #include "actors/runtime/zmq/shared.hpp"
-#include "gateway/client/transport.hpp"
+#include "gateway/client/connections/transport.hpp"
 #include "gateway/node/probes/interruptible_sleep.hpp"
 #include "messages/rpc.hpp"
 #include "topology/inner.hpp"

@@ -1,4 +1,4 @@
-// When a watch leaves a node that cannot reach the shards. gateway/client/watch_moves.hpp explains the rules.
+// When a watch leaves a node that cannot reach the shards. gateway/client/watches/watch_moves.hpp explains the rules.
 
 const MOVES_PER_ROUND = 3;
 const HEALTHY_HEARTBEATS = 10;

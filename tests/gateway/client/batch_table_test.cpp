@@ -1,4 +1,4 @@
-#include "gateway/client/batch_table.hpp"
+#include "gateway/client/requests/batch_table.hpp"
 
 #include <gtest/gtest.h>
 #include <set>

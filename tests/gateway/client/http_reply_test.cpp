@@ -1,9 +1,9 @@
 // What watches and waits make of a response that a proxy has rewritten.
-#include "gateway/client/http_reply.hpp"
+#include "gateway/client/watches/http_reply.hpp"
 
 #include <gtest/gtest.h>
 
-#include "gateway/client/http_requester.hpp"
+#include "gateway/client/watches/http_requester.hpp"
 
 namespace dkv::client {
 namespace {

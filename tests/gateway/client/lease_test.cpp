@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "gateway/client/client.hpp"
-#include "gateway/client/renewer.hpp"
+#include "gateway/client/leases/renewer.hpp"
 #include "tests/gateway/client/fake_node.hpp"
 
 namespace dkv::test {

@@ -1,5 +1,5 @@
 // Removing all keys of a range, where pages and answers are scripted.
-#include "gateway/client/remove_all.hpp"
+#include "gateway/client/requests/remove_all.hpp"
 
 #include <gtest/gtest.h>
 #include <map>

@@ -1,8 +1,8 @@
 // What counts as a transfer, and how long one may extend a deadline.
 #include <gtest/gtest.h>
 
-#include "gateway/client/overtime.hpp"
-#include "gateway/client/transfer_meter.hpp"
+#include "gateway/client/connections/transfer_meter.hpp"
+#include "gateway/client/requests/overtime.hpp"
 
 namespace dkv::client {
 namespace {
