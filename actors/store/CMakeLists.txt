@@ -5,13 +5,13 @@ dkv_library(dkv_store
           reader_actor.cpp read_set.cpp disk_budget.cpp checkpoint_turn.cpp
           reserved/held_outcomes.cpp reserved/lease_index.cpp reserved/reserved_summary.cpp
           checkpoint/checkpoint_actor.cpp checkpoint/compactor.cpp checkpoint/scrubber.cpp
-          lmdb/lmdb_store.cpp lmdb/environment.cpp lmdb/map.cpp lmdb/pages.cpp lmdb/prefetch.cpp lmdb/store_format.cpp
-          lmdb/store_check.cpp lmdb/page_cache.cpp lmdb/scan_window.cpp lmdb/scan_guard.cpp lmdb/write_loader.cpp
-          lmdb/trees.cpp lmdb/free_pages.cpp lmdb/live_bytes.cpp lmdb/rewrite.cpp lmdb/space.cpp lmdb/outcomes.cpp lmdb/layout.cpp
-          lmdb/tree_checker.cpp lmdb/tree_path.cpp lmdb/lookup_guard.cpp lmdb/write_guard.cpp
-          lmdb/write_transaction.cpp lmdb/commit_view.cpp lmdb/data_file.cpp lmdb/foreign_format.cpp lmdb/scrub.cpp
-          lmdb/free_list_check.cpp lmdb/repacker.cpp lmdb/leaf_plan.cpp lmdb/record_writer.cpp
-          lmdb/dictionary.cpp lmdb/dictionary_file.cpp lmdb/dictionary_trainer.cpp lmdb/record_encoder.cpp lmdb/value_sample.cpp
-          lmdb/leaf_sample.cpp lmdb/record_sample.cpp
+          lmdb/lmdb_store.cpp lmdb/environment.cpp lmdb/format/map.cpp lmdb/format/pages.cpp lmdb/loading/prefetch.cpp lmdb/format/store_format.cpp
+          lmdb/checks/store_check.cpp lmdb/loading/page_cache.cpp lmdb/loading/scan_window.cpp lmdb/checks/scan_guard.cpp lmdb/loading/write_loader.cpp
+          lmdb/trees.cpp lmdb/space/free_pages.cpp lmdb/space/live_bytes.cpp lmdb/space/rewrite.cpp lmdb/space/space.cpp lmdb/writing/outcomes.cpp lmdb/format/layout.cpp
+          lmdb/checks/tree_checker.cpp lmdb/checks/tree_path.cpp lmdb/checks/lookup_guard.cpp lmdb/checks/write_guard.cpp
+          lmdb/writing/write_transaction.cpp lmdb/format/commit_view.cpp lmdb/format/data_file.cpp lmdb/format/foreign_format.cpp lmdb/checks/scrub.cpp
+          lmdb/checks/free_list_check.cpp lmdb/space/repacker.cpp lmdb/writing/leaf_plan.cpp lmdb/writing/record_writer.cpp
+          lmdb/compression/dictionary.cpp lmdb/compression/dictionary_file.cpp lmdb/compression/dictionary_trainer.cpp lmdb/compression/record_encoder.cpp lmdb/compression/value_sample.cpp
+          lmdb/space/leaf_sample.cpp lmdb/compression/record_sample.cpp
   LINKS dkv_messages dkv_topology dkv_clock
   USES dkv_runtime PkgConfig::lmdb PkgConfig::xxhash PkgConfig::zstd)

@@ -13,7 +13,7 @@
 #include "actors/runtime/timed_disk.hpp"
 #include "actors/runtime/zmq/shared.hpp"
 #include "actors/runtime/zmq_world.hpp"
-#include "actors/store/lmdb/page_cache.hpp"
+#include "actors/store/lmdb/loading/page_cache.hpp"
 #include "gateway/coordinator/coordinator.hpp"
 #include "gateway/diagnosis/cluster_monitor.hpp"
 #include "gateway/http/server/server.hpp"

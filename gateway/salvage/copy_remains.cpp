@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "actors/runtime/posix_disk.hpp"
-#include "actors/store/lmdb/dictionary_file.hpp"
+#include "actors/store/lmdb/compression/dictionary_file.hpp"
 #include "messages/reserved/keys.hpp"
 #include "messages/reserved/outcomes.hpp"
 

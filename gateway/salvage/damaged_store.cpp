@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "actors/store/lmdb/store_format.hpp"
+#include "actors/store/lmdb/format/store_format.hpp"
 #include "gateway/salvage/salvage_walker.hpp"
 
 namespace dkv {

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "actors/runtime/disk.hpp"
-#include "actors/store/lmdb/dictionary.hpp"
+#include "actors/store/lmdb/compression/dictionary.hpp"
 #include "messages/ids.hpp"
 #include "messages/peer/records.hpp"
 

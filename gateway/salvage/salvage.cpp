@@ -11,7 +11,7 @@
 #include <utility>
 
 #include "actors/runtime/posix_disk.hpp"
-#include "actors/store/lmdb/dictionary_file.hpp"
+#include "actors/store/lmdb/compression/dictionary_file.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
 #include "gateway/node/folder/clock_files.hpp"
 #include "gateway/node/folder/copy_markers.hpp"

@@ -1,5 +1,6 @@
 // Walks one committed state of a damaged LMDB file, as one of its two meta pages describes it. LmdbPages
-// stops at what is wrong; this class reads around it. The top of actors/store/lmdb/pages.hpp has the format.
+// stops at what is wrong; this class reads around it. The top of actors/store/lmdb/format/pages.hpp has the
+// format.
 //
 // Free pages hold old records with valid checksums, so nothing is taken from them. A page that an intact free
 // list lacks is in use, even if no readable branch leads to it.
@@ -13,7 +14,7 @@
 #include <vector>
 
 #include "actors/runtime/disk.hpp"
-#include "actors/store/lmdb/layout.hpp"
+#include "actors/store/lmdb/format/layout.hpp"
 
 namespace dkv {
 

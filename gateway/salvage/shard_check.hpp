@@ -4,7 +4,7 @@
 #include <string>
 
 #include "actors/log/log.hpp"
-#include "actors/store/lmdb/store_check.hpp"
+#include "actors/store/lmdb/checks/store_check.hpp"
 #include "gateway/node/folder/data_folder.hpp"
 
 namespace dkv {

@@ -62,7 +62,7 @@ class Damage:
 
 
 class StorePages:
-    """The pages of a sound LMDB file, by their role. actors/store/lmdb/pages.hpp has the format."""
+    """The pages of a sound LMDB file, by their role. actors/store/lmdb/format/pages.hpp has the format."""
 
     def __init__(self, file: pathlib.Path, data: bytes) -> None:
         self.parts: dict[str, list[Block]] = collections.defaultdict(list)

@@ -2,7 +2,7 @@
 #include "actors/keeper/keeper_file.hpp"
 #include "actors/log/log_segment.hpp"
 #include "actors/runtime/memory_disk.hpp"
-#include "actors/store/lmdb/store_format.hpp"
+#include "actors/store/lmdb/format/store_format.hpp"
 #include "messages/codec/little_endian.hpp"
 #include "tests/fuzz/target.hpp"
 

@@ -19,7 +19,7 @@ PLAIN_BYTES = sum(len(key) + len(value) for key, value in RECORDS.items())
 BROKEN = "order/00700"
 TWO_NODES = {"s1": ["a", "b"]}
 OPTIONS = [*SMALL_LIMITS, "--log-retain", "0", "--scrub-interval", "0"]
-COMPRESSED_VERSION, HEADER_BYTES = b"\x03\x00", 36  # see actors/store/lmdb/store_format.hpp
+COMPRESSED_VERSION, HEADER_BYTES = b"\x03\x00", 36  # see actors/store/lmdb/format/store_format.hpp
 
 
 def store_file(cluster: Cluster, node: str = "a", name: str = "data.mdb") -> pathlib.Path:

@@ -16,7 +16,7 @@ from system_test import SystemTest
 
 KEYS = 5000  # more than one range
 VALUE = b"value"
-CHECKSUM_AT = 26  # see actors/store/lmdb/store_format.hpp
+CHECKSUM_AT = 26  # see actors/store/lmdb/format/store_format.hpp
 
 
 def key(number: int) -> str:

@@ -17,13 +17,13 @@
 
 #include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/posix_disk.hpp"
-#include "actors/store/lmdb/dictionary_file.hpp"
-#include "actors/store/lmdb/foreign_format.hpp"
-#include "actors/store/lmdb/free_pages.hpp"
+#include "actors/store/lmdb/checks/store_check.hpp"
+#include "actors/store/lmdb/compression/dictionary_file.hpp"
+#include "actors/store/lmdb/format/foreign_format.hpp"
+#include "actors/store/lmdb/format/layout.hpp"
+#include "actors/store/lmdb/format/store_format.hpp"
 #include "actors/store/lmdb/handles.hpp"
-#include "actors/store/lmdb/layout.hpp"
-#include "actors/store/lmdb/store_check.hpp"
-#include "actors/store/lmdb/store_format.hpp"
+#include "actors/store/lmdb/space/free_pages.hpp"
 
 namespace dkv::lmdb {
 

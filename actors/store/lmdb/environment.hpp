@@ -13,9 +13,9 @@
 #include <string>
 
 #include "actors/store/disk_level.hpp"
-#include "actors/store/lmdb/commit_view.hpp"
-#include "actors/store/lmdb/free_list_check.hpp"
-#include "actors/store/lmdb/record_encoder.hpp"
+#include "actors/store/lmdb/checks/free_list_check.hpp"
+#include "actors/store/lmdb/compression/record_encoder.hpp"
+#include "actors/store/lmdb/format/commit_view.hpp"
 #include "messages/result.hpp"
 
 namespace dkv::lmdb {

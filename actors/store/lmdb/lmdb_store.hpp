@@ -13,7 +13,7 @@
 #include <optional>
 #include <string>
 
-#include "actors/store/lmdb/layout.hpp"
+#include "actors/store/lmdb/format/layout.hpp"
 #include "actors/store/store.hpp"
 
 namespace dkv {

@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <lmdb.h>
 
-#include "actors/store/lmdb/layout.hpp"
-#include "actors/store/lmdb/map.hpp"
+#include "actors/store/lmdb/format/layout.hpp"
+#include "actors/store/lmdb/format/map.hpp"
 
 namespace dkv::lmdb {
 

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <iterator>
 
-#include "actors/store/lmdb/record_encoder.hpp"
+#include "actors/store/lmdb/compression/record_encoder.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::cli {

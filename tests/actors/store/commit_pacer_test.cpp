@@ -1,4 +1,4 @@
-#include "actors/store/lmdb/commit_pacer.hpp"
+#include "actors/store/lmdb/writing/commit_pacer.hpp"
 
 #include <gtest/gtest.h>
 

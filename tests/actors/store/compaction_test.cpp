@@ -12,8 +12,8 @@
 
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/checkpoint/compactor.hpp"
+#include "actors/store/lmdb/checks/store_check.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
-#include "actors/store/lmdb/store_check.hpp"
 
 namespace dkv {
 namespace {

@@ -10,10 +10,10 @@
 #include <utility>
 
 #include "actors/runtime/posix_disk.hpp"
-#include "actors/store/lmdb/dictionary_file.hpp"
+#include "actors/store/lmdb/checks/store_check.hpp"
+#include "actors/store/lmdb/compression/dictionary_file.hpp"
+#include "actors/store/lmdb/compression/record_encoder.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
-#include "actors/store/lmdb/record_encoder.hpp"
-#include "actors/store/lmdb/store_check.hpp"
 #include "actors/store/store_space.hpp"
 
 namespace dkv {

@@ -7,8 +7,8 @@
 #include <unistd.h>
 
 #include "actors/runtime/posix_disk.hpp"
+#include "actors/store/lmdb/checks/store_check.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
-#include "actors/store/lmdb/store_check.hpp"
 #include "actors/store/memtable.hpp"
 #include "actors/store/store_space.hpp"
 

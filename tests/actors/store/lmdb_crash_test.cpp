@@ -16,7 +16,7 @@
 #include <thread>
 #include <unistd.h>
 
-#include "actors/store/lmdb/layout.hpp"
+#include "actors/store/lmdb/format/layout.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
 #include "actors/store/store_space.hpp"
 #include "messages/codec/little_endian.hpp"

@@ -19,8 +19,8 @@
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/checkpoint_turn.hpp"
 #include "actors/store/disk_budget.hpp"
+#include "actors/store/lmdb/checks/store_check.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
-#include "actors/store/lmdb/store_check.hpp"
 #include "actors/store/store_space.hpp"
 
 namespace {

@@ -1,5 +1,5 @@
 // Finding LMDB's map in memory.
-#include "actors/store/lmdb/map.hpp"
+#include "actors/store/lmdb/format/map.hpp"
 
 #include <cstdlib>
 #include <filesystem>

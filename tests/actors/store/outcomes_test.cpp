@@ -10,8 +10,8 @@
 
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/expiry_scan.hpp"
+#include "actors/store/lmdb/checks/store_check.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
-#include "actors/store/lmdb/store_check.hpp"
 #include "actors/store/memory_store.hpp"
 #include "actors/store/reserved/highest_numbers.hpp"
 #include "actors/store/store_space.hpp"

@@ -1,5 +1,5 @@
 // PageCache on a real file, with a simulated clock.
-#include "actors/store/lmdb/page_cache.hpp"
+#include "actors/store/lmdb/loading/page_cache.hpp"
 
 #include <fcntl.h>
 #include <gtest/gtest.h>

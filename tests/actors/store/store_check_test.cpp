@@ -1,6 +1,6 @@
 // What the check of a store finds: everything that LMDB or a reader would be misled by, and nothing in a
 // store that LMDB made.
-#include "actors/store/lmdb/store_check.hpp"
+#include "actors/store/lmdb/checks/store_check.hpp"
 
 #include <cstring>
 #include <filesystem>

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 #include "actors/store/lmdb/lmdb_store.hpp"
-#include "actors/store/lmdb/prefetch.hpp"
+#include "actors/store/lmdb/loading/prefetch.hpp"
 #include "actors/store/memory_store.hpp"
 
 namespace dkv {
