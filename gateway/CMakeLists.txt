@@ -13,6 +13,7 @@ if(DKV_PROGRAMS)
 
   dkv_join(dkv_node_parts)
   add_subdirectory(diagnosis)
+  add_subdirectory(folder)
   add_subdirectory(node)
   dkv_cold(dkv_node_parts -O1)
 endif()

@@ -1,5 +1,5 @@
 find_package(ZLIB REQUIRED)
-set(libraries dkv_admin dkv_client dkv_coordinator dkv_diagnosis dkv_json dkv_node dkv_salvage dkv_actors dkv_backup dkv_backup_folder
+set(libraries dkv_admin dkv_client dkv_coordinator dkv_diagnosis dkv_json dkv_folder dkv_salvage dkv_actors dkv_backup dkv_backup_folder
   dkv_text nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::lmdb PkgConfig::openssl PkgConfig::xxhash)
 
 # The parser, and the commands that handle few records. They mostly wait for nodes, so they are optimized less.

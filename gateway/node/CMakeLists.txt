@@ -1,12 +1,12 @@
 dkv_library(dkv_node
-  SOURCES bootstrap/addresses.cpp folder/clock_files.cpp folder/data_folder.cpp bootstrap/discovery.cpp bootstrap/first_topology.cpp bootstrap/foreign_nodes.cpp layout.cpp memory/machine_memory.cpp metrics.cpp node.cpp folder/saved_state.cpp security.cpp shard_storage.cpp folder/small_file.cpp repair/unreadable_page.cpp bootstrap/one_node_store.cpp bootstrap/new_hosts.cpp bootstrap/zone_announcer.cpp memory/memory_shares.cpp memory/memory_budget.cpp
-          folder/folder_files.cpp folder/history_files.cpp folder/backup_time_files.cpp bootstrap/initial_hosts.cpp bootstrap/own_host.cpp bootstrap/waiting_ports.cpp folder/known_identity.cpp folder/protected_file.cpp repair/repair_history.cpp repair/repairs.cpp
-          folder/ballast.cpp topology_review.cpp copy_placement.cpp http_options.cpp probes/disk_prober.cpp probes/link_prober.cpp
-          repair/disk_recovery.cpp folder/unreadable_files.cpp folder/copy_markers.cpp
-          bootstrap/forgotten_node.cpp bootstrap/new_clients.cpp bootstrap/own_addresses.cpp bootstrap/registered_host.cpp folder/set_aside_folder.cpp folder/delete_copy.cpp former_copies.cpp
+  SOURCES bootstrap/addresses.cpp bootstrap/discovery.cpp bootstrap/first_topology.cpp bootstrap/foreign_nodes.cpp layout.cpp memory/machine_memory.cpp metrics.cpp node.cpp security.cpp shard_storage.cpp repair/unreadable_page.cpp bootstrap/one_node_store.cpp bootstrap/new_hosts.cpp bootstrap/zone_announcer.cpp memory/memory_shares.cpp memory/memory_budget.cpp
+          bootstrap/initial_hosts.cpp bootstrap/own_host.cpp bootstrap/waiting_ports.cpp repair/repair_history.cpp repair/repairs.cpp
+          topology_review.cpp copy_placement.cpp http_options.cpp probes/disk_prober.cpp probes/link_prober.cpp
+          repair/disk_recovery.cpp
+          bootstrap/forgotten_node.cpp bootstrap/new_clients.cpp bootstrap/own_addresses.cpp bootstrap/registered_host.cpp set_aside_folder.cpp former_copies.cpp
           memory/cgroups.cpp threads/machine_cores.cpp threads/thread_advisor.cpp threads/thread_count.cpp memory/budget_monitor.cpp
           conditions/condition_log.cpp conditions/own_conditions.cpp
-  LINKS dkv_topology dkv_runtime dkv_clock
+  LINKS dkv_folder dkv_topology dkv_runtime dkv_clock
   USES dkv_actors dkv_client dkv_coordinator dkv_diagnosis dkv_http dkv_text nlohmann_json::nlohmann_json PkgConfig::xxhash)
 
 add_library(dkv_node_main STATIC main.cpp logging.cpp options.cpp settings.cpp)

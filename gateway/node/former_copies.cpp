@@ -9,10 +9,10 @@
 #include "actors/store/lmdb/lmdb_store.hpp"
 #include "actors/store/reserved/reserved_summary.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
-#include "gateway/node/folder/copy_markers.hpp"
-#include "gateway/node/folder/delete_copy.hpp"
-#include "gateway/node/folder/small_file.hpp"
-#include "gateway/node/folder/survey_log.hpp"
+#include "gateway/folder/copy_markers.hpp"
+#include "gateway/folder/delete_copy.hpp"
+#include "gateway/folder/small_file.hpp"
+#include "gateway/folder/survey_log.hpp"
 
 namespace dkv {
 

@@ -14,7 +14,7 @@
 
 #include "actors/runtime/actor.hpp"
 #include "gateway/client/options.hpp"
-#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/folder/data_folder.hpp"
 #include "messages/reserved/epoch_list.hpp"
 
 namespace dkv {

@@ -3,7 +3,7 @@
 #include <algorithm>
 
 #include "actors/replica/former_copy.hpp"
-#include "gateway/node/folder/saved_state.hpp"
+#include "gateway/folder/saved_state.hpp"
 #include "gateway/node/shard_storage.hpp"
 #include "topology/removed_nodes.hpp"
 

@@ -9,7 +9,7 @@
 #include <string>
 
 #include "actors/runtime/time.hpp"
-#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/folder/data_folder.hpp"
 #include "messages/result.hpp"
 #include "topology/topology.hpp"
 

@@ -8,7 +8,7 @@
 
 #include "actors/runtime/measures.hpp"
 #include "gateway/diagnosis/finding_codes.hpp"
-#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/folder/data_folder.hpp"
 #include "gateway/node/memory/budget_monitor.hpp"
 #include "messages/status.hpp"
 #include "messages/top.hpp"

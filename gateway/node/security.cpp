@@ -6,7 +6,7 @@
 #include <sys/stat.h>
 #include <utility>
 
-#include "gateway/node/folder/small_file.hpp"
+#include "gateway/folder/small_file.hpp"
 #include "topology/access/pem.hpp"
 #include "topology/access/tls.hpp"
 #include "topology/endpoint.hpp"

@@ -7,9 +7,9 @@
 #include "actors/log/log_segment.hpp"
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
-#include "gateway/node/folder/delete_copy.hpp"
-#include "gateway/node/folder/log_folder.hpp"
-#include "gateway/node/folder/small_file.hpp"
+#include "gateway/folder/delete_copy.hpp"
+#include "gateway/folder/log_folder.hpp"
+#include "gateway/folder/small_file.hpp"
 
 namespace dkv {
 

@@ -9,7 +9,7 @@
 
 #include "actors/assembly.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
-#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/folder/data_folder.hpp"
 
 namespace dkv {
 

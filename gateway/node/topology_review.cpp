@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
+#include "gateway/folder/saved_state.hpp"
 #include "gateway/node/bootstrap/discovery.hpp"
 #include "gateway/node/bootstrap/forgotten_node.hpp"
 #include "gateway/node/bootstrap/initial_hosts.hpp"
-#include "gateway/node/folder/saved_state.hpp"
 #include "messages/compat.hpp"
 #include "topology/removed_nodes.hpp"
 

@@ -9,7 +9,7 @@
 #include <optional>
 #include <vector>
 
-#include "gateway/node/folder/known_identity.hpp"
+#include "gateway/folder/known_identity.hpp"
 #include "gateway/node/layout.hpp"
 #include "gateway/node/node.hpp"
 #include "messages/status.hpp"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "gateway/node/folder/survey_log.hpp"
+#include "gateway/folder/survey_log.hpp"
 
 namespace dkv {
 

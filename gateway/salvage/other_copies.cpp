@@ -4,7 +4,7 @@
 #include <filesystem>
 #include <utility>
 
-#include "gateway/node/folder/copy_markers.hpp"
+#include "gateway/folder/copy_markers.hpp"
 #include "topology/members.hpp"
 
 namespace dkv {

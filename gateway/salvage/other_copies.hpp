@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "gateway/node/folder/data_folder.hpp"
-#include "gateway/node/folder/saved_state.hpp"
+#include "gateway/folder/data_folder.hpp"
+#include "gateway/folder/saved_state.hpp"
 #include "gateway/salvage/merge.hpp"
 
 namespace dkv {

@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/folder/data_folder.hpp"
 #include "gateway/salvage/merge.hpp"
 #include "gateway/salvage/shard_check.hpp"
 #include "topology/topology.hpp"

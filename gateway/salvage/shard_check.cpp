@@ -7,8 +7,8 @@
 #include <utility>
 
 #include "actors/runtime/posix_disk.hpp"
-#include "gateway/node/folder/copy_markers.hpp"
-#include "gateway/node/folder/small_file.hpp"
+#include "gateway/folder/copy_markers.hpp"
+#include "gateway/folder/small_file.hpp"
 
 namespace dkv {
 

@@ -5,7 +5,7 @@
 
 #include "actors/log/log.hpp"
 #include "actors/store/lmdb/checks/store_check.hpp"
-#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/folder/data_folder.hpp"
 
 namespace dkv {
 

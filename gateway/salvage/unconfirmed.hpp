@@ -6,7 +6,7 @@
 #include <string>
 #include <vector>
 
-#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/folder/data_folder.hpp"
 
 namespace dkv {
 

@@ -7,7 +7,7 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/long_task.hpp"
-#include "gateway/node/folder/folder_files.hpp"
+#include "gateway/folder/folder_files.hpp"
 
 namespace dkv::cli {
 

@@ -7,7 +7,7 @@
 
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/wait.hpp"
-#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/folder/data_folder.hpp"
 #include "messages/compat_requests.hpp"
 #include "topology/members.hpp"
 

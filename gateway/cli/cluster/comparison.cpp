@@ -4,7 +4,7 @@
 #include <map>
 #include <utility>
 
-#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/folder/data_folder.hpp"
 #include "messages/compat_requests.hpp"
 #include "topology/members.hpp"
 

@@ -13,8 +13,8 @@
 #include "gateway/cli/data/key_range.hpp"
 #include "gateway/cli/restore/lmdb_scratch.hpp"
 #include "gateway/cli/wall_clock.hpp"
-#include "gateway/node/folder/data_folder.hpp"
-#include "gateway/node/folder/saved_state.hpp"
+#include "gateway/folder/data_folder.hpp"
+#include "gateway/folder/saved_state.hpp"
 #include "gateway/salvage/copy_remains.hpp"
 #include "messages/reserved/transactions.hpp"
 

@@ -4,13 +4,13 @@
 #include <memory>
 #include <utility>
 
+#include "gateway/folder/data_folder.hpp"
+#include "gateway/folder/saved_state.hpp"
 #include "gateway/node/bootstrap/discovery.hpp"
 #include "gateway/node/bootstrap/initial_hosts.hpp"
 #include "gateway/node/bootstrap/new_clients.hpp"
 #include "gateway/node/bootstrap/one_node_store.hpp"
 #include "gateway/node/bootstrap/registered_host.hpp"
-#include "gateway/node/folder/data_folder.hpp"
-#include "gateway/node/folder/saved_state.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/toml.hpp"
 

@@ -13,7 +13,7 @@
 #include <string>
 #include <thread>
 
-#include "gateway/node/folder/known_identity.hpp"
+#include "gateway/folder/known_identity.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {

@@ -4,9 +4,9 @@
 #include <string>
 #include <vector>
 
+#include "gateway/folder/data_folder.hpp"
+#include "gateway/folder/saved_state.hpp"
 #include "gateway/node/bootstrap/discovery.hpp"
-#include "gateway/node/folder/data_folder.hpp"
-#include "gateway/node/folder/saved_state.hpp"
 #include "topology/inner.hpp"
 #include "topology/removed_nodes.hpp"
 

@@ -9,10 +9,10 @@
 #include <utility>
 #include <vector>
 
+#include "gateway/folder/data_folder.hpp"
 #include "gateway/node/bootstrap/discovery.hpp"
 #include "gateway/node/bootstrap/one_node_store.hpp"
 #include "gateway/node/bootstrap/waiting_ports.hpp"
-#include "gateway/node/folder/data_folder.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/inner.hpp"
 #include "topology/resolver.hpp"

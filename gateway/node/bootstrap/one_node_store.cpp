@@ -7,8 +7,8 @@
 #include <utility>
 #include <xxhash.h>
 
+#include "gateway/folder/data_folder.hpp"
 #include "gateway/node/bootstrap/own_host.hpp"
-#include "gateway/node/folder/data_folder.hpp"
 #include "topology/generate.hpp"
 #include "topology/toml.hpp"
 

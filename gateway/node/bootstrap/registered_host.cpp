@@ -7,11 +7,11 @@
 #include <utility>
 
 #include "gateway/client/client.hpp"
+#include "gateway/folder/small_file.hpp"
 #include "gateway/node/bootstrap/discovery.hpp"
 #include "gateway/node/bootstrap/initial_hosts.hpp"
 #include "gateway/node/bootstrap/own_addresses.hpp"
 #include "gateway/node/bootstrap/waiting_ports.hpp"
-#include "gateway/node/folder/small_file.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/inner.hpp"
 #include "topology/resolver.hpp"

@@ -5,8 +5,8 @@
 #include <sys/stat.h>
 
 #include "actors/runtime/failed_reads.hpp"
-#include "gateway/node/folder/protected_file.hpp"
-#include "gateway/node/folder/unreadable_files.hpp"
+#include "gateway/folder/protected_file.hpp"
+#include "gateway/folder/unreadable_files.hpp"
 
 namespace dkv {
 

@@ -12,7 +12,7 @@
 
 #include "actors/runtime/actor.hpp"
 #include "actors/runtime/disk_faults.hpp"
-#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/folder/data_folder.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <sstream>
 
-#include "gateway/node/folder/small_file.hpp"
+#include "gateway/folder/small_file.hpp"
 
 namespace dkv {
 

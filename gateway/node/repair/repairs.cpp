@@ -6,9 +6,9 @@
 #include "actors/member/old_files.hpp"
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/store/disk_level.hpp"
-#include "gateway/node/folder/copy_markers.hpp"
-#include "gateway/node/folder/delete_copy.hpp"
-#include "gateway/node/folder/small_file.hpp"
+#include "gateway/folder/copy_markers.hpp"
+#include "gateway/folder/delete_copy.hpp"
+#include "gateway/folder/small_file.hpp"
 #include "messages/repair.hpp"
 
 namespace dkv {

@@ -16,7 +16,7 @@
 
 #include "actors/runtime/actor.hpp"
 #include "actors/store/copy_health.hpp"
-#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/folder/data_folder.hpp"
 #include "gateway/node/repair/repair_history.hpp"
 #include "topology/topology.hpp"
 

@@ -1,11 +1,11 @@
-#include "gateway/node/folder/clock_files.hpp"
+#include "gateway/folder/clock_files.hpp"
 
 #include <filesystem>
 #include <fstream>
 #include <gtest/gtest.h>
 #include <unistd.h>
 
-#include "gateway/node/folder/small_file.hpp"
+#include "gateway/folder/small_file.hpp"
 
 namespace dkv {
 namespace {

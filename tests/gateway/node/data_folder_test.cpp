@@ -1,4 +1,4 @@
-#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/folder/data_folder.hpp"
 
 #include <filesystem>
 #include <fstream>

@@ -1,13 +1,13 @@
-#include "gateway/node/folder/folder_files.hpp"
+#include "gateway/folder/folder_files.hpp"
 
 #include <filesystem>
 #include <fstream>
 #include <gtest/gtest.h>
 #include <unistd.h>
 
-#include "gateway/node/folder/clock_files.hpp"
-#include "gateway/node/folder/saved_state.hpp"
-#include "gateway/node/folder/small_file.hpp"
+#include "gateway/folder/clock_files.hpp"
+#include "gateway/folder/saved_state.hpp"
+#include "gateway/folder/small_file.hpp"
 #include "topology/codec.hpp"
 #include "topology/toml.hpp"
 

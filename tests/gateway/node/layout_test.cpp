@@ -5,7 +5,7 @@
 #include <memory>
 #include <unistd.h>
 
-#include "gateway/node/folder/saved_state.hpp"
+#include "gateway/folder/saved_state.hpp"
 #include "topology/generate.hpp"
 #include "topology/toml.hpp"
 

@@ -8,8 +8,8 @@
 #include <unistd.h>
 
 #include "actors/runtime/tcp.hpp"
-#include "gateway/node/folder/data_folder.hpp"
-#include "gateway/node/folder/saved_state.hpp"
+#include "gateway/folder/data_folder.hpp"
+#include "gateway/folder/saved_state.hpp"
 #include "tests/actors/conversation.hpp"
 
 namespace dkv {

@@ -3,7 +3,7 @@
 #include <filesystem>
 #include <gtest/gtest.h>
 
-#include "gateway/node/folder/small_file.hpp"
+#include "gateway/folder/small_file.hpp"
 
 namespace dkv {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "actors/runtime/memory_disk.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
-#include "gateway/node/folder/small_file.hpp"
+#include "gateway/folder/small_file.hpp"
 
 namespace dkv {
 namespace {

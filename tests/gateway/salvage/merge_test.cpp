@@ -6,7 +6,7 @@
 #include <unistd.h>
 
 #include "actors/store/lmdb/lmdb_store.hpp"
-#include "gateway/node/folder/small_file.hpp"
+#include "gateway/folder/small_file.hpp"
 
 namespace dkv {
 namespace {

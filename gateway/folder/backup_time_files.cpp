@@ -1,9 +1,9 @@
-#include "gateway/node/folder/backup_time_files.hpp"
+#include "gateway/folder/backup_time_files.hpp"
 
 #include <sstream>
 #include <utility>
 
-#include "gateway/node/folder/small_file.hpp"
+#include "gateway/folder/small_file.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv {

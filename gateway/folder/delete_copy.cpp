@@ -1,4 +1,4 @@
-#include "gateway/node/folder/delete_copy.hpp"
+#include "gateway/folder/delete_copy.hpp"
 
 #include <string>
 

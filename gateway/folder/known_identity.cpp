@@ -1,9 +1,9 @@
-#include "gateway/node/folder/known_identity.hpp"
+#include "gateway/folder/known_identity.hpp"
 
 #include <charconv>
 #include <utility>
 
-#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/folder/data_folder.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv {

@@ -1,4 +1,4 @@
-#include "gateway/node/folder/small_file.hpp"
+#include "gateway/folder/small_file.hpp"
 
 #include <cerrno>
 #include <cstdio>

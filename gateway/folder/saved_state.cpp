@@ -1,12 +1,12 @@
-#include "gateway/node/folder/saved_state.hpp"
+#include "gateway/folder/saved_state.hpp"
 
 #include <algorithm>
 
 #include "actors/keeper/keeper_file.hpp"
 #include "actors/runtime/posix_disk.hpp"
-#include "gateway/node/folder/data_folder.hpp"
-#include "gateway/node/folder/known_identity.hpp"
-#include "gateway/node/folder/unreadable_files.hpp"
+#include "gateway/folder/data_folder.hpp"
+#include "gateway/folder/known_identity.hpp"
+#include "gateway/folder/unreadable_files.hpp"
 #include "topology/codec.hpp"
 
 namespace dkv {

@@ -1,4 +1,4 @@
-#include "gateway/node/folder/set_aside_folder.hpp"
+#include "gateway/node/set_aside_folder.hpp"
 
 #include <algorithm>
 #include <filesystem>
@@ -8,7 +8,7 @@
 #include "actors/log/set_aside_file.hpp"
 #include "actors/runtime/posix_disk.hpp"
 #include "gateway/diagnosis/finding_codes.hpp"
-#include "gateway/node/folder/copy_markers.hpp"
+#include "gateway/folder/copy_markers.hpp"
 #include "gateway/node/repair/repairs.hpp"
 #include "messages/repair.hpp"
 

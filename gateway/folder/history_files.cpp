@@ -1,8 +1,8 @@
-#include "gateway/node/folder/history_files.hpp"
+#include "gateway/folder/history_files.hpp"
 
 #include <sstream>
 
-#include "gateway/node/folder/small_file.hpp"
+#include "gateway/folder/small_file.hpp"
 
 namespace dkv {
 

@@ -7,7 +7,7 @@
 #include <mutex>
 #include <string>
 
-#include "gateway/node/folder/protected_file.hpp"
+#include "gateway/folder/protected_file.hpp"
 #include "messages/result.hpp"
 #include "topology/identity.hpp"
 

@@ -1,11 +1,11 @@
-#include "gateway/node/folder/clock_files.hpp"
+#include "gateway/folder/clock_files.hpp"
 
 #include <chrono>
 #include <filesystem>
 #include <sstream>
 
 #include "actors/runtime/zmq/shared.hpp"
-#include "gateway/node/folder/small_file.hpp"
+#include "gateway/folder/small_file.hpp"
 
 namespace dkv {
 

@@ -10,7 +10,7 @@
 #include <vector>
 
 #include "actors/clock/shard_clock.hpp"
-#include "gateway/node/folder/protected_file.hpp"
+#include "gateway/folder/protected_file.hpp"
 
 namespace dkv {
 

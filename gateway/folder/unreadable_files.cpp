@@ -1,4 +1,4 @@
-#include "gateway/node/folder/unreadable_files.hpp"
+#include "gateway/folder/unreadable_files.hpp"
 
 #include <cerrno>
 #include <chrono>

@@ -1,4 +1,4 @@
-#include "gateway/node/folder/copy_markers.hpp"
+#include "gateway/folder/copy_markers.hpp"
 
 #include <algorithm>
 #include <utility>

@@ -5,7 +5,7 @@
 #include <optional>
 #include <string>
 
-#include "gateway/node/folder/protected_file.hpp"
+#include "gateway/folder/protected_file.hpp"
 #include "messages/result.hpp"
 #include "topology/identity.hpp"
 

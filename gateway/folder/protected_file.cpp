@@ -1,10 +1,10 @@
-#include "gateway/node/folder/protected_file.hpp"
+#include "gateway/folder/protected_file.hpp"
 
 #include <algorithm>
 #include <cstdint>
 #include <xxhash.h>
 
-#include "gateway/node/folder/small_file.hpp"
+#include "gateway/folder/small_file.hpp"
 #include "messages/codec/little_endian.hpp"
 
 namespace dkv {

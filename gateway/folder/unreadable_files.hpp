@@ -6,7 +6,7 @@
 #include <string>
 
 #include "actors/runtime/failed_reads.hpp"
-#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/folder/data_folder.hpp"
 
 namespace dkv {
 

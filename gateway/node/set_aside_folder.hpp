@@ -6,7 +6,7 @@
 #include <mutex>
 #include <vector>
 
-#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/folder/data_folder.hpp"
 #include "messages/condition.hpp"
 
 namespace dkv {

@@ -1,4 +1,4 @@
-#include "gateway/node/folder/data_folder.hpp"
+#include "gateway/folder/data_folder.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -17,9 +17,9 @@
 
 #include "actors/runtime/new_name.hpp"
 #include "actors/runtime/posix_disk.hpp"
-#include "gateway/node/folder/ballast.hpp"
-#include "gateway/node/folder/delete_copy.hpp"
-#include "gateway/node/folder/small_file.hpp"
+#include "gateway/folder/ballast.hpp"
+#include "gateway/folder/delete_copy.hpp"
+#include "gateway/folder/small_file.hpp"
 
 namespace dkv {
 

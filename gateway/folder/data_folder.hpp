@@ -23,7 +23,7 @@
 #include <vector>
 
 #include "actors/runtime/descriptor.hpp"
-#include "gateway/node/folder/protected_file.hpp"
+#include "gateway/folder/protected_file.hpp"
 #include "messages/result.hpp"
 
 namespace dkv {

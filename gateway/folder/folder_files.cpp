@@ -1,13 +1,13 @@
-#include "gateway/node/folder/folder_files.hpp"
+#include "gateway/folder/folder_files.hpp"
 
 #include <filesystem>
 
 #include "actors/keeper/keeper_file.hpp"
 #include "actors/runtime/posix_disk.hpp"
-#include "gateway/node/folder/clock_files.hpp"
-#include "gateway/node/folder/known_identity.hpp"
-#include "gateway/node/folder/protected_file.hpp"
-#include "gateway/node/folder/saved_state.hpp"
+#include "gateway/folder/clock_files.hpp"
+#include "gateway/folder/known_identity.hpp"
+#include "gateway/folder/protected_file.hpp"
+#include "gateway/folder/saved_state.hpp"
 
 namespace dkv {
 

@@ -1,4 +1,4 @@
-#include "gateway/node/folder/ballast.hpp"
+#include "gateway/folder/ballast.hpp"
 
 #include <cstdint>
 #include <fcntl.h>
