@@ -4,10 +4,10 @@
 #include <thread>
 #include <utility>
 
+#include "gateway/diagnosis/findings/restore_findings.hpp"
+#include "gateway/diagnosis/findings/security_findings.hpp"
+#include "gateway/diagnosis/findings/slow_findings.hpp"
 #include "gateway/diagnosis/report.hpp"
-#include "gateway/diagnosis/restore_findings.hpp"
-#include "gateway/diagnosis/security_findings.hpp"
-#include "gateway/diagnosis/slow_findings.hpp"
 #include "gateway/diagnosis/traffic.hpp"
 #include "topology/access/access_control.hpp"
 

@@ -12,7 +12,7 @@
 
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "gateway/diagnosis/finding.hpp"
-#include "gateway/diagnosis/sick_findings.hpp"
+#include "gateway/diagnosis/findings/sick_findings.hpp"
 
 namespace dkv {
 

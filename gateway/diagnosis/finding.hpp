@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "gateway/diagnosis/advised_command.hpp"
+#include "gateway/diagnosis/advice/advised_command.hpp"
 #include "gateway/diagnosis/finding_codes.hpp"
 
 namespace dkv {

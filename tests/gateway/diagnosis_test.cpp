@@ -5,13 +5,13 @@
 #include <map>
 #include <tuple>
 
-#include "gateway/diagnosis/folding.hpp"
-#include "gateway/diagnosis/heal_findings.hpp"
-#include "gateway/diagnosis/node_findings.hpp"
-#include "gateway/diagnosis/primary_spread.hpp"
-#include "gateway/diagnosis/slow_findings.hpp"
-#include "gateway/diagnosis/tolerance.hpp"
-#include "gateway/diagnosis/wire_problems.hpp"
+#include "gateway/diagnosis/advice/folding.hpp"
+#include "gateway/diagnosis/findings/heal_findings.hpp"
+#include "gateway/diagnosis/findings/node_findings.hpp"
+#include "gateway/diagnosis/findings/slow_findings.hpp"
+#include "gateway/diagnosis/findings/wire_problems.hpp"
+#include "gateway/diagnosis/measures/primary_spread.hpp"
+#include "gateway/diagnosis/measures/tolerance.hpp"
 #include "messages/compat.hpp"
 #include "tests/paths.hpp"
 #include "topology/stand_ins.hpp"

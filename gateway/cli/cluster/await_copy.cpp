@@ -5,7 +5,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
-#include "gateway/diagnosis/fill_progress.hpp"
+#include "gateway/diagnosis/measures/fill_progress.hpp"
 #include "messages/compat.hpp"
 #include "topology/stand_ins.hpp"
 

@@ -10,7 +10,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
-#include "gateway/diagnosis/keeper_findings.hpp"
+#include "gateway/diagnosis/findings/keeper_findings.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::cli {

@@ -7,7 +7,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/outcome_view.hpp"
-#include "gateway/diagnosis/quota_findings.hpp"
+#include "gateway/diagnosis/findings/quota_findings.hpp"
 #include "gateway/json/json.hpp"
 #include "gateway/text/quota_text.hpp"
 

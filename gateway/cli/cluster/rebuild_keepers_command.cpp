@@ -7,7 +7,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
 #include "gateway/cli/wait.hpp"
-#include "gateway/diagnosis/keeper_findings.hpp"
+#include "gateway/diagnosis/findings/keeper_findings.hpp"
 
 namespace dkv::cli {
 

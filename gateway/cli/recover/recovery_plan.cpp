@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "gateway/diagnosis/histories.hpp"
+#include "gateway/diagnosis/measures/histories.hpp"
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
 #include "topology/zones.hpp"

@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <set>
 
-#include "gateway/diagnosis/node_choice.hpp"
+#include "gateway/diagnosis/advice/node_choice.hpp"
 #include "messages/compat.hpp"
 #include "topology/lineage.hpp"
 #include "topology/plan/copy_edits.hpp"

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "gateway/backup/folder/folder_reader.hpp"
-#include "gateway/diagnosis/restore_findings.hpp"
+#include "gateway/diagnosis/findings/restore_findings.hpp"
 #include "messages/result.hpp"
 
 namespace dkv::cli {

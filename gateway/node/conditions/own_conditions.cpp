@@ -5,8 +5,8 @@
 #include <utility>
 
 #include "gateway/diagnosis/cluster_view.hpp"
-#include "gateway/diagnosis/disk_findings.hpp"
-#include "gateway/diagnosis/reported_conditions.hpp"
+#include "gateway/diagnosis/findings/disk_findings.hpp"
+#include "gateway/diagnosis/findings/reported_conditions.hpp"
 #include "messages/compat.hpp"
 #include "topology/access/expiry.hpp"
 

@@ -1,11 +1,11 @@
-#include "gateway/diagnosis/outage_summary.hpp"
+#include "gateway/diagnosis/advice/outage_summary.hpp"
 
 #include <algorithm>
 
-#include "gateway/diagnosis/copy_findings.hpp"
-#include "gateway/diagnosis/down_nodes.hpp"
-#include "gateway/diagnosis/heal_findings.hpp"
-#include "gateway/diagnosis/outage_findings.hpp"
+#include "gateway/diagnosis/advice/down_nodes.hpp"
+#include "gateway/diagnosis/findings/copy_findings.hpp"
+#include "gateway/diagnosis/findings/heal_findings.hpp"
+#include "gateway/diagnosis/findings/outage_findings.hpp"
 #include "topology/stand_ins.hpp"
 
 namespace dkv {

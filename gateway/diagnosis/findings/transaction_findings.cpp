@@ -1,6 +1,6 @@
-#include "gateway/diagnosis/transaction_findings.hpp"
+#include "gateway/diagnosis/findings/transaction_findings.hpp"
 
-#include "gateway/diagnosis/down_nodes.hpp"
+#include "gateway/diagnosis/advice/down_nodes.hpp"
 
 namespace dkv {
 

@@ -1,9 +1,9 @@
-#include "gateway/diagnosis/fill_progress.hpp"
+#include "gateway/diagnosis/measures/fill_progress.hpp"
 
 #include <algorithm>
 
-#include "gateway/diagnosis/damage_findings.hpp"
-#include "gateway/diagnosis/moves.hpp"
+#include "gateway/diagnosis/findings/damage_findings.hpp"
+#include "gateway/diagnosis/measures/moves.hpp"
 #include "messages/compat.hpp"
 #include "topology/fills.hpp"
 

@@ -1,4 +1,4 @@
-#include "gateway/diagnosis/advised_command.hpp"
+#include "gateway/diagnosis/advice/advised_command.hpp"
 
 #include <algorithm>
 #include <string_view>

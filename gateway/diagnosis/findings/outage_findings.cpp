@@ -1,12 +1,12 @@
-#include "gateway/diagnosis/outage_findings.hpp"
+#include "gateway/diagnosis/findings/outage_findings.hpp"
 
 #include <algorithm>
 #include <set>
 
-#include "gateway/diagnosis/damage_findings.hpp"
-#include "gateway/diagnosis/down_nodes.hpp"
-#include "gateway/diagnosis/histories.hpp"
-#include "gateway/diagnosis/node_choice.hpp"
+#include "gateway/diagnosis/advice/down_nodes.hpp"
+#include "gateway/diagnosis/advice/node_choice.hpp"
+#include "gateway/diagnosis/findings/damage_findings.hpp"
+#include "gateway/diagnosis/measures/histories.hpp"
 #include "messages/compat.hpp"
 #include "topology/members.hpp"
 #include "topology/min_in_sync.hpp"

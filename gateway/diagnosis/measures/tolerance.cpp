@@ -1,11 +1,11 @@
-#include "gateway/diagnosis/tolerance.hpp"
+#include "gateway/diagnosis/measures/tolerance.hpp"
 
 #include <algorithm>
 #include <map>
 #include <tuple>
 
+#include "gateway/diagnosis/advice/node_choice.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
-#include "gateway/diagnosis/node_choice.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/stand_ins.hpp"
 

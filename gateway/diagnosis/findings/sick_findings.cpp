@@ -1,4 +1,4 @@
-#include "gateway/diagnosis/sick_findings.hpp"
+#include "gateway/diagnosis/findings/sick_findings.hpp"
 
 #include <algorithm>
 #include <set>

@@ -1,8 +1,8 @@
-#include "gateway/diagnosis/down_nodes.hpp"
+#include "gateway/diagnosis/advice/down_nodes.hpp"
 
 #include <algorithm>
 
-#include "gateway/diagnosis/damage_findings.hpp"
+#include "gateway/diagnosis/findings/damage_findings.hpp"
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
 

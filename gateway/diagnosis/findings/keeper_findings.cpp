@@ -1,6 +1,6 @@
-#include "gateway/diagnosis/keeper_findings.hpp"
+#include "gateway/diagnosis/findings/keeper_findings.hpp"
 
-#include "gateway/diagnosis/reported_conditions.hpp"
+#include "gateway/diagnosis/findings/reported_conditions.hpp"
 
 namespace dkv {
 

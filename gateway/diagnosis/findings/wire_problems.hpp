@@ -5,7 +5,7 @@
 
 #include <string>
 
-#include "gateway/diagnosis/reported_conditions.hpp"
+#include "gateway/diagnosis/findings/reported_conditions.hpp"
 #include "messages/status.hpp"
 
 namespace dkv {

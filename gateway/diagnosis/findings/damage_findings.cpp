@@ -1,9 +1,9 @@
-#include "gateway/diagnosis/damage_findings.hpp"
+#include "gateway/diagnosis/findings/damage_findings.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "gateway/diagnosis/reported_conditions.hpp"
+#include "gateway/diagnosis/findings/reported_conditions.hpp"
 #include "messages/compat.hpp"
 #include "messages/repair.hpp"
 #include "topology/members.hpp"

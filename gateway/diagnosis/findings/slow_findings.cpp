@@ -1,10 +1,10 @@
-#include "gateway/diagnosis/slow_findings.hpp"
+#include "gateway/diagnosis/findings/slow_findings.hpp"
 
 #include <algorithm>
 #include <map>
 #include <nlohmann/json.hpp>
 
-#include "gateway/diagnosis/node_findings.hpp"
+#include "gateway/diagnosis/findings/node_findings.hpp"
 #include "gateway/diagnosis/node_reports.hpp"
 #include "gateway/text/json_bytes.hpp"
 

@@ -1,9 +1,9 @@
-#include "gateway/diagnosis/zone_findings.hpp"
+#include "gateway/diagnosis/findings/zone_findings.hpp"
 
 #include <algorithm>
 #include <optional>
 
-#include "gateway/diagnosis/node_choice.hpp"
+#include "gateway/diagnosis/advice/node_choice.hpp"
 #include "topology/members.hpp"
 #include "topology/plan/choose_keeper.hpp"
 #include "topology/zones.hpp"

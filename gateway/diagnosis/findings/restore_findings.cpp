@@ -1,4 +1,4 @@
-#include "gateway/diagnosis/restore_findings.hpp"
+#include "gateway/diagnosis/findings/restore_findings.hpp"
 
 #include <nlohmann/json.hpp>
 

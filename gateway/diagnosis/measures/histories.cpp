@@ -1,4 +1,4 @@
-#include "gateway/diagnosis/histories.hpp"
+#include "gateway/diagnosis/measures/histories.hpp"
 
 #include <algorithm>
 #include <map>

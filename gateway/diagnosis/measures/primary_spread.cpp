@@ -1,9 +1,9 @@
-#include "gateway/diagnosis/primary_spread.hpp"
+#include "gateway/diagnosis/measures/primary_spread.hpp"
 
 #include <algorithm>
 #include <map>
 
-#include "gateway/diagnosis/heal_findings.hpp"
+#include "gateway/diagnosis/findings/heal_findings.hpp"
 #include "topology/stand_ins.hpp"
 
 namespace dkv {

@@ -1,4 +1,4 @@
-#include "gateway/diagnosis/ca_rotation.hpp"
+#include "gateway/diagnosis/measures/ca_rotation.hpp"
 
 #include <algorithm>
 #include <tuple>

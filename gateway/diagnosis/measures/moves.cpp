@@ -1,4 +1,4 @@
-#include "gateway/diagnosis/moves.hpp"
+#include "gateway/diagnosis/measures/moves.hpp"
 
 #include <algorithm>
 #include <set>

@@ -1,4 +1,4 @@
-#include "gateway/diagnosis/heal_findings.hpp"
+#include "gateway/diagnosis/findings/heal_findings.hpp"
 
 #include <algorithm>
 #include <map>
@@ -6,10 +6,10 @@
 #include <set>
 #include <tuple>
 
-#include "gateway/diagnosis/damage_findings.hpp"
-#include "gateway/diagnosis/fill_progress.hpp"
 #include "gateway/diagnosis/finding.hpp"
-#include "gateway/diagnosis/tolerance.hpp"
+#include "gateway/diagnosis/findings/damage_findings.hpp"
+#include "gateway/diagnosis/measures/fill_progress.hpp"
+#include "gateway/diagnosis/measures/tolerance.hpp"
 #include "topology/stand_ins.hpp"
 
 namespace dkv {

@@ -1,4 +1,4 @@
-#include "gateway/diagnosis/release_findings.hpp"
+#include "gateway/diagnosis/findings/release_findings.hpp"
 
 #include <algorithm>
 #include <map>

@@ -1,14 +1,14 @@
-#include "gateway/diagnosis/node_findings.hpp"
+#include "gateway/diagnosis/findings/node_findings.hpp"
 
 #include <algorithm>
 #include <optional>
 #include <utility>
 
-#include "gateway/diagnosis/copy_findings.hpp"
-#include "gateway/diagnosis/damage_findings.hpp"
-#include "gateway/diagnosis/down_nodes.hpp"
-#include "gateway/diagnosis/heal_findings.hpp"
-#include "gateway/diagnosis/node_choice.hpp"
+#include "gateway/diagnosis/advice/down_nodes.hpp"
+#include "gateway/diagnosis/advice/node_choice.hpp"
+#include "gateway/diagnosis/findings/copy_findings.hpp"
+#include "gateway/diagnosis/findings/damage_findings.hpp"
+#include "gateway/diagnosis/findings/heal_findings.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/members.hpp"
 #include "topology/plan/choose_keeper.hpp"

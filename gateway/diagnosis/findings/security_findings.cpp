@@ -1,4 +1,4 @@
-#include "gateway/diagnosis/security_findings.hpp"
+#include "gateway/diagnosis/findings/security_findings.hpp"
 
 #include <algorithm>
 #include <array>
@@ -7,7 +7,7 @@
 #include <optional>
 #include <set>
 
-#include "gateway/diagnosis/ca_rotation.hpp"
+#include "gateway/diagnosis/measures/ca_rotation.hpp"
 #include "topology/access/keys.hpp"
 #include "topology/access/pem.hpp"
 #include "topology/access/tls.hpp"

@@ -1,4 +1,4 @@
-#include "gateway/diagnosis/wire_problems.hpp"
+#include "gateway/diagnosis/findings/wire_problems.hpp"
 
 #include <algorithm>
 

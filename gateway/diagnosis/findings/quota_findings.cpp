@@ -1,4 +1,4 @@
-#include "gateway/diagnosis/quota_findings.hpp"
+#include "gateway/diagnosis/findings/quota_findings.hpp"
 
 #include <algorithm>
 #include <string>

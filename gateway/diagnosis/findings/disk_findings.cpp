@@ -1,4 +1,4 @@
-#include "gateway/diagnosis/disk_findings.hpp"
+#include "gateway/diagnosis/findings/disk_findings.hpp"
 
 #include <algorithm>
 

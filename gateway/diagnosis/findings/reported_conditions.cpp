@@ -1,11 +1,11 @@
-#include "gateway/diagnosis/reported_conditions.hpp"
+#include "gateway/diagnosis/findings/reported_conditions.hpp"
 
 #include <algorithm>
 #include <array>
 #include <set>
 #include <utility>
 
-#include "gateway/diagnosis/wire_problems.hpp"
+#include "gateway/diagnosis/findings/wire_problems.hpp"
 
 namespace dkv {
 

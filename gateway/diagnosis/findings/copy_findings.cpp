@@ -1,15 +1,15 @@
-#include "gateway/diagnosis/copy_findings.hpp"
+#include "gateway/diagnosis/findings/copy_findings.hpp"
 
 #include <algorithm>
 #include <map>
 #include <optional>
 #include <tuple>
 
-#include "gateway/diagnosis/damage_findings.hpp"
-#include "gateway/diagnosis/down_nodes.hpp"
-#include "gateway/diagnosis/fill_progress.hpp"
-#include "gateway/diagnosis/reported_conditions.hpp"
-#include "gateway/diagnosis/tolerance.hpp"
+#include "gateway/diagnosis/advice/down_nodes.hpp"
+#include "gateway/diagnosis/findings/damage_findings.hpp"
+#include "gateway/diagnosis/findings/reported_conditions.hpp"
+#include "gateway/diagnosis/measures/fill_progress.hpp"
+#include "gateway/diagnosis/measures/tolerance.hpp"
 #include "messages/compat.hpp"
 #include "topology/members.hpp"
 #include "topology/stand_ins.hpp"

@@ -1,11 +1,11 @@
-#include "gateway/diagnosis/folding.hpp"
+#include "gateway/diagnosis/advice/folding.hpp"
 
 #include <algorithm>
 #include <map>
 #include <optional>
 #include <set>
 
-#include "gateway/diagnosis/outage_summary.hpp"
+#include "gateway/diagnosis/advice/outage_summary.hpp"
 
 namespace dkv {
 

@@ -1,7 +1,7 @@
-#include "gateway/diagnosis/node_choice.hpp"
+#include "gateway/diagnosis/advice/node_choice.hpp"
 
 #include "actors/store/disk_level.hpp"
-#include "gateway/diagnosis/sick_findings.hpp"
+#include "gateway/diagnosis/findings/sick_findings.hpp"
 #include "topology/members.hpp"
 #include "topology/zones.hpp"
 
