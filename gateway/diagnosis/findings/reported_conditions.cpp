@@ -2,7 +2,9 @@
 
 #include <algorithm>
 #include <array>
+#include <iterator>
 #include <set>
+#include <sstream>
 #include <utility>
 
 #include "gateway/diagnosis/findings/wire_problems.hpp"
@@ -26,6 +28,13 @@ bool is_advice(const std::string& sentence) {
   constexpr std::array kOpenings{"Check ", "Delete ",  "Free ", "If ",   "Or ",
                                  "Raise ", "Replace ", "Send ", "Start "};
   return std::ranges::any_of(kOpenings, [&](const char* opening) { return sentence.starts_with(opening); });
+}
+
+/// The arguments of these two commands have no spaces. A node's other commands work on its own files.
+AdvisedCommand reported_command(const std::string& line) {
+  if (!line.starts_with("distrikv rebuild-keepers") && !line.starts_with("distrikv verify ")) return line;
+  std::istringstream words(line.substr(line.find(' ')));
+  return AdvisedCommand::for_cluster(AdvisedCommand::Words(std::istream_iterator<std::string>(words), {}));
 }
 
 }  // namespace
@@ -57,8 +66,9 @@ Finding finding_from(FindingCode code, const std::string& text, Risk risk) {
     if (finding.what.empty()) {
       finding.what = sentence;
     } else if (colon != std::string::npos) {
-      finding.actions.push_back(
-          {.text = sentence.substr(0, colon + 1), .command = sentence.substr(colon + 2), .risk = risk});
+      finding.actions.push_back({.text = sentence.substr(0, colon + 1),
+                                 .command = reported_command(sentence.substr(colon + 2)),
+                                 .risk = risk});
     } else if (!finding.actions.empty() || is_advice(sentence)) {
       finding.actions.push_back({sentence});
     } else {

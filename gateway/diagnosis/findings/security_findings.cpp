@@ -159,14 +159,16 @@ Findings token_warnings(const Topology& topology, std::uint64_t now) {
     if (warnings.size() == kMaxNamedUsers) {
       warnings.push_back({.code = FindingCode::token_expiring,
                           .what = std::to_string(due.size()) + " tokens in all expire soon or have expired.",
-                          .actions = {{.text = "To list them, run:", .command = "distrikv user list"}}});
+                          .actions = {{.text = "To list them, run:",
+                                       .command = AdvisedCommand::for_cluster({"user", "list"})}}});
       break;
     }
     warnings.push_back(
         {.code = FindingCode::token_expiring,
          .subject = {.user = user->name},
          .what = describe_expiry(*user, now) + ".",
-         .actions = {{"Remove the user, or run:", "distrikv user rotate " + user->name + " --expires 90d"}}});
+         .actions = {{"Remove the user, or run:",
+                      AdvisedCommand::for_cluster({"user", "rotate", user->name, "--expires", "90d"})}}});
   }
   return warnings;
 }
