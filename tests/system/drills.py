@@ -1,0 +1,293 @@
+"""The drills. Each causes one failure, and checks what `status`, the logs and Prometheus say. It then follows the advice until all is well.
+
+A step may do only what its advice says, and runs a command as it is printed. If that does not help, fix the advice.
+"""
+
+import dataclasses
+import json
+import random
+import shutil
+import time
+from collections.abc import Callable, Mapping, Sequence
+
+from certificates import certify
+from nodes import PATIENCE_S, eventually, launch, poll
+from on_call import FILLER, Advice, Layout, Site
+from prometheus import USER
+from test_full_disk import MIB, SmallDiskTest
+
+FOUR_NODES = Layout({"a": ("east", 160), "b": ("west", 128), "c": ("north", 112), "d": ("north", 96)},
+                    {"s1": "abc", "s2": "bda", "s3": "cab"})
+TWO_COPIES = Layout({"a": ("east", 160), "b": ("west", 128), "c": ("north", 112), "d": ("east", 96)}, {"s": "ab"})
+# Nodes d and e have no copies, and the disk of d is too small for one.
+TWO_SPARES = Layout({"a": ("east", 160), "b": ("west", 144), "c": ("north", 128), "d": ("south", 20), "e": ("south", 160)}, {"s": "abc"})
+BACKUP_STALL_S = 180
+SOME_NODE, OPTIONAL = "?", ""  # in Drill.logs
+
+
+@dataclasses.dataclass(frozen=True)
+class Step:
+    advice: str  # a pattern for its text, command and note
+    action: Callable[[Site, Advice], object] = lambda _, advice: advice.run()
+    repeats: bool = False  # for each new command that matches, until no finding is left
+
+
+@dataclasses.dataclass(frozen=True)
+class Drill:
+    failure: Callable[[Site], object]
+    findings: Sequence[str]  # all that a terminal shows, without notices
+    logs: Mapping[str, str]  # the nodes that must log each condition. No error may begin that is not listed
+    alerts: Sequence[str]  # all that fire
+    steps: Sequence[Step]
+    lasting_alerts: Sequence[str] = ()  # about the past
+    layout: Layout = FOUR_NODES
+    patience_s: float = PATIENCE_S
+
+
+# ---- failures
+
+def kill(nodes: str) -> Callable[[Site], None]:
+    return lambda site: site.cluster.kill(*nodes)
+
+
+def fill_disks(nodes: str, free_percent: int) -> Callable[[Site], object]:
+    """In two rounds, or the shards of the first full disk could move to the others."""
+    return lambda site: [site.fill_disk(node, percent) for percent in (15, free_percent) for node in nodes]
+
+
+def kill_a_required_copy(site: Site) -> None:
+    site.cli("min-in-sync", "3")
+    site.cluster.kill("d")
+
+
+def restart_two_keepers_empty(site: Site) -> None:
+    site.cluster.kill("b", "c")
+    for node in "bc":
+        site.cluster.wipe(node)
+    site.start("b", "c")
+
+
+def damage_both_copies(site: Site) -> None:
+    """Each loses another record, so nothing is lost between them."""
+    values = {node: f"the record that {node} loses " * 300 for node in "ab"}
+    for node, value in values.items():
+        site.cli("set", f"app/{node}", value)
+        site.application.acknowledged[f"app/{node}"] = value
+    site.cli("compact")
+    for node, value in values.items():
+        site.cluster.damage_value(node, value.encode())
+    site.start("a", "b")
+    site.cluster.wait_ready("a", "b")
+    site.cluster.cli("verify", "--timeout=30")
+
+
+def move_into_one_zone(site: Site) -> None:
+    for number in range(20):
+        eventually(lambda: site.cluster.http("a", "PUT", f"/v1/kv/files/{number}", random.Random(number).randbytes(MIB)).status < 300,
+                   "the file is stored")
+    site.cli("node", "zone", "b", "east")
+
+
+def let_a_certificate_expire(site: Site) -> None:
+    secrets, ca = site.cluster.credentials_folder, site.cluster.folder / "ca"
+    ca.mkdir()
+    shutil.copy(secrets / "ca.pem", ca / "cert.pem")
+    shutil.copy(secrets / "ca.key", ca / "key.pem")
+    ending = certify(site.cluster.folder / "ending", ca, f"subjectAltName=IP:{site.cluster.hosts['c']}", ends=10, name="c")
+    for name in "key.pem", "cert.pem":
+        shutil.copy(ending / name, site.cluster.node_credentials("c"))
+
+
+def kill_the_backup(site: Site) -> None:
+    backup = launch(site.command("backup", str(site.cluster.folder / "backup"), "--follow"), site.cluster.folder / "backup.log")
+    try:
+        for shard in FOUR_NODES.shards:
+            eventually(lambda: "followed" in (site.cluster.data(site.cluster.primary(shard)) / f"shard-{shard}/backed-up").read_text(),
+                       f"the primary of {shard} knows that the backup is followed")
+    finally:
+        backup.kill()
+        backup.wait()
+
+
+# ---- what the operator does
+
+def start(nodes: str) -> Callable[[Site, Advice], None]:
+    return lambda site, _: site.start(*nodes)
+
+
+def free_disks(nodes: str) -> Callable[[Site, Advice], object]:
+    return lambda site, _: [(site.disk(node) / FILLER).unlink() for node in nodes]
+
+
+def enlarge_d(site: Site, _: Advice) -> None:
+    site.enlarge_disk("d")
+
+
+def remove(site: Site, advice: Advice) -> None:
+    advice.run()
+    site.forget(advice.match[1])
+
+
+def recover(lost: str, new_zone: str) -> Callable[[Site, Advice], None]:
+    """Too few nodes are left, so the command asks for another one, and prints how to finish."""
+    def action(site: Site, advice: Advice) -> None:
+        first = advice.attempt()
+        site.test.assertEqual((first.returncode, "Add 1 node" in first.stderr), (3, True), first.stdout + first.stderr)
+        site.add_node("e", new_zone)
+        dataclasses.replace(advice, command=first.stderr.splitlines()[-1]).run()
+        site.forget(*lost)
+    return action
+
+
+def salvage(site: Site, advice: Advice) -> None:
+    node = advice.match[1]
+    [other] = set("ab") - {node}
+    site.cluster.stop(other)
+    site.cluster.stop(node)
+    copy = shutil.copytree(site.cluster.data(other), site.cluster.folder / "copy")
+    advice.run(**{"DATA_DIR": site.cluster.data(node), f"COPY_OF_{other}": copy})
+    site.start(node, other)
+
+
+def read_and_delete(_: Site, advice: Advice) -> None:
+    advice.run()
+    shutil.rmtree(advice.command.split()[-1])
+
+
+def renew_the_certificate(site: Site, advice: Advice) -> None:
+    advice.run(DIR=site.cluster.credentials_folder)
+    for name in "key.pem", "cert.pem":
+        shutil.copy(site.cluster.credentials_folder / "nodes/c" / name, site.cluster.node_credentials("c"))
+
+
+def hand_out_the_token(site: Site, advice: Advice) -> None:
+    (site.prometheus.folder / "distrikv.token").write_text(advice.run())
+
+
+USAGE = r"which prefixes use the space, run: distrikv usage"
+
+DRILLS = {
+    "a_node_is_lost": Drill(
+        kill("a"), ["node_unreachable"], {}, ["NodeDown"],
+        [Step(r"permanently lost, run: distrikv node remove (a)", remove),
+         Step(r"Keepers need nodes in three zones", lambda site, _: site.add_node("e", "east")),
+         Step(r"To separate them, run: distrikv node keepers"), Step(r"To separate them, run: distrikv shard add-copy", repeats=True)]),
+    "two_keepers_are_lost": Drill(
+        kill("bc"), ["no_keeper_majority"], {"error no_keeper_majority": "ad", "error shard_unavailable": "ad"},
+        ["NoKeeperMajority", "NoPrimary", "NodeDown"],
+        [Step(r"distrikv recover --lost b,c", recover("bc", "west"))]),
+    "all_disks_are_full": Drill(
+        fill_disks("abcd", free_percent=3), ["disk_full"] * 3 + ["disk_almost_full"],
+        {"error disk_full": "abc", "warning disk_almost_full": "abcd"}, ["DiskFull"],
+        [Step(USAGE), Step(r"Free disk space", free_disks("abc")), Step(r"Enlarge the disk", enlarge_d)]),
+    "a_node_crashes": Drill(
+        kill("c"), ["node_unreachable"], {}, ["NodeDown"],
+        [Step(r"Start c if it is down, with its usual options", start("c"))]),
+    "a_node_is_frozen": Drill(
+        lambda site: site.cluster.freeze("b"), ["node_unreachable"], {}, ["NodeDown"],
+        [Step(r"If it still runs, check", lambda site, _: site.cluster.thaw("b"))]),
+    "two_keepers_crash": Drill(
+        kill("ab"), ["no_keeper_majority"], {"error no_keeper_majority": "cd", "error shard_unavailable": "cd"},
+        ["NoKeeperMajority", "NoPrimary", "NodeDown"],
+        [Step(r"Start a and b with their data folders", start("ab"))]),
+    "two_keepers_come_back_empty": Drill(
+        restart_two_keepers_empty, ["keepers_lost"],
+        {"error keepers_lost": "ad", "error no_keeper_majority": OPTIONAL, "error shard_unavailable": OPTIONAL}, ["KeepersLost", "NoPrimary"],
+        [Step(r"start all nodes and run: distrikv rebuild-keepers")]),
+    "too_few_copies_are_in_sync": Drill(
+        kill_a_required_copy, ["too_few_copies"], {"error too_few_copies": "b"}, ["TooFewCopies", "NodeDown"],
+        [Step(r"permanently lost, run: distrikv node remove (d)", remove)]),
+    "a_disk_is_almost_full": Drill(
+        fill_disks("d", free_percent=9), ["disk_almost_full"], {"warning disk_almost_full": "d"}, ["DiskAlmostFull"],
+        [Step(USAGE), Step(r"Enlarge the disk", enlarge_d)]),
+    "one_disk_is_full": Drill(
+        fill_disks("c", free_percent=3), ["replica_sick", "disk_almost_full"],
+        {"warning disk_almost_full": "c", "error disk_full": OPTIONAL}, ["DiskAlmostFull"],  # writes fail until the shards leave c
+        [Step(r"Free some space there", free_disks("c"))]),
+    "both_copies_are_damaged": Drill(
+        damage_both_copies, ["no_sound_copy", "copy_damaged", "copy_damaged"],
+        {"error no_sound_copy": SOME_NODE, "warning copy_damaged": "ab"}, ["NoSoundCopy"],
+        [Step(r"stop the shard's nodes, and on (\w) run: distrikv salvage", salvage),
+         Step(r"Delete the folder", read_and_delete, repeats=True)],
+        lasting_alerts=["CopyRepaired"], layout=TWO_COPIES),
+    "keepers_and_copies_share_a_zone": Drill(
+        move_into_one_zone, ["keepers_share_zone", "copies_share_zone"], {}, [],
+        [Step(r"To separate them, run: distrikv node keepers"), Step(r"To separate them, run: distrikv shard add-copy s e ")],
+        layout=TWO_SPARES),
+    "a_certificate_expires": Drill(
+        let_a_certificate_expire, ["certificate_expiring"], {"warning certificate_expiring": "c"}, ["CertificateExpired"],
+        [Step(r"distrikv credentials issue DIR --node c then copy cert.pem and key.pem", renew_the_certificate)]),
+    "the_token_of_prometheus_expires": Drill(
+        lambda site: site.prometheus.renew_token("rotate", "--expires=3s"), ["token_expiring"], {}, ["NoNodeScraped"],
+        [Step(rf"distrikv user rotate {USER}", hand_out_the_token)]),
+    "a_quota_is_full": Drill(
+        lambda site: site.cli("quota", "set", "app/", "1KiB"), ["quota_full"], {}, ["QuotaAlmostFull", "QuotaRefusesWrites"],
+        [Step(r"distrikv usage app/"), Step(r"raise the quota", lambda site, _: site.cli("quota", "set", "app/", "10MiB"))],
+        lasting_alerts=["QuotaRefusesWrites"]),
+    "the_backup_stops": Drill(
+        kill_the_backup, ["backup_stalled"], {"warning backup_stalled": "abc"}, ["BackupStalled"],
+        [Step(r"start it again: distrikv backup DIR --follow", lambda site, advice: advice.run_in_background(DIR=site.cluster.folder / "backup"))],
+        patience_s=BACKUP_STALL_S + PATIENCE_S),
+}
+IN_CI = ["too_few_copies_are_in_sync", "two_keepers_are_lost", "all_disks_are_full"]
+
+
+class DrillTest(SmallDiskTest):
+    """A subclass gets a test for each drill that it names."""
+
+    def __init_subclass__(cls, drills: Sequence[str] = ()) -> None:
+        for name in drills:
+            setattr(cls, f"test_{name}", lambda self, name=name: self.run_drill(DRILLS[name]))
+
+    def run_drill(self, drill: Drill) -> None:
+        site = Site(self, drill.layout)
+        self.wait_for_alerts(site, [])
+        drill.failure(site)
+        site.wait_for_findings(drill.findings, drill.patience_s)
+        self.wait_for_alerts(site, drill.alerts)
+        self.wait_for_beginnings(site, drill.logs)
+        for step in drill.steps:
+            self.follow(site, step)
+        self.assert_all_is_well(site, drill.lasting_alerts)
+
+    def follow(self, site: Site, step: Step) -> None:
+        done: list[str] = []
+
+        def is_finished() -> bool:
+            if (advice := site.advice(step.advice)) and advice.command not in done:
+                done.append(advice.command)
+                step.action(site, advice)
+            return bool(done) and (not step.repeats or site.findings() == [])
+
+        deadline = time.monotonic() + 2 * PATIENCE_S
+        while not is_finished():  # poll() would hide the errors of the action
+            if time.monotonic() > deadline:
+                self.fail(f"after {done}, status should advise {step.advice!r}:\n{site.screen()}")
+            time.sleep(0.5)
+
+    def wait_for_alerts(self, site: Site, names: Sequence[str]) -> None:
+        expected = {f"Distrikv{name}" for name in names}
+        if not poll(lambda: set(site.prometheus.firing()) == expected, PATIENCE_S, interval_s=0.2):
+            self.fail(f"{site.prometheus.firing()} fire instead of {sorted(expected)}:\n{site.screen()}")
+
+    def wait_for_beginnings(self, site: Site, logs: Mapping[str, str]) -> None:
+        for line, nodes in logs.items():
+            level, code = line.split()
+            for node in nodes:
+                eventually(lambda: any(f"{level} began" in site.conditions(one).get(code, []) for one in site.nodes if node in (one, SOME_NODE)),
+                           f"node {node} logs that {code} began")
+        for node in site.nodes:
+            errors = {f"error {code}" for code, lines in site.conditions(node).items() if "error began" in lines}
+            self.assertLessEqual(errors, logs.keys(), f"the log of {node}")
+
+    def assert_all_is_well(self, site: Site, lasting_alerts: Sequence[str] = ()) -> None:
+        site.wait_until_well()
+        for node in site.nodes:
+            if not poll(lambda: all(lines[-1] == "info ended" for lines in site.conditions(node).values()), 2 * PATIENCE_S):
+                self.fail(f"{node} should log the end of each condition: {site.conditions(node)}")
+        self.wait_for_alerts(site, lasting_alerts)
+        self.assertEqual(site.prometheus.scraped(), set(site.nodes))
+        site.application.wait_for_writes()
+        site.application.stop()
+        stored = {record["key"]: record["value"] for record in map(json.loads, site.cli("export", "app/").splitlines())}
+        self.assertEqual([key for key, value in site.application.acknowledged.items() if stored.get(key) != value], [], "lost writes")
