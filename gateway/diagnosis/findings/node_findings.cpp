@@ -156,7 +156,8 @@ Symptom state_symptom(const ClusterView& view, const Answer& answer) {
   return Finding{.code = FindingCode::topology_outdated,
                  .what = name + " has topology version " + std::to_string(status.topology_version) +
                          ", but the latest is " + std::to_string(view.topology->version) + ".",
-                 .actions = {{"If it does not catch up within a few seconds, check its log."}}};
+                 .actions = {{"If it does not catch up within a few seconds, check its log."}},
+                 .cause = view.has_register_majority() ? std::nullopt : std::optional(Cause::outage())};
 }
 
 // ---- its seat
