@@ -67,6 +67,17 @@ def restart_two_keepers_empty(site: Site) -> None:
     site.start("b", "c")
 
 
+def crash_after_healing(site: Site) -> None:
+    """Healing moves the copy and the seat of a. Then all nodes crash, and only a and b return."""
+    site.cli("heal", "after", "1s")
+    site.cluster.kill("a")
+    eventually(lambda: "a" not in (topology := site.cluster.http("b", "GET", "/v1/topology").json())["keepers"]
+               and topology["shards"][0]["in_sync"], "healing has replaced a")
+    site.application.wait_for_writes()
+    site.cluster.kill("b", "c", "d")
+    site.start("a", "b")
+
+
 def damage_both_copies(site: Site) -> None:
     """Each loses another record, so nothing is lost between them."""
     values = {node: f"the record that {node} loses " * 300 for node in "ab"}
@@ -194,6 +205,10 @@ DRILLS = {
         restart_two_keepers_empty, ["keepers_lost"],
         {"error keepers_lost": "ad", "error no_keeper_majority": OPTIONAL, "error shard_unavailable": OPTIONAL}, ["KeepersLost", "NoPrimary"],
         [Step(r"start all nodes and run: distrikv rebuild-keepers")]),
+    "only_a_stale_and_a_current_node_return": Drill(
+        crash_after_healing, ["no_keeper_majority"], {"error no_keeper_majority": "b", "error shard_unavailable": OPTIONAL},
+        ["NoKeeperMajority", "NoPrimary", "NodeDown"],
+        [Step(r"distrikv recover --lost c,d .* on b", recover("cd", "north"))], layout=TWO_COPIES),
     "too_few_copies_are_in_sync": Drill(
         kill_a_required_copy, ["too_few_copies"], {"error too_few_copies": "b"}, ["TooFewCopies", "NodeDown"],
         [Step(r"permanently lost, run: distrikv node remove (d)", remove)]),
