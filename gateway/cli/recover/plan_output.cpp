@@ -62,7 +62,7 @@ std::string planned_keepers_text(const RecoveryPlan& plan) {
 std::string wrapped_lines(const std::string& text, const std::string& first, const std::string& others) {
   std::string lines;
   for (const std::string& line : wrap_words(text, kTerminalColumns - others.size()))
-    lines += (lines.empty() ? first : '\n' + others) + line;
+    lines.append(lines.empty() ? first : '\n' + others).append(line);
   return lines;
 }
 
