@@ -30,7 +30,7 @@ decoders(head ${http}/protocol/head.cpp ${http}/protocol/target.cpp)
 decoders(checksums ${http}/protocol/checksums.cpp)
 decoders(http ${http}/protocol/conditions.cpp ${http}/kv/scan.cpp
   ${json}/batch.cpp ${json}/json.cpp ${json}/json_fields.cpp ${json}/json_writer.cpp ${json}/scan_page.cpp)
-decoders(shard ${actors}/log/log_segment.cpp ${actors}/store/lmdb/store_format.cpp ${actors}/store/lmdb/dictionary.cpp ${actors}/runtime/memory_disk.cpp ${actors}/flow/budget.cpp)
+decoders(shard ${actors}/log/log_segment.cpp ${actors}/store/lmdb/format/store_format.cpp ${actors}/store/lmdb/compression/dictionary.cpp ${actors}/runtime/memory_disk.cpp ${actors}/flow/budget.cpp)
 decoders(keeper ${actors}/keeper/keeper_file.cpp)
 decoders(targets target.cpp messages.cpp http.cpp disk.cpp)
 
