@@ -111,7 +111,8 @@ Result<std::vector<PlacedActor>> assemble_copy(const ShardInfo& shard, NodeId no
   if (options.rounds && !is_volatile) limits.primary.round = {options.rounds, &options.rounds->at(place)};
   limits.copy.measures = options.measures->of(shard.name);
   // Here, because the search may read from the disk, and a request thread must not.
-  limits.copy.has_types = std::make_shared<bool>(may_hold_types(*storage->store));
+  limits.copy.typed_slots = std::make_shared<TypedSlots>();
+  limits.copy.typed_slots->load(*storage->store);
   storage->store->end_batch();
   const auto on_replay = prepare_replay_memory(limits.copy);
   const Address member{node, Role::member, shard.id};

@@ -334,10 +334,11 @@ Plan Executor::plan(Operations part, std::span<const std::uint32_t> indexes, Tim
 
 /// A write looks up nothing but the content type that it replaces.
 bool Executor::prepare(std::span<const PlannedWrite> writes, DiskWait& wait) {
-  if (!state_.copy.reserved().has_types()) return true;
   std::vector<std::string> keys;
-  keys.reserve(writes.size());
-  for (const PlannedWrite& write : writes) keys.push_back(type_key(slot_of(write.key).value, write.key));
+  for (const PlannedWrite& write : writes) {
+    if (state_.copy.reserved().typed_slots().covers(write.key))
+      keys.push_back(type_key(slot_of(write.key).value, write.key));
+  }
   return state_.copy.prefetcher().prepare({}, std::vector<HashedKey>(keys.begin(), keys.end()), wait);
 }
 

@@ -131,9 +131,11 @@ std::optional<Error> WorkingSet::refusal(bool adds_data, std::size_t value_bytes
 }
 
 Position WorkingSet::put(const RecordWrite& record) {
+  const bool drops_type = record.content_type.empty() && may_have_content_type(record.key);
   if (!record.content_type.empty()) {
-    state_.copy.reserved().expect_types();
-    const std::string_view key = keep(type_key(slot_of(record.key).value, record.key));
+    const std::uint16_t slot = slot_of(record.key).value;
+    state_.copy.reserved().typed_slots().add(slot);
+    const std::string_view key = keep(type_key(slot, record.key));
     add({EventType::put, key, copy(record.content_type), record.expires_ms});
   }
   const Position version = add({EventType::put, record.key, record.value, record.expires_ms});
@@ -144,7 +146,7 @@ Position WorkingSet::put(const RecordWrite& record) {
   } else if (may_have_markers() && state_.lease_rules.writes_detach) {
     remove_marker(record.key);
   }
-  if (record.content_type.empty() && state_.copy.reserved().has_types()) remove_content_type(record.key);
+  if (drops_type) remove_content_type(record.key);
   depend_on(version.seq);
   return version;
 }
@@ -152,7 +154,7 @@ Position WorkingSet::put(const RecordWrite& record) {
 Position WorkingSet::remove(std::string_view key, bool is_expiry) {
   const Position version = is_expiry ? expire(key) : add({EventType::remove, key, {}});
   if (may_have_markers()) remove_marker(key);
-  if (state_.copy.reserved().has_types()) remove_content_type(key);
+  if (state_.copy.reserved().typed_slots().covers(key)) remove_content_type(key);
   depend_on(version.seq);
   return version;
 }
@@ -178,7 +180,16 @@ void WorkingSet::remove_marker(std::string_view key) {
   add({EventType::remove, keep(std::move(marker)), {}});
 }
 
-/// The type of an older version is ignored, but would stay on disk for ever.
+bool WorkingSet::may_have_content_type(std::string_view key) const {
+  if (!state_.copy.reserved().typed_slots().covers(key)) return false;
+  const TypeNotes::Type* noted = state_.copy.memtables().noted_type(HashedKey(key));
+  if (noted == nullptr || *noted != nullptr) return true;
+  const auto pending = batch_.find(key);
+  return pending && pending_type(*pending) != nullptr;
+}
+
+/// The type of an older version is ignored, but would stay on disk for ever. A crash or an older release can
+/// leave one beside a value without a type. So a delete always looks.
 void WorkingSet::remove_content_type(std::string_view key) {
   const std::string_view stale = keep(type_key(slot_of(key).value, key));
   const auto found = look_up(stale, Store::Check::header);

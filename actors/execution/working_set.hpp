@@ -124,6 +124,7 @@ class WorkingSet {
   Result<std::optional<Stored>> unless_expired(std::string_view key, Result<std::optional<Stored>> found);
   Result<void> confirm_expired(std::string_view key);
   Position expire(std::string_view key) { return add(state_.expiry_of(key)); }
+  bool may_have_content_type(std::string_view key) const;
   void remove_content_type(std::string_view key);
   bool may_have_markers() const {
     return has_pending_markers_ || state_.copy.reserved().leases().markers() != 0;

@@ -141,8 +141,8 @@ std::size_t KeyLeases::delete_keys(At at, Effects& out) {
 /// Whether delete_key() can run without the disk.
 bool KeyLeases::prepare(std::span<const std::string> keys) {
   std::vector<std::string> types;
-  if (state_.copy.reserved().has_types()) {
-    for (const std::string& key : keys) types.push_back(type_key(slot_of(key).value, key));
+  for (const std::string& key : keys) {
+    if (state_.copy.reserved().typed_slots().covers(key)) types.push_back(type_key(slot_of(key).value, key));
   }
   std::vector<HashedKey> heads(keys.begin(), keys.end());
   for (const std::string& type : types) heads.emplace_back(type);

@@ -62,7 +62,8 @@ bool Evictor::load(const std::vector<Choice>& chosen) {
   std::vector<std::string> type_keys;
   for (const Choice& choice : chosen) {
     const std::string& key = choice.expiry.key;
-    if (state_.copy.reserved().has_types()) type_keys.push_back(type_key(slot_of(key).value, key));
+    if (state_.copy.reserved().typed_slots().covers(key))
+      type_keys.push_back(type_key(slot_of(key).value, key));
   }
   std::vector<HashedKey> heads(type_keys.begin(), type_keys.end());
   for (const Choice& choice : chosen) heads.emplace_back(choice.expiry.key);

@@ -1,9 +1,9 @@
 dkv_library(dkv_store
   SOURCES shard_copy.cpp checkpoints.cpp copy_records.cpp copy_room.cpp memtables.cpp record_cache.cpp write_throttle.cpp
-          empty_ranges.cpp expiry_scan.cpp prefetcher.cpp
+          empty_ranges.cpp expiry_scan.cpp prefetcher.cpp type_notes.cpp
           scan_page.cpp usage_estimate.cpp copy_health.cpp memtable.cpp memory_store.cpp uncached.cpp disk_reads.cpp
           reader_actor.cpp read_set.cpp disk_budget.cpp checkpoint_turn.cpp
-          reserved/held_outcomes.cpp reserved/lease_index.cpp reserved/reserved_summary.cpp
+          reserved/held_outcomes.cpp reserved/lease_index.cpp reserved/reserved_summary.cpp reserved/typed_slots.cpp
           checkpoint/checkpoint_actor.cpp checkpoint/compactor.cpp checkpoint/scrubber.cpp
           lmdb/lmdb_store.cpp lmdb/environment.cpp lmdb/format/map.cpp lmdb/format/pages.cpp lmdb/loading/prefetch.cpp lmdb/format/store_format.cpp
           lmdb/checks/store_check.cpp lmdb/loading/page_cache.cpp lmdb/loading/scan_window.cpp lmdb/checks/scan_guard.cpp lmdb/loading/write_loader.cpp

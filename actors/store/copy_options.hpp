@@ -15,6 +15,8 @@
 
 namespace dkv {
 
+class TypedSlots;
+
 struct CopyOptions {
   /// A checkpoint starts when the memtable has this size.
   std::size_t freeze_bytes = std::size_t{128} << 20;
@@ -42,7 +44,7 @@ struct CopyOptions {
   /// The store and the log are in memory, and count against MemoryShare::volatile_data.
   bool is_volatile = false;
   /// See ReservedSummary.
-  std::shared_ptr<bool> has_types{};
+  std::shared_ptr<TypedSlots> typed_slots{};
 
   SafetyRule exact_release{};         // R27: a release drops only the outcomes that it names
   SafetyRule checkpoints_outcomes{};  // R27: a checkpoint includes the held outcomes

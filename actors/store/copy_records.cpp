@@ -19,20 +19,22 @@ auto CopyRecords::find(std::string_view key, std::size_t most_bytes, const Hit& 
   ++reads_;
   if (const Record* record = memtables_.find(key)) {
     if (record->removed) return miss();
-    return hit({record->version, record->expires_ms, record->value.size()},
-               [&] { return copy_value(record->value); });
+    return hit(
+        {record->version, record->expires_ms, record->value.size()},
+        [&] { return copy_value(record->value); }, record);
   }
   auto stored = store_.get(key, most_bytes);
   if (!stored) return fail(noted(stored.error()));
   if (!*stored) return miss();
   StoredRecord& record = **stored;
   if (!checkpoints_.is_suspended()) memtables_.add_stored(key, record);
-  return hit({record.version, record.expires_ms, record.size}, [&] { return std::move(record.value); });
+  return hit(
+      {record.version, record.expires_ms, record.size}, [&] { return std::move(record.value); }, nullptr);
 }
 
 Result<std::optional<StoredRecord>> CopyRecords::get(std::string_view key, std::size_t most_bytes) {
   using Found = Result<std::optional<StoredRecord>>;
-  const auto hit = [&](RecordHead head, const auto& take_value) -> Found {
+  const auto hit = [&](RecordHead head, const auto& take_value, const Record*) -> Found {
     std::string value = head.size <= most_bytes ? take_value() : std::string();
     fetched_bytes_ += value.size();
     return std::optional(StoredRecord{head.version, head.size, std::move(value), head.expires_ms});
@@ -45,7 +47,8 @@ Result<std::optional<TypedRecord>> CopyRecords::get_typed(std::string_view key, 
   auto found = get(key, most_bytes);
   if (!found) return found.error();
   if (!*found) return std::optional<TypedRecord>{};
-  auto type = type_of(key, (*found)->version);
+  auto type =
+      type_of(key, (*found)->version, reserved_.typed_slots().empty() ? nullptr : memtables_.find(key));
   if (!type) return type.error();
   return std::optional(TypedRecord{std::move(**found), std::move(*type)});
 }
@@ -73,11 +76,20 @@ Result<CopyRecords::Presence> CopyRecords::look_up(std::string_view key, Store::
 }
 
 Result<std::shared_ptr<const std::string>> CopyRecords::type_of(std::string_view key, Position version) {
-  if (!reserved_.has_types()) return std::shared_ptr<const std::string>();
+  if (!reserved_.typed_slots().covers(key)) return std::shared_ptr<const std::string>();
   auto found = get(type_key(slot_of(key).value, key));
   if (!found) return found.error();
   if (!*found || !is_type_of((*found)->version, version)) return std::shared_ptr<const std::string>();
   return std::make_shared<const std::string>(std::move((*found)->value));
+}
+
+[[gnu::noinline]] Result<TypeNotes::Type> CopyRecords::type_of(std::string_view key, Position version,
+                                                               const Record* record) {
+  if (record == nullptr) return type_of(key, version);
+  if (const TypeNotes::Type* noted = memtables_.noted_type(*record)) return *noted;
+  auto type = type_of(key, version);
+  if (type) Memtable::Entry::of(*record).set_type_note(memtables_.type_notes().note_of(*type));
+  return type;
 }
 
 namespace {
@@ -103,7 +115,7 @@ void add_type(Result<std::shared_ptr<const std::string>> type, OperationResult& 
     return result;
   };
   const auto fail = [](const Error& error) { return OperationResult::failed(error.code, error.message); };
-  const auto hit = [&](RecordHead head, const auto& take_value) {
+  const auto hit = [&](RecordHead head, const auto& take_value, const Record* record) {
     OperationResult result;
     const bool is_omitted = head.size > operation.max_value_bytes;
     // The store has judged an omitted value's header only by Check::header.
@@ -127,8 +139,12 @@ void add_type(Result<std::shared_ptr<const std::string>> type, OperationResult& 
       }
       result.ttl_ms = options_.clock->ttl_ms(head.expires_ms, now);
       report_lease(operation, reserved_.leases().lease_of(operation.key, result.version), result);
-      if (operation.tells_type && reserved_.has_types())
-        add_type(type_of(operation.key, head.version), result);
+      if (!operation.tells_type || reserved_.typed_slots().empty()) return result;
+      if (const TypeNotes::Type* noted = record != nullptr ? memtables_.noted_type(*record) : nullptr) {
+        result.content_type = *noted;
+      } else {
+        add_type(type_of(operation.key, head.version, record), result);
+      }
     }
     return result;
   };

@@ -36,7 +36,7 @@ class CopyRecords {
 
   /// The newest record of a key, without a value of more than `most_bytes`. Errors: corrupt, io_error.
   Result<std::optional<StoredRecord>> get(std::string_view key, std::size_t most_bytes = SIZE_MAX);
-  /// Like get(), with the content type. Costs a second lookup if any record has one.
+  /// Like get(), with the content type. That may cost a second lookup.
   Result<std::optional<TypedRecord>> get_typed(std::string_view key, std::size_t most_bytes = SIZE_MAX);
   struct Presence {
     std::optional<Position> version;  // of the record, where there is one
@@ -93,9 +93,12 @@ class CopyRecords {
   std::uint64_t take_reads() { return std::exchange(reads_, 0); }
 
  private:
-  /// Returns hit(head, take_value), miss() or fail(error). Only a value of up to `most_bytes` may be taken.
+  /// Returns hit(head, take_value, record), miss() or fail(error). Only a value of up to `most_bytes` may be
+  /// taken. `record` is null unless it is in a memtable or the cache.
   template <class Hit, class Miss, class Fail>
   auto find(std::string_view key, std::size_t most_bytes, const Hit& hit, const Miss& miss, const Fail& fail);
+  /// Like type_of(), but uses the note of that `record`, or takes one.
+  Result<TypeNotes::Type> type_of(std::string_view key, Position version, const Record* record);
   /// Returns `error`, after noting it if it is damage.
   const Error& noted(const Error& error) const;
 

@@ -86,7 +86,8 @@ Result<bool> ExpiryScan::take_stored(const Taker& take) {
 bool ExpiryScan::pass_outcome(std::size_t& passed) {
   index_.note_stored_outcome(index_.cursor_.at_ms);
   // Content types may lie among the outcomes of the same time, and leases follow those of slot 0.
-  if (copy_.reserved().has_types() || index_.cursor_.key < kLeasePrefix) return ++passed < kMaxPassedEntries;
+  if (!copy_.reserved().typed_slots().empty() || index_.cursor_.key < kLeasePrefix)
+    return ++passed < kMaxPassedEntries;
   index_.cursor_.key = reserved_key(kBehindAllSlots);
   return false;
 }

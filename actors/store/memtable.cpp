@@ -22,6 +22,9 @@ constexpr std::size_t kRunKeys = 8192;
 constexpr std::size_t kSortedPerInserted = 16;
 // Most entries of a run have left the processor's cache by the time that it is sorted.
 constexpr std::size_t kSortLookahead = 16;
+// What Entry::capacity can hold. No record is larger.
+constexpr std::uint64_t kMaxCapacity = (std::uint64_t{1} << 25) - 1;
+static_assert(kMaxRequestBytes <= kMaxCapacity);
 // Another in every process, so that nobody can choose keys that meet in one slot.
 const std::uint64_t kSeed = std::random_device()() | std::uint64_t{std::random_device()()} << 32;
 
@@ -161,7 +164,7 @@ void Memtable::grow() {
   }
 }
 
-Memtable::Set Memtable::set(const HashedKey& key, const Record& record) {
+Memtable::Set Memtable::set(const HashedKey& key, const Record& record, TypeNote note) {
   std::size_t at = slot_of(key);
   if (slots_[at].entry == nullptr) {
     if ((size_ + 1) * 4 > slots_.size() * 3) {
@@ -175,8 +178,9 @@ Memtable::Set Memtable::set(const HashedKey& key, const Record& record) {
   char* target = const_cast<char*>(entry.record.value.data());  // our own arena's
   if (value.size() > entry.capacity) {
     target = arena_.allocate(value.size());
-    entry.capacity = value.size();
+    entry.capacity = value.size() & kMaxCapacity;
   }
+  entry.set_type_note(note);
   std::copy(value.begin(), value.end(), target);
   const Set done{entry.key, entry.record.expires_ms};
   entry.record = Record(record.version, record.removed, {target, value.size()}, record.expires_ms);
@@ -196,7 +200,8 @@ Memtable::Entry* Memtable::add(std::string_view key, std::size_t capacity) {
   char* const place = arena_.allocate(sizeof(Entry) + key.size() + capacity);
   char* const bytes = place + sizeof(Entry);
   std::copy(key.begin(), key.end(), bytes);
-  auto* entry = new (place) Entry{Record({}, false, {bytes + key.size(), 0}), {bytes, key.size()}, capacity};
+  auto* entry = new (place)
+      Entry{Record({}, false, {bytes + key.size(), 0}), {bytes, key.size()}, capacity & kMaxCapacity};
   ++size_;
   if (is_sealed_) return entry;
   if (runs_.empty() || runs_.back().size() == kRunKeys) {

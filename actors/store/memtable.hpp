@@ -14,6 +14,7 @@
 #include <mutex>
 #include <span>
 #include <string_view>
+#include <type_traits>
 #include <utility>
 #include <vector>
 
@@ -33,6 +34,13 @@ struct Record {
   std::uint64_t removed : 1;      // a delete that still has to reach the store
   std::uint64_t expires_ms : 63;  // since 1970; 0: never
   std::string_view value;
+};
+
+/// What TypeNotes remembers about a record's content type. The default says nothing.
+struct TypeNote {
+  static constexpr std::uint32_t kGenerations = std::uint32_t{1} << 31;
+  std::uint8_t number = 0;
+  std::uint32_t generation = 0;
 };
 
 /// A key and its hash, which several tables are asked by.
@@ -118,8 +126,22 @@ class Memtable {
   struct Entry {
     Record record;
     std::string_view key;
-    std::size_t capacity = 0;  // of the value's place
+    std::uint64_t capacity : 25 = 0;  // of the value's place
+    // Only the thread that wrote the memtable uses these, also after it is sealed.
+    mutable std::uint64_t type_number : 8 = 0;
+    mutable std::uint64_t type_generation : 31 = 0;
+
+    /// Requires a record that find() has returned.
+    static const Entry& of(const Record& record) { return reinterpret_cast<const Entry&>(record); }
+    TypeNote type_note() const {
+      return {static_cast<std::uint8_t>(type_number), static_cast<std::uint32_t>(type_generation)};
+    }
+    void set_type_note(TypeNote note) const {
+      type_number = note.number;
+      type_generation = note.generation % TypeNote::kGenerations;
+    }
   };
+  static_assert(std::is_standard_layout_v<Entry> && offsetof(Entry, record) == 0);
   /// What set() has done: the key as it lies here, for as long as the memtable; and when the record before
   /// it, in here, expired.
   struct Set {
@@ -127,7 +149,7 @@ class Memtable {
     std::uint64_t expired_ms = 0;
   };
   /// Copies key and value.
-  Set set(const HashedKey& key, const Record& record);
+  Set set(const HashedKey& key, const Record& record, TypeNote note = {});
   Set set(std::string_view key, const Record& record) { return set(HashedKey(key), record); }
   /// Also notes its expiry in outcomes().
   void set_outcome(std::string_view key, const Record& record) {

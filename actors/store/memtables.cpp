@@ -10,6 +10,17 @@ namespace dkv {
 namespace {
 // Outcomes of 30,000 writes in flight. Spilling them all takes about 10 ms.
 constexpr std::size_t kMaxHeldOutcomeBytes = std::size_t{4} << 20;
+// Memtable::prefetch_entry() fetches only the start of a value. The rest is fetched so many reads earlier.
+constexpr std::size_t kValueLookahead = 2;
+
+void prefetch_value(const Memtable::Entry* entry) {
+  constexpr std::size_t kLineBytes = 64;
+  constexpr std::size_t kMaxBytes = 1024;  // the processor continues by itself
+  if (entry == nullptr) return;
+  const std::string_view value = entry->record.value.substr(0, kMaxBytes);
+  for (std::size_t end = value.size(); end > kLineBytes; end -= kLineBytes)
+    __builtin_prefetch(&value[end - 1]);
+}
 }  // namespace
 
 Memtables::Memtables(Address checkpoint, const CopyOptions& options)
@@ -27,6 +38,8 @@ std::shared_ptr<SpareMemory> Memtables::new_spare() const {
 const Record* Memtables::find(std::string_view key) {
   if (next_prefetched_ < prefetched_.size() && prefetched_[next_prefetched_].key == key.data()) {
     const Memtable::Entry* entry = prefetched_[next_prefetched_++].entry;
+    if (const std::size_t ahead = next_prefetched_ + kValueLookahead; ahead < prefetched_.size())
+      prefetch_value(prefetched_[ahead].entry);
     if (entry != nullptr && entry->key == key && !cache_.may_be_dropped(key, entry->record))
       return &entry->record;
   }
@@ -38,6 +51,12 @@ const Record* Memtables::find(std::string_view key) {
 const Record* Memtables::find_unwritten(const HashedKey& key) const {
   const Record* record = active_->find(key);
   return record != nullptr || !frozen_ ? record : frozen_->find(key);
+}
+
+const TypeNotes::Type* Memtables::noted_type(const HashedKey& key) const {
+  const Record* record = find_unwritten(key);
+  if (record == nullptr) record = cache_.find(key);
+  return record != nullptr ? noted_type(*record) : nullptr;
 }
 
 std::size_t Memtables::prefetch(std::span<const HashedKey> first, std::span<const HashedKey> second,
@@ -83,17 +102,19 @@ void Memtables::add_stored(std::string_view key, const StoredRecord& record) {
 
 void Memtables::write(const Event& event, const HashedKey& key, Position position) {
   prefetched_.clear();
+  const TypeNote note = type_notes_.observe(event, position);
   switch (event.type) {
     case EventType::put: {
       const Position version = event.is_of_move() ? event.version : position;
       if (is_outcome_key(event.key)) return put_outcome(event, version);
       empty_ranges_.split(event.key);
-      expiries_.add(active_->set(key, {version, false, event.value, event.expires_ms}), event.expires_ms);
+      expiries_.add(active_->set(key, {version, false, event.value, event.expires_ms}, note),
+                    event.expires_ms);
       break;
     }
     case EventType::remove:
       if (is_reserved(event.key)) return remove_reserved(event, position);
-      active_->set(key, {position, true, {}});
+      active_->set(key, {position, true, {}}, note);
       break;
     case EventType::epoch_start:
       break;
@@ -173,6 +194,7 @@ void Memtables::clear(Effects& out) {
   renew_active(out);
   held_.clear();
   empty_ranges_.clear();
+  type_notes_.forget();
   expiries_ = ExpiryIndex(*options_.clock);
 }
 

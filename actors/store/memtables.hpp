@@ -14,6 +14,7 @@
 #include "actors/store/expiry_index.hpp"
 #include "actors/store/record_cache.hpp"
 #include "actors/store/reserved/held_outcomes.hpp"
+#include "actors/store/type_notes.hpp"
 #include "messages/frame.hpp"
 
 namespace dkv {
@@ -30,6 +31,7 @@ class Memtables {
   const RecordCache& cache() const { return cache_; }
   ExpiryIndex& expiries() { return expiries_; }
   EmptyRanges& empty_ranges() { return empty_ranges_; }
+  TypeNotes& type_notes() { return type_notes_; }
   MemtableLimits& limits() { return limits_; }
   const MemtableLimits& limits() const { return limits_; }
   std::size_t active_bytes() const { return active_->bytes() + expiries_.active_bytes(); }
@@ -42,6 +44,12 @@ class Memtables {
   const Record* find(std::string_view key);
   /// The same without the cache.
   const Record* find_unwritten(const HashedKey& key) const;
+  /// The noted content type of a record that find() has returned. Null if it must be looked up.
+  const TypeNotes::Type* noted_type(const Record& record) const {
+    return type_notes_.find(Memtable::Entry::of(record).type_note());
+  }
+  /// The same for the key's newest record or delete, if a table has it.
+  const TypeNotes::Type* noted_type(const HashedKey& key) const;
   /// Has the processor fetch the records of these keys, and sets `stored` to the keys that no table has.
   /// Returns how many of those are from `first`. If find() then gets the keys in this order, before any
   /// change, it does not search again.
@@ -89,6 +97,7 @@ class Memtables {
   RecordCache cache_{checkpoint_, limits_};
   ExpiryIndex expiries_{*options_.clock};
   EmptyRanges empty_ranges_;
+  TypeNotes type_notes_;
   std::vector<Prefetched> prefetched_;  // every change clears it
   std::size_t next_prefetched_ = 0;
   bool is_cache_bypassed_ = false;

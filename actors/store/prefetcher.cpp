@@ -26,17 +26,20 @@ bool is_small_request(const rpc::Request& request) {
     }
   }
   read_set_.clear();
-  read_set_.add(request, reserved_.has_types(), reserved_.highest_numbers());
-  if (!prepare(read_set_.records, read_set_.heads, wait, read_set_.check)) return false;
-  memtables_.active().prefetch_writes(read_set_.blind_puts);
-  return true;
+  read_set_.add(request, reserved_);
+  return prepare_store(fetch_from_memtables(), read_set_.check, wait);
 }
 
 bool Prefetcher::prepare(Keys records, Keys heads, DiskWait& wait, Store::Check check) {
   if (records.empty() && heads.empty()) return true;
+  return prepare_store(memtables_.prefetch(records, heads, stored_), check, wait);
+}
+
+bool Prefetcher::prepare_store(std::size_t whole_records, Store::Check check, DiskWait& wait) {
+  if (stored_.empty()) return true;
   Uncached missing;
-  return !fetch(records, heads, check, disk_.may_wait(&wait) ? &missing : nullptr) ||
-         !await(std::move(missing), wait);
+  fetch_from_store(whole_records, check, disk_.may_wait(&wait) ? &missing : nullptr);
+  return !await(std::move(missing), wait);
 }
 
 void Prefetcher::prefetch(std::span<const rpc::Request* const> requests) {
@@ -46,26 +49,30 @@ void Prefetcher::prefetch(std::span<const rpc::Request* const> requests) {
   read_set_.clear();
   for (const rpc::Request* request : requests) {
     if (!is_small_request(*request)) continue;
-    read_set_.add(*request, reserved_.has_types(), reserved_.highest_numbers());
+    read_set_.add(*request, reserved_);
     ready_.push_back(request->operations.front().key.data());
   }
   std::ranges::reverse(ready_);
   Uncached missing;
-  fetch(read_set_.records, read_set_.heads, read_set_.check, &missing);
-  memtables_.active().prefetch_writes(read_set_.blind_puts);
+  fetch_from_store(fetch_from_memtables(), read_set_.check, &missing);
   if (!missing.empty() || missing.has_unchecked_values) ready_.clear();
 }
 
-/// Returns whether any key must be looked up in the store.
-bool Prefetcher::fetch(Keys records, Keys heads, Store::Check check, Uncached* missing) {
-  const std::size_t whole_records = memtables_.prefetch(records, heads, stored_);
-  if (stored_.empty()) return false;
+/// Like Memtables::prefetch(), for the read set. Only its records tell which content types must be looked up.
+std::size_t Prefetcher::fetch_from_memtables() {
+  memtables_.active().prefetch_writes(read_set_.blind_puts);
+  const std::size_t whole_records = memtables_.prefetch(read_set_.records, read_set_.heads, stored_);
+  if (!read_set_.add_types(memtables_)) return whole_records;
+  return memtables_.prefetch(read_set_.records, read_set_.heads, stored_);
+}
+
+void Prefetcher::fetch_from_store(std::size_t whole_records, Store::Check check, Uncached* missing) {
+  if (stored_.empty()) return;
   if (missing != nullptr) {
     store_.prefetch(stored_, whole_records, missing, check);
   } else if (stored_.size() >= kFewestPrefetched && is_store_large_) {
     store_.prefetch(stored_);
   }
-  return true;
 }
 
 [[gnu::noinline]] bool Prefetcher::await(Uncached&& missing, DiskWait& wait) {

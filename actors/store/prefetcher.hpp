@@ -50,7 +50,9 @@ class Prefetcher {
   DiskReads& disk() { return disk_; }
 
  private:
-  bool fetch(Keys records, Keys heads, Store::Check check, Uncached* missing);
+  std::size_t fetch_from_memtables();
+  void fetch_from_store(std::size_t whole_records, Store::Check check, Uncached* missing);
+  bool prepare_store(std::size_t whole_records, Store::Check check, DiskWait& wait);
 
   Store& store_;
   Memtables& memtables_;

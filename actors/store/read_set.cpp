@@ -18,35 +18,50 @@ void ReadSet::clear() {
   records.clear();
   heads.clear();
   blind_puts.clear();
+  type_uses_.clear();
+  adds_typed_slot_ = false;
   check = Store::Check::header;
   // Clearing an empty deque is not free.
   if (!outcome_keys_.empty()) outcome_keys_.clear();
   if (!type_keys_.empty()) type_keys_.clear();
 }
 
-[[gnu::flatten]] void ReadSet::add(const rpc::Request& request, bool has_types,
-                                   const HighestNumbers& numbers) {
+[[gnu::flatten]] void ReadSet::add(const rpc::Request& request, const ReservedSummary& reserved) {
   for (const Operation& operation : request.operations) {
     if (operation.is_prefix) continue;  // its scan waits for the disk itself
     // The outcome of an atomic batch may be in the slot of any of its writes.
     const OnceId id{request.client_id, !writes(operation) ? 0
                                        : request.atomic   ? request.number
                                                           : operation.number};
-    if (id && numbers.may_have(id))
+    if (id && reserved.highest_numbers().may_have(id))
       records.emplace_back(outcome_keys_.emplace_back(slot_of(operation.key).value, id).view());
     if (is_on_lease(operation.code)) continue;  // leases are in memory
+    const HashedKey key(operation.key);
     if (is_blind_put(operation) && !request.atomic && !id) {
-      blind_puts.emplace_back(operation.key);
+      blind_puts.push_back(key);
     } else if (needs_value(operation)) {
-      records.emplace_back(operation.key);
+      records.push_back(key);
     } else {
-      heads.emplace_back(operation.key);
+      heads.push_back(key);
       if (!ignores_old_record(operation)) check = Store::Check::record;
     }
-    has_types = has_types || !operation.content_type.empty();
-    if (has_types && (writes(operation) || operation.tells_type))
-      records.emplace_back(type_keys_.emplace_back(type_key(slot_of(operation.key).value, operation.key)));
+    if (!operation.content_type.empty()) {
+      adds_typed_slot_ = true;  // it replaces the old type without reading it
+    } else if ((writes(operation) || operation.tells_type) &&
+               (adds_typed_slot_ || reserved.typed_slots().covers(operation.key))) {
+      type_uses_.push_back({key, operation.code});
+    }
   }
+}
+
+bool ReadSet::add_types(const Memtables& memtables) {
+  const std::size_t before = records.size();
+  for (const auto& [key, code] : type_uses_) {
+    const TypeNotes::Type* noted = code == OpCode::remove ? nullptr : memtables.noted_type(key);
+    if (noted == nullptr || (*noted != nullptr && code != OpCode::get))
+      records.emplace_back(type_keys_.emplace_back(type_key(slot_of(key.key).value, key.key)));
+  }
+  return records.size() != before;
 }
 
 }  // namespace dkv

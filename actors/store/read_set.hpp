@@ -6,8 +6,8 @@
 #include <string>
 #include <vector>
 
-#include "actors/store/memtable.hpp"
-#include "actors/store/reserved/highest_numbers.hpp"
+#include "actors/store/memtables.hpp"
+#include "actors/store/reserved/reserved_summary.hpp"
 #include "actors/store/store.hpp"
 #include "messages/reserved/outcomes.hpp"
 #include "messages/rpc.hpp"
@@ -18,7 +18,10 @@ class ReadSet {
  public:
   void clear();
   /// The added keys are valid as long as the request.
-  void add(const rpc::Request& request, bool has_types, const HighestNumbers& numbers);
+  void add(const rpc::Request& request, const ReservedSummary& reserved);
+  /// Adds the content types that are needed and that `memtables` has not noted. Returns whether there are
+  /// any.
+  bool add_types(const Memtables& memtables);
 
   std::vector<HashedKey> records;             // read whole
   std::vector<HashedKey> heads;               // the value is not read
@@ -26,6 +29,13 @@ class ReadSet {
   Store::Check check = Store::Check::header;  // the strictest that any of `heads` needs
 
  private:
+  struct TypeUse {
+    HashedKey key;
+    OpCode code;
+  };
+
+  std::vector<TypeUse> type_uses_;
+  bool adds_typed_slot_ = false;  // an earlier operation may
   std::deque<OutcomeKey> outcome_keys_;
   std::deque<std::string> type_keys_;
 };

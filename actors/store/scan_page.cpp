@@ -133,7 +133,8 @@ class Page {
 bool prepare_types(ShardCopy& copy, const rpc::ScanReply& page, DiskWait& wait) {
   std::vector<std::string> keys;
   for (const rpc::ScanItem& item : page.items) {
-    if (!item.is_group()) keys.push_back(type_key(slot_of(item.key).value, item.key));
+    if (!item.is_group() && copy.reserved().typed_slots().covers(item.key))
+      keys.push_back(type_key(slot_of(item.key).value, item.key));
   }
   return copy.prefetcher().prepare(std::vector<HashedKey>(keys.begin(), keys.end()), {}, wait);
 }
@@ -159,7 +160,7 @@ Result<rpc::ScanReply> scan_page(ShardCopy& copy, const rpc::Scan& scan, TimePoi
     if (wait != nullptr && wait->is_pending()) return rpc::ScanReply{};
   } while (page.goes_on(from));
   rpc::ScanReply reply = page.finish();
-  if (!scan.with_types || !copy.reserved().has_types()) return reply;
+  if (!scan.with_types || copy.reserved().typed_slots().empty()) return reply;
   if (wait != nullptr && !prepare_types(copy, reply, *wait)) return rpc::ScanReply{};
   for (rpc::ScanItem& item : reply.items) {
     if (item.is_group()) continue;

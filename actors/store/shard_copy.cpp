@@ -31,7 +31,7 @@ ShardCopy::ShardCopy(Address self, std::shared_ptr<Store> store, CopyOptions opt
       options_(std::make_unique<CopyOptions>(std::move(options))),
       memtables_(std::make_unique<Memtables>(checkpoint_actor_, *options_)),
       checkpoints_(std::make_unique<Checkpoints>(checkpoint_actor_, *store_, *memtables_, *options_)),
-      reserved_(std::make_unique<ReservedSummary>(*store_, options_->has_types)),
+      reserved_(std::make_unique<ReservedSummary>(*store_, options_->typed_slots)),
       prefetcher_(std::make_unique<Prefetcher>(*store_, *memtables_, *reserved_,
                                                DiskReads(self.node, options_->has_readers), measures())),
       records_(std::make_unique<CopyRecords>(*store_, *memtables_, *checkpoints_, *reserved_, *prefetcher_,
@@ -53,6 +53,7 @@ void ShardCopy::measure_store() {
 
 void ShardCopy::reload() {
   memtables_->empty_ranges().clear();  // a snapshot's records bypass the memtables
+  memtables_->type_notes().forget();
   load_summary();
   load_transactions();
   load_leases();

@@ -7,23 +7,12 @@
 
 namespace dkv {
 
-/// Content types sort first in their slot, so each slot that has reserved records costs one seek.
-bool may_hold_types(Store& store) {
-  bool found = false;
-  for (std::optional<std::uint16_t> slot = std::uint16_t{0}; slot && !found;) {
-    const std::string from = first_type_key(*std::exchange(slot, std::nullopt));
-    const auto look = [&](std::string_view key) {
-      found = is_type_key(key);
-      if (is_reserved(key)) slot = static_cast<std::uint16_t>(slot_in(key) + 1);
-      return Store::Step::stop;
-    };
-    if (!store.scan(from, look, [](const RecordView&) { return false; })) return true;
+ReservedSummary::ReservedSummary(Store& store, std::shared_ptr<TypedSlots> typed_slots)
+    : typed_slots_(std::move(typed_slots)) {
+  if (!typed_slots_) {
+    typed_slots_ = std::make_shared<TypedSlots>();
+    typed_slots_->load(store);
   }
-  return found;
-}
-
-ReservedSummary::ReservedSummary(Store& store, std::shared_ptr<bool> has_types)
-    : has_types_(has_types ? std::move(has_types) : std::make_shared<bool>(may_hold_types(store))) {
   load_note(store);
   load_epochs(store);
   look_for_outcomes(store);
@@ -33,7 +22,7 @@ void ReservedSummary::load(Store& store) {
   load_note(store);
   load_epochs(store);
   look_for_outcomes(store);
-  *has_types_ = *has_types_ || may_hold_types(store);
+  typed_slots_->load(store);
 }
 
 /// Any reserved record of a slot counts, so that one seek is enough.
@@ -90,7 +79,7 @@ void ReservedSummary::observe_reserved(const Event& event, Position position) {
       epochs_ = EpochList::decode(event.value);
       break;
     case RecordKind::content_type:
-      *has_types_ = true;
+      typed_slots_->add(slot_in(event.key));
       break;
     case RecordKind::outcome:
       highest_numbers_.add(once_id_in(event.key));

@@ -11,15 +11,13 @@
 
 #include "actors/store/reserved/highest_numbers.hpp"
 #include "actors/store/reserved/lease_index.hpp"
+#include "actors/store/reserved/typed_slots.hpp"
 #include "actors/store/store.hpp"
 #include "messages/frame.hpp"
 #include "messages/reserved/epoch_list.hpp"
 #include "messages/reserved/values.hpp"
 
 namespace dkv {
-
-/// True also if the store cannot be scanned. It may read thousands of pages.
-bool may_hold_types(Store& store);
 
 /// Intents, receipts and decisions by key, including those of slots that are migrating in or have left.
 struct TransactionRecord {
@@ -28,11 +26,12 @@ struct TransactionRecord {
 };
 using TransactionRecords = std::map<std::string, TransactionRecord, std::less<>>;
 
-/// moved_by() and has_types() only grow until the process restarts.
+/// moved_by() and typed_slots() only grow until the process restarts.
 class ReservedSummary {
  public:
-  /// `has_types` starts as may_hold_types(), and outlives the summary. If it is null, the store is searched.
-  ReservedSummary(Store& store, std::shared_ptr<bool> has_types);
+  /// `typed_slots` has been loaded from the store, and outlives the summary. If it is null, the store is
+  /// searched.
+  ReservedSummary(Store& store, std::shared_ptr<TypedSlots> typed_slots);
 
   /// Adds what the store holds.
   void load(Store& store);
@@ -58,10 +57,9 @@ class ReservedSummary {
     epochs_ = {};
     last_move_.reset();
   }
-  /// False only if no record has a content type.
-  bool has_types() const { return *has_types_; }
-  /// A content type is about to be written.
-  void expect_types() { *has_types_ = true; }
+  /// A primary also adds the slot of a content type that it is about to write.
+  TypedSlots& typed_slots() { return *typed_slots_; }
+  const TypedSlots& typed_slots() const { return *typed_slots_; }
   /// Every copy keeps them, so that a new primary reads nothing to find its locks.
   /// An error: they could not be read from the store.
   const Result<TransactionRecords>& transactions() const { return transactions_; }
@@ -82,7 +80,7 @@ class ReservedSummary {
   std::optional<Epoch> last_move_;
   std::optional<Error> note_error_;
   EpochList epochs_;
-  std::shared_ptr<bool> has_types_;
+  std::shared_ptr<TypedSlots> typed_slots_;
   HighestNumbers highest_numbers_;
   Result<TransactionRecords> transactions_{TransactionRecords{}};
   LeaseIndex leases_;

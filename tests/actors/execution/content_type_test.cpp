@@ -221,7 +221,8 @@ TEST_F(ContentTypes, AWriteOfAnOlderPrimaryMakesThemVoid) {
 }
 
 TEST_F(ContentTypes, OneThatCannotBeReadIsAnError) {
-  told({{OpCode::put, "k", "v"}, typed("other", "v", kHtml)});
+  told({{OpCode::put, "k", "v"}, typed("{k}other", "v", kHtml)});
+  shard_.copy().memtables().type_notes().forget();
   store_->types_are_damaged = true;
   EXPECT_EQ(told({read("k")}).front().code, Errc::corrupt);
   EXPECT_EQ(told({touch("k", 1'000)}).front().code, Errc::corrupt) << "it would drop the type";
@@ -238,7 +239,61 @@ TEST_F(ContentTypes, WhereNoValueHasOneNobodyLooksForThem) {
   told({read("k"), {OpCode::get, "k", {}}});
   told({{OpCode::remove, "k", {}}});
   EXPECT_EQ(store_->look_ups, before);
-  EXPECT_FALSE(shard_.copy().reserved().has_types());
+  EXPECT_TRUE(shard_.copy().reserved().typed_slots().empty());
+}
+
+TEST_F(ContentTypes, KeysWithoutOneCostNoLookupOfIt) {
+  told({typed("{k}typed", "v", kHtml), {OpCode::put, "k", "1"}});
+  const std::size_t before = store_->look_ups;
+  told({{OpCode::put, "k", "2"}, {OpCode::put, "in another slot", "1"}});
+  EXPECT_EQ(type_of("k"), "none");
+  EXPECT_EQ(type_of("in another slot"), "none");
+  EXPECT_EQ(store_->look_ups, before);
+
+  shard_.copy().memtables().type_notes().forget();
+  EXPECT_EQ(type_of("k"), "none");
+  EXPECT_EQ(type_of("k"), "none");
+  EXPECT_EQ(store_->look_ups, before + 1);
+}
+
+TEST_F(ContentTypes, MoreKindsThanNotesCanHoldStayApart) {
+  std::vector<std::string> types;
+  for (int i = 0; i < 300; ++i) types.push_back("text/kind" + std::to_string(i));
+  for (const std::string& type : types) told({typed(type, "v", type)});
+  for (int pass = 0; pass < 2; ++pass) {
+    for (const std::string& type : types) EXPECT_EQ(type_of(type), type);
+  }
+}
+
+TEST(ContentTypesOfACopy, AreFoundIfTheyMigrateAfterTheirValues) {
+  ShardCopy copy(kPrimary, std::make_shared<MemoryStore>(), {});
+  const auto type_of_key = [&] {
+    const auto type = (*copy.records().get_typed("k"))->content_type;
+    return type ? *type : "none";
+  };
+  copy.apply({EventType::put, "k", "v", 0, {Epoch{1}, Seq{8}}}, {Epoch{2}, Seq{1}});
+  copy.apply({EventType::put, type_key(slot_of("k").value, "{k}x"), kHtml, 0, {Epoch{1}, Seq{1}}},
+             {Epoch{2}, Seq{2}});
+  EXPECT_EQ(type_of_key(), "none");
+  copy.apply({EventType::put, type_key(slot_of("k").value, "k"), kHtml, 0, {Epoch{1}, Seq{7}}},
+             {Epoch{2}, Seq{3}});
+  EXPECT_EQ(type_of_key(), kHtml);
+}
+
+TEST(ContentTypesOfACopy, AreExpectedOnlyInTheirSlotsUnlessThoseAreMany) {
+  for (const std::uint16_t slots : {std::uint16_t{3}, std::uint16_t{2000}}) {
+    MemoryStore store;
+    Memtable types;
+    for (std::uint16_t slot = 0; slot < slots; ++slot)
+      types.set(type_key(slot, "any"), {{Epoch{1}, Seq{1}}, false, kHtml});
+    types.set(type_key(slot_of("k").value, "k"), {{Epoch{1}, Seq{1}}, false, kHtml});
+    ASSERT_TRUE(store.write(types, {Epoch{1}, Seq{1}}).has_value());
+    TypedSlots found;
+    found.load(store);
+    EXPECT_TRUE(found.covers("k"));
+    ASSERT_GT(slot_of("other").value, 3);
+    EXPECT_EQ(found.covers("other"), slots > 3);
+  }
 }
 
 TEST(ContentTypesOfACopy, AreKnownFromItsStoreOn) {
@@ -248,14 +303,14 @@ TEST(ContentTypesOfACopy, AreKnownFromItsStoreOn) {
   outcomes.set(outcome_key(0, {1, 1}), {{Epoch{1}, Seq{1}}, false, "an outcome"});
   outcomes.set(outcome_key(16'383, {UINT64_MAX, 1}), {{Epoch{1}, Seq{1}}, false, "an outcome"});
   ASSERT_TRUE(store->write(outcomes, {Epoch{1}, Seq{1}}).has_value());
-  EXPECT_FALSE(ShardCopy(kPrimary, store, {}).reserved().has_types());
+  EXPECT_TRUE(ShardCopy(kPrimary, store, {}).reserved().typed_slots().empty());
 
   Memtable typed;
   typed.set(type_key(slot_of("k").value, "k"), {{Epoch{1}, Seq{2}}, false, kHtml});
   typed.set("k", {{Epoch{1}, Seq{3}}, false, "v"});
   ASSERT_TRUE(store->write(typed, {Epoch{1}, Seq{3}}).has_value());
   ShardCopy copy(kPrimary, store, {});
-  EXPECT_TRUE(copy.reserved().has_types());
+  EXPECT_TRUE(copy.reserved().typed_slots().covers("k"));
   const auto type = *copy.records().type_of("k", {Epoch{1}, Seq{3}});
   ASSERT_NE(type, nullptr);
   EXPECT_EQ(*type, kHtml);
