@@ -15,7 +15,7 @@ namespace dkv::http {
 
 namespace {
 
-Error bad(std::string message) { return {Errc::bad_request, std::move(message)}; }
+[[gnu::cold, gnu::noinline]] Error bad(std::string_view message) { return {Errc::bad_request, std::string(message)}; }
 
 /// Each thread keeps a parser for bodies up to this size. It holds at most 14 times as much memory.
 constexpr std::size_t kMaxKeptParserBytes = std::size_t{32} << 10;
@@ -27,7 +27,8 @@ class Reader {
   /// No key or value is longer than its JSON, so their copies never move.
   explicit Reader(std::size_t body_bytes) { kept_->reserve(body_bytes); }
 
-  Result<void> read(simdjson::dom::element json, Operation& operation) {
+  // flatten: each step returns a Result, which costs more than the step.
+  [[gnu::flatten]] Result<void> read(simdjson::dom::element json, Operation& operation) {
     simdjson::dom::object object;
     if (json.get(object) != simdjson::SUCCESS) return bad("expected a JSON object");
     if (auto loaded = fields_.load(object); !loaded) return loaded;
@@ -36,7 +37,7 @@ class Reader {
     const auto code = code_of(name->value_or(""));
     if (!code) return code.error();
     operation.code = *code;
-    const OperationKind kind = kind_of(*code);
+    const OperationKind& kind = kind_of(*code);
     if (auto taken = take_key(operation); !taken) return taken;
     operation.tells_type = *code == OpCode::get && !operation.is_prefix;  // items always have their types
     if (kind.takes_value) {
@@ -61,6 +62,10 @@ class Reader {
     for (const OpCode code : all_operations()) {
       if (kind_of(code).name == name) return code;
     }
+    return unknown_operation();
+  }
+
+  [[gnu::noinline]] static Error unknown_operation() {
     std::string names;
     for (const OpCode code : all_operations())
       names += (names.empty() ? "" : ", ") + std::string(kind_of(code).name);
@@ -93,7 +98,7 @@ class Reader {
     return {};
   }
 
-  Result<void> take_amount(Operation& operation) {
+  [[gnu::noinline]] Result<void> take_amount(Operation& operation) {
     operation.amount = 1;
     for (const auto& [field, target] : {std::pair{BatchField::by, &operation.amount},
                                         {BatchField::min, &operation.bounds.min},
@@ -105,7 +110,7 @@ class Reader {
     return {};
   }
 
-  Result<void> take_lifetime(Operation& operation) {
+  [[gnu::noinline]] Result<void> take_lifetime(Operation& operation) {
     const auto text = fields_.take_string(BatchField::ttl);
     if (!text) return text.error();
     const auto id = fields_.take_string(BatchField::lease);
@@ -125,7 +130,7 @@ class Reader {
     return {};
   }
 
-  Result<void> take_condition(Operation& operation) {
+  [[gnu::noinline]] Result<void> take_condition(Operation& operation) {
     const auto if_match = fields_.take_string(BatchField::if_match);
     if (!if_match) return if_match.error();
     const auto if_none_match = fields_.take_string(BatchField::if_none_match);
@@ -215,7 +220,7 @@ Result<rpc::Request> read_batch_with(simdjson::dom::parser& parser, std::string_
 
 void write_status(JsonWriter& json, int status) { json.number("status", static_cast<std::uint64_t>(status)); }
 
-void write_failure(JsonWriter& json, const Operation& operation, const OperationResult& result) {
+[[gnu::noinline]] void write_failure(JsonWriter& json, const Operation& operation, const OperationResult& result) {
   write_status(json, http_status(result.code));
   if (result.code == Errc::condition_failed && !operation.is_prefix && result.version != Position{})
     json.etag(result.version);
@@ -225,17 +230,22 @@ void write_failure(JsonWriter& json, const Operation& operation, const Operation
   json.close_object();
 }
 
-void write_result(JsonWriter& json, const Operation& operation, const OperationResult& result,
-                  ValueWriter& values) {
+[[gnu::noinline]] void write_prefix(JsonWriter& json, const Operation& operation,
+                                    const OperationResult& result, ValueWriter& values) {
+  const auto items = rpc::decode_items(result.value);
+  if (!items)
+    return write_failure(json, operation, OperationResult::failed(Errc::internal, items.error().message));
+  write_status(json, 200);
+  json.etag(result.version);
+  write_items(json, *items, false, values);
+}
+
+// flatten: the names of the fields become constants.
+[[gnu::flatten]] void write_result(JsonWriter& json, const Operation& operation,
+                                   const OperationResult& result, ValueWriter& values) {
   if (result.code != Errc::ok) return write_failure(json, operation, result);
-  if (operation.is_prefix && operation.code == OpCode::get) {
-    const auto items = rpc::decode_items(result.value);
-    if (!items)
-      return write_failure(json, operation, OperationResult::failed(Errc::internal, items.error().message));
-    write_status(json, 200);
-    json.etag(result.version);
-    return write_items(json, *items, false, values);
-  }
+  if (operation.is_prefix && operation.code == OpCode::get)
+    return write_prefix(json, operation, result, values);
   write_status(json, operation.code == OpCode::put && result.created ? 201 : 200);
   // The ETag of an empty prefix is zero.
   if (operation.is_prefix || result.version != Position{}) json.etag(result.version);

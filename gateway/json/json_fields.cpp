@@ -1,6 +1,5 @@
 #include "gateway/json/json_fields.hpp"
 
-#include <algorithm>
 #include <new>
 #include <string>
 
@@ -25,9 +24,22 @@ constexpr std::size_t kMaxBatchStructureBytes = 128 * kMaxOperations;
 /// An error quotes this much of an unknown field's name.
 constexpr std::size_t kQuotedFieldBytes = 40;
 
-Error field_error(BatchField field, std::string_view problem) {
+[[gnu::cold, gnu::noinline]] Error field_error(BatchField field, std::string_view problem) {
   const std::string name(kBatchFieldNames[static_cast<std::size_t>(field)]);
   return {Errc::bad_request, "'" + name + "' " + std::string(problem)};
+}
+
+[[gnu::cold, gnu::noinline]] Error repeated_field(std::string_view name) {
+  return {Errc::bad_request, "the field '" + std::string(name) + "' is given twice"};
+}
+
+/// kBatchFieldCount if there is no such field. Unrolled, each comparison is with a constant.
+std::size_t field_index(std::string_view name) {
+#pragma GCC unroll 32
+  for (std::size_t index = 0; index < kBatchFieldCount; ++index) {
+    if (name == kBatchFieldNames[index]) return index;
+  }
+  return kBatchFieldCount;
 }
 
 /// Whether too much of the text is neither white space nor inside a string. As in simdjson, a backslash
@@ -105,14 +117,12 @@ Result<void> JsonFields::load(simdjson::dom::object object) {
   present_.reset();
   unknown_.reset();
   for (const auto [name, value] : object) {
-    const auto index =
-        static_cast<std::size_t>(std::ranges::find(kBatchFieldNames, name) - kBatchFieldNames.begin());
+    const std::size_t index = field_index(name);
     if (index == kBatchFieldCount) {
       if (!unknown_) unknown_ = name;
       continue;
     }
-    if (present_[index])
-      return Error{Errc::bad_request, "the field '" + std::string(name) + "' is given twice"};
+    if (present_[index]) return repeated_field(name);
     present_[index] = true;
     values_[index] = value;
   }
@@ -146,7 +156,11 @@ Result<std::int64_t> JsonFields::take_integer(BatchField field, std::int64_t abs
 
 Result<std::optional<std::string_view>> JsonFields::take_bytes(BatchField field) {
   const auto encoded = static_cast<BatchField>(static_cast<std::size_t>(field) + 1);
-  if (!has(encoded)) return take_string(field);
+  return has(encoded) ? take_base64(field, encoded) : take_string(field);
+}
+
+[[gnu::noinline]] Result<std::optional<std::string_view>> JsonFields::take_base64(BatchField field,
+                                                                                  BatchField encoded) {
   if (has(field)) return field_error(field, "is given twice: as text and as base64");
   const auto text = take_string(encoded);
   if (!text) return text.error();
@@ -158,10 +172,14 @@ Result<std::optional<std::string_view>> JsonFields::take_bytes(BatchField field)
 
 Result<void> JsonFields::expect_empty() const {
   if (!unknown_ && present_.none()) return {};
+  return unexpected_field();
+}
+
+[[gnu::noinline]] Error JsonFields::unexpected_field() const {
   std::size_t first = 0;
   while (!unknown_ && !present_[first]) ++first;
   const std::string name(unknown_.value_or(kBatchFieldNames[first]).substr(0, kQuotedFieldBytes));
-  return Error{Errc::bad_request, "unexpected field '" + escape_controls(name) + "'"};
+  return {Errc::bad_request, "unexpected field '" + escape_controls(name) + "'"};
 }
 
 }  // namespace dkv::http

@@ -60,6 +60,9 @@ class JsonFields {
   Result<void> expect_empty() const;
 
  private:
+  Result<std::optional<std::string_view>> take_base64(BatchField field, BatchField encoded);
+  Error unexpected_field() const;
+
   std::array<simdjson::dom::element, kBatchFieldCount> values_;
   std::bitset<kBatchFieldCount> present_;
   std::optional<std::string_view> unknown_;  // the first name that is no BatchField

@@ -1,5 +1,6 @@
 #include "gateway/json/json_writer.hpp"
 
+#include <algorithm>
 #include <array>
 #include <bit>
 #include <charconv>
@@ -17,19 +18,16 @@ namespace dkv::http {
 
 namespace {
 
-constexpr std::size_t kBlockBytes = 16;  // at -O2, GCC vectorizes only loops of a fixed length
+constexpr std::size_t kBlockBytes = 16;
+using Block [[gnu::vector_size(kBlockBytes)]] = std::int8_t;
 
-/// 1 or 0. It has no branches, so that a loop over it can use vector instructions.
-constexpr std::uint8_t is_special_byte(char c) {
-  const auto byte = static_cast<std::uint8_t>(c);
-  return static_cast<std::uint8_t>(static_cast<int>(byte < 0x20) | static_cast<int>(byte > 0x7F) |
-                                   static_cast<int>(c == '"') | static_cast<int>(c == '\\'));
-}
-
-bool is_plain_block(const char* block) {
-  std::uint8_t special = 0;
-  for (std::size_t i = 0; i < kBlockBytes; ++i) special |= is_special_byte(block[i]);
-  return special == 0;
+/// Whether the bytes are ASCII and need no escapes.
+bool is_plain_block(const char* bytes) {
+  Block block;
+  std::memcpy(&block, bytes, sizeof block);
+  const Block special = (block < ' ') | (block == '"') | (block == '\\');  // signed, so also above 0x7F
+  const auto halves = std::bit_cast<std::array<std::uint64_t, 2>>(special);
+  return (halves[0] | halves[1]) == 0;
 }
 
 /// A byte as it stands in a JSON string. It is copied as one word, whatever its size.
@@ -87,21 +85,29 @@ constexpr auto kEscapeShuffles = [] {
   return table;
 }();
 
+/// The first eight bytes of `input` are text, and the next is a backslash.
+[[gnu::target("ssse3")]] char* shuffle_into(char* out, __m128i input, std::uint8_t mask) {
+  const EscapeShuffle& shuffle = kEscapeShuffles[mask];
+  const __m128i escaped = _mm_shuffle_epi8(input, std::bit_cast<__m128i>(shuffle.from));
+  std::memcpy(out, &escaped, sizeof(escaped));
+  return out + shuffle.size;
+}
+
 /// As escape_each_byte(). A value that is JSON itself has a quote in almost every block.
-[[gnu::target("ssse3")]] char* escape_by_shuffles(std::string_view text, char* out, unsigned& bits) {
+[[gnu::target("ssse3"), gnu::flatten]] char* escape_by_shuffles(std::string_view text, char* out,
+                                                                unsigned& bits) {
   const __m128i backslashes = _mm_set1_epi8('\\');
-  for (; text.size() >= kShuffledBytes; text.remove_prefix(kShuffledBytes)) {
-    const __m128i bytes = _mm_unpacklo_epi64(_mm_loadu_si64(text.data()), backslashes);
+  for (; text.size() >= kBlockBytes; text.remove_prefix(kBlockBytes)) {
+    __m128i bytes;
+    std::memcpy(&bytes, text.data(), sizeof bytes);
     if (_mm_movemask_epi8(_mm_cmplt_epi8(bytes, _mm_set1_epi8(' '))) != 0) {  // signed, so also above 0x7F
-      out = escape_each_byte(text.substr(0, kShuffledBytes), out, bits);
+      out = escape_each_byte(text.substr(0, kBlockBytes), out, bits);
       continue;
     }
-    const __m128i marked =
-        _mm_or_si128(_mm_cmpeq_epi8(bytes, _mm_set1_epi8('"')), _mm_cmpeq_epi8(bytes, backslashes));
-    const EscapeShuffle& shuffle = kEscapeShuffles[static_cast<std::uint8_t>(_mm_movemask_epi8(marked))];
-    const __m128i escaped = _mm_shuffle_epi8(bytes, std::bit_cast<__m128i>(shuffle.from));
-    std::memcpy(out, &escaped, sizeof(escaped));
-    out += shuffle.size;
+    const int mask = _mm_movemask_epi8(
+        _mm_or_si128(_mm_cmpeq_epi8(bytes, _mm_set1_epi8('"')), _mm_cmpeq_epi8(bytes, backslashes)));
+    out = shuffle_into(out, _mm_unpacklo_epi64(bytes, backslashes), static_cast<std::uint8_t>(mask));
+    out = shuffle_into(out, _mm_unpackhi_epi64(bytes, backslashes), static_cast<std::uint8_t>(mask >> 8));
   }
   return escape_each_byte(text, out, bits);
 }
@@ -118,8 +124,10 @@ char* escape_json(std::string_view text, char* out, unsigned& bits) {
 std::size_t plain_bytes(std::string_view text) {
   std::size_t size = 0;
   while (size + kBlockBytes <= text.size() && is_plain_block(text.data() + size)) size += kBlockBytes;
-  while (size < text.size() && is_special_byte(text[size]) == 0) ++size;
-  return size;
+  // The last block overlaps the one before it.
+  const bool ends_plain =
+      size != 0 && size + kBlockBytes > text.size() && is_plain_block(&text[text.size() - kBlockBytes]);
+  return ends_plain ? text.size() : size;
 }
 
 }  // namespace
@@ -132,27 +140,39 @@ std::size_t JsonWriter::added_by_escapes(std::string_view text) {
 
 JsonWriter::JsonWriter(std::size_t expected_bytes) {
   text_.reserve(expected_bytes);
-  text_ += '{';
+  next_ = end_ = text_.data();
+  append("{");
+}
+
+/// A string can only be extended with zeros. Doing that in steps keeps the bytes in the processor's cache.
+[[gnu::noinline]] void JsonWriter::grow(std::size_t bytes) {
+  constexpr std::size_t kStepBytes = std::size_t{16} << 10;
+  const std::size_t written = size();
+  text_.resize(written);
+  text_.reserve(written + bytes);
+  text_.resize(std::min(text_.capacity(), written + bytes + kStepBytes));
+  next_ = text_.data() + written;
+  end_ = text_.data() + text_.size();
 }
 
 void JsonWriter::open_object() {
   separate();
-  text_ += '{';
+  append("{");
 }
 
 void JsonWriter::open_object(std::string_view name) {
   begin_field(name);
-  text_ += '{';
+  append("{");
 }
 
 void JsonWriter::open_array(std::string_view name) {
   begin_field(name);
-  text_ += '[';
+  append("[");
 }
 
 void JsonWriter::boolean(std::string_view name, bool value) {
   begin_field(name);
-  text_ += value ? "true" : "false";
+  append(value ? "true" : "false");
 }
 
 void JsonWriter::number(std::string_view name, std::uint64_t value) {
@@ -162,63 +182,63 @@ void JsonWriter::number(std::string_view name, std::uint64_t value) {
 
 void JsonWriter::plain_text(std::string_view name, std::string_view value) {
   begin_field(name);
-  text_ += '"';
-  text_ += value;
-  text_ += '"';
+  append("\"");
+  append(value);
+  append("\"");
 }
 
 bool JsonWriter::try_text(std::string_view name, std::string_view value, std::size_t max_escape_bytes) {
-  const std::size_t before = text_.size();
+  const std::size_t before = size();
   begin_field(name);
   if (append_escaped(value, max_escape_bytes)) return true;
-  text_.resize(before);
+  next_ = text_.data() + before;
   return false;
 }
 
-void JsonWriter::text(std::string_view name, std::string_view value) {
+[[gnu::noinline]] void JsonWriter::text(std::string_view name, std::string_view value) {
   if (try_text(name, value, SIZE_MAX)) return;
   begin_field(name);
-  text_ += nlohmann::json(value).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace);
+  append(nlohmann::json(value).dump(-1, ' ', false, nlohmann::json::error_handler_t::replace));
 }
 
 void JsonWriter::bytes(std::string_view name, std::string_view value) {
   if (!try_text(name, value, SIZE_MAX)) base64(name, value);
 }
 
-void JsonWriter::base64(std::string_view name, std::string_view value) {
+[[gnu::noinline]] void JsonWriter::base64(std::string_view name, std::string_view value) {
   plain_text(std::string(name) + "_b64", to_base64(value));
 }
 
 void JsonWriter::etag(const Position& version) {
   separate();
-  text_ += R"("etag":"\")";
+  append(R"("etag":"\")");
   append_number(version.epoch.value);
-  text_ += '-';
+  append("-");
   append_number(version.seq.value);
-  text_ += R"(\"")";
+  append(R"(\"")");
 }
 
 std::string JsonWriter::finish() && {
-  text_ += "}\n";
+  append("}\n");
+  text_.resize(size());
   return std::move(text_);
 }
 
 void JsonWriter::separate() {
-  if (text_.back() != '{' && text_.back() != '[') text_ += ',';
+  if (next_[-1] != '{' && next_[-1] != '[') append(",");
 }
 
 void JsonWriter::begin_field(std::string_view name) {
   separate();
-  text_ += '"';
-  text_ += name;
-  text_ += '"';
-  text_ += ':';
+  append("\"");
+  append(name);
+  append("\":");
 }
 
 void JsonWriter::append_number(std::uint64_t value) {
-  std::array<char, 20> digits{};
-  const char* const end = std::to_chars(digits.data(), digits.data() + digits.size(), value).ptr;
-  text_.append(digits.data(), static_cast<std::size_t>(end - digits.data()));
+  constexpr std::ptrdiff_t kMaxDigits = 20;
+  if (end_ - next_ < kMaxDigits) grow(kMaxDigits);
+  next_ = std::to_chars(next_, end_, value).ptr;
 }
 
 /// Escapes in steps, so that the text grows only by what it needs.
@@ -227,10 +247,10 @@ bool JsonWriter::append_escaped(std::string_view value, std::size_t max_escape_b
   std::array<char, kStepBytes * sizeof(EscapedByte)> buffer;
   std::size_t escape_bytes = 0;
   bool is_validated = false;
-  text_ += '"';
+  append("\"");
   while (true) {
     const std::size_t plain = plain_bytes(value);
-    text_.append(value.data(), plain);
+    append(value.substr(0, plain));
     value.remove_prefix(plain);
     if (value.empty()) break;
     const std::string_view step = value.substr(0, kStepBytes);
@@ -239,10 +259,10 @@ bool JsonWriter::append_escaped(std::string_view value, std::size_t max_escape_b
     escape_bytes += size - step.size();
     if (escape_bytes > max_escape_bytes) return false;
     if (bits > 0x7F && !std::exchange(is_validated, true) && !is_utf8(value)) return false;
-    text_.append(buffer.data(), size);
+    append({buffer.data(), size});
     value.remove_prefix(step.size());
   }
-  text_ += '"';
+  append("\"");
   return true;
 }
 

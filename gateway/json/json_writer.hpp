@@ -19,13 +19,15 @@ class JsonWriter {
 
   /// Opens the outermost object.
   explicit JsonWriter(std::size_t expected_bytes);
+  JsonWriter(const JsonWriter&) = delete;
+  JsonWriter& operator=(const JsonWriter&) = delete;
 
   /// An element of the open array.
   void open_object();
   void open_object(std::string_view name);
-  void close_object() { text_ += '}'; }
+  void close_object() { append("}"); }
   void open_array(std::string_view name);
-  void close_array() { text_ += ']'; }
+  void close_array() { append("]"); }
 
   void boolean(std::string_view name, bool value);
   void number(std::string_view name, std::uint64_t value);
@@ -46,12 +48,23 @@ class JsonWriter {
   std::string finish() &&;
 
  private:
+  /// Unlike std::string::append(), this is inlined, and copies a literal with a few instructions.
+  void append(std::string_view bytes) {
+    if (bytes.size() > static_cast<std::size_t>(end_ - next_)) grow(bytes.size());
+    char* const target = next_;
+    next_ += bytes.size();
+    bytes.copy(target, bytes.size());
+  }
+  std::size_t size() const { return static_cast<std::size_t>(next_ - text_.data()); }
+  void grow(std::size_t bytes);
   void separate();
   void begin_field(std::string_view name);
   void append_number(std::uint64_t value);
   bool append_escaped(std::string_view value, std::size_t max_escape_bytes);
 
-  std::string text_;
+  std::string text_;  // written up to next_
+  char* next_ = nullptr;
+  char* end_ = nullptr;
 };
 
 }  // namespace dkv::http

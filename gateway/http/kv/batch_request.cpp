@@ -12,6 +12,7 @@
 #include "gateway/json/scan_page.hpp"
 #include "messages/no_reply.hpp"
 #include "messages/order_guard.hpp"
+#include "messages/value_buffers.hpp"
 #include "topology/atomic_batch.hpp"
 
 namespace dkv::http {
@@ -19,9 +20,9 @@ namespace dkv::http {
 namespace {
 /// The event loop renders answers up to these sizes, in about 0.1 ms.
 constexpr std::size_t kMaxInlineResults = 512;
-constexpr std::size_t kMaxInlineValueBytes = std::size_t{32} << 10;
+constexpr std::size_t kMaxInlineValueBytes = std::size_t{128} << 10;
 /// A prefix's value may hold a record in every few bytes, and each becomes a JSON object.
-constexpr std::size_t kPrefixRenderCost = 16;
+constexpr std::size_t kPrefixRenderCost = 64;
 
 bool is_refused_whole(const rpc::Reply& reply) {
   const auto* error = std::get_if<Error>(&reply.body);
@@ -165,11 +166,13 @@ bool BatchRequest::is_slow_to_finish(const rpc::Reply& reply) const {
 }
 
 Answer BatchRequest::answer_for(rpc::Reply reply) {
-  const auto results = results_of(std::move(reply.body), request_.operations.size());
+  const bool is_on_event_loop = !is_slow_to_finish(reply);  // other threads never reuse buffers
+  auto results = results_of(std::move(reply.body), request_.operations.size());
   if (session_ && reply.session) session_->take(*reply.session);
   Answer answer = with_session(
       waiting_ ? listing_for(results.front()) : json_answer(batch_json(request_.operations, results)),
       session_);
+  if (is_on_event_loop) recycle_values(results);
   if (!request_.atomic || waiting_) return answer;
   // An atomic batch has the status of the operation that failed.
   for (const OperationResult& result : results) {
