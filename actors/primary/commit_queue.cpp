@@ -105,6 +105,7 @@ void CommitQueue::allow_hold(Seq after) {
   if (events == 0) return;
   holdable_events_ += events;
   ++open_writes_;
+  ++new_writes_;
   ++uncommitted_writes_;
 }
 
@@ -114,7 +115,20 @@ bool CommitQueue::should_hold(Seq synced, TimePoint now) const {
       holdable_events_ != 0 && holdable_events_ == open_frame_.count() && open_waiters_.for_durable.empty();
   if (!is_plain || open_frame_.size() >= kMaxHeldBytes || now >= held_until_) return false;
   if (synced < sealed_.seq && uncommitted_writes_ >= CommitRound::kMinWritesToHold) return true;
-  return joins_rounds() && options_.round->holds(round_report(), now);
+  return joins_rounds() && (writers_until_ != kNever || options_.round->holds(round_report(), now));
+}
+
+/// The events up to `commit` are about to be committed. Under load, the round then waits for their writers.
+void CommitQueue::await_writers(Seq commit, TimePoint now) {
+  const std::size_t new_writes = std::exchange(new_writes_, 0);
+  writers_until_ = kNever;
+  if (!joins_rounds()) return;
+  ReturningWriters& writers = options_.round->writers();
+  writers.add_writes(new_writes);
+  if (!frames_.empty() && commit >= sealed_.seq &&
+      (uncommitted_writes_ >= CommitRound::kMinWritesToHold || options_.round->holds(round_report(), now)))
+    writers.add_answered(uncommitted_writes_ - open_writes_, commit_time_, now);
+  writers_until_ = writers.awaited_until(now);
 }
 
 /// A shard without replicas shares no packets.
@@ -152,6 +166,8 @@ void CommitQueue::enqueue(PendingReply&& reply) {
 void CommitQueue::advance(Seq replicated, Seq limit, TimePoint now, Effects& out) {
   const Seq before = commit_;
   const Seq synced = std::min(durable_.seq, replicated);
+  const bool has_awaited_writers = writers_until_ != kNever;  // then others may wait for this report
+  await_writers(std::min(synced, limit), now);
   if (should_hold(synced, now)) {
     held_until_ = std::min(held_until_, now + kMaxHoldTime);
   } else {
@@ -161,7 +177,7 @@ void CommitQueue::advance(Seq replicated, Seq limit, TimePoint now, Effects& out
   }
   const Seq local = std::min(durable_.seq, limit);
   commit_ = std::max(commit_, std::min(local, replicated));
-  if (!frames_.empty() || is_holding()) {
+  if (!frames_.empty() || is_holding() || has_awaited_writers) {
     publish(now, out);
     release_durable(local, now);
     release_committed(now);

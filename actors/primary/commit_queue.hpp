@@ -7,7 +7,7 @@
 //
 // Group commit: while several plain writes wait and an earlier frame is not synced everywhere, the open frame
 // is held over several turns, so that its writes share one sync on each copy. It may also be held for the
-// frames of other shards: see CommitRound.
+// frames of other shards, and for the writers that were just answered: see CommitRound.
 #pragma once
 
 #include <algorithm>
@@ -60,8 +60,8 @@ class CommitQueue final : public Journal, public Outbox {
   /// Seals and publishes the open frame, even if it is held. For use after advance().
   void flush(TimePoint now, Effects& out);
   bool is_holding() const { return held_until_ != kNever; }
-  /// When a held frame is due.
-  TimePoint wake_at() const { return held_until_; }
+  /// When a held frame is due, or the round stops waiting for writers.
+  TimePoint wake_at() const { return std::min(held_until_, writers_until_); }
 
   /// Holds the reply until the event that it depends on is committed, or synced locally for ack=local.
   void enqueue(PendingReply&& reply);
@@ -137,6 +137,7 @@ class CommitQueue final : public Journal, public Outbox {
   };
 
   void add(const Event& event);
+  void await_writers(Seq commit, TimePoint now);
   bool should_hold(Seq synced, TimePoint now) const;
   bool joins_rounds() const;
   CommitRound::Report round_report() const;
@@ -161,6 +162,8 @@ class CommitQueue final : public Journal, public Outbox {
   std::uint64_t holdable_events_ = 0;   // their events
   std::size_t uncommitted_writes_ = 0;  // plain requests in all frames
   TimePoint held_until_ = kNever;
+  TimePoint writers_until_ = kNever;  // see ReturningWriters
+  std::size_t new_writes_ = 0;        // since the last advance()
   TimePoint quick_large_commit_at_{};
   Duration commit_time_{};  // a moving average
   std::deque<Frame> frames_;

@@ -46,7 +46,7 @@ void CommitRound::report(const Report& latest, TimePoint now, Effects& out) {
   const auto is_awaited = [&](const Report& one) {
     return one.sent_at <= first_held && keeps_pace_with(one, fastest);
   };
-  if (std::ranges::any_of(reports_, is_awaited)) return;
+  if (std::ranges::any_of(reports_, is_awaited) || writers_.awaited_until(now) != kNever) return;
   for (Report& one : reports_) {
     if (std::exchange(one.held_at, kNever) != kNever) out.send(one.member, RoundEnded{});
   }

@@ -10,6 +10,7 @@
 #include <cstddef>
 #include <vector>
 
+#include "actors/primary/returning_writers.hpp"
 #include "actors/runtime/actor.hpp"
 
 namespace dkv {
@@ -33,8 +34,11 @@ class CommitRound {
   bool holds(const Report& own, TimePoint now) const;
   /// Replaces the member's last report. If that ends the round, all that hold a frame get RoundEnded.
   void report(const Report& latest, TimePoint now, Effects& out);
+  /// A round does not end while they are awaited.
+  ReturningWriters& writers() { return writers_; }
 
  private:
+  ReturningWriters writers_;
   std::vector<Report> reports_;  // none for an idle primary
 };
 

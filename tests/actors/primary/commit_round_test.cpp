@@ -116,6 +116,7 @@ TEST_F(CommitRounds, AShardWithASlowCopyIsLeftOutUntilItIsFastAgain) {
   EXPECT_TRUE(second_.write());
   second_.sync();
   first_.sync();
+  pass(ReturningWriters::kMaxWait);
   for (int i = 0; i < 10; ++i) {
     ASSERT_TRUE(first_.write() && second_.write());
     pass(1ms);
@@ -135,6 +136,39 @@ TEST_F(CommitRounds, LaterFramesDoNotExtendARound) {
   first_.sync(awaited);
   deliver_round_ends();
   EXPECT_TRUE(second_.world.has_said<AppendFrame>());
+}
+
+class AnsweredWriters : public CommitRounds {
+ protected:
+  /// Commits so many writes in 2 ms each, until that is the usual time.
+  void answer(int writes) {
+    for (int i = 0; i < 20; ++i) {
+      pass(ReturningWriters::kMaxWait);
+      ASSERT_TRUE(first_.write(writes));
+      pass(2ms);
+      first_.sync();
+    }
+    first_.world.forget();
+  }
+};
+
+TEST_F(AnsweredWriters, ShareTheNextFrameIfMostReturn) {
+  answer(10);
+  EXPECT_FALSE(first_.write(4));
+  EXPECT_FALSE(first_.write(3));
+  EXPECT_TRUE(first_.write());
+}
+
+TEST_F(AnsweredWriters, DelayAnotherShardOnlyBrieflyIfTheyStayAway) {
+  answer(10);
+  EXPECT_FALSE(second_.write());
+  pass(ReturningWriters::kMaxWait);
+  EXPECT_TRUE(second_.world.has_said<AppendFrame>());
+}
+
+TEST_F(AnsweredWriters, AreNotAwaitedIfTheyAreFew) {
+  answer(3);
+  EXPECT_TRUE(first_.write());
 }
 
 TEST_F(CommitRounds, AHandoverDoesNotWaitForTheRound) {

@@ -1,0 +1,39 @@
+// Writers that a commit has just answered often write again at once. If the next frame waits for them, they
+// share its sync. Otherwise they split into two groups that take turns, and each needs a sync of its own.
+//
+// Any write counts as a return. The wait is short, because the writers may not come back.
+#pragma once
+
+#include <algorithm>
+#include <cstddef>
+
+#include "actors/runtime/time.hpp"
+
+namespace dkv {
+
+class ReturningWriters {
+ public:
+  static constexpr Duration kMaxWait = 1ms;
+
+  /// A commit answers these writes now. `commit_time` is that of recent frames.
+  void add_answered(std::size_t writes, Duration commit_time, TimePoint now) {
+    if (awaited_until(now) == kNever) answered_ = returned_ = 0;
+    answered_ += writes;
+    until_ = now + std::min(commit_time / 2, kMaxWait);
+  }
+  void add_writes(std::size_t writes) { returned_ += writes; }
+  /// kNever if most of them have returned, or the wait is over.
+  TimePoint awaited_until(TimePoint now) const {
+    return now < until_ && 100 * returned_ < kAwaitedPercent * answered_ ? until_ : kNever;
+  }
+
+ private:
+  /// The last few may have gone to another node.
+  static constexpr std::size_t kAwaitedPercent = 80;
+
+  std::size_t answered_ = 0;
+  std::size_t returned_ = 0;
+  TimePoint until_{};
+};
+
+}  // namespace dkv
