@@ -120,6 +120,9 @@ void RegisterProposer::begin_round(const std::set<NodeId>& given_up, bool may_re
   ++rounds_begun_;
   repair_at_ = kNever;
   highest_counter_ += may_rebuild ? kRebuildBallotStep : 1;
+  // A rival that can send but not receive never stops. Skip the ballots that it may have used since.
+  if (rival_ > learner_.known().ballot)
+    highest_counter_ += 1 + static_cast<std::uint64_t>((now - refused_at_) / kRoundTimeout);
   const Ballot ballot{highest_counter_, self_, options_.rules.fresh_ballots ? options_.process : 0};
   round_.emplace(ballot, learner_.known(), learner_.latest(), *learner_.seats(), given_up, options_.rules);
   round_began_at_ = now;

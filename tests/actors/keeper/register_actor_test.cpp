@@ -376,6 +376,13 @@ TEST_F(Registrar, BacksOffWithAHigherBallotWhenAMajorityRefuses) {
   EXPECT_EQ(second.process, 99U);
 }
 
+TEST_F(Registrar, SkipsTheBallotsThatADeafRivalMayHaveUsedSinceItsRefusal) {
+  talk_.tell(peer::RegisterNack{begun(), ballot(70, 3)}, keeper(1));
+  talk_.forget();
+  talk_.pass(6s);  // ten rounds that nobody answers
+  EXPECT_GT(begun(), ballot(80, 3));
+}
+
 TEST_F(Registrar, AReadIsAFullRoundThatBeganLater) {
   get_ready();
   talk_.tell(ReadRegister{5}, kMember);
