@@ -106,6 +106,13 @@ Position ShardStream::position(std::uint64_t watch) const {
   return std::max(read_upto(follower), follower.boundary);
 }
 
+/// A volatile shard that restarts empty loses events, and its new log still names its last migration. Two such
+/// shards that have exchanged slots would otherwise wait for each other.
+bool ShardStream::has_read(std::uint64_t watch, Position last) const {
+  const Follower& follower = followers_.at(watch);
+  return position(watch) >= last || (follower.state == Follower::State::held && last.epoch < follower.next_epoch);
+}
+
 Position ShardStream::read_upto(const Follower& follower) const {
   return follower.state == Follower::State::following ? cursors_.at(follower.cursor).at : follower.from;
 }
@@ -427,16 +434,18 @@ bool ShardStream::hold_back(Cursors::iterator cursor, const FrameView& frame, co
     }
   }
   const bool are_all = early.size() == cursor->second.followers.size();
-  for (const Follower* follower : early) hold(follower->watch, *came);
+  const Epoch next_epoch = frame.prev == cursor->second.at ? frame.epoch : Epoch{};
+  for (const Follower* follower : early) hold(follower->watch, *came, next_epoch);
   return !are_all;
 }
 
-void ShardStream::hold(std::uint64_t watch, const SlotsCame& came) {
+void ShardStream::hold(std::uint64_t watch, const SlotsCame& came, Epoch next_epoch) {
   Follower& follower = followers_.at(watch);
   follower.from = read_upto(follower);
   remove_from_place(follower);
   follower.state = Follower::State::held;
   follower.came = came;
+  follower.next_epoch = next_epoch;
   held_.emplace(watch, &follower);
 }
 

@@ -45,6 +45,7 @@ struct Follower {
   Position from{};
   std::uint64_t cursor = 0;
   SlotsCame came{};
+  Epoch next_epoch{};              // while held: of the event after `from`; zero if that is not known
   Position boundary{};             // zero, or see boundary_after(): earlier events are not reported
   TimePoint ahead_since = kNever;  // its boundary is from a topology that this node does not have
   /// Fresh again, and to be told so: diverged, where it was is in no history of this shard; or too_old.
@@ -71,6 +72,9 @@ class ShardStream {
   void resume(std::uint64_t watch);
   /// All up to here has been told. Zero before the first event, and while it is not known where it begins.
   Position position(std::uint64_t watch) const;
+
+  /// Whether no event up to `last` is still to come.
+  bool has_read(std::uint64_t watch, Position last) const;
 
   /// It is not known where it begins.
   bool is_fresh(std::uint64_t watch) const;
@@ -121,7 +125,7 @@ class ShardStream {
   using MayGoOn = std::function<bool(std::uint64_t watch, const SlotsCame&)>;
   News take(peer::ChangesReply reply, const Topology& topology, TimePoint now, const MayGoOn& may_go_on);
   /// It may not yet: it is told nothing more until let_go_on().
-  void hold(std::uint64_t watch, const SlotsCame& came);
+  void hold(std::uint64_t watch, const SlotsCame& came, Epoch next_epoch = {});
   /// Those who may not yet. They are asked about again, and let go on.
   const std::map<std::uint64_t, Follower*>& held() const { return held_; }
   void let_go_on(std::uint64_t watch);

@@ -397,7 +397,7 @@ void WatchActor::handle(peer::ChangesReply message, TimePoint now, Effects& out)
 bool WatchActor::may_go_on(std::uint64_t number, const SlotsCame& came) const {
   if (came.epoch.value > topology_->version) return false;  // this node does not know of it yet
   const auto stream = streams_.find(came.from);
-  if (stream != streams_.end()) return stream->second.position(number) >= came.last;
+  if (stream != streams_.end()) return stream->second.has_read(number, came.last);
   const auto& removed = number == kPortWatch ? port_removed_ : watches_.at(number).removed;
   const auto there = removed.find(came.from);
   // M16: the shard was added and removed while this watch, or this node, was away.

@@ -174,6 +174,24 @@ TEST_F(WatcherOfTwoShards, AKeysChangesAreToldInOrderWhenItHasMoved) {  // M12
   EXPECT_EQ(news.events[0].value, "new");
 }
 
+TEST_F(WatcherOfTwoShards, ShardsThatHaveExchangedSlotsAndRestartedEmptyDoNotWaitForEachOther) {
+  const auto new_log = [](ShardId shard, const char* came) {
+    FramePacker packer;
+    packer.add({EventType::epoch_start, "", came});
+    packer.add({EventType::put, "a", "new"});
+    return *packer.finish(shard, Epoch{9}, {}, {});
+  };
+  world_.tell(OpenWatch{1, {""}, {{kShard, {}}, {kTaker, {}}}});
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
+  answer_for(kTaker, at(9, 2), new_log(kTaker, "5;1:3-12"));
+  EXPECT_FALSE(world_.has_said<WatchNews>());
+  answer_for(kShard, at(9, 2), new_log(kShard, "7;2:5-40"));
+  EXPECT_EQ(keys(1), Keys{"a"});
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::progress);
+  answer_for(kTaker, at(9, 2), new_log(kTaker, "5;1:3-12"));
+  EXPECT_EQ(keys(1), Keys{"a"});
+}
+
 TEST_F(WatcherOfTwoShards, WaitsForAScannedShardThatItDoesNotKnowYetButNotForARemovedOne) {
   const ShardPositions from{{kShard, at(3, 10)}, {kTaker, at(4, 5)}};
   world_.tell(OpenWatch{1, {""}, from, {{ShardId{9}, at(10, 4)}}});
