@@ -9,6 +9,8 @@ constexpr Duration kInterval = 1s;
 constexpr Duration kGuessingInterval = 100ms;
 /// An answer that took longer says too little.
 constexpr Duration kLongestWay = 1s;
+/// Two machines' clocks may each be off by 1%, so they differ by at most this part of an interval.
+constexpr int kDriftDivisor = 50;
 
 std::uint64_t in_ms(TimePoint now) { return dkv::in_ms(now.time_since_epoch()); }
 }  // namespace
@@ -50,7 +52,18 @@ void ClockActor::handle(const peer::TimeReply& reply, NodeId from, TimePoint now
   if (reply.backed_up_ms > measures_->backed_up_ms.value()) measures_->backed_up_ms.set(reply.backed_up_ms);
   // One that was never asked for is from the future, and took very long.
   if (reply.process != process_ || in_ms(now) - reply.sent_ms > dkv::in_ms(kLongestWay)) return;
-  if (from == primary_ || !clock_->is_known()) clock_->learn(std::chrono::milliseconds(reply.time_ms), now);
+  if (from != primary_ && clock_->is_known()) return;
+  const Duration told = std::chrono::milliseconds(reply.time_ms);
+  Duration time = told;
+  // A slow answer sets the clock back only as far as drift explains. If this node took over with a late
+  // clock, its records would expire early on a successor with the right time.
+  if (from == learned_from_) {
+    const Duration round_trip = std::chrono::milliseconds(in_ms(now) - reply.sent_ms);
+    time = std::clamp(clock_->at(now) - (now - learned_at_) / kDriftDivisor, told, told + round_trip);
+  }
+  clock_->learn(time, now);
+  learned_from_ = from;
+  learned_at_ = now;
 }
 
 void ClockActor::on_wake(TimePoint now, Effects& out) {

@@ -35,6 +35,8 @@ class ClockActor final : public Actor {
   std::vector<NodeId> others_;  // members of the shard
   NodeId primary_;
   TimePoint ask_at_ = kNever;
+  NodeId learned_from_;  // the node of the last answer that counted
+  TimePoint learned_at_{};
 };
 
 }  // namespace dkv

@@ -358,6 +358,10 @@ class SerialSearch {
               (cell.value ? *cell.value + " of " + to_string(cell.version) : "missing");
       if (const Write* next = next_write(longest_, key))
         text += ", and becomes " + next->value.value_or("missing") + " at " + to_string(next->version);
+      if (cell.expires != Time::max()) text += "; its TTL ends at " + in_ms_text(cell.expires) + " ms";
+    }
+    for (const Transaction* guess : std::span(unknown_).last(std::min(unknown_.size(), kMaxExplained))) {
+      if (std::ranges::count(longest_.guessed, guess) == 0) text += "\n    unknown: " + describe(*guess);
     }
     for (const Transaction* open :
          std::span(longest_.open).first(std::min(longest_.open.size(), kMaxExplained))) {

@@ -61,6 +61,16 @@ TEST_F(SharedClock, TakesNoAnswerThatIsLateOrForAnotherProcess) {
   EXPECT_FALSE(clock_->is_known());
 }
 
+TEST_F(SharedClock, ASlowAnswerSetsItBackOnlyByThePossibleDrift) {
+  answer(asked_after(0s), 5h);
+  world_.forget();
+  answer(asked_after(1s), 5h + 1s, 500ms);
+  EXPECT_EQ(time(), 5h + 1500ms - 30ms);
+  world_.forget();
+  answer(asked_after(1s), 4h);
+  EXPECT_EQ(time(), 4h) << "a quick answer is believed";
+}
+
 TEST_F(SharedClock, OnceItKnowsOnlyThePrimaryIsAskedAndBelieved) {
   answer(asked_after(0s), 5h);
   auto topology = std::make_shared<Topology>(*one_shard());
