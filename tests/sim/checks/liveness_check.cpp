@@ -92,7 +92,8 @@ bool LivenessCheck::has_keeper_majority() {
   const std::vector<Keeper> keepers = registered()->keepers;
   const auto votes = [&](const Keeper& keeper) {
     const KeeperState* state = life_.keeper_of(keeper.node);
-    return !absent_.contains(keeper.node) && (state == nullptr || state->incarnation == keeper.incarnation);
+    return !absent_.contains(keeper.node) &&
+           (state == nullptr || (state->incarnation == keeper.incarnation && state->since >= keeper.since));
   };
   return 2 * std::ranges::count_if(keepers, votes) > std::ssize(keepers);
 }
