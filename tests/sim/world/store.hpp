@@ -147,10 +147,13 @@ class SimStore : public MemoryStore {
     auto filled = made->MemoryStore::begin_import(applied());
     if (!progress || progress->begun) {
       std::vector<RecordView> records;
-      filled = scan("", [&](const RecordView& record) {
+      const auto add = [&](const RecordView& record) {
         records.push_back(record);
         return true;
-      });
+      };
+      // The copy has no damage.
+      filled = MemoryStore::scan_cached(
+          "", true, [](std::string_view) { return Step::show; }, add, nullptr);
       DKV_ASSERT(filled.has_value());
       filled = made->MemoryStore::import(records, progress ? progress->next_key : "",
                                          progress ? std::max(progress->until, applied()) : applied());

@@ -1,6 +1,10 @@
 #include "tests/sim/world/volumes.hpp"
 
+#include <algorithm>
+
+#include "actors/keeper/keeper_actor.hpp"
 #include "actors/log/set_aside_file.hpp"
+#include "topology/codec.hpp"
 
 namespace dkv::sim {
 
@@ -27,6 +31,16 @@ void rebuild_keepers(SimWorld& world, NodeId node) {
              ChangeLayout{0, {rpc::ControlAction::rebuild_keepers, "", ""}});
 }
 
+namespace {
+/// The node was rolled back to a time when machines that are gone were most of its keepers.
+bool awaits_removed_keepers(SimWorld& world, NodeId node) {
+  const auto* keeper = dynamic_cast<KeeperActor*>(world.actor({node, Role::keeper, {}}));
+  const auto known = decode_topology(keeper != nullptr ? keeper->state().topology : "");
+  const auto is_removed = [&](const Keeper& one) { return world.is_removed(one.node); };
+  return known && 2 * std::ranges::count_if(known->keepers, is_removed) >= std::ssize(known->keepers);
+}
+}  // namespace
+
 void resolve_conflicts(FailoverCluster& cluster) {
   SimWorld& world = cluster.world();
   const TopologyPtr newest = cluster.newest();
@@ -38,6 +52,10 @@ void resolve_conflicts(FailoverCluster& cluster) {
     for (const NodeInfo& node : newest->nodes) {
       MemberActor* member = cluster.member(node.id, shard.id);
       if (member == nullptr) continue;
+      if (awaits_removed_keepers(world, node.id)) {
+        cluster.expect_losses(shard.id);
+        world.tell({node.id, Role::router, {}}, {node.id, Role::member, shard.id}, ForcePromotion{0, true});
+      }
       const MemberStatus status = status_of(*member, world.now_at(node.id));
       const bool is_partial_primary = node.id == shard.primary && status.state == "copying";
       is_reported = is_reported || !status.problem.empty() || is_partial_primary;
