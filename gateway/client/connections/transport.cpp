@@ -451,7 +451,8 @@ const TransferMeter& Transport::measure(Peer peer) {
   Connection& connection = state_->connections[peer.value];
   if (const Time now = Clock::now(); now >= connection.next_sample) {
     const tcp_info info = connection.statistics();
-    connection.meter.sample(info.tcpi_bytes_acked + info.tcpi_bytes_received, connection.last_id, now);
+    connection.meter.sample({info.tcpi_bytes_acked, info.tcpi_bytes_received, info.tcpi_notsent_bytes != 0},
+                            connection.last_id, now);
     connection.next_sample = now + kSamplePause;
   }
   return connection.meter;

@@ -12,14 +12,16 @@ using namespace std::chrono_literals;
 struct MeteredLink {
   TransferMeter meter;
   TransferMeter::Time now{1h};
-  std::uint64_t bytes = 0;
+  TransferMeter::Counts counts;
+  std::uint64_t TransferMeter::Counts::*direction = &TransferMeter::Counts::sent;
   std::uint64_t last_id = 0;
 
   void run(std::chrono::seconds time, std::uint64_t bytes_per_second, bool answers) {
     for (const auto end = now + time; now < end;) {
       ++last_id;
       if (answers) meter.on_answer(last_id, false);
-      meter.sample(bytes += bytes_per_second / 5, last_id, now += 200ms);
+      counts.*direction += bytes_per_second / 5;
+      meter.sample(counts, last_id, now += 200ms);
     }
   }
 };
@@ -31,6 +33,24 @@ TEST(TransferMeter, ATransferEndsWhenOnlyATrickleIsLeft) {
   EXPECT_EQ(link.meter.transferred_at(), stopped_at);
   link.run(60s, 5'000, false);
   EXPECT_EQ(link.meter.transferred_at(), stopped_at);
+  EXPECT_FALSE(link.meter.is_moving(link.now));
+}
+
+TEST(TransferMeter, AShareOfAThinLinkIsATransfer) {
+  MeteredLink upload;
+  upload.counts.is_congested = true;
+  MeteredLink download;
+  download.direction = &TransferMeter::Counts::received;
+  for (MeteredLink* link : {&upload, &download}) {
+    link->run(10s, 6'000, false);
+    EXPECT_EQ(link->meter.transferred_at(), link->now);
+  }
+}
+
+TEST(TransferMeter, SmallAnswersToNewRequestsDoNotHideALostReply) {
+  MeteredLink link;
+  link.direction = &TransferMeter::Counts::received;
+  link.run(10s, 6'000, true);
   EXPECT_FALSE(link.meter.is_moving(link.now));
 }
 
