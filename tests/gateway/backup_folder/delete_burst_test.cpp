@@ -68,6 +68,10 @@ TEST(OverwriteBurst, IsNotMadeOfNewKeysOrOfASteadyRate) {
   EXPECT_EQ(overwrite_burst_in({{90, 1}, {110, 1}, {100, 1}, {6000, 60}}), "none");
 }
 
+TEST(OverwriteBurst, DoesNotBeginWithAnEarlierTrickle) {
+  EXPECT_EQ(overwrite_burst_in({{0, 60}, {1, 2}, {1, 2}, {1, 2}, {500, 2}, {0, 2}}), "3 to 5");
+}
+
 TEST(OverwriteBurst, StandsOutFromASteadyRate) {
   EXPECT_EQ(overwrite_burst_in({{90, 1}, {110, 1}, {3100, 1}, {900, 1}, {100, 1}}), "2 to 4");
 }
