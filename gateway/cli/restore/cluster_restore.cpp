@@ -113,7 +113,7 @@ class ClusterRestore {
     if (!target) return target.error();
     if (makes_keys_volatile(*point_->point().topology, **target))
       check_.add("volatile_shards", "some keys of durable shards go to volatile shards of this cluster");
-    is_source_ = is_backup_source(**target, *point_);
+    is_source_ = is_backup_source(job_.client, **target, *point_);
     choose_users();
     if (auto verified = verify_for_restore(job_.settings, *point_); !verified) return verified;
     return check_records();

@@ -79,7 +79,7 @@ class PrefixRestore final : EarlierState {
   /// B9. A cluster never repeats its own versions, and a later raise exceeds those of the backup's cluster.
   bool needs_new_epochs() const {
     const bool is_ahead = is_raised(target_->version) && target_->version > point_->point().topology->version;
-    return !is_backup_source(*target_, *point_) && !is_ahead;
+    return !forecast_.is_source && !is_ahead;
   }
 
   Result<void> preview() {
@@ -96,7 +96,7 @@ class PrefixRestore final : EarlierState {
     auto done = settings_.is_exact ? check_point_is_complete() : Result<void>();
     if (done) done = restore_.compare_keys(prefix_.empty() ? point_->base_records() : 0);
     if (done) done = restore_.find_extra_keys(*target_);
-    forecast_.is_source = is_backup_source(*target_, *point_);
+    forecast_.is_source = is_backup_source(job_.client, *target_, *point_);
     return done;
   }
 
@@ -129,7 +129,7 @@ class PrefixRestore final : EarlierState {
     if (tally_.leased.count != 0)
       text += "\n  leased: " + std::to_string(tally_.leased.count) + ", skipped" + tally_.leased.examples;
     text += "\n  equal: " + std::to_string(tally_.equal.count) + describe_extra_keys() + '\n';
-    if (has_work && !is_backup_source(*target_, *point_)) {
+    if (has_work && !forecast_.is_source) {
       text += "The backup is from another cluster";
       text += needs_new_epochs() ? ", so the epochs will be raised. Each shard pauses briefly.\n" : ".\n";
     }

@@ -90,8 +90,24 @@ Result<void> verify_for_restore(const RestoreSettings& settings, backup::StoredP
   return Error{verified.error().code, verified.error().message + "; nothing was written"};
 }
 
-bool is_backup_source(const Topology& target, const backup::StoredPoint& point) {
-  return share_a_keeper(lineage_of(*point.point().topology), lineage_of(target));
+bool is_backup_source(Client& client, const Topology& target, const backup::StoredPoint& point) {
+  const Lineage saved = lineage_of(*point.point().topology);
+  return share_a_keeper(saved, lineage_of(target)) || is_earlier_state_of(client, target, saved);
+}
+
+/// A copy of the data folders has the same keepers, but another site. If all keepers were replaced since,
+/// only the founders show that it is the same cluster. Nodes tell them to monitors and admins.
+bool is_earlier_state_of(Client& client, const Topology& target, const Lineage& earlier) {
+  if (target.id != earlier.id || target.site != earlier.site) return false;
+  if (share_a_keeper(lineage_of(target), earlier)) return true;
+  for (const NodeInfo& node : target.nodes) {
+    const auto reported = client.reported_topology_of(node.rpc);
+    if (!reported) continue;
+    return std::ranges::any_of(earlier.keepers, [&](const Keeper& keeper) {
+      return std::ranges::count(reported->founders, keeper.incarnation) != 0;
+    });
+  }
+  return false;
 }
 
 bool passes_with_time(Errc code) { return judge(code, Repeatable::yes) == Verdict::send_again; }

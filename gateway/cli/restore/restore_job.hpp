@@ -14,6 +14,7 @@
 #include "gateway/cli/long_task.hpp"
 #include "gateway/cli/restore/restore_marker.hpp"
 #include "gateway/client/client.hpp"
+#include "topology/lineage.hpp"
 
 namespace dkv::cli {
 
@@ -73,7 +74,9 @@ Result<void> continue_restore(const RestoreSettings& settings, const RestoreMark
 /// Checks the scratch folder, and reads all files of the point.
 Result<void> verify_for_restore(const RestoreSettings& settings, backup::StoredPoint& point);
 /// Whether the backup was taken from this very cluster, and not from one with the same topology file.
-bool is_backup_source(const Topology& target, const backup::StoredPoint& point);
+bool is_backup_source(Client& client, const Topology& target, const backup::StoredPoint& point);
+/// Whether `earlier` is of this very cluster and site. Its keepers may all have been replaced since.
+bool is_earlier_state_of(Client& client, const Topology& target, const Lineage& earlier);
 /// Whether the same request may succeed later.
 bool passes_with_time(Errc code);
 

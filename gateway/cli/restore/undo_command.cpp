@@ -20,22 +20,6 @@ namespace {
 /// Stderr lists all kept keys. The JSON result is built in memory.
 constexpr std::size_t kMostKeptKeysInJson = 1000;
 
-/// A copy of the data folders has the same keepers, but another site. If all keepers were replaced since,
-/// only the founders show that it is the same cluster. Nodes tell them to monitors and admins.
-bool is_origin_of_undo(Client& client, const Topology& target, const UndoOrigin& origin) {
-  const Lineage& saved = origin.lineage;
-  if (target.id != saved.id || target.site != saved.site) return false;
-  if (share_a_keeper(lineage_of(target), saved)) return true;
-  for (const NodeInfo& node : target.nodes) {
-    const auto reported = client.reported_topology_of(node.rpc);
-    if (!reported) continue;
-    return std::ranges::any_of(saved.keepers, [&](const Keeper& keeper) {
-      return std::ranges::count(reported->founders, keeper.incarnation) != 0;
-    });
-  }
-  return false;
-}
-
 class Undo final : EarlierState {
  public:
   Undo(const RestoreJob& job, std::string path) : job_(job), path_(std::move(path)) {}
@@ -99,7 +83,7 @@ class Undo final : EarlierState {
     target_ = *target;
     if (lineage_of(*target_).keepers.empty())
       return Error{Errc::unavailable, "the cluster has not started yet"};
-    if (is_origin_of_undo(job_.client, *target_, origin_)) return {};
+    if (is_earlier_state_of(job_.client, *target_, origin_.lineage)) return {};
     return Error{Errc::bad_request,
                  "this undo file is from another cluster, " +
                      (origin_.cluster == target_->name
