@@ -2,10 +2,7 @@
 
 #include <cstdlib>
 #include <filesystem>
-#include <string_view>
 #include <vector>
-
-#include "gateway/text/escaping.hpp"
 
 namespace dkv::cli {
 
@@ -30,15 +27,6 @@ std::vector<std::string> nodes_to_name(const GlobalOptions& options) {
 }
 
 }  // namespace
-
-std::string quoted_for_shell(const std::string& word) {
-  constexpr std::string_view kPlain = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.,:/";
-  if (!word.empty() && word.find_first_not_of(kPlain) == std::string::npos) return word;
-  if (escape_controls(word) != word) return bash_quoted(word);
-  std::string quoted = "'";
-  for (const char letter : word) quoted += letter == '\'' ? std::string("'\\''") : std::string(1, letter);
-  return quoted + '\'';
-}
 
 std::string cluster_command(const std::string& words, const GlobalOptions& options) {
   std::string line = "distrikv " + words;

@@ -4,11 +4,9 @@
 #include <string>
 
 #include "gateway/cli/global_options.hpp"
+#include "gateway/text/escaping.hpp"
 
 namespace dkv::cli {
-
-/// One word of a command line, in quotes if it needs them.
-std::string quoted_for_shell(const std::string& word);
 
 /// "distrikv WORDS", with the options that reach the same cluster as the same user, also from
 /// another folder or environment.

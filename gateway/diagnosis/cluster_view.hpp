@@ -48,6 +48,7 @@ struct Answer {
   const NodeInfo* node;
   Result<NodeStatus> status;
   std::string detour{};  // where it answered, if not at its rpc address
+  bool holds_connections = false;  // although it is silent; only probe_silent_nodes() sets it
 };
 
 /// `joining`: the primary waits for the replica, which is not registered as in sync yet.

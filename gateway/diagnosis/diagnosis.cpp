@@ -204,12 +204,14 @@ Diagnosis diagnose(const ClusterView& view, std::uint64_t now_ms) {
   add_scrub_warnings(view, now_ms, diagnosis);
   add_disk_warnings(view, diagnosis);
   for (Finding& warning : backup_warnings(view)) diagnosis.add(std::move(warning));
+  for (Finding& warning : memory_warnings(view)) diagnosis.add(std::move(warning));
   if (auto warning = single_copy_warning(view)) diagnosis.add(std::move(*warning));
   add_keeper_notice(view, diagnosis);
   for (const Answer& node : view.answers) add_capacity_notices(node, diagnosis);
   add_shard_notices(view, diagnosis);
   add_node_notices(view, diagnosis);
   add_problems(view, diagnosis);
+  link_disk_warnings(diagnosis);
   add_spread_notice(view, diagnosis);
   add_transaction_findings(view, diagnosis);
   add_quota_findings(view, diagnosis);

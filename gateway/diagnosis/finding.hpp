@@ -2,6 +2,7 @@
 // dashboard each format it last. Programs read the code and the subject, and never the sentences.
 #pragma once
 
+#include <compare>
 #include <cstdint>
 #include <optional>
 #include <string>
@@ -40,9 +41,11 @@ struct Remedy {
 /// The failure that explains a finding. Findings with the same cause are shown as one (folding.hpp).
 struct Cause {
   std::string node;  // a running node that has a problem of its own
+  std::string
+      shared{};  // or else a name for something that several findings are about, such as a certificate
   /// All nodes that are down, and the loss of the keepers' majority.
   static Cause outage() { return {}; }
-  bool operator==(const Cause&) const = default;
+  auto operator<=>(const Cause&) const = default;
 };
 
 /// Each text is a short sentence with its period. A part that has nothing to say stays empty.

@@ -67,6 +67,7 @@ constexpr FindingKind kFindingKinds[] = {
     {FindingCode::old_files_kept, "old_files_kept", Severity::warning, "", kAtOnce},
     {FindingCode::scrub_overdue, "scrub_overdue", Severity::warning, "DistrikvScrubOverdue"},
     {FindingCode::disk_almost_full, "disk_almost_full", Severity::warning, "DistrikvDiskAlmostFull", kAtOnce},
+    {FindingCode::memory_too_small, "memory_too_small", Severity::warning, "", kIfItLasts},
     {FindingCode::backup_stalled, "backup_stalled", Severity::warning, "DistrikvBackupStalled", kIfItLasts},
     {FindingCode::quota_full, "quota_full", Severity::warning, "DistrikvQuotaAlmostFull"},
     {FindingCode::quota_evicts_new_keys, "quota_evicts_new_keys", Severity::warning},

@@ -70,6 +70,7 @@ enum class FindingCode : std::uint8_t {
   old_files_kept,
   scrub_overdue,
   disk_almost_full,
+  memory_too_small,
   backup_stalled,
   quota_full,
   quota_evicts_new_keys,

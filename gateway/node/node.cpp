@@ -322,7 +322,7 @@ class RunningNode final : public Node {
   /// Any thread.
   void add_conditions(NodeStatus& status) {
     const NodeCircumstances node{self_.id, layout_.newest(), setup_.security.status(), *options_.measures,
-                                 in_ms(std::chrono::system_clock::now().time_since_epoch())};
+                                 in_ms(std::chrono::system_clock::now().time_since_epoch()), memory_.shortage()};
     std::ranges::move(find_conditions(status, node), std::back_inserter(*status.conditions));
   }
 
@@ -394,10 +394,6 @@ class RunningNode final : public Node {
     setup_.wake();
   }
 
-  void warn_if_over_budget() {
-    if (const auto fits = memory_.check(); !fits) setup_.log(LogLevel::warning, fits.error().message);
-  }
-
   Result<void> start_copy(const ShardInfo& shard) {
     memory_.add_copy(shard);
     placement_.learn(*layout_.known());
@@ -411,7 +407,6 @@ class RunningNode final : public Node {
       return actors.error();
     }
     setup_.log(LogLevel::info, "shard " + shard.name + ": replica added to this node");
-    warn_if_over_budget();
     world_.spawn(std::move(*actors));
     return {};
   }
@@ -542,7 +537,6 @@ class RunningNode final : public Node {
                      " MiB of this machine or cgroup, so the node may be killed; lower it");
     }
     if (const auto works = check_mincore(); !works) setup_.log(LogLevel::warning, works.error().message);
-    warn_if_over_budget();  // no refusal: the shards may have been added while it ran
     std::vector<std::string> clocks;
     for (const ShardInfo& shard : setup_.first.topology->shards) clocks.push_back(clock_file(shard));
     hand_down_clock(data_.path() + "/clock", clocks);

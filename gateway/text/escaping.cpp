@@ -68,6 +68,16 @@ std::string bash_quoted(std::string_view bytes) {
   return "$'" + escape_controls(quoted) + '\'';
 }
 
+std::string quoted_for_shell(std::string_view word) {
+  constexpr std::string_view kPlain =
+      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-.,:/=@";
+  if (!word.empty() && word.find_first_not_of(kPlain) == std::string::npos) return std::string(word);
+  if (escape_controls(word) != word) return bash_quoted(word);
+  std::string quoted = "'";
+  for (const char letter : word) quoted += letter == '\'' ? std::string("'\\''") : std::string(1, letter);
+  return quoted + '\'';
+}
+
 std::string escape_json_controls(std::string_view json) {
   std::string escaped;
   std::size_t copied = 0;

@@ -14,6 +14,9 @@ std::string escape_controls(std::string_view text, std::string_view kept = {});
 /// As bash's $'...', on one line.
 std::string bash_quoted(std::string_view bytes);
 
+/// One word of a command line, in quotes if it needs them.
+std::string quoted_for_shell(std::string_view word);
+
 /// Writes the control characters that JSON allows in strings as \uNNNN. The result is the same JSON value.
 /// REQUIRES: `json` is UTF-8.
 std::string escape_json_controls(std::string_view json);

@@ -410,6 +410,43 @@ TEST_F(Diagnose, NoFindingAdvisesTheOldFolderOfANodeThatWasGivenUp) {
     EXPECT_EQ(all.find(advice), std::string::npos) << all;
 }
 
+TEST_F(Diagnose, AnUnfinishedRecoveryIsTheFirstAdvice) {
+  topology_.keepers = {{id('c'), 1}, {id('d'), 1}, {id('e'), 1}};
+  topology_.is_rebuilt = true;
+  look("ab", "c");
+  for (MemberStatus& copy : node('c').members) copy.durable = Seq{7};
+  const Finding summary = fold_findings(view_, diagnose(view_, 0)).front().finding;
+  expect_words(one_line(summary), {"A recovery is unfinished"});
+  EXPECT_EQ(summary.actions.front().command.text(), "distrikv recover --lost a,b");
+}
+
+TEST_F(Diagnose, ANodeThatHoldsConnectionsIsResumedAndNotStarted) {
+  lose_most_keepers();
+  view_.answers[1].holds_connections = true;
+  expect_words(only_folded(), {"Resume or restart b: it still accepts", "Start a with its data folder."});
+}
+
+TEST_F(Diagnose, ALostKeeperIsNotReplacedInTheZoneOfAnother) {
+  topology_.keepers.resize(3);
+  for (NodeInfo& info : topology_.nodes)
+    info.zone = info.name == "c" ? "east" : info.name == "b" ? "west" : "north";
+  look("c");
+  expect_words(list(problems_of(view_)), {"join a new node in zone east, then run: distrikv node remove c"});
+  topology_.nodes.back().zone = "south";
+  look("c");
+  expect_words(list(problems_of(view_)), {"permanently lost, run: distrikv node remove c"});
+}
+
+TEST_F(Diagnose, NodesWithTooLittleMemoryAreOneWarning) {
+  look("");
+  for (const char name : std::string("abc"))
+    node(name).conditions = {NodeCondition{.code = "memory_too_small", .text = "--memory is too small"}};
+  EXPECT_EQ(diagnose(view_, 0).lines(Severity::warning).size(), 3U);
+  const auto folded = fold_findings(view_, diagnose(view_, 0));
+  EXPECT_EQ(folded.front().parts.size(), 3U);
+  expect_words(one_line(folded.front().finding), {"on a, --memory is too small", "On c"});
+}
+
 TEST_F(Diagnose, OfCopiesThatAreNotOpenTheOneInSyncIsAdvised) {
   look("ade", "b");
   for (const char name : std::string("bc")) {
@@ -506,9 +543,9 @@ TEST_F(Diagnose, WhatStopsTheHealingOfCopiesAndSeatIsSaidOnce) {
 
 TEST(AdvisedCommands, QuoteTheirArgumentsAndTakeOptionsInEachStep) {
   const auto command = AdvisedCommand::for_cluster({"usage", "--", "-a b;"}).then({"status"});
-  EXPECT_EQ(command.text(), "distrikv usage -- $'-a b;' && distrikv status");
+  EXPECT_EQ(command.text(), "distrikv usage -- '-a b;' && distrikv status");
   EXPECT_EQ(command.text({"--node", "h:1"}),
-            "distrikv usage --node h:1 -- $'-a b;' && distrikv status --node h:1");
+            "distrikv usage --node h:1 -- '-a b;' && distrikv status --node h:1");
   EXPECT_EQ(AdvisedCommand::local({"distrikvd", "--node", "a"}).text({"--node", "h:1"}),
             "distrikvd --node a");
 }

@@ -139,6 +139,11 @@ def remove(site: Site, advice: Advice) -> None:
     site.forget(advice.match[1])
 
 
+def replace_in_the_east(site: Site, advice: Advice) -> None:
+    site.add_node("e", "east")
+    remove(site, advice)
+
+
 def recover(lost: str, new_zone: str) -> Callable[[Site, Advice], None]:
     """Too few nodes are left, so the command asks for another one, and prints how to finish."""
     def action(site: Site, advice: Advice) -> None:
@@ -180,9 +185,7 @@ USAGE = r"which prefixes use the space, run: distrikv usage"
 DRILLS = {
     "a_node_is_lost": Drill(
         kill("a"), ["node_unreachable"], {}, ["NodeDown"],
-        [Step(r"permanently lost, run: distrikv node remove (a)", remove),
-         Step(r"Keepers need nodes in three zones", lambda site, _: site.add_node("e", "east")),
-         Step(r"To separate them, run: distrikv node keepers"), Step(r"To separate them, run: distrikv shard add-copy", repeats=True)]),
+        [Step(r"permanently lost, join a new node in zone east, then run: distrikv node remove (a)", replace_in_the_east)]),
     "two_keepers_are_lost": Drill(
         kill("bc"), ["no_keeper_majority"], {"error no_keeper_majority": "ad", "error shard_unavailable": "ad"},
         ["NoKeeperMajority", "NoPrimary", "NodeDown"],
@@ -196,7 +199,7 @@ DRILLS = {
         [Step(r"Start c if it is down, with its usual options", start("c"))]),
     "a_node_is_frozen": Drill(
         lambda site: site.cluster.freeze("b"), ["node_unreachable"], {}, ["NodeDown"],
-        [Step(r"If it still runs, check", lambda site, _: site.cluster.thaw("b"))]),
+        [Step(r"Resume or restart b", lambda site, _: site.cluster.thaw("b"))]),
     "two_keepers_crash": Drill(
         kill("ab"), ["no_keeper_majority"], {"error no_keeper_majority": "cd", "error shard_unavailable": "cd"},
         ["NoKeeperMajority", "NoPrimary", "NodeDown"],
@@ -216,11 +219,11 @@ DRILLS = {
         fill_disks("d", free_percent=9), ["disk_almost_full"], {"warning disk_almost_full": "d"}, ["DiskAlmostFull"],
         [Step(USAGE), Step(r"Enlarge the disk", enlarge_d)]),
     "one_disk_is_full": Drill(
-        fill_disks("c", free_percent=3), ["replica_sick", "disk_almost_full"],
+        fill_disks("c", free_percent=3), ["replica_sick"],
         {"warning disk_almost_full": "c", "error disk_full": OPTIONAL}, ["DiskAlmostFull"],  # writes fail until the shards leave c
         [Step(r"Free some space there", free_disks("c"))]),
     "both_copies_are_damaged": Drill(
-        damage_both_copies, ["no_sound_copy", "copy_damaged", "copy_damaged"],
+        damage_both_copies, ["no_sound_copy"],
         {"error no_sound_copy": SOME_NODE, "warning copy_damaged": "ab"}, ["NoSoundCopy"],
         [Step(r"stop the shard's nodes, and on (\w) run: distrikv salvage", salvage),
          Step(r"Delete the folder", read_and_delete, repeats=True)],

@@ -92,6 +92,17 @@ class OlderRelease(SystemTest):
 
 
 class Outages(SystemTest):
+    def test_more_shards_than_the_memory_allows_are_a_warning_until_one_leaves(self) -> None:
+        cluster = self.cluster({f"s{number}": "a" for number in range(4)}, "a", start=False)
+        cluster.options = ["--memory=64MiB"]
+        cluster.start("a")
+        cluster.wait_ready("a")
+        self.succeeds(cluster.cli("shard", "add", "fifth", "a", "--timeout=60"))
+        self.wait_for_line(cluster, "a", "warning memory_too_small began")
+        self.assertEqual(findings(cluster)["memory_too_small"]["severity"], "warning")
+        self.succeeds(cluster.cli("shard", "remove", "fifth", "--timeout=60"))
+        self.wait_for_line(cluster, "a", "info memory_too_small ended")
+
     def test_the_node_that_is_left_logs_the_start_and_the_end(self) -> None:
         cluster = self.cluster({"s": "ab"}, "abc")
         cluster.wait_healthy()

@@ -79,7 +79,7 @@ class QuotaAdmin(SystemTest):
         self.assertIn("already use 10.0 KiB", self.run_cli("quota", "set", "my app/", "5k"))
         self.assertEqual({self.ask("PUT", f"/v1/kv/my%20app/new{number}?forward=true", b"x").status for number in range(12)}, {507})
         self.await_output(r"\nmy app/ +10.0 KiB +5.0 KiB +200% +10 +refuse +\d+ +0\n", "quota", "list")
-        self.await_output(r"""Warning: the quota on "my app/" is full.* run: distrikv usage \$'my app/'\n""", "status")
+        self.await_output(r"""Warning: the quota on "my app/" is full.* run: distrikv usage 'my app/'\n""", "status")
         eventually(lambda: b'distrikv_quota_used_bytes{prefix="my%20app/"} 10240\n' in self.ask("GET", "/metrics").body, "the metric is exact")
         self.assertGreaterEqual(sum(self.nodes.metric(node, "distrikv_quota_refused_writes_total") for node in "abc"), 12)
         self.run_cli("quota", "remove", "my app/")

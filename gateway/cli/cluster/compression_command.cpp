@@ -54,7 +54,8 @@ CompressionSizes total_of(const CompactionRun& run) {
   return total;
 }
 
-std::string compression_summary(bool is_on, const CompressionSizes& total) {
+std::string compression_summary(bool is_on, const CompressionSizes& total, const GlobalOptions& options) {
+  const std::string compact = cluster_command("compact", options);
   const bool may_gain = total.estimated < total.stored - total.stored / kNotableGainShare;
   std::string state = is_on ? "Compression is on." : "Compression is off.";
   if (total.plain == 0) return state;
@@ -62,16 +63,16 @@ std::string compression_summary(bool is_on, const CompressionSizes& total) {
     return state + " The stored values are too few, too small, too large or too random to gain much.";
   if (is_on) {
     return state + " It saves " + total.saving_at(total.stored) + '.' +
-           (may_gain ? " To save about " + format_size(total.stored - total.estimated) +
-                           " more, run: distrikv compact"
-                     : "");
+           (may_gain
+                ? " To save about " + format_size(total.stored - total.estimated) + " more, run: " + compact
+                : "");
   }
   if (total.stored < total.plain) {
     return state + " Values that are still compressed save " + total.saving_at(total.stored) +
-           ". To expand them where the disk has space, run: distrikv compact";
+           ". To expand them where the disk has space, run: " + compact;
   }
   return state + " It would save about " + total.saving_at(total.estimated) +
-         ". To use it, run: distrikv compression on && distrikv compact";
+         ". To use it, run: " + cluster_command("compression on", options) + " && " + compact;
 }
 
 Json compression_json(bool is_on, const CompactionRun& run) {
@@ -88,7 +89,7 @@ Json compression_json(bool is_on, const CompactionRun& run) {
   return json;
 }
 
-void print_compression(bool is_on, const CompactionRun& run) {
+void print_compression(bool is_on, const CompactionRun& run, const GlobalOptions& options) {
   Table table({"NODE", "SHARD", "PLAIN", "STORED", "ESTIMATE"});
   for (const CompactedCopy& copy : run.copies()) {
     const auto size = [&](std::uint64_t bytes) { return Cell{copy.error ? "-" : format_size(bytes)}; };
@@ -102,7 +103,7 @@ void print_compression(bool is_on, const CompactionRun& run) {
     table.print();
     std::printf("\n");
   }
-  print_prose(compression_summary(is_on, total_of(run)));
+  print_prose(compression_summary(is_on, total_of(run), options));
   for (const CompactedCopy& copy : run.copies()) {
     if (!copy.error) continue;
     print_escaped("! Shard " + copy.shard->name + " on " + copy.node->node->name +
@@ -139,7 +140,7 @@ class CompressionCommand final : public Command {
       if (auto ran = run.run(client); !ran) return ran.error();
     }
     options.json ? print(compression_json(topology.compression, run))
-                 : print_compression(topology.compression, run);
+                 : print_compression(topology.compression, run, options);
     return run.has_failures() ? kUnavailable : kOk;
   }
 };

@@ -18,6 +18,7 @@
 #include "gateway/diagnosis/findings/damage_findings.hpp"
 #include "gateway/diagnosis/diagnosis.hpp"
 #include "gateway/diagnosis/findings/heal_findings.hpp"
+#include "gateway/diagnosis/measures/port_probe.hpp"
 #include "gateway/diagnosis/report.hpp"
 #include "gateway/diagnosis/findings/restore_findings.hpp"
 #include "gateway/diagnosis/findings/security_findings.hpp"
@@ -268,8 +269,9 @@ class StatusCommand final : public Command {
 
   Result<int> run(const GlobalOptions& options) override {
     std::optional<Observer> observer;
-    const auto view = waits_ ? await_writable(options, observer) : look_once(options, observer);
+    auto view = waits_ ? await_writable(options, observer) : look_once(options, observer);
     if (!view) return view.error();
+    probe_silent_nodes(*view);
     Observer& client = *observer;
     const std::time_t now = std::time(nullptr);
     const auto now_ms = static_cast<std::uint64_t>(now) * 1000;

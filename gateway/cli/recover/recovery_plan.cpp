@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "gateway/diagnosis/advice/down_nodes.hpp"
 #include "gateway/diagnosis/measures/histories.hpp"
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
@@ -30,11 +31,8 @@ Result<std::vector<NodeId>> find_lost_nodes(const Topology& topology, const std:
   return lost;
 }
 
-bool is_refusal_of_credentials(const Result<NodeStatus>& status) {
-  return !status && (status.error().code == Errc::unauthenticated || status.error().code == Errc::forbidden);
-}
-
-/// Whether a survivor has just had a message from the node, as a keeper, a replica or a primary.
+/// Whether a survivor has just had a message from the node, as a keeper, a replica or a primary. Unlike
+/// is_heard_by_others(), it does not trust the in-sync set, which a dead node may not have left yet.
 bool is_heard_by_survivors(const ClusterView& view, const NodeInfo& node) {
   const auto is_heard = [&](const ReplicaStatus& replica) {
     return replica.node == node.name && replica.heard && replica.silent_ms < kReplicaHeardWithinMs;
@@ -55,7 +53,7 @@ Result<void> check_who_answers(const ClusterView& view, const std::vector<NodeId
   std::vector<std::string> silent;
   for (const Answer& answer : view.answers) {
     const NodeInfo& node = *answer.node;
-    const bool is_refusing = is_refusal_of_credentials(answer.status);
+    const bool is_refusing = !answer.status && !is_down(answer);
     if (contains(lost, node.id) && (answer.status || is_refusing)) {
       return Error{Errc::bad_request, node.name + " is not lost: it answers at " + node.rpc +
                                           (is_refusing ? ", and refuses these credentials" : "") +

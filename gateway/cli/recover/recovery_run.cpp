@@ -4,9 +4,10 @@
 
 #include "gateway/cli/cluster/await_copy.hpp"
 #include "gateway/cli/cluster/layout_change.hpp"
-#include "gateway/cli/recover/port_probe.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
 #include "gateway/cli/wait.hpp"
+#include "gateway/coordinator/errors.hpp"
+#include "gateway/diagnosis/measures/port_probe.hpp"
 #include "messages/compat.hpp"
 #include "topology/lineage.hpp"
 #include "topology/stand_ins.hpp"
@@ -24,11 +25,6 @@ constexpr std::chrono::milliseconds kRecoveryAnswerTime{6000};
 constexpr std::chrono::seconds kOrdinaryFailoverTime{8};
 /// Each request restarts the rebuild, so it is repeated only after this.
 constexpr std::chrono::seconds kRebuildRequestInterval{5};
-
-bool may_pass(const Error& error) {
-  return error.code == Errc::unavailable || error.code == Errc::overloaded ||
-         error.code == Errc::unknown_outcome;
-}
 
 bool has_shard_action(const RecoveryPlan& plan, ShardAction action) {
   return std::ranges::count(plan.primaries, action, &PrimaryChoice::action) != 0;
@@ -90,7 +86,7 @@ Result<RecoveryRun::Review> RecoveryRun::review(bool has_waited) {
     auto view = look();
     Result<RecoveryPlan> plan = view ? plan_recovery(*view, request_, has_waited, confirmed_) : view.error();
     if (view && !plan && is_last) plan = plan_recovery(*view, request_, true, confirmed_);
-    if (!plan && (is_last || !may_pass(plan.error()))) return plan.error();
+    if (!plan && (is_last || !is_transient(plan.error()))) return plan.error();
     if (!plan) continue;
     if (confirmed_ != nullptr) {
       if (const auto checked = check_no_greater_loss(*plan, *confirmed_); !checked) return checked.error();
@@ -100,9 +96,10 @@ Result<RecoveryRun::Review> RecoveryRun::review(bool has_waited) {
 }
 
 Result<void> RecoveryRun::check_not_frozen(const Review& review) const {
-  for (const Answer& answer : review.view.answers) {
-    const bool is_foreign = !answer.status && answer.status.error().code == Errc::in_use;
-    if (answer.status || is_foreign || !holds_connections(answer.node->rpc)) continue;
+  ClusterView view = review.view;
+  probe_silent_nodes(view);
+  for (const Answer& answer : view.answers) {
+    if (!answer.holds_connections) continue;
     return Error{Errc::bad_request,
                  answer.node->name + " is not lost: " + answer.node->rpc +
                      " accepts connections. It may be frozen, or have other credentials. Stop it for good"};
@@ -150,7 +147,7 @@ Result<RecoveryPlan> RecoveryRun::carry_out(const RecoveryPlan& confirmed) {
 
 Result<std::string> RecoveryRun::send(const NodeInfo& node, const rpc::Control& command) {
   auto answer = Client(with_deadline(client_, kRecoveryAnswerTime)).control(node.rpc, command);
-  has_begun_ = has_begun_ || answer || may_pass(answer.error());
+  has_begun_ = has_begun_ || answer || is_transient(answer.error());
   return answer;
 }
 
@@ -163,7 +160,7 @@ Result<void> RecoveryRun::rebuild_keepers(Review now) {
     const auto request = keeper_rebuild_request(now.view);
     if (request && std::chrono::steady_clock::now() >= asks_at) {
       const auto begun = send(*now.plan.topology->find_node(request->node), *request);
-      if (!begun && !may_pass(begun.error())) return begun.error();
+      if (!begun && !is_transient(begun.error())) return begun.error();
       asks_at = std::chrono::steady_clock::now() + kRebuildRequestInterval;
     }
     auto next = review(false);
@@ -183,7 +180,7 @@ Result<void> RecoveryRun::force_promotions(const Review& now, Error& last_refusa
     const std::string& shard = now.plan.topology->find_shard(choice.shard)->name;
     const NodeInfo& node = *now.plan.topology->find_node(choice.primary);
     const auto promoted = send(node, {rpc::ControlAction::promote, shard, node.name});
-    if (!promoted && !may_pass(promoted.error())) return promoted.error();
+    if (!promoted && !is_transient(promoted.error())) return promoted.error();
     if (promoted) {
       forced_.insert(choice.shard);
       print_escaped("shard " + shard + ": promoted " + node.name + " at event " +
@@ -234,7 +231,7 @@ Result<void> RecoveryRun::submit(const rpc::Control& command, const Review& now)
     if (answer) return {};
     if (compat::step_in_progress(answer.error())) {
       wait.restart();
-    } else if (++failures; !may_pass(answer.error()) || !wait.has_time()) {
+    } else if (++failures; !is_transient(answer.error()) || !wait.has_time()) {
       return answer.error();
     }
     if (command.action != rpc::ControlAction::remove_node) continue;
@@ -249,7 +246,7 @@ Result<void> RecoveryRun::replace_keepers(const RecoveryPlan& plan) {
   const std::vector<std::string> names = names_of(*plan.topology, plan.replacements.keepers);
   print_escaped("making " + list(names) + " the keepers", stderr);
   const auto done = run_layout_command(options_, {rpc::ControlAction::give_keepers, "", "", names});
-  has_begun_ = has_begun_ || done || may_pass(done.error());
+  has_begun_ = has_begun_ || done || is_transient(done.error());
   return done ? Result<void>() : done.error();
 }
 

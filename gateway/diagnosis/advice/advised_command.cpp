@@ -1,7 +1,6 @@
 #include "gateway/diagnosis/advice/advised_command.hpp"
 
 #include <algorithm>
-#include <string_view>
 
 #include "gateway/text/escaping.hpp"
 
@@ -10,14 +9,8 @@ namespace dkv {
 namespace {
 
 std::string shell_line(const AdvisedCommand::Words& words) {
-  constexpr std::string_view kUnquoted =
-      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789/:.,_-=@";
   std::string line;
-  for (const std::string& word : words) {
-    if (!line.empty()) line += ' ';
-    line +=
-        !word.empty() && word.find_first_not_of(kUnquoted) == std::string::npos ? word : bash_quoted(word);
-  }
+  for (const std::string& word : words) line.append(line.empty() ? "" : " ").append(quoted_for_shell(word));
   return line;
 }
 

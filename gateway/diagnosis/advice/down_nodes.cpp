@@ -17,6 +17,12 @@ bool may_be_given_up(const Topology& topology, NodeId node) {
          std::ranges::none_of(topology.shards, knows_its_folder);
 }
 
+bool may_be_frozen(const ClusterView& view, const std::string& node) {
+  return std::ranges::any_of(view.answers, [&](const Answer& answer) {
+    return answer.node->name == node && answer.holds_connections && !is_heard_by_others(view, node);
+  });
+}
+
 }  // namespace
 
 bool is_down(const Answer& answer) {
@@ -58,10 +64,33 @@ std::optional<Remedy> given_up_warning(const ClusterView& view, const std::vecto
                 "Keep the old one, which may hold lost writes: distrikv export --data reads it."};
 }
 
+std::optional<Remedy> frozen_remedy(const ClusterView& view, const std::vector<std::string>& nodes) {
+  std::vector<std::string> frozen = nodes;
+  std::erase_if(frozen, [&](const std::string& name) { return !may_be_frozen(view, name); });
+  if (frozen.empty()) return {};
+  return Remedy{"Resume or restart " + list(frozen) +
+                (frozen.size() == 1 ? ": it still accepts connections, so its process may be frozen."
+                                    : ": they still accept connections, so their processes may be frozen.")};
+}
+
+bool is_recovery_unfinished(const ClusterView& view) {
+  const auto awaits_promotion = [&](const ShardInfo& shard) {
+    return shard.folders.empty() && view.server_of(shard.id) == nullptr && outage_of(view, shard);
+  };
+  return view.has_register_majority() && has_register_restarted(*view.topology) &&
+         std::ranges::any_of(view.topology->shards, awaits_promotion);
+}
+
 std::vector<Remedy> start_remedies(const ClusterView& view, const std::vector<std::string>& nodes) {
-  const std::string start = "Start " + list(nodes);
-  if (auto warning = given_up_warning(view, nodes)) return {std::move(*warning), Remedy{start + "."}};
-  return {Remedy{start + (nodes.size() == 1 ? " with its data folder." : " with their data folders.")}};
+  std::vector<Remedy> remedies;
+  if (auto frozen = frozen_remedy(view, nodes)) remedies.push_back(std::move(*frozen));
+  std::vector<std::string> stopped = nodes;
+  std::erase_if(stopped, [&](const std::string& name) { return may_be_frozen(view, name); });
+  const auto warning = given_up_warning(view, nodes);
+  if (warning) remedies.push_back(*warning);
+  const char* folders = stopped.size() == 1 ? " with its data folder." : " with their data folders.";
+  if (!stopped.empty()) remedies.push_back({"Start " + list(stopped) + (warning ? "." : folders)});
+  return remedies;
 }
 
 std::vector<Remedy> silence_checks(const ClusterView& view, const std::vector<std::string>& nodes) {

@@ -24,6 +24,12 @@ bool is_heard_by_others(const ClusterView& view, const std::string& node);
 /// For those of the nodes that may have been given up. Nothing if there is none.
 std::optional<Remedy> given_up_warning(const ClusterView& view, const std::vector<std::string>& nodes);
 
+/// For those of the nodes whose port still accepts connections. Nothing if there is none.
+std::optional<Remedy> frozen_remedy(const ClusterView& view, const std::vector<std::string>& nodes);
+
+/// Whether the keepers were rebuilt, and a shard has had no primary since.
+bool is_recovery_unfinished(const ClusterView& view);
+
 /// How to bring the nodes back, and with which data folders.
 std::vector<Remedy> start_remedies(const ClusterView& view, const std::vector<std::string>& nodes);
 

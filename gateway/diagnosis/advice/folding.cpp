@@ -51,23 +51,37 @@ Finding summarize_node(const Diagnosis& diagnosis, const std::string& node, cons
   return summary;
 }
 
+/// The worst part says what to do. The next few are its details.
+Finding summarize_shared(const Findings& parts) {
+  constexpr std::size_t kMaxShownParts = 4;
+  Finding summary = parts.front();
+  for (std::size_t i = 1; i < std::min(parts.size(), kMaxShownParts); ++i)
+    absorb(summary, {.code = parts[i].code, .what = parts[i].what});
+  return summary;
+}
+
 }  // namespace
 
 std::vector<FoldedFinding> fold_findings(const ClusterView& view, const Diagnosis& diagnosis) {
   std::vector<FoldedFinding> folded;
-  std::map<std::string, std::size_t> places;  // in `folded`, by Cause::node
+  std::map<Cause, std::size_t> places;  // in `folded`
   for (const Finding& finding : diagnosis.findings) {
     const std::optional<Cause> root = root_of(diagnosis, finding);
-    const std::size_t place = root ? places.emplace(root->node, folded.size()).first->second : folded.size();
+    const std::size_t place = root ? places.emplace(*root, folded.size()).first->second : folded.size();
     if (place == folded.size()) folded.push_back({finding});
     folded[place].parts.push_back(finding);
   }
-  for (const auto& [node, place] : places) {
+  for (const auto& [cause, place] : places) {
     FoldedFinding& group = folded[place];
     if (group.parts.size() == 1) continue;
     group.parts = by_severity(std::move(group.parts));
-    group.finding =
-        node.empty() ? summarize_outage(view, group.parts) : summarize_node(diagnosis, node, group.parts);
+    if (!cause.shared.empty()) {
+      group.finding = summarize_shared(group.parts);
+    } else if (cause.node.empty()) {
+      group.finding = summarize_outage(view, group.parts);
+    } else {
+      group.finding = summarize_node(diagnosis, cause.node, group.parts);
+    }
     group.finding.code = code_of_summary(group.parts);
     add_one_command_of_each_kind(group.finding, group.parts);
   }

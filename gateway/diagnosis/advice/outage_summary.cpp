@@ -38,6 +38,14 @@ void add_outage_cause(const ClusterView& view, const std::vector<std::string>& d
   if (!heard.empty()) summary.details = {"Other nodes have just heard from " + list_briefly(heard) + "."};
   summary.actions = start_remedies(view, down);
   for (Remedy& check : silence_checks(view, down)) summary.actions.push_back(std::move(check));
+  const AdvisedCommand recover = recover_command(view);
+  if (recover.empty() || !is_recovery_unfinished(view)) return;
+  summary.details.emplace_back(
+      "A recovery is unfinished: the keepers were rebuilt, but some shards lack a primary.");
+  // The operator has already accepted the loss, so this comes before the advice to start the nodes.
+  summary.actions.insert(summary.actions.begin(),
+                         {"If these are the lost nodes, finish the recovery:", recover,
+                          "shows what would be lost and asks for confirmation"});
 }
 
 /// Which requests fail, and whether the data of the shards that nobody serves is safe.

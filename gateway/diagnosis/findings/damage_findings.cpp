@@ -109,6 +109,7 @@ Finding manual_repair(const ClusterView& view, const ShardInfo& shard, const Rep
 
 void add_shard_damage(const ClusterView& view, const ShardInfo& shard, Diagnosis& diagnosis) {
   const RepairSources sources = repair_sources(view, shard);
+  const Cause no_sound_copy{.node = {}, .shared = "damage " + shard.name};
   for (const NodeInfo* node : sources.damaged) {
     const MemberStatus& copy = *view.member(node->id, shard.id);
     Finding finding{.code = FindingCode::copy_damaged, .what = "damaged: " + copy.damage};
@@ -119,11 +120,17 @@ void add_shard_damage(const ClusterView& view, const ShardInfo& shard, Diagnosis
     }
     finding.subject = {node->name, shard.name};
     finding.what.insert(0, describe_copy(node->name, copy) + ": ");
-    if (!sources.in_sync.empty())
+    if (sources.in_sync.empty()) {
+      finding.cause = no_sound_copy;
+    } else {
       finding.impact = {"Every committed write is also on " + list(sources.in_sync) + "."};
+    }
     diagnosis.add(std::move(finding));
   }
-  if (!sources.damaged.empty() && sources.in_sync.empty()) diagnosis.add(manual_repair(view, shard, sources));
+  if (sources.damaged.empty() || !sources.in_sync.empty()) return;
+  Finding repair = manual_repair(view, shard, sources);
+  repair.cause = no_sound_copy;
+  diagnosis.add(std::move(repair));
 }
 
 Finding failing_disk_problem(const std::string& node, const DiskHealth& disk) {

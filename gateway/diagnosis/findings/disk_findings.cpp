@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "gateway/diagnosis/findings/copy_findings.hpp"
 #include "messages/size_text.hpp"
 
 namespace dkv {
@@ -25,6 +26,18 @@ void add_disk_warnings(const ClusterView& view, Diagnosis& diagnosis) {
          .actions = {{.text = "To see which prefixes use the space, run:",
                       .command = AdvisedCommand::for_cluster({"usage"})},
                      {.text = "Enlarge the disk, free space on it, or move a shard to another node."}}});
+  }
+}
+
+void link_disk_warnings(Diagnosis& diagnosis) {
+  for (Finding& finding : diagnosis.findings) {
+    const auto problem = diagnosis.nodes.find(finding.subject.node);
+    if (finding.code != FindingCode::disk_almost_full || problem == diagnosis.nodes.end()) continue;
+    // A replica that is sick, but not slow, has a full disk.
+    const auto is_full = [&](const Finding& symptom) {
+      return symptom.code == FindingCode::replica_sick && symptom != slow_replica_symptom(problem->first);
+    };
+    if (std::ranges::any_of(problem->second.symptoms, is_full)) finding.cause = Cause{problem->first};
   }
 }
 

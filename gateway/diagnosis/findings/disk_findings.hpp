@@ -16,4 +16,7 @@ bool is_almost_full(const NodeHealth& health);
 /// Leaves out the nodes that already refuse writes.
 void add_disk_warnings(const ClusterView& view, Diagnosis& diagnosis);
 
+/// Makes a node's problem the cause of its warning, if shards have left its full disk. Call it last.
+void link_disk_warnings(Diagnosis& diagnosis);
+
 }  // namespace dkv

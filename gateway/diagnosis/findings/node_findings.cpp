@@ -13,6 +13,7 @@
 #include "topology/members.hpp"
 #include "topology/plan/choose_keeper.hpp"
 #include "topology/plan/plan.hpp"
+#include "topology/zones.hpp"
 
 namespace dkv {
 
@@ -63,6 +64,16 @@ bool has_successors(const ClusterView& view, const std::vector<const NodeInfo*>&
                              [&](const NodeInfo* node) { return removal_step(view, *node).has_value(); });
 }
 
+/// Whether the node is a keeper alone in its zone, and every successor would share a zone with another
+/// keeper.
+bool would_crowd_keepers(const ClusterView& view, const NodeInfo& node) {
+  const Topology& topology = *view.topology;
+  std::vector<NodeId> others = staying_keepers(topology);
+  if (std::erase(others, node.id) == 0 || node.zone.empty()) return false;
+  const auto is_crowded = [&](NodeId one) { return count_in_zone_of(topology, one, others) != 0; };
+  return !is_crowded(node.id) && std::ranges::all_of(seat_takers(topology, survey_of(view)), is_crowded);
+}
+
 /// Nothing unless the cluster could remove the node as it is now. Several dead nodes go together.
 std::optional<Remedy> way_to_replace(const ClusterView& view, const NodeInfo& node) {
   const std::vector<std::string> down = down_nodes(view);
@@ -77,10 +88,15 @@ std::optional<Remedy> way_to_replace(const ClusterView& view, const NodeInfo& no
   });
   const bool is_leaving = recover.empty() && contains(view.topology->leaving, node.id);
   if (is_needed || is_leaving || !view.has_register_majority()) return {};
-  const char* join = recover.empty() ? "join a new node, then " : "join new nodes, then ";
+  std::string join;
+  if (recover.empty() && would_crowd_keepers(view, node)) {
+    join = "join a new node in zone " + node.zone + ", then ";
+  } else if (!has_successors(view, lost)) {
+    join = recover.empty() ? "join a new node, then " : "join new nodes, then ";
+  }
   return Remedy{
-      .text = "If " + list(names) + (recover.empty() ? " is" : " are") + " permanently lost, " +
-              (has_successors(view, lost) ? "" : join) + "run:",
+      .text =
+          "If " + list(names) + (recover.empty() ? " is" : " are") + " permanently lost, " + join + "run:",
       .command = recover.empty() ? AdvisedCommand::for_cluster({"node", "remove", node.name}) : recover,
       .risk = Risk::lasting};
 }
@@ -99,6 +115,7 @@ Finding silence_symptom(const ClusterView& view, const Answer& answer) {
                   .cause = Cause::outage()};
   if (is_heard_by_others(view, node.name)) finding.details = {"Other nodes have just heard from it."};
   auto& actions = finding.actions;
+  if (auto frozen = frozen_remedy(view, {node.name})) actions.push_back(std::move(*frozen));
   if (auto warning = given_up_warning(view, {node.name})) actions.push_back(std::move(*warning));
   actions.push_back({"Start " + node.name + " if it is down, with its usual options:",
                      AdvisedCommand::local({"distrikvd", "--node", node.name, "..."})});

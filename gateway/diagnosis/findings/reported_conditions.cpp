@@ -108,4 +108,20 @@ Findings backup_warnings(const ClusterView& view) {
                                .command = AdvisedCommand::for_cluster({"backup", "DIR"})}}}};
 }
 
+Findings memory_warnings(const ClusterView& view) {
+  Findings warnings;
+  for (const Answer& answer : view.answers) {
+    if (!answer.status || !answer.status->conditions) continue;
+    for (const NodeCondition& condition : *answer.status->conditions) {
+      if (condition.code != name_of(FindingCode::memory_too_small)) continue;
+      warnings.push_back({.code = FindingCode::memory_too_small,
+                          .subject = {answer.node->name},
+                          .what = "on " + answer.node->name + ", " + condition.text + ".",
+                          .impact = {"The node may use more memory than its budget."},
+                          .cause = Cause{.node = {}, .shared = condition.text}});
+    }
+  }
+  return warnings;
+}
+
 }  // namespace dkv

@@ -26,4 +26,7 @@ Finding finding_from(const NodeCondition& problem);
 /// At most one finding, for all shards whose `backup --follow` has stopped.
 Findings backup_warnings(const ClusterView& view);
 
+/// For the nodes that have got more shards than their --memory allows.
+Findings memory_warnings(const ClusterView& view);
+
 }  // namespace dkv

@@ -50,7 +50,10 @@ Finding expiry_problem(const std::string& node, const SecurityStatus& status, st
           .impact = {has_expired ? "HTTPS to it fails, for HTTP clients, the dashboard and Prometheus."
                                  : "HTTPS to it will fail from then on.",
                      "Replication, the CLI and the Python and C++ clients do not need it."},
-          .actions = renewal_advice(node, status.certificate_pem)};
+          .actions = renewal_advice(node, status.certificate_pem),
+          .cause = status.certificate_pem.empty()
+                       ? std::nullopt
+                       : std::optional(Cause{.node = {}, .shared = status.certificate_pem})};
 }
 
 /// Why a caller that trusts `ca_pem` rejects the node's certificate, apart from its own dates. Empty if not.

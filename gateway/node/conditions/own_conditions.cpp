@@ -90,6 +90,7 @@ std::vector<NodeCondition> find_conditions(const NodeStatus& status, const NodeC
     add(FindingCode::disk_almost_full,
         "less than " + std::to_string(kLowDiskPercent) + "% of this node's disk is free. Run distrikv usage");
   }
+  if (!node.memory_shortage.empty()) add(FindingCode::memory_too_small, node.memory_shortage);
   if (status.disk && status.disk->is_failing) {
     add(FindingCode::disk_failing, "this node has rebuilt " + std::to_string(status.disk->recent_repairs) +
                                        " damaged copies in the last week; its disk is probably failing");

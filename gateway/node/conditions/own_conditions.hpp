@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string>
 #include <vector>
 
 #include "actors/runtime/measures.hpp"
@@ -16,7 +17,8 @@ struct NodeCircumstances {
   TopologyPtr topology;  // null until the node has read the register
   SecurityStatus security;
   const Measures& measures;
-  std::uint64_t now_ms = 0;  // Unix time
+  std::uint64_t now_ms = 0;       // Unix time
+  std::string memory_shortage{};  // MemoryBudget::shortage()
 };
 
 /// A running `backup --follow` reports a point at least once a minute.

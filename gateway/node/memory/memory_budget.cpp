@@ -52,7 +52,17 @@ void MemoryBudget::remove_copy(ShardId shard) {
   ++limits_.copy.share->releases;
 }
 
+std::string MemoryBudget::shortage() const {
+  const std::lock_guard lock(mutex_);
+  return shortage_;
+}
+
 void MemoryBudget::divide() {
+  {
+    const auto fits = check_memory_budget(memory_, configured_, copies_.size());
+    const std::lock_guard lock(mutex_);
+    shortage_ = fits ? "" : fits.error().message;
+  }
   shares_ = copy_shares(memory_, configured_, copies_.size(), !volatile_copies_.empty());
   MemoryShare& share = *limits_.copy.share;
   size_memtables();

@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <mutex>
 #include <set>
 #include <string>
 
@@ -29,8 +30,8 @@ class MemoryBudget {
   /// Before a copy opens. The shares of the others shrink.
   void add_copy(const ShardInfo& shard);
   void remove_copy(ShardId shard);
-  /// See check_memory_budget().
-  Result<void> check() const { return check_memory_budget(memory_, configured_, copies_.size()); }
+  /// The error message of check_memory_budget(), or an empty string. Any thread.
+  std::string shortage() const;
   /// For a store that opens now.
   std::size_t transaction_bytes() const { return shares_.transaction; }
   /// For the log.
@@ -56,6 +57,8 @@ class MemoryBudget {
   int calls_since_needed_ = 0;
   std::uint64_t releases_ = 0;
   bool trims_again_ = false;
+  mutable std::mutex mutex_;  // guards shortage_
+  std::string shortage_;
 };
 
 }  // namespace dkv

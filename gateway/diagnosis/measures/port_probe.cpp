@@ -1,15 +1,18 @@
-#include "gateway/cli/recover/port_probe.hpp"
+#include "gateway/diagnosis/measures/port_probe.hpp"
 
 #include <algorithm>
 #include <chrono>
 #include <netdb.h>
 #include <poll.h>
 #include <sys/socket.h>
+#include <thread>
 #include <unistd.h>
+#include <vector>
 
+#include "gateway/diagnosis/advice/down_nodes.hpp"
 #include "topology/resolver.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 namespace {
 
@@ -28,8 +31,6 @@ bool holds_connection_at(const addrinfo& address) {
   return is_held;
 }
 
-}  // namespace
-
 bool holds_connections(const std::string& endpoint) {
   const auto parsed = parse_endpoint(endpoint);
   if (!parsed) return false;
@@ -47,4 +48,14 @@ bool holds_connections(const std::string& endpoint) {
   });
 }
 
-}  // namespace dkv::cli
+}  // namespace
+
+void probe_silent_nodes(ClusterView& view) {
+  std::vector<std::jthread> probes;
+  for (Answer& answer : view.answers) {
+    if (!is_down(answer) || answer.status.error().code == Errc::in_use) continue;
+    probes.emplace_back([&answer] { answer.holds_connections = holds_connections(answer.node->rpc); });
+  }
+}
+
+}  // namespace dkv
