@@ -13,10 +13,12 @@ import subprocess
 import sys
 import time
 from collections import Counter
+from functools import partial
 from pathlib import Path
 
 from backup_reads import ROWS, measure_reads, reads_table
 from backup_scratch import measure_scratch, scratch_table
+from idle import undisturbed
 from rounds import RATE, SPREAD_NOTE, Figures, ratio, ratio_text, spread_text, summarize, turns
 from servers import STEP_SECONDS, Failed, Load, Node, machine, run
 from session import add_baseline, add_only, conduct, is_quick, parser_of, positive, say
@@ -172,7 +174,7 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
         rounds = []
         for number in range(1, options.rounds + 1):
             say(f"[round {number} of {options.rounds}] {keys:,} keys")
-            rounds.append(measure_round(run_dir / FOLDER, keys, options))
+            rounds.append(undisturbed(partial(measure_round, run_dir / FOLDER, keys, options)))
         speeds = {name: summarize([one[name] for one in rounds]) for name in SPEEDS}
         for name, reference in SPEEDS.items():
             if reference:

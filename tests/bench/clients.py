@@ -11,10 +11,12 @@ import sys
 import time
 from contextlib import ExitStack
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 import redis
 from engine_servers import HOST, VALUE_BYTES, Ours, Redis, version_of
+from idle import undisturbed
 from page import Part, add_write, conditions, markdown, warning
 from rounds import SPREAD_NOTE, Figures, number_text, ratio, ratio_text, summarize, turns
 from servers import Failed, Load, Meter, Server, machine, run
@@ -121,7 +123,7 @@ def measure_row(row: str, command: list[str], node: Ours, peer: Redis, options: 
             applications[form] = running.enter_context(Application([*command, form, work, f"{HOST}:{port}", str(KEYS)], server))
             applications[form].measure(runtime.warm_up_rounds * options.seconds)
         for label, form in turns(rounds, options.rounds):
-            rounds[form].append(applications[form].measure(options.seconds))
+            rounds[form].append(undisturbed(partial(applications[form].measure, options.seconds)))
             say(f"{label} {row}, {form}: {rounds[form][-1]['cpu_us']:,.1f} µs of CPU")
     found = {form: summarize(each) for form, each in rounds.items()}
     best = min(peers, key=lambda form: found[form]["cpu_us"])

@@ -8,6 +8,7 @@ from functools import partial
 from pathlib import Path
 
 from engine_servers import PEERS, ZEROMQ, EtcdCluster, Kvrocks, OurCluster, Ours, Peer, Redis, Work, await_checkpoints
+from idle import undisturbed
 from rounds import RATE, Figures, in_turn, ratio, summarize
 from servers import measure_command, run
 from session import say
@@ -48,12 +49,12 @@ class Schedule:
 
 def data_of(work: Work) -> tuple[int, int, str]:
     """Works that agree in this share a fill."""
-    return work.nodes, work.keys, str(work.values or "")
+    return work.nodes, work.keys, str(work.value_options())
 
 
-def settle(server: Ours | Peer | OurCluster | EtcdCluster, work: Work) -> None:
+def settle(server: Ours | Peer | OurCluster | EtcdCluster, work: Work, warm_up_seconds: float = WARM_UP_SECONDS) -> None:
     """Waits for the background work of a fill, and leaves the caches warm. The fills of Redis and etcd leave no such work."""
-    reads = (*replace(work, operation="get").options(WARM_UP_SECONDS), "--batch", 64)
+    reads = (*replace(work, operation="get").options(warm_up_seconds), "--batch", 64)
     if isinstance(server, Ours):
         command = server.load(*reads)
         await_checkpoints([server], lambda: run(command))  # a shard that nobody reads drops its record cache
@@ -106,9 +107,10 @@ class Contest:
         found = {}
         for form, command in in_turn(commands.items(), number):
             measure = partial(measure_command, server, command)
-            found[form] = with_threads(server, measure) if isinstance(server, Ours) else measure()
+            found[form] = undisturbed(partial(with_threads, server, measure) if isinstance(server, Ours) else measure)
         if self.schedule.cross_check and isinstance(server, Redis) and not work.values:
-            found[server.benchmark] = server.run_own_benchmark(work, seconds * min(one[RATE] for one in found.values()))
+            operations = seconds * min(one[RATE] for one in found.values())
+            found[server.benchmark] = undisturbed(partial(server.run_own_benchmark, work, operations))
         return found
 
     def compare(self, row: Row) -> Figures:

@@ -10,10 +10,12 @@ import sys
 import time
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
+from functools import partial
 from pathlib import Path
 
 from cluster import NAMES, THREE_COPIES, Cluster
 from engine_servers import Etcd, EtcdCluster, version_of
+from idle import undisturbed
 from rounds import RATE, Figures, in_turn, ratio, ratio_text, summarize, turns
 from servers import Failed, Load, machine, measure_command, poll, raise_file_limit, run
 from session import add_only, conduct, parser_of, say
@@ -116,6 +118,13 @@ def measure_leases(system: str, folder: Path, options: argparse.Namespace) -> Fi
             "client_cpu": found["cpu_seconds"] / found["seconds"], "server_memory_bytes": memory, "empty_memory_bytes": empty}
 
 
+def measure_row(row: str, system: str, servers: Cluster | EtcdCluster, endpoint: str, options: argparse.Namespace,
+                number: int) -> list[tuple[str, Figures]]:
+    if row == "waiters":
+        return list(measure_gets(system, servers, endpoint, options, number))
+    return [(system, measure_command(servers, command_of(servers, options, row, "--seconds", options.seconds)))]
+
+
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
     raise_file_limit()
     systems = [OURS, *([ETCD] if Etcd.is_installed() else [])]
@@ -124,8 +133,7 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
         with started(system, run_dir / system, options) as (servers, endpoint):
             for row, forms in rounds.items():
                 number = len(forms.get(f"{system}, none", ())) + 1
-                found = measure_gets(system, servers, endpoint, options, number) if row == "waiters" else [
-                    (system, measure_command(servers, command_of(servers, options, row, "--seconds", options.seconds)))]
+                found = undisturbed(partial(measure_row, row, system, servers, endpoint, options, number))
                 for form, figures in found:
                     forms.setdefault(form, []).append(figures)
                     say(f"{label} {row}; {form}: {figures[RATE]:,.0f}/s, p99 {figures['p99_ms']:.3f} ms")

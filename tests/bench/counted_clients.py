@@ -46,6 +46,25 @@ class HttpClients(ExitStack):
                 raise Failed(f"a {method} failed: {answer!r}")
 
 
+class HttpBatchClients(HttpClients):
+    """Each reads or writes its own BATCH keys, in one JSON batch."""
+
+    def send(self, method: str) -> None:
+        fields = {"op": "put", "value": VALUE.decode()} if method == "PUT" else {"op": "get"}
+        for number, client in enumerate(self.sockets):
+            body = json.dumps({"operations": [{"key": f"key-{100_000 + number * BATCH + place}"} | fields for place in range(BATCH)]},
+                              separators=(",", ":"))
+            client.sendall(f"POST /v1/batch HTTP/1.1\r\n{self.headers}Content-Length: {len(body)}\r\n\r\n{body}".encode())
+
+    def receive(self, method: str) -> None:
+        for client in self.sockets:
+            answer = b""
+            while not answer.endswith(b"\n") and (more := client.recv(65536)):
+                answer += more
+            if answer.count(b'"status":20') != BATCH:
+                raise Failed(f"a batch of {method} failed: {answer[:200]!r}")
+
+
 class BatchClients(ExitStack):
     """Each reads or writes its own BATCH keys, in one ZeroMQ request."""
 

@@ -17,7 +17,7 @@ class CountedNode(Ours):
     def command(self) -> list[str]:
         # Under Valgrind every request would be slow enough for the log.
         return ["valgrind", "--tool=callgrind", "--instr-atstart=no", "--callgrind-out-file=profile",
-                *super().command(), "--slow-request", "60s"]
+                *super().command(), "--slow-request", "60s", "--idle-after", "0"]
 
     def count(self, clients: Clients, method: str, samples: int = SAMPLES) -> tuple[int, Path]:
         """Returns the instructions per request, and the profile of CLIENTS * ROUNDS requests. Closes the clients.
@@ -27,7 +27,7 @@ class CountedNode(Ours):
             self.control("instrumentation", "on")
             for warm_up in ("PUT", method, method):
                 self.round(clients, warm_up)
-            return min(self.sample(clients, method, self.folder / f"{method}-{number}") for number in range(samples))
+            return min(self.sample(clients, method, self.folder / f"{type(clients).__name__}-{method}-{number}") for number in range(samples))
 
     def sample(self, clients: Clients, method: str, profile: Path) -> tuple[int, Path]:
         self.control("zero")

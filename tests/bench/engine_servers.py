@@ -27,14 +27,15 @@ SETTLE_SECONDS = 600
 PIPELINE = "pipeline"
 HTTP, ZEROMQ = "HTTP", "C++ client"  # our forms
 APIS = {HTTP: "HTTP", ZEROMQ: "ZeroMQ"}
-MIX_OPTIONS = {"set": (), "get": ("--gets",), "mixed": ("--mixed",)}
+SESSIONS = "sessions"
+MIX_OPTIONS = {"set": (), "get": ("--gets",), "mixed": ("--mixed",), SESSIONS: ("--mostly-gets",)}
 
 Forms = dict[str, tuple[object, ...]]
 
 
 @dataclass(frozen=True)
 class Work:
-    operation: str  # set, get or mixed
+    operation: str  # set, get, mixed or sessions
     callers: int
     batch: int  # operations that each caller sends together
     keys: int
@@ -43,7 +44,7 @@ class Work:
     values: Path | None = None  # a file with one per line, instead of generated ones; not for etcd
 
     def value_options(self) -> tuple[object, ...]:
-        return ("--values", self.values) if self.values else ()
+        return (*(("--values", self.values) if self.values else ()), *(["--sessions"] if self.operation == SESSIONS else []))
 
     def options(self, seconds: float) -> tuple[object, ...]:
         return ("--keys", self.keys, "--seconds", seconds, *MIX_OPTIONS[self.operation], *self.value_options())
@@ -67,7 +68,8 @@ def version_of(program: str) -> str:
 
 def our_commands(node: Node, work: Work, seconds: float) -> dict[str, list[str]]:
     """The load on the node's cluster by each API."""
-    each = (*work.options(seconds), "--callers", work.callers, "--batch", work.batch)
+    each = (*work.options(seconds), "--callers", work.callers,
+            *(["--exactly-once"] if work.operation == SESSIONS else ["--batch", work.batch]))
     return {HTTP: node.bench("http", *each), ZEROMQ: node.bench("load", *each, *(["--separate"] if work.separate else []))}
 
 
@@ -195,7 +197,7 @@ class Redis(Peer):
         each = ("--connections", work.callers, "--batch", work.batch)
         if work.batch == 1:
             shared = {PIPELINE: ("--connections", 1, "--in-flight", work.callers)}
-            return {work.operation.upper(): each} | ({} if work.separate else shared)
+            return {"GET, SET" if work.operation == SESSIONS else work.operation.upper(): each} | ({} if work.separate else shared)
         multi = {f"M{work.operation.upper()}": (*each, "--multi")}
         return {PIPELINE: each} | ({} if work.operation == "mixed" else multi)
 

@@ -12,9 +12,11 @@ import subprocess
 import sys
 import threading
 import time
+from functools import partial
 from pathlib import Path
 
 from cluster import DROPPING, RING, TAKING_OVER, Cluster
+from idle import undisturbed
 from servers import Failed, Load, machine
 from session import conduct, parser_of, say
 from tables import aligned
@@ -100,12 +102,16 @@ def fail_over(cluster: Cluster, trickle: Trickle) -> dict:
         # On a busy machine another one may have taken over just before, or have been dropped: then no newer epoch begins.
 
 
+def rest_and_fail_over(cluster: Cluster, trickle: Trickle) -> dict:
+    time.sleep(REST_SECONDS)
+    return fail_over(cluster, trickle)
+
+
 def kill_primaries(cluster: Cluster, rounds: int) -> dict:
     found = []
     with Trickle(cluster) as trickle:
         for number in range(1, rounds + 1):
-            time.sleep(REST_SECONDS)
-            found.append(fail_over(cluster, trickle))
+            found.append(undisturbed(partial(rest_and_fail_over, cluster, trickle)))
             say(f"[round {number} of {rounds}] {found[-1]['killed']} killed; a write acknowledged after "
                 f"{found[-1]['seconds']:.2f} s, in sync again {found[-1]['in_sync_again_seconds']:.1f} s after its start")
         writes = trickle.finish()

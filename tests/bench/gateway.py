@@ -7,10 +7,12 @@ import itertools
 import sys
 import time
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 
 from engine_servers import version_of
 from http_api import TOPOLOGY
+from idle import undisturbed
 from page import Part, add_write, conditions, markdown
 from rounds import RATE, Figures, ratio, ratio_text, summarize, turns
 from secure import Secure
@@ -48,7 +50,7 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
         plans = {name: start_build(running, run_dir / FOLDER / str(number), build, 1 + 2 * number, options)
                  for number, (name, build) in enumerate(builds.items())}
         for label, (title, name) in turns(rounds, options.rounds):
-            rounds[title, name].append(measure_command(*plans[name][title]))
+            rounds[title, name].append(undisturbed(partial(measure_command, *plans[name][title])))
             say(f"{label} {title}, {name}: {rounds[title, name][-1][RATE]:,.0f}/s")
     rows = []
     for title in TITLES:

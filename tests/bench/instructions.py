@@ -2,19 +2,22 @@
 
 distrikv-operations does many of one kind in one thread, and Valgrind's callgrind counts. Of two runs one does more: by what
 it needs more the operations are known, without the start. Neither the machine's speed nor what else it does matters.
-HTTP requests are counted in a real node (counted_node.py)."""
+HTTP requests are counted in a real node (counted_node.py), and again while other keys use every feature."""
 
 import argparse
+import itertools
 import json
 import re
 import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterable
 from pathlib import Path
 
-from counted_clients import HttpClients
-from counted_node import CountedNode
+from counted_clients import BATCH, HttpBatchClients, HttpClients
+from counted_node import SAMPLES, CountedNode
+from feature_uses import USES, Neighbour
 from servers import Failed
 from session import say
 from tables import aligned
@@ -23,6 +26,8 @@ RECORD = Path(__file__).with_name("instructions.json")
 OPERATIONS = ("get", "put", "replicate")
 TOLERANCE = 0.05
 FEW, MANY = 1_000, 3_000
+HTTP_LOADS = (("", HttpClients, 1, SAMPLES), ("batch-", HttpBatchClients, BATCH, 2))
+NEIGHBOUR_KEYS = 20_000  # enough to reach most slots
 
 
 def collected(program: Path, operation: str, count: int) -> int:
@@ -35,13 +40,18 @@ def collected(program: Path, operation: str, count: int) -> int:
     return int(found[1])
 
 
-def measure_http(programs: Path, profiles: Path | None) -> dict[str, int]:
+def measure_http(programs: Path, profiles: Path | None, uses: Iterable[str] = (), suffix: str = "") -> dict[str, int]:
+    """A batch counts per key. `uses` names the features that other keys use."""
     found = {}
-    with tempfile.TemporaryDirectory() as folder, CountedNode(Path(folder, "node"), programs.resolve()) as node:
-        for method in ("GET", "PUT"):
-            name = f"http-{method.lower()}"
+    with (tempfile.TemporaryDirectory() as folder, CountedNode(Path(folder, "node"), programs.resolve()) as node,
+          Neighbour(node, NEIGHBOUR_KEYS) as neighbour):
+        for use in uses:
+            USES[use][1](neighbour)
+        for (kind, clients, keys, samples), method in itertools.product(HTTP_LOADS, ("GET", "PUT")):
+            name = f"http-{kind}{method.lower()}{suffix}"
             say(f"counting {name}")
-            found[name], profile = node.count(HttpClients(node), method)
+            instructions, profile = node.count(clients(node), method, samples)
+            found[name] = round(instructions / keys)
             if profiles is not None:
                 profiles.mkdir(parents=True, exist_ok=True)
                 shutil.copy(profile, profiles / name)
@@ -57,7 +67,7 @@ def measure(programs: Path, profiles: Path | None) -> dict[str, int]:
         say(f"counting {operation}")
         more = collected(program, operation, MANY) - collected(program, operation, FEW)
         found[operation] = round(more / (MANY - FEW))
-    return found | measure_http(programs, profiles)
+    return found | measure_http(programs, profiles) | measure_http(programs, profiles, USES, "-features")
 
 
 def table(found: dict[str, int], record: dict[str, int]) -> str:

@@ -10,10 +10,12 @@ import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from contest import OURS, compared, fastest
 from engine_servers import Kvrocks, Work, version_of
+from idle import undisturbed
 from kvrocks_stores import MEMORY_MIB, KvrocksStore, OurStore, Records
 from large_node import VALUE_BYTES
 from large_peers import kept_in_memory
@@ -98,7 +100,7 @@ def measure_row(stores: Stores, row: Row, keys: int, options: argparse.Namespace
         del commands[OURS, "HTTP"]  # the disk limits this long row, so one API is enough
     found: dict[str, dict[str, list[Figures]]] = {system: {} for system in stores}
     for label, (system, form) in turns(commands, options.rounds):
-        figures = measure_turn(stores[system], row, commands[system, form])
+        figures = undisturbed(partial(measure_turn, stores[system], row, commands[system, form]))
         found[system].setdefault(form, []).append(figures)
         say(f"{label} {row.title}, {SYSTEMS[system]}, {form}: {figures[RATE]:,.0f}/s")
     return {"title": row.title, "systems": compared(found)}

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+from idle import undisturbed
 from large_node import VALUE_BYTES, LargeNode
 from large_peers import DEPTH, RocksDb, kept_in_memory, read_at_random, read_in_sequence, time_cold_sequence
 from rounds import RATE, SPREAD_NOTE, Figures, number_text, ratio, ratio_text, spread_text, summarize, turns
@@ -55,7 +56,7 @@ def take_turns(all_turns: dict[str, Turn], reference: str, rounds: int = 1) -> F
     measured = {name: turn for name, turn in all_turns.items() if not isinstance(turn, str)}
     found: dict[str, list[Figures]] = {name: [] for name in measured}
     for label, name in turns(measured, rounds):
-        found[name].append(measured[name]())
+        found[name].append(undisturbed(measured[name]))
         say(f"{label} {name}: {found[name][-1][RATE]:,.0f}/s")
     summaries = {name: summarize(each) for name, each in found.items()}
     for name, summary in summaries.items():

@@ -7,14 +7,16 @@ import argparse
 import itertools
 import sys
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
 from engine_servers import APIS, HTTP, ZEROMQ, OurCluster, Ours, Work, our_commands, version_of
+from idle import undisturbed
 from page import Part, add_write, conditions, markdown
 from rounds import RATE, Figures, number_text, ratio, ratio_text, summarize, turns
-from servers import machine, measure_command
+from servers import Load, Meter, Node, machine, measure_command
 from session import add_baseline, add_keys, add_only, conduct, parser_of, say
 from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
 from threads import thread_lines, with_threads
@@ -37,27 +39,43 @@ class Row:
     operation: str = "set"
     clients: int = 32
     batch: int = 1
+    per_shard: bool = False  # each shard has so many clients
+    rate: int = 0  # writes per second; 0: as fast as they are answered
 
     def title(self) -> str:
-        return ", ".join([*(["GET"] if self.operation == "get" else []), f"{self.clients} clients" if self.clients > 1 else "1 client",
+        clients = f"{self.clients} clients" if self.clients > 1 else "1 client"
+        return ", ".join([*(["GET"] if self.operation == "get" else []), clients + (" per shard" if self.per_shard else ""),
+                          *([f"{self.rate:,} per second"] if self.rate else []),
                           *([f"batches of {self.batch}"] if self.batch > 1 else []), APIS[self.api]])
 
 
 # Light loads come first, so that they do not meet the background work of heavy ones.
 ROWS = {"get": Row(1, HTTP, "get"), "set": Row(1, HTTP), "set-zeromq": Row(1, ZEROMQ),
-        "batch": Row(1, HTTP, batch=64), "batch-zeromq": Row(1, ZEROMQ, batch=64),
-        "copies-lone": Row(3, HTTP, clients=1), "copies": Row(3, HTTP), "copies-zeromq": Row(3, ZEROMQ)}
+        "set-per-shard": Row(1, HTTP, per_shard=True), "batch": Row(1, HTTP, batch=64), "batch-zeromq": Row(1, ZEROMQ, batch=64),
+        "copies-lone": Row(3, HTTP, clients=1), "copies-rate": Row(3, HTTP, rate=2000), "copies": Row(3, HTTP),
+        "copies-zeromq": Row(3, ZEROMQ), "copies-per-shard": Row(3, HTTP, per_shard=True)}
 
 
-def measure_turn(servers: Ours | OurCluster, names: list[str], options: argparse.Namespace) -> dict[str, Figures]:
+def measure_at_rate(servers: Ours | OurCluster, node: Node, row: Row, options: argparse.Namespace) -> Figures:
+    meter = Meter(servers)
+    with Load(node.bench("http", "--keys", options.keys, "--callers", row.clients, "--rate", row.rate)) as load:
+        time.sleep(options.seconds)
+        return meter.finish(load.finish())
+
+
+def measure_turn(new_servers: Callable[[], Ours | OurCluster], shards: int, names: list[str],
+                 options: argparse.Namespace) -> dict[str, Figures]:
     found = {}
-    with servers:
+    with new_servers() as servers:
         node = servers if isinstance(servers, Ours) else next(iter(servers.nodes.values()))
         node.programs = options.programs
         node.fill(options.keys)
         for name in names:
             row = ROWS[name]
-            work = Work(row.operation, row.clients, row.batch, options.keys, separate=True)
+            if row.rate:
+                found[name] = measure_at_rate(servers, node, row, options)
+                continue
+            work = Work(row.operation, row.clients * (shards if row.per_shard else 1), row.batch, options.keys, separate=True)
             load = partial(measure_command, servers, our_commands(node, work, options.seconds)[row.api])
             found[name] = with_threads(node, load) if node is servers else load()
         if node is servers:
@@ -72,8 +90,9 @@ def measure_group(nodes: int, options: argparse.Namespace, folder: Path) -> list
     builds = {CURRENT: options.programs} | ({BASELINE: options.baseline} if options.baseline else {})
     rounds: dict[tuple[str, str, str], list[Figures]] = {}
     for label, (size, build) in turns(itertools.product(SIZES[nodes], builds), options.rounds):
-        servers = (Ours if nodes == 1 else OurCluster)(folder, builds[build], SIZES[nodes][size])
-        for name, figures in measure_turn(servers, names, options).items():
+        shards = SIZES[nodes][size]
+        new_servers = partial(Ours if nodes == 1 else OurCluster, folder, builds[build], shards)
+        for name, figures in undisturbed(partial(measure_turn, new_servers, shards, names, options)).items():
             rounds.setdefault((name, size, build), []).append(figures)
             say(f"{label} {GROUPS[nodes]}, {size}, {build}, {ROWS[name].title()}: {figures[RATE]:,.0f}/s")
     rows = []
@@ -107,7 +126,7 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
 
 def ratio_tables(rows: list[Figures]) -> list[Lines]:
     tables: dict[int, Lines] = {}
-    for row in rows:
+    for row in (row for row in rows if not ROWS[row["name"]].rate):
         _, *many = sizes_of(row)
         lines = tables.setdefault(row["nodes"], [(f"{GROUPS[row['nodes']]}, relative to {ONE}", *many)])
         lines.append((row["title"], *(ratio_text(row[size]["ratio"]) for size in many)))
@@ -117,12 +136,12 @@ def ratio_tables(rows: list[Figures]) -> list[Lines]:
 def table(report: Figures) -> str:
     each = {f"{GROUPS[row['nodes']]}, {size}, {row['title']}": summary for row in report["rows"] for size, summary in sizes_of(row).items()}
     loads: Lines = [("", *LOAD_HEADINGS, "server µs/op")]
-    gains: Lines = [("", f"{CURRENT} / {BASELINE}")]
+    gains: Lines = [(f"{CURRENT} / {BASELINE}", "op/s", "p50", "p99")]
     for title, summary in each.items():
         loads.append((title, *load_cells(summary), number_text(summary["server_cpu_us"])))
         if baseline := summary.get(BASELINE):
             loads.append((f"  {BASELINE}", *load_cells(baseline), number_text(baseline["server_cpu_us"])))
-            gains.append((title, ratio_text(baseline["ratio"])))
+            gains.append((title, *(ratio_text(ratio(summary, baseline, figure)) for figure in (RATE, "p50_ms", "p99_ms"))))
     threads = thread_lines([(title, summary, True) for title, summary in each.items() if "thread_us" in summary])
     tables = ["\n".join(aligned(lines)) for lines in (loads, threads, *ratio_tables(report["rows"]), gains) if lines[1:]]
     return "\n\n".join([*tables, LOAD_NOTES])

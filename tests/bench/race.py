@@ -9,7 +9,7 @@ from pathlib import Path
 import race_latency
 import race_report as report
 from contest import CLUSTER_FOLDER, OURS, Contest, Row, Schedule
-from engine_servers import APIS, PEERS, VALUE_BYTES, Kvrocks, Valkey, Work, version_of
+from engine_servers import APIS, PEERS, SESSIONS, VALUE_BYTES, Kvrocks, Valkey, Work, version_of
 from orders import ORDERS_FOLDER, write_orders
 from page import add_write
 from rounds import Figures
@@ -31,6 +31,8 @@ def rows(keys: int, peers: tuple[str, ...], orders: Path) -> list[Row]:
     single += [Row(f"{name(operation, clients, batch)}-json", f"{title}, JSON",
                    Work(operation, clients, batch, min(keys, MOST_JSON_KEYS), True, values=orders), tuple(peer for peer in peers if peer != "etcd"))
                for operation in ("set", "get") for title, (clients, batch) in WORKS.items() if clients > 1]
+    single.append(Row(SESSIONS, "nine GETs to one durable SET, 32 clients",
+                      Work(SESSIONS, 32, 1, min(keys, MOST_JSON_KEYS), True, values=orders), tuple(peer for peer in peers if peer != "etcd")))
     return single + [Row(name(report.CLUSTER, clients, batch), title, Work("set", clients, batch, min(keys, MOST_CLUSTER_KEYS), True, 3), ("etcd",))
                      for title, (clients, batch) in WORKS.items() if clients > 1]
 

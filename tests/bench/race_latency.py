@@ -5,10 +5,12 @@ By default neither would do that within a round. So both are set to start after 
 import re
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 
 from contest import OURS
 from engine_servers import PEERS, RECORD_BYTES, VALUE_BYTES, Redis
+from idle import undisturbed
 from large_node import LargeNode
 from rounds import Figures, summarize, turns
 from servers import Failed, Load, Meter, Server, poll
@@ -72,7 +74,7 @@ def measure(run_dir: Path, programs: Path, peer: str, keys: int, rounds: int, se
     found: dict[str, list[Figures]] = {system: [] for system in (OURS, peer) if system == OURS or PEERS[peer].is_installed()}
     for label, system in turns(found, rounds):
         say(f"{label} {system}: {WRITES_PER_SECOND:,} writes per second to {keys:,} keys")
-        found[system].append(measure_ours(run_dir / OURS, programs, keys, seconds, between) if system == OURS
-                             else measure_peer(PEERS[peer](run_dir / peer, programs), keys, seconds, between))
+        found[system].append(undisturbed(partial(measure_ours, run_dir / OURS, programs, keys, seconds, between) if system == OURS
+                                         else lambda: measure_peer(PEERS[peer](run_dir / peer, programs), keys, seconds, between)))
     return {"writes_per_second": WRITES_PER_SECOND, "writes_between": between,
             "systems": {system: summarize(each) for system, each in found.items()}}

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import page
 from contest import NOT_INSTALLED, OURS, fastest
-from engine_servers import APIS
+from engine_servers import APIS, SESSIONS
 from rounds import RATE, Figures, number_text, ratio, ratio_text, spread_text
 from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
 from threads import thread_lines
@@ -13,7 +13,7 @@ from threads import thread_lines
 SYSTEMS = {OURS: "distri-kv", "redis": "Redis", "valkey": "Valkey", "kvrocks": "Kvrocks", "etcd": "etcd"}
 API_NAMES = tuple(APIS.values())
 CLUSTER = "cluster"
-GROUPS = {"set": "Durable SET", "get": "GET", CLUSTER: "Three nodes, durable SET"}
+GROUPS = {"set": "Durable SET", "get": "GET", SESSIONS: "Sessions", CLUSTER: "Three nodes, durable SET"}
 PICTURE = "tests/bench/race.svg"
 PARTS = RATES_PART, THREADS_PART = page.Part("scripts/race --write"), page.Part("scripts/race --write: threads")
 BATCH_FORMS = ("pipeline", "MSET", "MGET", "Txn")
@@ -160,6 +160,7 @@ def section(y: int, headings: tuple[str, ...], columns: list[list[Figures]]) -> 
 def picture(report: Figures) -> str:
     rows = {group: [row for row in report["rows"] if group_of(row) == group] for group in GROUPS}
     single, y = section(32, ("One node: durable SETs per second", "One node: GETs per second"), [rows["set"], rows["get"]])
+    sessions, y = section(y, ("One node: operations on sessions per second",), [rows[SESSIONS]])
     cluster, y = section(y, ("Three nodes, three copies: durable SETs per second",), [[row] for row in rows[CLUSTER]])
     notes = ["Bars are medians, lines the range of the rounds. Other stores run their fastest form. Each group has its own scale.",
              *page.warning(summaries(report))]
@@ -169,7 +170,7 @@ def picture(report: Figures) -> str:
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" viewBox="0 0 {WIDTH} {height}" '
         'role="img" aria-labelledby="title">',
         f'<title id="title">{title}</title>', f"<style>\n{STYLE}\n</style>",
-        f'<rect x="0.5" y="0.5" width="{WIDTH - 1}" height="{height - 1}" rx="6" class="paper"/>', *single, *cluster,
+        f'<rect x="0.5" y="0.5" width="{WIDTH - 1}" height="{height - 1}" rx="6" class="paper"/>', *single, *sessions, *cluster,
         *(text(MARGIN, y - GAP // 2 + place * LINE, words, "quiet") for place, words in enumerate(notes)), "</svg>", ""])
 
 

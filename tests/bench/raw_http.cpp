@@ -117,13 +117,13 @@ Result<HttpAnswer> HttpConnection::request(std::string_view method, std::string_
 }
 
 void HttpConnection::format(std::string& bytes, std::string_view method, std::string_view path,
-                            std::string_view body) const {
+                            std::string_view body, std::string_view headers) const {
   bytes.clear();
-  bytes.reserve(method.size() + path.size() + body.size() + 128);
+  bytes.reserve(method.size() + path.size() + body.size() + headers.size() + 128);
   bytes.append(method).append(" ").append(path).append(" HTTP/1.1\r\nHost: ").append(endpoint_);
   if (login_ != nullptr) bytes.append("\r\nAuthorization: Bearer ").append(login_->token);
   if (method != "GET") bytes.append("\r\nContent-Length: ").append(std::to_string(body.size()));
-  bytes.append("\r\n\r\n").append(body);
+  bytes.append(headers).append("\r\n\r\n").append(body);
 }
 
 Result<void> HttpConnection::start(std::string_view bytes) {

@@ -37,9 +37,9 @@ class HttpConnection {
 
   // The steps of request(), for a caller that waits for many connections.
 
-  /// Replaces `bytes` by the request, and reuses its memory.
+  /// Replaces `bytes` by the request, and reuses its memory. Each of the further `headers` begins with CRLF.
   void format(std::string& bytes, std::string_view method, std::string_view path,
-              std::string_view body) const;
+              std::string_view body, std::string_view headers = {}) const;
   /// Connects if needed, and sends what format() made.
   Result<void> start(std::string_view bytes);
   /// Readable when the answer begins to arrive. -1 while there is no connection.

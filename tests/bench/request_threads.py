@@ -8,11 +8,13 @@ import sys
 import time
 from collections.abc import Iterable
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 
 from counted_clients import BATCH, CLIENTS, BatchClients, HttpClients
 from counted_node import SAMPLES, CountedNode
 from engine_servers import version_of
+from idle import undisturbed
 from page import Part, add_write, conditions, markdown
 from rounds import RATE, Figures, ratio, ratio_text, summarize, turns
 from secure import Open, Secure
@@ -62,7 +64,7 @@ def time_loads(plan: Iterable[tuple[str, int]], options: argparse.Namespace, fol
             node.fill(options.keys)
         for label, (title, threads) in turns(rounds, options.rounds):
             node = nodes[title == HTTPS, threads]
-            found = with_threads(node, lambda: run_load(node, title, options))
+            found = undisturbed(partial(with_threads, node, partial(run_load, node, title, options)))
             rounds[title, threads].append(found | {"busiest_share": found["busiest_thread_us"] / sum(found["thread_us"].values())})
             say(f"{label} {title}, threads: {threads}: {found[RATE]:,.0f}/s")
     summaries: dict[str, dict[int, Figures]] = {}

@@ -6,10 +6,12 @@ import sys
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 from typing import Any
 
 from cluster import RING, Cluster
+from idle import undisturbed
 from servers import machine
 from session import add_baseline, conduct, parser_of, say
 from tables import aligned
@@ -72,7 +74,7 @@ def measure(options: argparse.Namespace, run_dir: Path) -> dict[str, Any]:
     for name, folder in programs.items():
         say(f"restarting the nodes of {name}")
         with Cluster(run_dir / FOLDER, folder, RING) as cluster:
-            results[name] = roll(cluster, options.rounds)
+            results[name] = undisturbed(partial(roll, cluster, options.rounds))
     return {"bench": "restart", "quick": options.quick, "machine": machine(), "results": results}
 
 

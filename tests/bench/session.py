@@ -12,6 +12,7 @@ import sys
 from pathlib import Path
 from typing import Callable
 
+import idle
 from servers import Failed
 
 
@@ -41,6 +42,7 @@ def parser_of(program: str, arguments: list[str], rounds: tuple[int, int] | None
     parser.add_argument("--run-dir", required=True, help="folder for the servers' data")
     parser.add_argument("--quick", action="store_true", help="a short smoke test")
     parser.add_argument("--json", help="also write all results to this file")
+    parser.add_argument("--require-idle", action="store_true", help="repeat a measurement that other programs have disturbed")
     if rounds:
         parser.add_argument("--rounds", type=positive(int), default=rounds[is_quick(arguments)], help="number of rounds")
     if seconds:
@@ -73,6 +75,7 @@ def conduct(options, folders: tuple[str, ...], measure: Callable[[Path], dict], 
     """Measures in the run folder, of which the named folders are this program's, and prints the table. Returns the
     exit code."""
     stop_on_signals()
+    idle.is_required = options.require_idle
     run_dir = Path(options.run_dir).resolve()
     try:
         lock = claim(run_dir, folders)
@@ -90,7 +93,7 @@ def conduct(options, folders: tuple[str, ...], measure: Callable[[Path], dict], 
     except KeyboardInterrupt:
         say("\ninterrupted; the servers were stopped and their data deleted")
         return 130
-    except (Failed, OSError) as problem:
+    except (Failed, idle.Disturbed, OSError) as problem:
         say(f"error: {problem}")
         return 1
     finally:

@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 sys.path[:0] = [str(Path(__file__).resolve().parents[2] / folder) for folder in ("tests/system", "gateway/python")]
@@ -19,6 +20,7 @@ import worst_requests
 from cluster import NAMES, THREE_COPIES
 from engine_servers import version_of
 from nodes import Cluster, eventually
+from idle import undisturbed
 from page import Part, add_write, conditions, markdown
 from rounds import Figures, number_text, range_text, turns
 from servers import Failed, Load, Meter, machine, raise_file_limit, run
@@ -170,17 +172,21 @@ def measure_row(name: str, folder: Path, options: argparse.Namespace) -> Figures
                         "longest_turn_ms": 1000 * max(nodes.metric(node, LONGEST_TURN) for node in NAMES)}
 
 
+def measure_with_others(name: str, folder: Path, options: argparse.Namespace) -> Figures:
+    began, busy_s, own_s = time.monotonic(), Meter.busy_seconds(), Meter.client_seconds()
+    found = measure_row(name, folder, options)
+    others_s = Meter.busy_seconds() - busy_s - (Meter.client_seconds() - own_s)
+    return found | {"others_share": max(0, others_s / (time.monotonic() - began) / machine()["processors"])}
+
+
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
     PART.check(options.write)
     raise_file_limit()
     rows: dict[str, list[Figures]] = {name: [] for name in options.only}
     for label, name in turns(rows, options.rounds):
-        began, busy_s, own_s = time.monotonic(), Meter.busy_seconds(), Meter.client_seconds()
-        found = measure_row(name, run_dir / FOLDER, options)
-        seconds = time.monotonic() - began
-        others_s = Meter.busy_seconds() - busy_s - (Meter.client_seconds() - own_s)
-        rows[name].append(found | {"others_share": max(0, others_s / seconds / machine()["processors"])})
-        say(f"{label} {name}: measured in {seconds:.0f} s")
+        began = time.monotonic()
+        rows[name].append(undisturbed(partial(measure_with_others, name, run_dir / FOLDER, options)))
+        say(f"{label} {name}: measured in {time.monotonic() - began:.0f} s")
     report = {"bench": "shared", "date": time.strftime("%Y-%m-%d"), "rounds": options.rounds, "seconds": options.seconds, "machine": machine(),
               "rows": {name: rounds[0] for name, rounds in rows.items()}, "all_rounds": rows,
               "version": version_of(str(options.programs / "distrikvd"))}

@@ -13,6 +13,7 @@ import unittest
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 sys.path[:0] = [str(Path(__file__).resolve().parents[2] / folder) for folder in ("tests/system", "gateway/python")]
@@ -23,6 +24,7 @@ from chart_machines import NODES, ChartMachines, key_of_each
 from engine_servers import Etcd, version_of
 from named_machines import isolate
 from nodes import NO_ANSWER, connect, eventually, request
+from idle import undisturbed
 from rounds import SPREAD_NOTE, Figures, spread_text, summarize, turns
 from servers import Failed, Load, machine
 from session import add_only, conduct, is_quick, parser_of, positive, say
@@ -240,6 +242,11 @@ def measure_calm(cluster: Ours, seconds: float) -> Figures:
             "topology_changes": seen[-1]["version"] - seen[0]["version"]}
 
 
+def measure_turn(system: str, row: Row, options: argparse.Namespace, folder: Path) -> Figures:
+    with machines(system, options, folder) as cluster:
+        return (measure_reads if row.figure == SERVED else measure_row)(cluster, row, options.seconds)
+
+
 def measure(options: argparse.Namespace, folder: Path) -> Figures:
     if set(options.only) - set(healing.ROWS) and (reason := sickness.absence()):
         raise Failed(reason)
@@ -251,8 +258,7 @@ def measure(options: argparse.Namespace, folder: Path) -> Figures:
             continue
         rounds: dict[str, list[Figures]] = {system: [] for system in systems}
         for label, system in turns(systems, options.rounds):
-            with machines(system, options, folder) as cluster:
-                rounds[system].append((measure_reads if row.figure == SERVED else measure_row)(cluster, row, options.seconds))
+            rounds[system].append(undisturbed(partial(measure_turn, system, row, options, folder)))
             say(f"{label} {system}, {row.title}: {FIGURES[row.figure]}: {rounds[system][-1][row.figure]:.2f}")
         report["rows"][name] = {system: summarize(each) for system, each in rounds.items()}
     if CALM in options.only:

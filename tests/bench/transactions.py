@@ -9,10 +9,12 @@ import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from pathlib import Path
 
 from cluster import NAMES, Cluster
 from engine_servers import HOST, Etcd, EtcdCluster, OurCluster, version_of
+from idle import undisturbed
 from rounds import RATE, Figures, ratio, ratio_text, summarize, turns
 from servers import Meter, machine, run
 from session import add_baseline, conduct, is_quick, parser_of, positive, say
@@ -97,7 +99,7 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
         with started(system, run_dir / system, options) as (servers, endpoint):
             for row in rows:
                 for form, command in row.forms.get(system, {}).items():
-                    figures = measure_form(servers, endpoint, command, options)
+                    figures = undisturbed(partial(measure_form, servers, endpoint, command, options))
                     found[row.name].setdefault(system, {}).setdefault(form, []).append(figures)
                     say(f"{label} {row.title}; {system}, {form}: {figures[RATE]:,.0f}/s")
     return {"bench": "transactions", "quick": options.quick, "rounds": options.rounds, "seconds": options.seconds,

@@ -14,6 +14,7 @@ from pathlib import Path
 from cluster import NAMES
 from contest import CLUSTER_FOLDER
 from engine_servers import HTTP, Kvrocks, OurCluster, Valkey, Work, version_of
+from idle import undisturbed
 from kvrocks_stores import KvrocksStore, Records
 from large_peers import kept_in_memory
 from orders import JSON_RECORDS, ORDERS_FOLDER, QUICK_JSON_RECORDS, json_records, write_orders
@@ -87,7 +88,7 @@ class Comparisons:
         row = ROWS[name]
         rounds: dict[str, list[Figures]] = {system: [] for system in systems}
         for label, system in turns(rounds, 1 if once else self.options.rounds):
-            rounds[system].append(measure_one(system))
+            rounds[system].append(measure_one(system) if once else undisturbed(partial(measure_one, system)))
             say(f"{label} {row.title}, {system}: {number_text(rounds[system][-1][row.figure])}")
         summaries = {system: summarize(each) for system, each in rounds.items()}
         first, *others = summaries

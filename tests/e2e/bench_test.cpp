@@ -461,7 +461,7 @@ TEST_F(Bench, ManyShardsComparesWithOneShardAndABaseline) {
   const std::string written =
       written_by("many_shards.py", {"--keys", "1000", "--baseline", test::programs_folder()});
   const Json rows = found()["rows"];
-  ASSERT_EQ(rows.size(), 8U);
+  ASSERT_EQ(rows.size(), 11U);
   for (const Json& row : rows) {
     const bool is_alone = row.at("nodes") == 1;
     expect_ratio(row["ratio"], row.at(is_alone ? "16 shards" : "12 shards"), row["1 shard"]);
@@ -470,8 +470,35 @@ TEST_F(Bench, ManyShardsComparesWithOneShardAndABaseline) {
       expect_ratio(summary.at("ratio"), summary, row.at("1 shard"));
       expect_ratio(summary.at("baseline").at("ratio"), summary, summary.at("baseline"));
     }
-    EXPECT_NE(written.find("| " + row["title"].get<std::string>() + " |"), std::string::npos) << written;
+    const bool is_written = written.find("| " + row["title"].get<std::string>() + " |") != std::string::npos;
+    EXPECT_EQ(is_written, row["name"] != "copies-rate") << written;
   }
+}
+
+TEST_F(Bench, FeaturesComparesEachWithANodeThatUsesNone) {
+  const std::string written = written_by("features.py", {});
+  const Json rows = found()["rows"];
+  ASSERT_EQ(rows.size(), 12U);
+  for (const auto& [name, loads] : rows.items()) {
+    for (const auto& [load, summary] : loads.items()) {
+      expect_load_figures(summary);
+      if (name != "none") expect_ratio(summary.at("ratio"), summary, rows["none"][load]);
+    }
+  }
+  EXPECT_NE(written.find("| A mass delete |"), std::string::npos) << written;
+}
+
+TEST_F(Bench, RequireIdleRepeatsADisturbedMeasurementAndThenGivesUp) {
+  const Finished done = run({"/usr/bin/python3", "-B", "-c",
+                             "import sys; sys.path.insert(0, sys.argv[1]); import idle\n"
+                             "idle.is_required, idle.PAUSE_SECONDS = True, 0\n"
+                             "ticks, attempts = iter([0, 900, 900, 900, *range(1000, 9000, 500)]), iter(range(9))\n"
+                             "idle.foreign_ticks = lambda: {0: next(ticks)}\n"
+                             "print(idle.undisturbed(lambda: next(attempts)))\n"
+                             "idle.undisturbed(lambda: next(attempts))",
+                             test::source_folder() + "/tests/bench"});
+  EXPECT_EQ(done.out, "1\n");
+  EXPECT_NE(done.err.find("the machine is not idle"), std::string::npos) << done.err;
 }
 
 TEST_F(Bench, KvrocksGetsTheSameDataAndWork) {
@@ -589,7 +616,8 @@ TEST_F(Bench, RaceGivesThreeStoresTheSameWork) {
   const auto rows = checked_rows(report);
   ASSERT_EQ(keys_of(rows),
             (Names{"get-1", "get-32", "get-32x64", "set-1", "set-32", "set-32x64", "cluster-32",
-                   "cluster-32x64", "get-32-json", "get-32x64-json", "set-32-json", "set-32x64-json"}));
+                   "cluster-32x64", "get-32-json", "get-32x64-json", "set-32-json", "set-32x64-json",
+                   "sessions"}));
   const std::string redis = report["versions"].contains("valkey") ? "valkey" : "redis";
   expect_forms(rows.at("set-32x64"), redis, {"pipeline", "MSET", redis + "-benchmark"});
   expect_forms(rows.at("get-32x64"), redis, {"pipeline", "MGET", redis + "-benchmark"});

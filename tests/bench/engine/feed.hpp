@@ -20,10 +20,13 @@ namespace dkv::bench {
 enum class Mix : std::uint8_t {
   puts,
   gets,
-  both,     ///< as many of each, of Zipfian keys
-  misses,   ///< gets of missing keys, each just after a key of the space
-  inserts,  ///< puts of such keys, which are nearly always new
+  both,         ///< as many of each, of Zipfian keys
+  mostly_gets,  ///< nine gets to one put, of Zipfian keys
+  misses,       ///< gets of missing keys, each just after a key of the space
+  inserts,      ///< puts of such keys, which are nearly always new
 };
+
+inline bool is_mixed(Mix mix) { return mix == Mix::both || mix == Mix::mostly_gets; }
 
 /// Numbers of which few come often: the n-th most frequent with 1 / n^0.99, as YCSB has it. By J. Gray et
 /// al., "Quickly Generating Billion-Record Synthetic Databases" (SIGMOD 1994).
@@ -61,7 +64,7 @@ class Feed {
       : space_(space), mix_(mix), random_(seed), values_(~seed, space.value_bytes, space.text) {
     keys_.resize(batch * (kKeyBytes + 1));
     operations_.resize(batch);
-    if (mix == Mix::both) zipfian_.emplace(space.keys);
+    if (is_mixed(mix)) zipfian_.emplace(space.keys);
   }
 
   /// A batch of random keys.
@@ -91,11 +94,17 @@ class Feed {
     write_key(key, number);
     const bool is_between = mix_ == Mix::misses || mix_ == Mix::inserts;
     if (is_between) key[kKeyBytes] = static_cast<char>(random_.next());
-    const bool gets =
-        mix_ == Mix::gets || mix_ == Mix::misses || (mix_ == Mix::both && (random_.next() & 1) != 0);
+    const bool gets = mix_ == Mix::gets || mix_ == Mix::misses ||
+                      (is_mixed(mix_) && random_.below(mix_ == Mix::both ? 2 : 10) != 0);
     operations_[place] = {gets ? OpCode::get : OpCode::put,
                           {key, kKeyBytes + (is_between ? 1 : 0)},
                           gets ? std::string_view{} : next_value()};
+    if (!space_.sessions) return;
+    Operation& operation = operations_[place];
+    operation.tells_type = gets;
+    if (gets) return;
+    operation.content_type = kSessionType;
+    operation.ttl = {Ttl::Kind::limited, 1000 * kSessionTtlSeconds};
   }
 
   std::string_view next_value() {
@@ -118,7 +127,7 @@ class Feed {
 /// Whether a result's value has the length that one of such a load may have.
 inline bool has_length(std::size_t bytes, Mix mix, std::size_t value_bytes) {
   if (bytes == 0) return mix != Mix::gets;
-  return (mix == Mix::gets || mix == Mix::both) && is_value_length(bytes, value_bytes);
+  return (mix == Mix::gets || is_mixed(mix)) && is_value_length(bytes, value_bytes);
 }
 
 }  // namespace dkv::bench

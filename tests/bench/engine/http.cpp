@@ -32,7 +32,7 @@ bool is_refused_for_now(const HttpAnswer& answer) {
 /// The samples as a request has them. Those of a batch are escaped here, before the measurement.
 std::vector<std::string> samples_to_send(const HttpLoad& load) {
   std::vector<std::string> samples;
-  if (load.gets) return samples;
+  if (load.mix == Mix::gets) return samples;
   samples.assign(load.space.samples.begin(), load.space.samples.end());
   if (load.batch == 1) return samples;
   for (std::string& sample : samples) {
@@ -58,7 +58,7 @@ class HttpDriver {
       : load_(load),
         nodes_(topology.nodes.size()),
         samples_(samples_to_send(load)),
-        feed_({load.space.keys, load.space.value_bytes, true, samples_}, load.gets ? Mix::gets : Mix::puts,
+        feed_({load.space.keys, load.space.value_bytes, true, samples_, load.space.sessions}, load.mix,
               load.batch, std::random_device{}()),
         callers_(load.callers) {
     for (const ShardId shard : topology.slots) {
@@ -87,6 +87,7 @@ class HttpDriver {
   struct Caller {
     Clock::time_point start;
     std::size_t unanswered = 0;  // requests
+    bool gets = false;
   };
 
   Result<void> run_at_full_speed() {
@@ -121,24 +122,42 @@ class HttpDriver {
     ++busy_;
     callers_[caller].start = now;
     const std::span<const Operation> operations = feed_.random();
+    callers_[caller].gets = operations.front().code == OpCode::get;
     return load_.batch == 1 ? send_single(caller, operations.front()) : send_batch(caller, operations);
   }
 
   Result<void> send_single(std::size_t caller, const Operation& operation) {
     const std::size_t id = link_of(caller, operation.key);
     path_.assign("/v1/kv/").append(operation.key).append(load_.forward ? "?forward=true" : "");
-    links_[id].connection.format(links_[id].request, load_.gets ? "GET" : "PUT", path_, operation.value);
+    const bool gets = operation.code == OpCode::get;
+    headers_.clear();
+    if (!gets && load_.space.sessions) {
+      path_.append(load_.forward ? "&ttl=" : "?ttl=").append(ttl_);
+      headers_.append("\r\nContent-Type: ").append(kSessionType);
+    }
+    if (!gets && load_.exactly_once) add_idempotency_key();
+    links_[id].connection.format(links_[id].request, gets ? "GET" : "PUT", path_, operation.value, headers_);
     return send(id);
+  }
+
+  void add_idempotency_key() {
+    constexpr std::string_view kDigits = "0123456789abcdef";
+    constexpr int kKeyDigits = 32;
+    headers_.append("\r\nIdempotency-Key: fixed-order:");
+    for (int i = 0; i < kKeyDigits; ++i) headers_ += kDigits[random_.below(kDigits.size())];
   }
 
   /// Neither keys nor values need further escapes.
   Result<void> send_batch(std::size_t caller, std::span<const Operation> operations) {
     using namespace std::string_view_literals;
+    const bool gets = callers_[caller].gets;
     for (const Operation& operation : operations) {
       std::string& json = links_[link_of(caller, operation.key)].operations;
       json.append(json.empty() ? R"({"operations":[)"sv : ","sv);
-      json.append(load_.gets ? R"({"op":"get","key":")"sv : R"({"op":"put","key":")"sv).append(operation.key);
-      if (!load_.gets) json.append(R"(","value":")"sv).append(operation.value);
+      json.append(gets ? R"({"op":"get","key":")"sv : R"({"op":"put","key":")"sv).append(operation.key);
+      if (!gets) json.append(R"(","value":")"sv).append(operation.value);
+      if (!gets && load_.space.sessions)
+        json.append(R"(","ttl":")"sv).append(ttl_).append(R"(","content_type":")"sv).append(kSessionType);
       json.append(R"("})"sv);
     }
     for (std::size_t id = caller * nodes_; id < (caller + 1) * nodes_; ++id) {
@@ -159,14 +178,13 @@ class HttpDriver {
     return reconnects ? poller_.watch(connection.socket(), id) : Result<void>{};
   }
 
-  bool is_success(const HttpAnswer& answer) const {
+  bool is_success(const HttpAnswer& answer, bool gets) const {
     if (load_.batch > 1) {
       // A missing key does not make `done` false.
       return answer.status == 200 && answer.body.starts_with(R"({"done":true)") &&
-             !(load_.gets && has_text(answer.body, R"("status":404)"));
+             !(gets && has_text(answer.body, R"("status":404)"));
     }
-    if (load_.gets)
-      return answer.status == 200 && is_value_length(answer.body.size(), load_.space.value_bytes);
+    if (gets) return answer.status == 200 && is_value_length(answer.body.size(), load_.space.value_bytes);
     return answer.status == 200 || answer.status == 201;
   }
 
@@ -176,7 +194,7 @@ class HttpDriver {
     const auto now = Clock::now();
     Caller& caller = callers_[id / nodes_];
     --caller.unanswered;
-    if (!is_success(*answer)) {
+    if (!is_success(*answer, caller.gets)) {
       if (is_refused_for_now(*answer) && now - caller.start < kLongestRefusal) return send(id);
       return Error{Errc::corrupt, "unexpected reply: HTTP " + std::to_string(answer->status) + " " +
                                       answer->body.substr(0, kShownBodyBytes)};
@@ -196,6 +214,9 @@ class HttpDriver {
   std::deque<HttpLink> links_;  // at caller * nodes_ + node
   Poller poller_;
   std::string path_;
+  std::string headers_;
+  std::string ttl_ = std::to_string(kSessionTtlSeconds) + "s";
+  Random random_{std::random_device{}()};
   Clock::time_point end_;  // until which a reply starts the next call
   std::size_t busy_ = 0;   // callers
   Outcome outcome_;

@@ -7,6 +7,7 @@
 
 #include <string>
 
+#include "tests/bench/engine/feed.hpp"
 #include "tests/bench/engine/outcome.hpp"
 #include "tests/bench/engine/pairs.hpp"
 
@@ -16,8 +17,9 @@ struct HttpLoad {
   std::string endpoint;     // rpc, "host:port", to fetch the topology from
   std::string credentials;  // a user's file, for HTTPS; empty: an open cluster
   KeySpace space;
-  bool gets = false;
-  bool forward = false;  // send each key to another node, which forwards it
+  Mix mix = Mix::puts;        // puts or gets; without a batch, also a mix of them
+  bool exactly_once = false;  // a single put has a random Idempotency-Key, like those of our HTTP clients
+  bool forward = false;       // send each key to another node, which forwards it
   std::size_t callers = 32;
   std::size_t batch = 1;  // keys per call; more than one make it a POST /v1/batch
   double seconds = 60;

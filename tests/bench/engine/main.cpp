@@ -86,6 +86,7 @@ void add_samples(CLI::App& command, KeySpace& space, std::vector<std::string>& s
   };
   command.add_option_function<std::string>("--values", read, "A UTF-8 file with one value per line")
       ->excludes("--value-bytes");
+  command.add_flag("--sessions", space.sessions, "Values have a content type and a TTL");
 }
 
 void add_count(CLI::App& command, const char* name, std::size_t& count, const char* summary) {
@@ -102,23 +103,25 @@ void add_rate(CLI::App& command, std::size_t& rate) {
       ->excludes("--seconds");
 }
 
-/// Returns the --mixed flag.
-CLI::Option* add_mix(CLI::App& command, Mix& mix) {
+/// Returns the two flags that mix reads and writes.
+std::pair<CLI::Option*, CLI::Option*> add_mix(CLI::App& command, Mix& mix) {
   const auto add = [&](const char* name, Mix chosen, const char* summary) {
     return command.add_flag_callback(
         name, [&mix, chosen] { mix = chosen; }, summary);
   };
   CLI::Option* gets = add("--gets", Mix::gets, "Read instead of write");
-  return add("--mixed", Mix::both, "Half reads and half writes, on Zipfian keys")->excludes(gets);
+  CLI::Option* mixed = add("--mixed", Mix::both, "Half reads and half writes, on Zipfian keys");
+  CLI::Option* mostly = add("--mostly-gets", Mix::mostly_gets, "Nine reads to one write, on Zipfian keys");
+  return {mixed->excludes(gets), mostly->excludes(gets, mixed)};
 }
 
 void add_cluster_commands(CLI::App& app, Arguments& given) {
   Load& load = given.load;
   CLI::App& loads = add_command(app, "load", "Run random operations on a cluster", load.endpoint, load.space);
   add_samples(loads, load.space, given.samples);
-  CLI::Option* mixed = add_mix(loads, load.mix);
+  const auto [mixed, mostly_gets] = add_mix(loads, load.mix);
   loads.add_flag("--between", given.between, "Use keys between the stored ones: misses or inserts")
-      ->excludes(mixed);
+      ->excludes(mixed, mostly_gets);
   loads.add_flag("--exactly-once", load.exactly_once, "Make writes idempotent");
   loads.add_option("--ack", load.ack, "Acknowledgement mode: committed or local")
       ->transform(CLI::CheckedTransformer(
@@ -177,11 +180,13 @@ void add_http_command(CLI::App& app, Arguments& given) {
   command.add_option("--credentials", http.credentials, "A user's file, for a secure cluster")
       ->envname("DISTRIKV_CREDENTIALS");
   add_samples(command, http.space, given.samples);
-  command.add_flag("--gets", http.gets, "Read instead of write");
+  const auto [mixed, mostly_gets] = add_mix(command, http.mix);
+  command.add_flag("--exactly-once", http.exactly_once, "Give each single put an idempotency key");
   add_count(command, "--callers", http.callers, "Concurrent callers, each with a connection to every node");
   add_count(command, "--batch", http.batch, "Keys per call; more than one make it a JSON batch");
   command.add_flag("--forward", http.forward, "Send each key to a node that has to forward it")
       ->excludes("--batch");
+  command.get_option("--batch")->excludes(mixed, mostly_gets, "--exactly-once");
   add_seconds(command, http.seconds);
   add_rate(command, http.rate);
   command.callback([&] { given.code = report(run_http_load(http)); });
@@ -205,9 +210,9 @@ void add_redis_command(CLI::App& app, Arguments& given) {
   CLI::App& command =
       add_command(app, "redis", "Run random operations on Redis or Valkey", redis.endpoint, redis.space);
   add_samples(command, redis.space, given.samples);
-  CLI::Option* mixed = add_mix(command, redis.mix);
+  const auto [mixed, mostly_gets] = add_mix(command, redis.mix);
   command.add_flag("--multi", redis.multi, "Send a batch as MSET or MGET, not as a pipeline")
-      ->excludes(mixed);
+      ->excludes(mixed, mostly_gets, "--sessions");
   command.add_flag("--fill", given.fills, "Write every key once instead");
   add_count(command, "--connections", redis.connections, "Connections");
   add_count(command, "--in-flight", redis.in_flight, "Concurrent batches per connection");

@@ -16,7 +16,11 @@ struct KeySpace {
   bool text = false;  // values have only characters that JSON need not escape
   /// If not empty, a Feed writes these in turn, and value_bytes is kAnyLength. They must outlive the load.
   std::span<const std::string> samples{};
+  bool sessions = false;  // a put has kSessionType and kSessionTtlSeconds, and a get asks for the type
 };
+
+inline constexpr std::string_view kSessionType = "application/json";
+inline constexpr std::uint64_t kSessionTtlSeconds = 1800;
 
 inline constexpr std::size_t kAnyLength = 0;
 

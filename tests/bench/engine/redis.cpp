@@ -32,7 +32,7 @@ void put_argument(std::string& out, std::string_view bytes) {
   out.append(bytes).append(kEnd);
 }
 
-/// A GET or SET for each operation, or with `multi` one MGET or MSET for all of them.
+/// A GET or SET for each operation, or with `multi` one MGET or MSET for all of them. MSET has no TTL.
 std::string commands(std::span<const Operation> operations, bool multi) {
   constexpr std::size_t kFramingBytes = 32;
   std::string bytes;
@@ -40,14 +40,18 @@ std::string commands(std::span<const Operation> operations, bool multi) {
   bytes.reserve(operations.size() * (kFramingBytes + kKeyBytes + operations.front().value.size()));
   for (const Operation& operation : operations) {
     const bool gets = operation.code == OpCode::get;
+    const bool expires = operation.ttl.kind == Ttl::Kind::limited;
     if (!multi) {
-      bytes += gets ? "*2\r\n$3\r\nGET\r\n" : "*3\r\n$3\r\nSET\r\n";
+      bytes += gets ? "*2\r\n$3\r\nGET\r\n" : expires ? "*5\r\n$3\r\nSET\r\n" : "*3\r\n$3\r\nSET\r\n";
     } else if (bytes.empty()) {
       put_length(bytes, '*', 1 + operations.size() * (gets ? 1 : 2));
       put_argument(bytes, gets ? "MGET" : "MSET");
     }
     put_argument(bytes, operation.key);
     if (!gets) put_argument(bytes, operation.value);
+    if (!expires) continue;
+    put_argument(bytes, "PX");
+    put_argument(bytes, std::to_string(operation.ttl.ms));
   }
   return bytes;
 }
@@ -166,8 +170,11 @@ Result<Outcome> run_redis(const RedisLoad& load) {
 
 Result<Outcome> fill_redis(const std::string& endpoint, const KeySpace& space) {
   Feed feed(space, Mix::puts, kRedisFillBatch, 1);
-  const RedisLoad load{
-      .endpoint = endpoint, .space = space, .multi = true, .connections = 1, .in_flight = kRedisFillInFlight};
+  const RedisLoad load{.endpoint = endpoint,
+                       .space = space,
+                       .multi = !space.sessions,
+                       .connections = 1,
+                       .in_flight = kRedisFillInFlight};
   return drive_redis(load, [&] { return feed.in_order(); });
 }
 

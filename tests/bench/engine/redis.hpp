@@ -13,7 +13,7 @@ struct RedisLoad {
   std::string endpoint;  // "host:port"
   KeySpace space;
   Mix mix = Mix::puts;
-  bool multi = false;  // a batch is one MSET or MGET instead of a pipeline; not with Mix::both
+  bool multi = false;  // a batch is one MSET or MGET instead of a pipeline; only with puts or gets
   std::size_t connections = 32;
   std::size_t in_flight = 1;  // batches per connection
   std::size_t batch = 1;      // keys per batch
