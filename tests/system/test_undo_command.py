@@ -179,7 +179,7 @@ class OtherCluster(UndoCommandTest):
         self.succeeds(self.nodes.cli("node", "keepers", "b", "--timeout=60"))
         eventually(lambda: self.nodes.http("a", "GET", "/v1/topology").json()["keepers"] == ["b"], "node a knows the new keeper")
         self.client.delete("same")
-        self.assertNotIn("another cluster", self.nodes.cli("restore", str(self.folder), "--prefix", "same", "--yes").stderr)
+        self.assertNotIn("another cluster", self.restore("--prefix", "same")["stderr"])
         self.undo()
         self.assertEqual(self.records(), before)
 

@@ -116,7 +116,7 @@ Findings memory_warnings(const ClusterView& view) {
       if (condition.code != name_of(FindingCode::memory_too_small)) continue;
       warnings.push_back({.code = FindingCode::memory_too_small,
                           .subject = {answer.node->name},
-                          .what = "on " + answer.node->name + ", " + condition.text + ".",
+                          .what = "node " + answer.node->name + ": " + condition.text + ".",
                           .impact = {"The node may use more memory than its budget."},
                           .cause = Cause{.node = {}, .shared = condition.text}});
     }
