@@ -20,7 +20,13 @@ void expect_no_leftovers(FailoverCluster& cluster, bool allows_precautions) {
         report(name, name.ends_with(kPrecautionSuffix));
       const OldFolders old = world.old_folders(node.id, shard.id);
       if (old.unproven != 0) report("a removed copy", !old.has_other_history);
-      if (old.kept != 0 && !old.has_damage) report("a replaced copy", true);
+      if (old.kept == 0 || old.has_damage) continue;
+      const TopologyPtr newest = cluster.newest();
+      if (const ShardInfo* now = newest->find_shard(shard.id); now != nullptr && now->cut != Epoch{}) {
+        cluster.result().exceptions.insert("an outdated copy is kept after its shard compared all logs (D5)");
+      } else {
+        report("a replaced copy", true);
+      }
     }
   }
 }
