@@ -128,7 +128,7 @@ void CommitQueue::await_writers(Seq commit, TimePoint now) {
   if (!frames_.empty() && commit >= sealed_.seq &&
       (uncommitted_writes_ >= CommitRound::kMinWritesToHold || options_.round->holds(round_report(), now)))
     writers.add_answered(uncommitted_writes_ - open_writes_, commit_time_, now);
-  writers_until_ = writers.awaited_until(now);
+  writers_until_ = options_.round->awaits_writers_until(commit_time_, now);
 }
 
 /// A shard without replicas shares no packets.

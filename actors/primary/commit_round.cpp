@@ -12,17 +12,21 @@ bool counts_in_round(const CommitRound::Report& report, TimePoint now) {
 }
 
 /// Otherwise one slow copy would set the pace of every shard.
-bool keeps_pace_with(const CommitRound::Report& report, Duration commit_time) {
-  return report.commit_time / 2 <= commit_time;
+bool keeps_pace_with(Duration other_commit_time, Duration commit_time) {
+  return other_commit_time / 2 <= commit_time;
 }
 }  // namespace
+
+TimePoint CommitRound::awaits_writers_until(Duration commit_time, TimePoint now) const {
+  return keeps_pace_with(writers_.commit_time(), commit_time) ? writers_.awaited_until(now) : kNever;
+}
 
 bool CommitRound::holds(const Report& own, TimePoint now) const {
   std::size_t writes = own.writes;
   bool is_running = false;
   for (const Report& other : reports_) {
     if (other.member == own.member || !counts_in_round(other, now) ||
-        !keeps_pace_with(other, own.commit_time))
+        !keeps_pace_with(other.commit_time, own.commit_time))
       continue;
     writes += other.writes;
     // A frame of this turn has not left yet, so the member's can join it.
@@ -44,9 +48,9 @@ void CommitRound::report(const Report& latest, TimePoint now, Effects& out) {
   }
   // Later frames do not extend the round. A shard whose frames cannot be held may always have one in flight.
   const auto is_awaited = [&](const Report& one) {
-    return one.sent_at <= first_held && keeps_pace_with(one, fastest);
+    return one.sent_at <= first_held && keeps_pace_with(one.commit_time, fastest);
   };
-  if (std::ranges::any_of(reports_, is_awaited) || writers_.awaited_until(now) != kNever) return;
+  if (std::ranges::any_of(reports_, is_awaited) || awaits_writers_until(fastest, now) != kNever) return;
   for (Report& one : reports_) {
     if (std::exchange(one.held_at, kNever) != kNever) out.send(one.member, RoundEnded{});
   }

@@ -36,6 +36,8 @@ class CommitRound {
   void report(const Report& latest, TimePoint now, Effects& out);
   /// A round does not end while they are awaited.
   ReturningWriters& writers() { return writers_; }
+  /// Until when a member with this commit time waits for the writers. kNever if it does not.
+  TimePoint awaits_writers_until(Duration commit_time, TimePoint now) const;
 
  private:
   ReturningWriters writers_;

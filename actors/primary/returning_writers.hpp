@@ -19,6 +19,7 @@ class ReturningWriters {
   void add_answered(std::size_t writes, Duration commit_time, TimePoint now) {
     if (awaited_until(now) == kNever) answered_ = returned_ = 0;
     answered_ += writes;
+    commit_time_ = commit_time;
     until_ = now + std::min(commit_time / 2, kMaxWait);
   }
   void add_writes(std::size_t writes) { returned_ += writes; }
@@ -26,6 +27,8 @@ class ReturningWriters {
   TimePoint awaited_until(TimePoint now) const {
     return now < until_ && 100 * returned_ < kAwaitedPercent * answered_ ? until_ : kNever;
   }
+  /// That of the shard that answered last.
+  Duration commit_time() const { return commit_time_; }
 
  private:
   /// The last few may have gone to another node.
@@ -33,6 +36,7 @@ class ReturningWriters {
 
   std::size_t answered_ = 0;
   std::size_t returned_ = 0;
+  Duration commit_time_{};
   TimePoint until_{};
 };
 

@@ -141,33 +141,39 @@ TEST_F(CommitRounds, LaterFramesDoNotExtendARound) {
 class AnsweredWriters : public CommitRounds {
  protected:
   /// Commits so many writes in 2 ms each, until that is the usual time.
-  void answer(int writes) {
+  void answer(RoundMember& member, int writes) {
     for (int i = 0; i < 20; ++i) {
       pass(ReturningWriters::kMaxWait);
-      ASSERT_TRUE(first_.write(writes));
+      ASSERT_TRUE(member.write(writes));
       pass(2ms);
-      first_.sync();
+      member.sync();
     }
-    first_.world.forget();
+    member.world.forget();
   }
 };
 
 TEST_F(AnsweredWriters, ShareTheNextFrameIfMostReturn) {
-  answer(10);
+  answer(first_, 10);
   EXPECT_FALSE(first_.write(4));
   EXPECT_FALSE(first_.write(3));
   EXPECT_TRUE(first_.write());
 }
 
 TEST_F(AnsweredWriters, DelayAnotherShardOnlyBrieflyIfTheyStayAway) {
-  answer(10);
+  answer(second_, 1);
+  answer(first_, 10);
   EXPECT_FALSE(second_.write());
   pass(ReturningWriters::kMaxWait);
   EXPECT_TRUE(second_.world.has_said<AppendFrame>());
 }
 
+TEST_F(AnsweredWriters, DoNotDelayAMuchFasterShard) {
+  answer(first_, 10);
+  EXPECT_TRUE(second_.write());
+}
+
 TEST_F(AnsweredWriters, AreNotAwaitedIfTheyAreFew) {
-  answer(3);
+  answer(first_, 3);
   EXPECT_TRUE(first_.write());
 }
 
