@@ -10,6 +10,11 @@ namespace {
 bool is_content_type_put(const Event& event) {
   return event.type == EventType::put && is_type_key(event.key);
 }
+
+/// A new type comes before its value. The removal of an old one comes after.
+bool must_share_frame(const Event& event, const Event& next) {
+  return is_content_type_put(event) || (next.type == EventType::remove && is_type_key(next.key));
+}
 }  // namespace
 
 // ---- reads
@@ -188,8 +193,8 @@ bool WorkingSet::may_have_content_type(std::string_view key) const {
   return pending && pending_type(*pending) != nullptr;
 }
 
-/// The type of an older version is ignored, but would stay on disk for ever. A crash or an older release can
-/// leave one beside a value without a type. So a delete always looks.
+/// The type of an older version is ignored, but would stay on disk for ever. An older release can leave one
+/// beside a value without a type. So a delete always looks.
 void WorkingSet::remove_content_type(std::string_view key) {
   const std::string_view stale = keep(type_key(slot_of(key).value, key));
   const auto found = look_up(stale, Store::Check::header);
@@ -227,7 +232,7 @@ void WorkingSet::append_each(Effects& out) {
   if (has_pending_markers_) return flush_atomically(out);  // L4
   for (auto left = batch_.events(); !left.empty();) {
     const Event& event = left.front();
-    const bool is_typed_record = left.size() > 1 && is_content_type_put(event);
+    const bool is_typed_record = left.size() > 1 && must_share_frame(event, left[1]);
     if (is_typed_record) {
       journal_.append_atomically(left.first(2), out);
     } else {

@@ -163,6 +163,17 @@ TEST_F(ContentTypes, StandsBeforeItsValueInTheSameFrame) {
   EXPECT_EQ(pairs, 2U);
 }
 
+TEST_F(ContentTypes, IsRemovedInTheFrameOfTheValueThatHasNone) {
+  told({typed("k", "v", kHtml)});
+  const std::string large(kTargetFrameBytes, 'v');
+  ask(put("k", large));
+  const AppendFrame frame = world_.said<AppendFrame>();
+  const auto view = decode_frame(*frame.bytes);
+  ASSERT_TRUE(view.has_value());
+  ASSERT_EQ(view->events.size(), 2U) << "a failover could lose the removal";
+  EXPECT_TRUE(is_type_key(view->events.back().key));
+}
+
 TEST_F(ContentTypes, ABatchSeesAndWritesThemAsOneStep) {
   told({typed("{k}old", "1", kHtml)});
   const auto results = told({typed("{k}a", "1", "text/css"),

@@ -143,7 +143,7 @@ TEST_F(ExecutorTest, KeepsAContentTypeWithItsValue) {
   EXPECT_EQ(result(run(each({kTypedPutA})), 0).version, (Position{Epoch{1}, Seq{3}}));
   EXPECT_EQ(journal_.appends, Appends{"[put type, put a]"});
   run(each({{OpCode::touch, "a", ""}, kPutA}));
-  EXPECT_EQ(journal_.appends, (Appends{"[put type, put a]", "put a", "delete type"}));
+  EXPECT_EQ(journal_.appends, (Appends{"[put type, put a]", "[put a, delete type]"}));
 }
 
 TEST_F(ExecutorTest, ABatchReadsTheContentTypesOfItsOwnWrites) {
