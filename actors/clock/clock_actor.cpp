@@ -47,7 +47,7 @@ void ClockActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
   }
 }
 
-/// It counts from when it comes: this clock may be late by its way then, and is never early.
+/// An answer counts from its arrival. So this clock may be late by the time that the answer took.
 void ClockActor::handle(const peer::TimeReply& reply, NodeId from, TimePoint now) {
   if (reply.backed_up_ms > measures_->backed_up_ms.value()) measures_->backed_up_ms.set(reply.backed_up_ms);
   // One that was never asked for is from the future, and took very long.
