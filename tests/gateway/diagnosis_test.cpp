@@ -413,11 +413,22 @@ TEST_F(Diagnose, NoFindingAdvisesTheOldFolderOfANodeThatWasGivenUp) {
 TEST_F(Diagnose, AnUnfinishedRecoveryIsTheFirstAdvice) {
   topology_.keepers = {{id('c'), 1}, {id('d'), 1}, {id('e'), 1}};
   topology_.is_rebuilt = true;
+  for (ShardInfo& shard : topology_.shards) shard.epoch = Epoch{2};
   look("ab", "c");
   for (MemberStatus& copy : node('c').members) copy.durable = Seq{7};
   const Finding summary = fold_findings(view_, diagnose(view_, 0)).front().finding;
   expect_words(one_line(summary), {"A recovery is unfinished"});
   EXPECT_EQ(summary.actions.front().command.text(), "distrikv recover --lost a,b");
+}
+
+TEST_F(Diagnose, AShardThatNeverHadAPrimaryIsNoUnfinishedRecovery) {
+  topology_.keepers = {{id('c'), 1}, {id('d'), 1}, {id('e'), 1}};
+  topology_.is_rebuilt = true;
+  for (ShardInfo& shard : topology_.shards) shard.epoch = {};
+  look("ab", "c");
+  for (MemberStatus& copy : node('c').members) copy.durable = Seq{7};
+  const std::string summary = one_line(fold_findings(view_, diagnose(view_, 0)).front().finding);
+  EXPECT_EQ(summary.find("A recovery is unfinished"), std::string::npos) << summary;
 }
 
 TEST_F(Diagnose, ANodeThatHoldsConnectionsIsResumedAndNotStarted) {

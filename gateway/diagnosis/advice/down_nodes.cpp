@@ -75,7 +75,8 @@ std::optional<Remedy> frozen_remedy(const ClusterView& view, const std::vector<s
 
 bool is_recovery_unfinished(const ClusterView& view) {
   const auto awaits_promotion = [&](const ShardInfo& shard) {
-    return shard.folders.empty() && view.server_of(shard.id) == nullptr && outage_of(view, shard);
+    return shard.epoch != Epoch{} && shard.folders.empty() && view.server_of(shard.id) == nullptr &&
+           outage_of(view, shard);
   };
   return view.has_register_majority() && has_register_restarted(*view.topology) &&
          std::ranges::any_of(view.topology->shards, awaits_promotion);

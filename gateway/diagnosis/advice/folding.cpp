@@ -57,6 +57,8 @@ Finding summarize_shared(const Findings& parts) {
   Finding summary = parts.front();
   for (std::size_t i = 1; i < std::min(parts.size(), kMaxShownParts); ++i)
     absorb(summary, {.code = parts[i].code, .what = parts[i].what});
+  if (parts.size() > kMaxShownParts)
+    summary.details.push_back("And " + std::to_string(parts.size() - kMaxShownParts) + " more.");
   return summary;
 }
 

@@ -42,7 +42,7 @@ void add_outage_cause(const ClusterView& view, const std::vector<std::string>& d
   if (recover.empty() || !is_recovery_unfinished(view)) return;
   summary.details.emplace_back(
       "A recovery is unfinished: the keepers were rebuilt, but some shards lack a primary.");
-  // The operator has already accepted the loss, so this comes before the advice to start the nodes.
+  // This comes first, because a node that was given up must not be started with its old folder.
   summary.actions.insert(summary.actions.begin(),
                          {"If these are the lost nodes, finish the recovery:", recover,
                           "shows what would be lost and asks for confirmation"});

@@ -30,7 +30,8 @@ std::string date_of(std::int64_t unix_time) {
 std::vector<Remedy> renewal_advice(const std::string& node, const std::string& certificate_pem) {
   const std::string issued_to = pem::issued_name(certificate_pem);
   if (issued_to.empty()) {
-    return {{"Get a new certificate from your CA, and replace cert.pem and key.pem on " + node + "."},
+    return {{"Get a new certificate from your CA, and replace cert.pem and key.pem on every node that uses "
+             "them."},
             {"If the date stays, its CA expires: replace ca.pem too."}};
   }
   const std::string& folder = issued_to == pem::kSharedName ? issued_to : node;
