@@ -85,7 +85,7 @@ std::optional<IntervalRange> largest_burst_above(std::span<const ChangeCounts> i
     const bool is_similar = std::max(changes, previous) < kSimilarDeletesFactor * std::min(changes, previous);
     const bool continues = is_similar ? is_next || is_soon : is_next && is_soon;
     // After a trickle of ordinary changes, only its last interval can hold the start of a mistake.
-    if (continues && changes >= kSimilarDeletesFactor * size) burst.first = burst.end - 1;
+    if (continues && size > 0 && changes >= kSimilarDeletesFactor * size) burst.first = burst.end - 1;
     burst = {continues ? burst.first : i, i + 1};
     size = continues ? size + changes : changes;
     previous = changes;
