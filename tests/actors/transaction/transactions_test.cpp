@@ -590,7 +590,7 @@ TEST_F(Transaction, WritesOfAllShardsCountAgainstOneLimit) {
 }
 
 TEST_F(Transaction, PrepareAndCommitWaitForTheDiskWithoutBlockingTheShard) {
-  Operation typed = writing("b1", "1");
+  Operation typed = writing("{b}1", "1");  // the commit must now look for a type of b
   typed.content_type = "text/plain";
   ask(kB, plain(typed));
   ColdStore& store = *nodes_[kB].store;
@@ -602,7 +602,7 @@ TEST_F(Transaction, PrepareAndCommitWaitForTheDiskWithoutBlockingTheShard) {
   settle();
   store.is_cold = true;
   resume();
-  EXPECT_EQ(read("b1").value, "1");
+  EXPECT_EQ(read("{b}1").value, "1");
   EXPECT_FALSE(is_answered(id));
   store.is_cold = false;
   settle();
