@@ -7,6 +7,7 @@
 #include "gateway/diagnosis/findings/restore_findings.hpp"
 #include "gateway/diagnosis/findings/security_findings.hpp"
 #include "gateway/diagnosis/findings/slow_findings.hpp"
+#include "gateway/diagnosis/measures/port_probe.hpp"
 #include "gateway/diagnosis/report.hpp"
 #include "gateway/diagnosis/traffic.hpp"
 #include "topology/access/access_control.hpp"
@@ -134,8 +135,9 @@ Result<std::string> ClusterMonitor::query(bool with_requests) {
   if (!client_) client_ = std::make_unique<Observer>(options_);
   // Nothing else updates this client's topology. If the node is slow, the one it has will do.
   static_cast<void>(client_->topology_of(options_.seeds.front()));
-  const auto view = look_at_cluster(*client_, StatusDetail::usage);
+  auto view = look_at_cluster(*client_, StatusDetail::usage);
   if (!view) return Error{Errc::unavailable, "cannot query the cluster: " + view.error().message};
+  probe_silent_nodes(*view);
   Diagnosis diagnosis = diagnose(*view, report_clock_ms());
   const SecurityFindings security = inspect_security(*view, access_ ? access_->credentials()->ca_pem : "",
                                                      CaOwner::node, std::time(nullptr));

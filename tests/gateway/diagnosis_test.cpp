@@ -431,10 +431,11 @@ TEST_F(Diagnose, AShardThatNeverHadAPrimaryIsNoUnfinishedRecovery) {
   EXPECT_EQ(summary.find("A recovery is unfinished"), std::string::npos) << summary;
 }
 
-TEST_F(Diagnose, ANodeThatHoldsConnectionsIsResumedAndNotStarted) {
+TEST_F(Diagnose, ANodeThatHoldsConnectionsMayBeFrozen) {
   lose_most_keepers();
   view_.answers[1].holds_connections = true;
-  expect_words(only_folded(), {"Resume or restart b: it still accepts", "Start a with its data folder."});
+  expect_words(only_folded(), {"Resume or restart b: it still accepts",
+                               "Start a and b with their data folders, where they are down."});
 }
 
 TEST_F(Diagnose, ALostKeeperIsNotReplacedInTheZoneOfAnother) {

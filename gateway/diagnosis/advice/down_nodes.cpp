@@ -84,13 +84,15 @@ bool is_recovery_unfinished(const ClusterView& view) {
 
 std::vector<Remedy> start_remedies(const ClusterView& view, const std::vector<std::string>& nodes) {
   std::vector<Remedy> remedies;
-  if (auto frozen = frozen_remedy(view, nodes)) remedies.push_back(std::move(*frozen));
-  std::vector<std::string> stopped = nodes;
-  std::erase_if(stopped, [&](const std::string& name) { return may_be_frozen(view, name); });
+  const auto frozen = frozen_remedy(view, nodes);
+  if (frozen) remedies.push_back(*frozen);
   const auto warning = given_up_warning(view, nodes);
   if (warning) remedies.push_back(*warning);
-  const char* folders = stopped.size() == 1 ? " with its data folder." : " with their data folders.";
-  if (!stopped.empty()) remedies.push_back({"Start " + list(stopped) + (warning ? "." : folders)});
+  const bool is_one = nodes.size() == 1;
+  std::string start = "Start " + list(nodes);
+  if (!warning) start += is_one ? " with its data folder" : " with their data folders";
+  if (frozen) start += is_one ? ", if it is down" : ", where they are down";
+  if (!nodes.empty()) remedies.push_back({start + "."});
   return remedies;
 }
 

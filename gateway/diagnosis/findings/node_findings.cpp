@@ -115,11 +115,14 @@ Finding silence_symptom(const ClusterView& view, const Answer& answer) {
                   .cause = Cause::outage()};
   if (is_heard_by_others(view, node.name)) finding.details = {"Other nodes have just heard from it."};
   auto& actions = finding.actions;
-  if (auto frozen = frozen_remedy(view, {node.name})) actions.push_back(std::move(*frozen));
   if (auto warning = given_up_warning(view, {node.name})) actions.push_back(std::move(*warning));
   actions.push_back({"Start " + node.name + " if it is down, with its usual options:",
                      AdvisedCommand::local({"distrikvd", "--node", node.name, "..."})});
-  for (Remedy& check : silence_checks(view, {node.name})) actions.push_back(std::move(check));
+  if (auto frozen = frozen_remedy(view, {node.name})) {
+    actions.push_back(std::move(*frozen));
+  } else {
+    for (Remedy& check : silence_checks(view, {node.name})) actions.push_back(std::move(check));
+  }
   if (auto replacement = way_to_replace(view, node)) actions.push_back(std::move(*replacement));
   return finding;
 }
