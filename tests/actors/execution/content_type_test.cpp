@@ -269,6 +269,7 @@ TEST_F(ContentTypes, KeysWithoutOneCostNoLookupOfIt) {
 
 TEST_F(ContentTypes, MoreKindsThanNotesCanHoldStayApart) {
   std::vector<std::string> types;
+  types.reserve(300);
   for (int i = 0; i < 300; ++i) types.push_back("text/kind" + std::to_string(i));
   for (const std::string& type : types) told({typed(type, "v", type)});
   for (int pass = 0; pass < 2; ++pass) {
