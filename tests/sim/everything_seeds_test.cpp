@@ -99,13 +99,22 @@ TEST(EverythingSeeds, NoticeAShardThatStaysDownWhileNodesStayAway) {
 }
 
 TEST(EverythingSeeds, NoticeWritesThatAForcedPromotionDiscards) {
-  RunPlan plan{{.moves = false, .newest_format = true}, random_topology, 24s, {Fault::forced_promotion}};
-  plan.options.scans = false;
-  EXPECT_EQ(all_of(run_plan(plan).violations), "");
-  plan.options.breaks = [](NodeOptions& node) {
-    node.replica_rules.set_aside = node.member_rules.keep_after_force = SafetyRule::disabled();
+  const auto violations = [](std::uint64_t seed, SafetyRule keep) {
+    RunPlan plan{{.seed = seed, .moves = false, .newest_format = true},
+                 random_topology,
+                 24s,
+                 {Fault::forced_promotion}};
+    plan.options.scans = false;
+    plan.options.breaks = [keep](NodeOptions& node) {
+      node.replica_rules.set_aside = node.member_rules.keep_after_force = keep;
+    };
+    return all_of(run_plan(plan).violations);
   };
-  EXPECT_NE(all_of(run_plan(plan).violations).find("neither readable nor set aside"), std::string::npos);
+  // Not every forced promotion discards a write.
+  std::uint64_t seed = 1;
+  while (violations(seed, SafetyRule::disabled()).find("neither readable nor set aside") == std::string::npos)
+    ASSERT_LT(++seed, 50U);
+  EXPECT_EQ(violations(seed, {}), "");
 }
 
 }  // namespace
