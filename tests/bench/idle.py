@@ -12,6 +12,8 @@ from typing import TypeVar
 Found = TypeVar("Found")
 
 MAX_SHARE = 0.05  # of all processors
+MAX_STOLEN_SHARE = 0.1  # a load that often sleeps has some stolen time even on a quiet host
+HYPERVISOR = 0
 MAX_ATTEMPTS = 6
 PAUSE_SECONDS = 2
 KERNEL_THREADS_PARENT = 2
@@ -24,7 +26,7 @@ class Disturbed(Exception):
 
 
 def foreign_ticks() -> dict[int, int]:
-    """The CPU time of each process that this one did not start, with that of its ended children. Under 0 is the stolen time."""
+    """The CPU time of each process that this one did not start, with that of its ended children. The hypervisor is one of them."""
     parents, ticks = {}, {}
     for stat in Path("/proc").glob("[0-9]*/stat"):
         try:
@@ -39,22 +41,24 @@ def foreign_ticks() -> dict[int, int]:
             pid = parents[pid]
         return pid not in parents
 
-    return {pid: ticks[pid] for pid in ticks if is_foreign(pid)} | {0: int(Path("/proc/stat").read_text().split()[8])}
+    return {pid: ticks[pid] for pid in ticks if is_foreign(pid)} | {HYPERVISOR: int(Path("/proc/stat").read_text().split()[8])}
 
 
 def undisturbed(measure: Callable[[], Found]) -> Found:
     """Returns measure(). With --require-idle it may run several times, so it must begin with all of its preparation."""
     if not is_required:
         return measure()
-    share = 0.0
+    cause = ""
     for _ in range(MAX_ATTEMPTS):
         before, start = foreign_ticks(), time.monotonic()
         found = measure()
-        taken = sum(ticks - before.get(pid, 0) for pid, ticks in foreign_ticks().items())
-        share = taken / os.sysconf("SC_CLK_TCK") / ((time.monotonic() - start) * (os.cpu_count() or 1))
-        if share <= MAX_SHARE:
+        capacity = os.sysconf("SC_CLK_TCK") * (time.monotonic() - start) * (os.cpu_count() or 1)
+        shares = {pid: (ticks - before.get(pid, 0)) / capacity for pid, ticks in foreign_ticks().items()}
+        stolen = shares.pop(HYPERVISOR)
+        programs = sum(shares.values())
+        if programs <= MAX_SHARE and stolen <= MAX_STOLEN_SHARE:
             return found
-        print(f"    other programs or the hypervisor took {share:.0%} of the CPU time; repeating", file=sys.stderr, flush=True)
+        cause = f"other programs took {programs:.0%} of the CPU time, and the hypervisor {stolen:.0%}"
+        print(f"    {cause}; repeating", file=sys.stderr, flush=True)
         time.sleep(PAUSE_SECONDS)
-    raise Disturbed(f"the machine is not idle: in {MAX_ATTEMPTS} attempts, other programs or the hypervisor took over "
-                    f"{MAX_SHARE:.0%} of the CPU time, the last time {share:.0%}")
+    raise Disturbed(f"the machine is not idle: in the last of {MAX_ATTEMPTS} attempts, {cause}")
