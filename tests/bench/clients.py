@@ -51,7 +51,7 @@ RUNTIMES = {
     "python": Runtime("Python", ("get", "put", "batch"), ("distrikv",), REDIS_PY, "rpc"),
     "asyncio": Runtime("asyncio", ("get", "32", "batch"), ("distrikv",), REDIS_PY, "rpc"),
     "node": Runtime("Node", ("get", "32", "batch"), ("distrikv/node", "distrikv"), ("ioredis", "ioredis, auto-pipelining"), "http",
-                    warm_up_rounds=3),  # for the JIT compiler
+                    warm_up_rounds=5),  # for the JIT compiler
     "go": Runtime("Go", ("get",), ("distrikv",), ("net/http",), "http"),
 }
 ROWS = [f"{name}-{work}" for name, runtime in RUNTIMES.items() for work in runtime.works]
