@@ -241,6 +241,7 @@ class Sites(SystemTest):
     def test_an_empty_node_rejoins_with_its_updated_file_after_a_change_of_all_addresses(self) -> None:
         nodes = self.original()
         nodes.join("d", "a")  # changes the layout, and is no keeper
+        nodes.wait_ready("d")
         self.await_health("abcd")
         nodes.kill(*"abcd")
         old_hosts = dict(nodes.hosts)
