@@ -16,10 +16,10 @@ from pathlib import Path
 
 import redis
 from engine_servers import HOST, VALUE_BYTES, Ours, Redis, version_of
-from idle import undisturbed
+from idle import undisturbed, watch_others
 from page import Part, add_write, conditions, markdown, warning
 from rounds import SPREAD_NOTE, Figures, number_text, ratio, ratio_text, summarize, turns
-from servers import Failed, Load, Meter, Server, machine, run
+from servers import Failed, Load, machine, run
 from session import add_only, conduct, parser_of, say
 from tables import aligned
 
@@ -60,22 +60,16 @@ ROWS = [f"{name}-{work}" for name, runtime in RUNTIMES.items() for work in runti
 class Application(Load):
     """Stays up through all rounds, so that its connections and compiled code are warm."""
 
-    def __init__(self, command: list[str], server: Server):
-        super().__init__(command)
-        self.server = server
-
     def measure(self, seconds: float) -> Figures:
-        start, busy, served = time.monotonic(), Meter.busy_seconds(), self.server.cpu_seconds()
+        others = watch_others()
         try:
             print(seconds, file=self.process.stdin, flush=True)
             found = json.loads(self.process.stdout.readline())
         except (BrokenPipeError, ValueError):
             self.process.kill()
             raise Failed(f"{' '.join(self.command)} failed: {self.process.stderr.read().strip()}") from None
-        others = Meter.busy_seconds() - busy - (self.server.cpu_seconds() - served) - found["cpu_seconds"]
         return {"calls": found["calls"], "cpu_us": 1e6 * found["cpu_seconds"] / found["calls"],
-                "p50_us": found["p50_us"], "p99_us": found["p99_us"],
-                "others_share": max(0.0, others / ((time.monotonic() - start) * machine()["processors"]))}
+                "p50_us": found["p50_us"], "p99_us": found["p99_us"], "others_share": sum(others())}
 
 
 def prepare_python(name: str) -> tuple[list[str], str]:
@@ -119,8 +113,8 @@ def measure_row(row: str, command: list[str], node: Ours, peer: Redis, options: 
     with ExitStack() as running:
         applications = {}
         for form in rounds:
-            server, port = (peer, peer.port) if "redis" in form else (node, node.ports[runtime.port])
-            applications[form] = running.enter_context(Application([*command, form, work, f"{HOST}:{port}", str(KEYS)], server))
+            port = peer.port if "redis" in form else node.ports[runtime.port]
+            applications[form] = running.enter_context(Application([*command, form, work, f"{HOST}:{port}", str(KEYS)]))
             applications[form].measure(runtime.warm_up_rounds * options.seconds)
         for label, form in turns(rounds, options.rounds):
             rounds[form].append(undisturbed(partial(applications[form].measure, options.seconds)))

@@ -1,4 +1,4 @@
-"""--require-idle: repeats a measurement during which other programs or the hypervisor took CPU time.
+"""The CPU time that other programs and the hypervisor take, and --require-idle, which repeats a measurement that they have disturbed.
 
 Kernel threads do not count, because they work for the measured servers."""
 
@@ -13,10 +13,10 @@ Found = TypeVar("Found")
 
 MAX_SHARE = 0.05  # of all processors
 MAX_STOLEN_SHARE = 0.1  # a load that often sleeps has some stolen time even on a quiet host
-HYPERVISOR = 0
 MAX_ATTEMPTS = 6
 PAUSE_SECONDS = 2
 KERNEL_THREADS_PARENT = 2
+PROC = Path("/proc")
 
 is_required = False
 
@@ -25,10 +25,10 @@ class Disturbed(Exception):
     """No attempt ran on an idle machine."""
 
 
-def foreign_ticks() -> dict[int, int]:
-    """The CPU time of each process that this one did not start, with that of its ended children. The hypervisor is one of them."""
+def foreign_ticks() -> tuple[int, int]:
+    """The CPU time of the processes that this one did not start, and the stolen time. A process that ends passes its time to its parent."""
     parents, ticks = {}, {}
-    for stat in Path("/proc").glob("[0-9]*/stat"):
+    for stat in PROC.glob("[0-9]*/stat"):
         try:
             fields = stat.read_text().rpartition(")")[2].split()
         except OSError:
@@ -41,7 +41,19 @@ def foreign_ticks() -> dict[int, int]:
             pid = parents[pid]
         return pid not in parents
 
-    return {pid: ticks[pid] for pid in ticks if is_foreign(pid)} | {HYPERVISOR: int(Path("/proc/stat").read_text().split()[8])}
+    return sum(ticks[pid] for pid in ticks if is_foreign(pid)), int((PROC / "stat").read_text().split()[8])
+
+
+def watch_others() -> Callable[[], tuple[float, float]]:
+    """Returns a function that gives the shares of all processors that other programs and the hypervisor have taken since this call."""
+    before, start = foreign_ticks(), time.monotonic()
+
+    def shares() -> tuple[float, float]:
+        capacity = os.sysconf("SC_CLK_TCK") * (time.monotonic() - start) * (os.cpu_count() or 1)
+        programs, stolen = (max(0, now - then) / capacity for now, then in zip(foreign_ticks(), before, strict=True))
+        return programs, stolen
+
+    return shares
 
 
 def undisturbed(measure: Callable[[], Found]) -> Found:
@@ -50,12 +62,9 @@ def undisturbed(measure: Callable[[], Found]) -> Found:
         return measure()
     cause = ""
     for _ in range(MAX_ATTEMPTS):
-        before, start = foreign_ticks(), time.monotonic()
+        others = watch_others()
         found = measure()
-        capacity = os.sysconf("SC_CLK_TCK") * (time.monotonic() - start) * (os.cpu_count() or 1)
-        shares = {pid: (ticks - before.get(pid, 0)) / capacity for pid, ticks in foreign_ticks().items()}
-        stolen = shares.pop(HYPERVISOR)
-        programs = sum(shares.values())
+        programs, stolen = others()
         if programs <= MAX_SHARE and stolen <= MAX_STOLEN_SHARE:
             return found
         cause = f"other programs took {programs:.0%} of the CPU time, and the hypervisor {stolen:.0%}"

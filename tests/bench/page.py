@@ -5,7 +5,6 @@ import re
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 
-import idle
 from rounds import Figures
 
 PAGE = "gateway/docs/benchmarks.md"
@@ -62,8 +61,6 @@ def markdown(lines: Sequence[Sequence[str]]) -> str:
 
 
 def warning(summaries: Iterable[Figures]) -> list[str]:
-    if idle.is_required:
-        return []  # that check is stricter, and does not mistake the kernel's writeback for another program
     busy = max(summary["others_share"] for summary in summaries)
     return [f"Other programs or the hypervisor took up to {busy:.0%} of the CPU time, so these figures are unreliable."] if busy > BUSY else []
 

@@ -21,6 +21,7 @@ from typing import Callable, Self, Sequence
 
 sys.path.append(str(Path(__file__).resolve().parents[1] / "system"))
 
+from idle import watch_others
 from nodes import launch, poll, reserve_network
 
 READY_SECONDS = 60
@@ -108,8 +109,7 @@ class Meter:
 
     def __init__(self, server):
         self.server = server
-        self.start = time.monotonic()
-        self.busy = self.busy_seconds()
+        self.others = watch_others()
         self.client = self.client_seconds()
         self.written = self.written_bytes()
         self.cpu = server.cpu_seconds()
@@ -118,12 +118,6 @@ class Meter:
     def client_seconds() -> float:
         """Of this process and of its children that have ended."""
         return sum(sum(resource.getrusage(who)[:2]) for who in (resource.RUSAGE_SELF, resource.RUSAGE_CHILDREN))
-
-    @staticmethod
-    def busy_seconds() -> float:
-        """Of all processors: all but idle and waiting for disks."""
-        user, nice, system, _, _, irq, softirq, steal = map(int, Path("/proc/stat").read_text().split()[1:9])
-        return (user + nice + system + irq + softirq + steal) / TICKS
 
     def written_bytes(self) -> int | None:
         """To the disk that the folder is on, by anybody; None when that is no block device. /proc/PID/io cannot be
@@ -139,7 +133,6 @@ class Meter:
         """The figures of one round, from what a load program reported. A CPU share of 1 is one core."""
         client = self.client_seconds() - self.client
         server = self.server.cpu_seconds() - self.cpu
-        others = self.busy_seconds() - self.busy - client - server
         ops, seconds = found["ops"], found["seconds"]
         if not ops:
             raise Failed("no operation finished; use more --seconds")
@@ -147,7 +140,7 @@ class Meter:
                 "server_cpu": server / seconds, "server_cpu_us": 1e6 * server / ops,
                 "client_cpu": found.get("cpu_seconds", client) / seconds, "checkpoints": found.get("checkpoints"),
                 "disk_bytes_per_op": None if self.written is None else (self.written_bytes() - self.written) / ops,
-                "others_share": max(0.0, others / ((time.monotonic() - self.start) * os.cpu_count()))}
+                "others_share": sum(self.others())}
 
 
 def measure_command(server, command: list[str]) -> dict:

@@ -20,10 +20,10 @@ import worst_requests
 from cluster import NAMES, THREE_COPIES
 from engine_servers import version_of
 from nodes import Cluster, eventually
-from idle import undisturbed
+from idle import undisturbed, watch_others
 from page import Part, add_write, conditions, markdown
 from rounds import Figures, number_text, range_text, turns
-from servers import Failed, Load, Meter, machine, raise_file_limit, run
+from servers import Failed, Load, machine, raise_file_limit, run
 from session import add_only, conduct, parser_of, say
 from tables import aligned
 
@@ -173,10 +173,8 @@ def measure_row(name: str, folder: Path, options: argparse.Namespace) -> Figures
 
 
 def measure_with_others(name: str, folder: Path, options: argparse.Namespace) -> Figures:
-    began, busy_s, own_s = time.monotonic(), Meter.busy_seconds(), Meter.client_seconds()
-    found = measure_row(name, folder, options)
-    others_s = Meter.busy_seconds() - busy_s - (Meter.client_seconds() - own_s)
-    return found | {"others_share": max(0, others_s / (time.monotonic() - began) / machine()["processors"])}
+    others = watch_others()
+    return measure_row(name, folder, options) | {"others_share": sum(others())}
 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:

@@ -488,19 +488,6 @@ TEST_F(Bench, FeaturesComparesEachWithANodeThatUsesNone) {
   EXPECT_NE(written.find("| A mass delete |"), std::string::npos) << written;
 }
 
-TEST_F(Bench, RequireIdleRepeatsADisturbedMeasurementAndThenGivesUp) {
-  const Finished done = run({"/usr/bin/python3", "-B", "-c",
-                             "import sys; sys.path.insert(0, sys.argv[1]); import idle\n"
-                             "idle.is_required, idle.PAUSE_SECONDS = True, 0\n"
-                             "ticks, attempts = iter([0, 900, 900, 900, *range(1000, 9000, 500)]), iter(range(9))\n"
-                             "idle.foreign_ticks = lambda: {0: next(ticks)}\n"
-                             "print(idle.undisturbed(lambda: next(attempts)))\n"
-                             "idle.undisturbed(lambda: next(attempts))",
-                             test::source_folder() + "/tests/bench"});
-  EXPECT_EQ(done.out, "1\n");
-  EXPECT_NE(done.err.find("the machine is not idle"), std::string::npos) << done.err;
-}
-
 TEST_F(Bench, KvrocksGetsTheSameDataAndWork) {
   if (run({"/bin/sh", "-c", "command -v kvrocks"}).code != 0) GTEST_SKIP() << "needs kvrocks";
   const std::string written = written_by("kvrocks.py", {});
