@@ -9,6 +9,15 @@ namespace dkv::sim {
 
 namespace {
 
+/// Finds a seed below `limit` that shows `violation` with the rule disabled. With the rule, that seed must be
+/// clean.
+void expect_rule_prevents(std::string_view violation, std::uint64_t limit, const auto& violations) {
+  std::uint64_t seed = 1;
+  while (violations(seed, SafetyRule::disabled()).find(violation) == std::string::npos)
+    ASSERT_LT(++seed, limit);
+  EXPECT_EQ(violations(seed, {}), "");
+}
+
 TEST(EverythingSeeds, AllChecksHold) {
   FailoverResult total;
   for (std::uint64_t seed = 1; seed <= std::min(seed_count(), kManySeeds) / 4; ++seed) {
@@ -92,10 +101,7 @@ TEST(EverythingSeeds, NoticeAShardThatStaysDownWhileNodesStayAway) {
     };
     return all_of(run_plan(plan).violations);
   };
-  std::uint64_t seed = 1;
-  while (violations(seed, SafetyRule::disabled()).find("while nodes stay away") == std::string::npos)
-    ASSERT_LT(++seed, 100U);
-  EXPECT_EQ(violations(seed, {}), "");
+  expect_rule_prevents("while nodes stay away", 100, violations);
 }
 
 TEST(EverythingSeeds, NoticeWritesThatAForcedPromotionDiscards) {
@@ -111,10 +117,7 @@ TEST(EverythingSeeds, NoticeWritesThatAForcedPromotionDiscards) {
     return all_of(run_plan(plan).violations);
   };
   // Not every forced promotion discards a write.
-  std::uint64_t seed = 1;
-  while (violations(seed, SafetyRule::disabled()).find("neither readable nor set aside") == std::string::npos)
-    ASSERT_LT(++seed, 50U);
-  EXPECT_EQ(violations(seed, {}), "");
+  expect_rule_prevents("neither readable nor set aside", 50, violations);
 }
 
 }  // namespace
