@@ -546,6 +546,25 @@ TEST_F(Diagnose, ASlowDiskDelaysOnlyTheShardsThatWaitForIt) {
   EXPECT_TRUE(diagnosis.nodes.at("e").ailments.empty()) << "a dead node is not slow";
 }
 
+TEST_F(Diagnose, APrimaryThatWaitsForAllItsReplicasIsTheSlowNode) {
+  look("");
+  const auto findings = [&](const ClusterSlowness& nodes) {
+    Diagnosis diagnosis = diagnose(view_, 0);
+    add_slow_findings(view_, nodes, diagnosis);
+    std::string text;
+    for (const std::string& line : diagnosis.lines(Severity::problem)) text += line + '\n';
+    return text;
+  };
+  const SlowReport both{.copies = {{"s1", "b", 500}, {"s1", "c", 510}}};
+  const std::string text = findings({{"a", both}});
+  expect_words(text, {"node a is a slow primary: it waits about 510 ms for every replica of shard s1."});
+  EXPECT_EQ(text.find("slow replica"), std::string::npos) << text;
+
+  expect_words(findings({{"a", SlowReport{.copies = {{"s1", "b", 500}}}}}), {"node b is a slow replica"});
+  expect_words(findings({{"a", both}, {"c", SlowReport{.copies = {{"s1", "", 500}}}}}),
+               {"node b is a slow replica", "node c has a slow disk"});
+}
+
 TEST_F(Diagnose, WhatStopsTheHealingOfCopiesAndSeatIsSaidOnce) {
   look("c");
   node('a').healing->tasks = {{HealSubject::copy, HealState::stopped, "s1", "c", "", 0, "healing is off"},

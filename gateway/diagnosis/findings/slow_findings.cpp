@@ -19,11 +19,26 @@ struct SlowShards {
 
   void add(const ClusterView& view, NodeId node, const SlowCopy& copy) {
     const ShardInfo* shard = view.topology->find_shard(copy.shard);
-    if (shard != nullptr && (shard->primary == node || view.sync_state(*shard, node) != SyncState::behind))
+    if (shard != nullptr && (shard->primary == node || view.sync_state(*shard, node) != SyncState::behind) &&
+        std::ranges::count(delayed, copy.shard) == 0)
       delayed.push_back(copy.shard);
     takes_ms = std::max(takes_ms, copy.takes_ms);
   }
 };
+
+/// Whether a primary waits for all of several in-sync replicas, none of which has a slow disk. Their common
+/// cause is then the primary.
+bool waits_for_all(const ClusterView& view, const SlowReport& report, const std::string& shard_name,
+                   const std::map<std::string, SlowShards>& disks) {
+  const ShardInfo* shard = view.topology->find_shard(shard_name);
+  const auto is_slow = [&](NodeId replica) {
+    const std::string& name = view.name_of(replica);
+    return !disks.contains(name) && std::ranges::any_of(report.copies, [&](const SlowCopy& copy) {
+      return copy.shard == shard_name && copy.replica == name;
+    });
+  };
+  return shard != nullptr && shard->in_sync.size() > 1 && std::ranges::all_of(shard->in_sync, is_slow);
+}
 
 nlohmann::ordered_json slow_request_json(const std::string& node, const SlowRequest& request, bool with_key) {
   const auto milliseconds = [](std::uint64_t us) { return static_cast<double>(us) / 1e3; };
@@ -61,13 +76,28 @@ ClusterSlowness ask_for_slowness(Observer& client, const ClusterView& view, bool
 
 void add_slow_findings(const ClusterView& view, const ClusterSlowness& nodes, Diagnosis& diagnosis) {
   std::map<std::string, SlowShards> disks;
+  std::map<std::string, SlowShards> primaries;
   std::map<std::string, SlowShards> replicas;
+  const auto note = [&](std::map<std::string, SlowShards>& kind, const std::string& node,
+                        const SlowCopy& copy) {
+    const NodeInfo* slow = view.topology->find_node(node);
+    if (slow != nullptr && view.answers_at(slow->id)) kind[node].add(view, slow->id, copy);
+  };
   for (const auto& [node, report] : nodes) {
     if (!report) continue;
     for (const SlowCopy& copy : report->copies) {
-      const NodeInfo* slow = view.topology->find_node(copy.replica.empty() ? node : copy.replica);
-      if (slow != nullptr && view.answers_at(slow->id))
-        (copy.replica.empty() ? disks : replicas)[slow->name].add(view, slow->id, copy);
+      if (copy.replica.empty()) note(disks, node, copy);
+    }
+  }
+  for (const auto& [node, report] : nodes) {
+    if (!report) continue;
+    for (const SlowCopy& copy : report->copies) {
+      if (copy.replica.empty()) continue;
+      if (waits_for_all(view, *report, copy.shard, disks)) {
+        note(primaries, node, copy);
+      } else {
+        note(replicas, copy.replica, copy);
+      }
     }
   }
   const auto add = [&](const std::string& node, Ailment ailment, const std::string& symptom) {
@@ -77,6 +107,11 @@ void add_slow_findings(const ClusterView& view, const ClusterSlowness& nodes, Di
     add(node, Ailment::slow_disk,
         "has a slow disk: a sync takes about " + std::to_string(shards.takes_ms) + " ms" +
             (shards.delayed.empty() ? "" : ", which delays writes to " + name_shards(shards.delayed)));
+  }
+  for (const auto& [node, shards] : primaries) {
+    add(node, Ailment::slow,
+        "is a slow primary: it waits about " + std::to_string(shards.takes_ms) + " ms for every replica" +
+            (shards.delayed.empty() ? "" : " of " + name_shards(shards.delayed)));
   }
   for (const auto& [node, shards] : replicas) {
     const std::string time = "about " + std::to_string(shards.takes_ms) + " ms";
