@@ -8,6 +8,7 @@
 #include "messages/codec/pack_status.hpp"
 #include "messages/content_type.hpp"
 #include "messages/limits.hpp"
+#include "messages/reserved/keys.hpp"
 
 namespace dkv {
 
@@ -50,9 +51,11 @@ constexpr std::size_t kReplyFields = 4;
 // What a session may name; each takes a token for its array and three for its numbers.
 constexpr std::size_t kMaxSessionShards = 4096;
 constexpr std::size_t kMaxSessionTokens = 3 + 4 * kMaxSessionShards;
+// An atomic batch cannot be split, so each of its gets may bring the operation for its content type.
+constexpr std::size_t kMaxWireOperations = 2 * kMaxOperations;
 // Envelope, body head, wait, and each operation with the offset of its number.
-constexpr std::size_t kMaxRequestTokens = 24 + (kMaxOperationTokens + 1) * kMaxOperations + kMaxSessionTokens;
-constexpr std::size_t kMaxReplyTokens = 64 + 8 * kMaxOperations + kMaxSessionTokens;
+constexpr std::size_t kMaxRequestTokens = 24 + (kMaxOperationTokens + 1) * kMaxWireOperations + kMaxSessionTokens;
+constexpr std::size_t kMaxReplyTokens = 64 + 8 * kMaxWireOperations + kMaxSessionTokens;
 static_assert(kMaxScanItems <= kMaxOperations);
 // What an envelope takes, and the numbers beside an operation's or a result's bytes: to ask for memory once.
 constexpr std::size_t kMostEnvelopeBytes = 64;
@@ -197,17 +200,26 @@ void read_numbers(Unpacker& in, Request& request, bool are_listed) {
   request.number = 0;
 }
 
+bool has_too_many_operations(const Request& request) {
+  if (request.operations.size() <= kMaxOperations) return false;
+  const auto counts = [](const Operation& operation) {
+    return operation.code != OpCode::get || operation.key != kTypeOperationKey;
+  };
+  return !request.atomic || std::ranges::count_if(request.operations, counts) > std::ptrdiff_t{kMaxOperations};
+}
+
 void read_operations(Unpacker& in, Request& request) {
   const std::size_t fields = in.array();
   if (fields < 3 || fields > 6) in.fail();
   request.read = static_cast<ReadMode>(in.uint(static_cast<std::uint64_t>(ReadMode::replica)));
   request.ack = static_cast<AckMode>(in.uint(static_cast<std::uint64_t>(AckMode::local)));
   const std::size_t count = in.array();
-  if (count == 0 || count > kMaxOperations) in.fail();
+  if (count == 0 || count > kMaxWireOperations) in.fail();
   if (!in.ok()) return;
   request.operations.reserve(count);
   for (std::size_t i = 0; i < count && in.ok(); ++i) read_operation(in, request.operations.emplace_back());
   if (fields > 3) request.atomic = in.boolean();
+  if (has_too_many_operations(request)) in.fail();
   request.answers_early = request.atomic && fields == 5;
   if (request.answers_early && !in.boolean()) in.fail();
   if (fields < 6) return read_numbers(in, request, fields == 5 && !request.atomic);

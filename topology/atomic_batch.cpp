@@ -31,7 +31,7 @@ std::optional<Error> why_none(std::span<const Operation> operations, bool once) 
   std::size_t bytes = kRequestOverhead;
   std::size_t prefixes = 0;
   bool has_written = false;
-  std::size_t typed = 0;
+  std::size_t typed_puts = 0;
   for (const Operation& operation : operations) {
     if (is_on_lease(operation.code) && writes(operation))
       return Error{Errc::bad_request, "an atomic batch cannot grant, renew or revoke a lease"};
@@ -45,11 +45,11 @@ std::optional<Error> why_none(std::span<const Operation> operations, bool once) 
     }
     payload += payload_bytes(operation);
     bytes += payload_bytes(operation) + kOperationOverhead + bytes_of_type(operation);
-    if (is_typed(operation)) ++typed;
+    if (!operation.content_type.empty()) ++typed_puts;
   }
-  if (operations.size() + typed > kMaxOperations) {
+  if (operations.size() + typed_puts > kMaxOperations) {
     return Error{Errc::bad_request, "an atomic batch has at most " + std::to_string(kMaxOperations) +
-                                        " operations, and one more for each Content-Type"};
+                                        " operations, and a put with a content type counts as two"};
   }
   if (payload > kMaxTransactionBytes && spans_slots(operations)) return transaction_too_large();
   if (bytes > kMaxRequestBytes) {

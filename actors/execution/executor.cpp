@@ -37,6 +37,9 @@ TimePoint paced_until(const PrimaryState& state, TimePoint now) {
   return std::clamp(state.copy.throttle().answer_at(), now, now + kMaxPacing);
 }
 
+/// The content types that fit into a message beside the most values.
+constexpr std::size_t kReplyTypeBytes = std::size_t{512} << 10;
+
 bool awaits_disk(const DiskWait* wait) { return wait != nullptr && wait->is_pending(); }
 
 /// Lets emplace_back() construct a result in place, because moving one takes as long as finding it.
@@ -230,6 +233,7 @@ void Executor::remove_expired(Operations operations, TimePoint now, Effects& out
 Errc Executor::run_all(Operations operations, const Run& run, Results& results, Effects& out) {
   const std::size_t first = results.size();
   std::size_t room = kMaxReplyValueBytes;
+  std::size_t type_bytes = 0;
   const Seq head_before = state_.head.seq;
   bool has_written = false;
   bool may_span_slots = true;
@@ -241,6 +245,8 @@ Errc Executor::run_all(Operations operations, const Run& run, Results& results, 
         : operation.is_prefix && !has_written
             ? run_prefix(operation, run, head_before, room, out)
             : run_operation(operation, records_, options_.max_value_bytes, room, run.is_part);
+    if (result.content_type) type_bytes += result.content_type->size();
+    if (type_bytes > room + kReplyTypeBytes) result = too_large_for_one_reply();
     if (may_span_slots && is_answer(result.code) &&
         std::max(kMaxReplyValueBytes - room, records_.batch().bytes()) > kMaxTransactionBytes) {
       may_span_slots = run.is_part || spans_slots(operations);

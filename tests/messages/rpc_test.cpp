@@ -3,6 +3,7 @@
 #include <rapidcheck.h>
 
 #include "messages/codec/pack.hpp"
+#include "messages/content_type.hpp"
 #include "messages/limits.hpp"
 #include "tests/messages/expect_equal.hpp"
 #include "tests/messages/mutate.hpp"
@@ -218,6 +219,22 @@ TEST(RpcRequest, HoldsAtMost4096Operations) {
   const auto refused = decode_request(gets(kMaxOperations + 1));
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, Errc::bad_request);
+}
+
+TEST(RpcRequest, OnlyTheTypesOfAtomicGetsDoNotCountAsOperations) {
+  const auto is_accepted = [](const Operation& operation, std::size_t count, bool atomic) {
+    rpc::Request request;
+    request.atomic = atomic;
+    request.operations.assign(count, operation);
+    part_types(request.operations);
+    return static_cast<bool>(decode_request(rpc::encode(request)));
+  };
+  const Operation get{.key = "k", .value = {}, .tells_type = true};
+  EXPECT_TRUE(is_accepted(get, kMaxOperations, true));
+  EXPECT_FALSE(is_accepted(get, kMaxOperations + 1, true));
+  EXPECT_FALSE(is_accepted(get, kMaxOperations / 2 + 1, false));
+  EXPECT_FALSE(is_accepted({.key = "k", .value = {}}, kMaxOperations + 1, true));
+  EXPECT_FALSE(is_accepted({.code = OpCode::put, .key = "k", .value = {}, .content_type = "a/b"}, kMaxOperations / 2 + 1, true));
 }
 
 TEST(RpcRequest, Holds4096OfTheLongestOperations) {

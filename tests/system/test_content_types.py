@@ -12,9 +12,9 @@ TYPES = {"css": "text/css", "empty": "text/plain; charset=utf-8", "plain": None,
 
 
 class ContentTypesTest(SystemTest):
-    def start(self, release: str = "") -> None:
-        """Starts two nodes, of which b holds the only shard and may be of an older release."""
-        self.nodes: Cluster = self.cluster({"s": ["b"]}, keepers=["a"], start=False)
+    def start(self, release: str = "", shards: dict[str, list[str]] | None = None) -> None:
+        """Starts two nodes, of which b may be of an older release. By default it holds the only shard."""
+        self.nodes: Cluster = self.cluster(shards or {"s": ["b"]}, keepers=["a"], start=False)
         current = self.nodes.programs
         self.nodes.programs = self.release(release) if release else current
         self.nodes.start("b")
@@ -33,6 +33,13 @@ class ContentTypesTest(SystemTest):
     def printed_types(self, *words: str) -> dict[str, str | None]:
         lines = map(json.loads, self.succeeds(self.nodes.cli(*words)).splitlines())
         return {line["key"]: line.get("content_type") for line in lines if "key" in line}
+
+    def atomic_reads(self, keys: list[str]) -> list[list[dict]]:
+        """The results of one atomic batch: over HTTP at each node, and on the command line."""
+        batch = json.dumps({"atomic": True, "operations": [{"op": "get", "key": key} for key in keys]})
+        replies = [self.nodes.http(node, "POST", "/v1/batch", batch.encode()).json() for node in "ab"]
+        replies.append(json.loads(self.succeeds(self.nodes.cli("batch", text=batch))))
+        return [reply["results"] for reply in replies]
 
     def check_reads(self, types: dict[str, str | None]) -> None:
         self.assertEqual({item.key.decode(): item.content_type for item in self.client.scan()}, types)
@@ -78,8 +85,28 @@ class ContentTypesTest(SystemTest):
         self.write()
         results = self.client.execute([distrikv.get("css", with_type=True)] * 2100)
         self.assertEqual([result.content_type for result in results], ["text/css"] * 2100)
-        batch = json.dumps({"atomic": True, "operations": [{"op": "get", "key": "css"}] * 2100}).encode()
-        self.assertTrue(self.nodes.http("a", "POST", "/v1/batch", batch).json()["done"])
+        for read in self.atomic_reads(["css"] * 4096):
+            self.assertEqual([result.get("content_type") for result in read], ["text/css"] * 4096)
+
+    def test_the_largest_transaction_has_its_types(self) -> None:
+        self.start(shards={"s": ["b"], "t": ["a"]})
+        keys = [f"key-{number}" for number in range(4096)]
+        self.client.execute([distrikv.put(key, "", content_type=f"text/{key}") for key in keys])
+        for read in self.atomic_reads(keys):
+            self.assertEqual([result.get("content_type") for result in read], [f"text/{key}" for key in keys])
+
+    def test_long_types_do_not_shrink_the_largest_reply(self) -> None:
+        self.start()
+        value = "v" * ((17 << 20) // 4096)
+        self.client.put("k", value, content_type="a/" + "b" * 253)
+        for read in self.atomic_reads(["k"] * 4096):
+            self.assertEqual([result["value"] for result in read], [value] * 4096)
+
+    def test_an_older_node_answers_the_largest_batch(self) -> None:
+        self.start("5a38a0e")
+        self.write()
+        for read in self.atomic_reads(["css"] * 4096):
+            self.assertEqual([result["value"] for result in read], ["p{}"] * 4096)
 
     def test_types_are_read_from_a_node_whose_scans_lack_them(self) -> None:
         self.start("670e94f")
