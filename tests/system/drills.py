@@ -304,7 +304,7 @@ class DrillTest(SmallDiskTest):
             if not poll(lambda: all(lines[-1] == "info ended" for lines in site.conditions(node).values()), 2 * PATIENCE_S):
                 self.fail(f"{node} should log the end of each condition: {site.conditions(node)}")
         self.wait_for_alerts(site, lasting_alerts)
-        self.assertEqual(site.prometheus.scraped(), set(site.nodes))
+        eventually(lambda: site.prometheus.scraped() == set(site.nodes), "Prometheus scrapes every node")
         site.application.wait_for_writes()
         site.application.stop()
         stored = {record["key"]: record["value"] for record in map(json.loads, site.cli("export", "app/").splitlines())}
