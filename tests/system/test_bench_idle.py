@@ -2,6 +2,7 @@
 
 import contextlib
 import io
+import itertools
 import os
 import pathlib
 import sys
@@ -19,9 +20,9 @@ import idle
 class Idle(unittest.TestCase):
     def attempts(self, *shares):
         """How many attempts --require-idle makes, if other programs and the hypervisor take these shares."""
-        measure, others = mock.Mock(), mock.Mock(side_effect=shares)
+        measure, others = mock.Mock(side_effect=itertools.count(1)), mock.Mock(side_effect=shares)
         with mock.patch.multiple(idle, is_required=True, PAUSE_SECONDS=0, watch_others=lambda: others), contextlib.redirect_stderr(io.StringIO()):
-            self.assertIs(idle.undisturbed(measure), measure.return_value)
+            self.assertEqual(idle.undisturbed(measure), measure.call_count, "the result is that of the last attempt")
         return measure.call_count
 
     def test_other_programs_and_the_hypervisor_have_their_own_limits(self):
@@ -50,4 +51,6 @@ class Idle(unittest.TestCase):
         account(21, 20, 1050)  # a measured server
         (proc / "10/stat").unlink()
         account(1, 0, 1000, children=1007)
-        self.assertEqual(others(), (7 / (os.sysconf("SC_CLK_TCK") * os.cpu_count()), 0))
+        (proc / "stat").write_text("cpu 0 0 0 0 0 0 0 9 0 0\n")
+        capacity = os.sysconf("SC_CLK_TCK") * os.cpu_count()
+        self.assertEqual(others(), (7 / capacity, 9 / capacity))

@@ -39,6 +39,7 @@ class ContentTypesTest(SystemTest):
         batch = json.dumps({"atomic": True, "operations": [{"op": "get", "key": key} for key in keys]})
         replies = [self.nodes.http(node, "POST", "/v1/batch", batch.encode()).json() for node in "ab"]
         replies.append(json.loads(self.succeeds(self.nodes.cli("batch", text=batch))))
+        self.assertTrue(all(reply["done"] for reply in replies))
         return [reply["results"] for reply in replies]
 
     def check_reads(self, types: dict[str, str | None]) -> None:
