@@ -551,9 +551,7 @@ TEST_F(Diagnose, APrimaryThatWaitsForAllItsReplicasIsTheSlowNode) {
   const auto findings = [&](const ClusterSlowness& nodes) {
     Diagnosis diagnosis = diagnose(view_, 0);
     add_slow_findings(view_, nodes, diagnosis);
-    std::string text;
-    for (const std::string& line : diagnosis.lines(Severity::problem)) text += line + '\n';
-    return text;
+    return list(diagnosis.lines(Severity::problem));
   };
   const SlowReport both{.copies = {{"s1", "b", 500}, {"s1", "c", 510}}};
   const std::string text = findings({{"a", both}});
