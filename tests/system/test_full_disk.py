@@ -499,8 +499,34 @@ class FullDisk(SmallDiskTest):
     def test_an_ext4_that_an_older_release_has_filled_recovers(self):
         self.recover_from_release("ext4")
 
+    def move_store(self, cluster, kind, size):
+        """Puts only the store on a small disk, so neither the ballast nor a log can make room for it."""
+        store = cluster.data("a") / "shard-s1/store"
+        saved = store.rename(cluster.folder / "store")
+        self.mount(store, kind, size)
+        shutil.copytree(saved, store, dirs_exist_ok=True)
+        return store
+
+    def test_a_short_write_that_leaves_free_space_counts_as_a_full_disk(self):
+        """Since Linux 6.16, ext4 takes a large write in parts of 2 MiB, and refuses a part that does not fit as a whole."""
+        cluster = self.cluster({"s1": ["a"]}, ["a"], start=False)
+        cluster.options = ["--idle-after", "0"]
+        cluster.start("a")
+        cluster.wait_ready("a")
+        self.assertEqual(self.put(cluster, 100), 201)
+        self.assertEqual(cluster.http("a", "PUT", "/v1/kv/large", VALUE[:5 * MIB]).status, 201)
+        cluster.kill("a")
+        store = self.move_store(cluster, "ext4", 128 * MIB)
+        with open(store / "other", "wb") as other:
+            os.posix_fallocate(other.fileno(), 0, shutil.disk_usage(store).free - 7 * MIB // 2)
+        cluster.start("a")
+        self.wait_for_line(cluster, "a", "error store: ", 3)
+        eventually(lambda: cluster.http("a", "DELETE", "/v1/kv/large").status in (204, 404), "the large value is deleted")
+        eventually(lambda: cluster.metric("a", "distrikv_checkpoints_total") > 0, "the delete lets the checkpoint succeed")
+        self.assertNotIn("Input/output error", cluster.log("a"))
+        self.expect_values(cluster)
+
     def test_status_says_when_deletes_need_other_space(self):
-        """Only the store is on the full disk, so neither the ballast nor a log can make room for it."""
         cluster = self.cluster({"s1": ["a"]}, ["a"], start=False)
         cluster.options = ["--idle-after", "0"]
         cluster.start("a")
@@ -509,10 +535,7 @@ class FullDisk(SmallDiskTest):
             self.assertEqual(self.put(cluster, 100), 201)
         self.delete_a_quarter(cluster)
         cluster.kill("a")
-        store = cluster.data("a") / "shard-s1/store"
-        saved = store.rename(cluster.folder / "store")
-        self.mount(store, "tmpfs", 8 * MIB)
-        shutil.copytree(saved, store, dirs_exist_ok=True)
+        store = self.move_store(cluster, "tmpfs", 8 * MIB)
         with contextlib.suppress(OSError):
             (store / "other").write_bytes(VALUE)
         cluster.start("a")

@@ -35,8 +35,6 @@ constexpr std::uint64_t kSmallestMapBytes = std::uint64_t{1} << 20;
 // If the reader's batch takes longer, the map stays as it is and the caller retries its write later.
 constexpr std::chrono::seconds kGrowthPatience{1};
 constexpr unsigned kNamedDatabases = 8;
-// LMDB writes at most this much at once, so a disk with less room counts as full.
-constexpr std::uint64_t kFullDiskBytes = std::uint64_t{1} << 20;
 // A large checkpoint leaves this part of the reserve, so that deletes can still be logged.
 constexpr std::uint64_t kLogFloorShare = 16;
 // Fewer free pages are not worth an extra commit, which itself frees a few.
@@ -255,13 +253,9 @@ Result<void> Environment::attempt(const std::function<Result<void>()>& write) {
   return opened ? written : opened;
 }
 
-/// LMDB reports a write that a full disk cut short as EIO.
 Error Environment::write_failure(const std::string& what, int code) {
   map_is_full_ = code == MDB_MAP_FULL;
-  // Other threads free space meanwhile, so the disk need not be at its last byte any more.
-  const DiskRoom disk = disk_room(path_);
-  const bool is_full = disk.free < kFullDiskBytes || disk.level.usable == 0;
-  return failure(what, code == EIO && is_full ? ENOSPC : code);
+  return failure(what, code);
 }
 
 /// Counts only when the disk is nearly full, because it reads one list per commit that freed pages.

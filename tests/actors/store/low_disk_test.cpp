@@ -1,5 +1,6 @@
 // An LMDB store on a disk that reports little free space.
 #include <cerrno>
+#include <csignal>
 #include <cstdlib>
 #include <fcntl.h>
 #include <filesystem>
@@ -8,6 +9,7 @@
 #include <map>
 #include <optional>
 #include <sstream>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <thread>
@@ -27,6 +29,7 @@ namespace {
 constexpr fsblkcnt_t kAmpleMib = 1000;
 constexpr fsblkcnt_t kReserveMib = 64;
 fsblkcnt_t free_mib = kAmpleMib;
+bool next_commit_fails = false;
 bool next_sync_fails = false;
 bool next_unlink_fails = false;
 }  // namespace
@@ -41,7 +44,12 @@ int statvfs(const char*, struct statvfs* about) noexcept {
   return 0;
 }
 
-int fdatasync(int) { return 0; }
+int fdatasync(int) {
+  if (!std::exchange(next_commit_fails, false)) return 0;
+  errno = EIO;
+  return -1;
+}
+
 int fsync(int) {
   errno = EIO;
   return std::exchange(next_sync_fails, false) ? -1 : 0;
@@ -163,6 +171,30 @@ TEST_F(LowDisk, CopiesOnTwoThreadsDoNotBothGetTheLastRoom) {
   EXPECT_EQ(second.refusal(kValueBytes).value_or(Error{}).code, Errc::overloaded);
   first.tick({}, {});  // it has not made the write after all
   EXPECT_FALSE(second.refusal(kValueBytes));
+}
+
+TEST_F(LowDisk, AShortWriteMeansAFullDiskWhateverTheFreeSpace) {
+  rlimit before{};
+  ASSERT_EQ(::getrlimit(RLIMIT_FSIZE, &before), 0);
+  const auto handler = std::signal(SIGXFSZ, SIG_IGN);
+  const rlimit small{1 << 20, before.rlim_max};
+  ASSERT_EQ(::setrlimit(RLIMIT_FSIZE, &small), 0);
+  errno = EIO;  // of an earlier call
+  const auto written = write(1, 1, 2 << 20);
+  ASSERT_EQ(::setrlimit(RLIMIT_FSIZE, &before), 0);
+  std::signal(SIGXFSZ, handler);
+  ASSERT_FALSE(written);
+  EXPECT_EQ(written.error().code, Errc::disk_full) << written.error().message;
+  ASSERT_TRUE(write(1, 1, 2 << 20).has_value());
+  expect_model();
+}
+
+TEST_F(LowDisk, AnIoErrorOnAFullDiskIsReportedAsSuch) {
+  free_mib = 0;
+  next_commit_fails = true;
+  const auto written = write(1, 1, 100);
+  ASSERT_FALSE(written);
+  EXPECT_EQ(written.error().code, Errc::io_error) << written.error().message;
 }
 
 TEST_F(LowDisk, ADamagedFreeListErasesNoLeaf) {
