@@ -88,7 +88,7 @@ export class GetBatcher {
     };
     let results: ResultJson[] = [];
     try {
-      const request = { ...batchRequest(this.nodes, operations, false, options), route, onHeaders: () => { sent?.silence.stop(); } };
+      const request = Object.assign(batchRequest(this.nodes, operations, false, options), { route, onHeaders: () => { sent?.silence.stop(); } });
       results = resultsOf(await new Call(this.nodes, "harmless", { ...options, signal: end.signal }).once(request, onTurn), operations);
     } catch (error) {
       if (!sent) for (const { reject } of gets) reject(error); // no connection became free
