@@ -520,7 +520,7 @@ class FullDisk(SmallDiskTest):
         with open(store / "other", "wb") as other:
             os.posix_fallocate(other.fileno(), 0, shutil.disk_usage(store).free - 7 * MIB // 2)
         cluster.start("a")
-        self.wait_for_line(cluster, "a", "error store: ", 3)
+        self.wait_for_line(cluster, "a", "cannot commit: No space left on device", 3)
         eventually(lambda: cluster.http("a", "DELETE", "/v1/kv/large").status in (204, 404), "the large value is deleted")
         eventually(lambda: cluster.metric("a", "distrikv_checkpoints_total") > 0, "the delete lets the checkpoint succeed")
         self.assertNotIn("Input/output error", cluster.log("a"))
