@@ -275,6 +275,26 @@ void WatchActor::hold_if_ahead(std::uint64_t number, ShardId shard) {
   if (!may_go_on(number, came)) stream.hold(number, came);
 }
 
+/// M12: whether an event's key has migrated to a shard where the watch may have reported later changes.
+/// hold_if_ahead() prevents that only for the latest source, because the topology names no others.
+bool WatchActor::is_overtaken(ShardId shard, const ShardStream::Told& told) const {
+  return std::ranges::any_of(told.events, [&](const WatchedEvent& event) {
+    if (topology_->owns(shard, event.key)) return false;
+    const ShardId owner = topology_->owner_of(event.key);
+    const ShardInfo& info = *topology_->find_shard(owner);
+    const Position at = streams_.at(owner).position(told.watch);
+    return info.gained_from != shard && event.position.epoch < info.gained && info.gained <= at.epoch &&
+           !is_boundary(at);
+  });
+}
+
+/// The first gap covers the events that were just read, in case the client leaves before the second.
+void WatchActor::skip_to_newest(std::uint64_t number, ShardId shard, Effects& out) {
+  ShardStream::Told nothing{number, {}};
+  tell({{}, {}, WatchNews::Kind::too_old, {}, {}}, shard, nothing, out);
+  streams_.at(shard).begin_anew(number);
+}
+
 /// A forced promotion may discard writes that a client has scanned, although they are after its `from`.
 void WatchActor::check_scanned(const ShardStream::News& news, ShardId shard, Effects& out) {
   const auto is_discarded = [&](const auto& scanned) {
@@ -383,6 +403,10 @@ void WatchActor::handle(peer::ChangesReply message, TimePoint now, Effects& out)
     open_if_begun(number, watch->second, out);
   }
   for (ShardStream::Told& told : news.told) {
+    if (is_overtaken(shard, told)) {
+      skip_to_newest(told.watch, shard, out);
+      continue;
+    }
     tell(news, shard, told, out);
     if (news.kind != WatchNews::Kind::events) hold_if_ahead(told.watch, shard);
   }

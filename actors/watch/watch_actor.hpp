@@ -61,6 +61,8 @@ class WatchActor : public Actor {
   std::size_t begin_in_empty_shards(std::uint64_t number);
   std::size_t narrow_to_slots(std::uint64_t number, const Watch& watch);
   void hold_if_ahead(std::uint64_t number, ShardId shard);
+  bool is_overtaken(ShardId shard, const ShardStream::Told& told) const;
+  void skip_to_newest(std::uint64_t number, ShardId shard, Effects& out);
   bool may_go_on(std::uint64_t number, const SlotsCame& came) const;
   void tend_held(Effects& out);
   void check_scanned(const ShardStream::News& news, ShardId shard, Effects& out);

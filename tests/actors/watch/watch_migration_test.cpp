@@ -245,6 +245,38 @@ TEST_F(WatcherOfTwoShards, AGapThatSkipsAMoveStillWaitsForTheSource) {  // M12
   EXPECT_EQ(asked_of(kTaker).from, at(9, 6));
 }
 
+TEST_F(WatcherOfTwoShards, AGapThatSkipsTwoMigrationsLetsNoOlderVersionFollow) {  // M12
+  constexpr ShardId kLastSource{3};
+  auto changed = two_shards();
+  ++changed->version;
+  changed->shards.push_back({kLastSource, "third", 1, kReplicaNode, {}, {}});
+  changed->shards[1].gained = Epoch{9};
+  changed->shards[1].gained_from = kLastSource;
+  changed->shards[1].gained_upto = at(2, 5);
+  changed->placement = 2;
+  changed->slots[slot_of("moved").value] = kTaker;
+  learn(changed);
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}, {kLastSource, at(2, 5)}}});
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
+  answer_for(kShard, at(3, 20), frame(at(3, 10), 3, {"moved"}));
+  EXPECT_EQ(keys(1), Keys{"moved"});
+  answer_for(kTaker, at(9, 6), {}, peer::PullOutcome::too_old);
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::too_old);
+  answer_for(kShard, at(3, 20), frame(at(3, 11), 3, {"stays"}));
+  EXPECT_EQ(keys(1), Keys{"stays"});
+
+  world_.tell(CloseWatch{1});
+  world_.tell(OpenWatch{2, {""}, {{kShard, at(3, 12)}, {kTaker, at(9, 6)}, {kLastSource, at(2, 5)}}});
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
+  answer_for(kShard, at(3, 20), frame(at(3, 12), 3, {"stays", "moved"}));
+  const auto gap = world_.said<WatchNews>();
+  EXPECT_EQ(gap.kind, WatchNews::Kind::too_old);
+  EXPECT_EQ(gap.shard, kShard);
+  EXPECT_TRUE(gap.events.empty());
+  answer_for(kShard, at(3, 20));
+  EXPECT_EQ(world_.said<WatchNews>().upto, at(3, 20));
+}
+
 TEST_F(WatcherOfTwoShards, WhereTheShardIsGoneWithWhatWasNotToldThatIsAGap) {
   world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
   EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
