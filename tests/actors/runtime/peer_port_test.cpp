@@ -173,7 +173,7 @@ TEST(PeerPort, GreetsAndAnswersAGreeting) {
   EXPECT_EQ(one.world.counters().peer_refused, 0U);
 }
 
-TEST(PeerPort, SendsItsIdentityAndAChangedTopologyFirstOnEachConnection) {
+TEST(PeerPort, SendsItsIdentityAChangedTopologyAndAGreetingFirstOnEachConnection) {
   const auto topology = std::make_shared<Topology>(*make_topology(2));
   topology->layout = 1;
   TestWorld one(topology, kOne);
@@ -183,6 +183,8 @@ TEST(PeerPort, SendsItsIdentityAndAChangedTopologyFirstOnEachConnection) {
     RawNode two(topology, kTwo, kOne);
     EXPECT_TRUE(std::holds_alternative<peer::Identity>(two.receive_any())) << "run " << run;
     EXPECT_TRUE(std::holds_alternative<peer::RegisterChosen>(two.receive_any())) << "run " << run;
+    EXPECT_TRUE(std::holds_alternative<peer::Hello>(two.receive_any())) << "run " << run;
+    two.send(peer::Hello{peer::kNewestFeature, false});  // so that no other greeting is due
   }
 }
 

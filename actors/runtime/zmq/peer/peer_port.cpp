@@ -208,6 +208,8 @@ void PeerPort::link_to(const std::vector<NodeInfo>& nodes) {
 std::vector<std::string> PeerPort::opening_for(NodeId node) const {
   std::vector<std::string> messages{encode(identity_for(node))};
   if (!introduction_.empty()) messages.push_back(introduction_);
+  // Until it has a greeting, the other node drops its newer messages, and sends large ones whole.
+  messages.push_back(encode(peer::Hello{peer::kNewestFeature, true}));
   return messages;
 }
 
