@@ -23,6 +23,12 @@ bool has_little_room(const ShardCopy& copy, bool is_in_sync) {
 }
 }  // namespace
 
+void OwnCondition::measure_room(ShardCopy& copy, TimePoint now) {
+  if (!view_.avoids_sick_nodes()) return;
+  copy.room().tick(now);
+  condition_.is_low = has_little_room(copy, view_.is_eligible());
+}
+
 void OwnCondition::tick(ShardCopy& copy, const ReplicaActor* replica, TimePoint now) {
   if (!view_.avoids_sick_nodes()) return;
   if (replica != nullptr && (now - awaited_since_ >= kBusySync || !replica->log().has_room()))

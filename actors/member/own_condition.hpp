@@ -13,6 +13,8 @@ class OwnCondition {
  public:
   OwnCondition(const ShardView& view, const MoveBackoff& backoff) : view_(view), backoff_(backoff) {}
 
+  /// Call for each new replica. It may answer a heartbeat before the first tick().
+  void measure_room(ShardCopy& copy, TimePoint now);
   /// Call in each turn, before tick(), with the ends of the synced and of the whole log.
   void time_sync(Seq durable, Seq head, TimePoint now);
   /// Call in each turn. `replica` is null on a primary.

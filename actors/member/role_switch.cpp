@@ -5,9 +5,10 @@
 
 namespace dkv {
 
-void RoleSwitch::open_replica() {
+void RoleSwitch::open_replica(TimePoint now) {
   core_.replica =
       std::make_unique<ReplicaActor>(core_.view.self, core_.store, core_.options.copy, core_.options.replica);
+  core_.condition.measure_room(core_.copy(), now);
 }
 
 /// The whole log is kept, and is committed in the new epoch.
@@ -52,7 +53,7 @@ void RoleSwitch::become_replica(TimePoint now, Effects& out) {
   core_.options.copy.clock->follow();
   ++demotions_;
   core_.primary.reset();
-  open_replica();
+  open_replica(now);
   core_.replica->on_message({core_.view.self, core_.view.self, TopologyChanged{core_.view.topology}}, now,
                             out);
   core_.election.restart_timer(now);

@@ -34,6 +34,21 @@ TEST_F(Member, AdmitsNoReplicaByWhatItsLostFolderHad) {
   EXPECT_EQ(proposed.change.shards.at(0).next.folders.back().incarnation, kOtherFolder + 1);
 }
 
+TEST_F(Member, ReportsALowDiskWithItsFirstGrant) {
+  store_->level = DiskLevel::of(70 << 20, 1 << 30);
+  ShardInfo now = shard();
+  now.primary = kReplicaNode;
+  now.replicas = now.in_sync = {kPrimaryNode};
+  now.epoch = Epoch{2};
+  auto topology = std::make_shared<Topology>(*topology_);
+  topology->resilience = true;
+  topology->shards = {now};
+  Effects out;
+  member_.on_message({kRegistrar, {}, TopologyChanged{topology}}, world_.now(), out);  // in the same turn
+  world_.tell(peer::Heartbeat{kShard, now.epoch, 5, 1}, kOther);
+  EXPECT_TRUE(world_.said<peer::CopyCondition>().is_low);
+}
+
 TEST_F(Member, DoesNotLeadWithAnotherFolderThanTheRegistered) {  // R14
   ShardInfo now = shard();
   now.folders = {{kPrimaryNode, kFolder - 1}, {kReplicaNode, kOtherFolder}};

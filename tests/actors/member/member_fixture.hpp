@@ -28,7 +28,9 @@ struct HintedStore : MemoryStore {
     for (const std::string_view key : keys) told += key;
     return 0;
   }
+  DiskLevel disk_level() const override { return level.value_or(MemoryStore::disk_level()); }
   std::string told;
+  std::optional<DiskLevel> level;
 };
 
 /// The member on node 1, and all that is around it.
