@@ -3,14 +3,14 @@
 #include <atomic>
 #include <cerrno>
 #include <climits>
-#include <csignal>
 #include <fcntl.h>
 #include <filesystem>
 #include <gtest/gtest.h>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
+
+#include "tests/file_size_limit.hpp"
 
 namespace {
 std::atomic<int> folder_syncs{0};
@@ -189,14 +189,8 @@ TEST_F(PosixDiskTest, NamesTheFolderThatIsMissing) {
 TEST_F(PosixDiskTest, ReportsAWriteThatFails) {
   // A file size limit is the failure that a test can have anywhere; the first part still fits.
   const auto file = open("log", true);
-  rlimit before{};
-  ASSERT_EQ(::getrlimit(RLIMIT_FSIZE, &before), 0);
-  const auto handler = std::signal(SIGXFSZ, SIG_IGN);
-  const rlimit small{10, before.rlim_max};
-  ASSERT_EQ(::setrlimit(RLIMIT_FSIZE, &small), 0);
+  const test::FileSizeLimit limit(10);
   const auto written = file->write(0, {"01234", "0123456789"});
-  ASSERT_EQ(::setrlimit(RLIMIT_FSIZE, &before), 0);
-  std::signal(SIGXFSZ, handler);
   ASSERT_FALSE(written);
   EXPECT_EQ(written.error().code, Errc::io_error);
   EXPECT_EQ(file->size(), 10U);  // what was written is known

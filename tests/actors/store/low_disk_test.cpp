@@ -1,6 +1,5 @@
 // An LMDB store on a disk that reports little free space.
 #include <cerrno>
-#include <csignal>
 #include <cstdlib>
 #include <fcntl.h>
 #include <filesystem>
@@ -9,7 +8,6 @@
 #include <map>
 #include <optional>
 #include <sstream>
-#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <thread>
@@ -24,6 +22,7 @@
 #include "actors/store/lmdb/checks/store_check.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
 #include "actors/store/store_space.hpp"
+#include "tests/file_size_limit.hpp"
 
 namespace {
 constexpr fsblkcnt_t kAmpleMib = 1000;
@@ -174,17 +173,13 @@ TEST_F(LowDisk, CopiesOnTwoThreadsDoNotBothGetTheLastRoom) {
 }
 
 TEST_F(LowDisk, AShortWriteMeansAFullDiskWhateverTheFreeSpace) {
-  rlimit before{};
-  ASSERT_EQ(::getrlimit(RLIMIT_FSIZE, &before), 0);
-  const auto handler = std::signal(SIGXFSZ, SIG_IGN);
-  const rlimit small{1 << 20, before.rlim_max};
-  ASSERT_EQ(::setrlimit(RLIMIT_FSIZE, &small), 0);
-  errno = EIO;  // of an earlier call
-  const auto written = write(1, 1, 2 << 20);
-  ASSERT_EQ(::setrlimit(RLIMIT_FSIZE, &before), 0);
-  std::signal(SIGXFSZ, handler);
-  ASSERT_FALSE(written);
-  EXPECT_EQ(written.error().code, Errc::disk_full) << written.error().message;
+  {
+    const test::FileSizeLimit limit(1 << 20);
+    errno = EIO;  // of an earlier call
+    const auto written = write(1, 1, 2 << 20);
+    ASSERT_FALSE(written);
+    EXPECT_EQ(written.error().code, Errc::disk_full) << written.error().message;
+  }
   ASSERT_TRUE(write(1, 1, 2 << 20).has_value());
   expect_model();
 }

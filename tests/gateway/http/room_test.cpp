@@ -1,11 +1,10 @@
 // Requests that need memory, or a turn among the scans, wait for it.
-#include <csignal>
 #include <filesystem>
 #include <gtest/gtest.h>
-#include <sys/resource.h>
 #include <thread>
 
 #include "gateway/http/server/upload.hpp"
+#include "tests/file_size_limit.hpp"
 #include "tests/gateway/http/secure_fixture.hpp"
 
 namespace dkv::testing {
@@ -197,14 +196,10 @@ TEST_F(Room, ABodyReturnsToMemoryWhenItsSpoolIsFull) {
   EXPECT_FALSE(upload.need());
   EXPECT_FALSE(folder.create(1, 1, http::SpoolFolder::IfFull::revoke)) << "one file is the limit";
 
-  rlimit before{};
-  ::getrlimit(RLIMIT_FSIZE, &before);
-  const rlimit small{150'000, before.rlim_max};
-  const auto handler = std::signal(SIGXFSZ, SIG_IGN);
-  ::setrlimit(RLIMIT_FSIZE, &small);
-  upload.take(value.substr(100'000, 100'000));
-  ::setrlimit(RLIMIT_FSIZE, &before);
-  static_cast<void>(std::signal(SIGXFSZ, handler));
+  {
+    const test::FileSizeLimit limit(150'000);
+    upload.take(value.substr(100'000, 100'000));
+  }
 
   ASSERT_TRUE(find_room());
   upload.take(value.substr(200'000));
