@@ -7,6 +7,7 @@
 #include <string_view>
 #include <utility>
 
+#include "actors/store/lmdb/commit.hpp"
 #include "messages/result.hpp"
 
 namespace dkv::lmdb {
@@ -37,13 +38,7 @@ class Transaction {
   Transaction& operator=(const Transaction&) = delete;
   int code() const { return code_; }
   MDB_txn* get() const { return txn_; }
-  /// Returns ENOSPC for a short write, which LMDB reports as EIO although no call has failed. The free space
-  /// cannot tell the two apart: a quota may be exceeded, and ext4 can refuse a write with 2 MiB left.
-  int commit() {
-    errno = 0;
-    const int code = mdb_txn_commit(std::exchange(txn_, nullptr));
-    return code == EIO && errno != EIO ? ENOSPC : code;
-  }
+  int commit() { return commit_transaction(std::exchange(txn_, nullptr)); }
 
  private:
   /// A page that could not be read stays zeros in the map, even once the file is readable again. LMDB would

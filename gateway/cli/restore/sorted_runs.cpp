@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "actors/store/lmdb/commit.hpp"
 #include "messages/reserved/keys.hpp"
 
 namespace dkv::cli {
@@ -94,9 +95,8 @@ Result<void> SortedRuns::merge(const backup::Scratch::Visitor& visit) {
 
 Result<void> SortedRuns::outcome(int code) const {
   if (code == 0) return {};
-  const char* hint = code == EIO ? ", or the disk is full" : "";  // LMDB reports a short write as EIO
   return Error{Errc::io_error, "cannot use a temporary file in " + folder_.string() + ": " +
-                                   mdb_strerror(code) + hint + ". Choose another folder with --scratch"};
+                                   mdb_strerror(code) + ". Choose another folder with --scratch"};
 }
 
 MDB_val SortedRuns::stored_key(std::uint32_t run, std::string_view key) {
@@ -110,7 +110,7 @@ int SortedRuns::commit_and_remap(unsigned next_flags) {
   uncommitted_bytes_ = 0;
   MDB_envinfo info{};
   MDB_stat stat{};
-  int code = mdb_txn_commit(std::exchange(txn_, nullptr));
+  int code = lmdb::commit_transaction(std::exchange(txn_, nullptr));
   if (code == 0) code = mdb_env_info(env_, &info);
   if (code == 0) code = mdb_env_stat(env_, &stat);
   if (code == 0)

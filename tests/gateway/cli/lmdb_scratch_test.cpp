@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "messages/limits.hpp"
+#include "tests/file_size_limit.hpp"
 
 namespace dkv::cli {
 namespace {
@@ -44,6 +45,18 @@ TEST(LmdbScratch, IsAMapWithOneRun) { compare_scratch_with_a_map(12'000, true, f
 TEST(LmdbScratch, IsAMapWithSeveralRuns) {
   compare_scratch_with_a_map(12'000, false, true);
   compare_scratch_with_a_map(16'000, false, false);
+}
+
+TEST(LmdbScratch, NamesAShortWriteAsAFullDisk) {
+  const auto scratch = std::move(*make_lmdb_scratch({}));
+  const test::FileSizeLimit limit((1 << 20) + 1);
+  Result<void> written;
+  for (int i = 0; written && i < 1000; ++i)
+    written = scratch->put(std::to_string(i), std::string(100'000, 'v'));
+  ASSERT_FALSE(written);
+  EXPECT_TRUE(
+      written.error().message.ends_with("No space left on device. Choose another folder with --scratch"))
+      << written.error().message;
 }
 
 }  // namespace
