@@ -278,21 +278,16 @@ void WatchActor::hold_if_ahead(std::uint64_t number, ShardId shard) {
 /// M12: whether an event's key has migrated to a shard where the watch may have reported later changes.
 /// hold_if_ahead() prevents that only for the latest source, because the topology names no others.
 bool WatchActor::is_overtaken(ShardId shard, const ShardStream::Told& told) const {
-  return std::ranges::any_of(told.events, [&](const WatchedEvent& event) {
-    if (topology_->owns(shard, event.key)) return false;
-    const ShardId owner = topology_->owner_of(event.key);
-    const ShardInfo& info = *topology_->find_shard(owner);
-    const Position at = streams_.at(owner).position(told.watch);
-    return info.gained_from != shard && event.position.epoch < info.gained && info.gained <= at.epoch &&
-           !is_boundary(at);
+  if (told.events.empty()) return false;
+  return std::ranges::any_of(topology_->shards, [&](const ShardInfo& owner) {
+    if (owner.id == shard || owner.gained_from == shard || owner.gained <= told.events.front().position.epoch)
+      return false;
+    const Position at = streams_.at(owner.id).position(told.watch);
+    return owner.gained <= at.epoch && !is_boundary(at) &&
+           std::ranges::any_of(told.events, [&](const WatchedEvent& event) {
+             return event.position.epoch < owner.gained && topology_->owns(owner.id, event.key);
+           });
   });
-}
-
-/// The first gap covers the events that were just read, in case the client leaves before the second.
-void WatchActor::skip_to_newest(std::uint64_t number, ShardId shard, Effects& out) {
-  ShardStream::Told nothing{number, {}};
-  tell({{}, {}, WatchNews::Kind::too_old, {}, {}}, shard, nothing, out);
-  streams_.at(shard).begin_anew(number);
 }
 
 /// A forced promotion may discard writes that a client has scanned, although they are after its `from`.
@@ -305,10 +300,7 @@ void WatchActor::check_scanned(const ShardStream::News& news, ShardId shard, Eff
   for (auto next = catching_up_.begin(); next != catching_up_.end();) {
     const std::uint64_t number = *next++;
     Watch& watch = watches_.at(number);
-    if (std::erase_if(watch.scanned, is_discarded) != 0) {
-      ShardStream::Told told{number, {}};
-      tell({{}, {}, WatchNews::Kind::diverged, {}, {}}, shard, told, out);
-    }
+    if (std::erase_if(watch.scanned, is_discarded) != 0) tell_gap(number, shard, WatchNews::Kind::diverged, out);
     open_if_begun(number, watch, out);
   }
 }
@@ -404,7 +396,9 @@ void WatchActor::handle(peer::ChangesReply message, TimePoint now, Effects& out)
   }
   for (ShardStream::Told& told : news.told) {
     if (is_overtaken(shard, told)) {
-      skip_to_newest(told.watch, shard, out);
+      // This gap covers the events that were just read, in case the client leaves before the next one.
+      tell_gap(told.watch, shard, WatchNews::Kind::too_old, out);
+      stream->second.begin_anew(told.watch);
       continue;
     }
     tell(news, shard, told, out);
@@ -438,8 +432,7 @@ void WatchActor::tend_held(Effects& out) {
       if (!may_go_on(number, came)) {
         if (!is_lost) continue;
         (number == kPortWatch ? port_removed_ : watches_.at(number).removed)[came.from] = came.last;
-        ShardStream::Told told{number, {}};
-        tell({{}, {}, WatchNews::Kind::too_old, {}, {}}, id, told, out);
+        tell_gap(number, id, WatchNews::Kind::too_old, out);
         // Where those slots were before that, nobody can say any more: what is older than this gap may still be
         // to come in any shard.
         for (auto& [other, one] : streams_) {
@@ -477,6 +470,11 @@ void WatchActor::tell(const ShardStream::News& news, ShardId shard, ShardStream:
   if (watch.untaken <= kMaxUntakenBytes) return;
   watch.parked = true;
   for (auto& [id, stream] : streams_) stream.park(told.watch);
+}
+
+void WatchActor::tell_gap(std::uint64_t number, ShardId shard, WatchNews::Kind kind, Effects& out) {
+  ShardStream::Told nothing{number, {}};
+  tell({{}, {}, kind, {}, {}}, shard, nothing, out);
 }
 
 void WatchActor::send(WatchNews news, Effects& out) const {

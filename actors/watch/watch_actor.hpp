@@ -62,13 +62,13 @@ class WatchActor : public Actor {
   std::size_t narrow_to_slots(std::uint64_t number, const Watch& watch);
   void hold_if_ahead(std::uint64_t number, ShardId shard);
   bool is_overtaken(ShardId shard, const ShardStream::Told& told) const;
-  void skip_to_newest(std::uint64_t number, ShardId shard, Effects& out);
   bool may_go_on(std::uint64_t number, const SlotsCame& came) const;
   void tend_held(Effects& out);
   void check_scanned(const ShardStream::News& news, ShardId shard, Effects& out);
   bool has_passed(std::uint64_t number, ShardId shard, Position scanned) const;
   void open_if_begun(std::uint64_t number, Watch& watch, Effects& out);
   void tell(const ShardStream::News& news, ShardId shard, ShardStream::Told& told, Effects& out);
+  void tell_gap(std::uint64_t number, ShardId shard, WatchNews::Kind kind, Effects& out);
   void schedule_progress(TimePoint now);
   void note_arrival(NodeId from, TimePoint now);
   void find_stalled_shards(TimePoint now);
