@@ -306,15 +306,25 @@ class Dashboard(unittest.TestCase):
         self.page.see_exactly(["1", "2/"], KEYS)
         self.page.see("Quota 1.0 MiB", ".list footer")
 
-    def test_the_overview_fits_one_screen_and_no_tab_is_wider_than_a_phone(self) -> None:
+    def test_the_overview_with_a_warning_and_a_notice_fits_one_screen(self) -> None:
+        (self.folder / "overview").mkdir()
+        shards = {"s1": ["a", "b"], "s2": ["b", "c"], "s3": ["a"]}
+        cluster = self.enterContext(contextlib.closing(nodes.Cluster(self.folder / "overview", shards, "abc")))
+        cluster.start(*"abc")
+        cluster.wait_healthy()
+        self.addCleanup(self.page.open, "about:blank")
         self.addCleanup(self.page.devtools, "Emulation.clearDeviceMetricsOverride")
         self.page.resize(1280, 720)
         for route in ("", "cluster", "cluster/unknown"):
-            self.visit(route)
+            self.page.open(f"http://{cluster.hosts['a']}:8080/ui/#/{route}")
             self.page.see_exactly(["Overview"], ".tabs [aria-current]")
-            self.page.see("", "#diagnosis .banner")  # other tests may leave a notice
+            self.page.see("only one copy", "#diagnosis .banner")
             self.page.see("Reads", ".charts")
             patiently(lambda: self.assertEqual(self.page.run(OVERFLOW), [False, False]))
+
+    def test_no_tab_is_wider_than_a_phone(self) -> None:
+        self.addCleanup(self.page.devtools, "Emulation.clearDeviceMetricsOverride")
+        self.visit("cluster")
         self.page.resize(360, 640)
         for tab, text in ("Nodes", "keepers reachable"), ("Shards", "Slot ring"), ("Traffic", "Busiest keys"), ("Quotas", "no quotas"):
             self.page.press(tab)
