@@ -14,19 +14,19 @@ constexpr Duration kBusyMemory = 2s;
 constexpr Duration kLastingShortage = 1s;
 // A quarter of a small disk.
 constexpr std::uint64_t kLowRoomInReserves = 4;
+}  // namespace
 
 /// Disks of one size fill up together. A copy is worth giving up only for disks with clearly more room.
 /// So a copy that is not in sync, and would be kept out, counts as low only at half of the others' limit.
-bool has_little_room(const ShardCopy& copy, bool is_in_sync) {
+bool OwnCondition::is_low(const ShardCopy& copy) const {
   const std::uint64_t limit = std::min(kScarceRoomBytes, kLowRoomInReserves * copy.room().disk().reserve());
-  return copy.room().disk().room() < (is_in_sync ? limit : limit / 2);
+  return copy.room().is_tight() || copy.room().disk().room() < (view_.is_eligible() ? limit : limit / 2);
 }
-}  // namespace
 
 void OwnCondition::measure_room(ShardCopy& copy, TimePoint now) {
   if (!view_.avoids_sick_nodes()) return;
   copy.room().tick(now);
-  condition_.is_low = has_little_room(copy, view_.is_eligible());
+  condition_.is_low = is_low(copy);
 }
 
 void OwnCondition::tick(ShardCopy& copy, const ReplicaActor* replica, TimePoint now) {
@@ -38,7 +38,7 @@ void OwnCondition::tick(ShardCopy& copy, const ReplicaActor* replica, TimePoint 
   condition_ = {.is_busy = replica != nullptr && (now < busy_until_ || view_.verdicts->is_read_late(now) ||
                                                   replica->is_opening() || !replica->makes_progress(now)),
                 .is_slow = view_.verdicts->is_slow(view_.self.node, now) || view_.has_hung_disk(now),
-                .is_low = full_from_ != kNever || has_little_room(copy, view_.is_eligible()),
+                .is_low = is_low(copy),
                 .is_full = now >= full_from_,
                 .given_up = moves == 0 ? Epoch{} : backoff_.given_up(),
                 .moves = moves};

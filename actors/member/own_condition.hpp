@@ -28,6 +28,7 @@ class OwnCondition {
   void report(const Address& primary, Effects& out) const;
 
  private:
+  bool is_low(const ShardCopy& copy) const;
   Duration patience() const;
 
   const ShardView& view_;
