@@ -7,7 +7,8 @@
 
 namespace dkv::test {
 
-/// While it exists, this process cannot write a file beyond `bytes`.
+/// While it exists, this process cannot write a file beyond `bytes`. That includes the log of a failed
+/// assertion.
 class FileSizeLimit {
  public:
   explicit FileSizeLimit(rlim_t bytes) : handler_(std::signal(SIGXFSZ, SIG_IGN)) {

@@ -306,7 +306,7 @@ class Dashboard(unittest.TestCase):
         self.page.see_exactly(["1", "2/"], KEYS)
         self.page.see("Quota 1.0 MiB", ".list footer")
 
-    def test_the_overview_with_a_warning_and_a_notice_fits_one_screen(self) -> None:
+    def test_the_overview_with_a_warning_fits_one_screen(self) -> None:
         (self.folder / "overview").mkdir()
         shards = {"s1": ["a", "b"], "s2": ["b", "c"], "s3": ["a"]}
         cluster = self.enterContext(contextlib.closing(nodes.Cluster(self.folder / "overview", shards, "abc")))

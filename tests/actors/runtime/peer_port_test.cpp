@@ -184,7 +184,10 @@ TEST(PeerPort, SendsItsIdentityAChangedTopologyAndAGreetingFirstOnEachConnection
     EXPECT_TRUE(std::holds_alternative<peer::Identity>(two.receive_any())) << "run " << run;
     EXPECT_TRUE(std::holds_alternative<peer::RegisterChosen>(two.receive_any())) << "run " << run;
     EXPECT_TRUE(std::holds_alternative<peer::Hello>(two.receive_any())) << "run " << run;
-    two.send(peer::Hello{peer::kNewestFeature, false});  // so that no other greeting is due
+    // Once this is answered, no other greeting is due in the next run.
+    two.send(peer::Hello{peer::kNewestFeature, true});
+    const peer::Body answer = peer::Hello{peer::kNewestFeature, false};
+    EXPECT_TRUE(eventually([&] { return two.receive() == answer; }));
   }
 }
 

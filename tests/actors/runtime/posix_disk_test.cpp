@@ -189,8 +189,10 @@ TEST_F(PosixDiskTest, NamesTheFolderThatIsMissing) {
 TEST_F(PosixDiskTest, ReportsAWriteThatFails) {
   // A file size limit is the failure that a test can have anywhere; the first part still fits.
   const auto file = open("log", true);
-  const test::FileSizeLimit limit(10);
-  const auto written = file->write(0, {"01234", "0123456789"});
+  const auto written = [&] {
+    const test::FileSizeLimit limit(10);
+    return file->write(0, {"01234", "0123456789"});
+  }();
   ASSERT_FALSE(written);
   EXPECT_EQ(written.error().code, Errc::io_error);
   EXPECT_EQ(file->size(), 10U);  // what was written is known

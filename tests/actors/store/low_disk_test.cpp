@@ -173,13 +173,13 @@ TEST_F(LowDisk, CopiesOnTwoThreadsDoNotBothGetTheLastRoom) {
 }
 
 TEST_F(LowDisk, AShortWriteMeansAFullDiskWhateverTheFreeSpace) {
-  {
+  const auto written = [&] {
     const test::FileSizeLimit limit(1 << 20);
     errno = EIO;  // of an earlier call
-    const auto written = write(1, 1, 2 << 20);
-    ASSERT_FALSE(written);
-    EXPECT_EQ(written.error().code, Errc::disk_full) << written.error().message;
-  }
+    return write(1, 1, 2 << 20);
+  }();
+  ASSERT_FALSE(written);
+  EXPECT_EQ(written.error().code, Errc::disk_full) << written.error().message;
   ASSERT_TRUE(write(1, 1, 2 << 20).has_value());
   expect_model();
 }

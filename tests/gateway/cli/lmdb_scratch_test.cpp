@@ -49,10 +49,11 @@ TEST(LmdbScratch, IsAMapWithSeveralRuns) {
 
 TEST(LmdbScratch, NamesAShortWriteAsAFullDisk) {
   const auto scratch = std::move(*make_lmdb_scratch({}));
-  const test::FileSizeLimit limit((1 << 20) + 1);
   Result<void> written;
-  for (int i = 0; written && i < 1000; ++i)
+  for (int i = 0; written && i < 1000; ++i) {
+    const test::FileSizeLimit limit((1 << 20) + 1);
     written = scratch->put(std::to_string(i), std::string(100'000, 'v'));
+  }
   ASSERT_FALSE(written);
   EXPECT_TRUE(
       written.error().message.ends_with("No space left on device. Choose another folder with --scratch"))
