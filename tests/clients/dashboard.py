@@ -61,6 +61,13 @@ class Dashboard(unittest.TestCase):
     def tearDown(self) -> None:
         self.assertEqual(self.page.script_errors(), [])
 
+    def own_cluster(self, shards: dict[str, list[str]], keepers: str, secure: bool = False) -> nodes.Cluster:
+        """Not started yet. The browser leaves it before it stops."""
+        folder = Path(tempfile.mkdtemp(dir=self.folder))
+        cluster = self.enterContext(contextlib.closing(nodes.Cluster(folder, shards, keepers, secure=secure)))
+        self.addCleanup(self.page.open, "about:blank")
+        return cluster
+
     def visit(self, route: str) -> None:
         self.page.open(f"http://{PROXY}/ui/#/{route}")
 
@@ -307,12 +314,9 @@ class Dashboard(unittest.TestCase):
         self.page.see("Quota 1.0 MiB", ".list footer")
 
     def test_the_overview_with_a_warning_fits_one_screen(self) -> None:
-        (self.folder / "overview").mkdir()
-        shards = {"s1": ["a", "b"], "s2": ["b", "c"], "s3": ["a"]}
-        cluster = self.enterContext(contextlib.closing(nodes.Cluster(self.folder / "overview", shards, "abc")))
+        cluster = self.own_cluster({"s1": ["a", "b"], "s2": ["b", "c"], "s3": ["a"]}, "abc")
         cluster.start(*"abc")
         cluster.wait_healthy()
-        self.addCleanup(self.page.open, "about:blank")
         self.addCleanup(self.page.devtools, "Emulation.clearDeviceMetricsOverride")
         self.page.resize(1280, 720)
         for route in ("", "cluster", "cluster/unknown"):
@@ -485,11 +489,9 @@ class Dashboard(unittest.TestCase):
         self.page.see("s3 94%", "[aria-label='Slot ring']")
 
     def test_two_dead_keepers_are_one_finding(self) -> None:
-        (self.folder / "outage").mkdir()
-        cluster = self.enterContext(contextlib.closing(nodes.Cluster(self.folder / "outage", {"s1": [*"cab"], "s2": [*"abc"]}, "abc")))
+        cluster = self.own_cluster({"s1": [*"cab"], "s2": [*"abc"]}, "abc")
         cluster.start(*"abc")
         cluster.wait_healthy()
-        self.addCleanup(self.page.open, "about:blank")
         cluster.kill("a", "b")
         self.page.open(f"http://{cluster.hosts['c']}:8080/ui/")
         self.page.see("6 findings", "#diagnosis [data-id=no_keeper_majority] summary")
@@ -501,12 +503,10 @@ class Dashboard(unittest.TestCase):
         self.page.see("Shard s2 is unavailable", "#diagnosis details[open]")
 
     def test_scrubs_and_damage_are_shown_with_the_remedy(self) -> None:
-        (self.folder / "damaged").mkdir()
-        cluster = self.enterContext(contextlib.closing(nodes.Cluster(self.folder / "damaged", {"s": ["a"]}, "a")))
+        cluster = self.own_cluster({"s": ["a"]}, "a")
         cluster.options = ["--scrub-interval", "1s", "--idle-after", "0.1"]
         cluster.start("a")
         cluster.wait_ready("a")
-        self.addCleanup(self.page.open, "about:blank")
         self.assertEqual(cluster.http("a", "PUT", "/v1/kv/k", b"a value to damage").status, 201)
         self.page.open(f"http://{cluster.hosts['a']}:8080/ui/#/cluster/nodes?node=a")
         self.page.see(" s ago", "[data-label='Last scrub']")
@@ -521,11 +521,9 @@ class Dashboard(unittest.TestCase):
         self.page.see("Critical", "#health")
 
     def test_login_on_a_secure_cluster(self) -> None:
-        (self.folder / "secure").mkdir()
-        cluster = self.enterContext(contextlib.closing(nodes.Cluster(self.folder / "secure", {"s": ["a"]}, "a", secure=True)))
+        cluster = self.own_cluster({"s": ["a"]}, "a", secure=True)
         cluster.start("a")
         cluster.wait_ready("a")
-        self.addCleanup(self.page.open, "about:blank")
         token = nodes.eventually(lambda: (added := cluster.http("a", "POST", "/v1/users/shop?write=cart/")).status == 201
                                  and added.json()["token"], "the user is added")
         self.page.open(f"https://{cluster.hosts['a']}:8080/ui/")
