@@ -1,11 +1,14 @@
-"""scripts/install-dependencies on simulated systems. PATH holds only stand-ins, so nothing is ever installed."""
+"""scripts/install-dependencies on simulated systems. PATH holds stand-ins, or an apt that is confined to a temporary folder."""
 
+import fcntl
+import hashlib
 import os
 import pathlib
 import re
 import shutil
 import subprocess
 import tempfile
+import typing
 import unittest
 
 SCRIPTS = pathlib.Path(__file__).resolve().parents[2] / "scripts"
@@ -14,6 +17,7 @@ STAND_INS = {
     "apt-cache": '[[ $UNAVAILABLE =~ $3 ]] || echo "a package"',
     "sudo": '[[ $1 == --prompt ]] || exit 1; echo sudo >>"$SYSTEM/calls"; exec "${@:3}"',
     "apt-get": """[[ $1 != --simulate ]] || { [[ " $* " != *" $UNAVAILABLE "* ]]; exit; }
+        while [[ $2 == -o ]]; do set -- "$1" "${@:4}"; done
         echo "$2" >>"$SYSTEM/calls"
         echo "output of $2"
         [[ $FAILING != *$2* ]] || exit 100
@@ -25,8 +29,21 @@ CONDA = """echo "${0##*/}" >>"$SYSTEM/calls"
     [[ $FAILING != conda ]] || { echo "output of conda"; exit 1; }
     [[ $* =~ --prefix\\ ([^ ]+) ]] && mkdir -p "${BASH_REMATCH[1]}" """
 
+# With Dir set, apt reads none of the machine's configuration, sources or hooks.
+APT_CONFIG = """Dir "{root}";
+Dir::State::status "{root}/var/lib/dpkg/status";
+APT::Sandbox::User "root";
+DPkg::Inhibit-Shutdown "false";
+DPkg::Lock::Timeout "1";
+DPkg::Options {{ "--root={root}"; "--log={root}/dpkg.log"; "--force-not-root"; "--force-unsafe-io"; }};
+"""
+LISTS_LOCK = "var/lib/apt/lists/lock"
+FRONTEND_LOCK = "var/lib/dpkg/lock-frontend"
+DATABASE_LOCK = "var/lib/dpkg/lock"
+ARCHIVES_LOCK = "var/cache/apt/archives/lock"
 
-class InstallDependencies(unittest.TestCase):
+
+class SimulatedSystem(unittest.TestCase):
     def setUp(self) -> None:
         self.system = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         for tool in "bash cat cp dirname env flock mkdir mktemp readlink rm sed tail tr wc".split():
@@ -56,6 +73,8 @@ class InstallDependencies(unittest.TestCase):
     def installed(self) -> list[str]:
         return [line.split()[1] for line in self.database.read_text().splitlines() if line.startswith("installed ")]
 
+
+class InstallDependencies(SimulatedSystem):
     def replace_entry(self, package: str, entry: str) -> None:
         self.assertIn(package, self.installed())
         self.database.write_text(self.database.read_text().replace(f"installed {package} \n", f"{entry}\n"))
@@ -166,3 +185,102 @@ class InstallDependencies(unittest.TestCase):
         self.assertEqual(accepted.returncode, 0)
         self.assertIn("no apt", accepted.stderr)
         self.assertIn("liblmdb-dev", accepted.stderr)
+
+
+@unittest.skipUnless(shutil.which("apt-get"), "needs apt")
+class AptLocks(SimulatedSystem):
+    """The real apt-get and dpkg in a private root, for a German user who lacks two packages and has no package lists."""
+
+    PACKAGES = ["redis-server", "wrk"]
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.install("--bench")
+        skipped = set(self.installed()) - set(self.PACKAGES)
+        for tool in ("apt-get", "apt-cache", "dpkg-query"):
+            self.add_program(tool, f'exec {shutil.which(tool)} "$@"')
+        self.add_program("sleep", "read -r || true")  # until the test closes the script's input
+        self.add_program("systemctl", 'echo "${*:2}" >>"$SYSTEM/calls"')
+        self.root = self.system / "root"
+        for folder in ("etc/apt/apt.conf.d", "etc/apt/preferences.d", "var/lib/apt/lists/partial", "var/lib/dpkg/updates",
+                       "var/cache/apt/archives/partial", "var/log/apt", "repository"):
+            (self.root / folder).mkdir(parents=True)
+        (self.root / "var/lib/dpkg/status").touch()
+        (self.root / "apt.conf").write_text(APT_CONFIG.format(root=self.root))
+        (self.root / "etc/apt/sources.list").write_text(f"deb [trusted=yes] file:{self.root}/repository ./\n")
+        (self.root / "repository/Packages").write_text("\n".join(map(self.build_package, self.PACKAGES)))
+        self.environment = {"APT_CONFIG": str(self.root / "apt.conf"), "DPKG_ADMINDIR": str(self.root / "var/lib/dpkg"),
+                            "DISTRIKV_SKIP_PACKAGES": " ".join(skipped), "LC_ALL": "C.UTF-8", "LANGUAGE": "de"}
+
+    def build_package(self, name: str) -> str:
+        """Puts an empty package into the repository, and returns its entry for the index."""
+        control = f"Package: {name}\nVersion: 1\nArchitecture: all\nMaintainer: nobody\nDescription: empty\n"
+        source, archive = self.root / name, self.root / f"repository/{name}.deb"
+        (source / "DEBIAN").mkdir(parents=True)
+        (source / "DEBIAN").chmod(0o755)
+        (source / "DEBIAN/control").write_text(control)
+        subprocess.run(["dpkg-deb", "-Znone", "--build", source, archive], check=True, capture_output=True)
+        data = archive.read_bytes()
+        return f"{control}Filename: ./{archive.name}\nSize: {len(data)}\nSHA256: {hashlib.sha256(data).hexdigest()}\n"
+
+    def installed_by_dpkg(self) -> list[str]:
+        return re.findall(r"Package: (\S+)\nStatus: install ok installed", (self.root / "var/lib/dpkg/status").read_text())
+
+    def hold(self, lock: str) -> typing.TextIO:
+        file = self.enterContext((self.root / lock).open("w"))
+        fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
+        return file
+
+    def start(self) -> subprocess.Popen[str]:
+        (self.system / "calls").write_text("")
+        return self.enterContext(subprocess.Popen(
+            [self.scripts / "install-dependencies", "--bench"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+            text=True, env={"PATH": str(self.system), "SYSTEM": str(self.system), "TMPDIR": str(self.system), **self.environment}))
+
+    def install_behind(self, lock: str, *installed_meanwhile: str) -> None:
+        """Holds the lock until the script says that it waits. The script must then succeed."""
+        with self.hold(lock):
+            script = self.start()
+            assert script.stdout
+            notice = next((line for line in script.stdout if "Waiting" in line), "")
+            self.assertRegex(notice, f"Waiting up to 5 minutes .*{lock}\\b")
+            with (self.root / "var/lib/dpkg/status").open("a") as status:
+                for name in installed_meanwhile:
+                    control = (self.root / name / "DEBIAN/control").read_text()
+                    status.write(control.replace("\n", "\nStatus: install ok installed\n", 1) + "\n")
+        errors = script.communicate()[1]
+        self.assertEqual((script.returncode, errors), (0, ""), errors)
+        self.assertCountEqual(self.installed_by_dpkg(), self.PACKAGES)
+
+    def test_waits_for_each_lock(self) -> None:
+        for lock in (LISTS_LOCK, FRONTEND_LOCK, DATABASE_LOCK, ARCHIVES_LOCK):
+            with self.subTest(lock):
+                (self.root / "var/lib/dpkg/status").write_text("")
+                self.install_behind(lock)
+                self.assertEqual(self.calls()[-2:], ["disable", "redis-server"])
+        for log in self.system.glob("distrikv-apt.*.log"):  # apt's own wait, which APT_CONFIG enables, would be silent
+            self.assertNotIn("Waiting for cache lock", log.read_text())
+
+    def test_a_service_that_the_other_process_installed_stays_enabled(self) -> None:
+        self.install_behind(FRONTEND_LOCK, "redis-server")
+        self.assertNotIn("disable", self.calls())
+
+    def test_the_other_process_may_install_everything(self) -> None:
+        self.install_behind(LISTS_LOCK, *self.PACKAGES)
+        self.assertNotIn("disable", self.calls())
+
+    def test_a_lock_that_stays_held_is_named_and_ends_the_script(self) -> None:
+        self.hold(LISTS_LOCK)
+        script = self.start()
+        output, errors = script.communicate()
+        self.assertEqual((script.returncode, output.count("Waiting")), (1, 1))
+        self.assertRegex(errors, f"^error: apt is still locked after 5 minutes.*{LISTS_LOCK}.*process {os.getpid()}")
+        self.assertNotIn("Installing", output)
+
+    def test_a_lock_file_that_cannot_be_opened_fails_without_waiting(self) -> None:
+        (self.root / FRONTEND_LOCK).mkdir()
+        script = self.start()
+        output, errors = script.communicate()
+        self.assertEqual(script.returncode, 1)
+        self.assertNotIn("Waiting", output)
+        self.assertRegex(errors, f"(?s){FRONTEND_LOCK}.*apt-get could not install")
