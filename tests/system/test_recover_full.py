@@ -103,8 +103,14 @@ class RecoverVariants(RecoverTest):
         self.assert_recovered(cluster, "ade")
 
     def test_nodes_of_the_last_release(self):
+        self.recover_nodes_of(RELEASES[-1])
+
+    def test_nodes_of_the_last_release_without_recover(self):
+        self.recover_nodes_of("5a38a0e")
+
+    def recover_nodes_of(self, commit):
         cluster = self.cluster(THREE_COPIES, start=False)
-        launcher, old = cluster.command_line, self.release(RELEASES[-1])
+        launcher, old = cluster.command_line, self.release(commit)
         cluster.command_line = lambda node, arguments: [str(old / "distrikvd"), *launcher(node, arguments)[1:]]
         cluster.start(*cluster.first_nodes)
         self.lose_two_keepers_of_four_nodes(self.filled(cluster))

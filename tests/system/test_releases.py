@@ -1,4 +1,4 @@
-"""Backup folders and secure clusters of released versions. tests/e2e/released_test.cpp has their open data folders."""
+"""Backup folders, undo files and secure clusters of released versions. tests/e2e/released_test.cpp has their open data folders."""
 
 import base64
 import hashlib
@@ -18,14 +18,15 @@ DATA = ROOT / "tests/e2e/released"
 ONE_NODE = {"s1": ["a"]}
 
 
-def records_of(cluster: Cluster) -> dict[str, str]:
+def records_of(cluster: Cluster, node: str = "a") -> dict[str, str]:
     """In the form of expected.json."""
-    with distrikv.Client([cluster.rpc("a")], timeout=PATIENCE_S, credentials=cluster.credentials) as client:
+    with distrikv.Client([cluster.rpc(node)], timeout=PATIENCE_S, credentials=cluster.credentials) as client:
         return {base64.b64encode(item.key).decode(): hashlib.sha256(item.value).hexdigest()[:16] for item in client.scan()}
 
 
 class ReleasedBackup(SystemTest):
     commit, older_point, newer_point = "1bbb26c", "2026-12-26T15:29:13Z", "2026-12-26T15:29:22Z"
+    points = 2
 
     def setUp(self) -> None:
         self.expected = json.loads((DATA / self.commit / "expected.json").read_text())["records"]
@@ -46,6 +47,15 @@ class ReleasedBackup(SystemTest):
             self.skipTest("this user may not make a network namespace")
         self.succeeds(subprocess.run([*unshare, "sh", "-c", 'ip link set lo up && DISTRIKV_OWN_NETWORK=1 exec "$@"', "sh",
                                       sys.executable, "-m", "unittest", self.id()], capture_output=True, text=True, check=False))
+
+    def released_cluster(self) -> Cluster:
+        """Today's nodes on the release's data folders. These record the addresses of a user's local cluster, so it needs a network namespace."""
+        cluster: Cluster = self.cluster({"s": ["node-1", "node-2", "node-3"]}, [], start=False, network="127.0.0.")
+        shutil.copy(DATA / "three-nodes.toml", cluster.topology_file)
+        subprocess.run(["tar", "-xf", DATA / self.commit / "data.tar.xz", "-C", cluster.folder], check=True)
+        cluster.start(*cluster.first_nodes)
+        cluster.wait_healthy()
+        return cluster
 
     def test_both_points_restore(self) -> None:
         cluster = self.cluster(ONE_NODE, ["a"])
@@ -70,18 +80,14 @@ class ReleasedBackup(SystemTest):
                               for key, line in last.items() if line.get("event") != "delete"}, self.expected, command)
 
     def test_the_released_cluster_continues_its_backup(self) -> None:
-        if "DISTRIKV_OWN_NETWORK" not in os.environ:  # the folders record the addresses of a user's local cluster
+        if "DISTRIKV_OWN_NETWORK" not in os.environ:
             return self.rerun_in_own_network()
-        cluster = self.cluster({"s": ["node-1", "node-2", "node-3"]}, [], start=False, network="127.0.0.")
-        shutil.copy(DATA / "three-nodes.toml", cluster.topology_file)
-        subprocess.run(["tar", "-xf", DATA / self.commit / "data.tar.xz", "-C", cluster.folder], check=True)
-        cluster.start(*cluster.first_nodes)
-        cluster.wait_healthy()
+        cluster = self.released_cluster()
         backup = self.unpack(cluster)
         self.succeeds(cluster.cli("set", "new", ""))
         self.succeeds(cluster.cli("backup", backup))
         self.succeeds(cluster.cli("backup", "verify", backup))
-        self.assertEqual(len(list(pathlib.Path(backup).glob("points/*/*.point"))), 3)
+        self.assertEqual(len(list(pathlib.Path(backup).glob("points/*/*.point"))), self.points + 1)
         self.assertEqual(self.restored(backup), {**self.expected, "bmV3": hashlib.sha256().hexdigest()[:16]})
         self.assertEqual(self.restored(backup, "--at", self.newer_point), self.expected)
 
@@ -100,6 +106,32 @@ class ReleasedBackupWithHealing(ReleasedBackup):
 
 class ReleasedBackupWithCompression(ReleasedBackup):
     commit, older_point, newer_point = "5a38a0e", "2027-01-01T18:18:40.052Z", "2027-01-01T18:18:45.771Z"
+
+
+class ReleasedBackupWithAnUndoFile(ReleasedBackup):
+    commit, older_point, newer_point = "52aa5cb", "2027-01-03T00:00:23.753Z", "2027-01-03T00:00:38.183Z"
+    points = 3
+
+    def test_the_released_undo_file_takes_back_its_restore(self) -> None:
+        if "DISTRIKV_OWN_NETWORK" not in os.environ:
+            return self.rerun_in_own_network()
+        cluster = self.released_cluster()
+        self.assertEqual(records_of(cluster, "node-1"), self.expected)
+
+        def undo(file: pathlib.Path, *options: str) -> list[int]:
+            result = json.loads(self.succeeds(cluster.cli("undo", str(file), "--yes", "--json", *options)))
+            return [result[field] for field in ("missing", "differing", "extra", "equal", "restored", "deleted", "kept")]
+
+        # The restore had deleted mixed/added, overwritten mixed/001 and added mixed/002.
+        before = self.expected | {base64.b64encode(key).decode(): hashlib.sha256(value).hexdigest()[:16]
+                                  for key, value in ((b"mixed/added", b"new"), (b"mixed/001", b"changed"))}
+        del before[base64.b64encode(b"mixed/002").decode()]
+        released, redo = DATA / self.commit / "undo.jsonl", cluster.folder / "redo.jsonl"
+        self.assertEqual(undo(released, "--undo", str(redo)), [1, 1, 1, 0, 2, 1, 0])
+        self.assertEqual(records_of(cluster, "node-1"), before)
+        self.assertEqual(undo(released, "--no-undo"), [0, 0, 0, 3, 0, 0, 0])
+        self.assertEqual(undo(redo, "--no-undo"), [1, 1, 1, 0, 2, 1, 0])
+        self.assertEqual(records_of(cluster, "node-1"), self.expected)
 
 
 class ReleasedBackupTool(SystemTest):
@@ -186,3 +218,7 @@ class ReleasedSecureClusterWithHealing(ReleasedSecureCluster):
 
 class ReleasedSecureClusterWithNamedEpochs(ReleasedSecureCluster):
     commit = "5a38a0e"
+
+
+class ReleasedSecureClusterWithConditions(ReleasedSecureCluster):
+    commit = "52aa5cb"
