@@ -1,8 +1,10 @@
 #!/usr/bin/python3
-"""The newest release's own tests of public behaviour, against today's programs and client libraries: run.py [OPTION of unittest]...
+"""A release's own tests of public behaviour, against today's programs and client libraries: run.py [--release COMMIT] [OPTION of unittest]...
 
-DKV_PROGRAMS names the folder of the programs. Each test here runs files of the release, after the edits of differences.toml."""
+The default is the newest release. DKV_PROGRAMS names the folder of the programs.
+Each test here runs files of the release, after the edits of differences.toml."""
 
+import argparse
 import os
 import pathlib
 import shutil
@@ -20,7 +22,13 @@ from nodes import PROGRAMS, ROOT, Cluster  # noqa: E402
 from system_test import RELEASES, SystemTest  # noqa: E402
 
 LIBRARIES = ("gateway/python", "gateway/typescript", "gateway/go")
-DIFFERENCES = tomllib.loads((HERE / "differences.toml").read_text(encoding="utf-8"))
+OLDEST = "5a38a0e"
+PARSER = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
+PARSER.add_argument("--release", choices=RELEASES[RELEASES.index(OLDEST):], default=RELEASES[-1])
+OPTIONS, UNITTEST_ARGUMENTS = PARSER.parse_known_args()
+RELEASE: str = OPTIONS.release
+DIFFERENCES = {kind: [edit for edit in edits if edit["release"] == RELEASE]
+               for kind, edits in tomllib.loads((HERE / "differences.toml").read_text(encoding="utf-8")).items()}
 checkout = pathlib.Path()  # of the release, with today's libraries
 unchanged = pathlib.Path()  # with its own libraries
 
@@ -28,7 +36,7 @@ unchanged = pathlib.Path()  # with its own libraries
 def unpack_release() -> pathlib.Path:
     folder = pathlib.Path(unittest.enterModuleContext(tempfile.TemporaryDirectory())) / "checkout"
     (folder / "build").mkdir(parents=True)
-    archive = subprocess.check_output(["git", "-C", ROOT, "archive", RELEASES[-1]])
+    archive = subprocess.check_output(["git", "-C", ROOT, "archive", RELEASE])
     subprocess.run(["tar", "--extract", "--directory", folder], input=archive, check=True)
     return folder
 
@@ -46,7 +54,7 @@ def setUpModule() -> None:
     for edit in DIFFERENCES.get("intended", []) + DIFFERENCES.get("internal", []):
         file = checkout / edit["file"]
         text = file.read_text(encoding="utf-8")
-        assert edit["old"] in text, f"differences.toml: {edit['file']} of release {RELEASES[-1]} does not contain {edit['old']!r}"
+        assert edit["old"] in text, f"differences.toml: {edit['file']} of release {RELEASE} does not contain {edit['old']!r}"
         file.write_text(text.replace(edit["old"], edit["new"]), encoding="utf-8")
 
 
@@ -64,9 +72,11 @@ class ReleaseTest(SystemTest):
         print(*(line for line in lines[-3:] if line.startswith(("Ran", "OK"))), end=" ", file=sys.stderr)
 
 
-def with_modules(folder: str, names: str) -> Callable[[type[ReleaseTest]], type[ReleaseTest]]:
-    """Adds a test for each file test_NAME.py."""
+def with_modules(folder: str, names: str, since: str = OLDEST) -> Callable[[type[ReleaseTest]], type[ReleaseTest]]:
+    """Adds a test for each file test_NAME.py, unless the release is older than `since`."""
     def add(tests: type[ReleaseTest]) -> type[ReleaseTest]:
+        if RELEASES.index(RELEASE) < RELEASES.index(since):
+            return tests
         for name in names.split():
             setattr(tests, f"test_{name}", lambda self, name=name: self.passes(folder, "-m", "unittest", "--buffer", f"test_{name}"))
         return tests
@@ -77,17 +87,21 @@ def with_modules(folder: str, names: str) -> Callable[[type[ReleaseTest]], type[
                            requests transactions wait watches""")
 class Api(ReleaseTest):
     def test_the_changelog_has_each_intended_difference(self) -> None:
-        newest = " ".join((ROOT / "CHANGELOG.md").read_text(encoding="utf-8").split("\n## ")[1].split())
-        self.assertEqual([edit["changelog"] for edit in DIFFERENCES.get("intended", []) if edit["changelog"] not in newest], [])
+        sections = (ROOT / "CHANGELOG.md").read_text(encoding="utf-8").split("\n## ")[1:]  # the unreleased one, then one per release
+        newer = " ".join(" ".join(sections[:len(RELEASES) - RELEASES.index(RELEASE)]).split())
+        self.assertEqual([edit["changelog"] for edit in DIFFERENCES.get("intended", []) if edit["changelog"] not in newer], [])
 
 
 @with_modules("gateway/cli", "cli import keys users")
 @with_modules("system", "command_conventions leased_keys lock_command node_options quota_admin restore restore_safety undo")
+@with_modules("system", "admin dev status_wait undo_command", since="52aa5cb")
 class Commands(ReleaseTest):
     pass
 
 
 @with_modules("system", "client_locks django python_calls secure_clients transact")
+@with_modules("system", "from_redis python_signals", since="52aa5cb")
+@with_modules("clients", "runners", since="52aa5cb")
 class Libraries(ReleaseTest):
     def healthy_cluster(self) -> Cluster:
         cluster: Cluster = self.cluster({"s1": "ab", "s2": "bc", "s3": "ca", "s4": "ac"})
@@ -124,4 +138,4 @@ class ThirdParty(ReleaseTest):
 
 
 if __name__ == "__main__":
-    unittest.main(verbosity=2)
+    unittest.main(argv=[sys.argv[0], *UNITTEST_ARGUMENTS], verbosity=2)
