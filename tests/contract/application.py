@@ -7,7 +7,7 @@ import subprocess
 import threading
 from collections.abc import Iterable, Mapping
 
-from nodes import PATIENCE_S, Command
+from nodes import PATIENCE_S, Command, report_crash
 
 
 @dataclasses.dataclass
@@ -43,6 +43,7 @@ class Application:
         with self._process:
             self._process.kill()
             self._reader.join()
+        report_crash("the driver", code)
         assert code is None, f"the driver has exited with {code}"
 
     def start_all(self, calls: Iterable[Call]) -> list[Call]:

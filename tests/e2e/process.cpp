@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cerrno>
+#include <cstdio>
 #include <cstdlib>
 #include <cstring>
 #include <fcntl.h>
@@ -62,7 +63,13 @@ pid_t spawn(std::vector<std::string> arguments, std::vector<std::string> environ
   ::_exit(127);
 }
 
-int exit_code_of(int status) { return WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status); }
+// Reports a crash, because the gate must not rerun a test that had one: see tests/tiers/failures.py.
+int exit_code_of(int status) {
+  const int code = WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status);
+  for (const int number : {SIGILL, SIGABRT, SIGBUS, SIGFPE, SIGSEGV, SIGSYS})
+    if (code == 128 + number) std::fprintf(stderr, "a process crashed with signal %d\n", number);
+  return code;
+}
 
 }  // namespace
 

@@ -19,6 +19,7 @@ import signal
 import socket
 import ssl
 import subprocess
+import sys
 import time
 import urllib.parse
 from collections.abc import Callable, Mapping, Sequence
@@ -34,6 +35,7 @@ FREEZE_PATIENCE_S = 10.0
 INTERVAL_S = 0.05
 MAX_REDIRECTS = 8
 NO_ANSWER = (OSError, http.client.HTTPException)
+CRASH_SIGNALS = (signal.SIGILL, signal.SIGABRT, signal.SIGBUS, signal.SIGFPE, signal.SIGSEGV, signal.SIGSYS)
 T = TypeVar("T")
 Command = Sequence[str | pathlib.Path]
 
@@ -70,6 +72,13 @@ def launch(command: Command, log: pathlib.Path, **options: Any) -> subprocess.Po
     """Starts a server, and appends its output to `log`. `options` are those of Popen."""
     with open(log, "ab") as output:
         return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, **options)
+
+
+def report_crash(program: str, exit_code: int | None) -> None:
+    """The gate must not rerun a test that had a crash: see tests/tiers/failures.py. A launcher adds 128 to the signal."""
+    for number in CRASH_SIGNALS:
+        if exit_code in (-number, 128 + number):
+            print(f"{program} crashed with signal {number}", file=sys.stderr)
 
 
 def freeze(process: subprocess.Popen[Any]) -> None:
@@ -209,6 +218,8 @@ class Cluster:
 
     def close(self) -> None:
         self.kill(*self.processes)
+        for node, process in self.processes.items():
+            report_crash(f"node {node}", process.returncode)
         self._reservation.close()
 
     def new_host(self, node: str) -> str:
@@ -252,6 +263,8 @@ class Cluster:
 
     def launch(self, node: str, command: Command, **options: Any) -> subprocess.Popen[bytes]:
         """Starts a node with a command line of the test's own. `options` are those of Popen."""
+        if node in self.processes:
+            report_crash(f"node {node}", self.processes[node].poll())
         self.processes[node] = launch(command, self.folder / f"{node}.log", **options)
         return self.processes[node]
 
@@ -336,5 +349,7 @@ class Cluster:
 
     def cli(self, *arguments: str, through: Sequence[str] = (), text: str = "",
             credentials: pathlib.Path | None = None) -> subprocess.CompletedProcess[str]:
-        return subprocess.run(self.command(*arguments, through=through, credentials=credentials), input=text, capture_output=True,
+        done = subprocess.run(self.command(*arguments, through=through, credentials=credentials), input=text, capture_output=True,
                               encoding="utf-8", errors="replace", timeout=2 * PATIENCE_S, check=False)
+        report_crash("distrikv", done.returncode)
+        return done
