@@ -1,19 +1,58 @@
-# Sourced by scripts/test: runs builds and test programs, also side by side, and records their results in build/test-logs.
+# Sourced by scripts/test: runs builds and tests, and records their results in build/test-logs.
+# A step is one stage of one tier.
 # shellcheck shell=bash disable=SC2154
 
 logs=build/test-logs
-results=$logs/results.txt # a line for each step that has ended
+results=$logs/results.txt # a line for each build and each step that has ended
 skips=$logs/skipped.txt   # a line for each skipped test: its name, a tab, the reason
-state=$logs/state         # of this run
+state=$logs/state         # of this run, with a folder for each step
 failed_logs=$state/failed # a line for each log that has a failed test
-rm -rf -- "$state"
-mkdir -p "$state"
-: >"$results"
-: >"$skips"
+rare=$state/rare          # a line for each test that failed and then passed its reruns: its name, a tab, its first log
+python=(/usr/bin/python3 -B)
+pass=''                   # the tier of the current step, unless that is plain
+
+# Prints the commit, and a checksum of the changes to it. It fails outside a git checkout.
+describe_sources() {
+  git rev-parse HEAD && { git diff --binary HEAD && git ls-files -z --others --exclude-standard | xargs -0 -r sha256sum; } | sha256sum
+}
+
+# lock_logs: waits for another run in this clone, whose results this one would erase. A process of its own holds the lock
+# until this script ends, so that no test inherits it.
+lock_logs() {
+  local lock
+  mkdir -p "$logs"
+  exec {lock}>"$logs.lock"
+  flock --wait 2 "$lock" || { step "Waiting for another scripts/test in this clone" && flock "$lock"; }
+  (tail --pid=$$ --sleep-interval=0.1 --follow /dev/null &>/dev/null &)
+  exec {lock}>&-
+}
+
+# start_run OPTIONS: forgets the last run.
+start_run() {
+  rm -rf -- "$state"
+  mkdir -p "$state"
+  : >"$results"
+  : >"$skips"
+  printf '%s\n' "$1" >"$state/options"
+  describe_sources >"$state/sources" 2>/dev/null
+}
+
+# continue_run OPTIONS: keeps the steps that the last run has finished.
+continue_run() {
+  local again="Run it without --continue to start again."
+  [[ -f $state/options ]] || fail "there is no run to continue in $logs." "$again"
+  [[ $(<"$state/options") == "$1" ]] || fail "the last run had other options: $(<"$state/options")" "$again"
+  describe_sources &>/dev/null || fail "--continue needs a git checkout, to compare the sources." "$again"
+  [[ $(<"$state/sources") == "$(describe_sources)" ]] || fail "the sources have changed since the last run." "$again"
+  rm -f -- "$state"/*.built
+  : >"$results"
+}
+
+title() { if [[ $1 == [0-9]* ]]; then echo "slice $1"; else echo "$1"; fi; }
 
 # record NAME SECONDS PASSED FAILED [SKIPPED]
 record() {
-  printf '%-28s %5d s %6d passed %4d failed %4d skipped\n' "$1" "$2" "$3" "$4" "${5:-0}" | tee -a -- "$results"
+  printf '%-28s %5d s %6d passed %4d failed %4d skipped%s\n' "$1" "$2" "$3" "$4" "${5:-0}" "${pass:+   $(title "$pass")}" | tee -a -- "$results"
 }
 
 # meanwhile COMMAND...: runs it in the background. It has its own process group, so that all of it ends with this script.
@@ -36,13 +75,6 @@ await_latest() {
   unset 'background[-1]'
 }
 
-# at_low_priority COMMAND...: for `meanwhile`. The command gets only the processor time that the tests leave.
-at_low_priority() {
-  local shell=$BASHPID
-  renice -n 19 -p "$shell" >/dev/null
-  "$@"
-}
-
 # build_once NAME PRESET TARGET...: fails if they do not build. Later calls with that name wait for the first one's result.
 build_once() (
   local outcome=$state/$1.built log=$logs/$1-build.log begin=$SECONDS options=() target lock bad=0
@@ -53,7 +85,7 @@ build_once() (
     step "Building $1 (log: $log)"
     scripts/build --preset "$2" --tests "${strict[@]}" "${options[@]}" >"$log" 2>&1 || bad=1
     if ((bad)); then grep -vE '^\[[0-9]+/[0-9]+\]' -- "$log" | head -n 200 >&2; fi
-    record "$1 build" $((SECONDS - begin)) 0 "$bad"
+    pass='' record "$1 build" $((SECONDS - begin)) 0 "$bad"
     echo "$bad" >"$outcome"
   fi
   [[ $(<"$outcome") == 0 ]]
@@ -63,48 +95,59 @@ build_once() (
 fixed_addresses=()
 if setarch "$(uname -m)" -R true 2>/dev/null; then fixed_addresses=(setarch "$(uname -m)" -R); fi
 
-# set_properties LIST PROPERTIES: prints ctest's commands for those test names on standard input that the file LIST matches.
-set_properties() {
-  grep -aEf <(grep -vE '^(#|$)' "$1") | sed "s/.*/set_tests_properties([=[&]=] PROPERTIES $2)/"
-}
-
-# plan_tests PLAN FOLDER: makes a folder from which ctest runs the tests of build/FOLDER, because two runs of ctest cannot
-# share one. Slow tests start first, and a busy one takes three slots.
-plan_tests() {
-  local file=$1/CTestTestfile.cmake names
-  mkdir -p -- "$1"
-  printf 'subdirs([=[%s]=])\n' "$root/build/$2" >"$file"
-  names=$(ctest --test-dir "$1" --show-only | sed -nE 's/^ *Test +#[0-9]+: //p')
-  set_properties tests/long.txt 'COST 5000' <<<"$names" >>"$file"
-  set_properties tests/busy.txt 'COST 6000 PROCESSORS 3' <<<"$names" >>"$file"
-}
-
-# run_ctest NAME FOLDER SLOTS OPTION...: runs the tests that ctest selects by the options, in a folder below build/.
+# run_ctest NAME SOURCE SLOTS OPTION...: a step. It runs the tests of $tiers_now in a folder below build/, or in a CMake file.
+# The options are those of tests/tiers/plan.py.
 run_ctest() {
-  local name=$1 file=${1//[^a-z0-9]/-} begin=$SECONDS
-  local log=$logs/$file.log report=$logs/$file.xml programs=build/${2%%/*}/test-reports good bad skipped
-  step "Running $name (log: $log)"
+  local name=$1 source=$2 file=${1//[^a-z0-9]/-} begin=$SECONDS preset='' chosen_tests
+  [[ -z $pass || $pass == core ]] || file+=-$(title "$pass" | tr ' ' -)
+  [[ $source == *.cmake ]] || preset=${source%%/*} source=build/$source
+  local log=$logs/$file.log plan=$state/$file
+  if [[ -f $plan/result ]]; then
+    tee -a -- "$results" <"$plan/result"
+    return
+  fi
+  if [[ -d $plan ]]; then keep_interrupted_failures "$plan" "$log"; fi
+  if ! chosen_tests=$("${python[@]}" tests/tiers/plan.py "$plan" "$source" --preset="$preset" --tiers="$tiers_now" --later="$tiers_later" "${@:4}"); then
+    record "$name" $((SECONDS - begin)) 0 1
+    return
+  fi
+  ((chosen_tests)) || return 0
+
+  step "Running $name${pass:+ of $(title "$pass")} (log: $log)"
+  local report=$plan/report.xml programs=build/$preset/test-reports good bad skipped
   rm -rf -- "$report" "$programs"
-  plan_tests "$state/$file" "$2"
-  "${fixed_addresses[@]}" ctest --test-dir "$state/$file" --parallel "$3" "${@:4}" --no-tests="$if_no_tests" \
-    --output-on-failure --test-output-size-passed 1000000 --output-junit "$root/$report" 2>&1 |
-    tee -- "$log" | sed -unE "/\*\*\*Skipped/d; s|^ *[0-9]+/[0-9]+ Test +#[0-9]+: (.*\*\*\*.*)|FAILED: \1 (see $log)|p"
+  "${fixed_addresses[@]}" ctest --test-dir "$plan" --parallel "$3" --label-regex '^chosen$' --no-tests=error --output-on-failure \
+    --test-output-size-passed 1000000 --test-output-size-failed 100000000 --output-junit "$root/$report" 2>&1 |
+    tee -- "$log" | sed -unE "/\*\*\*Skipped/d; s|$failed_line|FAILED: \1 (see $log)|p"
   local code=${PIPESTATUS[0]}
   if [[ ! -s $report ]]; then
     tail -n 40 -- "$log" >&2
     record "$name" $((SECONDS - begin)) 0 1
     return
   fi
-  read -r good bad skipped < <(/usr/bin/python3 tests/report/count.py "$skips" "$report" "$programs" || echo 0 1 0)
+  read -r good bad skipped < <("${python[@]}" tests/report/count.py "$skips" "$report" "$programs" || echo 0 1 0)
   # Tests that time out or cannot be run are not always counted as failures there.
   if ((code != 0 && bad == 0)); then bad=1; fi
-  # ctest ignores a selection that it cannot compile.
-  if grep -aq '^RegularExpression::compile' -- "$log"; then bad=$((bad + 1)); fi
+  if ((bad && reruns)) && "${fixed_addresses[@]}" "${python[@]}" tests/tiers/rerun.py "$plan" "$rare" "$logs/rare"; then
+    good=$((good + bad)) bad=0
+  fi
   if ((bad)); then
     show_failures "$log"
     echo "$log" >>"$failed_logs"
   fi
-  record "$name" $((SECONDS - begin)) "$good" "$bad" "$skipped"
+  if [[ -s $plan/interrupted ]]; then bad=$((bad + $(wc -l <"$plan/interrupted"))); fi
+  record "$name" $((SECONDS - begin)) "$good" "$bad" "$skipped" | tee -- "$plan/result"
+}
+
+failed_line='^ *[0-9]+/[0-9]+ Test +#[0-9]+: (.*\*\*\*.*)'
+
+# keep_interrupted_failures PLAN LOG: an interrupted step starts again, and that must not turn a failure into a pass.
+keep_interrupted_failures() {
+  local kept=${2%.log}-interrupted.log
+  [[ -f $2 && $2 -nt $1/CTestTestfile.cmake ]] || return 0
+  sed -nE "/\*\*\*Skipped/d; s|$failed_line|FAILED before the interruption: \1 (see $kept)|p" -- "$2" | tee -a -- "$1/interrupted" | grep . || return 0
+  cat -- "$2" >>"$kept"
+  echo "$kept" >>"$failed_logs"
 }
 
 # The output of failed tests, and ctest's closing list of them, without the lines of those that passed.
@@ -114,34 +157,45 @@ show_failures() {
     tail -n 400 >&2
 }
 
-# run_unittest NAME ARGUMENT...: of Debian's own Python. Another one may stand first in PATH, without the packages.
-# unittest has no time limit, as ctest has. KILL: unshare, which the clients run under, ignores TERM.
-run_unittest() {
-  local begin=$SECONDS log=$logs/$1.log good bad skipped limit=900
-  step "Running $1 tests (log: $log)"
-  PYTHONPATH=gateway/python PYTHONDONTWRITEBYTECODE=1 timeout --foreground --signal KILL "$limit" \
-    /usr/bin/python3 "${@:2}" >"$log" 2>&1
-  local code=$?
-  if ((code != 0 && SECONDS - begin >= limit)); then printf '\nThe %s tests did not end within %d s.\n' "$1" "$limit" >>"$log"; fi
-  read -r good bad skipped < <(/usr/bin/python3 tests/report/count.py "$skips" "$log" || echo 0 1 0)
-  if ((bad == 0 && (code != 0 || good + skipped == 0))); then bad=1; fi
-  if ((bad)); then
-    cat -- "$log" >&2
-    echo "$log" >>"$failed_logs"
-  fi
-  record "$1" $((SECONDS - begin)) "$good" "$bad" "$skipped"
+# print_tier_times: the minutes of the core and of each slice, and a warning for one that has outgrown its budget.
+print_tier_times() {
+  awk 'FNR == NR { if ($1 == "budget") budget[$2] = $3; next }
+    match($0, / skipped   .*/) {
+      tier = substr($0, RSTART + 11)
+      if (!(tier in seconds)) order[++tiers] = tier
+      seconds[tier] += $2
+    }
+    END {
+      for (i = 1; i <= tiers; i++) {
+        tier = order[i]
+        split(tier, word)
+        printf "%s  %s: %.1f minutes", i == 1 ? "\n" : "", tier, seconds[tier] / 60
+        if (word[1] in budget && seconds[tier] > 1.25 * budget[word[1]])
+          printf ", far above its budget of %.1f. If the caches were warm, run tests/tiers/measure.py", budget[word[1]] / 60
+        print ""
+      }
+    }' "$table" "$results"
 }
 
-# Says how often each target ran: one test each.
-run_fuzzers() {
-  local begin=$SECONDS log=$logs/fuzz.log details=$logs/libfuzzer.log ran bad=0
-  step "Running the fuzz targets (log: $details)"
-  # A finding's input is left in the folder of the logs.
-  (cd -- "$logs" && "${fixed_addresses[@]}" ../asan/bin/distrikv-fuzz "$root/tests/fuzz/corpus") 2>"$details" | tee -- "$log"
-  if ((PIPESTATUS[0])); then
-    bad=$(grep -cE '^[a-z_]+: ' -- "$log") bad=$((bad > 0 ? bad : 1))
-    grep -vE '^#[0-9]+' -- "$details" | tail -n 200 >&2
+# print_summary SECONDS: fails if a test has failed.
+print_summary() {
+  local passed failed
+  read -r passed failed < <(awk '{ for (i = 2; i <= NF; i++) sum[$i] += $(i - 1) } END { print sum["passed"] + 0, sum["failed"] + 0 }' "$results")
+  if ((passed + failed == 0)) && [[ ! -s $skips ]]; then fail "no test was selected." "$table gives the tier and the stage of each slow test. --ci and --full include them."; fi
+  printf '\n%sSummary%s (%d s)\n' "$bold" "$plain" "$1"
+  sed 's/^/  /' -- "$results"
+  print_tier_times
+  if [[ -s $skips ]]; then
+    printf '\n%s%d skipped%s (names: %s)\n' "$bold" "$(wc -l <"$skips")" "$plain" "$skips"
+    cut -f 2 -- "$skips" | sort | uniq -c | sort -rn
   fi
-  ran=$(grep -cE '^[a-z_]+ +[0-9]+ executions' -- "$log")
-  record fuzz $((SECONDS - begin)) "$ran" "$bad"
+  if [[ -s $rare ]]; then
+    printf '\n%s%s%s: failed once, then passed three times alone. Find the cause.\n' "$bold" "$(count "$(wc -l <"$rare")" 'rare failure')" "$plain"
+    sed -E 's/(.*)\t(.*)/  \1 (first log: \2)/' -- "$rare"
+    cut -f 2 -- "$rare" | uniq | xargs "${python[@]}" tests/report/causes.py
+  fi
+  if [[ -s $failed_logs ]]; then xargs --arg-file "$failed_logs" "${python[@]}" tests/report/causes.py; fi
+  if ((failed)); then printf '\nThe logs are in %s.\n' "$logs"; else next_lines "scripts/run-multi | start a cluster"; fi
+  printf '\n%d passed, %d failed\n' "$passed" "$failed"
+  ((failed == 0))
 }

@@ -2,6 +2,7 @@
 """Runs the scenarios of the clients' contract. DKV_PROGRAMS names the folder with distrikvd, distrikv and contract_driver."""
 
 import argparse
+import fnmatch
 import pathlib
 import re
 import resource
@@ -34,12 +35,15 @@ def main() -> bool:
     parser.add_argument("--mode", choices=MODES)
     parser.add_argument("--part", choices=("ci", "rest"), help="the tests that CI runs, or the others")
     parser.add_argument("--commit", help="take the clients from this commit, such as a release")
+    parser.add_argument("-k", action="append", metavar="PATTERN", help="a pattern with * for a test's whole name, as in unittest; may be repeated")
     options = parser.parse_args()
     checkout = checkout_of(options.commit) if options.commit else ROOT
     tests = [test for library in LIBRARIES if not options.client or library.name in options.client
              for mode in MODES if options.mode in (None, mode)
              for test in tests_of(library, mode, checkout)
              if re.search(options.scenario, test.id()) and options.part in (None, "ci" if re.search(IN_CI[mode], test.id()) else "rest")]
+    if options.k:
+        tests = [test for test in tests if any(fnmatch.fnmatchcase(test.id(), pattern) for pattern in options.k)]
     if not tests:
         parser.error("no test matches")
     most_files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]

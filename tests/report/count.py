@@ -59,6 +59,8 @@ class Count:
             if details.is_file() and details.stat().st_size:
                 for test in ElementTree.parse(details).iter("testcase"):
                     self.add_case(test, f"{test.get('classname')}.{test.get('name')}")
+            elif fuzzed := re.findall(r"^[a-z_]+ +\d+ executions", case.findtext("system-out", ""), re.MULTILINE):
+                self.passed += len(fuzzed)
             elif not self.add_unittest(case.findtext("system-out", "")):
                 self.add_case(case, name)
             if case.find("failure") is not None and self.failed == failed_before:

@@ -5,14 +5,14 @@ import subprocess
 import sys
 
 from nodes import PATIENCE_S, PROGRAMS, ROOT
-from system_test import SystemTest
-from test_threads import NODE, sanitizer_reports
+from test_threads import NODE, SanitizedTest
 
 
-class Conformance(SystemTest):
+class Conformance(SanitizedTest):
     def test_every_api_answers_alike_without_a_race(self):
         cluster = self.cluster({"s1": ["a", "b"], "s2": ["a"], "s3": ["a"], "s4": ["b"]}, ["a"], start=False)
         cluster.command_line = lambda _, arguments: [*NODE, *arguments]
+        self.addCleanup(self.expect_no_reports, cluster)
         cluster.start(*"ab")
         cluster.wait_ready(*"ab")
         cluster.wait_healthy()
@@ -21,7 +21,5 @@ class Conformance(SystemTest):
                               env=os.environ | {"PYTHONPATH": f"{ROOT}/gateway/python:{ROOT}/tests/system"},
                               capture_output=True, text=True, timeout=12 * PATIENCE_S, check=False)
         codes = [cluster.stop(node) for node in "ab"]
-        if reports := [report for node in "ab" for report in sanitizer_reports(cluster.log(node))]:
-            self.fail("\n\n".join(reports))
         self.succeeds(done)
         self.assertEqual(codes, [0, 0])

@@ -1,6 +1,6 @@
 """Keeps all kinds of threads of a node busy at once, through a migration, a failover and a restart.
 
-The stage `races` of scripts/test sets DKV_NODE to a distrikvd with ThreadSanitizer, and DKV_NODE_LAUNCHER to the words before it.
+The stage `races` of scripts/test sets DKV_NODE to a distrikvd with ThreadSanitizer.
 """
 
 import collections
@@ -17,7 +17,7 @@ import distrikv
 from nodes import NO_ANSWER, PATIENCE_S, PROGRAMS, connect, eventually
 from system_test import SystemTest
 
-NODE = [*os.environ.get("DKV_NODE_LAUNCHER", "").split(), os.environ.get("DKV_NODE", str(PROGRAMS / "distrikvd")), "--threads=3"]
+NODE = [os.environ.get("DKV_NODE", str(PROGRAMS / "distrikvd")), "--threads=3"]
 SMALL_LIMITS = ["--memtable=1MiB", "--memtable-log=2MiB", "--log-segment=1MiB"]  # for many checkpoints
 PAGES = ("/metrics", "/readyz", "/v1/status", "/v1/cluster", "/v1/slow", "/v1/top", "/v1/topology", "/v1/kv?prefix=key/")
 ACCOUNTS = [f"account/{number}" for number in range(6)]
@@ -111,11 +111,13 @@ class Users:
             assert client.get(f"rpc/{number}") == b"value"
 
 
-class Threads(SystemTest):
+class SanitizedTest(SystemTest):
     def expect_no_reports(self, cluster):
         if reports := [report for node in cluster.processes for report in sanitizer_reports(cluster.log(node))]:
             self.fail("\n\n".join(reports))
 
+
+class Threads(SanitizedTest):
     def await_progress(self, users, loops):
         before = users.done.copy()
         for step, loop in zip(users.steps, loops):

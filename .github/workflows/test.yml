@@ -1,0 +1,54 @@
+# Runs the gate for each push, and the core and every slice daily. See tests/README.md.
+name: Test
+
+on:
+  push:
+    branches: ['**']
+  pull_request:
+  schedule:
+    - cron: '23 2 * * *'
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  test:
+    runs-on: ubuntu-latest
+    container:
+      image: debian:12
+      options: --privileged --init # the tests make network namespaces and mount disks
+    timeout-minutes: 150 # with empty caches
+    strategy:
+      fail-fast: false
+      matrix:
+        tier: ${{ fromJSON(contains(fromJSON('["push", "pull_request"]'), github.event_name) && '["gate"]' || '["core", "1", "2", "3", "4", "5", "6"]') }}
+    steps:
+      - name: Install git
+        run: |
+          apt-get update
+          apt-get install --yes --no-install-recommends ca-certificates git zstd
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the upgrade tests build the releases
+          persist-credentials: false
+      - uses: actions/cache@v4
+        with:
+          path: |
+            ~/.cache/ccache
+            ~/.cache/distrikv
+            build/released
+          key: test-${{ matrix.tier }}-${{ github.run_id }}
+          restore-keys: |
+            test-${{ matrix.tier }}-
+            test-
+      - if: matrix.tier == 'gate'
+        run: .ci/run
+      - if: matrix.tier != 'gate'
+        run: scripts/build-releases && .ci/run --tier ${{ matrix.tier }}
+      - uses: actions/upload-artifact@v4
+        if: always() # a run that passes can have the log of a rare failure
+        with:
+          name: logs-${{ matrix.tier }}
+          path: build/test-logs

@@ -1,0 +1,6 @@
+if(DKV_SANITIZE)
+  return()
+endif()
+add_test(NAME check_tiers COMMAND /usr/bin/python3 -B ${CMAKE_CURRENT_SOURCE_DIR}/check.py ${PROJECT_BINARY_DIR})
+add_test(NAME test_tiers COMMAND /usr/bin/python3 -B -m unittest -v test_table test_failures WORKING_DIRECTORY ${CMAKE_CURRENT_SOURCE_DIR})
+set_tests_properties(check_tiers test_tiers PROPERTIES LABELS unit TIMEOUT 600)
