@@ -24,7 +24,8 @@ class CheckoutTest(unittest.TestCase):
         self.shared_release = checkout.parent / "shared/released" / RELEASES[-1]
         self.shared_release.mkdir(parents=True)
         self.environment = {**os.environ, "PATH": f"{checkout}/bin:{os.environ['PATH']}"}
-        self.environment.pop("DKV_SIM_SEEDS", None)
+        for name in "DKV_SIM_SEEDS", "DISTRIKV_BIN":
+            self.environment.pop(name, None)
 
     def run_script(self, script: str, *options: str) -> subprocess.CompletedProcess[str]:
         return subprocess.run([self.checkout / script, *options], env=self.environment, cwd=self.checkout, stdout=subprocess.PIPE,
