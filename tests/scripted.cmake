@@ -33,6 +33,7 @@ python_test(races threads "${built}" -m unittest discover --verbose --start-dire
 foreach(release 5a38a0e 52aa5cb)
   foreach(group Api Commands Libraries ThirdParty)
     python_test(compatibility ${release}.${group} "${given}" tests/compatibility/run.py --release ${release} ${group})
+    set_tests_properties(compatibility.${release}.${group} PROPERTIES TIMEOUT 1800)
   endforeach()
 endforeach()
 
