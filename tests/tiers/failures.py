@@ -50,7 +50,8 @@ class Failure:
         if CHECKER.search(source + self.message):
             return "a checker's verdict"
         compares_data = any(COMPARES.search(statement) and not CLUSTER_STATE.search(statement) for statement, *_ in assertions)
-        involves_data = (compares_data or READS.search(source)) and not NO_ANSWER.search(self.message)
+        has_only_no_answer = NO_ANSWER.search(self.message) and "\nAssertionError" not in self.message  # later in a chain
+        involves_data = (compares_data or READS.search(source)) and not has_only_no_answer
         if involves_data or WRONG_DATA.search(self.message) or FOREIGN_ASSERTION.search(self.message):
             return "possibly a lost write"
         return None

@@ -64,6 +64,7 @@ class Failures(unittest.TestCase):
                      'first = client.get("town")\nsecond = first\nself.assertTrue(second)', 'self.assertTrue(\n    http("GET", "/v1/kv/city").body)',
                      'self.expect_intact(False)', 'client["town"]', 'self.assertIn(404, [200])', 'eventually(lambda: sell() == "2")',
                      'self.fail("go test:\\n--- FAIL: TestPut")', 'try:\n    self.assertTrue(client.get("town"))\nfinally:\n    refuse()',
+                     'try:\n    refuse()\nfinally:\n    self.assertTrue(client.get("town"))',
                      'with self.subTest():\n    self.fail("not ready")\nself.assertIsNone(sell())'):
             self.assertEqual(self.python(body), LOSS, body)
 
