@@ -39,11 +39,11 @@ start_run() {
 
 # continue_run OPTIONS: keeps the steps that the last run has finished.
 continue_run() {
-  local again="Run it without --continue to start again."
+  local again="Run it without --continue to start again." sources
   [[ -f $state/options ]] || fail "there is no run to continue in $logs." "$again"
   [[ $(<"$state/options") == "$1" ]] || fail "the last run had other options: $(<"$state/options")" "$again"
-  describe_sources &>/dev/null || fail "--continue needs a git checkout, to compare the sources." "$again"
-  [[ $(<"$state/sources") == "$(describe_sources)" ]] || fail "the sources have changed since the last run." "$again"
+  sources=$(describe_sources 2>/dev/null) || fail "--continue needs a git checkout, to compare the sources." "$again"
+  [[ $(<"$state/sources") == "$sources" ]] || fail "the sources have changed since the last run." "$again"
   rm -f -- "$state"/*.built
   : >"$results"
 }

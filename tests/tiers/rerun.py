@@ -42,15 +42,14 @@ def run_alone(test: Test, cases: list[str], folder: pathlib.Path) -> tuple[bool,
     return outcome.passed and bool(has_run), outcome.output
 
 
-def passes_again(test: Test, cases: list[str], folder: pathlib.Path) -> list[str]:
-    """The names of what has passed every time. They are those that really ran: a message can quote the failures of another program."""
+def passes_again(test: Test, cases: list[str], folder: pathlib.Path) -> bool:
     for number in range(1, RERUNS + 1):
         print(f"Rerun {number} of {RERUNS}: {test.name}", *cases, flush=True)
         passed, output = run_alone(test, cases, folder)
         if not passed:
             print(f"It failed again:\n{output[-20_000:]}")
-            return []
-    return [f"{test.name}: {case}" for case in cases if f"({case}" in output] or [test.name]
+            return False
+    return True
 
 
 def main(plan: pathlib.Path, rare: pathlib.Path, logs: pathlib.Path) -> bool:
@@ -68,8 +67,9 @@ def main(plan: pathlib.Path, rare: pathlib.Path, logs: pathlib.Path) -> bool:
     if is_final or not tests:
         return False
     for test in tests:
-        if not (names := passes_again(test, cases[test.name], plan / "again")):
+        if not passes_again(test, cases[test.name], plan / "again"):
             return False
+        names = [f"{test.name}: {case}" for case in cases[test.name]] or [test.name]
         logs.mkdir(exist_ok=True)
         log = logs / f"{time.strftime('%Y%m%d-%H%M%S')}-{re.sub(r'[^A-Za-z0-9_.]', '-', test.name)}.log"
         log.write_text(failed[test.name], encoding="utf-8")
