@@ -10,6 +10,7 @@ import tempfile
 from collections.abc import Sequence
 
 import redis
+from manual import Page
 from nodes import PATIENCE_S, ROOT, Cluster, eventually, launch
 
 ENVIRONMENT = {"PATH": os.environ["PATH"], "PYTHONPATH": str(ROOT / "gateway/python"), "PYTHONDONTWRITEBYTECODE": "1"}
@@ -23,9 +24,14 @@ class RedisServer(contextlib.AbstractContextManager):
         self.url = f"redis://{self.host}:6379"
         folder = pathlib.Path(tempfile.mkdtemp(dir=nodes.folder))
         self.socket = folder / "socket"
-        self.process = launch([program, "--bind", self.host, "--bind-source-addr", self.host, "--protected-mode", "no", "--save", "",
-                               "--unixsocket", self.socket, "--requirepass", password or "", *options], folder / "log", cwd=folder)
+        self._command = [program, "--bind", self.host, "--bind-source-addr", self.host, "--protected-mode", "no", "--save", "",
+                         "--unixsocket", self.socket, "--requirepass", password or "", *options]
         self.client = redis.Redis(unix_socket_path=str(self.socket), password=password, socket_timeout=PATIENCE_S)
+        self.start()
+
+    def start(self) -> None:
+        folder = self.socket.parent
+        self.process = launch(self._command, folder / "log", cwd=folder)
 
         def listens() -> bool:
             assert self.process.poll() is None, (folder / "log").read_text()
@@ -36,6 +42,16 @@ class RedisServer(contextlib.AbstractContextManager):
 
     def cluster(self, *arguments):
         return self.client.execute_command("CLUSTER", *arguments)
+
+    def add_mover(self) -> str:
+        """Adds the user that the manual describes, and returns a URL for it."""
+        [rule] = (block for block in Page(ROOT / "gateway/docs/move-in.md").blocks("text") if block.startswith("ACL"))
+        self.client.execute_command(*rule.split())
+        return f"redis://mover:PASSWORD@{self.host}"
+
+    def limit_memory(self, policy: str, free_bytes: int) -> None:
+        self.client.config_set("maxmemory-policy", policy)
+        self.client.config_set("maxmemory", self.client.info("memory")["used_memory"] + free_bytes)
 
     def kill(self) -> None:
         self.process.kill()

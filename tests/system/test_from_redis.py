@@ -4,6 +4,7 @@ import fcntl
 import json
 import random
 import select
+import socket
 import subprocess
 import sys
 import termios
@@ -13,8 +14,7 @@ import urllib.parse
 
 import distrikv
 from distrikv import redis_source
-from manual import Page
-from nodes import PATIENCE_S, ROOT, eventually
+from nodes import PATIENCE_S, eventually
 from redis_server import RedisServer, finish_move, move, start_export
 from system_test import SystemTest
 
@@ -44,6 +44,28 @@ class RedisTest(SystemTest):
     def stored(self) -> dict[bytes, bytes]:
         return {item.key: item.value for item in self.client.scan("")}
 
+    def certify(self, name: str, port: int = 6379) -> tuple[str, ...]:
+        """The options of a server whose certificate has only this subjectAltName. Adds the certificate to the file `trusted`."""
+        certificate, key, trusted = (self.nodes.folder / file for file in (f"{name}.crt", f"{name}.key", "trusted"))
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/O={name}",
+                        "-addext", f"subjectAltName={name}", "-keyout", key, "-out", certificate], capture_output=True, check=True)
+        with trusted.open("a") as file:
+            file.write(certificate.read_text())
+        return ("--port", "0", "--tls-port", str(port), "--tls-cert-file", str(certificate), "--tls-key-file", str(key),
+                "--tls-ca-cert-file", str(trusted), "--tls-auth-clients", "no")
+
+    def redis_cluster(self, *options: tuple[str, ...], port: int = 6379) -> list[RedisServer]:
+        """Three primaries, each with its own options."""
+        servers = [self.redis("--cluster-enabled", "yes", "--cluster-announce-ip", f"{self.nodes.network}{100 + number}", *own, number=number)
+                   for number, own in enumerate(options)]
+        for number, server in enumerate(servers):
+            server.cluster("SET-CONFIG-EPOCH", number + 1)
+            server.cluster("ADDSLOTSRANGE", number * 5462, min(number * 5462 + 5461, 16383))
+        for one, other in (0, 1), (0, 2), (1, 2):
+            servers[one].cluster("MEET", servers[other].host, port, 16379)
+        eventually(lambda: all(b"cluster_state:ok" in server.cluster("INFO") for server in servers), "the cluster has formed")
+        return servers
+
     def stalled_export(self, url: str) -> subprocess.Popen[bytes]:
         """It has begun its first page, and goes on once its output is read. That page must be larger than a pipe."""
         export = start_export(url, python=[self.python])
@@ -60,7 +82,7 @@ class OneServer(RedisTest):
     def test_strings_keep_their_bytes_and_ttls_and_counters_count(self) -> None:
         server, choice = self.redis(), random.Random(1)
         data = {bytes(range(256)): bytes(range(256)), "दिल्ली 🙂".encode(): '"\\\n\ufeff'.encode(), b"empty": b"", b"k" * 480: b"\xed\xa0\x80",
-                b"visits": b"-41", **{b"size:%d" % size: choice.randbytes(size) for size in (16384, 16385, 16386, 262145, 262146, 16 * MIB)}}
+                b"visits": b"-41", **{b"size:%d" % size: choice.randbytes(size) for size in (512, 513, 514, 4097, 4098, 32769, 32770, 16 * MIB)}}
         server.client.mset(data)
         server.client.pexpire("visits", HOUR_MS)
         server.client.config_resetstat()
@@ -81,7 +103,7 @@ class OneServer(RedisTest):
                 with server.client.pipeline(transaction=False) as commands:
                     for key in keys * 10:
                         hours = random.randrange(1, 100)
-                        commands.set(key, str(hours).ljust(20_000), px=hours * HOUR_MS)  # such a value is read twice
+                        commands.set(key, str(hours).ljust(20_000), px=hours * HOUR_MS)  # such a value is read several times
                     commands.execute()
 
         writer = threading.Thread(target=rewrite)
@@ -146,6 +168,12 @@ class OneServer(RedisTest):
         self.fails(self.move(server.url + "/99"), "DB index is out of range")
         self.fails(self.move(server.url + "/two"), "the URL must have the form")
 
+    def test_it_warns_of_an_option_that_applies_to_no_key(self) -> None:
+        server = self.redis()
+        server.client.set("app:sess:a", 1)
+        self.assertIn('warning: none of the 1 keys matches "sess:*"', self.move(server.url, "--match", "sess:*").stderr)
+        self.assertIn('warning: no key begins with "sess:"', self.move(server.url, "--replace-prefix", "sess:", "s/").stderr)
+
     def test_it_shows_its_progress(self) -> None:
         server = self.redis()
         server.client.mset({f"key:{number}": 1 for number in range(25_000)})
@@ -165,10 +193,8 @@ class OneServer(RedisTest):
         self.fails(self.move(self.redis("--rename-command", "AUTH", "", number=1).url, REDISCLI_AUTH="s3cret"), "unknown command")
 
     def test_tls_checks_the_certificate_and_its_name(self) -> None:
-        host, (certificate, key) = f"{self.nodes.network}100", (str(self.nodes.folder / name) for name in ("certificate", "key"))
-        subprocess.run(["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=redis",
-                        "-addext", f"subjectAltName=IP:{host}", "-keyout", key, "-out", certificate], capture_output=True, check=True)
-        tls = ("--port", "0", "--tls-port", "6379", "--tls-cert-file", certificate, "--tls-key-file", key, "--tls-auth-clients", "no")
+        host, certificate = f"{self.nodes.network}100", self.nodes.folder / "trusted"
+        tls = self.certify(f"IP:{host}")
         self.redis(*tls).client.set("key", 1)
         self.fails(self.move(f"rediss://{host}"), "certificate verify failed")
         self.fails(self.move(f"rediss://{self.redis(*tls, number=1).host}?ssl_ca_certs={certificate}"), "mismatch")
@@ -176,7 +202,97 @@ class OneServer(RedisTest):
         self.assertEqual(self.stored(), {b"key": b"1"})
 
 
+class FullServer(RedisTest):
+    def test_reading_evicts_nothing(self) -> None:
+        server = self.redis()
+        data = {b"%d:%d" % (size, number): b"v" * size for size, count in ((500, 1000), (15_000, 500), (100_000, 40)) for number in range(count)}
+        for key, value in data.items():
+            server.client.set(key, value)
+        url = server.add_mover()
+        server.limit_memory("allkeys-lru", free_bytes=MIB * 3 // 4)
+        done = self.move(url)
+        self.assertEqual(server.client.info("stats")["evicted_keys"], 0)
+        self.assertNotIn("warning", done.stderr)
+        self.assertTrue(self.stored() == data)
+
+    def test_it_warns_of_keys_that_were_evicted_during_the_run(self) -> None:
+        server = self.redis()
+        server.client.mset(many_keys())
+        export = self.stalled_export(server.url)
+        server.limit_memory("allkeys-lru", free_bytes=-MIB)
+        eventually(lambda: server.client.info("stats")["evicted_keys"], "it evicts")
+        server.client.config_set("maxmemory", 0)
+        done = finish_move(self.nodes, export)
+        self.succeeds(done)
+        self.assertIn(f"warning: the source evicted {3000 - server.client.dbsize():,} keys", done.stderr)
+        self.assertNotIn("evicted", self.move(server.url).stderr)
+
+    def test_reading_is_no_use_of_a_key_since_redis_7_2(self) -> None:
+        server = self.redis("--maxmemory-policy", "allkeys-lfu", "--lfu-decay-time", "0")
+        server.client.set("key", 1)
+        uses = server.client.object("freq", "key")
+        self.succeeds(self.move(server.add_mover()))
+        self.assertEqual(server.client.object("freq", "key") - uses, server.client.info()["redis_version"].startswith("7.0."))
+        server.client.execute_command("ACL", "SETUSER", "mover", "-client")
+        self.succeeds(self.move(f"redis://mover:PASSWORD@{server.host}"))
+
+    def test_a_server_that_refuses_writes_is_read(self) -> None:
+        server, data = self.redis(), {**many_keys(), b"empty": b""}
+        server.client.mset(data)
+        server.client.pexpire("key:1", HOUR_MS)
+        server.client.rpush("queue", 1)
+        url = server.add_mover()
+        server.limit_memory("noeviction", free_bytes=-MIB)
+        self.assertIn("exported 3,001 keys; skipped 1", self.move(url, "--skip-unsupported").stderr)
+        self.assertTrue(self.stored() == data)
+        self.assertAlmostEqual(self.client.get_record("key:1").ttl_ms, HOUR_MS, delta=HOUR_MS / 10)
+
+    def test_a_value_has_its_own_ttl_without_a_transaction(self) -> None:
+        server = self.redis()
+        reader = redis_source.Server(redis_source.parse_url(server.url))
+        self.addCleanup(reader.close)
+        reader._allows_transactions, pipeline = False, reader._pipeline
+
+        def write_after_the_value(commands: list[redis_source.Command]) -> list[object]:
+            reader._pipeline, replies = pipeline, pipeline(commands[:2])
+            server.client.set("key", "new", px=2 * HOUR_MS)
+            return replies + pipeline(commands[2:])
+
+        for before in ("DEL", "key"), ("SET", "key", "old"), ("PSETEX", "key", HOUR_MS, "old"), ("PSETEX", "key", 3 * HOUR_MS, "old"):
+            server.client.execute_command(*before)
+            reader._pipeline = write_after_the_value
+            self.assertEqual([(entry.value, round(entry.ttl_ms / HOUR_MS)) for entry in reader.read([b"key"])], [(b"new", 2)])
+
+
+class TlsCluster(RedisTest):
+    def test_a_certificate_may_have_the_urls_name_the_announced_name_or_the_address(self) -> None:
+        with socket.create_server(("127.0.0.1", 0)) as one, socket.create_server(("127.0.0.1", 0)) as other:
+            port, bus_port = one.getsockname()[1], other.getsockname()[1]
+        first, second, third = ((*self.certify(name, port), "--tls-cluster", "yes", "--cluster-port", "16379")
+                                for name in ("DNS:localhost", "DNS:second.invalid", f"IP:{self.nodes.network}102"))
+        first += ("--bind", f"{self.nodes.network}100", "127.0.0.1", "--cluster-port", str(bus_port))
+        servers = self.redis_cluster(first, second, third, port=port)
+        for server, key in zip(servers, "bca"):
+            server.client.set(key, 1)
+        url = f"rediss://localhost:{port}?ssl_ca_certs={self.nodes.folder}/trusted"
+        self.fails(self.move(url), f"not valid for {servers[1].host} or localhost")
+        servers[1].client.config_set("cluster-announce-hostname", "second.invalid")
+        eventually(lambda: b"second.invalid" in servers[0].cluster("NODES"), "the name is announced")
+        self.succeeds(self.move(url))
+        self.assertEqual(self.stored(), {b"a": b"1", b"b": b"1", b"c": b"1"})
+        self.fails(self.move(url.replace("/trusted", "/DNS:localhost.crt")), "self-signed certificate")
+
+
 class Failures(RedisTest):
+    def test_a_replica_that_loses_its_primary_fails_the_move(self) -> None:
+        primary = self.redis("--repl-diskless-sync-delay", "0")
+        primary.client.mset(many_keys())
+        replica = self.redis("--replicaof", primary.host, "6379", number=1)
+        eventually(lambda: replica.client.info()["master_link_status"] == "up", "it replicates")
+        export = self.stalled_export(replica.url)
+        primary.kill()
+        self.fails(finish_move(self.nodes, export), "no link to its primary")
+
     def test_a_killed_export_fails_the_import(self) -> None:
         server = self.redis()
         server.client.mset(many_keys())
@@ -221,14 +337,7 @@ class Failures(RedisTest):
 class ThreeServers(RedisTest):
     def setUp(self) -> None:
         super().setUp()
-        self.servers = [self.redis("--cluster-enabled", "yes", "--cluster-announce-ip", f"{self.nodes.network}{100 + number}", number=number)
-                        for number in range(3)]
-        for number, server in enumerate(self.servers):
-            server.cluster("SET-CONFIG-EPOCH", number + 1)
-            server.cluster("ADDSLOTSRANGE", number * 5462, min(number * 5462 + 5461, 16383))
-        for one, other in (0, 1), (0, 2), (1, 2):
-            self.servers[one].cluster("MEET", self.servers[other].host, 6379)
-        eventually(lambda: all(b"cluster_state:ok" in server.cluster("INFO") for server in self.servers), "the cluster has formed")
+        self.servers = self.redis_cluster((), (), ())
         self.data = {**many_keys(6000), b"\xff{\x00}": b"\xfe"}
         for server in self.servers:
             commands = server.client.pipeline(transaction=False)
@@ -237,13 +346,20 @@ class ThreeServers(RedisTest):
             commands.execute(raise_on_error=False)  # each takes its own keys
 
     def test_all_primaries_are_read_with_the_rights_that_the_manual_names(self) -> None:
-        [rule] = (block for block in Page(ROOT / "gateway/docs/move-in.md").blocks("text") if block.startswith("ACL"))
         for server in self.servers:
-            server.client.execute_command(*rule.split())
+            server.add_mover()
         self.succeeds(self.move(f"redis://mover@{self.servers[1].host}", REDISCLI_AUTH="PASSWORD"))
         self.assertTrue(self.stored() == self.data)
+        self.servers[0].client.config_set("cluster-preferred-endpoint-type", "hostname")  # they have none
         self.servers[2].kill()
         self.fails(self.move(self.servers[0].url), f"{self.servers[2].host}:6379")
+
+    def test_a_primary_that_restarts_before_it_is_read_fails_the_move(self) -> None:
+        first, _, last = self.servers
+        export = self.stalled_export(first.url)
+        last.kill()
+        last.start()
+        self.fails(finish_move(self.nodes, export), f"{last.host}:6379 has restarted")
 
     def test_a_migration_fails_the_move(self) -> None:
         """The keys go from the server that is read last to the one that is being read, so no reply shows that they are missed."""

@@ -21,6 +21,14 @@ class OneServer(Valkey, quick.OneServer):
     pass
 
 
+class FullServer(Valkey, quick.FullServer):
+    pass
+
+
+class TlsCluster(Valkey, quick.TlsCluster):
+    pass
+
+
 class Failures(Valkey, quick.Failures):
     pass
 
