@@ -1,14 +1,18 @@
-"""The tests of test_from_redis.py with conda-forge's Valkey and redis-py, and a million keys."""
+"""The tests of test_from_redis.py with conda-forge's Valkey and redis-py, a Django site, and a million keys."""
 
 import hashlib
+import json
+import subprocess
 import sys
 import unittest
 
 import test_from_redis as quick
-from nodes import PATIENCE_S, ROOT
-from redis_server import finish_move, start_export
+from manual import Page
+from nodes import PATIENCE_S, PROGRAMS, ROOT
+from redis_server import ENVIRONMENT, finish_move, start_export
 
 TOOLS = ROOT / "build/full-tools/bin"
+DJANGO = ROOT / "build/tools/bin/django-admin"  # Debian's has no Redis cache
 KEYS = 1_000_000
 
 
@@ -35,6 +39,26 @@ class Failures(Valkey, quick.Failures):
 
 class ThreeServers(Valkey, quick.ThreeServers):
     pass
+
+
+@unittest.skipUnless(DJANGO.exists(), "needs scripts/install-dependencies --clients, with micromamba")
+class DjangoSite(Valkey, quick.RedisTest):
+    def test_the_lines_of_the_manual_keep_the_sessions(self) -> None:
+        server = self.redis()
+        (self.nodes.folder / "redis").symlink_to(next(TOOLS.parent.glob("lib/python*/site-packages/redis")))
+        environment = {**ENVIRONMENT, "PATH": f"{TOOLS}:{PROGRAMS}:{ENVIRONMENT['PATH']}", "DISTRIKV_NODES": self.nodes.rpc("a"),
+                       "PYTHONPATH": f"{ENVIRONMENT['PYTHONPATH']}:{self.nodes.folder}"}
+
+        def run(*command: str) -> str:
+            return self.succeeds(subprocess.run(command, env=environment, capture_output=True, text=True, timeout=PATIENCE_S, check=False))
+
+        site = str(DJANGO.with_name("python")), str(ROOT / "tests/system/applications/django_move.py")
+        plain, prefixed, custom = (block for block in Page(ROOT / "gateway/docs/move-in.md").blocks("sh") if "django/" in block)
+        prefix, function = {"KEY_PREFIX": "shop:prod"}, {"KEY_FUNCTION": "__main__.own_key"}
+        for line, settings in (plain, {}), (prefixed, prefix), (custom, prefix | function), (custom.replace("shop%3Aprod", ""), function):
+            session = run(*site, json.dumps({**settings, "BACKEND": "django.core.cache.backends.redis.RedisCache", "LOCATION": f"{server.url}/1"}))
+            run("sh", "-c", line.replace("redis://cache.example", f"{server.add_mover()}/1"))
+            run(*site, json.dumps({**settings, "BACKEND": "distrikv.django.Cache", "OPTIONS": {"timeout": PATIENCE_S}}), session)
 
 
 def record(number: int) -> tuple[bytes, bytes]:
