@@ -187,6 +187,37 @@ class Settings(Case):
             self.assertRaisesRegex(ImproperlyConfigured, "SESSION_CACHE_ALIAS", SessionStore)
 
 
+class OwnClient(Case):
+    """Applications patch or replace `cache.client`, for tracing and in their tests."""
+
+    CALLS = (("put", "set", "k", 1), ("put", "add", "k", 1), ("put", "replace", "k", 1), ("get", "get", "k"), ("get", "get_if_readable", "k"),
+             ("exists", "has_key", "k"), ("exists", "add", "k", 1, 0), ("touch", "touch", "k"), ("increment", "decr", "k"),
+             ("transact", "incr", "k", 0.5), ("put_many", "set_many", {"k": 1}), ("get_many", "get_many", ["k"]), ("delete", "delete", "k"),
+             ("delete", "set", "k", 1, 0), ("delete", "touch", "k", 0), ("delete_many", "delete_many", ["k"]),
+             ("delete_many", "set_many", {"k": 1}, 0), ("delete_all", "clear"))
+
+    def test_every_method_calls_it(self) -> None:
+        for each in make_cache(), make_cache(ignore_outages=True), make_cache(ignore_outages=True, timeout=None):
+            for used, name, *arguments in self.CALLS:
+                replacement = mock.Mock(spec=distrikv.Client, **{f"{used}.side_effect": ZeroDivisionError})
+                for patch in mock.patch.object(each.client, used, side_effect=ZeroDivisionError), mock.patch.object(Cache, "client", replacement):
+                    with self.subTest(name, used=used), patch:
+                        self.assertRaises(ZeroDivisionError, getattr(each, name), *arguments)
+
+    def test_set_many_needs_no_result_from_it(self) -> None:
+        with mock.patch.object(cache.client, "put_many", return_value=None):
+            self.assertEqual(cache.set_many({"k": 1}), [])
+
+    def test_a_mock_can_play_an_outage(self) -> None:
+        down = mock.Mock(spec=distrikv.Client, **{"get.side_effect": [distrikv.Unavailable("down"), b"7"]})
+        with mock.patch.object(Cache, "client", down), self.assertLogs("distrikv", "WARNING"):
+            self.assertEqual([make_cache(ignore_outages=True).get("k") for _ in range(2)], [None, 7])
+
+    def test_an_add_that_expires_at_once_asks_has_key(self) -> None:
+        with mock.patch.object(Cache, "has_key", return_value=True):
+            self.assertIs(cache.add("k", 1, 0), False)
+
+
 class Sessions(Case):
     def setUp(self) -> None:
         super().setUp()
