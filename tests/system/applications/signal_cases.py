@@ -121,6 +121,8 @@ class RandomPoints(Case):
 
 
 class ChosenPoints(Case):
+    EDGES = (("_Context.__enter__", "call"), ("_Context.__enter__", "return"), ("_Context.__exit__", "call"))
+
     def signal_in(self, function: str, event: str = "call") -> None:
         def profile(frame, seen, _) -> None:
             if (frame.f_code.co_qualname, seen) == (function, event):
@@ -129,8 +131,8 @@ class ChosenPoints(Case):
         sys.setprofile(profile)
 
     def test_the_edges_of_a_block_leave_no_renewed_lock(self) -> None:
-        inner = [("Holding.untie", "return"), ("_Context.__enter__", "return"), ("_Context.__exit__", "call"), ("Holding.end", "call")]
-        outer = [("_Context.__enter__", "call"), ("Scope.__enter__", "return"), ("Scope.__exit__", "call")]
+        inner = [("Holding.untie", "return"), ("Holding.enter", "call"), ("Holding.end", "call")]
+        outer = [*self.EDGES, ("Scope.__enter__", "return"), ("Scope.__exit__", "call")]
         for take, points in (self.client.lock, inner), (self.client.locking, inner + outer):
             for point in points:
                 self.signal_in(*point)
