@@ -2,8 +2,11 @@
 
 import asyncio
 import collections
+import contextlib
+import copy
 import gc
 import os
+import pickle
 import socket
 import threading
 import time
@@ -240,6 +243,47 @@ class AsyncLeaseTest(LeaseNodeTest, unittest.IsolatedAsyncioTestCase):
         self.assertFalse(any(wait.done() for wait in waits))
         await self.kv.close()
         self.assertEqual({type(error) for error in await asyncio.gather(*waits, return_exceptions=True)}, {distrikv.Unavailable})
+
+
+class OwnershipTest(LeaseNodeTest, unittest.IsolatedAsyncioTestCase):
+    async def test_a_dropped_lock_or_lease_stays_held_with_one_warning(self) -> None:
+        client, other = self.client(self.fake), await self.enterAsyncContext(distrikv.AsyncClient(self.fake.endpoint, 20))
+        with self.assertLogs("distrikv", "WARNING") as logs, client.lock("kept", ttl=2), client.leasing(2):
+            async with contextlib.AsyncExitStack() as stack:
+                states = [stack.enter_context(one)._holding.state for one in (client.lock("k", ttl=2), client.lease(2))]
+                states += [(await stack.enter_async_context(one))._holding.state for one in (other.locking("k", ttl=2), other.lease(2))]
+                stack.pop_all()
+            gc.collect()
+            self.assertFalse(any(state.is_released for state in states))
+            later = lease_state.now() + 0.5  # two renewals
+            await until(lambda: all(state.shared.renewed_at > later for state in states))
+        self.assertEqual(["stays held" in line for line in logs.output], [True] * 4)
+
+    async def test_a_dropped_scope_is_logged_and_reported_as_a_loss(self) -> None:
+        client, early, late = self.client(self.fake), threading.Event(), threading.Event()
+        with self.assertLogs("distrikv", "WARNING") as logs:
+            with client.locking("released", ttl=LONG), contextlib.ExitStack() as stack:
+                stack.enter_context(client.locking("popped", ttl=LONG)).on_lost(early.set)
+                stack.pop_all()
+            lock, lease = client.locking("k", ttl=LONG).__enter__(), client.leasing(LONG).__enter__()
+            lock.on_lost(late.set)
+            await until(lambda: early.is_set() and late.is_set() and len(logs.output) >= 3)
+        self.assertEqual(["use lock() or lease()" in line for line in (*logs.output, str(lock.loss))], [True] * 4)
+        self.assertEqual({record.threadName for record in logs.records}, {"distrikv-leases"})
+        self.assertEqual((lock.held(), lease.alive()), (False, False))
+
+    def test_a_dropped_client_warns_if_it_held_a_lock(self) -> None:
+        with self.assertLogs("distrikv", "WARNING") as logs:
+            distrikv.Client(self.fake.endpoint, 20).lock("released", ttl=LONG).release()
+            distrikv.Client(self.fake.endpoint, 20).lock("held", ttl=LONG)
+            gc.collect()
+        self.assertEqual(["a client was garbage-collected" in line for line in logs.output], [True])
+
+    async def test_pickling_fails_with_advice_and_copying_works(self) -> None:
+        client = copy.copy(self.client(self.fake))
+        async with copy.deepcopy(distrikv.AsyncClient(self.fake.endpoint, 20)) as other:
+            for one in client, client.get, client.lock("k", ttl=LONG), other, await other.lease(LONG):
+                self.assertRaisesRegex(TypeError, "create a client in each process", pickle.dumps, one)
 
 
 class FirstAnswerTest(FakeNodeTest, unittest.IsolatedAsyncioTestCase):

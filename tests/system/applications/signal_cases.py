@@ -140,6 +140,19 @@ class ChosenPoints(Case):
                     pass
                 self.check_nothing_is_renewed()
 
+    def test_a_plain_lock_that_stays_held_at_an_edge_gives_a_warning(self) -> None:
+        until = time.monotonic() + PATIENCE_S
+        with self.assertLogs("distrikv", "WARNING") as logs:
+            for point in self.EDGES:
+                self.signal_in(*point)
+                with self.assertRaises(SoftLimit), self.client.lock(self.new_key(), ttl=10):
+                    pass
+            gc.collect()
+            while len(logs.output) < len(self.EDGES) and time.monotonic() < until:
+                time.sleep(0.05)
+        self.assertEqual(["stays held" in line for line in logs.output], [True] * len(self.EDGES))
+        self.assertEqual(self.client.count(), len(self.EDGES))
+
     def test_a_lock_that_was_not_entered_is_renewed_without_a_reference(self) -> None:
         state = self.client.lock("lock", ttl=HOUR)._holding.state
         gc.collect()
