@@ -91,7 +91,7 @@ func (c *Client) acquire(ctx context.Context, key string, slice time.Duration, o
 
 // putInOrder returns the put's version. Each request is idempotent (rule K2), and keeps the position in the queue (K3).
 func (c *Client) putInOrder(ctx context.Context, put Op, slice time.Duration) (Version, error) {
-	started, r := time.Now(), put.toRequest()
+	started, r := time.Now(), c.toRequest(&put)
 	r.waits, r.wait, r.pool = true, slice, waitPool
 	for {
 		if err := r.markWrite("", true); err != nil {

@@ -2,11 +2,12 @@ package distrikv
 
 import (
 	"context"
+	"crypto/tls"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptrace"
 	"sync/atomic"
-	"time"
 )
 
 const (
@@ -14,8 +15,6 @@ const (
 	slowestUpload = 64 << 10
 	// Such a body arrives with the headers, so it needs no timer of its own.
 	smallReplyBytes = 4 << 10
-	// How long an abandoned request may take to get its answer, and so save its connection.
-	lingerTime = time.Second
 )
 
 // An attempt is one HTTP request of a call.
@@ -27,7 +26,8 @@ type attempt struct {
 	err           error
 	uploadBytes   int64  // the most that the client was sending at once meanwhile
 	answersBefore uint32 // of its node
-	lingers       bool
+	permit        permit
+	conn          atomic.Pointer[net.Conn]
 	uploadMoved   atomic.Bool
 	isTraced      atomic.Bool
 	connections   atomic.Int32
@@ -53,7 +53,7 @@ func (a *attempt) prepare(ctx context.Context, out *http.Request, countsConnecti
 	if countsConnections {
 		ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
 			GetConn: func(string) { a.isTraced.Store(true) },
-			GotConn: func(httptrace.GotConnInfo) { a.connections.Add(1) },
+			GotConn: func(got httptrace.GotConnInfo) { a.conn.Store(&got.Conn); a.connections.Add(1) },
 		})
 	}
 	if out.ContentLength >= slowestUpload {
@@ -65,8 +65,8 @@ func (a *attempt) prepare(ctx context.Context, out *http.Request, countsConnecti
 // send returns when the headers and a small body have arrived, or when the attempt fails or is cancelled.
 // It bypasses http.Client, because a redirect would lose the token or turn a write into a GET.
 func (a *attempt) send(transport http.RoundTripper, r *request) {
-	if r.hasFragilePath {
-		if a.err = a.node.checkPaths(a.ctx, transport, a.token); a.err != nil {
+	if r.fragility != 0 {
+		if a.err = a.node.checkPath(a.ctx, transport, r, a.token); a.err != nil {
 			a.isTraced.Store(true) // it has had no connection
 			return
 		}
@@ -75,45 +75,18 @@ func (a *attempt) send(transport http.RoundTripper, r *request) {
 		a.node.unanswered.Add(1)
 		defer a.node.unanswered.Add(-1)
 	}
-	if a.lingers {
-		a.roundTripAndLinger(transport)
-	} else {
-		a.roundTrip(transport, r.isStream)
-	}
-}
-
-func (a *attempt) roundTrip(transport http.RoundTripper, isStream bool) {
 	a.Response, a.err = transport.RoundTrip(a.out)
-	if a.err == nil && !isStream && a.ContentLength >= 0 && a.ContentLength <= smallReplyBytes {
+	if a.err == nil && !r.isStream && a.ContentLength >= 0 && a.ContentLength <= smallReplyBytes {
 		a.err = a.readContent(a.Body)
 	}
 }
 
-// roundTripAndLinger lets a request that has been sent outlive its attempt. net/http closes the connection of a cancelled
-// request, so on a busy machine each missed deadline would cost a handshake, and make the next call miss its own.
-func (a *attempt) roundTripAndLinger(transport http.RoundTripper) {
-	ctx, hangUp := context.WithCancel(withValuesOf{context.Background(), a.out.Context()})
-	sent, done := &attempt{out: a.out.WithContext(ctx)}, make(chan struct{})
-	go func() {
-		defer hangUp()
-		sent.roundTrip(transport, false)
-		close(done)
-		if sent.err == nil && sent.content == nil {
-			<-a.ctx.Done() // the call reads a large body itself
-		}
-	}()
-	select {
-	case <-done:
-	case <-a.ctx.Done():
-		if a.connections.Load() > 0 {
-			time.AfterFunc(lingerTime, hangUp)
-			a.err = a.ctx.Err()
-			return
-		}
-		hangUp()
-		<-done
+// resetOnClose makes the node drop a request that still waits. It may take a plain close for a half-close.
+func resetOnClose(conn net.Conn) {
+	if secure, ok := conn.(*tls.Conn); ok {
+		conn = secure.NetConn()
 	}
-	a.Response, a.content, a.err = sent.Response, sent.content, sent.err
+	_ = conn.(*net.TCPConn).SetLinger(0) // it fails only if the connection is closed
 }
 
 // mayHaveArrived is false only if the transport is known to have had no connection for the request.

@@ -70,13 +70,13 @@ func (c *Client) batchRequest(ops []Op, o *options, isAtomic, exactlyOnce bool) 
 		Read       string   `json:"read,omitempty"`
 		Operations []opJSON `json:"operations"`
 	}{isAtomic, c.ack(o), o.read, make([]opJSON, len(ops))}
-	var writes, gets bool
+	var gets bool
 	for i := range ops {
 		if err := ops[i].validate(); err != nil {
 			return request{}, err
 		}
 		body.Operations[i] = ops[i].toJSON()
-		writes, gets = writes || ops[i].typ.isWrite, gets || ops[i].typ == getOp
+		gets = gets || ops[i].typ == getOp
 	}
 	var text strings.Builder
 	encoder := json.NewEncoder(&text)
@@ -84,10 +84,10 @@ func (c *Client) batchRequest(ops []Op, o *options, isAtomic, exactlyOnce bool) 
 	err := encoder.Encode(body)
 	r := request{method: http.MethodPost, path: "/v1/batch", body: text.String()}
 	r.setHeader("Content-Type", "application/json")
-	if err == nil && writes {
+	if r.lane, r.key = c.shards.laneOf(ops...); err == nil && r.lane.isWrite {
 		err = r.markWrite(o.idempotencyKey, exactlyOnce && !(isAtomic && gets))
 	}
-	o.applyTo(&r, c.shards.keyOf(ops))
+	o.applyTo(&r)
 	return r, err
 }
 

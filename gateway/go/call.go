@@ -3,7 +3,6 @@ package distrikv
 import (
 	"context"
 	"net/http"
-	"sync"
 	"time"
 )
 
@@ -18,25 +17,30 @@ const (
 	maxRequestBytes = 17 << 20
 	// TCP shares a full link unevenly, so an upload that was too slow may succeed the next time.
 	maxRestarts = 2
+	// How long an abandoned read may take to get its answer, and so save its connection. Otherwise, on a busy machine,
+	// each missed deadline would cost a handshake, and make the next call miss its own.
+	lingerTime = time.Second
 )
 
 // A call sends a request until it has an answer. An attempt whose node is silent stays open beside the next one,
-// so a late answer counts. Only one goroutine at a time changes a call.
+// so a late answer counts. Only the caller's goroutine changes a call.
 type call struct {
 	request
 	client    *Client
 	startedAt time.Time
+	budget    time.Duration // the timeout, or less if the context ends sooner
 	patience  time.Duration
 	weight    int // in the queue of transfers
 	turn      turn
-	granted   chan grant // nil unless the call waits for a turn
+	granted   chan turn // nil unless the call waits for a turn
 	withdraw  context.CancelFunc
 	attempts  int
 	lastNode  *node
 	pauses    backoff
 	restarts  int
-	cutBytes  int // the size of the last answer that broke off after it had been slow
-	takeOver  sync.WaitGroup
+	cutBytes  int  // the size of the last answer that broke off after it had been slow
+	lingers   bool // an abandoned request stays open
+	resets    bool // it is closed with a reset
 	answers   chan *attempt
 	open      []*attempt
 	latest    *attempt // nil once it has failed or is overdue
@@ -75,7 +79,7 @@ func (c *call) isWorthQueueing() bool {
 
 // runInTurn waits in the client's queues first. It takes the size of the transfer, as far as that is known.
 func (c *call) runInTurn(ctx context.Context, read func(*reply) error, bytes int) (err error) {
-	c.startedAt, c.weight = time.Now(), transferWeight(bytes)
+	c.startedAt, c.weight, c.budget = time.Now(), transferWeight(bytes), capByDeadline(ctx, c.timeout)
 	defer func() { c.turn.end(err) }()
 	if c.pool == callPool {
 		var queued time.Duration
@@ -91,15 +95,22 @@ func (c *call) runInTurn(ctx context.Context, read func(*reply) error, bytes int
 	c.client.uploadBytes.Add(int64(len(c.body)))
 	defer c.client.uploadBytes.Add(-int64(len(c.body)))
 
-	c.patience, c.answers = c.timeout/attemptsPerTimeout, make(chan *attempt)
-	if deadline, ok := ctx.Deadline(); ok {
-		c.patience = smaller(c.patience, larger(deadline.Sub(c.startedAt)/attemptsPerTimeout, minPatience))
+	c.patience = smaller(c.timeout/attemptsPerTimeout, larger(capByDeadline(ctx, c.timeout)/attemptsPerTimeout, minPatience))
+	if c.answers = make(chan *attempt); c.client.config.Transport == nil {
+		c.resets, c.lingers = c.lane.isWrite, !c.lane.isWrite && ctx.Done() != nil && c.pool == callPool && c.weight == 0
 	}
 	err = c.run(ctx, read)
 	if err == nil && len(c.body) >= minMeasuredUpload {
 		c.client.transfers.resize(transferCapacity(len(c.body), time.Since(c.startedAt)))
 	}
 	return err
+}
+
+func capByDeadline(ctx context.Context, limit time.Duration) time.Duration {
+	if deadline, ok := ctx.Deadline(); ok {
+		return smaller(limit, time.Until(deadline))
+	}
+	return limit
 }
 
 func (c *call) timeLeft() time.Duration { return c.wait + c.timeout - time.Since(c.startedAt) }
@@ -114,38 +125,17 @@ func reasonToStop(ctx, lifetime context.Context) error {
 	return ctx.Err()
 }
 
-// run makes the first attempt on the caller's goroutine, which is much cheaper than on a new one.
-// If that attempt is overdue, the timer's goroutine takes over the call.
 func (c *call) run(ctx context.Context, read func(*reply) error) error {
-	if c.waits { // Close must end these at once
-		c.startAttempt(ctx)
-		return c.retry(ctx, read, c.patience)
-	}
-	first := c.newAttempt(ctx)
-	c.takeOver.Add(1)
-	overdue := time.AfterFunc(smaller(c.patience, larger(c.timeLeft(), c.minReplyTime())), func() {
-		defer c.takeOver.Done()
-		c.failure = c.retry(ctx, read, 0)
-	})
-	first.send(c.client.transports[c.pool], &c.request)
-	if !overdue.Stop() {
-		c.answers <- first
-		c.takeOver.Wait()
-		return c.failure
-	}
-	if isFinal, err := c.onAnswer(ctx, first, read); isFinal {
-		return err
-	}
-	return c.retry(ctx, read, c.pauses.next())
-}
-
-// retry runs the call to its end. Its timer is first due after delay.
-func (c *call) retry(ctx context.Context, read func(*reply) error, delay time.Duration) error {
 	defer c.abandonOpen()
 	defer c.withdrawRequest()
-	timer := time.NewTimer(delay)
+	c.startAttempt(ctx)
+	timer := time.NewTimer(smaller(c.patience, larger(c.timeLeft(), c.minReplyTime())))
 	defer timer.Stop()
-	for {
+	var closed <-chan struct{} // Close lets a first attempt get its answer, unless that waits
+	if c.waits {
+		closed = c.client.lifetime.Done()
+	}
+	for ; ; closed = c.client.lifetime.Done() {
 		select {
 		case a := <-c.answers:
 			if isFinal, err := c.onAnswer(ctx, a, read); isFinal {
@@ -154,12 +144,12 @@ func (c *call) retry(ctx context.Context, read func(*reply) error, delay time.Du
 			if c.latest == nil {
 				resetTimer(timer, c.pauses.next())
 			}
-		case g := <-c.granted:
-			c.takeTurn(g)
-			if left := c.timeLeft(); g.err == nil && left > c.minReplyTime() && ctx.Err() == nil {
+		case t := <-c.granted:
+			c.takeTurn(t)
+			if left := c.timeLeft(); t.request.queue != nil && left > c.minReplyTime() && ctx.Err() == nil {
 				c.startAttempt(ctx)
 				resetTimer(timer, smaller(c.patience, left))
-			} else {
+			} else if c.turn.request.release(c.failure); !c.keepsTurn() {
 				c.turn.end(c.failure)
 			}
 		case <-timer.C:
@@ -170,34 +160,30 @@ func (c *call) retry(ctx context.Context, read func(*reply) error, delay time.Du
 			timer.Reset(next)
 		case <-ctx.Done():
 			return c.interrupt(ctx, c.latest)
-		case <-c.client.lifetime.Done():
+		case <-closed:
 			return ErrClosed
 		}
 	}
 }
 
 func (c *call) onAnswer(ctx context.Context, a *attempt, read func(*reply) error) (isFinal bool, err error) {
-	if err = c.receive(a, read); !isTransient(err) {
+	if err = c.receive(ctx, a, read); !isTransient(err) {
 		a.node.answers.Add(1)
-		if s := c.client.shards.find(c.shardKey); s != nil && (err == nil || isOutcome(err) || isAny(err, ErrDiskFull)) {
-			s.noteAnswer()
+		if err == nil || isOutcome(err) || isAny(err, ErrDiskFull) {
+			c.client.pacer.noteSuccess(c)
 		}
 		return true, err
 	}
 	if ctx.Err() != nil {
+		c.client.pacer.noteAbandoned(c, a)
 		return true, c.interrupt(ctx, a)
 	}
 	// The node has ended a slow upload, so the timeout starts again. Not after a possible write, which nodes forget in time.
 	if a.err == nil && a.StatusCode == http.StatusRequestTimeout && !c.waits && !c.inDoubt && len(c.open) == 0 && c.restarts < maxRestarts {
 		c.restarts++
 		c.startedAt = time.Now()
-	} else if a.err == nil || c.attempts > 1 { // after one broken connection, the turn passes to the next node
-		if !isAny(err, ErrOverloaded) {
-			c.blameShard(a)
-		}
-		if c.latest == nil && !c.keepsTurn() {
-			c.turn.pause(err)
-		}
+	} else if c.latest == nil && (a.err == nil || c.attempts > 1) { // after one broken connection, the turn passes to the next node
+		c.yield(err)
 	}
 	c.failure = err
 	c.client.nodes.avoid(a.node)
@@ -207,27 +193,22 @@ func (c *call) onAnswer(ctx context.Context, a *attempt, read func(*reply) error
 // keepsTurn reports whether an overdue attempt still counts toward MaxCalls.
 func (c *call) keepsTurn() bool { return len(c.open) > 0 && !c.client.config.YieldStalledCalls }
 
-// blameShard reports an attempt that has failed or has no answer.
-func (c *call) blameShard(a *attempt) {
-	if c.pool != callPool {
-		return
+// yield follows an attempt that has failed or is overdue.
+func (c *call) yield(failure error) {
+	if c.pool == callPool && !isAny(failure, ErrOverloaded) {
+		c.client.refreshShards()
 	}
-	c.client.refreshShards()
-	if s := c.client.shards.find(c.shardKey); s != nil {
-		s.noteFailure(c.shardKey, a.sentAt)
+	if !c.keepsTurn() {
+		c.withdrawRequest()
+		c.turn.call.release(failure)
 	}
-}
-
-// suspect reports an attempt that has no answer. The cause may be its node, its shard, or just an impatient caller.
-func (c *call) suspect(a *attempt) {
-	c.client.nodes.suspect(a.node)
-	c.blameShard(a)
 }
 
 // interrupt handles the end of the context.
 func (c *call) interrupt(ctx context.Context, unanswered *attempt) error {
 	if unanswered != nil {
-		c.suspect(unanswered)
+		c.client.nodes.suspect(unanswered.node)
+		c.yield(ctx.Err())
 	}
 	return interrupted(ctx.Err(), c.failure)
 }
@@ -239,15 +220,13 @@ func (c *call) onTimer(ctx context.Context) time.Duration {
 			c.failure = nil
 			return c.patience / 2
 		}
-		c.suspect(a)
+		c.client.nodes.suspect(a.node)
 		c.latest, c.failure = nil, newError(ErrUnavailable, "no reply from %v", a.node.url)
-		if !c.keepsTurn() {
-			c.turn.pause(c.failure)
-		}
+		c.yield(c.failure)
 	}
 	left := c.timeLeft()
 	if left > c.minReplyTime() && (c.effect != unrepeatable || len(c.open) == 0) {
-		if c.pool != callPool || c.keepsTurn() {
+		if c.pool != callPool {
 			c.startAttempt(ctx)
 			return smaller(c.patience, left)
 		}
@@ -284,30 +263,26 @@ func (c *call) isOnlySlow(a *attempt) bool {
 }
 
 func (c *call) startAttempt(ctx context.Context) {
-	a := c.newAttempt(ctx)
-	go func() {
-		a.send(c.client.transports[c.pool], &c.request)
-		c.answers <- a
-	}()
-}
-
-func (c *call) newAttempt(ctx context.Context) *attempt {
 	now := time.Now()
 	n, token := c.client.nodes.next(now, c.lastNode)
 	c.lastNode = n
 	c.attempts++
 	out := c.toHTTP(n, token, now.Sub(c.startedAt))
-	c.latest = &attempt{reply: reply{node: n, sentAt: now}, token: token, answersBefore: n.answers.Load()}
-	c.open = append(c.open, c.latest)
-	hasOwnTransport := c.client.config.Transport == nil // which always reports its connections
-	c.latest.lingers = hasOwnTransport && ctx.Done() != nil && c.pool == callPool && c.weight == 0
-	c.latest.prepare(ctx, &out, c.effect != harmless || c.latest.lingers)
-	c.latest.isTraced.Store(c.effect != harmless && hasOwnTransport)
-	return c.latest
+	a := &attempt{reply: reply{node: n, sentAt: now}, token: token, answersBefore: n.answers.Load(), permit: c.turn.request}
+	c.latest, c.open, c.turn.request = a, append(c.open, a), permit{}
+	if c.resets || c.lingers { // abandonOpen must end it, not net/http
+		ctx = withValuesOf{context.Background(), ctx}
+		a.isTraced.Store(true) // the client's own transport always reports its connections
+	}
+	a.prepare(ctx, &out, c.lane.isWrite || c.lingers)
+	go func(answers chan<- *attempt) {
+		a.send(c.client.transports[c.pool], &c.request)
+		answers <- a
+	}(c.answers)
 }
 
 // receive finishes an attempt that has its headers, or has failed.
-func (c *call) receive(a *attempt, read func(*reply) error) error {
+func (c *call) receive(ctx context.Context, a *attempt, read func(*reply) error) error {
 	c.forget(a)
 	succeeded := a.err == nil && a.StatusCode < http.StatusMultipleChoices
 	for _, other := range c.open {
@@ -320,12 +295,16 @@ func (c *call) receive(a *attempt, read func(*reply) error) error {
 		c.abandonOpen() // or a large value would cross the link twice
 	}
 	if a.err == nil && a.content == nil && !(succeeded && c.isStream) {
+		if ctx.Done() != nil {
+			go cancelWith(a.ctx, ctx, a.cancel)
+		}
 		a.err = a.readContent(&patientReader{&a.reply, c.timeout / 2})
 		if a.err != nil && time.Since(a.sentAt) > c.patience {
 			c.cutBytes = int(smaller(a.ContentLength, maxReplyBytes))
 		}
 	}
 	err := c.interpret(a, read)
+	a.permit.release(err)
 	if err != nil || !c.isStream {
 		a.close()
 	}
@@ -367,14 +346,37 @@ func (c *call) forget(a *attempt) {
 	}
 }
 
+// abandonOpen closes a write before it returns, because the caller's next write must not overtake an open one.
 func (c *call) abandonOpen() {
-	for _, a := range c.open {
+	open, answers := c.open, c.answers
+	if len(open) == 0 {
+		return
+	}
+	c.open, c.latest, c.answers = nil, nil, make(chan *attempt)
+	for _, a := range open {
+		c.client.pacer.noteAbandoned(c, a)
+		if conn := a.conn.Load(); conn != nil && c.lingers {
+			time.AfterFunc(lingerTime, a.cancel)
+			continue
+		} else if conn != nil && c.resets {
+			resetOnClose(*conn)
+		}
 		a.cancel()
 	}
-	for range c.open {
-		a := <-c.answers
-		a.close()
-		c.inDoubt = c.inDoubt || a.mayHaveArrived()
+	for range open {
+		if c.lingers {
+			go c.discardNext(answers)
+		} else if c.discardNext(answers).mayHaveArrived() {
+			c.inDoubt = true
+		}
 	}
-	c.open, c.latest = nil, nil
+}
+
+func (c *call) discardNext(answers <-chan *attempt) *attempt {
+	a := <-answers
+	if a.close(); a.err == nil && c.method == http.MethodGet && a.expect(http.StatusOK, http.StatusNotFound) == nil {
+		c.client.pacer.noteSuccess(c)
+	}
+	a.permit.release(ErrUnavailable)
+	return a
 }

@@ -7,79 +7,82 @@ import (
 	"time"
 )
 
-// A callQueue admits calls in order of arrival, while the sum of their weights fits its capacity.
+// A callQueue admits calls while the sum of their weights fits its capacity. It serves the lane that holds the least
+// first, and each lane in order of arrival.
 type callQueue struct {
-	mu         sync.Mutex // guards the rest
-	capacity   int
-	used       int
-	waiting    list.List // of *queuedCall
-	answeredAt time.Time // both only while calls wait
-	failedAt   time.Time
+	// mayGrow keeps a reserve for other lanes. It takes what the lane holds, and what would remain free.
+	mayGrow func(l lane, held, free int) bool
+
+	mu             sync.Mutex // guards the rest
+	capacity, used int
+	shares         map[lane]*share // of the lanes that hold or await a permit
 }
 
-type queuedCall struct {
-	weight   int
-	since    time.Time
-	admitted chan struct{}
+type share struct {
+	held                 int
+	waiting              list.List // of *permit
+	answeredAt, failedAt time.Time
+}
+
+// A permit is a part of a queue's capacity. The zero value holds nothing.
+type permit struct {
+	queue           *callQueue
+	lane            lane
+	weight          int
+	since           time.Time
+	admitted        chan struct{}
+	followsFailures bool // the calls ahead have only failed
+}
+
+func newCallQueue(capacity int, mayGrow func(l lane, held, free int) bool) *callQueue {
+	return &callQueue{mayGrow: mayGrow, capacity: capacity, shares: map[lane]*share{}}
+}
+
+func notSent() error {
+	return newError(ErrUnavailable, "the call was not sent, because the calls ahead of it have failed")
 }
 
 // enter gives up once the calls ahead have only failed for the timeout. Their slow transfers fail no queued call.
-func (q *callQueue) enter(ctx, lifetime context.Context, weight int, goesFirst bool, timeout time.Duration) error {
+func (q *callQueue) enter(ctx context.Context, c *call, l lane, weight int, goesFirst bool) (permit, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.waiting.Len() == 0 && q.used+weight <= q.capacity {
-		q.used += weight
-		return nil
+	if q.shares[l] == nil {
+		q.shares[l] = &share{}
 	}
-	queued := &queuedCall{weight, time.Now(), make(chan struct{})}
-	element := q.waiting.PushBack(queued)
+	s, p := q.shares[l], &permit{lane: l, weight: weight, since: time.Now(), admitted: make(chan struct{})}
+	element := s.waiting.PushBack(p)
 	if goesFirst {
-		q.waiting.MoveToFront(element)
-		q.admitLocked()
+		s.waiting.MoveToFront(element)
 	}
-	var err error
-	for pause := timeout; err == nil; pause = timeout / 10 {
-		q.mu.Unlock()
-		queued.wait(ctx, lifetime, pause)
-		q.mu.Lock()
-		select {
-		case <-queued.admitted:
-			return nil
-		default:
-		}
-		hasOnlyFailures := q.failedAt.After(queued.since) && q.failedAt.After(q.answeredAt)
-		if err = reasonToStop(ctx, lifetime); err == nil && hasOnlyFailures && time.Since(q.answeredAt) >= timeout {
-			err = newError(ErrUnavailable, "the call was not sent, because the calls ahead of it have failed")
-		}
-	}
-	q.waiting.Remove(element)
 	q.admitLocked()
-	return err
-}
-
-func (c *queuedCall) wait(ctx, lifetime context.Context, limit time.Duration) {
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
-	select {
-	case <-c.admitted:
-	case <-ctx.Done():
-	case <-lifetime.Done():
-	case <-timer.C:
+	for pause := c.timeout; p.queue == nil; pause = c.timeout / 10 {
+		hasOnlyFailures := s.failedAt.After(p.since) && s.failedAt.After(s.answeredAt) && time.Since(s.answeredAt) >= c.timeout
+		if hasOnlyFailures || reasonToStop(ctx, c.client.lifetime) != nil {
+			s.waiting.Remove(element)
+			q.admitLocked()
+			return permit{}, notSent()
+		}
+		q.mu.Unlock()
+		await(ctx, c.client.lifetime, p.admitted, pause)
+		q.mu.Lock()
 	}
+	p.followsFailures = s.failedAt.After(p.since) && s.answeredAt.Before(p.since)
+	return *p, nil
 }
 
-// leave takes the call's outcome.
-func (q *callQueue) leave(weight int, err error) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	q.used -= weight
-	if q.waiting.Len() == 0 {
+func (p *permit) release(outcome error) {
+	q := p.queue
+	if q == nil {
 		return
 	}
-	if err == nil || isOutcome(err) {
-		q.answeredAt = time.Now()
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	s := q.shares[p.lane]
+	p.queue, q.used, s.held = nil, q.used-p.weight, s.held-p.weight
+	if outcome == nil || isOutcome(outcome) {
+		s.answeredAt = time.Now()
 	} else {
-		q.failedAt = time.Now()
+		s.failedAt = time.Now()
 	}
 	q.admitLocked()
 }
@@ -91,14 +94,25 @@ func (q *callQueue) resize(capacity int) {
 	q.admitLocked()
 }
 
+func (s *share) first() *permit { return s.waiting.Front().Value.(*permit) }
+
 func (q *callQueue) admitLocked() {
-	for first := q.waiting.Front(); first != nil; first = q.waiting.Front() {
-		queued := first.Value.(*queuedCall)
-		if q.used+queued.weight > q.capacity {
+	for {
+		var next *share
+		for l, s := range q.shares {
+			switch {
+			case s.waiting.Len() == 0 && s.held == 0:
+				delete(q.shares, l)
+			case s.waiting.Len() == 0 || s.held > 0 && !q.mayGrow(l, s.held, q.capacity-q.used-s.first().weight):
+			case next == nil || s.held < next.held || s.held == next.held && s.first().since.Before(next.first().since):
+				next = s
+			}
+		}
+		if next == nil || q.used+next.first().weight > q.capacity {
 			return
 		}
-		q.used += queued.weight
-		q.waiting.Remove(first)
-		close(queued.admitted)
+		p := next.waiting.Remove(next.waiting.Front()).(*permit)
+		p.queue, q.used, next.held = q, q.used+p.weight, next.held+p.weight
+		close(p.admitted)
 	}
 }

@@ -47,7 +47,7 @@ type Config struct {
 	// The client then does not check which cluster a node belongs to, and leaves the limits on connections to it.
 	Transport http.RoundTripper
 	// SkipClusterCheck keeps the client from asking for /v1/topology, for a proxy that drops that request.
-	// It then cannot recognize a node of another cluster, or hold back the calls of a shard that is down.
+	// It then cannot recognize a node of another cluster, and guesses which keys share a shard.
 	SkipClusterCheck bool
 }
 
@@ -57,9 +57,11 @@ type Client struct {
 	nodes       *nodeSet
 	cluster     knownCluster
 	shards      shardMap
-	queue       callQueue // each attempt takes a connection
-	retries     callQueue // their share of the turns
-	transfers   callQueue // weighs large bodies
+	pacer       pacer
+	requests    *callQueue // each open one has a connection
+	calls       *callQueue // nil unless the caller has set MaxCalls
+	retries     *callQueue
+	transfers   *callQueue // weighs large bodies
 	transports  [poolCount]http.RoundTripper
 	uploadBytes atomic.Int64 // of all running calls, which share the machine's link
 	openWaits   atomic.Int32
@@ -72,7 +74,8 @@ func New(config Config) (*Client, error) {
 	if config.Timeout == 0 {
 		config.Timeout = defaultTimeout
 	}
-	if config.MaxCalls == 0 {
+	limitsCalls := config.MaxCalls != 0
+	if !limitsCalls {
 		config.MaxCalls, config.YieldStalledCalls = defaultMaxCalls, true
 	}
 	switch {
@@ -83,9 +86,9 @@ func New(config Config) (*Client, error) {
 	case config.TLS != nil && config.Transport != nil:
 		return nil, newError(ErrBadRequest, "set either TLS or Transport, not both")
 	}
-	c := &Client{config: config, queue: callQueue{capacity: config.MaxCalls}, transfers: callQueue{capacity: minTransferCapacity}}
+	c := &Client{config: config, pacer: pacer{debts: map[lane]*debt{}}}
 	c.config.TLS = config.TLS.Clone()
-	c.retries.capacity, c.shards.maxCalls = larger(config.MaxCalls/4, 1), config.MaxCalls
+	c.createQueues(limitsCalls)
 	for p := range c.transports {
 		if c.transports[p] = config.Transport; config.Transport == nil {
 			c.transports[p] = c.newTransport(pool(p))

@@ -2,7 +2,9 @@ package distrikv
 
 import (
 	"context"
+	"fmt"
 	"net/http"
+	"net/url"
 	"strings"
 	"time"
 )
@@ -14,35 +16,51 @@ const pollInterval = 500 * time.Millisecond
 // errPathChanges ends a call before its request is sent. The caller then uses a batch.
 var errPathChanges error = newError(ErrBadRequest, "a proxy would change this key in the request's path")
 
-// isFragile reports whether cleaning the path could change the key.
-func isFragile(key string) bool {
-	for hasMore := key != ""; hasMore; {
-		var segment string
-		if segment, key, hasMore = strings.Cut(key, "/"); segment == "" || segment == "." || segment == ".." {
-			return true
-		}
+// A fragility says how cleaning a path could change its key. Zero means that it cannot.
+type fragility int
+
+const fragileEnd, fragileInside fragility = 1, 2 // nginx keeps a final slash
+
+func fragilityOf(key string) fragility {
+	if key = "/" + key; strings.Contains(key, "//") || strings.Contains(key+"/", "/./") || strings.Contains(key+"/", "/../") {
+		return fragileInside
+	} else if key != "/" && strings.HasSuffix(key, "/") {
+		return fragileEnd
 	}
-	return false
+	return 0
 }
 
-// checkPaths returns nil if paths reach the node unchanged. It finds out once, with a request that every node refuses.
-// Only if the slash was decoded does the node see a touch, and go on to name the unknown parameter.
-func (n *node) checkPaths(ctx context.Context, transport http.RoundTripper, token string) error {
-	if known := n.pathCheck.Load(); known != nil {
-		return *known
+func keyRequest(typ *opType, key string) request {
+	const route = "/v1/kv/"
+	r := request{method: typ.method, path: route + key + typ.suffix, query: "forward=true"}
+	if escaped := url.PathEscape(key); escaped != key {
+		r.escapedPath = route + escaped + typ.suffix
 	}
-	const marker = "path_check"
-	r := request{method: http.MethodPost, path: "/v1/kv/k/touch", escapedPath: "/v1/kv/k%2Ftouch", query: marker + "=1"}
-	a := sendOnce(ctx, transport, n, &r, token)
+	return r
+}
+
+// checkPath returns nil if paths like the request's reach the node unchanged. It finds out once, with a get of a key
+// that is too long: the refusal has the length that has arrived. Some proxies allow only gets, or only the key's prefix.
+func (n *node) checkPath(ctx context.Context, transport http.RoundTripper, r *request, token string) error {
+	if known := n.pathChecks[r.fragility].Load(); known != nil {
+		return *known
+	} else if r.skipsPathCheck {
+		return errPathChanges
+	}
+	const maxKeyBytes = 480
+	key := r.key + strings.Repeat("x", maxKeyBytes+1) + [...]string{fragileEnd: "/", fragileInside: "//./"}[r.fragility]
+	probe, result := keyRequest(getOp, key), errPathChanges
+	a := sendOnce(ctx, transport, n, &probe, token)
 	if a.err != nil {
 		return a.err
+	} else if a.StatusCode >= http.StatusInternalServerError || a.StatusCode == http.StatusTooManyRequests {
+		return fmt.Errorf("HTTP status %d", a.StatusCode)
 	}
-	refusal, result := a.reportedError(), errPathChanges
-	if refusal.Code == ErrBadRequest { // anything else proves nothing, and a batch is always safe
-		if !strings.Contains(refusal.Message, marker) {
+	if refusal := a.reportedError(); refusal.Code == ErrTooLarge { // anything else proves nothing, and a batch is always safe
+		if strings.Contains(refusal.Message, fmt.Sprintf(" %d bytes", len(key))) {
 			result = nil
 		}
-		n.pathCheck.Store(&result)
+		n.pathChecks[r.fragility].Store(&result)
 	}
 	return result
 }

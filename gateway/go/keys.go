@@ -3,7 +3,6 @@ package distrikv
 import (
 	"context"
 	"net/http"
-	"net/url"
 	"strconv"
 )
 
@@ -69,7 +68,7 @@ func (c *Client) do(ctx context.Context, op Op, o *options) (Result, error) {
 	if op.typ.method == "" || op.isPrefix || op.options.ifValue != nil { // only a batch can express these
 		return c.doInBatch(ctx, op, o)
 	}
-	r := op.toRequest()
+	r := c.toRequest(&op)
 	if op.typ.isWrite {
 		r.query.addIfSet("ack", c.ack(o))
 		if err := r.markWrite(o.idempotencyKey, c.writesOnce(o)); err != nil {
@@ -78,11 +77,17 @@ func (c *Client) do(ctx context.Context, op Op, o *options) (Result, error) {
 	} else {
 		r.query.addIfSet("read", o.read)
 	}
-	o.applyTo(&r, op.key)
-	if result, err := c.sendOp(ctx, &op, r); err != errPathChanges {
-		return result, err
+	o.applyTo(&r)
+	// Only the suffix makes "visits//incr" fragile. A batch takes no further request, unless a proxy refuses it.
+	for r.skipsPathCheck = r.fragility != fragilityOf(op.key); ; r.skipsPathCheck = false {
+		result, err := c.sendOp(ctx, &op, r)
+		if err != errPathChanges {
+			return result, err
+		}
+		if result, err = c.doInBatch(ctx, op, o); !r.skipsPathCheck || !isAny(err, ErrForbidden, ErrUnauthenticated, ErrBadRequest) {
+			return result, err
+		}
 	}
-	return c.doInBatch(ctx, op, o)
 }
 
 func (c *Client) doInBatch(ctx context.Context, op Op, o *options) (Result, error) {
@@ -108,14 +113,11 @@ func (c *Client) sendOp(ctx context.Context, op *Op, r request) (result Result, 
 }
 
 // toRequest returns the operation as a request of its own.
-func (op *Op) toRequest() request {
-	const route = "/v1/kv/"
+func (c *Client) toRequest(op *Op) request {
 	o := op.options
-	r := request{method: op.typ.method, path: route + op.key + op.typ.suffix, query: "forward=true", body: op.value}
-	r.hasFragilePath = isFragile(op.key)
-	if escaped := url.PathEscape(op.key); escaped != op.key {
-		r.escapedPath = route + escaped + op.typ.suffix
-	}
+	r := keyRequest(op.typ, op.key)
+	r.body, r.fragility = op.value, fragilityOf(op.key+op.typ.suffix)
+	r.lane, r.key = c.shards.laneOf(*op)
 	if op.typ == incrementOp {
 		r.query.add("by", strconv.FormatInt(op.by, 10))
 	}

@@ -43,7 +43,8 @@ func (c *Client) Lease(ctx context.Context, ttl time.Duration) (*Lease, error) {
 // grant puts the lease into the slot of the key, if there is one.
 func (c *Client) grant(ctx context.Context, ttl time.Duration, key string) (*Lease, error) {
 	l := &Lease{client: c, ttl: ttl, onDoubt: func(error) {}, endAlive: func() {}}
-	r := request{method: http.MethodPost, path: "/v1/leases", shardKey: key}
+	r := request{method: http.MethodPost, path: "/v1/leases"}
+	r.lane, r.key = c.shards.laneOf(OpPut(key, nil))
 	r.query.add("ttl", durationText(ttl))
 	r.query.addIfSet("key", key)
 	err := c.send(ctx, r, func(answer *reply) error {

@@ -29,7 +29,7 @@ func TestALeasesAliveContextEndsWithoutAnyAnswer(t *testing.T) {
 func TestAFencedWriteReportsOnlyARealLoss(t *testing.T) {
 	key := ownPrefix(t)
 	node := newFakeNode(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodGet { // so the holder does not notice the loss
+		if r.Method == http.MethodGet && r.URL.Query().Has("wait") { // so the holder does not notice the loss
 			hang(w, r)
 			return
 		}

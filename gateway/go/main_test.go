@@ -106,7 +106,7 @@ func newClient(t *testing.T, config distrikv.Config, nodes ...string) *distrikv.
 // ownPrefix lets the test run beside others, and returns a prefix without keys.
 func ownPrefix(t *testing.T) string {
 	t.Parallel()
-	return fmt.Sprintf("%s/%d:", t.Name(), time.Now().UnixNano())
+	return fmt.Sprintf("%s/%d/", t.Name(), time.Now().UnixNano())
 }
 
 func within(t *testing.T, limit time.Duration) context.Context {

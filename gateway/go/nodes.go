@@ -23,7 +23,7 @@ type node struct {
 	dials      [poolCount]dialLimit
 	unanswered atomic.Int32  // attempts of the call pool
 	answers    atomic.Uint32 // that have ended a call
-	pathCheck  atomic.Pointer[error]
+	pathChecks [fragileInside + 1]atomic.Pointer[error]
 
 	// The mutex of its set guards the rest.
 	avoidUntil time.Time

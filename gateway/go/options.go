@@ -96,12 +96,9 @@ func parseOptions(call string, allowed optionKind, given []Option) (*options, er
 
 func (o *options) has(kind optionKind) bool { return o.given&kind != 0 }
 
-// applyTo takes a key of the only shard that the request needs, or "". Call it after markWrite.
-func (o *options) applyTo(r *request, key string) {
+func (o *options) applyTo(r *request) {
 	r.session, r.pool, r.timeout = o.session, o.pool, o.timeout
-	if o.read == "" || r.effect != harmless { // a replica may answer while the primary is down
-		r.shardKey = key
-	}
+	r.lane.fromReplica = o.read != "" && !r.lane.isWrite
 }
 
 func (o *options) durationOr(fallback time.Duration) time.Duration {

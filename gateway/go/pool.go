@@ -19,7 +19,7 @@ const (
 
 const (
 	idleTimeout = 90 * time.Second
-	// For each node, beyond MaxCalls. An overdue attempt may give up its turn, but keeps its connection.
+	// Beyond MaxCalls: the reserve for lanes that have few requests open.
 	spareConnections = 64
 	// Waits that began together are also repeated together, and should find their connections again.
 	maxIdleConnections = 1024

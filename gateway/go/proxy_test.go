@@ -20,6 +20,8 @@ func TestAProxyThatCleansPathsChangesNoKey(t *testing.T) {
 		forward(w, r)
 	})
 	c := newClient(t, distrikv.Config{AtMostOnce: true}, proxy.URL)
+	must(c.Increment(ctx, prefix, 1)) // before the client knows the proxy
+	equal(t, must(client.Delete(ctx, prefix)), true)
 	for _, name := range []string{"https://shop.test/a", "ada/../bob", "a/./b", "a/"} {
 		key := prefix + name
 		must(c.Put(ctx, key, []byte("1")))
@@ -46,6 +48,37 @@ func TestKeysStayInPathsThatArriveUnchanged(t *testing.T) {
 		forward(w, r)
 	})
 	is(t, errorOf(newClient(t, distrikv.Config{}, node.URL).Put(ctx, key, nil)), nil)
+}
+
+func TestFragileKeysPassAProxyThatAllowsOnlyGetsOfTheirPrefix(t *testing.T) {
+	prefix := ownPrefix(t)
+	for key, mergesSlashes := range map[string]bool{"/" + prefix + "db": false, prefix: true} {
+		key, mergesSlashes := key, mergesSlashes
+		proxy := newFakeNode(t, answer(502, "a proxy's page"), func(w http.ResponseWriter, r *http.Request) {
+			if r.Method != http.MethodGet || !strings.HasPrefix(r.URL.Path, "/v1/kv/"+key) {
+				t.Error("the client sent", r.Method, r.URL)
+			}
+			if mergesSlashes { // as nginx does
+				r.URL.Path, r.URL.RawPath = strings.ReplaceAll(r.URL.Path, "//", "/"), ""
+			}
+			forward(w, r)
+		})
+		version, c := must(client.Put(ctx, key, nil)), newClient(t, distrikv.Config{}, proxy.URL)
+		equal(t, must(c.Get(ctx, key)).Version, version)
+		equal(t, must(c.Wait(ctx, key, distrikv.Version{})).Version, version)
+	}
+}
+
+func TestAFragileCounterPassesAProxyThatRefusesBatches(t *testing.T) {
+	key := ownPrefix(t)
+	proxy := newFakeNode(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/batch" {
+			w.WriteHeader(http.StatusForbidden)
+			return
+		}
+		forward(w, r)
+	})
+	equal(t, must(newClient(t, distrikv.Config{}, proxy.URL).Increment(ctx, key, 1)), 1)
 }
 
 func TestAProxyThatDropsTheTopologyNeedsAnOption(t *testing.T) {

@@ -24,7 +24,8 @@ type request struct {
 	method         string
 	path           string
 	escapedPath    string // empty if path needs no escapes
-	hasFragilePath bool
+	fragility      fragility
+	skipsPathCheck bool // it ends with errPathChanges instead
 	query          query
 	header         http.Header
 	body           string
@@ -32,7 +33,8 @@ type request struct {
 	session        *Session
 	timeout        time.Duration // zero means the client's
 	pool           pool
-	shardKey       string // a key of the only shard whose primary it needs, or empty
+	lane           lane
+	key            string // one of those that it needs, if any
 	isStream       bool   // the body of a success is left unread
 
 	waits  bool // the node may hold the request for wait; the timeout starts afterwards

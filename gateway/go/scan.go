@@ -70,14 +70,15 @@ func (c *Client) DeleteAll(ctx context.Context, prefix string, opts ...Option) (
 	if s.err == nil && s.request.query == "" {
 		return 0, newError(ErrBadRequest, "this would delete every key; confirm it with the option Everything")
 	}
-	s.request.method, s.request.effect = http.MethodDelete, idempotent
+	s.request.method, s.request.effect, s.request.lane.isWrite = http.MethodDelete, idempotent, true
 	s.request.query.addIfSet("ack", c.ack(&noOptions))
 	return s.total()
 }
 
 func (c *Client) newScanner(ctx context.Context, call, prefix string, allowed optionKind, opts []Option) *Scanner {
 	o, err := parseOptions(call, allowed|rangeKinds, opts)
-	r := request{method: http.MethodGet, path: "/v1/kv", query: o.query, session: o.session}
+	r := request{method: http.MethodGet, path: "/v1/kv", query: o.query}
+	o.applyTo(&r)
 	r.query.addIfSet("prefix", prefix)
 	r.query.addIfSet("read", o.read)
 	return &Scanner{ctx: ctx, client: c, request: r, err: err}

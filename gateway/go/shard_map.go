@@ -2,9 +2,8 @@ package distrikv
 
 import (
 	"encoding/json"
-	"sort"
+	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -13,21 +12,19 @@ const (
 	slotCount = 16384
 	// After this time, a failure or a new connection makes the client read the topology again.
 	shardMapAge = 10 * time.Second
+	// Without a topology, this many slots stand for a shard, because shards mostly own long ranges.
+	guessedSlots = slotCount / 8
+	manyShards   = shardID(slotCount + 1)
 )
 
-// A shardMap finds the shard of a key. It only decides which calls wait for each other, so it may be stale or empty.
+// A shardID is a shard's position in the topology, from 1. Those above manyShards are guesses.
+type shardID uint16
+
+// A shardMap finds the lane of a call. It only decides which calls wait for each other, so it may be stale or empty.
 type shardMap struct {
-	maxCalls int
-	ranges   atomic.Pointer[[]slotRange] // in order
-
-	mu         sync.Mutex // guards the rest
-	byName     map[string]*shard
-	freshUntil time.Time
-}
-
-type slotRange struct {
-	last  int
-	shard *shard
+	owners     atomic.Pointer[[slotCount]shardID]
+	hasSeveral atomic.Bool
+	freshUntil atomic.Pointer[time.Time]
 }
 
 // slotOf follows topology/slot_vectors.json. It takes a key that is not empty.
@@ -39,88 +36,57 @@ func slotOf(key string) int {
 	return int(xxh3(key[:smaller(len(key), maxHashedBytes)]) % slotCount)
 }
 
-// find returns nil if the key is empty, or its shard is unknown.
-func (m *shardMap) find(key string) *shard {
-	known := m.ranges.Load()
-	if known == nil || key == "" {
-		return nil
+func (m *shardMap) owner(slot int) shardID {
+	if owners := m.owners.Load(); owners != nil {
+		return owners[slot]
 	}
-	ranges, slot := *known, slotOf(key)
-	if i := sort.Search(len(ranges), func(i int) bool { return ranges[i].last >= slot }); i < len(ranges) {
-		return ranges[i].shard
-	}
-	return nil
+	return manyShards + 1 + shardID(slot/guessedSlots)
 }
 
-// keyOf returns a key that stands for all the operations, or "" if they may need several shards.
-func (m *shardMap) keyOf(ops []Op) (key string) {
-	var first *shard
-	for i := range ops {
-		if i == 0 {
-			key, first = ops[i].key, m.find(ops[i].key)
+// laneOf also returns one of the keys.
+func (m *shardMap) laneOf(ops ...Op) (l lane, key string) {
+	for _, op := range ops {
+		if key = op.key; op.isPrefix || key == "" {
+			l.shards = [2]shardID{manyShards, manyShards}
+		} else {
+			l.add(m.owner(slotOf(key)))
 		}
-		if ops[i].isPrefix || first == nil || m.find(ops[i].key) != first {
-			return ""
+		if text, _, hasLease := strings.Cut(op.options.lease, "-"); hasLease { // its ID begins with its slot
+			slot, _ := strconv.ParseUint(text, 10, 16)
+			l.add(m.owner(int(slot % slotCount)))
 		}
+		l.isWrite = l.isWrite || op.typ.isWrite
 	}
-	return key
+	return l, key
 }
 
 // learn takes the body of /v1/topology, and ignores any other.
 func (m *shardMap) learn(content []byte) {
-	var topology struct {
-		Shards []struct {
-			Name  string
-			Slots [][2]int
-		}
-	}
+	var topology struct{ Shards []struct{ Slots [][2]uint } }
 	if json.Unmarshal(content, &topology) != nil || len(topology.Shards) == 0 {
 		return
 	}
-	turns := m.maxCalls
-	if len(topology.Shards) > 1 {
-		turns -= turns / 4 // for the others, until this one is known to have stalled
-	}
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	var ranges []slotRange
-	byName := map[string]*shard{}
-	for _, described := range topology.Shards {
-		s := m.byName[described.Name]
-		if s == nil {
-			s = &shard{name: described.Name, transfers: callQueue{capacity: transferWindowBytes}}
-		}
-		s.queue.resize(turns)
-		byName[s.name] = s
-		for _, slots := range described.Slots {
-			ranges = append(ranges, slotRange{slots[1], s})
+	owners, until := new([slotCount]shardID), time.Now().Add(shardMapAge)
+	for i, shard := range topology.Shards {
+		for _, slots := range shard.Slots {
+			for slot := slots[0]; slot <= slots[1] && slot < slotCount; slot++ {
+				owners[slot] = shardID(i + 1)
+			}
 		}
 	}
-	sort.Slice(ranges, func(i, j int) bool { return ranges[i].last < ranges[j].last })
-	m.ranges.Store(&ranges)
-	m.byName, m.freshUntil = byName, time.Now().Add(shardMapAge)
+	m.owners.Store(owners)
+	m.hasSeveral.Store(len(topology.Shards) > 1)
+	m.freshUntil.Store(&until)
 }
 
-// claimRefresh returns true if the map is old, but only to one caller a second.
-func (m *shardMap) claimRefresh() bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	isOld := time.Now().After(m.freshUntil)
-	if isOld {
-		m.freshUntil = time.Now().Add(time.Second)
-	}
-	return isOld
-}
-
-// refreshShards reads the topology in the background, if the map is old.
+// refreshShards reads the topology in the background if the map is old, but at most once a second.
 func (c *Client) refreshShards() {
-	if c.config.SkipClusterCheck || !c.shards.claimRefresh() {
+	until, soon := c.shards.freshUntil.Load(), time.Now().Add(time.Second)
+	if c.config.SkipClusterCheck || until != nil && time.Now().Before(*until) || !c.shards.freshUntil.CompareAndSwap(until, &soon) {
 		return
 	}
 	go func() {
 		n, token := c.nodes.next(time.Now(), nil)
-		if a := c.nodes.ask(n, topologyPath, token); a.err == nil {
-			c.shards.learn(a.content)
-		}
+		c.shards.learn(c.nodes.ask(n, topologyPath, token).content)
 	}()
 }

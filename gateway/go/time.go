@@ -25,13 +25,22 @@ func (b *backoff) next() time.Duration {
 
 // sleep returns false if the context ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
+	await(ctx, ctx, nil, d)
+	return ctx.Err() == nil
+}
+
+// await returns true if the event comes within the limit, and before either context ends.
+func await(ctx, other context.Context, event <-chan struct{}, limit time.Duration) bool {
+	timer := time.NewTimer(limit)
 	defer timer.Stop()
 	select {
+	case <-event:
+		return true
 	case <-timer.C:
 	case <-ctx.Done():
+	case <-other.Done():
 	}
-	return ctx.Err() == nil
+	return false
 }
 
 // resetTimer also drops a tick that has not been received.
@@ -59,12 +68,14 @@ func durationText(d time.Duration) string {
 // withEither returns a child of ctx that also ends with other.
 func withEither(ctx, other context.Context) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	go func() {
-		select {
-		case <-other.Done():
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
+	go cancelWith(ctx, other, cancel)
 	return ctx, cancel
+}
+
+func cancelWith(ctx, other context.Context, cancel context.CancelFunc) {
+	select {
+	case <-other.Done():
+		cancel()
+	case <-ctx.Done():
+	}
 }

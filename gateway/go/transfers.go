@@ -10,7 +10,8 @@ import (
 const (
 	transferWindow      = 10 * time.Second
 	transferWindowBytes = slowestUpload * int(transferWindow/time.Second)
-	minTransferCapacity = 2 << 20 // suits 5 Mbit/s
+	minTransferCapacity = 2 << 20                 // suits 5 Mbit/s
+	spareTransfers      = 2 * transferWindowBytes // for other shards, if a dead one holds the rest
 	// A smaller body may pass a rate limiter in one burst, so it says nothing about the link.
 	minMeasuredUpload = 128 << 10
 )
@@ -26,5 +27,5 @@ func transferWeight(bytes int) int {
 // transferCapacity takes a successful upload. The link is at least as fast as that was.
 func transferCapacity(bytes int, took time.Duration) int {
 	carried := int64(bytes) * int64(transferWindow/3) / int64(larger(took, 1))
-	return int(larger(minTransferCapacity, smaller(carried, math.MaxInt32/2)))
+	return spareTransfers + int(larger(minTransferCapacity, smaller(carried, math.MaxInt32/2)))
 }

@@ -2,124 +2,105 @@ package distrikv
 
 import (
 	"context"
+	"math"
 	"time"
 )
 
 // The second attempt is free too: a call that has only met a bad node must not wait behind those that keep failing.
 const freeAttempts = 2
 
-// A turn holds a call's places in the queues. It always enters them in the order of its fields.
+// A turn holds a call's permits. It always takes them in the order of its fields.
 type turn struct {
-	transfer place // kept between attempts, unless the shard stalls: other transfers can take longer than a timeout
-	retry    place // kept through the pause after an attempt, which bounds the rate of retries
-	ofShard  place
-	ofClient place
-}
-
-// A place is zero unless it is held.
-type place struct {
-	queue  *callQueue
-	weight int
-}
-
-func (p *place) leave(outcome error) {
-	if p.queue != nil {
-		p.queue.leave(p.weight, outcome)
-		*p = place{}
-	}
-}
-
-// pause gives up the places that only a running attempt needs.
-func (t *turn) pause(outcome error) {
-	t.ofClient.leave(outcome)
-	t.ofShard.leave(outcome)
+	transfer permit // kept between attempts: other transfers can take longer than a timeout
+	retry    permit // kept through the pause after an attempt, which bounds the rate of retries
+	call     permit // kept while the call counts toward MaxCalls
+	request  permit // passes to the attempt, which keeps it while its request is open
 }
 
 func (t *turn) end(outcome error) {
-	t.pause(outcome)
-	t.retry.leave(outcome)
-	t.transfer.leave(outcome)
+	for _, p := range []*permit{&t.request, &t.call, &t.retry, &t.transfer} {
+		p.release(outcome)
+	}
 }
 
-// awaitTurn waits until the call may make its next attempt, and returns the time that it has spent behind other calls.
-// It changes only t, so it can run beside the call. The deadline limits the wait for a stalled shard.
+// withReserve opens the last part of a queue only to lanes that hold less than half of what is free, so some of it remains.
+func withReserve(reserve int) func(lane, int, int) bool {
+	return func(_ lane, held, free int) bool { return free >= reserve || 2*held < free }
+}
+
+func (c *Client) createQueues(limitsCalls bool) {
+	limit := c.config.MaxCalls
+	c.transfers = newCallQueue(minTransferCapacity+spareTransfers, withReserve(spareTransfers))
+	c.retries = newCallQueue(math.MaxInt, func(_ lane, held, _ int) bool { return held < limit/4 })
+	c.requests = newCallQueue(limit+spareConnections, withReserve(spareConnections))
+	if limitsCalls { // a shard takes three quarters of what the others leave
+		c.calls = newCallQueue(limit, func(l lane, held, free int) bool { return held < 3*(free+1) || l == lane{} })
+	}
+}
+
+// awaitTurn waits until the call may make its next attempt, and returns the time that does not count toward its timeout.
+// It changes only t, so it can run beside the call. The deadline limits the wait for the pacer.
 func (c *call) awaitTurn(ctx context.Context, t *turn, deadline time.Time) (time.Duration, error) {
-	t.retry.leave(ErrUnavailable)
-	for {
-		s, transfers := c.client.shards.find(c.shardKey), &c.client.transfers
-		stall := s.stall(c.shardKey)
-		if stall != nil {
-			t.end(ErrUnavailable)
-			waiting, cancel := withEither(ctx, c.client.lifetime)
-			err := s.pace(waiting, stall, deadline)
-			cancel()
-			if err != nil {
-				return 0, err
-			}
-			if stall = s.stall(c.shardKey); stall != nil {
-				transfers = &s.transfers
-			}
-		}
-		queuedAt := time.Now()
-		err := c.enterQueues(ctx, t, s, transfers)
-		if err != nil || stall != nil || c.client.shards.find(c.shardKey).stall(c.shardKey) == nil {
-			return time.Since(queuedAt), err
-		}
-		// The shard has stalled meanwhile. A call that has queued for long still gets time to see it return.
-		if soon := time.Now().Add(c.timeout / 2); soon.After(deadline) {
-			deadline = soon
-		}
+	t.retry.release(ErrUnavailable)
+	isPaced := c.client.pacer.applies(c)
+	if isPaced && !c.client.pacer.wait(ctx, c, deadline) {
+		return 0, notSent()
 	}
+	queuedAt := time.Now()
+	err := c.enterQueues(ctx, t)
+	excused := time.Since(queuedAt)
+	if t.request.followsFailures { // it still gets time to see the shard return
+		excused = larger(0, excused-c.timeout/2)
+	}
+	if err != nil || isPaced || c.attempts > 0 || !c.client.pacer.applies(c) {
+		return excused, err
+	}
+	t.end(ErrUnavailable) // the calls ahead were abandoned meanwhile
+	more, err := c.awaitTurn(ctx, t, deadline.Add(excused))
+	return excused + more, err
 }
 
-func (c *call) enterQueues(ctx context.Context, t *turn, s *shard, transfers *callQueue) (err error) {
-	if t.ofClient.queue != nil { // the last attempt has passed it on
-		return nil
-	}
-	enter := func(p *place, q *callQueue, weight int, goesFirst bool) {
-		if err == nil && p.queue == nil && weight > 0 {
-			if err = q.enter(ctx, c.client.lifetime, weight, goesFirst, c.timeout); err == nil {
-				*p = place{q, weight}
-			}
+func (c *call) enterQueues(ctx context.Context, t *turn) (err error) {
+	enter := func(p *permit, q *callQueue, l lane, weight int, goesFirst bool) {
+		if err == nil && p.queue == nil && q != nil && weight > 0 {
+			*p, err = q.enter(ctx, c, l, weight, goesFirst)
 		}
 	}
-	isRetry := c.attempts > 0 // it has queued once, and its timeout runs
-	enter(&t.transfer, transfers, c.weight, isRetry)
-	if c.attempts >= freeAttempts {
-		enter(&t.retry, &c.client.retries, 1, false)
+	ofRequest, ofShard := c.lane, lane{}
+	ofRequest.isRepeat = c.attempts > 0 // it has queued once, and its timeout runs
+	if c.client.shards.hasSeveral.Load() && c.lane.shards[0] < manyShards && !c.lane.fromReplica {
+		ofShard.shards = c.lane.shards
 	}
-	if s != nil {
-		enter(&t.ofShard, &s.queue, 1, isRetry)
+	enter(&t.transfer, c.client.transfers, ofShard, c.weight, ofRequest.isRepeat)
+	if c.attempts >= freeAttempts && t.call.queue == nil {
+		enter(&t.retry, c.client.retries, c.lane, 1, false)
 	}
-	enter(&t.ofClient, &c.client.queue, 1, isRetry)
+	enter(&t.call, c.client.calls, ofShard, 1, ofRequest.isRepeat)
+	enter(&t.request, c.client.requests, ofRequest, 1, false)
 	return err
 }
 
-// A grant is the result of requestTurn.
-type grant struct {
-	turn turn
-	err  error
-}
-
 // requestTurn waits in the background, because an open attempt may be answered meanwhile.
+// If that fails, the turn that it delivers has no permit for a request.
 func (c *call) requestTurn(ctx context.Context) {
 	ctx, c.withdraw = context.WithCancel(ctx)
-	granted, t, deadline := make(chan grant), c.turn, c.startedAt.Add(c.timeout)
+	granted, t, deadline := make(chan turn), c.turn, c.startedAt.Add(c.timeout)
 	c.granted, c.turn = granted, turn{}
 	go func() {
-		_, err := c.awaitTurn(ctx, &t, deadline)
-		granted <- grant{t, err}
+		_, _ = c.awaitTurn(ctx, &t, deadline)
+		granted <- t
 	}()
 }
 
-func (c *call) takeTurn(g grant) {
+func (c *call) takeTurn(t turn) {
 	c.withdraw()
-	c.turn, c.granted = g.turn, nil
+	c.turn, c.granted = t, nil
 }
 
 func (c *call) withdrawRequest() {
 	if c.granted != nil {
 		c.withdraw()
 		c.takeTurn(<-c.granted)
+		c.turn.request.release(ErrUnavailable)
 	}
 }

@@ -23,7 +23,7 @@ func (c *Client) Wait(ctx context.Context, key string, version Version) (Entry, 
 	var result Result
 	op := OpGet(key)
 	for {
-		err := c.waitFor(ctx, op.toRequest(), keySlice, version, func(answer *reply) (changed bool, err error) {
+		err := c.waitFor(ctx, c.toRequest(&op), keySlice, version, func(answer *reply) (changed bool, err error) {
 			result, err = op.readReply(answer)
 			return result.Version != version, err
 		})

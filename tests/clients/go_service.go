@@ -1,4 +1,4 @@
-// A leader that serves impatient callers over TLS, for go_module.py: go_service URL...
+// A leader that serves impatient gets and puts over TLS, for go_module.py: go_service URL...
 //
 // CA and TOKEN hold its credentials. It answers each line of input with its counts.
 package main
@@ -34,10 +34,19 @@ func check(err error) {
 	}
 }
 
+func call(ctx context.Context, client *distrikv.Client, number int) (err error) {
+	if key := fmt.Sprint("user/", number/2); number%2 == 0 {
+		_, err = client.Get(ctx, key)
+	} else {
+		_, err = client.Put(ctx, key, []byte("seen"))
+	}
+	return err
+}
+
 func serve(ctx context.Context, client *distrikv.Client, number int) {
 	for time.Sleep(pause * time.Duration(number) / goroutines); ctx.Err() == nil; time.Sleep(pause) {
 		limited, cancel := context.WithTimeout(ctx, deadline)
-		if _, err := client.Get(limited, fmt.Sprint("user/", number)); errors.Is(err, distrikv.ErrNotFound) {
+		if err := call(limited, client, number); err == nil || errors.Is(err, distrikv.ErrNotFound) {
 			answered.Add(1)
 		} else {
 			failed.Add(1)

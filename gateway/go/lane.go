@@ -1,0 +1,21 @@
+package distrikv
+
+// A lane holds the calls that need the same shards in the same way, and so succeed or fail together.
+// Each limit of the client leaves capacity for other lanes. The zero lane is that of scans.
+type lane struct {
+	shards      [2]shardID // a leased write also needs the lease's
+	isWrite     bool       // a shard may refuse writes, and still serve reads
+	fromReplica bool
+	isRepeat    bool // only in the queue of requests, where a call must not wait for its own first attempt
+}
+
+// add puts all calls that need more than two shards together, which bounds the number of lanes.
+func (l *lane) add(s shardID) {
+	for i, known := range l.shards {
+		if known == 0 || known == s {
+			l.shards[i] = s
+			return
+		}
+	}
+	l.shards = [2]shardID{manyShards, manyShards}
+}

@@ -1,0 +1,114 @@
+package distrikv_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"distrikv"
+)
+
+const upperLease = "9000-1-1-60000" // in the shard of the tag {c}; that of {a} is the other
+
+// twoShards counts the requests whose method and URL contain the text, and passes them to fail. All others succeed.
+func twoShards(t *testing.T, config distrikv.Config, text string, fail http.HandlerFunc) (*distrikv.Client, *atomic.Int32) {
+	var failures atomic.Int32
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.Contains(r.Method+r.URL.Path+r.URL.RawQuery, text) {
+			failures.Add(1)
+			fail(w, r)
+			return
+		}
+		_, _ = io.Copy(io.Discard, r.Body)
+		answer(200, `{"shards":[{"name":"lower","slots":[[0,8191]]},{"name":"upper","slots":[[8192,16383]]}]}`)(w, r)
+	}))
+	t.Cleanup(node.Close)
+	config.Timeout = 5 * time.Minute // no request is overdue during a test
+	c := newClient(t, config, node.URL)
+	must(c.Get(ctx, "first"))
+	return c, &failures
+}
+
+func TestStuckCallsDelayNoOtherLane(t *testing.T) {
+	t.Parallel()
+	type call func(context.Context, *distrikv.Client, string) error
+	get := func(tag string, opts ...distrikv.Option) call {
+		return func(ctx context.Context, c *distrikv.Client, key string) error {
+			return errorOf(c.Get(ctx, tag+key, opts...))
+		}
+	}
+	put := func(tag string, bytes int, opts ...distrikv.Option) call {
+		return func(ctx context.Context, c *distrikv.Client, key string) error {
+			return errorOf(c.Put(ctx, tag+key, make([]byte, bytes), opts...))
+		}
+	}
+	scan := func(ctx context.Context, c *distrikv.Client, key string) error { return errorOf(c.Count(ctx, key)) }
+	for name, test := range map[string]struct {
+		config       distrikv.Config
+		text         string
+		stuck, sound call
+		open         int32
+	}{
+		"writes":        {distrikv.Config{}, "PUT", put("{a}", 0), get("{a}"), 256},
+		"leased writes": {distrikv.Config{}, "lease", put("{a}", 0, distrikv.WithLease(upperLease)), put("{a}", 0), 256},
+		"large writes":  {distrikv.Config{}, "{c}", put("{c}", 64<<10), put("{a}", 64<<10), 32},
+		"replica reads": {distrikv.Config{}, "{c}", get("{c}", distrikv.FromReplica()), get("{a}", distrikv.FromReplica()), 256},
+		"scans":         {distrikv.Config{}, "prefix", scan, get("{a}"), 256},
+		"no topology":   {distrikv.Config{SkipClusterCheck: true}, "{c}", get("{c}"), get("{a}"), 256},
+	} {
+		test := test
+		t.Run(name, func(t *testing.T) {
+			c, stuck := twoShards(t, test.config, test.text, hang)
+			patient := within(t, time.Hour)
+			go together(350, func(i int) { _ = test.stuck(patient, c, fmt.Sprint(i)) })
+			eventually(t, "the shared capacity is taken", func() bool { return stuck.Load() >= test.open })
+			is(t, test.sound(within(t, patience/3), c, "k"), nil)
+			equal(t, stuck.Load(), test.open)
+		})
+	}
+}
+
+func TestRefusedWritesAreRepeatedSlowlyAndDelayNoRead(t *testing.T) {
+	t.Parallel()
+	c, refused := twoShards(t, distrikv.Config{}, "PUT", refuse(503, "unavailable"))
+	started := time.Now()
+	go together(100, func(i int) { _, _ = c.Put(ctx, fmt.Sprint("{a}", i), nil) })
+	for i := 0; i < 100; i++ {
+		time.Sleep(20 * time.Millisecond)
+		is(t, errorOf(c.Get(within(t, patience), "{a}")), nil)
+	}
+	atMostPerSecond(t, "attempts", refused.Load(), started, 201, 20)
+}
+
+func TestImpatientWritesCostFewConnections(t *testing.T) {
+	t.Parallel()
+	c, closed := twoShards(t, distrikv.Config{}, "stuck", hang)
+	started := time.Now()
+	for round := 0; round < 20; round++ {
+		together(50, func(i int) { _, _ = c.Put(within(t, 200*time.Millisecond), fmt.Sprint("{a}stuck", i), nil) })
+	}
+	atMostPerSecond(t, "closed writes", closed.Load(), started, 100, 20)
+	is(t, errorOf(c.Put(ctx, "{a}", nil)), nil)
+}
+
+func TestACancelledWriteIsReset(t *testing.T) {
+	t.Parallel()
+	cancelled, cancel := context.WithCancel(ctx)
+	ended := make(chan error)
+	c, _ := twoShards(t, distrikv.Config{MaxCalls: 1}, "stuck", func(w http.ResponseWriter, _ *http.Request) {
+		conn, _, _ := w.(http.Hijacker).Hijack()
+		defer conn.Close()
+		cancel()
+		ended <- errorOf(conn.Read(make([]byte, 1)))
+	})
+	is(t, errorOf(c.Put(cancelled, "{a}stuck", nil)), context.Canceled, distrikv.ErrUnknownOutcome)
+	is(t, <-ended, syscall.ECONNRESET)
+	is(t, errorOf(c.Put(ctx, "{a}", nil)), nil)
+}
