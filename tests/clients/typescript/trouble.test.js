@@ -63,7 +63,7 @@ test("any number of calls to a dead shard wait in the client, until it answers",
   const client = connect({ nodes: node.url, maxConnections: 4, yieldStalledCalls: true, timeoutMs: 1000 });
   const puts = Array.from({ length: 200 }, (_, number) => client.put(`{c}${number}`, "v", { timeoutMs: 300_000 }));
   assert.equal(await client.get("a", { timeoutMs: 60_000 }), "a");
-  await assert.rejects(client.get("{c}"), { name: "Unavailable", message: /not sent: its shard does not answer/ });
+  await assert.rejects(client.put("{c}", "v"), { name: "Unavailable", message: /not sent: its shard does not answer/ });
   const held = node.calls.filter(isDead);
   assert.ok(held.length <= 16, `${held.length} requests`);
   node.handle = echo;
