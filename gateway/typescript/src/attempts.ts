@@ -1,8 +1,7 @@
 // The requests of one call that are still open. One that was silent stays open beside its retry, so that a late answer counts.
-import type { Route } from "./nodes.js";
 import { hasRequestLimit } from "./request_limit.js";
 import type { Stopwatch } from "./time.js";
-import type { Incoming, Transfer } from "./transport.js";
+import type { Incoming, Route, Transfer } from "./transport.js";
 
 export interface Attempt {
   readonly node: string;
@@ -14,6 +13,8 @@ export interface Attempt {
 export class Attempts {
   /** Whether a node has answered. If the call goes on, that node could not serve it. */
   hasAnswer = false;
+  /** Whether a large request or any answer is in transit. The call may then be slow without a fault. */
+  usesLink = false;
   /** The nodes that the call has asked, the most recent one last. */
   readonly asked = new Set<string>();
   /** The node of the latest attempt. Undefined if the client has held that attempt back. */
@@ -52,7 +53,7 @@ export class Attempts {
       }
     });
     this.#interrupt = undefined;
-    this.hasAnswer = true;
+    this.hasAnswer = this.usesLink = true;
     this.node = answer[0].node;
     [this.#current] = answer;
     if (answer[1].status < 300) {

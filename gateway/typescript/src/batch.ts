@@ -27,7 +27,7 @@ export function batchRequest(nodes: Pick<Nodes, "ack">, operations: readonly Ope
   key?: string): HttpRequest {
   const modes = (nodes.ack === undefined ? "" : `,"ack":${JSON.stringify(nodes.ack)}`) + (options.fromReplica ? ',"read":"replica"' : "");
   const body = `{"atomic":${String(atomic)}${modes},"operations":[${operations.map(operationJson).join(",")}]}`;
-  const needs = options.fromReplica ? undefined : operations;
+  const needs = { kind: operations.some(isWrite) ? "write" : options.fromReplica ? "replica read" : "read", operations } as const;
   return { method: "POST", path: "/v1/batch", headers: { "Content-Type": "application/json", "Idempotency-Key": key }, body, needs };
 }
 
@@ -36,7 +36,7 @@ export function putRequest(nodes: Nodes, path: string, fields: Fields, key?: str
   const headers = { "Content-Type": fields.content_type && toBinary(fields.content_type), "If-Match": fields.if_match,
     "If-None-Match": fields.if_none_match, "Idempotency-Key": key };
   const query = { forward: true, ack: nodes.ack, ttl: fields.ttl, lease: fields.lease };
-  return { method: "PUT", path, query, headers, body: toBytes(fields.value ?? ""), needs: [{ fields }] };
+  return { method: "PUT", path, query, headers, body: toBytes(fields.value ?? ""), needs: { kind: "write", operations: [{ fields }] } };
 }
 
 export function resultsOf(reply: Reply, operations: readonly Operation[]): ResultJson[] {

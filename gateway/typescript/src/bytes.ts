@@ -8,6 +8,7 @@ export type PlainBytes = ReturnType<Uint8Array["slice"]>;
 
 const encoder = new TextEncoder();
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const lenientDecoder = new TextDecoder();
 /** A function takes only so many arguments. */
 const CHUNK_BYTES = 8192;
 
@@ -54,7 +55,7 @@ export function toBinary(data: Bytes): string {
 
 /** The text of a header in UTF-8. fetch gives one character for each byte. */
 export function headerText(binary: string): string {
-  return new TextDecoder().decode(Uint8Array.from(binary, (one) => one.charCodeAt(0)));
+  return lenientDecoder.decode(Uint8Array.from(binary, (one) => one.charCodeAt(0)));
 }
 
 /** A copy of the pieces, one after another. */
@@ -66,6 +67,15 @@ export function joined(pieces: readonly Uint8Array[]): Uint8Array {
     at += piece.length;
   }
   return whole;
+}
+
+/** Empty if the body is not a JSON object. */
+export function jsonIn(pieces: readonly Uint8Array[]): object {
+  try {
+    return (JSON.parse(lenientDecoder.decode(pieces.length === 1 ? pieces[0] : joined(pieces))) as object | null) ?? {};
+  } catch {
+    return {};
+  }
 }
 
 /** The JSON of the field `name` for text, or of `name_b64` for bytes. */

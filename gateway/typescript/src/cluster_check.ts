@@ -1,6 +1,6 @@
 // Keeps requests from a node of another cluster, which may have taken over an address. fetch does not show its connections,
 // so a check counts for a short time instead of for one connection.
-import { joined } from "./bytes.js";
+import { jsonIn } from "./bytes.js";
 import { type ErrorJson, errorOf, isTransient, Unavailable } from "./errors.js";
 import { KnownCluster, type Lineage } from "./lineage.js";
 import { readBody } from "./silence.js";
@@ -28,13 +28,7 @@ interface Check {
   waiters: number;
 }
 
-function topologyIn(pieces: Uint8Array[]): Partial<Lineage> & { error?: Partial<ErrorJson> } {
-  try {
-    return (JSON.parse(new TextDecoder().decode(joined(pieces))) as object | null) ?? {};
-  } catch {
-    return {};
-  }
-}
+type Answer = Partial<Lineage> & { error?: Partial<ErrorJson> };
 
 export class ClusterCheck {
   /** Whether a node has answered a check. */
@@ -105,7 +99,7 @@ export class ClusterCheck {
   async #judge(node: string, transfer: Transfer): Promise<void> {
     try {
       const response = await transfer.response;
-      const { error: { code, message = "" } = {}, ...reported } = topologyIn(await readBody(response));
+      const { error: { code, message = "" } = {}, ...reported }: Answer = jsonIn(await readBody(response));
       const isLineage = typeof reported.id === "string" && typeof reported.version === "number";
       this.hasAnswer ||= isLineage || code !== undefined;
       const refusal = isLineage ? this.#cluster.admit(reported as Lineage) : undefined;

@@ -18,6 +18,7 @@ declare module "node:http" {
   }
 
   export interface ClientRequest {
+    readonly socket: { readonly readyState: string; resetAndDestroy(): void } | null;
     on(event: "response", listener: (message: IncomingMessage) => void): this;
     on(event: "error", listener: (error: Error) => void): this;
     end(body?: string | Uint8Array): this;

@@ -6,13 +6,13 @@ import type { Entry } from "./entry.js";
 import { ConditionFailed, DistriKVError, Forbidden, InternalError, LeaseEnded, LockTimeout, Unavailable, UnknownOutcome } from "./errors.js";
 import { Lease } from "./lease.js";
 import type { Nodes } from "./nodes.js";
-import { ifMissing, ifVersion, op, type Operation, type PutResult, type ResultJson } from "./operations.js";
+import { type Fields, ifMissing, ifVersion, op, type Operation, type PutResult, type ResultJson } from "./operations.js";
 import { checkedOptions } from "./options.js";
 import { KEY_POLL_MS, survivesPath } from "./path_check.js";
 import { Refusals } from "./refusals.js";
 import { checkedMs, onAbort, sleep, Stopwatch, unlessAborted, withAnySignal } from "./time.js";
 import { compareVersions, fromEtag, type Version } from "./versions.js";
-import { LONGEST_WAIT_MS, slices, wait, type WaitOptions, waitPath } from "./wait.js";
+import { LONGEST_WAIT_MS, slices, stretched, wait, type WaitOptions, waitPath } from "./wait.js";
 
 export interface LockOptions extends WaitOptions {
   /** What others read at the key, such as the leader's name. */
@@ -25,6 +25,7 @@ const DEFAULT_TTL_MS = 15_000;
 /** Nodes take a wait of up to an hour, including the time already waited. */
 const LONGEST_WAITED_MS = 3_600_000 - LONGEST_WAIT_MS;
 const POLL_MS = 100;
+const READ_INTERVAL_MS = 2000;
 /** An aborted lock() waits this long for its revocation, in case the process exits next. The rest runs in the background. */
 const REVOCATION_GRACE_MS = 100;
 
@@ -48,23 +49,42 @@ async function pathOf(nodes: Nodes, key: Bytes, options: CallOptions): Promise<s
   return (await survivesPath(nodes, key, options)) ? path : undefined;
 }
 
-/** Returns the version of the put. Each request is idempotent (rule K2), and with a `path` it keeps the position in the queue (K3). */
+/**
+ * Reads the key beside a waiting put, because no probe finds a frozen node behind a load balancer. Returns the version if the put has
+ * succeeded. Throws ConditionFailed if the key is free within `waitMs`, so that the put is sent again.
+ */
+async function observePut(nodes: Nodes, { key = "", lease }: Fields, waitMs: number, signal: AbortSignal): Promise<Version> {
+  const options = { signal, isUrgent: true, timeoutMs: Math.min(nodes.timeoutMs, 2 * READ_INTERVAL_MS) };
+  for (const sent = new Stopwatch(); ;) {
+    await sleep(stretched(nodes, READ_INTERVAL_MS), signal);
+    signal.throwIfAborted();
+    const entry = await executeOne(nodes, op.get(key), options).catch(() => null);
+    if (entry === undefined && sent.elapsedMs < waitMs) throw new ConditionFailed("the key is free");
+    if (entry && entry.lease === lease) return entry.version;
+  }
+}
+
+/**
+ * Returns the version of the put. Each request is idempotent (rule K2), and with a `path` it keeps the position in the queue (K3).
+ * The requests are long, because a waiter loses that position if its event loop is blocked between two.
+ */
 async function waitForKey(nodes: Nodes, path: string | undefined, put: Operation<PutResult>, options: WaitOptions): Promise<Version> {
-  const { signal } = options;
   const timeout = new LockTimeout("the lock is still held at the timeout");
   let started: Stopwatch | undefined;
-  for (const ms of slices(nodes, options)) {
+  for (const ms of slices(nodes, options, LONGEST_WAIT_MS)) {
     const waitedMs = Math.min(Math.floor(started?.elapsedMs ?? 0), LONGEST_WAITED_MS);
     started ??= new Stopwatch();
     try {
-      // Harmless, because the caller revokes the lease after any failure.
-      const call = new Call(nodes, "harmless", { signal, isUrgent: !path }, path ? { ms, waitedMs } : undefined);
-      return await committedPut(call, nodes, path, put);
+      return await withAnySignal([options.signal], (signal, stop) => {
+        // Harmless, because the caller revokes the lease after any failure.
+        const call = new Call(nodes, "harmless", { signal, isUrgent: !path }, path ? { ms, waitedMs } : undefined);
+        return Promise.race([committedPut(call, nodes, path, put), ...(path ? [observePut(nodes, put.fields, ms, signal)] : [])]).finally(stop);
+      });
     } catch (error) {
       if (!(error instanceof ConditionFailed)) throw error;
       timeout.version = error.version;
     }
-    if (!path) await sleep(Math.min(ms, KEY_POLL_MS), signal);
+    if (!path) await sleep(Math.min(ms, KEY_POLL_MS), options.signal);
   }
   throw timeout;
 }

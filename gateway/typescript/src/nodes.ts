@@ -1,17 +1,15 @@
 // The nodes of a client: which to ask next, and one HTTP exchange with it. call.ts decides about retries.
-import { Abandoned } from "./abandoned.js";
-import { type Attempt, Attempts } from "./attempts.js";
-import { type Bytes, joined, type Query, queryString } from "./bytes.js";
+import type { Attempt, Attempts } from "./attempts.js";
+import { Background } from "./background.js";
+import { type Bytes, joined, jsonIn, type Query, queryString } from "./bytes.js";
 import { ClusterCheck, NotSent } from "./cluster_check.js";
 import { DistriKVError, type ErrorJson, errorOf, Unavailable, UnknownOutcome } from "./errors.js";
-import { type Needs, Outages } from "./outages.js";
+import type { Needs } from "./lanes.js";
 import { pageUrl } from "./request_limit.js";
 import { Rotation } from "./rotation.js";
 import { readBody, Silence } from "./silence.js";
-import { checkedMs, onAbort, Stopwatch, unlessAborted } from "./time.js";
-import {
-  type Fetch, fetchTransport, type Incoming, type Outgoing, SMALL_BODY_BYTES, type Transfer, type Transport, untilConnectEnds,
-} from "./transport.js";
+import { checkedMs, onAbort, sleep, Stopwatch, unlessAborted } from "./time.js";
+import { type Fetch, fetchTransport, type Incoming, type Route, SMALL_BODY_BYTES, type Transport, untilConnectEnds } from "./transport.js";
 import { Turns } from "./turns.js";
 import { fromEtag } from "./versions.js";
 
@@ -39,19 +37,13 @@ export interface ClientOptions {
   checkCluster?: boolean | undefined;
 }
 
-/** What the options `nodes` and `token` give for one caller. */
-export interface Route {
-  readonly urls: readonly string[];
-  readonly token: string | undefined;
-}
-
 export interface HttpRequest {
   method: "GET" | "PUT" | "POST" | "DELETE";
   path: string;
   query?: Query;
   headers?: Record<string, string | undefined>;
   body?: Bytes;
-  /** Its operations, unless a replica may answer. */
+  /** Without it, only a GET counts as a read, and its shards are unknown. */
   needs?: Needs | undefined;
   /** Of a request that several callers share. */
   route?: Route | undefined;
@@ -59,11 +51,11 @@ export interface HttpRequest {
   isStream?: boolean;
   /** It keeps or ends a lease or lock, or ends a wait, so it never waits for other calls. */
   isUrgent?: boolean | undefined;
+  /** Called before the first attempt, with the start of the timeout. */
+  onTurn?: (started: Stopwatch) => void;
   /** Called when the response begins to arrive. */
   onHeaders?: () => void;
 }
-
-const decoder = new TextDecoder();
 
 export class Reply {
   constructor(readonly attempt: Attempt, readonly response: Incoming, private readonly pieces: Uint8Array[]) {}
@@ -77,16 +69,11 @@ export class Reply {
   }
 
   get text(): string {
-    return decoder.decode(this.pieces.length === 1 ? this.pieces[0] : this.body);
+    return new TextDecoder().decode(this.body);
   }
 
-  /** Empty if the body is not a JSON object. */
   json(): { error?: Partial<ErrorJson> } {
-    try {
-      return (JSON.parse(this.text) as object | null) ?? {};
-    } catch {
-      return {};
-    }
+    return jsonIn(this.pieces);
   }
 
   /** For a reply that the caller did not expect. */
@@ -114,6 +101,7 @@ const LATE_SHARE = 0.1;
 const LEAST_LATE_MS = 1000;
 /** Each release of a lock aborts a wait. One that was this brief is no reason for a probe. */
 const BRIEF_WAIT_MS = 500;
+const TOPOLOGY_SOURCES = 3;
 const CHECK_ADVICE = ". The request was for /v1/topology; if a proxy blocks that route, allow it or set checkCluster: false";
 
 export function checkedTimeout(given: number): number {
@@ -153,7 +141,7 @@ function isSuccess(status: number | undefined): boolean {
   return status !== undefined && status >= 200 && status < 300;
 }
 
-function headersOf(request: HttpRequest, node: string, token: string | undefined): Record<string, string> {
+function headersOf(request: Pick<HttpRequest, "headers">, node: string, token: string | undefined): Record<string, string> {
   const headers: Record<string, string> = {};
   for (const [name, value] of Object.entries(request.headers ?? {})) if (value !== undefined) headers[name] = value;
   // Shows a node behind a proxy that the page is not of another site, which would need a preflight for this header.
@@ -168,10 +156,9 @@ export class Nodes {
   readonly ack: ClientOptions["ack"];
   readonly exactlyOnce: boolean;
   readonly turns: Turns;
-  readonly outages: Outages;
   /** Whether all callers have the same route. */
   readonly hasOneRoute: boolean;
-  readonly abandoned = new Abandoned();
+  readonly background = new Background();
   /** The calls that a node may hold. */
   openWaits = 0;
   readonly #lateMs: number;
@@ -179,7 +166,7 @@ export class Nodes {
   readonly #transport: Transport;
   readonly #usesGlobalFetch: boolean;
   readonly #clusterCheck: ClusterCheck;
-  readonly #rotation = new Rotation((node, signal) => this.#answersProbe(node, signal), (node) => { this.#endWaitsAt(node); });
+  readonly #rotation = new Rotation(this.background, (node, signal) => this.#answersProbe(node, signal), (node) => this.#silences.get(node)?.abort());
   /** By node. Ends its waiting requests, which cannot tell a silent node from a key that has not changed. */
   readonly #silences = new Map<string, AbortController>();
   /** Of all requests that await their reply. They share the client's link. */
@@ -198,9 +185,8 @@ export class Nodes {
     this.#lateMs = Math.max(LEAST_LATE_MS, LATE_SHARE * this.timeoutMs);
     this.ack = options.ack;
     this.exactlyOnce = options.exactlyOnce ?? true;
-    const turnCount = options.maxConnections ?? DEFAULT_CONNECTIONS;
-    this.turns = new Turns(turnCount, this.#lateMs, options.yieldStalledCalls ?? options.maxConnections === undefined);
-    this.outages = new Outages(turnCount, (route) => this.#topology(route));
+    const mayYield = options.yieldStalledCalls ?? options.maxConnections === undefined;
+    this.turns = new Turns(options.maxConnections ?? DEFAULT_CONNECTIONS, this.#lateMs, mayYield, (route) => this.#topology(route));
     const { nodes, token } = options;
     if (typeof nodes !== "function") this.#urls();
     this.hasOneRoute = typeof nodes !== "function" && typeof token !== "function";
@@ -236,19 +222,17 @@ export class Nodes {
   async exchange(request: HttpRequest, attempts: Attempts, patienceMs: number, waitMs: number, signal: AbortSignal | undefined): Promise<Reply> {
     const { method, body } = request;
     const { urls, token } = (attempts.route = request.route ?? await this.route(signal));
-    const node = this.#rotation.acquire(urls, attempts);
-    try {
-      if (attempts.answered) return await this.#receive(request, attempts.answered, attempts, patienceMs, 0, signal);
-      attempts.node = undefined;
-      this.#rotation.admit(node, request.isUrgent ?? false);
-      const target = request.query ? request.path + queryString(request.query) : request.path;
-      const headers = headersOf(request, node, token);
-      signal?.throwIfAborted();
-      const attempt = { node, url: node + target, sent: new Stopwatch(), transfer: this.#send({ method, node, target, headers, body }) };
-      return await this.#receive(request, attempt, attempts, patienceMs, waitMs, signal);
-    } finally {
-      this.#rotation.release();
-    }
+    const node = this.#rotation.choose(urls, attempts);
+    if (attempts.answered) return this.#receive(request, attempts.answered, attempts, patienceMs, 0, signal);
+    attempts.node = undefined;
+    this.#rotation.admit(node, request.isUrgent ?? false);
+    const target = request.query ? request.path + queryString(request.query) : request.path;
+    const outgoing = { method, node, target, headers: headersOf(request, node, token), body };
+    signal?.throwIfAborted();
+    const sent = new Stopwatch();
+    // With TLS, the certificate identifies the cluster.
+    const transfer = node.startsWith("http:") && this.#mayReadTopology ? this.#clusterCheck.send(outgoing) : this.#transport(outgoing);
+    return this.#receive(request, { node, url: node + target, sent, transfer }, attempts, patienceMs, waitMs, signal);
   }
 
   /** Asks the node last, until it answers a probe. */
@@ -266,19 +250,12 @@ export class Nodes {
     return this.#options.checkCluster !== false && !this.#options.fetch && !pageUrl();
   }
 
-  /** With TLS, the certificate identifies the cluster. */
-  #send(request: Outgoing): Transfer {
-    return request.node.startsWith("http:") && this.#mayReadTopology ? this.#clusterCheck.send(request) : this.#transport(request);
-  }
-
-  async #topology(route: Route): Promise<unknown> {
-    if (!this.#mayReadTopology) return { shards: [] };
-    const attempts = new Attempts();
-    try {
-      return (await this.exchange({ method: "GET", path: "/v1/topology", route, isUrgent: true }, attempts, LEAST_LATE_MS, 0, undefined)).json();
-    } finally {
-      for (const transfer of attempts.takeOverdue()) transfer.abort();
-    }
+  /** Asks several nodes at once, because one of them may be the cause of the trouble. */
+  async #topology({ urls, token }: Route): Promise<unknown> {
+    const end = new AbortController();
+    const nodes = urls.filter((node) => this.#mayReadTopology && !this.isDown(node)).slice(0, TOPOLOGY_SOURCES);
+    const first = Promise.any(nodes.map(async (node) => jsonIn((await this.#get(node, "/v1/topology", end.signal, token)).body)));
+    return this.background.run(end, Promise.race([first, sleep(LEAST_LATE_MS, end.signal)])).finally(() => { end.abort(); });
   }
 
   async #receive(request: HttpRequest, attempt: Attempt, attempts: Attempts, patienceMs: number, waitMs: number,
@@ -287,6 +264,7 @@ export class Nodes {
     const answer = attempts.firstAnswer(attempt);
     const bytes = request.body?.length ?? 0;
     const isSmall = waitMs === 0 && bytes < SMALL_BODY_BYTES;
+    attempts.usesLink = !isSmall;
     let timeout: Error | undefined;
     const giveUp = (): void => {
       timeout = new Error(attempt.transfer.isUnsent ? `timed out${CHECK_ADVICE}` : "timed out");
@@ -323,18 +301,13 @@ export class Nodes {
       silence.stop();
       for (const cancel of cancels) cancel();
       this.#uploadBytes -= bytes;
+      attempts.usesLink = false;
     }
   }
 
-  #silenceOf(node: string): AbortSignal {
-    const silence = this.#silences.get(node) ?? new AbortController();
-    this.#silences.set(node, silence);
-    return silence.signal;
-  }
-
-  #endWaitsAt(node: string): void {
-    this.#silences.get(node)?.abort();
-    this.#silences.delete(node);
+  #silenceOf(node: string): AbortSignal | undefined {
+    if (this.#silences.get(node)?.signal.aborted !== false) this.#silences.set(node, new AbortController());
+    return this.#silences.get(node)?.signal;
   }
 
   async #answersProbe(node: string, signal: AbortSignal): Promise<boolean> {
@@ -344,18 +317,14 @@ export class Nodes {
 
   /** The status of the node's health check, or undefined without an answer. */
   async #health(node: string, signal: AbortSignal): Promise<number | undefined> {
-    let cancel: (() => void) | undefined;
-    try {
-      const transfer = this.#transport({ method: "GET", node, target: "/healthz", headers: {} });
-      cancel = onAbort(signal, () => { transfer.abort(); });
-      const response = await transfer.response;
-      await readBody(response);
-      return response.status;
-    } catch {
-      return undefined;
-    } finally {
-      cancel?.();
-    }
+    return this.#get(node, "/healthz", signal).then(({ status }) => status, () => undefined);
+  }
+
+  /** A request of the client's own, without retries. */
+  async #get(node: string, target: string, signal: AbortSignal, token?: string): Promise<{ status: number; body: Uint8Array[] }> {
+    const transfer = this.#transport({ method: "GET", node, target, headers: headersOf({}, node, token) });
+    const cancel = onAbort(signal, () => { transfer.abort(); });
+    return transfer.response.then(async (response) => ({ status: response.status, body: await readBody(response) })).finally(cancel);
   }
 
   #urls(): string[] {

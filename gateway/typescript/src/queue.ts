@@ -1,9 +1,15 @@
 // A semaphore whose waiters time out only if the queue does not move.
 import { onAbort, Stopwatch } from "./time.js";
 
+const SLOW_PLACE_INTERVAL_MS = 50;
+/** A slow place goes to a new call, or to one that has waited this long. Any other would often be sent just before its caller gives up. */
+const PATIENT_MS = 700;
+
 export class Queue {
   /** Each wakes a queued call. An AbortController would cost more CPU time than the call itself. */
   readonly #waiting = new Set<() => void>();
+  /** When each slow place is due. */
+  readonly #slow: number[] = [];
   #lastSuccess: Stopwatch | undefined;
 
   constructor(private free: number) {}
@@ -21,16 +27,19 @@ export class Queue {
       this.free--;
       return began;
     }
+    if (this.#takeSlow(0)) return began;
     const before = this.#lastSuccess;
     const started = (): Stopwatch => (this.#lastSuccess === before ? began : (this.#lastSuccess as Stopwatch));
     let wake = (): void => undefined;
     const waiter = (): void => { wake(); };
     this.#waiting.add(waiter);
     const cancel = onAbort(signal, waiter);
-    while (this.#waiting.has(waiter) && !signal?.aborted && started().elapsedMs < limitMs) {
-      const timer = setTimeout(waiter, Math.max(0, limitMs - started().elapsedMs));
+    const isWaiting = (): boolean => this.#waiting.has(waiter) && !signal?.aborted && started().elapsedMs < limitMs;
+    while (isWaiting()) {
+      const timer = setTimeout(waiter, Math.max(0, Math.min(PATIENT_MS, limitMs - started().elapsedMs)));
       await new Promise<void>((resolve) => (wake = resolve));
       clearTimeout(timer);
+      if (isWaiting() && this.#takeSlow(PATIENT_MS)) this.#waiting.delete(waiter);
     }
     cancel();
     return this.#waiting.delete(waiter) ? undefined : started();
@@ -41,6 +50,15 @@ export class Queue {
     if (next) this.#waiting.delete(next);
     else this.free++;
     next?.();
+  }
+
+  /** Such places become free one at a time. */
+  giveBackSlowly(): void {
+    this.#slow.push(Math.max(performance.now(), this.#slow.at(-1) ?? 0) + SLOW_PLACE_INTERVAL_MS);
+  }
+
+  #takeSlow(earlyMs: number): boolean {
+    return (this.#slow[0] ?? Infinity) <= performance.now() + earlyMs && this.#slow.shift() !== undefined;
   }
 
   /** Ends the limit for good. */

@@ -1,39 +1,48 @@
 // Chooses nodes in turn. One that has failed is left out until it answers a probe, so a silent machine delays calls only once.
 // A request that gets no answer proves nothing, because its shard may be down or its caller impatient. It only starts a probe.
 import type { Attempts } from "./attempts.js";
+import type { Background } from "./background.js";
 import { type DistriKVError, Unavailable } from "./errors.js";
-import { Health } from "./health.js";
 import { Silence } from "./silence.js";
-import { Stopwatch } from "./time.js";
+import { sleep, Stopwatch } from "./time.js";
 
 /** From a failure to the first probe, and between probes. */
 const PROBE_INTERVAL_MS = 10_000;
 /** The same while all nodes are avoided, or one refuses a call. That one may be cut off, so that only an avoided node can serve. */
 const URGENT_PROBE_INTERVAL_MS = 1000;
-/** A request keeps its process alive. So only calls start probes, and these end once the client has been idle for this long. */
-const IDLE_MS = 250;
 /** A node that ignores a probe for this long is down. A later answer still counts. */
 const PROBE_PATIENCE_MS = 1000;
 /** A node that has answered a probe is above suspicion for this long, which limits the rate of probes. */
 const CLEARED_MS = 250;
+/** After so many failed or abandoned requests, a node gets one per TRIAL_INTERVAL_MS, however many calls need it. */
+const FREE_FAILURES = 16;
+const TRIAL_INTERVAL_MS = 50;
 const RANKS = { sound: 0, suspect: 1, poor: 2, down: 3 };
+
+interface Health {
+  /** "suspect": a probe will decide. "poor": it is alive, but another node serves better. "down": it has failed, or ignored a probe. */
+  state: "suspect" | "poor" | "down";
+  /** The time since it failed or was probed. */
+  since: Stopwatch;
+  failures: number;
+  error?: DistriKVError;
+  /** By urgency, so that urgent requests do not compete with the others. */
+  readonly recentTrials: Set<boolean>;
+}
 
 export class Rotation {
   readonly #avoided = new Map<string, Health>();
   readonly #probes = new Map<string, AbortController>();
   readonly #cleared = new Map<string, Stopwatch>();
   #turn = Math.floor(Math.random() * 1024);
-  #requests = 0;
-  #idleTimer: ReturnType<typeof setTimeout> | undefined;
 
   /** `answers` probes a node, and never rejects. `onSilent` is called when a node has ignored a probe. */
-  constructor(private readonly answers: (node: string, signal: AbortSignal) => Promise<boolean>,
+  constructor(private readonly background: Background, private readonly answers: (node: string, signal: AbortSignal) => Promise<boolean>,
     private readonly onSilent: (node: string) => void) {}
 
-  /** The node for a request: an avoided one only if no other is left. Call release() after the request. REQUIRES: `all` is not empty. */
-  acquire(all: readonly string[], { asked, hasAnswer: wasRefused }: Attempts): string {
-    this.#requests++;
-    clearTimeout(this.#idleTimer);
+  /** The node for a request: an avoided one only if no other is left. REQUIRES: `all` is not empty. */
+  choose(all: readonly string[], { asked, hasAnswer: wasRefused }: Attempts): string {
+    if (this.#avoided.size === 0 && asked.size === 0) return all[this.#turn++ % all.length] as string;
     const ranks = all.map((node) => RANKS[this.#avoided.get(node)?.state ?? "sound"]);
     const best = Math.min(...ranks);
     const choice = all.filter((_, index) => ranks[index] === best);
@@ -43,23 +52,21 @@ export class Rotation {
     return (fresh.length > 0 ? fresh[this.#turn++ % fresh.length] : [...asked].find((node) => choice.includes(node))) as string;
   }
 
-  release(): void {
-    if (--this.#requests > 0 || this.#probes.size === 0) return;
-    this.#idleTimer = setTimeout(() => { for (const probe of this.#probes.values()) probe.abort(); }, IDLE_MS);
-  }
-
   /** Throws Unavailable if the node keeps failing, and another call has just tried it. */
   admit(node: string, isUrgent: boolean): void {
     const health = this.#avoided.get(node);
-    if (health?.admits(isUrgent) !== false) return;
-    throw new Unavailable(health.error?.message ?? `no reply from ${node}: timed out`, { cause: health.error?.cause });
+    if (!health || health.failures < FREE_FAILURES) return;
+    const { recentTrials, error } = health;
+    if (recentTrials.has(isUrgent)) throw new Unavailable(error?.message ?? `no reply from ${node}: timed out`, { cause: error?.cause });
+    recentTrials.add(isUrgent);
+    void sleep(TRIAL_INTERVAL_MS, undefined).then(() => recentTrials.delete(isUrgent));
   }
 
   isDown(node: string): boolean {
     return this.#avoided.get(node)?.state === "down";
   }
 
-  /** A request is late or was abandoned. REQUIRES: it has not been released. */
+  /** A request is late or was abandoned. */
   suspect(node: string): void {
     for (const [other, since] of this.#cleared) if (since.elapsedMs >= CLEARED_MS) this.#cleared.delete(other);
     if (this.#cleared.has(node)) return;
@@ -84,7 +91,7 @@ export class Rotation {
   }
 
   #healthOf(node: string): Health {
-    const health = this.#avoided.get(node) ?? new Health();
+    const health = this.#avoided.get(node) ?? { state: "suspect", since: new Stopwatch(), failures: 0, recentTrials: new Set() };
     this.#avoided.set(node, health);
     return health;
   }
@@ -115,12 +122,11 @@ export class Rotation {
       this.onSilent(node);
     });
     // A suspect that closes the connection is not silent. It may be a proxy without this route, and otherwise the next call fails at once.
-    const isAlive = (await this.answers(node, probe.signal)) || (health.state === "suspect" && !probe.signal.aborted);
+    const isAlive = (await this.background.run(probe, this.answers(node, probe.signal))) || (health.state === "suspect" && !probe.signal.aborted);
     silence.stop();
     const latest = this.#avoided.get(node);
     if (isAlive && (latest?.state !== "poor" || latest.since === since)) this.restore(node);
     if (isAlive) this.#cleared.set(node, new Stopwatch());
     if (this.#probes.get(node) === probe) this.#probes.delete(node);
-    if (this.#probes.size === 0) clearTimeout(this.#idleTimer);
   }
 }

@@ -5,6 +5,12 @@ import { onAbort } from "./time.js";
 /** A larger body may be slow because of the link. */
 export const SMALL_BODY_BYTES = 64 << 10;
 
+/** What the options `nodes` and `token` give for one caller. */
+export interface Route {
+  readonly urls: readonly string[];
+  readonly token: string | undefined;
+}
+
 export interface Outgoing {
   method: string;
   /** The node's URL, without a final slash. */

@@ -1,118 +1,158 @@
 // Limits the calls that run at once, because each needs a connection.
 //
 // A node holds a request to a dead shard for seconds. So such calls may make way for new ones: an unanswered request is parked,
-// which means that it stays open without its turn, and retries have their own turns.
+// which means that it stays open without its turn, and retries have their own turns. If others wait, its lane is also limited.
+import type { Attempts } from "./attempts.js";
 import { Unavailable } from "./errors.js";
+import { Lanes, type Needs } from "./lanes.js";
 import { Queue } from "./queue.js";
 import { hasRequestLimit } from "./request_limit.js";
-import { sleep, Stopwatch } from "./time.js";
+import { sleep, Stopwatch, withAnySignal } from "./time.js";
+import type { Route } from "./transport.js";
 
 /** Of its timeout. A call that is sent later has no time for its reply, and would end with an unknown outcome. */
 const LONGEST_SHARE = 0.75;
 const LONGEST_SHARE_OF_RETRY = 0.9;
 /** With the default limit, this is enough for 50 requests a second that a node holds for five seconds each. */
 const PARKED_PER_TURN = 3;
+/** Of the turns, for each lane that is limited. */
+const LANE_SHARE = 0.25;
 /** An attempt that fails after this time has stalled. */
-export const STALL_MS = 100;
+const STALL_MS = 100;
 /** After a stall, more are expected for this long. */
 const STALLS_EXPECTED_MS = 5000;
+/** A call keeps its turn through so many prompt refusals, because its retry must not queue behind those of a dead shard. */
+const PROMPT_RETRIES = 2;
 /** After a retry of this length, the next call gets the turn, because its shard may be back. */
 const LONG_RETRY_MS = 1000;
+/** Each closed request costs a later call a handshake. So many are harmless. */
+const FREE_CLOSES = 8;
+const CLOSES_PERIOD_MS = 10_000;
 
 export interface Turn {
+  readonly needs: Needs;
+  readonly attempts: Attempts;
   /** The start of the call's timeout. */
-  readonly started: Stopwatch;
-  readonly taken: Stopwatch;
-  state: "running" | "parked" | "retrying" | "ended";
-  /** Called once, if the call is late while others wait for a turn. It runs in another call's async context. */
-  onLate?: (() => void) | undefined;
+  started: Stopwatch;
+  taken: Stopwatch;
+  state: "none" | "running" | "parked" | "retrying";
+  refusals: number;
+  isLate?: boolean;
+  /** Of its lane, if the call has a place there. */
+  share?: Queue | undefined;
 }
 
 export class Turns {
   /** Otherwise a call keeps its turn until it ends, and none of its requests stays open longer. */
-  readonly yields: boolean;
+  readonly #yields: boolean;
   readonly #calls: Queue;
   readonly #retries: Queue;
+  readonly #lanes: Lanes;
   /** The oldest comes first. */
-  readonly #parkable = new Set<Turn>();
+  readonly #running = new Set<Turn>();
   #freeParking: number;
   #isParking = false;
   #lastStall: Stopwatch | undefined;
   /** The slowest of the recent successes. More requests would not help a cluster that is only slow. */
   #slowest = { ms: 0, since: new Stopwatch() };
+  #closes = { count: 0, since: new Stopwatch() };
 
   /** While no stalls are expected, a request is parked only after `lateMs`. */
-  constructor(count: number, private readonly lateMs: number, mayYield: boolean) {
+  constructor(count: number, private readonly lateMs: number, mayYield: boolean, readTopology: (route: Route) => Promise<unknown>) {
     if (!(count >= 1) || Math.floor(count) !== count) throw new RangeError(`maxConnections must be a positive integer, not ${String(count)}`);
     this.#calls = new Queue(count);
     this.#retries = new Queue(count);
-    this.yields = mayYield && !hasRequestLimit();
-    this.#freeParking = this.yields ? PARKED_PER_TURN * count : 0;
+    this.#lanes = new Lanes(Math.ceil(LANE_SHARE * count), readTopology);
+    this.#yields = mayYield && !hasRequestLimit();
+    this.#freeParking = this.#yields ? PARKED_PER_TURN * count : 0;
   }
 
   get expectsStalls(): boolean {
     return (this.#lastStall?.elapsedMs ?? Infinity) < STALLS_EXPECTED_MS;
   }
 
-  /** A queue that moves fails no call, and one that does not move fails them all within `timeoutMs`. Call end() afterwards. */
-  async take(timeoutMs: number, signal: AbortSignal | undefined, began = new Stopwatch()): Promise<Turn> {
-    const place = this.#calls.take(began, LONGEST_SHARE * timeoutMs, signal);
-    if (this.#calls.hasWaiters && !this.#isParking) void this.#parkWhileCallsWait();
-    const started = await place;
-    if (!started) {
+  /** A queue that moves fails no call, and one that does not move fails them all within `timeoutMs`. Call end() even if it throws. */
+  async take(turn: Turn, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
+    const fail = (why: string): never => {
       signal?.throwIfAborted();
-      throw new Unavailable("the call was not sent: the client's connections are all taken by calls that get no answer");
+      throw new Unavailable(`the call was not sent: ${why}`);
+    };
+    for (let passed: Queue | undefined; ;) {
+      const place = this.#calls.take(turn.started, LONGEST_SHARE * timeoutMs, signal);
+      if (this.#calls.hasWaiters && !this.#isParking) void this.#parkWhileCallsWait();
+      turn.started = (await place) ?? fail("the client's connections are all taken by calls that get no answer");
+      const lane = this.#lanes.find(turn.needs); // only now, because it may have been limited during the wait
+      if (!lane || lane.share === passed) break;
+      this.#calls.giveBack();
+      passed = lane.share;
+      if (!await passed.take(turn.started, LONGEST_SHARE * timeoutMs, signal)) fail("its shard does not answer");
+      if (lane.hasShards) turn.share = passed;
+      else passed.giveBackSlowly();
     }
-    const turn: Turn = { started, taken: new Stopwatch(), state: "running" };
-    this.#parkable.add(turn);
-    return turn;
+    turn.state = "running";
+    turn.taken = new Stopwatch();
+    this.#running.add(turn);
   }
 
-  /** Ends the turn, and takes a place in the queue of a shard that does not answer. */
-  async tradeFor(queue: Queue, turn: Turn, timeoutMs: number, signal: AbortSignal | undefined): Promise<void> {
-    this.end(turn);
-    if (await queue.take(turn.started, LONGEST_SHARE * timeoutMs, signal)) return;
-    signal?.throwIfAborted();
-    throw new Unavailable("the call was not sent: its shard does not answer");
+  /** Returns whether the call must join the retries. It need not if its node is down: another one will serve it, or none any call. */
+  noteFailure(turn: Turn, { elapsedMs }: Stopwatch, isNodeDown: boolean): boolean {
+    if (elapsedMs >= STALL_MS) this.#lastStall = new Stopwatch();
+    if (!this.#yields || isNodeDown) return false;
+    if (turn.state === "retrying") return this.#retries.hasWaiters && elapsedMs >= LONG_RETRY_MS;
+    return elapsedMs >= STALL_MS || ++turn.refusals > PROMPT_RETRIES;
   }
 
-  /** Whether a call that should make way after this attempt can keep its turn. A retry's pauses limit the rate of prompt refusals. */
-  mayKeep({ state }: Turn, attempt: Stopwatch): boolean {
-    return !this.yields || (state === "retrying" && (!this.#retries.hasWaiters || attempt.elapsedMs < LONG_RETRY_MS));
+  /** Trades the turn for one among the retries, unless a late answer comes first. Returns false at the timeout. */
+  async joinRetries(turn: Turn, timeoutMs: number, signal: AbortSignal | undefined): Promise<boolean> {
+    const { state, taken, attempts } = turn;
+    const place = withAnySignal([signal], (either, stopWaiting) => {
+      void attempts.hasLateAnswer().then((isAnswered) => {
+        if (isAnswered) stopWaiting();
+        else if (turn.taken === taken) this.#release(turn);
+      });
+      return this.#retries.take(turn.started, LONGEST_SHARE_OF_RETRY * timeoutMs, either);
+    });
+    if (this.#retries.hasWaiters) this.#limitLane(turn, "late");
+    const started = await place;
+    if (!started) return attempts.answered !== undefined;
+    this.#release(turn);
+    // Queueing again must not extend the timeout.
+    Object.assign(turn, { started: state === "retrying" ? turn.started : started, taken: new Stopwatch(), state: "retrying" });
+    return true;
   }
 
-  /** Ends `first` once it has a turn for the call's retries. Undefined at the timeout, or if the signal is aborted. */
-  async takeForRetries(first: Turn, timeoutMs: number, signal: AbortSignal): Promise<Turn | undefined> {
-    const isAgain = first.state === "retrying"; // queueing again must not extend the timeout
-    const started = await this.#retries.take(first.started, LONGEST_SHARE_OF_RETRY * timeoutMs, signal);
-    if (!started) return undefined;
-    this.end(first);
-    return { started: isAgain ? first.started : started, taken: new Stopwatch(), state: "retrying" };
-  }
-
-  /** Prevents parking, for a call that is slow because it uses the link. */
-  pin(turn: Turn): void {
-    this.#parkable.delete(turn);
-  }
-
-  noteStall(): void {
-    this.#lastStall = new Stopwatch();
-  }
-
-  noteSuccess({ state, taken }: Turn): void {
+  noteAnswer({ state, taken, needs }: Turn, isRefused: boolean): void {
+    if (!isRefused) this.#lanes.noteSuccess(needs);
     this.#calls.noteSuccess();
     if (state === "retrying") this.#retries.noteSuccess();
     const ms = taken.elapsedMs;
     if (ms > STALL_MS / 2 && ms > this.#slowestMs) this.#slowest = { ms, since: new Stopwatch() };
   }
 
-  /** It may be called again. */
-  end(turn: Turn): void {
-    this.#parkable.delete(turn);
+  /** Counts a call that ends with an open request, and returns whether there are too many of those to just close them. */
+  countAbandoned(): boolean {
+    if (this.#closes.since.elapsedMs >= CLOSES_PERIOD_MS) this.#closes = { count: 0, since: new Stopwatch() };
+    return this.#yields && ++this.#closes.count > FREE_CLOSES;
+  }
+
+  /** A closed write keeps its place in the lane for a while, which limits the rate of new connections. */
+  end(turn: Turn, isClosedWrite = false): void {
+    this.#release(turn);
+    if (isClosedWrite) this.#limitLane(turn, "closed");
+    if (isClosedWrite) turn.share?.giveBackSlowly();
+    else turn.share?.giveBack();
+  }
+
+  #release(turn: Turn): void {
+    this.#running.delete(turn);
     if (turn.state === "running") this.#calls.giveBack();
     if (turn.state === "retrying") this.#retries.giveBack();
     if (turn.state === "parked") this.#freeParking++;
-    turn.state = "ended";
+    turn.state = "none";
+  }
+
+  #limitLane({ needs, attempts: { route } }: Turn, cause: "late" | "closed"): void {
+    if (route) void this.#lanes.limit(needs, route, cause);
   }
 
   get #slowestMs(): number {
@@ -131,12 +171,13 @@ export class Turns {
 
   #parkLateRequests(): void {
     const lateMs = Math.max(this.expectsStalls ? STALL_MS : this.lateMs, 2 * this.#slowestMs);
-    for (const turn of this.#parkable) {
+    for (const turn of this.#running) {
       if (turn.taken.elapsedMs < lateMs) return;
-      turn.onLate?.();
-      turn.onLate = undefined;
+      if (turn.attempts.usesLink) continue;
+      if (!turn.isLate) this.#limitLane(turn, "late");
+      turn.isLate = true;
       if (this.#freeParking === 0) continue;
-      this.end(turn);
+      this.#release(turn);
       this.#freeParking--;
       turn.state = "parked";
     }

@@ -21,14 +21,18 @@ export const LONGEST_WAIT_MS = 30_000;
 const SHORTEST_WAIT_MS = 3000;
 const MS_PER_OPEN_WAIT = 10;
 
+/** The interval of a wait's requests. */
+export function stretched(nodes: Nodes, shortestMs: number): number {
+  return Math.min(LONGEST_WAIT_MS, shortestMs + MS_PER_OPEN_WAIT * nodes.openWaits);
+}
+
 /** Divides a wait among requests: yields how long each may wait, at least once. */
-export function* slices(nodes: Nodes, options: WaitOptions): Generator<number, void> {
+export function* slices(nodes: Nodes, options: WaitOptions, shortestMs = SHORTEST_WAIT_MS): Generator<number, void> {
   const timeoutMs = checkedMs("timeoutMs", options.timeoutMs ?? Infinity, 0);
   const started = new Stopwatch();
-  const sliceMs = (): number => Math.min(LONGEST_WAIT_MS, SHORTEST_WAIT_MS + MS_PER_OPEN_WAIT * nodes.openWaits);
   nodes.openWaits++;
   try {
-    do yield Math.max(0, Math.min(sliceMs(), Math.ceil(timeoutMs - started.elapsedMs)));
+    do yield Math.max(0, Math.min(stretched(nodes, shortestMs), Math.ceil(timeoutMs - started.elapsedMs)));
     while (started.elapsedMs < timeoutMs);
   } finally {
     nodes.openWaits--;

@@ -70,6 +70,13 @@ test("large puts, waits and locks keep their key behind a proxy that normalizes 
   }
 });
 
+test("a wait for a key that a proxy could change needs only GETs below that key", async () => {
+  const allowed = (url, init) => init.method === "GET" && url.includes("/v1/kv/%2fconfig%2f");
+  await client.put("/config/db", "v");
+  const proxied = connect({ fetch: (url, init) => (allowed(url, init) ? fetch : refusal(403))(url, init) });
+  assert.equal((await proxied.wait("/config/db")).value, "v");
+});
+
 test("the largest value is written once, and getMany reads more than fits a reply", async () => {
   const value = Buffer.alloc(16 << 20, 255);
   assert.equal((await connect({ fetch: inTurn(loseReply) }).put("large", value, { condition: kv.ifMissing() })).created, true);

@@ -86,6 +86,15 @@ test("a signal ends only its own get, and the last one ends the request", async 
   await node.calls[1].closed;
 });
 
+test("an abort resets the connection, so that the node cannot take it for a half-close", async (t) => {
+  const controller = new AbortController();
+  let code;
+  const node = await mockNode(t, ({ request }) => (request.socket.on("error", (error) => ({ code } = error)), controller.abort()));
+  await assert.rejects(connect({ nodes: node.url }).put("k", "v", { signal: controller.signal }), { name: "AbortError" });
+  await node.calls[0].closed;
+  assert.equal(code, "ECONNRESET");
+});
+
 test("batched gets time out, also while they wait for a connection", async (t) => {
   const node = await mockNode(t, ignore);
   await assert.rejects(getAll(connect({ nodes: node.url, timeoutMs: 100 }), ["a", "b"]), kv.Unavailable);

@@ -3,6 +3,7 @@
 
 DKV_PROGRAMS names the folder of distrikvd. The tools in package.json come from the npm registry."""
 
+import graphlib
 import json
 import os
 import pathlib
@@ -61,6 +62,13 @@ class Package(SystemTest):
 
     def test_the_lock_file_names_no_registry(self) -> None:
         self.assertNotIn('"resolved"', (HERE / "package-lock.json").read_text())
+
+    def test_the_sources_have_no_import_cycle(self) -> None:
+        """Imports of types count too."""
+        imports = {file: {(file.parent / f"{name}.ts").resolve() for name in re.findall(r'from "(\..*)\.js"', file.read_text())}
+                   for file in (ROOT / "gateway/typescript/src").rglob("*.ts")}
+        self.assertTrue(any(imports.values()))
+        self.assertCountEqual(graphlib.TopologicalSorter(imports).static_order(), imports)
 
     def test_the_sources_pass_eslint(self) -> None:
         self.lint.result()

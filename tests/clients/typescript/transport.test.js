@@ -70,6 +70,18 @@ test("errors explain a wrong port, a wrong scheme and a number given as text", a
   assert.throws(() => connect({ timeoutMs: "500" }), /not the string "500"/);
 });
 
+test("aborted calls keep no process alive", async (t) => {
+  const silent = await mockNode(t, ignore);
+  // With the long timers stretched, a program that waits for one never ends.
+  assert.equal(await outputOf(`
+    const real = setTimeout;
+    globalThis.setTimeout = (react, ms) => real(react, ms > 1000 ? 1e6 : ms);
+    const client = new Client({ nodes: "${silent.url}", checkCluster: false });
+    const signal = AbortSignal.timeout(300);
+    await Promise.allSettled(Array.from({ length: 20 }, () => [client.getMany(["k"], { signal }), client.put("k", "v", { signal })]).flat());
+    console.log("done");`), "done\n");
+});
+
 test("probes, silent attempts and idle connections keep no process alive", async (t) => {
   const silent = await mockNode(t, ignore);
   const sound = await mockNode(t, (call) => echo({ ...call, keys: [`${silent.calls.length > 0} ${silent.probes.length > 0}`] }));

@@ -5,12 +5,14 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { test } from "node:test";
 import { connect, eventually, kv } from "./cluster.js";
-import { echo, ignore, mockNode } from "./mock_node.js";
+import { echo, found, ignore, mockNode } from "./mock_node.js";
 
 const ONE_TURN = { maxConnections: 1, yieldStalledCalls: true };
 const refuse = ({ response }) => response.writeHead(503).end(JSON.stringify({ error: { code: "unavailable", message: "no primary" } }));
 const callsFor = (node, key) => node.calls.filter(({ keys }) => keys.includes(key));
 const isEnough = (reason) => reason === "enough";
+/** The tag {c} is in the shard "dead", and the key "a" in "sound". */
+const twoShards = (response) => response.end(JSON.stringify({ shards: [{ name: "sound", slots: [[0, 8191]] }, { name: "dead", slots: [[8192, 16383]] }] }));
 
 /** Starts a put that lasts until the test ends. */
 function startPut(t, client, key) {
@@ -57,9 +59,9 @@ test("unanswered writes make way without being resent, up to a limit", async (t)
 });
 
 test("any number of calls to a dead shard wait in the client, until it answers", async (t) => {
-  const isDead = ({ keys }) => keys.some((key) => key.startsWith("{c}")); // the tag is in the upper half of the slots
+  const isDead = ({ keys }) => keys.some((key) => key.startsWith("{c}"));
   const node = await mockNode(t, (call) => isDead(call) || echo(call));
-  node.describe = (response) => response.end(JSON.stringify({ shards: [{ name: "sound", slots: [[0, 8191]] }, { name: "dead", slots: [[8192, 16383]] }] }));
+  node.describe = twoShards;
   const client = connect({ nodes: node.url, maxConnections: 4, yieldStalledCalls: true, timeoutMs: 1000 });
   const puts = Array.from({ length: 200 }, (_, number) => client.put(`{c}${number}`, "v", { timeoutMs: 300_000 }));
   assert.equal(await client.get("a", { timeoutMs: 60_000 }), "a");
@@ -69,6 +71,67 @@ test("any number of calls to a dead shard wait in the client, until it answers",
   node.handle = echo;
   held.forEach(echo);
   await Promise.all(puts);
+});
+
+for (const [name, mark, stalled, other] of [
+  ["writes", '"put"', (client, n, options) => client.put(`{a}${n}`, "v", options), (client, options) => client.get("a", options)],
+  ["writes with a lease of a dead shard", '"lease"', (client, n, options) => client.put(`{a}${n}`, "v", { ...options, lease: "9000-1-1-5000" }),
+    (client, options) => client.put("a", "v", { ...options, lease: "7-1-1-5000" })],
+  ["replica reads", '"replica"', (client, n, options) => client.getMany([`{a}${n}`], { ...options, fromReplica: true }),
+    (client, options) => client.get("a", options)],
+  ["batches across shards", "{c}", (client, n, options) => client.getMany([`{a}${n}`, "{c}"], options), (client, options) => client.get("a", options)],
+]) {
+  test(`stalled ${name} delay no other call to their shard`, async (t) => {
+    const node = await mockNode(t, (call) => (JSON.stringify(call.body).includes(mark) && call.keys[0] !== "a") || echo(call));
+    node.describe = twoShards;
+    const client = connect({ nodes: node.url, maxConnections: 4, yieldStalledCalls: true, timeoutMs: 1000 });
+    const controller = new AbortController();
+    t.after(() => controller.abort());
+    for (let n = 0; n < 100; n++) stalled(client, n, { signal: controller.signal, timeoutMs: 300_000 }).catch(ignore);
+    for (let count = 0; count < 20; count++) await assert.doesNotReject(other(client, { timeoutMs: 20_000 }));
+  });
+}
+
+test("an abort closes every write at once, but only the first few reads", async () => {
+  const closed = async (start) => {
+    const [controller, signals] = [new AbortController(), []];
+    const client = connect({ nodes: "http://localhost", async fetch(url, { signal }) {
+      if (url.endsWith("/healthz")) return new Response();
+      if (signals.push(signal) === 40) setImmediate(() => controller.abort());
+      throw await once(signal, "abort");
+    } });
+    await Promise.allSettled(Array.from({ length: 40 }, () => start(client, { signal: controller.signal })));
+    return signals.filter(({ aborted }) => aborted).length;
+  };
+  assert.equal(await closed((client, options) => client.put("k", "v", options)), 40);
+  assert.equal(await closed((client, options) => client.deleteAll("k", options)), 40);
+  assert.equal(await closed((client, options) => client.lease(5000, options)), 40);
+  assert.equal(await closed((client, options) => client.get("k", options)), 8);
+});
+
+for (const checkCluster of [true, false]) {
+  test(`impatient writes are paced until one succeeds, ${checkCluster ? "with" : "without"} a topology`, async (t) => {
+    const node = Object.assign(await mockNode(t, (call) => call.keys.length === 0 && echo(call)), { describe: twoShards });
+    const client = connect({ nodes: node.url, checkCluster });
+    const wave = (signal) => Array.from({ length: 50 }, (_, number) => client.put(`{c}${number}`, "v", { signal }));
+    const began = performance.now();
+    for (let count = 0; count < 12; count++) await Promise.allSettled(wave(AbortSignal.timeout(100)));
+    assert.ok(node.calls.length <= 200 + (performance.now() - began) / 50, `${node.calls.length} requests`);
+    node.handle = echo;
+    await Promise.all(wave());
+  });
+}
+
+test("a lock's waiter keeps one long put open, resends it if the key is free, and finds its success by a read", async (t) => {
+  const reads = [{ ...found(""), lease: "other" }, { status: 404, error: { code: "not_found" } }, { ...found(""), etag: '"1-7"', lease: "own" }];
+  const node = await mockNode(t, ({ request, response, keys }) => {
+    if (request.url.startsWith("/v1/leases")) response.writeHead(request.url.includes("?") ? 201 : 204).end("own");
+    else if (!request.url.startsWith("/v1/kv/")) response.end(JSON.stringify({ results: keys.map(() => reads.shift() ?? found("")) }));
+  });
+  const lock = await connect({ nodes: node.url }).lock("k", { ttlMs: 600_000, timeoutMs: 40_000 });
+  await lock.release();
+  const puts = node.calls.filter(({ request }) => request.method === "PUT").map(({ request }) => new URL(request.url, node.url).searchParams);
+  assert.deepEqual([lock.token, puts[0].get("wait"), puts.map((query) => parseInt(query.get("waited")) > 1000)], ["1-7", "30000ms", [false, true]]);
 });
 
 test("slots are those of the nodes, at every length of a key", () => {

@@ -5,10 +5,11 @@ import { clearImmediate, setImmediate } from "node:timers";
 import { batchRequest, executeOne, resultsOf } from "../batch.js";
 import { Call, type ReadOptions } from "../call.js";
 import type { Entry } from "../entry.js";
-import { checkedTimeout, type Nodes, type Route } from "../nodes.js";
+import { checkedTimeout, type Nodes } from "../nodes.js";
 import type { Operation, ResultJson } from "../operations.js";
 import { Silence } from "../silence.js";
 import { onAbort, type Stopwatch, unlessAborted } from "../time.js";
+import type { Route } from "../transport.js";
 import type { Session } from "../versions.js";
 
 /** Larger batches save no more CPU time, and take longer to answer. */
@@ -88,8 +89,10 @@ export class GetBatcher {
     };
     let results: ResultJson[] = [];
     try {
-      const request = Object.assign(batchRequest(this.nodes, operations, false, options), { route, onHeaders: () => { sent?.silence.stop(); } });
-      results = resultsOf(await new Call(this.nodes, "harmless", { ...options, signal: end.signal }).once(request, onTurn), operations);
+      // Its gets may belong to different lanes, so it waits in none.
+      const request = Object.assign(batchRequest(this.nodes, operations, false, options),
+        { route, needs: { kind: "read", operations: [] }, onTurn, onHeaders: () => { sent?.silence.stop(); } });
+      results = await new Call(this.nodes, "harmless", { ...options, signal: end.signal }).run(request, (reply) => resultsOf(reply, operations), 0);
     } catch (error) {
       if (!sent) for (const { reject } of gets) reject(error); // no connection became free
     }

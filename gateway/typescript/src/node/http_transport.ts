@@ -33,7 +33,12 @@ class HttpTransfer implements Transfer {
     this.#failure ??= { reason };
     this.#reject?.(reason);
     this.#wakeReader?.();
-    if (!this.#isComplete) this.request.destroy(); // afterwards the connection may serve another request
+    if (this.#isComplete) return; // the connection may serve another request
+    // A node takes a close in a request's first 100 ms for a half-close, and still executes it.
+    try {
+      if (this.request.socket?.readyState === "open") this.request.socket.resetAndDestroy();
+    } catch { /* Node cannot reset a TLS connection */ }
+    this.request.destroy();
   }
 
   #receive(message: http.IncomingMessage): Incoming {
