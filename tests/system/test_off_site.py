@@ -33,6 +33,10 @@ def transfer(number: int) -> tuple[str, str]:
     return f"account/{number % ACCOUNTS}", f"account/{number // ACCOUNTS % ACCOUNTS}"
 
 
+def flipped(data: bytes, position: int = 40) -> bytes:
+    return data[:position] + bytes([data[position] ^ 1]) + data[position + 1:]
+
+
 class OffSiteTest(SystemTest):
     rclone = shutil.which("rclone")
 
@@ -65,6 +69,22 @@ class OffSiteTest(SystemTest):
 
     def local_files(self, pattern: str = "*/**/*-*.*") -> list[str]:
         return sorted(str(path.relative_to(self.folder)) for path in self.folder.glob(pattern))
+
+    def restore_from_the_bucket(self, is_whole: bool) -> dict[str, bytes]:
+        """Into a new cluster, with a new configuration of rclone."""
+        for path in ".config", "shop":
+            shutil.rmtree(self.home / path, ignore_errors=True)
+        self.configure()
+        target, script = self.cluster({"s": ["a"]}, ["a"]), manual_block("rclone copy")
+        if not is_whole:
+            *download, verify, restore = script.splitlines()
+            self.shell("\n".join(download), RCLONE_RETRIES="1", RCLONE_LOW_LEVEL_RETRIES="1")
+            script = f"{restore} --at {json.loads(self.shell(f'{verify} --json').stdout)['newest_restorable']['time']}"
+        self.succeeds(self.shell(script, DISTRIKV_NODES=target.rpc("a")))
+        with distrikv.Client(target.rpc("a"), timeout=PATIENCE_S) as client:
+            records = {item.key.decode(): item.value for item in client.scan("")}
+        target.kill("a")
+        return records
 
 
 class UnderLoad(OffSiteTest):
@@ -102,20 +122,6 @@ class UnderLoad(OffSiteTest):
         transfers, points = self.transfers, len(self.local_files("points/*/*"))
         eventually(lambda: len(self.local_files("points/*/*")) >= points + 2, "the backup adds points")
         return transfers
-
-    def restore_from_the_bucket(self, is_whole: bool) -> dict[str, bytes]:
-        """Into a new cluster, with a new configuration of rclone."""
-        for path in ".config", "shop":
-            shutil.rmtree(self.home / path, ignore_errors=True)
-        self.configure()
-        target, script = self.cluster({"s": ["a"]}, ["a"]), manual_block("rclone copy")
-        if not is_whole:
-            *download, verify, restore = script.splitlines()
-            self.shell("\n".join(download), RCLONE_RETRIES="1", RCLONE_LOW_LEVEL_RETRIES="1")
-            script = f"{restore} --at {json.loads(self.shell(f'{verify} --json').stdout)['newest_restorable']['time']}"
-        self.succeeds(self.shell(script, DISTRIKV_NODES=target.rpc("a")))
-        with distrikv.Client(target.rpc("a"), timeout=PATIENCE_S) as client:
-            return {item.key.decode(): item.value for item in client.scan("")}
 
     def assert_one_moment(self, records: dict[str, bytes], least_transfers: int) -> None:
         count = sum(key.startswith("receipt/") for key in records)
@@ -159,13 +165,18 @@ class Pruning(OffSiteTest):
         self.start({"s": ["a"]}, ["a"])
         self.back_up()
         self.back_up()
-        self.succeeds(self.copy())
+        self.assertIn("starting a new copy in offsite:shop", self.copies())
         self.first_files = self.copied_files()
         self.assertEqual(self.first_files, {"FORMAT", *self.local_files()})
 
     def back_up(self, *options: str) -> None:
         self.client.increment("runs")
         self.succeeds(self.nodes.cli("backup", str(self.folder), *options))
+
+    def copies(self) -> str:
+        """Returns the notices."""
+        self.succeeds(done := self.copy())
+        return done.stderr
 
     def refused(self, message: str) -> None:
         done = self.copy()
@@ -176,7 +187,7 @@ class Pruning(OffSiteTest):
     def test_expired_files_are_deleted_only_while_the_folder_verifies(self) -> None:
         self.back_up("--keep", "1ms")  # it stores a new base
         self.succeeds(self.copy())
-        self.succeeds(self.shell("rclone touch offsite:shop/notes.txt"))
+        self.succeeds(self.shell("rclone touch --s3-no-check-bucket offsite:shop/notes.txt"))
         [old_base, *_] = sorted(name for name in self.first_files if name.startswith("bases/"))
         self.back_up("--keep", "1ms")
         self.assertNotIn(old_base, self.local_files())
@@ -208,6 +219,34 @@ class Pruning(OffSiteTest):
         self.back_up()
         self.refused("emptied or replaced")
         self.succeeds(self.shell("rclone copy offsite:shop shop; distrikv backup verify shop"))
+
+    def test_damage_is_never_sent_and_a_repair_completes_the_copy(self) -> None:
+        self.back_up()
+        self.back_up()
+        [base], (*_, point, _) = self.folder.glob("bases/*"), self.local_files("points/*/*")
+        sound = {path: path.read_bytes() for path in (base, self.folder / point)}
+        base.write_bytes(sound[base] + b"grown")
+        (self.folder / point).write_bytes(flipped(sound[self.folder / point]))
+        done = self.copy()
+        self.assertEqual((done.returncode, done.stdout, base.name in done.stderr, point in done.stderr), (1, "", True, True), done.stderr)
+        self.assertEqual(self.copied_files(), {"FORMAT", *self.local_files()} - {point})
+        for path, data in sound.items():
+            self.assertEqual(self.shell(f"rclone cat offsite:shop/{path.relative_to(self.folder)} | cmp - {path}").returncode, 1)
+            path.write_bytes(data)
+        self.succeeds(self.shell(f"rclone cat offsite:shop/bases/{base.name} | cmp - {base}"))
+        self.assertNotIn("distrikv-copy-backup:", self.copies())
+        self.assertIn("Copied 0 files", self.succeeds(self.copy()))
+        self.assertEqual(self.restore_from_the_bucket(is_whole=True), {"runs": b"4"})
+
+    def test_mistakes_in_the_setup_are_named(self) -> None:
+        recipe, check = manual_block("config create").splitlines()[1], manual_block("obscure ''")
+        self.assertEqual(self.shell(check).stdout, "")
+        self.assertIn("PASSPHRASE: parameter null or not set", self.shell(f"unset PASSPHRASE; {recipe}").stderr)
+        self.assertIn("offsite/shop is a local folder, so the copy is not encrypted", self.shell("distrikv-copy-backup backup offsite/shop").stderr)
+        self.succeeds(self.shell("distrikv backup verify offsite/shop"))
+        self.succeeds(self.shell(recipe.replace("${PASSPHRASE:?}", "")))
+        self.assertIn("starting a new copy", self.copies())
+        self.assertIn("FORMAT", self.shell(check).stdout)
 
     def test_the_rsync_line_keeps_the_copy_of_an_emptied_folder(self) -> None:
         line = manual_block("rsync").replace("vault:/backups/shop", "vault").replace("/backups/shop", "backup")

@@ -1,7 +1,10 @@
 // `distrikv backup`, and its commands that need no cluster: `list` and `verify`.
 #include <algorithm>
 #include <cstdio>
+#include <fstream>
+#include <set>
 
+#include "gateway/backup/folder/copy_check.hpp"
 #include "gateway/backup/folder/folder_check.hpp"
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/backup/folder/manifest.hpp"
@@ -229,7 +232,10 @@ class BackupVerifyCommand final : public Command {
         .summary = "Check every file of a backup folder",
         .details =
             "Names each missing, truncated or damaged file, and the newest point that can be restored. It "
-            "needs no cluster, and may run while a backup adds to the folder.",
+            "needs no cluster, and may run while a backup adds to the folder.\n\nWith --copied, it prints "
+            "\"intact NAME\" for each sound file that a copy lacks, and \"expired NAME\" for each that the "
+            "copy "
+            "may delete. Problems go to stderr, and only those of the newest point make it fail.",
         .examples = "distrikv backup verify /backups/shop\n",
         .exit_codes =
             "0 every point can be restored, 1 damage or no restore point, 2 usage error, 3 the folder "
@@ -239,10 +245,15 @@ class BackupVerifyCommand final : public Command {
 
   void declare(Usage& usage) override {
     usage.argument("DIR", folder_, "The backup folder").not_empty();
+    usage
+        .option("--copied", "FILE", copied_list_,
+                "Skip the files that a copy has, whose paths within DIR are the lines of FILE")
+        .not_empty();
     rate_.declare(usage);
   }
 
   Result<int> run(const GlobalOptions& options) override {
+    if (!copied_list_.empty()) return run_for_copy(options.json);
     ProgressMeter meter("Checking", ProgressMeter::Unit::bytes);
     const auto check = backup::check_folder(folder_, [&](std::uint64_t done, std::uint64_t total) {
       rate_.wait(done - meter.done());
@@ -268,6 +279,39 @@ class BackupVerifyCommand final : public Command {
   }
 
  private:
+  Result<int> run_for_copy(bool json) {
+    std::ifstream list(copied_list_);
+    std::set<std::string> copied;
+    for (std::string name; std::getline(list, name);) copied.insert(name);
+    if (!list.eof()) return Error{Errc::bad_request, copied_list_ + " cannot be read"};
+    ProgressMeter meter("Checking", ProgressMeter::Unit::bytes);
+    const auto check = backup::check_for_copy(folder_, copied, [&](std::uint64_t done) {
+      rate_.wait(done - meter.done());
+      meter.set_done(done);
+    });
+    meter.clear();
+    if (!check) return report_backup_error(check.error(), json);
+    if (json) {
+      print({{"ok", check->is_newest_intact},
+             {"intact", check->intact},
+             {"expired", check->expired},
+             {"problems", check->problems}});
+    } else {
+      print_text(*check);
+    }
+    return check->is_newest_intact ? kOk : kProblems;
+  }
+
+  static void print_text(const backup::CopyCheck& check) {
+    for (const std::string& name : check.intact) print_escaped("intact " + name);
+    for (const std::string& name : check.expired) print_escaped("expired " + name);
+    for (const std::string& problem : check.problems) print_escaped(problem, stderr);
+    if (check.is_newest_intact && !check.problems.empty())
+      warn(
+          "only older restore points need these files. Until they are repaired or expire, the copy keeps its "
+          "expired files");
+  }
+
   static void print_text(const backup::FolderCheck& check) {
     for (const std::string& problem : check.problems) print_escaped(problem);
     if (check.points == 0) {
@@ -284,6 +328,7 @@ class BackupVerifyCommand final : public Command {
   }
 
   std::string folder_;
+  std::string copied_list_;
   RateLimit rate_;
 };
 
