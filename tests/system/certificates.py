@@ -1,5 +1,7 @@
 """Makes certificates with OpenSSL, with any dates and flaws."""
 
+import pathlib
+import shutil
 import subprocess
 import time
 
@@ -37,3 +39,18 @@ def certify(folder, issuer, extensions, begins=-DAY, ends=365 * DAY, digest="sha
     openssl("ca", "-batch", "-notext", "-config", "config", "-extfile", "extensions", "-in", "request", "-out", "cert.pem",
             "-md", digest, "-startdate", date(begins), "-enddate", date(ends), *signer)
     return folder
+
+
+def shorten(node_folder: pathlib.Path, credentials: pathlib.Path, ends: int) -> pathlib.Path:
+    """Signs a certificate of `distrikv credentials` again, with the same name, key and hosts. Returns a new folder with it."""
+    def shown(*options: str) -> str:
+        return subprocess.run(["openssl", "x509", "-noout", "-in", node_folder / "cert.pem", *options], check=True, capture_output=True, text=True).stdout
+
+    ca, ending = credentials.with_name("ca"), credentials.with_name("ending")
+    for folder in ca, ending:
+        folder.mkdir()
+    shutil.copy(credentials / "ca.pem", ca / "cert.pem")
+    shutil.copy(credentials / "ca.key", ca / "key.pem")
+    shutil.copy(node_folder / "key.pem", ending)
+    hosts = shown("-ext", "subjectAltName").splitlines()[1].replace("IP Address:", "IP:")
+    return certify(ending, ca, f"subjectAltName={hosts}", ends=ends, name=shown("-subject", "-nameopt", "RFC2253").strip().removeprefix("subject=CN="))

@@ -5,12 +5,13 @@ A step may do only what its advice says, and runs a command as it is printed. If
 
 import dataclasses
 import json
+import pathlib
 import random
 import shutil
 import time
 from collections.abc import Callable, Mapping, Sequence
 
-from certificates import certify
+from certificates import shorten
 from nodes import PATIENCE_S, eventually, launch, poll
 from on_call import FILLER, Advice, Layout, Site
 from prometheus import USER
@@ -99,14 +100,14 @@ def move_into_one_zone(site: Site) -> None:
     site.cli("node", "zone", "b", "east")
 
 
-def let_a_certificate_expire(site: Site) -> None:
-    secrets, ca = site.cluster.credentials_folder, site.cluster.folder / "ca"
-    ca.mkdir()
-    shutil.copy(secrets / "ca.pem", ca / "cert.pem")
-    shutil.copy(secrets / "ca.key", ca / "key.pem")
-    ending = certify(site.cluster.folder / "ending", ca, f"subjectAltName=IP:{site.cluster.hosts['c']}", ends=10, name="c")
-    for name in "key.pem", "cert.pem":
-        shutil.copy(ending / name, site.cluster.node_credentials("c"))
+def install_certificate(site: Site, folder: pathlib.Path, nodes: str) -> None:
+    for node in nodes:
+        for name in "key.pem", "cert.pem":
+            shutil.copy(folder / name, site.cluster.node_credentials(node))
+
+
+def let_a_certificate_expire(nodes: str) -> Callable[[Site], None]:
+    return lambda site: install_certificate(site, shorten(site.cluster.node_credentials(nodes[0]), site.cluster.credentials_folder, ends=10), nodes)
 
 
 def kill_the_backup(site: Site) -> None:
@@ -170,10 +171,11 @@ def read_and_delete(_: Site, advice: Advice) -> None:
     shutil.rmtree(advice.command.split()[-1])
 
 
-def renew_the_certificate(site: Site, advice: Advice) -> None:
-    advice.run(DIR=site.cluster.credentials_folder)
-    for name in "key.pem", "cert.pem":
-        shutil.copy(site.cluster.credentials_folder / "nodes/c" / name, site.cluster.node_credentials("c"))
+def renew_the_certificate(nodes: str) -> Callable[[Site, Advice], None]:
+    def action(site: Site, advice: Advice) -> None:
+        advice.run(DIR=site.cluster.credentials_folder)
+        install_certificate(site, site.cluster.credentials_folder / advice.match[1], nodes)
+    return action
 
 
 def hand_out_the_token(site: Site, advice: Advice) -> None:
@@ -233,8 +235,12 @@ DRILLS = {
         [Step(r"To separate them, run: distrikv node keepers"), Step(r"To separate them, run: distrikv shard add-copy s e ")],
         layout=TWO_SPARES),
     "a_certificate_expires": Drill(
-        let_a_certificate_expire, ["certificate_expiring"], {"warning certificate_expiring": "c"}, ["CertificateExpired"],
-        [Step(r"distrikv credentials issue DIR --node c then copy cert.pem and key.pem", renew_the_certificate)]),
+        let_a_certificate_expire("c"), ["certificate_expiring"], {"warning certificate_expiring": "c"}, ["CertificateExpired"],
+        [Step(r"distrikv credentials issue DIR --node c then copy cert.pem and key.pem from DIR/(\S+)", renew_the_certificate("c"))]),
+    "the_shared_certificate_expires": Drill(
+        let_a_certificate_expire("abcd"), ["certificate_expiring"], {"warning certificate_expiring": "abcd"}, ["CertificateExpired"],
+        [Step(r"distrikv credentials issue DIR .* from DIR/(\S+)", renew_the_certificate("abcd"))],
+        layout=dataclasses.replace(FOUR_NODES, shares_certificate=True)),
     "the_token_of_prometheus_expires": Drill(
         lambda site: site.prometheus.renew_token("rotate", "--expires=3s"), ["token_expiring"], {}, ["NoNodeScraped"],
         [Step(rf"distrikv user rotate {USER}", hand_out_the_token)]),

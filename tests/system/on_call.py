@@ -31,6 +31,7 @@ class Layout:
     machines: Mapping[str, tuple[str, int]]  # each node's zone, and its disk in MiB. Nodes without a duty join
     shards: Mapping[str, str]
     keepers: str = "abc"
+    shares_certificate: bool = False  # no node can then join
 
 
 class Application:
@@ -66,7 +67,11 @@ class Site:
 
     def __init__(self, test: SmallDiskTest, layout: Layout, speedup: float = 30) -> None:
         self.test = test
-        self.cluster = cluster = test.cluster(layout.shards, layout.keepers, start=False, name=CLUSTER_NAME, secure=True)
+        self.cluster = cluster = test.cluster(layout.shards, layout.keepers, start=False, name=CLUSTER_NAME, secure=not layout.shares_certificate)
+        self._shares_certificate = layout.shares_certificate
+        if layout.shares_certificate:
+            cluster.manage_credentials("new", *(f"--host={host}" for host in cluster.hosts.values()))
+            cluster.credentials = cluster.credentials_folder / "admin.json"
         self.nodes: list[str] = []  # those that the operator and Prometheus contact
         self.credentials = cluster.credentials  # the operator's
         self._log_starts: dict[str, int] = {}
@@ -92,7 +97,7 @@ class Site:
 
     def _install(self, node: str, zone: str, disk_mib: int, source: list[str]) -> None:
         self.test.mount(self.disk(node), "tmpfs", disk_mib * MIB)
-        shutil.copytree(self.cluster.credentials_folder / "nodes" / node, self.cluster.node_credentials(node))
+        shutil.copytree(self.cluster.credentials_folder / "nodes" / ("shared" if self._shares_certificate else node), self.cluster.node_credentials(node))
         self.cluster.start(node, source=[*source, "--zone", zone])
         self.nodes.append(node)
 

@@ -74,7 +74,9 @@ std::string issued_name(const std::string& text) {
   if (chain.empty() ||
       !common_name_in(X509_get_issuer_name(chain.front().get())).starts_with(kGeneratedCaName))
     return {};
-  return common_name_in(X509_get_subject_name(chain.front().get()));
+  constexpr std::string_view kNodeWord = "node ";  // as issue_certificate() writes it
+  const std::string name = common_name_in(X509_get_subject_name(chain.front().get()));
+  return name.substr(name.starts_with(kNodeWord) ? kNodeWord.size() : 0);
 }
 
 std::string text_of(X509* certificate) {

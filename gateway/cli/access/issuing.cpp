@@ -176,7 +176,8 @@ Result<std::string> issue_node(const CredentialsFolder& folder, const std::strin
   if (is_present(path / kNodeKeyFile)) {
     if (const auto written = replace_files(identity_files(path, *identity)); !written) return written.error();
     return "Renewed the certificate of " + subject + ".\nCopy cert.pem and key.pem from " + path.string() +
-           " to the node. It needs no restart.";
+           (node == pem::kSharedName ? " to every node that uses them" : " to the node") +
+           ". It needs no restart.";
   }
   const auto first_admin =
       read_credentials_file(folder.node_folder(folder.nodes().front()) / kFirstAdminFile);

@@ -13,7 +13,7 @@ import unittest
 import distrikv
 import msgpack
 import zmq
-from certificates import DAY, certify
+from certificates import DAY, certify, shorten
 from distrikv.credentials import CredentialsSource
 from nodes import eventually
 from one_node import PROGRAMS, OneNodeTest
@@ -197,11 +197,7 @@ class SharedCertificate(SystemTest):
             for name in "key.pem", "cert.pem":
                 (installed / name).write_text(joined(folder / name))
 
-        (ca := cluster.folder / "ca").mkdir()
-        shutil.copy(secrets / "ca.pem", ca / "cert.pem")
-        shutil.copy(secrets / "ca.key", ca / "key.pem")
-        names = ",".join(f"IP:{host}" for host in cluster.hosts.values())
-        install(certify(cluster.folder / "shared", ca, f"subjectAltName={names}", ends=8))
+        install(shorten(installed, secrets, ends=8))
         prometheus.wait_for("DistrikvCertificateExpired")
         self.wait_for_line(cluster, "b", "warning certificate_expiring began")
         expired = [one for one in json.loads(cluster.cli("status", "--json").stdout)["findings"] if one["code"] == "certificate_expiring"]
