@@ -324,6 +324,14 @@ void add_redundancy(const NodeStatus& status, const TopologyPtr& topology, Page&
   }
 }
 
+/// Also those without a copy here, so that a shard whose copies are all down does not vanish from the
+/// metrics.
+void add_shard_names(const TopologyPtr& topology, Page& page) {
+  page.family("distrikv_shard_info", "gauge", "1 for each shard of the cluster, as far as this node knows.");
+  if (!topology) return;
+  for (const ShardInfo& shard : topology->shards) page.sample(shard_label(shard.name), std::uint64_t{1});
+}
+
 void add_healing(const NodeStatus& status, Page& page) {
   page.family("distrikv_healing_steps_total", "counter",
               "Changes that this node has made to heal the cluster.");
@@ -529,6 +537,7 @@ std::string metrics_page(const NodeStatus& status, const Measures& measures, con
   const auto total = measures.total();
   add_turns(*total, page);
   add_threads(thread_statuses(measures, status), page);
+  add_shard_names(levels.topology, page);
   add_members(status, page);
   add_replication(status, page);
   add_redundancy(status, levels.topology, page);

@@ -11,9 +11,10 @@ groups:
           summary: "HTTPS fails on {{ $value }} of the nodes, because their certificate or its CA has expired. Run distrikv status."
           runbook: findings.md#distrikvcertificateexpired
 
+      # Service discovery may drop the targets of nodes that are down, so a job that has lost all its targets counts for a day.
       - alert: DistrikvNoNodeScraped
         expr: |
-          max by (job) (up{job=~"distrikv.*"}) == 0
+          group by (job) (last_over_time(up{job=~"distrikv.*"}[1d])) unless on (job) up == 1
           unless on (job) ALERTS{alertname="DistrikvCertificateExpired", alertstate="firing"}
         for: 1m
         labels: {severity: critical}
@@ -31,11 +32,13 @@ groups:
           summary: "{{ $labels.instance }} does not answer."
           runbook: findings.md#distrikvnodedown
 
-      # The nodes that are down count too, or a shard that lost all its copies would vanish from this rule.
+      # The newest topology names the shards, so one that has lost all its copies counts, and a removed one does not.
+      # Nodes before 0.7.0 name only their own copies, so the last samples of those that are down stand in.
       - alert: DistrikvNoPrimary
         expr: |
           group by (job, shard) (
-            distrikv_copy_leased or (last_over_time(distrikv_copy_leased[1d]) and on (job, instance) up == 0)
+            distrikv_shard_info and on (job, instance) topk by (job) (1, distrikv_topology_version and on (job, instance) distrikv_shard_info)
+            or on (job) (distrikv_copy_leased or (last_over_time(distrikv_copy_leased[1d]) and on (job, instance) up == 0))
           ) and on (job) up == 1 unless on (job, shard) distrikv_copy_leased == 1
         for: 1m
         labels: {severity: critical}

@@ -32,6 +32,38 @@ tests:
           - exp_labels: {job: distrikv, instance: a, severity: warning}
             exp_annotations: {summary: "a does not answer.", runbook: findings.md#distrikvnodedown}
 
+  - name: the newest topology says which shards need a primary
+    interval: 1m
+    input_series:
+      - {series: 'up{job="distrikv", instance="a"}', values: 1x9}
+      - {series: 'up{job="distrikv", instance="cut-off"}', values: 1x9}
+      - {series: 'up{job="distrikv", instance="removed"}', values: 1x2 0x6}
+      - {series: 'distrikv_topology_version{job="distrikv", instance="a"}', values: 7x2 9x6}
+      - {series: 'distrikv_topology_version{job="distrikv", instance="cut-off"}', values: 7x9}
+      - {series: 'distrikv_shard_info{job="distrikv", instance="a", shard="never-scraped"}', values: 1x9}
+      - {series: 'distrikv_shard_info{job="distrikv", instance="a", shard="removed"}', values: 1x2 stale}
+      - {series: 'distrikv_shard_info{job="distrikv", instance="cut-off", shard="removed"}', values: 1x9}
+      - {series: 'distrikv_copy_leased{job="distrikv", instance="cut-off", shard="removed"}', values: 0x9}
+      - {series: 'distrikv_copy_leased{job="distrikv", instance="removed", shard="removed"}', values: 1x2 stale}
+    alert_rule_test:
+      - alertname: DistrikvNoPrimary
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: {job: distrikv, shard: never-scraped, severity: critical}
+            exp_annotations: {summary: "Shard never-scraped has no serving primary. Run distrikv status.", runbook: findings.md#distrikvnoprimary}
+
+  - name: a job that has lost all its targets is not healthy
+    interval: 1m
+    input_series:
+      - {series: 'up{job="distrikv", instance="a"}', values: 1x2 stale}
+      - {series: 'up{job="distrikv-2", instance="b"}', values: 1x2 stale}
+      - {series: 'up{job="distrikv-2", instance="c"}', values: 1x9}
+    promql_expr_test:
+      - expr: count by (alertname, job) (ALERTS{alertstate="firing"})
+        eval_time: 9m
+        exp_samples:
+          - {labels: '{alertname="DistrikvNoNodeScraped", job="distrikv"}', value: 1}
+
   - name: no replica is in sync, unless the shard has none or the replica only restarts
     interval: 1m
     input_series:

@@ -7,7 +7,7 @@ import shutil
 import subprocess
 import time
 
-from nodes import Cluster, eventually
+from nodes import PATIENCE_S, Cluster, eventually, poll
 from prometheus import JOB, SHIPPED, USER, Prometheus
 from system_test import SystemTest
 from test_full_disk import MIB, THREE_NODES, SmallDiskTest
@@ -42,6 +42,41 @@ class FirstDay(SystemTest):
         prometheus.wait_for("DistrikvNoNodeScraped")
         prometheus.renew_token()
         prometheus.wait_for()
+
+
+class MissingMetrics(SystemTest):
+    def wait_for_tiles(self, prometheus: Prometheus, expected: dict[str, float | None]) -> None:
+        """None stands for a tile without a value, which must then say so."""
+        panels = {panel["title"]: panel for panel in json.loads((SHIPPED / "grafana-dashboard.json").read_text())["panels"]}
+
+        def shown() -> dict[str, float | None]:
+            queries = {title: panels[title]["targets"][0]["expr"].replace("$job", JOB) for title in expected}
+            return {title: next((value for _, value in prometheus.query(query)), None) for title, query in queries.items()}
+
+        poll(lambda: shown() == expected, PATIENCE_S, interval_s=0.2)
+        self.assertEqual(shown(), expected)
+        for title in expected:
+            self.assertIn('"Unknown"', json.dumps(panels[title]["fieldConfig"]["defaults"]["mappings"]))
+
+    def test_a_shard_whose_copies_are_all_down_counts_and_a_removed_one_does_not(self) -> None:
+        cluster = self.cluster({"s1": "abc", "s2": "d"}, "abc", secure=True)
+        cluster.wait_healthy()
+        self.succeeds(cluster.cli("backup", str(cluster.folder / "backup")))
+        prometheus = Prometheus(self, cluster, speedup=100)
+        cluster.kill("d")
+        self.wait_for_tiles(prometheus, {"Shards without a primary": 1, "Failures tolerated": 0, "Oldest backup": None})
+        prometheus.wait_for("DistrikvNoPrimary", "DistrikvNodeDown")
+
+        cluster.start("d")
+        cluster.wait_healthy()
+        self.succeeds(cluster.cli("shard", "remove", "s2", "--timeout=60"))
+        self.succeeds(cluster.cli("node", "remove", "d", "--timeout=60"))
+        cluster.kill("d")
+        self.wait_for_tiles(prometheus, {"Nodes down": 1, "Shards without a primary": 0, "Failures tolerated": 1, "Critical alerts": 0})
+        prometheus.wait_for("DistrikvNodeDown")  # it waits longer than DistrikvNoPrimary
+
+        cluster.kill(*"abc")
+        self.wait_for_tiles(prometheus, dict.fromkeys(["Shards without a primary", "Failures tolerated", "Fullest disk", "Oldest backup"]))
 
 
 class RoutineWork(SystemTest):
