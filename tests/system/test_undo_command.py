@@ -68,6 +68,13 @@ class Inverse(UndoCommandTest):
         self.undo(file=result["undo"]["path"])
         self.assertEqual(self.records(), restored)
 
+    def test_a_repeat_previews_that_it_brings_back_a_key_that_a_client_deleted_again(self) -> None:
+        """The manual names this case: such a key looks as the restore left it."""
+        self.roll_back()
+        self.undo()
+        self.client.delete("extra")
+        self.assertIn("missing: 1, to be restored: extra", self.try_undo("--dry-run").stderr)
+
     def test_a_user_of_one_prefix_undoes_a_restore_that_only_added_keys(self):
         self.start(secure=True)
         self.client.put_many({"shop/1": "tea", "shop/2": "rice"})
