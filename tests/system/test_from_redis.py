@@ -224,7 +224,7 @@ class FullServer(RedisTest):
         server.client.config_set("maxmemory", 0)
         done = finish_move(self.nodes, export)
         self.succeeds(done)
-        self.assertIn(f"warning: the source evicted {3000 - server.client.dbsize():,} keys", done.stderr)
+        self.assertIn(f"warning: the source evicted at least {3000 - server.client.dbsize():,} keys", done.stderr)
         self.assertNotIn("evicted", self.move(server.url).stderr)
 
     def test_reading_is_no_use_of_a_key_since_redis_7_2(self) -> None:
