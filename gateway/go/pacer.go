@@ -13,6 +13,8 @@ const (
 	debtTime = 3 * time.Second
 	// The time between paced attempts is a tenth of the debt's age, within these bounds.
 	minPace, maxPace = 50 * time.Millisecond, 250 * time.Millisecond
+	// A node takes a close within 100 ms for a half-close, and a proxy turns a reset into a close.
+	minWithdrawalTime = 150 * time.Millisecond
 )
 
 // A pacer bounds the rate at which each lane repeats and abandons requests, until the lane's next success.
@@ -74,7 +76,9 @@ func (p *pacer) wait(ctx context.Context, c *call, deadline time.Time) bool {
 		p.mu.Lock()
 		d := p.debtLocked(c.lane)
 		pause := time.Until(d.nextAttempt)
-		if pause <= 0 {
+		if c.lane.isWrite && capByDeadline(ctx, c.budget) < smaller(minWithdrawalTime, c.budget/2) {
+			pause = minWithdrawalTime // it could no longer be withdrawn, so it waits for the lane's next success
+		} else if pause <= 0 {
 			d.nextAttempt = time.Now().Add(larger(minPace, smaller(time.Since(d.since)/10, maxPace)))
 		}
 		p.mu.Unlock()
