@@ -21,6 +21,8 @@ const LANE_SHARE = 0.25;
 const STALL_MS = 100;
 /** After a stall, more are expected for this long. */
 const STALLS_EXPECTED_MS = 5000;
+/** The same for reads alone. It is shorter, because gets are not batched meanwhile, and so need more processor time. */
+const READ_STALLS_EXPECTED_MS = 2000;
 /** A call keeps its turn through so many prompt refusals, because its retry must not queue behind those of a dead shard. */
 const PROMPT_RETRIES = 2;
 /** After a retry of this length, the next call gets the turn, because its shard may be back. */
@@ -53,6 +55,7 @@ export class Turns {
   #freeParking: number;
   #isParking = false;
   #lastStall: Stopwatch | undefined;
+  #lastReadStall: Stopwatch | undefined;
   /** The slowest of the recent successes. More requests would not help a cluster that is only slow. */
   #slowest = { ms: 0, since: new Stopwatch() };
   #closes = { count: 0, since: new Stopwatch() };
@@ -67,8 +70,8 @@ export class Turns {
     this.#freeParking = this.#yields ? PARKED_PER_TURN * count : 0;
   }
 
-  get expectsStalls(): boolean {
-    return (this.#lastStall?.elapsedMs ?? Infinity) < STALLS_EXPECTED_MS;
+  get expectsReadStalls(): boolean {
+    return (this.#lastReadStall?.elapsedMs ?? Infinity) < READ_STALLS_EXPECTED_MS;
   }
 
   /** A queue that moves fails no call, and one that does not move fails them all within `timeoutMs`. Call end() even if it throws. */
@@ -97,6 +100,9 @@ export class Turns {
   /** Returns whether the call must join the retries. It need not if its node is down: another one will serve it, or none any call. */
   noteFailure(turn: Turn, { elapsedMs }: Stopwatch, isNodeDown: boolean): boolean {
     if (elapsedMs >= STALL_MS) this.#lastStall = new Stopwatch();
+    // If successes take as long, the program or the cluster is only busy. A batch of gets has no operations, and is given up early.
+    const isUnusual = elapsedMs >= 2 * this.#slowestMs || turn.needs.operations.length === 0;
+    if (elapsedMs >= STALL_MS && isUnusual && turn.needs.kind !== "write") this.#lastReadStall = this.#lastStall;
     if (!this.#yields || isNodeDown) return false;
     if (turn.state === "retrying") return this.#retries.hasWaiters && elapsedMs >= LONG_RETRY_MS;
     return elapsedMs >= STALL_MS || ++turn.refusals > PROMPT_RETRIES;
@@ -170,7 +176,8 @@ export class Turns {
   }
 
   #parkLateRequests(): void {
-    const lateMs = Math.max(this.expectsStalls ? STALL_MS : this.lateMs, 2 * this.#slowestMs);
+    const expectsStalls = (this.#lastStall?.elapsedMs ?? Infinity) < STALLS_EXPECTED_MS;
+    const lateMs = Math.max(expectsStalls ? STALL_MS : this.lateMs, 2 * this.#slowestMs);
     for (const turn of this.#running) {
       if (turn.taken.elapsedMs < lateMs) return;
       if (turn.attempts.usesLink) continue;

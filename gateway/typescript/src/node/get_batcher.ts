@@ -73,7 +73,7 @@ export class GetBatcher {
 
   #send(batch: Batch): void {
     // After a stall, a shard is probably still dead, or the node far away.
-    if (batch.gets.length > 1 && !this.nodes.turns.expectsStalls) void this.#sendTogether(batch);
+    if (batch.gets.length > 1 && !this.nodes.turns.expectsReadStalls) void this.#sendTogether(batch);
     else for (const { resolve } of batch.gets) resolve(batch.options.timeoutMs);
   }
 
