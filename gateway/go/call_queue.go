@@ -94,6 +94,13 @@ func (q *callQueue) resize(capacity int) {
 	q.admitLocked()
 }
 
+func (q *callQueue) heldLocked(l lane) int {
+	if s := q.shares[l]; s != nil {
+		return s.held
+	}
+	return 0
+}
+
 func (s *share) first() *permit { return s.waiting.Front().Value.(*permit) }
 
 func (q *callQueue) admitLocked() {
@@ -103,7 +110,7 @@ func (q *callQueue) admitLocked() {
 			switch {
 			case s.waiting.Len() == 0 && s.held == 0:
 				delete(q.shares, l)
-			case s.waiting.Len() == 0 || s.held > 0 && !q.mayGrow(l, s.held, q.capacity-q.used-s.first().weight):
+			case s.waiting.Len() == 0 || !q.mayGrow(l, s.held, q.capacity-q.used-s.first().weight):
 			case next == nil || s.held < next.held || s.held == next.held && s.first().since.Before(next.first().since):
 				next = s
 			}

@@ -57,6 +57,7 @@ func TestStuckCallsDelayNoOtherLane(t *testing.T) {
 		open         int32
 	}{
 		"writes":        {distrikv.Config{}, "PUT", put("{a}", 0), get("{a}"), 256},
+		"MaxCalls":      {distrikv.Config{MaxCalls: 16}, "PUT", put("{a}", 0), get("{a}"), 12},
 		"leased writes": {distrikv.Config{}, "lease", put("{a}", 0, distrikv.WithLease(upperLease)), put("{a}", 0), 256},
 		"large writes":  {distrikv.Config{}, "{c}", put("{c}", 64<<10), put("{a}", 64<<10), 32},
 		"replica reads": {distrikv.Config{}, "{c}", get("{c}", distrikv.FromReplica()), get("{a}", distrikv.FromReplica()), 256},

@@ -25,17 +25,23 @@ func (t *turn) end(outcome error) {
 
 // withReserve opens the last part of a queue only to lanes that hold less than half of what is free, so some of it remains.
 func withReserve(reserve int) func(lane, int, int) bool {
-	return func(_ lane, held, free int) bool { return free >= reserve || 2*held < free }
+	return func(_ lane, held, free int) bool { return held == 0 || free >= reserve || 2*held < free }
 }
 
 func (c *Client) createQueues(limitsCalls bool) {
 	limit := c.config.MaxCalls
 	c.transfers = newCallQueue(minTransferCapacity+spareTransfers, withReserve(spareTransfers))
-	c.retries = newCallQueue(math.MaxInt, func(_ lane, held, _ int) bool { return held < limit/4 })
+	c.retries = newCallQueue(math.MaxInt, func(_ lane, held, _ int) bool { return held < larger(1, limit/4) })
 	c.requests = newCallQueue(limit+spareConnections, withReserve(spareConnections))
-	if limitsCalls { // a shard takes three quarters of what the others leave
-		c.calls = newCallQueue(limit, func(l lane, held, free int) bool { return held < 3*(free+1) || l == lane{} })
+	if limitsCalls {
+		c.calls = newCallQueue(limit, c.mayTakeCall)
 	}
+}
+
+// mayTakeCall gives a shard three quarters of what the others leave. Its writes cannot shut out its reads, or the reverse.
+func (c *Client) mayTakeCall(l lane, held, free int) bool {
+	ofShard := held + c.calls.heldLocked(lane{shards: l.shards, isWrite: !l.isWrite})
+	return l == lane{} || ofShard == 0 || ofShard < 3*(free+1) || held == 0 && free > 0
 }
 
 // awaitTurn waits until the call may make its next attempt, and returns the time that does not count toward its timeout.
@@ -69,7 +75,7 @@ func (c *call) enterQueues(ctx context.Context, t *turn) (err error) {
 	ofRequest, ofShard := c.lane, lane{}
 	ofRequest.isRepeat = c.attempts > 0 // it has queued once, and its timeout runs
 	if c.client.shards.hasSeveral.Load() && c.lane.shards[0] < manyShards && !c.lane.fromReplica {
-		ofShard.shards = c.lane.shards
+		ofShard = c.lane
 	}
 	enter(&t.transfer, c.client.transfers, ofShard, c.weight, ofRequest.isRepeat)
 	if c.attempts >= freeAttempts && t.call.queue == nil {
