@@ -22,7 +22,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        tier: ${{ fromJSON(contains(fromJSON('["push", "pull_request"]'), github.event_name) && '["gate"]' || '["core", "1", "2", "3", "4", "5", "6"]') }}
+        tier: ${{ fromJSON(contains(fromJSON('["push", "pull_request"]'), github.event_name) && '["gate"]' || '["core", "1", "2", "3", "4", "5", "6", "7"]') }}
     steps:
       - name: Install git
         run: |

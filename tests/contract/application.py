@@ -16,6 +16,8 @@ class Call:
     key: str = ""
     deadline_ms: int = 0  # zero: none
     token: str = ""  # empty: the client's
+    data: str = "1"  # what a put writes
+    lease: str = ""  # of a put
     value: str = ""
     error: str | None = None
     ended: threading.Event = dataclasses.field(default_factory=threading.Event, repr=False)
@@ -32,28 +34,32 @@ class Call:
 
 class Application:
     def __init__(self, command: Command, environment: Mapping[str, str]) -> None:
-        self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment)
+        self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment)
         self._ids = itertools.count()
         self._open: dict[int, Call] = {}
         self._reader = threading.Thread(target=self._read, daemon=True)
         self._reader.start()
 
     def close(self) -> None:
-        code = self._process.poll()
-        with self._process:
-            self._process.kill()
+        code, expected = self.process.poll(), (None, 0) if self.process.stdin.closed else (None,)
+        with self.process:
+            self.process.kill()
             self._reader.join()
         report_crash("the driver", code)
-        assert code is None, f"the driver has exited with {code}"
+        assert code in expected, f"the driver has exited with {code}"
+
+    def end_input(self) -> None:
+        """The driver then exits, once its library lets it."""
+        self.process.stdin.close()
 
     def start_all(self, calls: Iterable[Call]) -> list[Call]:
         """They begin in this order, in one turn of an event loop."""
         numbered = dict(zip(self._ids, calls))
         self._open.update(numbered)
-        line = [{"id": number, "verb": call.verb, "key": call.key, "deadline_ms": call.deadline_ms, "token": call.token}
-                for number, call in numbered.items()]
-        self._process.stdin.write(f"{json.dumps(line)}\n".encode())
-        self._process.stdin.flush()
+        line = [{"id": number, "verb": call.verb, "key": call.key, "deadline_ms": call.deadline_ms, "token": call.token,
+                 "data": call.data, "lease": call.lease} for number, call in numbered.items()]
+        self.process.stdin.write(f"{json.dumps(line)}\n".encode())
+        self.process.stdin.flush()
         return list(numbered.values())
 
     def start(self, verb: str, key: str = "", deadline_ms: int = 0) -> Call:
@@ -63,7 +69,7 @@ class Application:
         return self.start(verb, key).result()
 
     def _read(self) -> None:
-        for line in self._process.stdout:
+        for line in self.process.stdout:
             if line.endswith(b"\n"):  # close() may cut the last one
                 answer = json.loads(line)
                 call = self._open.pop(answer["id"])

@@ -7,6 +7,7 @@ import pathlib
 import shutil
 import time
 import urllib.parse
+import uuid
 from collections.abc import Callable, Mapping, Sequence
 
 import distrikv
@@ -18,10 +19,11 @@ from system_test import SystemTest
 
 NODES = "abc"
 ROUND_PAUSE_S = 0.25
-NGINX = """daemon off; master_process off; pid nginx.pid; error_log stderr; events {}
+NGINX = """daemon off; master_process off; pid nginx.pid; error_log stderr; events { worker_connections 4096; }
 http {
-    access_log off; client_body_temp_path temp; proxy_temp_path temp; fastcgi_temp_path temp; uwsgi_temp_path temp; scgi_temp_path temp;
-    server { %s; location /kv/ { proxy_pass %s/; } }
+    client_body_temp_path temp; proxy_temp_path temp; fastcgi_temp_path temp; uwsgi_temp_path temp; scgi_temp_path temp;
+    log_format requests '$request_method $request_uri';
+    server { %s; access_log requests.log requests; %s }
 }"""
 
 
@@ -32,14 +34,14 @@ class ContractTest(SystemTest):
     checkout: pathlib.Path
     secure: bool
 
-    def start_nodes(self, shards: Mapping[str, str], relayed: bool = False) -> None:
+    def start_nodes(self, shards: Mapping[str, str], relayed: bool = False, keepers: str = NODES) -> None:
         """Node a must be the primary of s1, where `self.key` gets the value 1. With `relayed`, clients go through `self.relays`."""
-        self.nodes = nodes = self.cluster(shards, NODES, start=False, secure=self.secure)
+        self.nodes = nodes = self.cluster(shards, keepers, start=False, secure=self.secure)
         self.relays: dict[str, Relay] = {}
         if relayed:
             self._add_relays()
-        nodes.start(*NODES)
-        nodes.wait_ready(*NODES)
+        nodes.start(*nodes.first_nodes)
+        nodes.wait_ready(*nodes.first_nodes)
         [self.key] = self.keys("s1", 1)
         self.put(self.key)
 
@@ -54,22 +56,28 @@ class ContractTest(SystemTest):
             for node, host in self.nodes.hosts.items():
                 self.nodes.manage_credentials("issue", "--node", node, f"--host={host}", *(f"--host={one.host}" for one in self.relays.values()))
 
-    def start_nginx(self) -> str:
-        """Returns the URL under which it serves node a, as in the manual's example."""
+    def start_nginx(self, locations: str = "location /kv/ { proxy_pass NODE/; }", port: int = 8004) -> str:
+        """Returns its URL. NODE stands for node a. The default is the manual's example."""
         if not (program := shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")):
             self.skipTest("needs nginx")
-        folder, host, own = self.nodes.folder, self.nodes.hosts["a"], self.nodes.node_credentials("a")
+        folder, host, own = self.nodes.folder / f"nginx-{port}", self.nodes.hosts["a"], self.nodes.node_credentials("a")
         tls = f" ssl; ssl_certificate {own}/cert.pem; ssl_certificate_key {own}/key.pem; proxy_ssl_protocols TLSv1.3" if self.secure else ""
-        (folder / "nginx.conf").write_text(NGINX % (f"listen {host}:8004{tls}", self._url(f"{host}:8080")))
+        folder.mkdir()
+        (folder / "nginx.conf").write_text(NGINX % (f"listen {host}:{port}{tls}", locations.replace("NODE", self._url(f"{host}:8080"))))
         process = self.enterContext(launch([program, "-e", "stderr", "-p", folder, "-c", "nginx.conf"], folder / "nginx.log"))
         self.addCleanup(process.kill)
-        eventually(lambda: request(f"{host}:8004", "GET", "/kv/readyz", credentials=self.nodes.credentials).status == 200, "nginx serves")
-        return self._url(f"{host}:8004/kv")
+        eventually(lambda: request(f"{host}:{port}", "GET", "/healthz", credentials=self.nodes.credentials), "nginx serves")
+        return self._url(f"{host}:{port}")
+
+    def proxied_requests(self, port: int) -> list[str]:
+        """The method and target of each request that this nginx has finished."""
+        return (self.nodes.folder / f"nginx-{port}/requests.log").read_text().splitlines()
 
     def _url(self, address: str) -> str:
         return f"{'https' if self.secure else 'http'}://{address}"
 
-    def application(self, nodes: str = NODES, timeout_ms: int = 0, ttl_ms: int = 15_000, url: str = "") -> Application:
+    def application(self, nodes: str = NODES, timeout_ms: int = 0, ttl_ms: int = 15_000, url: str = "",
+                    checkout: pathlib.Path | None = None) -> Application:
         """Its client has reached the cluster. A timeout of zero is the library's default."""
         hosts = [self.relays[node].host if self.relays else self.nodes.hosts[node] for node in nodes]
         http, credentials = [f"{host}:8080" for host in hosts], self.nodes.credentials
@@ -77,7 +85,7 @@ class ContractTest(SystemTest):
                     "timeout_ms": timeout_ms, "ttl_ms": ttl_ms, "backlog": self.library.backlog, "credentials": str(credentials or ""),
                     "token": json.loads(credentials.read_text())["token"] if credentials else ""}
         trust = dict.fromkeys(("SSL_CERT_FILE", "NODE_EXTRA_CA_CERTS") if self.secure else (), str(self.nodes.credentials_folder / "ca.pem"))
-        application = Application([*self.library.command(self.checkout), json.dumps(settings)], os.environ | trust)
+        application = Application([*self.library.command(checkout or self.checkout), json.dumps(settings)], os.environ | trust)
         self.addCleanup(application.close)
         for _ in nodes:
             eventually(lambda: application.start("get", self.key).succeeds(), "the client reads")
@@ -94,8 +102,18 @@ class ContractTest(SystemTest):
 
     def put(self, *keys: str) -> None:
         """Gives them the value 1, without the library."""
-        body = json.dumps({"operations": [{"op": "put", "key": key, "value": "1"} for key in keys]}).encode()
-        eventually(lambda: b'"error"' not in self.nodes.http("a", "POST", "/v1/batch", body).body, "the keys are written")
+        self._write([{"op": "put", "key": key, "value": "1"} for key in keys])
+
+    def delete(self, *keys: str) -> None:
+        self._write([{"op": "delete", "key": key} for key in keys], {"Idempotency-Key": uuid.uuid4().hex})  # a waiter may take the key at once
+
+    def _write(self, operations: Sequence[Mapping[str, str]], headers: Mapping[str, str] | None = None) -> None:
+        body = json.dumps({"operations": operations}).encode()
+        eventually(lambda: b'"error"' not in self.nodes.http("a", "POST", "/v1/batch", body, headers).body, "the keys are written")
+
+    def value(self, key: str) -> str:
+        target = f"/v1/kv/{urllib.parse.quote(key)}"
+        return eventually(lambda: (reply := self.nodes.http("a", "GET", target)).status < 500 and reply, "the key is read").body.decode()
 
     def stored(self, prefix: str) -> dict[str, str]:
         target = f"/v1/kv?limit=1000&prefix={urllib.parse.quote(prefix)}"

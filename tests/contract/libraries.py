@@ -25,12 +25,17 @@ class Library:
     absence: str | None = None  # why it cannot run here
 
 
+def has_commit(commit: str) -> bool:
+    return subprocess.run(["git", "-C", ROOT, "cat-file", "-e", commit], capture_output=True, check=False).returncode == 0
+
+
+@functools.cache
 def checkout_of(commit: str) -> pathlib.Path:
     name = subprocess.check_output(["git", "-C", ROOT, "rev-parse", "--short", commit], text=True).strip()
     folder = ROOT / "build/contract" / name
     folder.mkdir(parents=True, exist_ok=True)
     archive = subprocess.check_output(["git", "-C", ROOT, "archive", name])
-    subprocess.run(["tar", "--extract", "--skip-old-files", "--directory", folder], input=archive, check=True)
+    subprocess.run(["flock", folder, "tar", "--extract", "--skip-old-files", "--directory", folder], input=archive, check=True)
     return folder
 
 

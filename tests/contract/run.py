@@ -14,6 +14,7 @@ ROOT = pathlib.Path(__file__).resolve().parents[2]
 sys.path[1:1] = [str(ROOT / folder) for folder in ("tests/system", "tests/conformance", "gateway/python")]
 
 import scenarios  # noqa: E402
+from comparison import Comparison, ComparisonOverHttp  # noqa: E402
 from libraries import LIBRARIES, Library, checkout_of  # noqa: E402
 
 MODES = "plain", "secure"
@@ -24,16 +25,28 @@ def tests_of(library: Library, mode: str, checkout: pathlib.Path) -> Iterator[un
     base = scenarios.HttpLibrary if library.uses_http else scenarios.AnyLibrary
     if library.name.startswith("ts") and mode == "secure":
         base = scenarios.LibraryWithTokenFunction
-    case = type(mode, (base,), {"__module__": library.name.replace("-", "_"), "library": library, "checkout": checkout, "secure": mode == "secure"})
-    return iter(unittest.defaultTestLoader.loadTestsFromTestCase(unittest.skipIf(library.absence, library.absence)(case)))
+    bases = {mode: base}
+    if mode == "plain" and library.name != "cpp":  # a release's C++ client takes minutes to build
+        bases["comparison"] = ComparisonOverHttp if library.uses_http else Comparison
+    attributes = {"__module__": library.name.replace("-", "_"), "library": library, "checkout": checkout, "secure": mode == "secure"}
+    for name, base in bases.items():
+        case = unittest.skipIf(library.absence, library.absence)(type(name, (base,), attributes))
+        yield from unittest.defaultTestLoader.loadTestsFromTestCase(case)
+
+
+def part_of(test: unittest.TestCase, mode: str) -> str:
+    if isinstance(test, Comparison):
+        return "comparison"
+    return "ci" if re.search(IN_CI[mode], test.id()) else "rest"
 
 
 def main() -> bool:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("scenario", nargs="?", default="", help="a regular expression for the names in scenarios.py")
+    parser.add_argument("scenario", nargs="?", default="", help="a regular expression for the names in scenarios.py and comparison.py")
     parser.add_argument("--client", action="append", choices=[library.name for library in LIBRARIES], help="may be repeated")
     parser.add_argument("--mode", choices=MODES)
-    parser.add_argument("--part", choices=("ci", "rest"), help="the tests that CI runs, or the others")
+    parser.add_argument("--part", choices=("ci", "comparison", "rest"),
+                        help="the scenarios that CI runs, the comparison with released clients, or the others")
     parser.add_argument("--commit", help="take the clients from this commit, such as a release")
     parser.add_argument("-k", action="append", metavar="PATTERN", help="a pattern with * for a test's whole name, as in unittest; may be repeated")
     options = parser.parse_args()
@@ -41,7 +54,7 @@ def main() -> bool:
     tests = [test for library in LIBRARIES if not options.client or library.name in options.client
              for mode in MODES if options.mode in (None, mode)
              for test in tests_of(library, mode, checkout)
-             if re.search(options.scenario, test.id()) and options.part in (None, "ci" if re.search(IN_CI[mode], test.id()) else "rest")]
+             if re.search(options.scenario, test.id()) and options.part in (None, part_of(test, mode))]
     if options.k:
         tests = [test for test in tests if any(fnmatch.fnmatchcase(test.id(), pattern) for pattern in options.k)]
     if not tests:

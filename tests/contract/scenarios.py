@@ -224,7 +224,7 @@ class HttpLibrary(AnyLibrary):
 
     def test_a_proxy_changes_no_key(self) -> None:
         self.start_nodes(ON_A)
-        application = self.application("a", url=self.start_nginx())
+        application = self.application("a", url=f"{self.start_nginx()}/kv")
         keys = [f"odd/{key}" for key in ("https://shop.test/a", "ada/../bob", "./c", "d/.", "e//", "f%2Fg", "h?i#j", "k l+m", "n\\o", "é")]
         for key in keys:
             application.run("put", key)

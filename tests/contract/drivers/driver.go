@@ -12,9 +12,9 @@ import (
 )
 
 type call struct {
-	ID         int
-	Verb, Key  string
-	DeadlineMs time.Duration `json:"deadline_ms"`
+	ID                     int
+	Verb, Key, Data, Lease string
+	DeadlineMs             time.Duration `json:"deadline_ms"`
 }
 
 var settings struct {
@@ -69,7 +69,11 @@ func (c call) run(ctx context.Context, client *distrikv.Client) (entry distrikv.
 	case "get_replica":
 		return client.Get(ctx, c.Key, distrikv.FromReplica())
 	case "put":
-		_, err = client.Put(ctx, c.Key, []byte("1"))
+		var options []distrikv.Option
+		if c.Lease != "" {
+			options = append(options, distrikv.WithLease(c.Lease))
+		}
+		_, err = client.Put(ctx, c.Key, []byte(c.Data), options...)
 	case "increment":
 		_, err = client.Increment(ctx, c.Key, 1)
 	case "wait":

@@ -16,7 +16,7 @@ const VERBS = {
   ping: () => "",
   get: (key, signal) => client.get(key, { signal }),
   get_replica: (key, signal) => client.get(key, { signal, fromReplica: true }),
-  put: (key, signal) => client.put(key, "1", { signal }),
+  put: (key, signal, { data, lease }) => client.put(key, data, { signal, lease: lease || undefined }),
   increment: (key, signal) => client.increment(key, 1, { signal }),
   wait: async (key, signal) => (await client.wait(key, undefined, { signal })).value,
   async watch(key, signal) {
@@ -27,10 +27,10 @@ const VERBS = {
   release: (key) => locks.get(key).release(),
 };
 
-async function run({ id, verb, key, deadline_ms: deadlineMs }) {
+async function run({ id, verb, key, deadline_ms: deadlineMs, ...rest }) {
   const signal = deadlineMs ? AbortSignal.timeout(deadlineMs) : undefined;
   try {
-    const value = await VERBS[verb](key, signal);
+    const value = await VERBS[verb](key, signal, rest);
     console.log(JSON.stringify({ id, value: typeof value === "string" ? value : "" }));
   } catch (error) {
     if (!(error instanceof kv.DistriKVError) && error !== signal?.reason) throw error;
@@ -41,4 +41,3 @@ async function run({ id, verb, key, deadline_ms: deadlineMs }) {
 for await (const line of createInterface({ input: process.stdin })) {
   for (const call of JSON.parse(line)) tokens.run(call.token, run, call);
 }
-process.exit();

@@ -30,6 +30,7 @@ def report(call: Call, result: Any) -> None:
 def begin(client: Any, call: Call, timeout_s: float | None) -> Any:
     key = call["key"]
     return {"get": lambda: client.get(key), "get_replica": lambda: client.get(key, True), "increment": lambda: client.increment(key),
+            "put": lambda: client.put(key, call["data"], lease=call["lease"] or None),
             "wait": lambda: client.wait(key), "lock": lambda: client.lock(key, ttl=SETTINGS["ttl_ms"] / 1000, timeout=timeout_s),
             "release": lambda: locks.pop(key).release()}[call["verb"]]()
 
@@ -79,7 +80,6 @@ def serve_with_threads() -> None:
     for line in sys.stdin:
         for call in json.loads(line):
             threading.Thread(target=run_in_thread, args=(client, call)).start()
-    os._exit(0)
 
 
 async def serve_with_tasks() -> None:
@@ -88,7 +88,6 @@ async def serve_with_tasks() -> None:
         while line := await asyncio.to_thread(sys.stdin.readline):
             for call in json.loads(line):
                 tasks.create_task(run_in_task(client, call))
-        os._exit(0)
 
 
 if sys.argv[1] == "threads":
