@@ -86,7 +86,11 @@ def lost_machines(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal:
     choice = random.Random(f"{seed} lost machines")
     nodes = NODES[:choice.randint(4, 6)]
     shards = {f"s{number}": choice.sample(nodes, 3) for number in range(1, choice.randint(2, 5) + 1)}
-    cluster = Survivors(folder, shards, choice.sample(nodes, 3), journal, seed)
+    keepers = choice.sample(nodes, 3)
+    for number, node in enumerate(nodes):
+        if not any(node in holders for holders in (keepers, *shards.values())):  # the topology file would omit it
+            shards[f"of-{node}"] = [node, nodes[number - 1], nodes[number - 2]]
+    cluster = Survivors(folder, shards, keepers, journal, seed)
     cluster.start(*nodes)
     cluster.wait_healthy()
     cluster.look(timeout_s=10)
