@@ -124,7 +124,7 @@ class Tokens(WatchTest):
 
             def places() -> list[str]:
                 found = [watch.events[-1]["place"] for watch in watches]
-                return found if all(version_in(place.removeprefix("1:")) >= last for place in found) else []
+                return found if all(version_in(place.split(",")[0].removeprefix("1:")) >= last for place in found) else []
 
             place = min(eventually(places, "each watch reports its progress"))
             self.assertEqual({kind for watch in watches for kind in watch.kinds()}, {"open", "progress"})
