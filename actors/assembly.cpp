@@ -171,7 +171,7 @@ Result<std::vector<PlacedActor>> assemble_node(const Topology& topology, NodeId 
   const Address watcher{node, Role::watcher, {}};
   actors.push_back(
       {"watch", watcher,
-       std::make_unique<WatchActor>(watcher, options.process, options.primary.moves, options.whole_groups)});
+       std::make_unique<WatchActor>(watcher, options.process, options.primary.moves, options.watch_rules)});
   const Address steward{node, Role::steward, {}};
   actors.push_back({kMainThread, steward,
                     std::make_unique<StewardActor>(steward, options.process, options.register_rules,

@@ -18,6 +18,7 @@
 #include "actors/safety_rule.hpp"
 #include "actors/steward/user_policy.hpp"
 #include "actors/store/checkpoint/scrubber.hpp"
+#include "actors/watch/watch_rules.hpp"
 
 namespace dkv {
 
@@ -72,7 +73,7 @@ struct NodeOptions {
   std::function<std::size_t(const ShardInfo&)> place_copy{};
   UserPolicy user_policy{};
   std::size_t threads = 1;   // request threads
-  SafetyRule whole_groups{};  // a watch's events end where an answer of the primary ends
+  WatchRules watch_rules{};
   SafetyRule shares_time{};  // what a test may break: nodes go by one clock in each shard
 };
 

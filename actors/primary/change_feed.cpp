@@ -182,6 +182,14 @@ bool ChangeFeed::take(const LogReadFailed& message, Position committed, Effects&
   return true;
 }
 
+void ChangeFeed::refuse_starts(Effects& out) {
+  std::erase_if(waiting_, [&](const Question& one) {
+    const bool is_start = one.request.from == Position{};
+    if (is_start) out.send(one.from, changes_reply(one.request, peer::PullOutcome::refused));
+    return is_start;
+  });
+}
+
 void ChangeFeed::refuse_all(Effects& out) {
   for (const Question& one : waiting_)
     out.send(one.from, changes_reply(one.request, peer::PullOutcome::refused));

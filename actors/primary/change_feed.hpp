@@ -32,6 +32,8 @@ class ChangeFeed {
   /// What the log read. False: not for this.
   bool take(LogRead& message, Position committed, std::uint64_t clock_ms, Effects& out);
   bool take(const LogReadFailed& message, Position committed, Effects& out);
+  /// Refuses the questions for the newest event.
+  void refuse_starts(Effects& out);
   /// Refuses all.
   void refuse_all(Effects& out);
   /// When a question has waited long enough.

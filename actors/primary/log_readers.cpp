@@ -75,6 +75,8 @@ void LogReaders::feed(bool is_overloaded, TimePoint now, Effects& out) {
   core_.commits.send_committed(Topic::snapshot, has_lease, now, out);
   backups_.tick(now, out);
   core_.commits.send_committed(Topic::backup, has_lease, now, out);
+  // R32: without a lease, another primary may have committed more.
+  if (!has_lease && core_.options.leased_start) core_.changes.refuse_starts(out);
   const Position visible = core_.commits.visible();
   core_.changes.answer(visible, clock_for_watches(core_.state, now), now, next_token_, out);
   core_.migration.tick(visible, now, next_token_, out);

@@ -45,6 +45,7 @@ struct PrimaryOptions {
   SafetyRule whole_batches{};     // an atomic batch is in one frame
   SafetyRule scans_wait{};        // R1: a page is sent once all earlier events are committed
   SafetyRule committed_only{};    // R17: watches see only committed events
+  SafetyRule leased_start{};      // R32: only a primary with a lease says where a watch starts
   SafetyRule outcomes_of_all{};   // R19: a failed idempotent write leaves an outcome too
   SafetyRule ack_of_process{};    // R24: an acknowledgement counts only for the process that sent it
   SafetyRule enough_copies{};     // a write is acknowledged only if min_in_sync copies have it

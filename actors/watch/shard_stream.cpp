@@ -43,23 +43,29 @@ bool may_have_keys(const Topology& topology, ShardId shard, const std::set<std::
   });
 }
 
-void ShardStream::follow(std::uint64_t watch, std::set<std::string> prefixes, std::optional<Position> from) {
-  const auto [place, is_new] = followers_.emplace(watch, Follower{watch, std::move(prefixes)});
-  DKV_ASSERT(is_new);
-  Follower& follower = place->second;
-  if (from && !is_boundary(*from)) {
-    this->place(follower, *from);
-  } else {
-    follower.boundary = from.value_or(Position{});
-    fresh_.emplace(watch, &follower);
-  }
+bool had_keys_before(Position boundary, const ShardInfo& shard, const std::set<std::string>& prefixes,
+                     const Topology& topology) {
+  return boundary <= boundary_after(topology) && shard.gained < boundary.epoch &&
+         may_have_keys(topology, shard.id, prefixes);
 }
 
-void ShardStream::follow_after_gap(std::uint64_t watch, std::set<std::string> prefixes, Position from) {
-  follow(watch, std::move(prefixes), std::nullopt);
+void ShardStream::follow(std::uint64_t watch, std::set<std::string> prefixes, Position from) {
+  const auto [place, is_new] = followers_.emplace(watch, Follower{watch, std::move(prefixes)});
+  DKV_ASSERT(is_new);
+  if (is_pending_gap(from)) return restart(watch, skippable_of(from), WatchNews::Kind::too_old);
+  if (is_boundary(from)) return begin_at(watch, from);
+  this->place(place->second, from);
+}
+
+void ShardStream::restart(std::uint64_t watch, Epoch skippable, std::optional<WatchNews::Kind> gap) {
   Follower& follower = followers_.at(watch);
-  follower.from = from;
-  follower.lost = WatchNews::Kind::diverged;
+  remove_from_place(follower);  // an answer that is under way is too old
+  follower.state = Follower::State::fresh;
+  follower.from = follower.boundary = {};
+  follower.ahead_since = kNever;
+  follower.skippable = skippable;
+  if (!gap || follower.lost != WatchNews::Kind::diverged) follower.lost = gap;
+  fresh_.emplace(watch, &follower);
 }
 
 void ShardStream::leave(std::uint64_t watch) {
@@ -103,6 +109,7 @@ void ShardStream::resume(std::uint64_t watch) {
 
 Position ShardStream::position(std::uint64_t watch) const {
   const Follower& follower = followers_.at(watch);
+  if (follower.lost) return pending_gap(follower.skippable);
   return std::max(read_upto(follower), follower.boundary);
 }
 
@@ -142,17 +149,6 @@ void ShardStream::sleep_or_wake(std::uint64_t watch, bool has_its_slots, const T
     follower.state = Follower::State::fresh;
     fresh_.emplace(watch, &follower);
   }
-}
-
-void ShardStream::begin_anew(std::uint64_t watch) {
-  Follower& follower = followers_.at(watch);
-  if (!has_begun(follower)) return;
-  const Position at = position(watch);
-  remove_from_place(follower);
-  follower.state = Follower::State::fresh;
-  follower.from = at;
-  follower.lost = WatchNews::Kind::too_old;
-  fresh_.emplace(watch, &follower);
 }
 
 /// An answer that is under way may lack the prefix's events.
@@ -219,19 +215,18 @@ void ShardStream::ask_anew() {
   for (auto& [number, cursor] : cursors_) cursor.question = {};
 }
 
+/// R32: an isolated node cannot learn of the epoch that it waits for.
+bool ShardStream::has_waited_for_topology(TimePoint since, TimePoint now) const {
+  return std::max(since, connected_since_) <= now - kForeignPatience;
+}
+
 void ShardStream::give_up_foreign(Epoch newest, TimePoint now) {
   const auto foreign = std::find_if(cursors_.begin(), cursors_.end(), [&](const auto& one) {
-    return one.second.at.epoch > newest && one.second.refused_since != kNever &&
-           now - one.second.refused_since >= kForeignPatience;
+    return one.second.at.epoch > newest && has_waited_for_topology(one.second.refused_since, now);
   });
   if (foreign == cursors_.end()) return;
-  for (const auto& [watch, follower] : foreign->second.followers) {
-    follower->state = Follower::State::fresh;
-    follower->from = foreign->second.at;
-    follower->lost = WatchNews::Kind::diverged;
-    fresh_.emplace(watch, follower);
-  }
-  cursors_.erase(foreign);
+  for (const auto& [watch, follower] : Followers(foreign->second.followers))
+    restart(watch, {}, WatchNews::Kind::diverged);
 }
 
 void ShardStream::ask(NodeId primary, bool filters, TimePoint now, Effects& out) {
@@ -286,6 +281,9 @@ ShardStream::News ShardStream::take(peer::ChangesReply reply, const Topology& to
                                     const MayGoOn& may_go_on) {
   News news;
   if (reply.process != process_ || reply.request == 0) return news;
+  // M17: an epoch that this node has not heard of may have begun with a migration.
+  const bool skips = reply.request == fresh_question_.request || reply.outcome != peer::PullOutcome::ok;
+  if (skips && reply.upto.epoch.value > topology.version) reply.outcome = peer::PullOutcome::refused;
   if (reply.outcome != peer::PullOutcome::refused) unanswered_since_ = kNever;
   if (reply.request == fresh_question_.request) {
     begin_fresh(reply, topology, now, news);
@@ -307,7 +305,7 @@ ShardStream::News ShardStream::take(peer::ChangesReply reply, const Topology& to
       break;
     case peer::PullOutcome::too_old:
     case peer::PullOutcome::diverged:
-      skip(cursor, reply, news);
+      skip(cursor, reply, topology, news);
       break;
   }
   for (const Told& told : news.told) followers_.at(told.watch).told = 0;
@@ -317,26 +315,24 @@ ShardStream::News ShardStream::take(peer::ChangesReply reply, const Topology& to
 void ShardStream::begin_fresh(const peer::ChangesReply& reply, const Topology& topology, TimePoint now,
                               News& news) {
   fresh_question_ = {};
-  // M12: an epoch that this node has not heard of may have begun with a move.
-  const bool may_hide_move = topology.placement != 0 && reply.upto.epoch.value > topology.version;
-  if (reply.outcome != peer::PullOutcome::ok || may_hide_move) {
+  if (reply.outcome != peer::PullOutcome::ok) {
     fresh_question_.at = now + kRefusedPause;
     return;
   }
   for (const auto& [watch, follower] : std::exchange(asked_fresh_, {})) {
-    if (follower->boundary != Position{} && !follower->lost) {
+    if (follower->boundary != Position{}) {
       leave_boundary(*follower, reply.upto, topology, now);
       continue;
     }
-    follower->boundary = {};
     place(*follower, reply.upto);
-    if (const auto lost = std::exchange(follower->lost, std::nullopt)) {
-      news.kind = *lost;  // of all in this answer: they are told that something was left out
-      news.told.push_back({watch, {}});
-    } else {
-      news.begun.push_back(watch);
-    }
+    news.skips.push_back({watch, std::exchange(follower->lost, std::nullopt),
+                          passes_migration(follower->skippable, reply.upto, topology)});
   }
+}
+
+/// Whether the shard may have gained slots after the epoch `skippable`, and up to `upto`.
+bool ShardStream::passes_migration(Epoch skippable, Position upto, const Topology& topology) const {
+  return std::min(topology.find_shard(shard_)->gained, upto.epoch) > skippable;
 }
 
 /// If the shard may have got slots since the boundary, its log is read from there. An older primary cannot find
@@ -345,14 +341,13 @@ void ShardStream::leave_boundary(Follower& follower, Position newest, const Topo
                                  TimePoint now) {
   if (follower.boundary > boundary_after(topology)) {
     follower.ahead_since = std::min(follower.ahead_since, now);
-    if (now - follower.ahead_since >= kForeignPatience) follower.lost = WatchNews::Kind::diverged;
+    if (has_waited_for_topology(follower.ahead_since, now)) restart(follower.watch, {}, WatchNews::Kind::diverged);
     fresh_.emplace(follower.watch, &follower);
     fresh_question_.at = now + kRefusedPause;
     return;
   }
   const ShardInfo& shard = *topology.find_shard(shard_);
-  if (shard.gained < follower.boundary.epoch && may_have_keys(topology, shard_, follower.prefixes)) {
-    // It had such slots before the boundary, so the token is not of these keys, and has no position here.
+  if (had_keys_before(follower.boundary, shard, follower.prefixes, topology)) {
     follower.boundary = {};
     return place(follower, {});
   }
@@ -364,10 +359,15 @@ void ShardStream::leave_boundary(Follower& follower, Position newest, const Topo
 }
 
 /// What lies between is lost for those who are here, and that is what they are told.
-void ShardStream::skip(Cursors::iterator cursor, const peer::ChangesReply& reply, News& news) {
-  news.kind =
+void ShardStream::skip(Cursors::iterator cursor, const peer::ChangesReply& reply, const Topology& topology,
+                       News& news) {
+  const auto gap =
       reply.outcome == peer::PullOutcome::too_old ? WatchNews::Kind::too_old : WatchNews::Kind::diverged;
-  for (const auto& [watch, follower] : cursor->second.followers) news.told.push_back({watch, {}});
+  for (const auto& [watch, follower] : cursor->second.followers) {
+    const Position at = position(watch);
+    const Epoch entered = is_boundary(at) ? Epoch{at.epoch.value - 1} : at.epoch;
+    news.skips.push_back({watch, gap, passes_migration(entered, reply.upto, topology)});
+  }
   cursor->second.at = reply.upto;
   let_join(cursor->second, cursor->first);
   meet(cursor);
@@ -435,18 +435,17 @@ bool ShardStream::hold_back(Cursors::iterator cursor, const FrameView& frame, co
   }
   const bool are_all = early.size() == cursor->second.followers.size();
   const Epoch next_epoch = frame.prev == cursor->second.at ? frame.epoch : Epoch{};
-  for (const Follower* follower : early) hold(follower->watch, *came, next_epoch);
+  for (Follower* follower : early) hold(*follower, *came, next_epoch);
   return !are_all;
 }
 
-void ShardStream::hold(std::uint64_t watch, const SlotsCame& came, Epoch next_epoch) {
-  Follower& follower = followers_.at(watch);
+void ShardStream::hold(Follower& follower, const SlotsCame& came, Epoch next_epoch) {
   follower.from = read_upto(follower);
   remove_from_place(follower);
   follower.state = Follower::State::held;
   follower.came = came;
   follower.next_epoch = next_epoch;
-  held_.emplace(watch, &follower);
+  held_.emplace(follower.watch, &follower);
 }
 
 void ShardStream::let_go_on(std::uint64_t watch) {

@@ -16,18 +16,18 @@
 #include "actors/safety_rule.hpp"
 #include "actors/watch/prefix_filter.hpp"
 #include "actors/watch/prefix_index.hpp"
+#include "actors/watch/token_positions.hpp"
 #include "messages/reserved/values.hpp"
 
 namespace dkv {
 
-/// Where a watch starts in a shard that has none of its slots in this topology. The shard need not be asked: it
-/// gets slots only with a new epoch (M5), and none of the watch's keys changes there before.
-inline Position boundary_after(const Topology& topology) { return {Epoch{topology.version + 1}, Seq{}}; }
-/// Whether it is the start of an epoch, and not an event.
-inline bool is_boundary(Position position) { return position.epoch != Epoch{} && position.seq == Seq{}; }
-
 /// Whether the shard owns a slot that a key with one of these prefixes can have.
 bool may_have_keys(const Topology& topology, ShardId shard, const std::set<std::string>& prefixes);
+
+/// Whether the shard had such a slot before `boundary`. A token with that boundary is then not of these keys, and
+/// has no position in the shard.
+bool had_keys_before(Position boundary, const ShardInfo& shard, const std::set<std::string>& prefixes,
+                     const Topology& topology);
 
 /// One watch in one shard.
 struct Follower {
@@ -48,8 +48,9 @@ struct Follower {
   Epoch next_epoch{};              // while held: of the event after `from`; zero if that is not known
   Position boundary{};             // zero, or see boundary_after(): earlier events are not reported
   TimePoint ahead_since = kNever;  // its boundary is from a topology that this node does not have
-  /// Fresh again, and to be told so: diverged, where it was is in no history of this shard; or too_old.
+  /// While fresh: the gap that it must be told. diverged, where it was is in no history of this shard; or too_old.
   std::optional<WatchNews::Kind> lost{};
+  Epoch skippable{};          // while fresh: it is past the sources of the migrations up to this epoch
   bool is_in_filter = false;  // its prefixes are, from when it is first placed
   std::size_t told = 0;  // while an answer is taken: its place among those who are told something, from 1
 };
@@ -60,10 +61,11 @@ class ShardStream {
   ShardStream(ShardId shard, std::uint64_t process, SafetyRule whole_groups)
       : shard_(shard), process_(process), whole_groups_(whole_groups) {}
 
-  /// `watch` wants what follows `from`; zero: all that ever happened; none: what follows the newest event.
-  void follow(std::uint64_t watch, std::set<std::string> prefixes, std::optional<Position> from);
-  /// `from` is a position of another cluster. `watch` gets a gap, and then what follows the newest event.
-  void follow_after_gap(std::uint64_t watch, std::set<std::string> prefixes, Position from);
+  /// `watch` wants what follows `from`; zero: all that ever happened.
+  void follow(std::uint64_t watch, std::set<std::string> prefixes, Position from);
+  /// It leaves its position, and continues at the newest event. A Skip reports that, with `gap`. In the other
+  /// shards it must be past the migrations up to `skippable`, or restart too.
+  void restart(std::uint64_t watch, Epoch skippable, std::optional<WatchNews::Kind> gap);
   void leave(std::uint64_t watch);
   void add_prefix(std::uint64_t watch, const std::string& prefix);
   void remove_prefix(std::uint64_t watch, const std::string& prefix);
@@ -71,6 +73,7 @@ class ShardStream {
   void park(std::uint64_t watch);
   void resume(std::uint64_t watch);
   /// All up to here has been told. Zero before the first event, and while it is not known where it begins.
+  /// A pending_gap() while it waits for a gap.
   Position position(std::uint64_t watch) const;
 
   /// Whether no event up to `last` is still to come.
@@ -89,11 +92,10 @@ class ShardStream {
   /// gained no slots since, the shard is not asked.
   void sleep_or_wake(std::uint64_t watch, bool has_its_slots, const Topology& topology);
 
-  /// It begins at the newest event once more, and is told that what lies between was left out.
-  void begin_anew(std::uint64_t watch);
-
   /// The shard has another primary: questions are asked anew.
   void ask_anew();
+  /// Since when this node has reached the keepers; kNever: it is isolated.
+  void set_connected_since(TimePoint since) { connected_since_ = since; }
   /// Those who are in an epoch after `newest`, the newest there is, have been in another history: they are to
   /// be told so when they have been refused for long.
   void give_up_foreign(Epoch newest, TimePoint now);
@@ -112,10 +114,15 @@ class ShardStream {
     std::uint64_t watch = 0;
     std::vector<WatchedEvent> events;
   };
+  /// A watch has continued at the newest event, without reading those before it.
+  struct Skip {
+    std::uint64_t watch = 0;
+    std::optional<WatchNews::Kind> gap{};  // none: it has only now begun
+    bool passes_migration = false;         // into this shard, and it may be behind in the source
+  };
   struct News {
-    std::vector<std::uint64_t> begun;          // no more fresh
+    std::vector<Skip> skips;
     std::vector<std::uint64_t> passed_move{};  // have entered an epoch that began with slots of another shard
-    WatchNews::Kind kind = WatchNews::Kind::events;
     std::vector<Told> told;
     std::shared_ptr<const std::string> owner;  // of the events' bytes
     /// For each epoch that began: the event before it, and its first. The history has none between them.
@@ -124,9 +131,7 @@ class ShardStream {
   /// Whether a watch may be told what happened after those slots came.
   using MayGoOn = std::function<bool(std::uint64_t watch, const SlotsCame&)>;
   News take(peer::ChangesReply reply, const Topology& topology, TimePoint now, const MayGoOn& may_go_on);
-  /// It may not yet: it is told nothing more until let_go_on().
-  void hold(std::uint64_t watch, const SlotsCame& came, Epoch next_epoch = {});
-  /// Those who may not yet. They are asked about again, and let go on.
+  /// Those who may not yet. They are told nothing more until let_go_on().
   const std::map<std::uint64_t, Follower*>& held() const { return held_; }
   void let_go_on(std::uint64_t watch);
 
@@ -158,7 +163,10 @@ class ShardStream {
   Position read_upto(const Follower& follower) const;
   void leave_boundary(Follower& follower, Position newest, const Topology& topology, TimePoint now);
   void begin_fresh(const peer::ChangesReply& reply, const Topology& topology, TimePoint now, News& news);
-  void skip(Cursors::iterator cursor, const peer::ChangesReply& reply, News& news);
+  void skip(Cursors::iterator cursor, const peer::ChangesReply& reply, const Topology& topology, News& news);
+  bool passes_migration(Epoch skippable, Position upto, const Topology& topology) const;
+  bool has_waited_for_topology(TimePoint since, TimePoint now) const;
+  void hold(Follower& follower, const SlotsCame& came, Epoch next_epoch);
   void go_through(Cursors::iterator cursor, peer::ChangesReply reply, bool is_filtered, TimePoint now,
                   const MayGoOn& may_go_on, News& news);
   Cursors::iterator pass_unwanted(Cursors::iterator cursor, Position upto);
@@ -183,6 +191,7 @@ class ShardStream {
   Followers asked_fresh_;  // by fresh_question_
   Question fresh_question_;
   TimePoint unanswered_since_ = kNever;
+  TimePoint connected_since_ = kNever;
 };
 
 }  // namespace dkv

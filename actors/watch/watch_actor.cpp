@@ -3,8 +3,10 @@
 #include <algorithm>
 
 #include "actors/runtime/transfer_notice.hpp"
+#include "actors/watch/skipped_migration.hpp"
 #include "messages/watch_progress.hpp"
 #include "topology/raise.hpp"
+#include "topology/token_mark.hpp"
 #include "topology/token_scope.hpp"
 
 namespace dkv {
@@ -67,15 +69,24 @@ std::optional<Position> replace_boundary(Position boundary, const std::set<std::
   return may_have_keys(topology, shard, prefixes) ? Position{} : std::min(boundary, boundary_after(topology));
 }
 
-/// Where a watch begins in a shard; none: at its newest event. A token may omit a shard that was added later,
-/// or that its session has not used. Any event there may then be new to the client.
-std::optional<Position> beginning(const ShardPositions& from, const std::set<std::string>& prefixes,
-                                  ShardId shard, const Topology& topology) {
-  if (from.empty()) return std::nullopt;
-  if (const auto named = position_in(from, shard)) return named;
-  if (has_settled_slots(from, prefixes, topology) && !may_have_keys(topology, shard, prefixes))
-    return std::nullopt;
-  return Position{};
+/// Where a watch resumes in a shard. Zero if the token has no position there: it may omit a shard that was added
+/// later, or that its session has not used. Any event there may then be new to the client. None if the token's
+/// boundary does not hold for these keys, and their slots may have moved since.
+std::optional<Position> resumption(const ShardPositions& from, const std::set<std::string>& prefixes, Position scope,
+                                   const ShardInfo& shard, const Topology& topology) {
+  const auto named = position_in(from, shard.id);
+  if (!named) {
+    const bool is_needless = has_settled_slots(from, prefixes, topology) && !may_have_keys(topology, shard.id, prefixes);
+    return is_needless ? boundary_after(topology) : Position{};
+  }
+  if (is_boundary_of_other_tags(*named, from, scope)) return replace_boundary(*named, prefixes, shard.id, topology);
+  if (is_doubtful_boundary(*named, prefixes, shard, topology))
+    return shard.since == 0 ? std::nullopt : std::optional(Position{});  // exact for an added shard that was still empty
+  return is_boundary(*named) && had_keys_before(*named, shard, prefixes, topology) ? Position{} : named;
+}
+
+bool have_slots_moved(const Topology& before, const Topology& after) {
+  return std::ranges::any_of(after.shards, [&](const ShardInfo& shard) { return shard.gained.value > before.version; });
 }
 
 /// B9: whether a resume token is from the cluster that this one has replaced. Its positions prove nothing,
@@ -117,11 +128,17 @@ void WatchActor::note_arrival(NodeId from, TimePoint now) {
 
 void WatchActor::handle(TopologyChanged message, TimePoint, Effects& out) {
   if (topology_ && message.topology->version < topology_->version) return;
-  learn_shards(std::exchange(topology_, std::move(message.topology)), out);
+  const TopologyPtr before = std::exchange(topology_, std::move(message.topology));
+  learn_shards(before, out);
   empty_shards_ = shards_without_slots(*topology_);
-  if (!subscriptions_.empty()) begin_in_empty_shards(kPortWatch);
+  const bool has_moved = before && have_slots_moved(*before, *topology_);
   for (auto& [number, watch] : watches_) {
-    if (!watch.placed) place(number, watch);
+    if (!watch.placed) {
+      place(number, watch);
+    } else if (has_moved && (!watch.has_started || watch.began_isolated)) {
+      // R32: the migration may be older than the watch, which would report the destination's changes since then.
+      reopen(number, WatchNews::Kind::too_old);
+    }
     watch.unbegun -= begin_in_empty_shards(number);
     watch.unbegun -= narrow_to_slots(number, watch);
     open_if_begun(number, watch, out);
@@ -131,23 +148,21 @@ void WatchActor::handle(TopologyChanged message, TimePoint, Effects& out) {
 void WatchActor::learn_shards(const TopologyPtr& before, Effects& out) {
   bool has_more = false;
   for (const ShardInfo& shard : topology_->shards) {
-    const auto [place, is_new] = streams_.try_emplace(shard.id, shard.id, process_, whole_groups_);
+    const auto [place, is_new] = streams_.try_emplace(shard.id, shard.id, process_, watch_rules_.whole_groups);
     ShardStream& stream = place->second;
     if (!is_new) {
       const ShardInfo& was = *before->find_shard(shard.id);
       if (was.epoch != shard.epoch || was.primary != shard.primary) stream.ask_anew();
       continue;
     }
+    stream.set_connected_since(connected_since_);
     // Of a shard that is added while they watch, all concerns them.
     has_more = before != nullptr;
-    const auto from = before ? std::optional(Position{}) : std::nullopt;
-    if (!subscriptions_.empty()) stream.follow(kPortWatch, subscriptions_, from);
     for (auto& [number, watch] : watches_) {
       if (!watch.placed) continue;
       // It may have come from a node that had heard of the shard before.
-      const auto named = watch.removed.find(shard.id);
-      stream.follow(number, watch.prefixes, named != watch.removed.end() ? named->second : from);
-      if (named != watch.removed.end()) watch.removed.erase(named);
+      const auto named = watch.removed.extract(shard.id);
+      stream.follow(number, watch.prefixes, named.empty() ? Position{} : named.mapped());
       if (watch.parked) stream.park(number);
     }
   }
@@ -158,17 +173,8 @@ void WatchActor::learn_shards(const TopologyPtr& before, Effects& out) {
     }
     for (auto& [number, watch] : watches_) {
       if (!watch.placed) continue;
-      if (stream->second.is_fresh(number)) {
-        --watch.unbegun;
-        watch.removed[stream->first] = boundary_after(*topology_);
-      } else {
-        watch.removed[stream->first] = stream->second.position(number);
-      }
-    }
-    if (!subscriptions_.empty()) {
-      const bool is_fresh = stream->second.is_fresh(kPortWatch);
-      port_removed_[stream->first] =
-          is_fresh ? boundary_after(*topology_) : stream->second.position(kPortWatch);
+      if (stream->second.is_fresh(number)) --watch.unbegun;
+      watch.removed[stream->first] = stream->second.position(number);
     }
     stream = streams_.erase(stream);
   }
@@ -186,6 +192,7 @@ void WatchActor::handle(OpenWatch message, TimePoint now, Effects& out) {
   watch.scope = token_scope(watch.prefixes);
   watch.parked = message.is_probe;
   watch.from = std::move(message.from);
+  watch.has_started = !watch.from.empty();
   watch.scanned = std::move(message.scanned);
   std::erase_if(watch.scanned, [](const auto& one) { return is_boundary(one.second); });
   if (!watch.scanned.empty()) catching_up_.insert(message.watch);
@@ -197,38 +204,77 @@ void WatchActor::handle(OpenWatch message, TimePoint now, Effects& out) {
 
 void WatchActor::place(std::uint64_t number, Watch& watch) {
   watch.placed = true;
-  if (is_of_replaced_cluster(watch.from, *topology_)) {
-    for (auto& [shard, stream] : streams_) {
-      stream.follow_after_gap(number, watch.prefixes, position_in(watch.from, shard).value_or(Position{}));
-    }
-    // The resume token keeps every shard that it names. A stale position would cause this gap again.
-    for (const auto& [shard, position] : watch.from) {
-      if (!streams_.contains(shard) && shard != kTokenScopeShard) watch.removed[shard] = {};
-    }
-    return;
+  const bool is_foreign =
+      position_in(watch.from, kTokenMarkShard) || is_of_replaced_cluster(watch.from, *topology_);
+  if (!watch.from.empty() && !is_foreign) return resume(number, watch);
+  // Any boundary will do until the restart.
+  for (auto& [shard, stream] : streams_) stream.follow(number, watch.prefixes, boundary_after(*topology_));
+  watch.began_isolated = is_isolated();
+  restart_everywhere(number, is_foreign ? std::optional(WatchNews::Kind::diverged) : std::nullopt);
+}
+
+void WatchActor::resume(std::uint64_t number, Watch& watch) {
+  bool is_usable = true;
+  std::set<ShardId> omitted;
+  for (const ShardInfo& shard : topology_->shards) {
+    const auto from = resumption(watch.from, watch.prefixes, watch.scope, shard, *topology_);
+    streams_.at(shard.id).follow(number, watch.prefixes, from.value_or(Position{}));
+    is_usable = is_usable && from;
+    if (from == Position{} && from != position_in(watch.from, shard.id)) omitted.insert(shard.id);
   }
-  for (const ShardInfo& shard : topology_->shards) place_in_shard(number, watch, shard);
   for (const auto& [shard, position] : watch.from) {
     if (streams_.contains(shard) || shard == kTokenScopeShard) continue;
     watch.removed[shard] = is_boundary_of_other_tags(position, watch.from, watch.scope) ? Position{} : position;
   }
-  watch.unbegun -= begin_in_empty_shards(number);
-  watch.unbegun -= narrow_to_slots(number, watch);
-  for (const auto& [shard, stream] : streams_) hold_if_ahead(number, shard);
+  if (!is_usable) return reopen(number, WatchNews::Kind::diverged);
+  narrow_to_slots(number, watch);
+  if (has_settled_slots(watch.from, watch.prefixes, *topology_)) omitted.clear();
+  if (watch_rules_.ahead_reopens && may_have_skipped_migration(positions(number), omitted, *topology_))
+    reopen(number, WatchNews::Kind::too_old);
 }
 
-void WatchActor::place_in_shard(std::uint64_t number, Watch& watch, const ShardInfo& shard) {
-  ShardStream& stream = streams_.at(shard.id);
-  auto from = beginning(watch.from, watch.prefixes, shard.id, *topology_);
-  if (from && is_boundary_of_other_tags(*from, watch.from, watch.scope)) {
-    from = replace_boundary(*from, watch.prefixes, shard.id, *topology_);
-    if (!from) return stream.follow_after_gap(number, watch.prefixes, {});
-  } else if (from && is_doubtful_boundary(*from, watch.prefixes, shard, *topology_)) {
-    from = Position{};  // exact for an added shard that was still empty
-    if (shard.since == 0) return stream.follow_after_gap(number, watch.prefixes, *from);
+/// M17: the watch cannot keep a migrated key's changes in order, so it continues at the newest event of every
+/// shard. Each shard that it needs then reports a gap: `diverged` the gap of that name, and the others `gap`.
+void WatchActor::reopen(std::uint64_t number, WatchNews::Kind gap, ShardId diverged) {
+  if (!watches_.at(number).has_started) return restart_everywhere(number, std::nullopt);
+  if (diverged != ShardId{}) streams_.at(diverged).restart(number, {}, WatchNews::Kind::diverged);
+  restart_everywhere(number, gap);
+}
+
+/// The answers are newer than this topology, so the watch is then past the sources of all its migrations.
+void WatchActor::restart_everywhere(std::uint64_t number, std::optional<WatchNews::Kind> gap) {
+  Watch& watch = watches_.at(number);
+  watch.unbegun = 0;
+  for (auto& [shard, stream] : streams_) {
+    stream.restart(number, Epoch{topology_->version}, needs_shard(number, shard) ? gap : std::nullopt);
+    if (stream.is_fresh(number)) ++watch.unbegun;
   }
-  stream.follow(number, watch.prefixes, from);
-  if (!from) ++watch.unbegun;
+  watch.unbegun -= begin_in_empty_shards(number);
+  watch.unbegun -= narrow_to_slots(number, watch);
+}
+
+/// False only if begin_in_empty_shards() or narrow_to_slots() starts the watch there without a question.
+bool WatchActor::needs_shard(std::uint64_t number, ShardId shard) const {
+  // If the token is from a newer topology, this one's boundary would take the watch back.
+  const Position at = streams_.at(shard).position(number);
+  if (is_pending_gap(at) ? skippable_of(at).value > topology_->version : at > boundary_after(*topology_)) return true;
+  const Watch& watch = watches_.at(number);
+  if (topology_->resilience && watch.scope != Position{}) return may_have_keys(*topology_, shard, watch.prefixes);
+  return std::ranges::find(empty_shards_, shard) == empty_shards_.end();
+}
+
+/// Every gap passes through here.
+void WatchActor::take_skip(ShardId shard, const ShardStream::Skip& skip, Effects& out) {
+  Watch& watch = watches_.at(skip.watch);
+  if (skip.passes_migration && watch_rules_.skip_reopens) {
+    reopen(skip.watch, WatchNews::Kind::too_old, skip.gap == WatchNews::Kind::diverged ? shard : ShardId{});
+  } else if (skip.gap) {
+    tell_gap(skip.watch, shard, *skip.gap, out);
+  } else {
+    --watch.unbegun;
+    if (watch.parked) streams_.at(shard).park(skip.watch);
+  }
+  open_if_begun(skip.watch, watch, out);
 }
 
 /// A shard without slots may be down, and must not delay a watch. Returns in how many the watch has begun
@@ -247,7 +293,7 @@ std::size_t WatchActor::begin_in_empty_shards(std::uint64_t number) {
 /// If each of its prefixes has a hash tag, the other shards are not asked. Returns in how many the watch has
 /// begun now.
 std::size_t WatchActor::narrow_to_slots(std::uint64_t number, const Watch& watch) {
-  if (!topology_->resilience && !watch.probed) return 0;
+  if (!watch.probed && (!topology_->resilience || watch.scope == Position{})) return 0;
   std::set<ShardId> owners;
   for (const std::string& prefix : watch.probed ? *watch.probed : watch.prefixes) {
     const auto slot = slot_of_prefix(prefix);
@@ -265,31 +311,6 @@ std::size_t WatchActor::narrow_to_slots(std::uint64_t number, const Watch& watch
   return begun;
 }
 
-/// M12: a watch may start, or go on after a gap, in the destination after a move and in the source before it.
-void WatchActor::hold_if_ahead(std::uint64_t number, ShardId shard) {
-  const ShardInfo& info = *topology_->find_shard(shard);
-  ShardStream& stream = streams_.at(shard);
-  const Position at = stream.position(number);
-  if (!streams_.contains(info.gained_from) || at.epoch < info.gained || is_boundary(at)) return;
-  const SlotsCame came{info.gained, info.gained_from, info.gained_upto};
-  if (!may_go_on(number, came)) stream.hold(number, came);
-}
-
-/// M12: whether an event's key has migrated to a shard where the watch may have reported later changes.
-/// hold_if_ahead() prevents that only for the latest source, because the topology names no others.
-bool WatchActor::is_overtaken(ShardId shard, const ShardStream::Told& told) const {
-  if (told.events.empty()) return false;
-  return std::ranges::any_of(topology_->shards, [&](const ShardInfo& owner) {
-    if (owner.id == shard || owner.gained_from == shard || owner.gained <= told.events.front().position.epoch)
-      return false;
-    const Position at = streams_.at(owner.id).position(told.watch);
-    return owner.gained <= at.epoch && !is_boundary(at) &&
-           std::ranges::any_of(told.events, [&](const WatchedEvent& event) {
-             return event.position.epoch < owner.gained && topology_->owns(owner.id, event.key);
-           });
-  });
-}
-
 /// A forced promotion may discard writes that a client has scanned, although they are after its `from`.
 void WatchActor::check_scanned(const ShardStream::News& news, ShardId shard, Effects& out) {
   const auto is_discarded = [&](const auto& scanned) {
@@ -300,7 +321,7 @@ void WatchActor::check_scanned(const ShardStream::News& news, ShardId shard, Eff
   for (auto next = catching_up_.begin(); next != catching_up_.end();) {
     const std::uint64_t number = *next++;
     Watch& watch = watches_.at(number);
-    if (std::erase_if(watch.scanned, is_discarded) != 0) tell_gap(number, shard, WatchNews::Kind::diverged, out);
+    if (std::erase_if(watch.scanned, is_discarded) != 0) take_skip(shard, {number, WatchNews::Kind::diverged}, out);
     open_if_begun(number, watch, out);
   }
 }
@@ -316,9 +337,13 @@ void WatchActor::open_if_begun(std::uint64_t number, Watch& watch, Effects& out)
   for (const auto& [shard, position] : watch.scanned) {
     if (!has_passed(number, shard, position)) return;
   }
-  watch.opened = true;
+  // The scanned records may be stale, and the gap will say so.
+  const auto awaits_gap = [&](const auto& one) { return is_pending_gap(one.second.position(number)); };
+  if (!watch.scanned.empty() && std::ranges::any_of(streams_, awaits_gap)) return;
+  watch.opened = watch.has_started = true;
   watch.scanned = {};
   catching_up_.erase(number);
+  if (number == kPortWatch) return;
   WatchNews news;
   news.watch = number;
   news.kind = WatchNews::Kind::opened;
@@ -354,30 +379,30 @@ void WatchActor::handle(WatchTaken message, TimePoint, Effects&) {
   for (auto& [shard, stream] : streams_) stream.resume(message.watch);
 }
 
-void WatchActor::handle(WatchSubscription message, TimePoint now, Effects&) {
-  const bool had_any = !subscriptions_.empty();
-  if (message.wanted ? !subscriptions_.insert(message.prefix).second
-                     : subscriptions_.erase(message.prefix) == 0) {
-    return;
-  }
+void WatchActor::handle(WatchSubscription message, TimePoint now, Effects& out) {
+  Watch& watch = watches_[kPortWatch];
+  watch.has_started = true;
+  const bool is_changed =
+      message.wanted ? watch.prefixes.insert(message.prefix).second : watch.prefixes.erase(message.prefix) != 0;
+  if (watch.prefixes.empty()) return handle(CloseWatch{kPortWatch}, now, out);
+  schedule_progress(now);
+  if (!is_changed || !topology_) return;
+  if (!watch.placed) return place(kPortWatch, watch);
   for (auto& [shard, stream] : streams_) {
-    if (!had_any) {
-      stream.follow(kPortWatch, subscriptions_, {});
-    } else if (subscriptions_.empty()) {
-      stream.leave(kPortWatch);
-    } else if (message.wanted) {
+    if (message.wanted) {
       stream.add_prefix(kPortWatch, message.prefix);
     } else {
       stream.remove_prefix(kPortWatch, message.prefix);
     }
   }
-  schedule_progress(now);
-  if (had_any) return;
-  port_removed_.clear();
-  begin_in_empty_shards(kPortWatch);
 }
 
-void WatchActor::handle(RegisterReach message, TimePoint, Effects&) { isolated_ = message.isolated; }
+void WatchActor::handle(RegisterReach message, TimePoint now, Effects&) {
+  if (message.isolated == is_isolated()) return;
+  connected_since_ = watch_rules_.connected_wait ? now : TimePoint{};
+  if (message.isolated) connected_since_ = kNever;
+  for (auto& [shard, stream] : streams_) stream.set_connected_since(connected_since_);
+}
 
 void WatchActor::handle(peer::ChangesReply message, TimePoint now, Effects& out) {
   const ShardId shard = message.shard;
@@ -386,28 +411,13 @@ void WatchActor::handle(peer::ChangesReply message, TimePoint now, Effects& out)
   ShardStream::News news = stream->second.take(
       std::move(message), *topology_, now,
       [this](std::uint64_t watch, const SlotsCame& came) { return may_go_on(watch, came); });
-  for (const std::uint64_t number : news.begun) {
-    const auto watch = watches_.find(number);
-    if (watch == watches_.end()) continue;  // the port
-    hold_if_ahead(number, shard);
-    if (watch->second.parked) stream->second.park(number);
-    --watch->second.unbegun;
-    open_if_begun(number, watch->second, out);
-  }
-  for (ShardStream::Told& told : news.told) {
-    if (is_overtaken(shard, told)) {
-      // This gap covers the events that were just read, in case the client leaves before the next one.
-      tell_gap(told.watch, shard, WatchNews::Kind::too_old, out);
-      stream->second.begin_anew(told.watch);
-      continue;
-    }
-    tell(news, shard, told, out);
-    if (news.kind != WatchNews::Kind::events) hold_if_ahead(told.watch, shard);
-  }
-  check_scanned(news, shard, out);
+  for (const ShardStream::Skip& skip : news.skips) take_skip(shard, skip, out);
   // The resume token must show that nothing is missing of the source, which may be removed soon.
+  for (const std::uint64_t number : news.passed_move) watches_.at(number).passed_move = true;
+  for (ShardStream::Told& told : news.told) tell(news, shard, told, out);
+  check_scanned(news, shard, out);
   for (const std::uint64_t number : news.passed_move) {
-    if (number != kPortWatch) tell_progress(number, out);
+    if (std::exchange(watches_.at(number).passed_move, false) && number != kPortWatch) tell_progress(number, out);
   }
 }
 
@@ -416,65 +426,71 @@ bool WatchActor::may_go_on(std::uint64_t number, const SlotsCame& came) const {
   if (came.epoch.value > topology_->version) return false;  // this node does not know of it yet
   const auto stream = streams_.find(came.from);
   if (stream != streams_.end()) return stream->second.has_read(number, came.last);
-  const auto& removed = number == kPortWatch ? port_removed_ : watches_.at(number).removed;
+  const auto& removed = watches_.at(number).removed;
   const auto there = removed.find(came.from);
   // M16: the shard was added and removed while this watch, or this node, was away.
   if (there == removed.end()) return !rules_.unseen_is_gap;
   return there->second >= came.last;
 }
 
-/// Those who wait for events of other shards. Where these are gone with their shard, that is told as a gap.
+/// Those who wait for events of other shards. If these are gone with their shard, the watch reopens: the slots may
+/// have come to that shard from any other.
 void WatchActor::tend_held(Effects& out) {
   for (auto& [id, stream] : streams_) {
     for (const auto& [number, follower] : std::map(stream.held())) {
       const SlotsCame came = follower->came;
-      const bool is_lost = came.epoch.value <= topology_->version && !streams_.contains(came.from);
-      if (!may_go_on(number, came)) {
-        if (!is_lost) continue;
-        (number == kPortWatch ? port_removed_ : watches_.at(number).removed)[came.from] = came.last;
-        tell_gap(number, id, WatchNews::Kind::too_old, out);
-        // Where those slots were before that, nobody can say any more: what is older than this gap may still be
-        // to come in any shard.
-        for (auto& [other, one] : streams_) {
-          if (other != id) one.begin_anew(number);
-        }
+      Watch& watch = watches_.at(number);
+      if (may_go_on(number, came)) {
+        stream.let_go_on(number);
+        if (watch.parked) stream.park(number);
+      } else if (came.epoch.value <= topology_->version && !streams_.contains(came.from)) {
+        watch.removed[came.from] = came.last;
+        reopen(number, WatchNews::Kind::too_old);
+        open_if_begun(number, watch, out);
       }
-      if (!stream.held().contains(number)) continue;
-      stream.let_go_on(number);
-      const auto watch = watches_.find(number);
-      if (watch != watches_.end() && watch->second.parked) stream.park(number);
     }
   }
 }
 
 void WatchActor::tell(const ShardStream::News& news, ShardId shard, ShardStream::Told& told, Effects& out) {
-  if (told.watch == kPortWatch) {
-    // Without events, it stands for a gap.
-    if (!told.events.empty() || news.kind != WatchNews::Kind::events)
-      out.send({self_.node, Role::client, {}}, WatchBroadcast{shard, std::move(told.events), news.owner});
-    return;
-  }
-  WatchNews one;
-  one.watch = told.watch;
-  one.kind = news.kind;
-  one.shard = shard;
-  if (news.kind != WatchNews::Kind::events) one.shard_name = topology_->find_shard(shard)->name;
-  one.upto = streams_.at(shard).position(told.watch);
-  one.bytes = kEventBytes + bytes_of(told.events);
-  one.events = std::move(told.events);
-  one.owner = news.owner;
-  Watch& watch = watches_.at(told.watch);
-  watch.untaken += one.bytes;
-  send(std::move(one), out);
-  if (watch.parked) return streams_.at(shard).park(told.watch);
-  if (watch.untaken <= kMaxUntakenBytes) return;
-  watch.parked = true;
-  for (auto& [id, stream] : streams_) stream.park(told.watch);
+  WatchNews events;
+  events.watch = told.watch;
+  events.shard = shard;
+  events.events = std::move(told.events);
+  events.owner = news.owner;
+  deliver(std::move(events), out);
 }
 
 void WatchActor::tell_gap(std::uint64_t number, ShardId shard, WatchNews::Kind kind, Effects& out) {
-  ShardStream::Told nothing{number, {}};
-  tell({{}, {}, kind, {}, {}}, shard, nothing, out);
+  WatchNews gap;
+  gap.watch = number;
+  gap.kind = kind;
+  gap.shard = shard;
+  gap.shard_name = topology_->find_shard(shard)->name;
+  deliver(std::move(gap), out);
+}
+
+/// Events or a gap.
+void WatchActor::deliver(WatchNews news, Effects& out) {
+  const std::uint64_t number = news.watch;
+  if (number == kPortWatch) {
+    // Without events, it stands for a gap.
+    return out.send({self_.node, Role::client, {}},
+                    WatchBroadcast{news.shard, std::move(news.events), std::move(news.owner)});
+  }
+  Watch& watch = watches_.at(number);
+  ShardStream& stream = streams_.at(news.shard);
+  watch.has_started = true;
+  news.upto = stream.position(number);
+  // M18: a client may resume from any of these ids, so they must have the other shards' positions too.
+  if (watch.opened && (news.kind != WatchNews::Kind::events || watch.passed_move)) news.positions = positions(number);
+  news.bytes = kEventBytes + bytes_of(news.events);
+  watch.untaken += news.bytes;
+  send(std::move(news), out);
+  if (watch.parked) return stream.park(number);
+  if (watch.untaken <= kMaxUntakenBytes) return;
+  watch.parked = true;
+  for (auto& [id, one] : streams_) one.park(number);
 }
 
 void WatchActor::send(WatchNews news, Effects& out) const {
@@ -485,19 +501,22 @@ void WatchActor::on_turn_end(TimePoint now, Effects& out) {
   if (now >= progress_at_) {
     find_stalled_shards(now);
     tell_progress(out);
+    if (connected_since_ <= now - kWatchProgressInterval) {  // by now it has the register's topology
+      for (auto& [number, watch] : watches_) watch.began_isolated = false;
+    }
     progress_at_ = now + kWatchProgressInterval;
   }
   tend_held(out);
   for (auto& [id, stream] : streams_) {
     const ShardInfo& shard = *topology_->find_shard(id);
     // Without an epoch the register is still looking for what was lost, and nobody knows what is foreign.
-    if (!isolated_ && shard.epoch != Epoch{}) stream.give_up_foreign(shard.epoch, now);
+    if (shard.epoch != Epoch{}) stream.give_up_foreign(shard.epoch, now);
     stream.ask(shard.primary, topology_->resilience, now, out);
   }
 }
 
 void WatchActor::schedule_progress(TimePoint now) {
-  if (watches_.empty() && subscriptions_.empty()) {
+  if (watches_.empty()) {
     progress_at_ = kNever;
     stalled_.clear();
   } else if (progress_at_ == kNever) {
@@ -515,7 +534,7 @@ void WatchActor::find_stalled_shards(TimePoint now) {
 
 /// An isolated node may be following a deposed primary, which still answers.
 void WatchActor::name_unreachable(WatchNews& progress) const {
-  if (isolated_) {
+  if (is_isolated()) {
     progress.shard_name = kUnreachableKeepers;
     if (!streams_.empty()) progress.shard = streams_.begin()->first;
   }
@@ -529,7 +548,6 @@ void WatchActor::name_unreachable(WatchNews& progress) const {
 
 void WatchActor::tell_progress(Effects& out) {
   for (const auto& [number, watch] : watches_) tell_progress(number, out);
-  if (!subscriptions_.empty()) tell_progress(kPortWatch, out);
 }
 
 void WatchActor::tell_progress(std::uint64_t number, Effects& out) {

@@ -12,6 +12,7 @@
 #include "actors/migration/move_rules.hpp"
 #include "actors/runtime/actor.hpp"
 #include "actors/watch/shard_stream.hpp"
+#include "actors/watch/watch_rules.hpp"
 
 namespace dkv {
 
@@ -21,8 +22,8 @@ class WatchActor : public Actor {
   static constexpr std::uint64_t kMaxUntakenBytes = std::uint64_t{1} << 20;
 
   /// `process`: different in every run.
-  WatchActor(Address self, std::uint64_t process, const MoveRules& rules = {}, SafetyRule whole_groups = {})
-      : self_(self), process_(process), rules_(rules), whole_groups_(whole_groups) {}
+  WatchActor(Address self, std::uint64_t process, const MoveRules& rules = {}, const WatchRules& watch_rules = {})
+      : self_(self), process_(process), rules_(rules), watch_rules_(watch_rules) {}
 
   void on_message(Envelope&& envelope, TimePoint now, Effects& out) override;
   void on_wake(TimePoint, Effects&) override {}  // what is due is done at the turn's end
@@ -30,7 +31,7 @@ class WatchActor : public Actor {
   TimePoint wake_at() const override;
 
  private:
-  /// A watch of a door that says what it has taken.
+  /// The one with the number kPortWatch has the subscriptions of the `watch` port. It is never parked.
   struct Watch {
     std::set<std::string> prefixes;
     ShardPositions from;                    // as asked for
@@ -43,6 +44,9 @@ class WatchActor : public Actor {
     std::optional<std::set<std::string>> probed{};  // a probe's prefixes; `prefixes` is then empty
     std::uint64_t untaken = 0;  // bytes
     bool parked = false;
+    bool has_started = false;     // its client has a token or an event, so nothing is skipped without a gap
+    bool began_isolated = false;  // at the newest events, under a topology that may be out of date
+    bool passed_move = false;     // and its token does not show that yet
   };
 
   void handle(TopologyChanged message, TimePoint now, Effects& out);
@@ -57,11 +61,13 @@ class WatchActor : public Actor {
 
   void learn_shards(const TopologyPtr& before, Effects& out);
   void place(std::uint64_t number, Watch& watch);
-  void place_in_shard(std::uint64_t number, Watch& watch, const ShardInfo& shard);
+  void resume(std::uint64_t number, Watch& watch);
+  void reopen(std::uint64_t number, WatchNews::Kind gap, ShardId diverged = {});
+  void restart_everywhere(std::uint64_t number, std::optional<WatchNews::Kind> gap);
+  bool needs_shard(std::uint64_t number, ShardId shard) const;
+  void take_skip(ShardId shard, const ShardStream::Skip& skip, Effects& out);
   std::size_t begin_in_empty_shards(std::uint64_t number);
   std::size_t narrow_to_slots(std::uint64_t number, const Watch& watch);
-  void hold_if_ahead(std::uint64_t number, ShardId shard);
-  bool is_overtaken(ShardId shard, const ShardStream::Told& told) const;
   bool may_go_on(std::uint64_t number, const SlotsCame& came) const;
   void tend_held(Effects& out);
   void check_scanned(const ShardStream::News& news, ShardId shard, Effects& out);
@@ -69,6 +75,7 @@ class WatchActor : public Actor {
   void open_if_begun(std::uint64_t number, Watch& watch, Effects& out);
   void tell(const ShardStream::News& news, ShardId shard, ShardStream::Told& told, Effects& out);
   void tell_gap(std::uint64_t number, ShardId shard, WatchNews::Kind kind, Effects& out);
+  void deliver(WatchNews news, Effects& out);
   void schedule_progress(TimePoint now);
   void note_arrival(NodeId from, TimePoint now);
   void find_stalled_shards(TimePoint now);
@@ -77,19 +84,18 @@ class WatchActor : public Actor {
   void tell_progress(std::uint64_t number, Effects& out);
   ShardPositions positions(std::uint64_t number) const;
   void send(WatchNews news, Effects& out) const;
+  bool is_isolated() const { return connected_since_ == kNever; }
 
   Address self_;
   std::uint64_t process_;
   MoveRules rules_;
-  SafetyRule whole_groups_;
+  WatchRules watch_rules_;
   TopologyPtr topology_;
-  bool isolated_ = true;
+  TimePoint connected_since_ = kNever;  // to a majority of the keepers; kNever: isolated
   std::map<ShardId, ShardStream> streams_;
   std::vector<ShardId> empty_shards_;  // without slots
   std::map<std::uint64_t, Watch> watches_;
   std::set<std::uint64_t> catching_up_;  // watches that have `scanned` positions
-  std::set<std::string> subscriptions_;  // of the `watch` port
-  std::map<ShardId, Position> port_removed_;  // as Watch::removed
   std::vector<ShardId> stalled_;  // whose changes did not arrive at the last progress
   TimePoint progress_at_ = kNever;
 };

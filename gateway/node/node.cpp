@@ -152,6 +152,7 @@ class RunningNode final : public Node {
       foreign_.emplace(
           self_.id, [this] { return layout_.known(); }, identity_);
     HttpServerOptions http = http_options(self_, setup_, memory_.budgets(), foreign_);
+    http.identity = [this] { return identity_.get(); };
     http.loops = options_.threads;
     http.cores = static_cast<std::size_t>(cores_.usable());
     http.run_loop = [this](std::size_t thread, HostedLoop* loop) { world_.host(thread, loop); };

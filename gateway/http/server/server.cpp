@@ -114,7 +114,7 @@ class HttpServer::Impl {
           shared_, options_.budgets[MemoryUse::http_streams],
           http::Streams::Timeouts{options_.watch_timeout, options_.initial_watch_timeout},
           [this](WatchCommand command) { backend_.tell_watcher(std::move(command)); },
-          [this](const ScanOptions& page) { return backend_.scan(page); });
+          [this](const ScanOptions& page) { return backend_.scan(page); }, options_.identity);
       group_ = std::make_unique<http::LoopGroup>(options_.loops);
       while (loops_.size() < options_.loops) add_loop(loops_.empty() ? listener->release() : -1);
       workers_ = start_threads(options_.threads, http::ThreadKind::worker);

@@ -18,6 +18,7 @@
 #include "actors/flow/memory_plan.hpp"
 #include "gateway/coordinator/backend.hpp"
 #include "messages/limits.hpp"
+#include "topology/identity.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
@@ -34,6 +35,8 @@ struct HttpServerOptions {
   bool forwards = false;  // requests for other nodes' keys, where it would redirect
   /// Whether another cluster has taken over this HTTP endpoint. Optional; any thread; must not wait.
   std::function<bool(const std::string&)> is_foreign{};
+  /// For the marks of resume tokens. Any thread; must not wait.
+  std::function<ClusterIdentity()> identity = [] { return ClusterIdentity{}; };
   /// Whose pages may write and read, as pages.hpp has it; and the host that clients know this node by.
   std::vector<std::string> allowed_origins{};
   std::string own_host{};

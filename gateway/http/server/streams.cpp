@@ -18,6 +18,7 @@
 #include "gateway/json/json.hpp"
 #include "messages/authorizer.hpp"
 #include "messages/watch_progress.hpp"
+#include "topology/token_mark.hpp"
 
 namespace dkv::http {
 
@@ -55,12 +56,13 @@ void watch_fd(int epoll, int operation, int fd, std::uint32_t events, std::uint6
 }  // namespace
 
 Streams::Streams(Shared& shared, BudgetPtr unread, Timeouts timeouts, TellWatcher tell_watcher,
-                 InitialScan::Scan scan)
+                 InitialScan::Scan scan, std::function<ClusterIdentity()> identity)
     : shared_(shared),
       unread_(std::move(unread)),
       timeouts_(timeouts),
       tell_watcher_(std::move(tell_watcher)),
-      scan_(std::move(scan)) {
+      scan_(std::move(scan)),
+      identity_(std::move(identity)) {
   epoll_ = ::epoll_create1(EPOLL_CLOEXEC);
   interrupter_ = ::eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
   try {
@@ -118,9 +120,10 @@ void Streams::add(ConnectionPtr connection) {
   if (stream.slot.is_revoked()) interrupt();
   stream.arrival = number;
   stream.unread = Reservation(unread_, asked->sender);
-  const bool scans = asked->initial && asked->from.empty();
+  const bool is_foreign = keep_only_foreign_mark(stream.at, identity_());
+  const bool scans = asked->initial && (stream.at.empty() || is_foreign);
   if (asked->initial) append_event(stream.output, empty_event(asked->opening), scans ? kResetToken : "");
-  OpenWatch watch = scans ? begin_scan(stream) : OpenWatch{0, asked->prefixes, asked->from};
+  OpenWatch watch = scans ? begin_scan(stream) : OpenWatch{0, asked->prefixes, stream.at};
   watch.watch = number;
   tell_watcher_(std::move(watch));
   epoll_event event{};
@@ -400,9 +403,13 @@ void Streams::send_announcement() {
 }
 
 /// An event, or a comment, with the place after it. Before the watch has begun everywhere it has none.
-void Streams::append(Stream& stream, std::string_view lines) const {
-  if (stream.phase == Phase::opened) return append_event(stream.output, lines, to_string(stream.at));
-  append_event(stream.output, lines, stream.phase == Phase::opening ? "" : kResetToken);
+void Streams::append(Stream& stream, std::string_view lines) {
+  if (stream.phase != Phase::opened)
+    return append_event(stream.output, lines, stream.phase == Phase::opening ? "" : kResetToken);
+  if (mark_.empty()) {
+    if (const auto mark = token_mark(identity_())) mark_ = ',' + to_string(ShardPositions{{kTokenMarkShard, *mark}});
+  }
+  append_event(stream.output, lines, to_string(stream.at) + mark_);
 }
 
 void Streams::append_events(Stream& stream, const WatchNews& news) {

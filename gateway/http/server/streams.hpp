@@ -24,6 +24,7 @@
 #include "gateway/http/limits/wait_slots.hpp"
 #include "gateway/http/server/connection.hpp"
 #include "gateway/http/server/stream_output.hpp"
+#include "topology/identity.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv::http {
@@ -41,7 +42,7 @@ class Streams {
   /// `unread` limits the output that clients have not taken yet.
   /// Throws std::system_error when the system has no descriptors left.
   Streams(Shared& shared, BudgetPtr unread, Timeouts timeouts, TellWatcher tell_watcher,
-          InitialScan::Scan scan);
+          InitialScan::Scan scan, std::function<ClusterIdentity()> identity);
   /// Waits for a scan that is under way.
   ~Streams();
 
@@ -104,7 +105,7 @@ class Streams {
   void shed_unread();
   void end_forbidden();
   void end_if_forbidden(Map::iterator stream);
-  void append(Stream& stream, std::string_view lines) const;
+  void append(Stream& stream, std::string_view lines);
   void append_events(Stream& stream, const WatchNews& news);
   const Text& data_of(const WatchNews& news, const WatchedEvent& event, bool keys_only);
   bool flush(std::uint64_t number, Stream& stream);
@@ -119,6 +120,7 @@ class Streams {
   const Timeouts timeouts_;
   const TellWatcher tell_watcher_;
   const InitialScan::Scan scan_;
+  const std::function<ClusterIdentity()> identity_;
   int epoll_ = -1;
   int interrupter_ = -1;  // an eventfd
 
@@ -131,6 +133,7 @@ class Streams {
   std::uint64_t last_number_ = 0;
   std::uint64_t checked_generation_ = 0;  // of the AccessControl
   Map streams_;
+  std::string mark_;  // the end of every resume token; empty until the node knows its cluster
   std::uint64_t spared_bytes_ = 0;  // replaces the limit on unread output for a while: see shed_unread()
   Clock::time_point spared_until_;
   // Lines of events that many may be told of: those of one answer of a primary.

@@ -69,6 +69,12 @@ TEST_F(Changes, AreToldOnceTheyAreCommitted) {  // R17
   EXPECT_EQ(told.frames, *frame.bytes);
 }
 
+TEST_F(Changes, OnlyAPrimaryWithALeaseSaysWhereAWatchStarts) {  // R32
+  shard_.set_lease({});
+  ask({});
+  EXPECT_EQ(answer().outcome, peer::PullOutcome::refused);
+}
+
 TEST_F(Changes, OfOtherPrefixesAreLeftOut) {
   ask(at(1), 1, {"a", "c/"});
   commit(write({"b", "c"}));

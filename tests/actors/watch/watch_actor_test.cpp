@@ -6,6 +6,7 @@
 #include "actors/runtime/transfer_notice.hpp"
 #include "messages/limits.hpp"
 #include "tests/actors/watch/watch_kit.hpp"
+#include "topology/token_mark.hpp"
 
 namespace dkv::test {
 namespace {
@@ -202,11 +203,11 @@ TEST_F(Watcher, WhoIsRefusedAsksAgainSoon) {
 TEST_F(Watcher, WhoComesFromAnotherClusterIsToldSo) {
   open(1, "", at(99, 5));
   world_.forget();
-  const auto in_epoch_4 = std::make_shared<Topology>(*one_shard());
+  const auto in_epoch_4 = watched_shard();
   in_epoch_4->shards[0].epoch = Epoch{4};
   // Without an epoch the register is still looking for what all its keepers have lost.
   for (const auto& [isolated, topology] :
-       {std::pair(true, TopologyPtr(in_epoch_4)), {false, one_shard()}, {false, in_epoch_4}}) {
+       {std::pair(true, TopologyPtr(in_epoch_4)), {false, watched_shard()}, {false, in_epoch_4}}) {
     world_.tell(TopologyChanged{topology});
     world_.tell(RegisterReach{isolated});
     for (int i = 0; i < 300; ++i) {
@@ -350,6 +351,7 @@ TEST_F(Watcher, WaitsForTheTopology) {
 }
 
 TEST_F(Watcher, ABoundaryOfAnotherClusterIsAGap) {
+  world_.tell(RegisterReach{false});
   open(1, "", at(900, 0));
   for (const Duration pause : {Duration{11s}, Duration{1s}}) {
     answer(asked(), at(3, 10));
@@ -358,6 +360,54 @@ TEST_F(Watcher, ABoundaryOfAnotherClusterIsAGap) {
   }
   answer(asked(), at(3, 10));
   EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::diverged);
+}
+
+TEST_F(Watcher, TheTimeOfIsolationDoesNotCountAgainstAToken) {  // R32
+  auto topology = watched_shard();
+  topology->shards[0].epoch = Epoch{3};
+  world_.tell(TopologyChanged{topology});
+  open(1, "", at(99, 5));
+  open(2, "", at(900, 0));
+  world_.said<WatchNews>();
+  world_.said<WatchNews>();
+  const auto refuse_for = [&](int seconds) {
+    for (int i = 0; i < seconds; ++i) {
+      wait(1s);
+      std::vector<peer::ChangesRequest> questions;
+      while (world_.has_said<peer::ChangesRequest>()) questions.push_back(asked());
+      for (const auto& one : questions)
+        answer(one, at(3, 10), {}, one.from == Position{} ? peer::PullOutcome::ok : peer::PullOutcome::refused);
+    }
+  };
+  refuse_for(12);
+  world_.tell(RegisterReach{false});
+  refuse_for(8);
+  wait(1s);  // fails at a gap
+}
+
+TEST_F(Watcher, ATokenWithTheMarkOfAnotherClusterIsAGap) {
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 5)}, {kTokenMarkShard, token_mark_of(7)}}});
+  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
+  answer(asked(), at(3, 10));
+  const auto gap = world_.said<WatchNews>();
+  EXPECT_EQ(gap.kind, WatchNews::Kind::diverged);
+  EXPECT_EQ(gap.positions, (ShardPositions{{kShard, at(3, 10)}}));
+}
+
+TEST(TokenMark, IsForeignOnlyIfTheNodeKnowsItsClusterAndNoSuchFounder) {
+  const ShardPositions plain{{kShard, at(3, 5)}};
+  const auto is_foreign = [&](Position mark, const ClusterIdentity& own) {
+    ShardPositions token = plain;
+    token.emplace_back(kTokenMarkShard, mark);
+    const bool foreign = keep_only_foreign_mark(token, own);
+    EXPECT_EQ(token == plain, !foreign);
+    return foreign;
+  };
+  const ClusterIdentity own{{7, 8}, {.keepers = {{kPrimaryNode, 9}}}};
+  for (const std::uint64_t known : {7U, 8U, 9U}) EXPECT_FALSE(is_foreign(token_mark_of(known), own));
+  EXPECT_FALSE(is_foreign({}, own));
+  EXPECT_FALSE(is_foreign(token_mark_of(10), {}));
+  EXPECT_TRUE(is_foreign(token_mark_of(10), own));
 }
 
 }  // namespace

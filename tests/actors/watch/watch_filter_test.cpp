@@ -7,7 +7,7 @@ namespace {
 class FilteringWatcher : public Watcher {
  protected:
   FilteringWatcher() {
-    auto topology = std::make_shared<Topology>(*one_shard());
+    auto topology = watched_shard();
     topology->resilience = true;
     world_.tell(TopologyChanged{std::move(topology)});
   }

@@ -19,9 +19,16 @@ inline std::string frame(Position prev, std::uint64_t epoch, const std::vector<s
   return *packer.finish(kShard, Epoch{epoch}, prev, {});
 }
 
+/// Its version is above the epochs in which the tests' primary answers.
+inline std::shared_ptr<Topology> watched_shard() {
+  auto topology = std::make_shared<Topology>(*one_shard());
+  topology->version = 8;
+  return topology;
+}
+
 class Watcher : public testing::Test {
  protected:
-  Watcher() : actor_(kWatcher, kProcess), world_(actor_) { world_.tell(TopologyChanged{one_shard()}); }
+  Watcher() : actor_(kWatcher, kProcess), world_(actor_) { world_.tell(TopologyChanged{watched_shard()}); }
 
   void open(std::uint64_t watch, const std::string& prefix, Position from = {}) {
     ShardPositions positions;

@@ -13,7 +13,10 @@ class WatcherOfTwoShards : public Watcher {
   static constexpr ShardId kTaker{2};
   static constexpr const char* kCame = "9;1:3-12";
 
-  WatcherOfTwoShards() { learn(two_shards()); }
+  WatcherOfTwoShards() {
+    learn(two_shards());
+    world_.tell(RegisterReach{false});
+  }
 
   static std::shared_ptr<Topology> two_shards() {
     auto topology = std::make_shared<Topology>(*one_shard());
@@ -59,6 +62,34 @@ class WatcherOfTwoShards : public Watcher {
     learn(topology);
   }
 
+  /// The migration of kCame, or the same in a later epoch. Both shards have slots.
+  static std::shared_ptr<Topology> after_migration(std::uint64_t epoch = 9) {
+    auto topology = two_shards();
+    topology->version = epoch;
+    topology->placement = 2;
+    topology->slots[slot_of("a").value] = kTaker;
+    ShardInfo& taker = topology->shards[1];
+    taker.epoch = taker.gained = Epoch{epoch};
+    taker.gained_from = kShard;
+    taker.gained_upto = at(3, 12);
+    return topology;
+  }
+  /// Returns the token that it opens with.
+  ShardPositions resume(std::uint64_t watch, ShardPositions from) {
+    world_.tell(OpenWatch{watch, {""}, std::move(from)});
+    const auto news = world_.said<WatchNews>();
+    EXPECT_EQ(news.kind, WatchNews::Kind::opened);
+    return news.positions;
+  }
+  /// The shard is asked for its newest event, and the answer gives a gap. Returns the token after it.
+  ShardPositions gap_at(ShardId shard, Position newest, WatchNews::Kind kind = WatchNews::Kind::too_old) {
+    EXPECT_EQ(asked_of(shard).from, Position{});
+    answer_for(shard, newest);
+    const auto gap = world_.said<WatchNews>();
+    EXPECT_EQ(std::tuple(gap.kind, gap.shard, gap.upto), std::tuple(kind, shard, newest));
+    return gap.positions;
+  }
+
   std::map<ShardId, peer::ChangesRequest> questions_;
 };
 
@@ -100,8 +131,8 @@ TEST_F(WatcherOfTwoShards, ATaggedWatchNeedsAnOmittedShardOnlyIfItsSlotMayHaveBe
   auto topology = two_shards();
   topology->resilience = true;
   topology->shards[0].gained = Epoch{3};
+  topology->shards[1].since = 2;
   learn(topology);
-  world_.tell(RegisterReach{false});
   world_.tell(OpenWatch{1, {"{t}"}, {{kShard, at(3, 10)}}});
   EXPECT_EQ(world_.said<WatchNews>().positions, tagged_token());
   world_.tell(OpenWatch{2, {"{t}"}, {{kShard, at(2, 5)}}});
@@ -121,9 +152,8 @@ TEST_F(WatcherOfTwoShards, TheTokenOfAnotherTagIsAGapIfTheSlotMayHaveMoved) {
   for (const ShardId owner : {kShard, kTaker}) {
     migrate("{u}", owner);
     world_.tell(OpenWatch{owner.value, {"{u}"}, tagged_token()});
-    EXPECT_EQ(world_.said<WatchNews>().positions, (ShardPositions{{kShard, at(3, 10)}, {kTaker, {}}}));
-    answer_for(kTaker, at(10, 900));
-    EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::diverged);
+    EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
+    gap_at(owner, at(10, 900), WatchNews::Kind::diverged);
     world_.tell(CloseWatch{owner.value});
   }
 }
@@ -156,9 +186,22 @@ TEST_F(WatcherOfTwoShards, TheWatchPortHasAGapIfAShardIsRemovedBeforeItsLastEven
   changed->shards.erase(changed->shards.begin());
   changed->slots.fill(kTaker);
   learn(changed);
+  answer_for(kTaker, at(9, 7));
   EXPECT_TRUE(world_.said<WatchBroadcast>().events.empty());
-  answer_for(kTaker, at(9, 7), taken(at(4, 5)));
-  EXPECT_EQ(world_.said<WatchBroadcast>().events.size(), 1U);
+  EXPECT_EQ(asked_of(kTaker).from, at(9, 7));
+}
+
+TEST_F(WatcherOfTwoShards, TheWatchPortRestartsInAllShardsIfAGapSkipsAMigration) {  // M17
+  world_.tell(WatchSubscription{"a", true});
+  answer_for(kShard, at(3, 10));
+  answer_for(kTaker, at(4, 5));
+  learn(after_migration());
+  answer_for(kTaker, at(9, 6), {}, peer::PullOutcome::too_old);
+  for (const auto& [shard, newest] : {std::pair{kTaker, at(9, 7)}, {kShard, at(3, 20)}}) {
+    answer_for(shard, newest);
+    EXPECT_TRUE(world_.said<WatchBroadcast>().events.empty());
+    EXPECT_EQ(asked_of(shard).from, newest);
+  }
 }
 
 TEST_F(WatcherOfTwoShards, AKeysChangesAreToldInOrderWhenItHasMoved) {  // M12
@@ -172,6 +215,7 @@ TEST_F(WatcherOfTwoShards, AKeysChangesAreToldInOrderWhenItHasMoved) {  // M12
   const auto news = world_.said<WatchNews>();
   ASSERT_EQ(news.events.size(), 1U);
   EXPECT_EQ(news.events[0].value, "new");
+  EXPECT_EQ(news.positions, (ShardPositions{{kShard, at(3, 12)}, {kTaker, at(9, 7)}})) << "for the event's id";
 }
 
 TEST_F(WatcherOfTwoShards, ShardsThatHaveExchangedSlotsAndRestartedEmptyDoNotWaitForEachOther) {
@@ -211,87 +255,90 @@ TEST_F(WatcherOfTwoShards, WhoIsNotBehindWaitsForNobody) {
   EXPECT_FALSE(world_.has_said<WatchNews>());
 }
 
-TEST_F(WatcherOfTwoShards, WhoBeginsDuringAMoveIsToldInOrder) {  // M12
-  auto changed = two_shards();
-  ++changed->version;
-  changed->shards[1].gained = Epoch{9};
-  changed->shards[1].gained_from = kShard;
-  changed->shards[1].gained_upto = at(3, 12);
-  learn(changed);
-  world_.tell(OpenWatch{1, {""}, {}});
-  answer_for(kShard, at(3, 10));  // before the last event there
-  answer_for(kTaker, at(9, 6));
-  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
-  world_.forget();
-  answer_for(kShard, at(3, 12), frame(at(3, 10), 3, {"a", "a"}));
-  EXPECT_EQ(keys(1), (Keys{"a", "a"}));
-  EXPECT_EQ(asked_of(kTaker).from, at(9, 6));
+TEST_F(WatcherOfTwoShards, AWatchAsksAgainIfSlotsMoveWhileItOpens) {  // M17
+  open(1, "");
+  answer_for(kShard, at(3, 10));
+  learn(after_migration(10));
+  answer_for(kTaker, at(10, 6));
+  EXPECT_FALSE(world_.has_said<WatchNews>());
+  answer_for(kShard, at(3, 13));
+  EXPECT_EQ(world_.said<WatchNews>().positions, (ShardPositions{{kShard, at(3, 13)}, {kTaker, at(10, 6)}}));
 }
 
-TEST_F(WatcherOfTwoShards, AGapThatSkipsAMoveStillWaitsForTheSource) {  // M12
-  auto changed = two_shards();
-  ++changed->version;
-  changed->shards[1].gained = Epoch{9};
-  changed->shards[1].gained_from = kShard;
-  changed->shards[1].gained_upto = at(3, 12);
-  learn(changed);
-  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
+TEST_F(WatcherOfTwoShards, ThatIsAGapIfItHasReportedEvents) {  // M17
+  open(1, "");
+  answer_for(kShard, at(3, 10));
+  answer_for(kShard, at(3, 11), frame(at(3, 10), 3, {"a"}));
+  EXPECT_EQ(keys(1), Keys{"a"});
+  learn(after_migration(10));
+  answer_for(kTaker, at(10, 6));
   EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
-  answer_for(kTaker, at(9, 6), {}, peer::PullOutcome::too_old);
-  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::too_old);
-  EXPECT_EQ(asked_of(kTaker).from, at(4, 5)) << "it has asked for changes that follow those of the source";
-  answer_for(kShard, at(3, 12), frame(at(3, 10), 3, {"a", "a"}));
-  EXPECT_EQ(keys(1), (Keys{"a", "a"}));
-  EXPECT_EQ(asked_of(kTaker).from, at(9, 6));
+  gap_at(kTaker, at(10, 6));
+  gap_at(kShard, at(3, 13));
 }
 
-TEST_F(WatcherOfTwoShards, AGapThatSkipsTwoMigrationsLetsNoOlderVersionFollow) {  // M12
-  constexpr ShardId kLastSource{3};
-  auto changed = two_shards();
-  ++changed->version;
-  changed->shards.push_back({kLastSource, "third", 1, kReplicaNode, {}, {}});
-  changed->shards[1].gained = Epoch{9};
-  changed->shards[1].gained_from = kLastSource;
-  changed->shards[1].gained_upto = at(2, 5);
-  changed->placement = 2;
-  changed->slots[slot_of("moved").value] = kTaker;
-  learn(changed);
-  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}, {kLastSource, at(2, 5)}}});
+TEST_F(WatcherOfTwoShards, AWatchThatBeganWhileIsolatedReplaysNoMigrationThatItLearnsOf) {  // R32
+  world_.tell(RegisterReach{true});
+  open(1, "");
+  answer_for(kShard, at(3, 13));
+  answer_for(kTaker, at(9, 1));
   EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
-  answer_for(kShard, at(3, 20), frame(at(3, 10), 3, {"moved"}));
-  EXPECT_EQ(keys(1), Keys{"moved"});
+  world_.tell(RegisterReach{false});
+  learn(after_migration(10));
+  gap_at(kTaker, at(10, 6));
+}
+
+TEST_F(WatcherOfTwoShards, AGapThatSkipsAMigrationIsOneInAllShardsAtAnyNode) {  // M17
+  learn(after_migration());
+  resume(1, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}});
+  const auto old_question = asked_of(kShard);
   answer_for(kTaker, at(9, 6), {}, peer::PullOutcome::too_old);
-  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::too_old);
-  answer_for(kShard, at(3, 20), frame(at(3, 11), 3, {"stays"}));
-  EXPECT_EQ(keys(1), Keys{"stays"});
+  answer(old_question, at(3, 12), frame(at(3, 10), 3, {"a", "a"}));
+  EXPECT_FALSE(world_.has_said<WatchNews>());
+  const ShardPositions token = gap_at(kTaker, at(9, 7));
+  EXPECT_EQ(token, (ShardPositions{{kShard, pending_gap(Epoch{9})}, {kTaker, at(9, 7)}}));
+  EXPECT_EQ(asked_of(kTaker).from, at(9, 7)) << "it does not wait for the other shard";
 
   world_.tell(CloseWatch{1});
-  world_.tell(OpenWatch{2, {""}, {{kShard, at(3, 12)}, {kTaker, at(9, 6)}, {kLastSource, at(2, 5)}}});
-  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
-  answer_for(kShard, at(3, 20), frame(at(3, 12), 3, {"stays", "moved"}));
-  const auto gap = world_.said<WatchNews>();
-  EXPECT_EQ(gap.kind, WatchNews::Kind::too_old);
-  EXPECT_EQ(gap.shard, kShard);
-  EXPECT_TRUE(gap.events.empty());
-  answer_for(kShard, at(3, 20));
-  EXPECT_EQ(world_.said<WatchNews>().upto, at(3, 20));
+  EXPECT_EQ(resume(2, token), token);
+  EXPECT_EQ(gap_at(kShard, at(3, 20)), (ShardPositions{{kShard, at(3, 20)}, {kTaker, at(9, 7)}}));
 }
 
-TEST_F(WatcherOfTwoShards, WhereTheShardIsGoneWithWhatWasNotToldThatIsAGap) {
-  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}});
-  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
-  answer_for(kTaker, at(9, 7), taken(at(4, 5)));
-  auto changed = two_shards();
-  ++changed->version;
-  changed->shards.erase(changed->shards.begin());
-  changed->slots.fill(kTaker);
-  learn(changed);
-  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::too_old);
-  answer_for(kTaker, at(9, 7), taken(at(4, 5)));
-  EXPECT_EQ(keys(1), Keys{"a"});
-  world_.pass(11s);
-  // Who goes on elsewhere from here is not told of the gap once more.
-  EXPECT_EQ(world_.said<WatchNews>().positions, (ShardPositions{{kShard, at(3, 12)}, {kTaker, at(9, 7)}}));
+TEST_F(WatcherOfTwoShards, AWatchReopensAgainIfSlotsMoveBetweenTheAnswers) {  // M17
+  learn(after_migration(10));
+  resume(1, {{kShard, at(3, 10)}, {kTaker, pending_gap(Epoch{9})}});
+  answer_for(kTaker, at(10, 6));
+  EXPECT_FALSE(world_.has_said<WatchNews>());
+  gap_at(kShard, at(3, 20));
+  gap_at(kTaker, at(10, 7));
+}
+
+TEST_F(WatcherOfTwoShards, AGapThatSkipsNoMigrationStaysInItsShard) {
+  learn(after_migration());
+  resume(1, {{kShard, at(3, 12)}, {kTaker, at(9, 2)}});
+  answer_for(kTaker, at(10, 5), {}, peer::PullOutcome::too_old);
+  EXPECT_FALSE(world_.has_said<WatchNews>()) << "epoch 10 may have begun with a migration";
+  wait(100ms);
+  answer_for(kTaker, at(9, 6), {}, peer::PullOutcome::too_old);
+  EXPECT_EQ(world_.said<WatchNews>().positions, (ShardPositions{{kShard, at(3, 12)}, {kTaker, at(9, 6)}}));
+}
+
+TEST_F(WatcherOfTwoShards, AWatchThatReopensUnderAnOldTopologyDoesNotGoBackToItsBoundary) {
+  auto emptied = after_migration();
+  emptied->slots.fill(kTaker);
+  learn(emptied);
+  resume(1, {{kShard, at(12, 30)}, {kTaker, at(4, 5)}});
+  answer_for(kTaker, at(9, 6), {}, peer::PullOutcome::too_old);
+  EXPECT_TRUE(is_pending_gap(gap_at(kTaker, at(9, 6)).front().second));
+}
+
+TEST_F(WatcherOfTwoShards, AScannedWatchThatReopensGetsItsGapFirst) {
+  auto emptied = after_migration();
+  emptied->slots.fill(kTaker);
+  learn(emptied);
+  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}}, {{kShard, at(3, 11)}}});
+  answer_for(kTaker, at(9, 6), {}, peer::PullOutcome::too_old);
+  gap_at(kTaker, at(9, 6));
 }
 
 // Its slots may have come from any shard before: what is older than the gap may still be there.
@@ -301,21 +348,16 @@ TEST_F(WatcherOfTwoShards, AGapOfAShardThatIsGoneIsOneInAllShards) {
   ++three->version;
   three->shards.push_back({kThird, "third", 1, kReplicaNode, {}, {}});
   learn(three);
-  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}, {kThird, at(5, 1)}}});
-  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
-  EXPECT_EQ(asked_of(kThird).from, at(5, 1));
+  resume(1, {{kShard, at(3, 10)}, {kTaker, at(4, 5)}, {kThird, at(5, 1)}});
   answer_for(kTaker, at(9, 7), taken(at(4, 5)));
   auto changed = std::make_shared<Topology>(*three);
   ++changed->version;
   changed->shards.erase(changed->shards.begin());
   changed->slots.fill(kTaker);
   learn(changed);
-  EXPECT_EQ(world_.said<WatchNews>().shard, kTaker);
-  answer_for(kThird, at(5, 9));  // where it is
-  const auto news = world_.said<WatchNews>();
-  EXPECT_EQ(news.kind, WatchNews::Kind::too_old);
-  EXPECT_EQ(news.shard, kThird);
-  EXPECT_EQ(news.upto, at(5, 9));
+  gap_at(kTaker, at(9, 7));
+  // Who goes on elsewhere from here is not told of the gap once more.
+  EXPECT_EQ(gap_at(kThird, at(5, 9)), (ShardPositions{{kShard, at(3, 12)}, {kTaker, at(9, 7)}, {kThird, at(5, 9)}}));
 }
 
 TEST_F(WatcherOfTwoShards, AShardThatIsAddedIsFollowedFromItsFirstEvent) {
@@ -357,20 +399,22 @@ TEST_F(WatcherOfTwoShards, ARemovedShardThatAWatchNeverSawIsAGap) {  // M16
   world_.tell(OpenWatch{1, {""}, {{kTaker, at(4, 5)}}});
   world_.said<WatchNews>();
   answer_for(kTaker, at(9, 7), taken(at(4, 5)));
-  EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::too_old);
+  gap_at(kTaker, at(9, 7));
 }
 
-TEST_F(WatcherOfTwoShards, AWatchThatResumesAheadOfTheSourceWaitsForIt) {  // M12
-  auto changed = two_shards();
-  changed->shards[1].gained = Epoch{9};
-  changed->shards[1].gained_from = kShard;
-  changed->shards[1].gained_upto = at(3, 12);
-  learn(changed);
-  world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 10)}, {kTaker, at(9, 6)}}});
-  asked_of(kShard);
-  EXPECT_FALSE(questions_.contains(kTaker));
-  answer_for(kShard, at(3, 12), frame(at(3, 10), 3, {"a", "a"}));
-  EXPECT_EQ(asked_of(kTaker).from, at(9, 6));
+TEST_F(WatcherOfTwoShards, ATokenThatIsAheadOfASourceIsAGap) {  // M18
+  constexpr ShardId kEarlierSource{3};
+  auto topology = after_migration();
+  topology->shards.push_back({kEarlierSource, "third", 1, kReplicaNode, {}, {}});
+  topology->last_moves = {{kEarlierSource, at(2, 5), Epoch{6}}};
+  learn(topology);
+  std::uint64_t watch = 0;
+  const auto has_gap = [&](const ShardPositions& token) { return is_pending_gap(resume(++watch, token)[1].second); };
+  EXPECT_FALSE(has_gap({{kShard, at(3, 12)}, {kTaker, at(9, 6)}, {kEarlierSource, at(2, 5)}}));
+  EXPECT_FALSE(has_gap({{kShard, at(3, 10)}, {kTaker, at(4, 5)}, {kEarlierSource, at(2, 4)}}));
+  EXPECT_TRUE(has_gap({{kShard, at(3, 11)}, {kTaker, at(9, 6)}, {kEarlierSource, at(2, 5)}}));
+  EXPECT_TRUE(has_gap({{kShard, at(3, 12)}, {kTaker, at(9, 6)}, {kEarlierSource, at(2, 4)}}));
+  EXPECT_TRUE(has_gap({{kShard, at(3, 10)}, {kTaker, at(6, 5)}}));
 }
 
 TEST_F(WatcherOfTwoShards, AShardWithoutSlotsDelaysNoWatch) {

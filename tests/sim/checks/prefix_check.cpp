@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "actors/watch/shard_stream.hpp"
+#include "actors/watch/token_positions.hpp"
 #include "messages/once.hpp"
 #include "messages/reserved/outcomes.hpp"
 
@@ -49,6 +49,17 @@ PrefixCheck::Records PrefixCheck::records_at(ShardId shard, Position last) const
       records[change.key] = {change.version(step->first), change.value};
   }
   return records;
+}
+
+void PrefixCheck::add_last_changes(ShardId shard, Position last, std::map<std::string, Position>& changes) const {
+  const auto history = histories_.find(shard);
+  if (history == histories_.end() || !history->second.contains(last)) return;
+  for (const Step* step = &*history->second.find(last); step != nullptr; step = step->second.before) {
+    const Change& change = step->second;
+    if (change.moved != Position{} || is_reserved(change.key)) continue;
+    Position& newest = changes[change.key];
+    newest = std::max(newest, step->first);
+  }
 }
 
 Position PrefixCheck::event_at(ShardId shard, Position last, Seq seq) const {

@@ -32,6 +32,8 @@ class PrefixCheck {
 
   /// The shard after the event at `last`, reserved and foreign records included.
   Records records_at(ShardId shard, Position last) const;
+  /// Raises each key's entry to its last put or delete up to the event at `last`. Migrations do not count.
+  void add_last_changes(ShardId shard, Position last, std::map<std::string, Position>& changes) const;
   /// A frame that a member appends. Empty, or how it differs from another one of the same positions.
   std::string appended(ShardId shard, const FrameBytes& bytes);
   /// Empty, or how the copy that `name` names differs from the history up to its last event.

@@ -1,6 +1,10 @@
 #include "tests/sim/clients/watchers.hpp"
 
+#include <algorithm>
+
+#include "actors/watch/token_positions.hpp"
 #include "topology/lineage.hpp"
+#include "topology/token_scope.hpp"
 
 namespace dkv::sim {
 
@@ -57,7 +61,7 @@ void Watchers::open(Watcher& watcher) {
   if (watcher.first_opened_in == 0) {  // it has no resume token yet
     watcher.at.clear();
     watcher.versions.clear();
-    watcher.present.clear();
+    watcher.applied.clear();
   }
   if (!watcher.at.empty()) ++resumed_;
   OpenWatch open{watcher.watch, {watcher.prefix}, {}};
@@ -79,41 +83,65 @@ void Watchers::take(NodeId node, const WatchNews& news) {
     switch (news.kind) {
       case WatchNews::Kind::opened:
         watcher.opened = true;
-        if (watcher.first_opened_in == 0) watcher.first_opened_in = newest_().version;
         for (const auto& [shard, position] : news.positions) watcher.at.try_emplace(shard, position);
+        if (watcher.first_opened_in != 0) break;
+        watcher.first_opened_in = newest_().version;
+        reread(watcher);
         break;
       case WatchNews::Kind::progress:
-        for (const auto& [shard, position] : news.positions) {
-          if (watcher.last_gap_in != 0 &&
-              newest_().find_shard(shard) == nullptr) {  // what was there and is gone is part of the gap
-            watcher.at[shard] = position;
-            continue;
-          }
-          if (auto problem =
-                  history_.problem_of(watcher.name, shard, watcher.prefix, watcher.at[shard], {}, position);
-              !problem.empty())
-            violated_(std::move(problem));
-          watcher.at[shard] = position;
-        }
+        take_positions(watcher, news);
         break;
       case WatchNews::Kind::too_old:
       case WatchNews::Kind::diverged:
-        ++gaps_;
-        if (news.kind == WatchNews::Kind::diverged && !may_lose_(news.shard) &&
-            !is_of_lost_register(watcher.at[news.shard], news.upto)) {
-          violated_(watcher.name + " was told that " + to_string(watcher.at[news.shard]) +
-                    " is not in the history");
-        }
-        watcher.at[news.shard] = news.upto;
-        watcher.last_gap_in = newest_().version;
-        watcher.unordered_before = std::max(watcher.unordered_before, news.upto.epoch);
-        watcher.versions.clear();
+        take_gap(watcher, news);
         break;
       case WatchNews::Kind::events:
         take_events(watcher, news);
+        take_positions(watcher, news);
         break;
     }
     if (news.bytes > 0) take_later(watcher, news.bytes);
+  }
+}
+
+/// A token may pass changes only if a gap comes with it, or is pending in it.
+void Watchers::take_positions(Watcher& watcher, const WatchNews& news) {
+  const bool has_gap = news.kind == WatchNews::Kind::too_old || news.kind == WatchNews::Kind::diverged ||
+                       std::ranges::any_of(news.positions, is_pending_gap, &ShardPositions::value_type::second);
+  for (const auto& [shard, position] : news.positions) {
+    const Position from = std::exchange(watcher.at[shard], position);
+    if (is_pending_gap(position) && !is_pending_gap(from)) watcher.before_gap[shard] = from;
+    // What was in a removed shard is part of the gap.
+    const bool is_gone = watcher.last_gap_in != 0 && newest_().find_shard(shard) == nullptr;
+    if (is_gone || has_gap) continue;
+    if (auto problem = history_.problem_of(watcher.name, shard, watcher.prefix, from, {}, position);
+        !problem.empty())
+      violated_(std::move(problem));
+  }
+}
+
+void Watchers::take_gap(Watcher& watcher, const WatchNews& news) {
+  ++gaps_;
+  const Position at = std::exchange(watcher.at[news.shard], news.upto);
+  const Position from = is_pending_gap(at) ? watcher.before_gap[news.shard] : at;
+  if (!may_lose_(news.shard) && !is_of_lost_register(from, news.upto)) {
+    if (news.kind == WatchNews::Kind::diverged)
+      violated_(watcher.name + " was told that " + to_string(from) + " is not in the history");
+    if (news.upto < from && !is_boundary(from))
+      violated_(watcher.name + " went back from " + to_string(from) + " to " + to_string(news.upto));
+  }
+  watcher.last_gap_in = newest_().version;
+  take_positions(watcher, news);
+  reread(watcher);
+}
+
+/// A read shows at least the changes up to the watch's positions. The copy ends stale if an event is older than
+/// one of those, because the newer one never follows.
+void Watchers::reread(Watcher& watcher) {
+  watcher.applied.clear();
+  for (const auto& [shard, position] : watcher.at) {
+    if (shard == kTokenScopeShard || may_lose_(shard)) continue;
+    history_.add_last_changes(shard, position, watcher.versions);
   }
 }
 
@@ -138,17 +166,12 @@ void Watchers::take_events(Watcher& watcher, const WatchNews& news) {
   // Also where a key has gone to another shard.
   for (const WatchedEvent& event : news.events) {
     Position& version = watcher.versions[std::string(event.key)];
-    const bool is_ordered = event.position.epoch >= watcher.unordered_before && !may_lose_(news.shard);
-    if (event.position <= version && is_ordered) {
+    if (event.position <= version && !may_lose_(news.shard)) {
       violated_(watcher.name + " was told of " + std::string(event.key) + " in version " +
-                to_string(event.position) + " after " + to_string(version));
+                to_string(event.position) + " after it had seen or read " + to_string(version));
     }
     version = event.position;
-    if (event.type == EventType::put) {
-      watcher.present.emplace(event.key);
-    } else {
-      watcher.present.erase(std::string(event.key));
-    }
+    watcher.applied[std::string(event.key)] = event.type == EventType::put ? event.position : Position{};
   }
 }
 
@@ -194,10 +217,13 @@ void Watchers::finish_removed(const SlotsCame& move) {
   }
 }
 
-void Watchers::finish_missing(const std::string& key) {
+void Watchers::finish_key(const std::string& key, Position version) {
   for (const Watcher& watcher : watchers_) {
-    if (watcher.last_gap_in == 0 && watcher.present.contains(key))
-      violated_(watcher.name + " never saw the removal of " + key);
+    const auto applied = watcher.applied.find(key);
+    if (applied != watcher.applied.end() && applied->second != version) {
+      violated_("the copy of " + watcher.name + " ends with " + key + " in version " + to_string(applied->second) +
+                ", and the store with " + to_string(version));
+    }
   }
 }
 

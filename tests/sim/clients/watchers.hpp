@@ -1,7 +1,8 @@
 // Clients who watch a simulated cluster, each through one node, until that ends, or now and then until they
 // like another one better: there they go on from where they are. Each must be told exactly what happened to
 // its keys, in the order of each shard, whatever its nodes and the primaries go through; of what it is not
-// told, it must be told that.
+// told, it must be told that. Each keeps a copy: it reads its keys when it opens and at each gap, and applies
+// every later event without comparing versions.
 #pragma once
 
 #include <functional>
@@ -31,8 +32,8 @@ class Watchers {
 
   /// The same for a shard that was removed after this move of its slots, or they must have got a gap.
   void finish_removed(const SlotsCame& move);
-  /// Whoever has seen this key written, and got no gap, must have seen it removed.
-  void finish_missing(const std::string& key);
+  /// Every copy must have this version of the key. Zero: the key is missing.
+  void finish_key(const std::string& key, Position version);
 
   /// One of them disconnects, and resumes at that time.
   void pause(std::size_t index, TimePoint until) { watchers_.at(index).paused_until = until; }
@@ -49,10 +50,10 @@ class Watchers {
     std::uint64_t generation = 0;
     std::uint64_t watch = 0;
     bool opened = false;
-    Epoch unordered_before{};        // older events may be told after what follows a gap in another shard
     std::map<ShardId, Position> at;  // told up to here
-    std::map<std::string, Position> versions{};  // of keys, as told last
-    std::set<std::string> present{};             // keys whose last event was a put
+    std::map<ShardId, Position> before_gap{};    // `at`, before it became a pending gap
+    std::map<std::string, Position> versions{};  // of each key's last change that it was told or has read
+    std::map<std::string, Position> applied{};   // to its copy since the last read; zero: a delete
     std::uint64_t first_opened_in = 0;           // topology version; 0: never
     std::uint64_t last_gap_in = 0;               // likewise
     TimePoint paused_until{};
@@ -61,6 +62,9 @@ class Watchers {
   void look_after(std::size_t index);
   void open(Watcher& watcher);
   void take(NodeId node, const WatchNews& news);
+  void take_positions(Watcher& watcher, const WatchNews& news);
+  void take_gap(Watcher& watcher, const WatchNews& news);
+  void reread(Watcher& watcher);
   void take_events(Watcher& watcher, const WatchNews& news);
   void take_later(const Watcher& watcher, std::uint64_t bytes);
 

@@ -123,8 +123,8 @@ void FailoverCluster::judge_watchers() {
     const ShardId shard = newest->owner_of(key);
     const NodeId node = leader(shard);
     if (node == NodeId{} || is_weak(shard) || !lossy_.empty()) continue;
-    if (!member(node, shard)->primary()->copy().records().get(key)->has_value())
-      watchers_->finish_missing(key);
+    const auto record = member(node, shard)->primary()->copy().records().get(key);
+    watchers_->finish_key(key, record->has_value() ? (*record)->version : Position{});
   }
   result_.watched = watchers_->events();
   result_.resumed = watchers_->resumed();

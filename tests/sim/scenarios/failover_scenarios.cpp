@@ -510,6 +510,7 @@ std::vector<const Scenario*> all_scenarios() {
   std::vector<const Scenario*> all;
   for (const auto* group :
        {&scenarios(), &sick_scenarios(), &link_scenarios(), &folder_scenarios(), &move_scenarios(),
+        &watch_scenarios(),
         &command_scenarios(), &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios(),
         &damage_scenarios(), &read_error_scenarios(), &transaction_scenarios(), &lease_scenarios(),
         &full_disk_scenarios(), &volume_scenarios(), &history_scenarios(), &quota_scenarios(),

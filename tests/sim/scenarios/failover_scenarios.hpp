@@ -43,6 +43,7 @@ const std::vector<Scenario>& unattended_scenarios();
 const std::vector<Scenario>& move_scenarios();
 /// Of operators' commands.
 const std::vector<Scenario>& command_scenarios();
+const std::vector<Scenario>& watch_scenarios();
 const std::vector<Scenario>& sick_scenarios();
 const std::vector<Scenario>& link_scenarios();
 const std::vector<Scenario>& outcome_scenarios();
