@@ -17,7 +17,8 @@ add_test(NAME chaos.cities COMMAND ${PROJECT_SOURCE_DIR}/scripts/chaos --seed 1 
 add_test(NAME chaos.unattended COMMAND ${PROJECT_SOURCE_DIR}/scripts/chaos --seed 1 --seconds 10 --unattended)
 add_test(NAME chaos.copied_folders COMMAND ${PROJECT_SOURCE_DIR}/scripts/chaos --seed 1 --seconds 5 --copied-folders)
 add_test(NAME chaos.lost_machines COMMAND ${PROJECT_SOURCE_DIR}/scripts/chaos --seed 1 --seconds 20 --lost-machines)
-set_tests_properties(chaos.short chaos.secure chaos.cities chaos.unattended chaos.copied_folders chaos.lost_machines
+add_test(NAME chaos.gaps COMMAND ${PROJECT_SOURCE_DIR}/scripts/chaos --seed 1 --seconds 15 --gaps)
+set_tests_properties(chaos.gaps chaos.short chaos.secure chaos.cities chaos.unattended chaos.copied_folders chaos.lost_machines
   PROPERTIES LABELS e2e TIMEOUT 700 COST 500 SKIP_RETURN_CODE 3
   ENVIRONMENT DISTRIKV_BIN=${CMAKE_RUNTIME_OUTPUT_DIRECTORY})
 # Their nodes and clients fill two cores, and made the tests beside them time out.

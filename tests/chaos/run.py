@@ -34,6 +34,7 @@ SHAPES = {"cities": "no faults: grow and shrink the cluster of scripts/run-multi
           "chart": "the Helm chart's options: --initial-hosts, three copies, --memory 1GiB",
           "unattended": "nodes die for good while the data grows; no operator helps until they are replaced",
           "lost-machines": "two machines die for good, often most keepers; the operator runs distrikv recover",
+          "gaps": "short logs and changing shards: clients that reread at each gap must converge",
           "soak": "no faults: memory, descriptors and threads must stop growing; use --seconds 1800 or more"}
 
 
@@ -61,9 +62,9 @@ def parse_arguments() -> argparse.Namespace:
         for folder in filter(None, (arguments.programs, arguments.upgrade_from)):
             if not os.access(folder / name, os.X_OK):
                 parser.error(f"there is no program {folder / name}")
-    if arguments.upgrade_from and arguments.shape in ("cities", "copied-folders", "lost-machines", "soak", "unattended"):
+    if arguments.upgrade_from and arguments.shape in ("cities", "copied-folders", "gaps", "lost-machines", "soak", "unattended"):
         parser.error(f"--{arguments.shape} does not upgrade; leave out --upgrade-from")
-    if arguments.secure and arguments.shape in ("copied-folders", "lost-machines", "unattended"):
+    if arguments.secure and arguments.shape in ("copied-folders", "gaps", "lost-machines", "unattended"):
         parser.error(f"--{arguments.shape} has no operator who could change credentials; leave out --secure")
     return arguments
 
@@ -115,7 +116,7 @@ def main() -> int:
     tools = pathlib.Path(os.environ.get("DISTRIKV_BIN") or ROOT / "build/release/bin").resolve()
     if not os.environ.get("DISTRIKV_BIN") and subprocess.call([ROOT / "scripts/build", "--tests", "--target", "chaos"]):
         return 1
-    if arguments.shape != "soak" and not (tools / "chaos_judge").exists():
+    if arguments.shape not in ("gaps", "soak") and not (tools / "chaos_judge").exists():
         print(f"There is no {tools / 'chaos_judge'}. Unset DISTRIKV_BIN, or build the target chaos.", file=sys.stderr)
         return 2
     trial = subprocess.run([*UNSHARE, "sh", "-c", "ip link add type bridge && ip link add type veth"],

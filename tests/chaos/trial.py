@@ -1,6 +1,6 @@
 """One seed of the chaos test, in namespaces that run.py makes.
 
-trial.py FOLDER TOOLS SEED SECONDS random|chart|cities|copied-folders|lost-machines|soak|unattended open|secure [RELEASE]"""
+trial.py FOLDER TOOLS SEED SECONDS random|chart|cities|copied-folders|gaps|lost-machines|soak|unattended open|secure [RELEASE]"""
 
 import functools
 import json
@@ -24,6 +24,7 @@ from compression_load import CompressionLoad
 from copied_folders import copied_folders
 from faults import Faults
 from flooder import Flooder
+from gaps import gaps
 from journal import UNAIDED, Journal
 from leftovers import check_nothing_is_left
 from load import Load, has_command
@@ -187,6 +188,7 @@ def main() -> None:
     release = pathlib.Path(sys.argv[7]) if sys.argv[7:] else None
     run = {"cities": cities, "soak": functools.partial(soak, seconds=seconds),
            "copied-folders": functools.partial(copied_folders, seconds=seconds),
+           "gaps": functools.partial(gaps, seconds=seconds),
            "lost-machines": functools.partial(lost_machines, seconds=seconds),
            "unattended": functools.partial(unattended, seconds=seconds)}.get(
         shape, functools.partial(chaos, seconds=seconds, release=release, chart=shape == "chart"))
