@@ -9,6 +9,18 @@ namespace dkv {
 namespace {
 // A divergence rarely ends without a change of the topology.
 constexpr Duration kDivergedRetry = 1s;
+
+/// Whether migrations that the register knows explain the copy's records of other shards' slots: the copy has
+/// finished the same one last, or one to its shard is under way.
+bool are_foreign_records_explained(const Topology& topology, ShardId shard, Position head,
+                                   const EpochList& epochs) {
+  if (epochs.empty() || !has_same_moves(topology, shard, head, epochs)) return false;
+  if (epochs.last_move() != Epoch{}) return true;
+  for (std::size_t slot = 0; topology.placement != 0 && slot < kSlotCount; ++slot) {
+    if (topology.goal[slot] == shard && topology.slots[slot] != shard) return true;
+  }
+  return false;
+}
 }  // namespace
 
 void Aligner::on_mismatch(peer::PullReply message, TimePoint now, Effects& out) {
@@ -85,7 +97,11 @@ void Aligner::replace_copy(Proof proof, TimePoint now, Effects& out) {
 bool Aligner::may_discard(const AbandonedWrites::Range& range, Proof proof, TimePoint now) {
   const auto loses = abandoned_.would_lose(range, proof, core_.upstream.highest_epoch);
   if (loses == Truth::no) return true;
-  if (loses && abandoned_.begin(range, loses == Truth::unknown, now)) {
+  const bool is_precaution =
+      loses == Truth::unknown || (range.part != AbandonedWrites::Part::all &&
+                                  are_foreign_records_explained(*core_.state.topology, core_.state.self.shard,
+                                                                range.head, core_.log.epochs()));
+  if (loses && abandoned_.begin(range, is_precaution, now)) {
     core_.state.phase = ReplicaPhase::cutting;
     core_.upstream.aligned_epoch = Epoch{};
   } else {
