@@ -19,7 +19,7 @@ add_library(dkv_cli_control OBJECT command_index.cpp console.cpp global_options.
 target_link_libraries(dkv_cli_control PRIVATE dkv_options ${libraries})
 dkv_cold(dkv_cli_control -Og)
 
-add_library(dkv_cli_recover OBJECT recover/plan_output.cpp recover/primary_choice.cpp
+add_library(dkv_cli_recover OBJECT recover/named_nodes.cpp recover/next_steps.cpp recover/plan_output.cpp recover/primary_choice.cpp
   recover/recover_command.cpp recover/recovery_plan.cpp recover/recovery_run.cpp recover/replacement_plan.cpp)
 target_link_libraries(dkv_cli_recover PRIVATE dkv_options ${libraries} dkv_planners)
 dkv_cold(dkv_cli_recover -Og)

@@ -12,6 +12,7 @@
 #include "gateway/diagnosis/measures/moves.hpp"
 #include "gateway/diagnosis/measures/primary_spread.hpp"
 #include "gateway/diagnosis/measures/tolerance.hpp"
+#include "gateway/diagnosis/measures/write_risk.hpp"
 #include "gateway/json/json.hpp"
 #include "gateway/text/json_bytes.hpp"
 #include "messages/compat.hpp"
@@ -76,6 +77,7 @@ Report report_shard(const ClusterView& view, const ShardInfo& shard) {
   for (const NodeId node : shard.replicas) json["replicas"].push_back(report_replica(view, shard, node));
   const Tolerance tolerance = tolerance_of(view, shard);
   json["can_lose"] = {{"writes", tolerance.writes}, {"data", tolerance.data}};
+  if (view.server_of(shard.id) == nullptr) json["writes_at_risk"] = name_of(write_risk(view, shard));
   const ShardCounts counts = counts_of(view, shard.id);
   json["transactions"] = http::transactions_json(counts.transactions);
   json["leases"] = http::leases_json(counts.leases);
@@ -199,6 +201,7 @@ Report report_json(const ClusterView& view, const Diagnosis& diagnosis) {
   }
   json["healing"] = healing_json(view);
   json["writable"] = diagnosis.is_writable;
+  json["writes_at_risk"] = name_of(write_risk(view));
   json["problems"] = diagnosis.lines(Severity::problem);
   json["warnings"] = diagnosis.lines(Severity::warning);
   json["min_in_sync"] = topology.min_in_sync;

@@ -14,6 +14,7 @@ interface Account {
 interface ShardReport {
   name: string;
   served: boolean;
+  writes_at_risk?: "no" | "unknown" | "yes";
   writable: boolean;
   primary: string;
   epoch: number;

@@ -12,6 +12,7 @@
 #include "gateway/diagnosis/findings/wire_problems.hpp"
 #include "gateway/diagnosis/measures/primary_spread.hpp"
 #include "gateway/diagnosis/measures/tolerance.hpp"
+#include "gateway/diagnosis/measures/write_risk.hpp"
 #include "messages/compat.hpp"
 #include "tests/paths.hpp"
 #include "topology/stand_ins.hpp"
@@ -269,6 +270,27 @@ TEST_F(Diagnose, AnEmptyCopyIsNotSaidToHaveEveryWrite) {
   EXPECT_TRUE(promises());
 }
 
+TEST_F(Diagnose, OnlyAKeeperMajorityConfirmsThatACopyHasEveryWrite) {
+  for (ShardInfo& shard : topology_.shards) {
+    shard.epoch = Epoch{2};
+    for (const char name : std::string("abc")) set_folder(shard, id(name), 1);
+  }
+  const auto expect_risk = [&](const std::string& dead, const std::string& lagging, WriteRisk risk) {
+    look(dead, lagging);
+    for (MemberStatus& copy : node('c').members) copy.durable = Seq{7};
+    EXPECT_EQ(write_risk(view_), risk) << dead;
+    const std::string all =
+        list(problems_of(view_)) + one_line(fold_findings(view_, diagnose(view_, 0))[0].finding);
+    EXPECT_EQ(all.find("every committed write") != std::string::npos, risk == WriteRisk::no) << all;
+    EXPECT_EQ(all.find("It is unknown whether") != std::string::npos, risk == WriteRisk::unknown) << all;
+  };
+  expect_risk("ab", "", WriteRisk::no);
+  expect_risk("abd", "", WriteRisk::unknown);
+  expect_risk("ab", "c", WriteRisk::yes);
+  for (ShardInfo& shard : topology_.shards) shard.folders.clear();  // as after a rebuild
+  expect_risk("ab", "", WriteRisk::unknown);
+}
+
 TEST_F(Diagnose, AnIsolatedNodesNetworkIsNotBlamedForDeadKeepers) {
   for (const std::string dead : {"", "cde"}) {
     look(dead);
@@ -381,9 +403,10 @@ TEST_F(Diagnose, FoldingHidesNoProblemThatOutlastsTheOutage) {
   copy.ready = false;
   copy.state = "no_lease";
   copy.problem = "no lease from an in-sync replica";
-  expect_words(only_folded(),
-               {"a and b are unreachable", "Requests fail for all keys", "1 of 3 keepers remains",
-                "Running nodes have every committed write", "Start a and b with their data folders"});
+  expect_words(
+      only_folded(),
+      {"a and b are unreachable", "Requests fail for all keys", "1 of 3 keepers remains",
+       "unknown whether running nodes have the latest writes", "Start a and b with their data folders"});
   copy.state = "catching_up";
   copy.problem = "the disk is full";
   judge('d', 'd', Ailment::hung_disk);

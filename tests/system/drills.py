@@ -22,6 +22,7 @@ FOUR_NODES = Layout({"a": ("east", 160), "b": ("west", 128), "c": ("north", 112)
 TWO_COPIES = Layout({"a": ("east", 160), "b": ("west", 128), "c": ("north", 112), "d": ("east", 96)}, {"s": "ab"})
 # Nodes d and e have no copies, and the disk of d is too small for one.
 TWO_SPARES = Layout({"a": ("east", 160), "b": ("west", 144), "c": ("north", 128), "d": ("south", 20), "e": ("south", 160)}, {"s": "abc"})
+THREE_NODES = Layout({"a": ("east", 160), "b": ("west", 128), "c": ("north", 112)}, {"s1": "abc", "s2": "bca"})
 BACKUP_STALL_S = 180
 SOME_NODE, OPTIONAL = "?", ""  # in Drill.logs
 
@@ -77,6 +78,14 @@ def crash_after_healing(site: Site) -> None:
     site.application.wait_for_writes()
     site.cluster.kill("b", "c", "d")
     site.start("a", "b")
+
+
+def lose_the_side_that_went_on(site: Site) -> None:
+    with site.cut_off("a"):
+        eventually(lambda: all("a" not in [shard["primary"], *shard["in_sync"]]
+                               for shard in site.cluster.http("b", "GET", "/v1/topology").json()["shards"]), "b and c go on without a")
+        site.application.wait_for_writes()
+        site.cluster.kill("b", "c")
 
 
 def damage_both_copies(site: Site) -> None:
@@ -145,15 +154,83 @@ def replace_in_the_east(site: Site, advice: Advice) -> None:
     remove(site, advice)
 
 
+def begin_recovery(site: Site, advice: Advice, *phrases: str) -> str:
+    """Too few nodes are left, so the command asks for more. Returns the steps that it prints."""
+    first = advice.attempt()
+    site.test.assertEqual(first.returncode, 3, first.stdout + first.stderr)
+    for phrase in phrases:
+        site.test.assertIn(phrase, " ".join(first.stderr.split()))
+    return first.stderr
+
+
+def finish_recovery(advice: Advice, steps: str, new_zones: Mapping[str, str]) -> None:
+    """A repeat must succeed too."""
+    for node, zone in new_zones.items():
+        advice.printed(steps, "distrikvd ")[0].start_node(node, zone)
+    [finish] = advice.printed(steps, "distrikv recover")
+    advice.site.test.assertIn("The cluster has recovered", finish.run())
+    advice.site.test.assertIn("Nothing is left", finish.run())
+
+
+def with_options(advice: Advice, options: str) -> Advice:
+    return dataclasses.replace(advice, command=f"{advice.command} {options}")
+
+
 def recover(lost: str, new_zone: str) -> Callable[[Site, Advice], None]:
-    """Too few nodes are left, so the command asks for another one, and prints how to finish."""
     def action(site: Site, advice: Advice) -> None:
-        first = advice.attempt()
-        site.test.assertEqual((first.returncode, "Add 1 node" in first.stderr), (3, True), first.stdout + first.stderr)
-        site.add_node("e", new_zone)
-        dataclasses.replace(advice, command=first.stderr.splitlines()[-1]).run()
+        finish_recovery(advice, begin_recovery(site, advice, "Add 1 node"), {"e": new_zone})
         site.forget(*lost)
     return action
+
+
+def recover_without_the_latest_writes(site: Site, advice: Advice) -> None:
+    """No command may promise them. The old data folders have them, as `status` says."""
+    test, screen = site.test, " ".join(site.screen().split())
+    test.assertNotIn("every committed write", screen)
+    test.assertIn("unknown whether running nodes have the latest writes", screen)
+    test.assertEqual(json.loads(site.cluster.cli("status", "--json", "--timeout=2").stdout)["writes_at_risk"], "unknown")
+    test.assertIn("UNKNOWN whether it has all committed writes", site.cluster.cli("promote", "s2", "--to", "a").stderr)
+    plan = json.loads(with_options(advice, "--dry-run --json").run())
+    test.assertEqual({(shard["writes_at_risk"], shard["may_lose_writes"]) for shard in plan["shards"]}, {("unknown", True)})
+    earlier = set(site.application.acknowledged)
+    steps = begin_recovery(site, advice, "Add 2 nodes")
+    eventually(lambda: site.advice("may hold lost writes: distrikv export --data reads it"), "status names the old folders")
+    finish_recovery(advice, steps, {"d": "west", "e": "north"})
+    site.forget("b", "c")
+    kept, saved = ({json.loads(line)["key"] for line in site.cli("export", *source, "app/").splitlines()}
+                   for source in ([], ["--data", str(site.cluster.data("b"))]))
+    test.assertTrue(set() < earlier - kept <= saved, "writes are lost, and the folder of b has them")
+    for key in earlier - kept:
+        del site.application.acknowledged[key]
+
+
+def recover_with_the_same_names(site: Site, advice: Advice) -> None:
+    steps = begin_recovery(site, advice, "start b and c empty instead, with the usual options")
+    for node in "bc":
+        site.cluster.wipe(node)
+    site.start("b", "c")
+    site.cluster.wait_ready("b", "c")
+    finish_recovery(advice, steps, {})
+
+
+def ask_for_fewer_copies_in_vain(site: Site, advice: Advice) -> None:
+    """Nobody can take the seat of c. The operator tries `recover` in place of the advised removal."""
+    before = site.redundancy()
+    attempt = dataclasses.replace(advice, command=advice.command.replace("node remove c", "recover --lost c --fewer-copies"))
+    steps = begin_recovery(site, attempt, "nothing was changed", "needs 3 keepers", "Add 1 node")
+    site.test.assertEqual(site.redundancy(), before)
+    finish_recovery(attempt, steps, {"d": "north"})
+    site.forget("c")
+
+
+def accept_fewer_copies_and_grow_again(site: Site, advice: Advice) -> None:
+    steps = with_options(advice, "--fewer-copies").run()
+    site.forget("b", "c")
+    site.test.assertEqual(site.redundancy(), (1, {"s1": 1, "s2": 1}))
+    for node, zone in ("d", "west"), ("e", "north"):
+        advice.printed(steps, "distrikvd ")[0].start_node(node, zone)
+    for step in advice.printed(steps, "distrikv "):
+        step.run(NAME1="d", NAME2="e")
 
 
 def salvage(site: Site, advice: Advice) -> None:
@@ -183,6 +260,7 @@ def hand_out_the_token(site: Site, advice: Advice) -> None:
 
 
 USAGE = r"which prefixes use the space, run: distrikv usage"
+A_IS_ALONE = {"error no_keeper_majority": "a", "error shard_unavailable": "a"}
 
 DRILLS = {
     "a_node_is_lost": Drill(
@@ -192,6 +270,18 @@ DRILLS = {
         kill("bc"), ["no_keeper_majority"], {"error no_keeper_majority": "ad", "error shard_unavailable": "ad"},
         ["NoKeeperMajority", "NoPrimary", "NodeDown"],
         [Step(r"distrikv recover --lost b,c", recover("bc", "west"))]),
+    "the_side_that_went_on_is_lost": Drill(
+        lose_the_side_that_went_on, ["no_keeper_majority"], A_IS_ALONE, ["NoKeeperMajority", "NoPrimary", "NodeDown"],
+        [Step(r"distrikv recover --lost b,c", recover_without_the_latest_writes)], layout=dataclasses.replace(THREE_NODES, has_firewall=True)),
+    "two_keepers_are_replaced_under_their_names": Drill(
+        kill("bc"), ["no_keeper_majority"], A_IS_ALONE, ["NoKeeperMajority", "NoPrimary", "NodeDown"],
+        [Step(r"distrikv recover --lost b,c", recover_with_the_same_names)], layout=THREE_NODES),
+    "fewer_copies_cannot_replace_a_keeper": Drill(
+        kill("c"), ["node_unreachable"], {}, ["NodeDown"],
+        [Step(r"distrikv node remove c", ask_for_fewer_copies_in_vain)], layout=THREE_NODES),
+    "one_node_goes_on_alone_and_grows_again": Drill(
+        kill("bc"), ["no_keeper_majority"], A_IS_ALONE, ["NoKeeperMajority", "NoPrimary", "NodeDown"],
+        [Step(r"distrikv recover --lost b,c", accept_fewer_copies_and_grow_again)], layout=THREE_NODES),
     "all_disks_are_full": Drill(
         fill_disks("abcd", free_percent=3), ["disk_full"] * 3 + ["disk_almost_full"],
         {"error disk_full": "abc", "warning disk_almost_full": "abcd"}, ["DiskFull"],
@@ -266,6 +356,7 @@ class DrillTest(SmallDiskTest):
     def run_drill(self, drill: Drill) -> None:
         site = Site(self, drill.layout)
         self.wait_for_alerts(site, [])
+        redundancy = site.redundancy()
         drill.failure(site)
         site.wait_for_findings(drill.findings, drill.patience_s)
         self.wait_for_alerts(site, drill.alerts)
@@ -273,6 +364,7 @@ class DrillTest(SmallDiskTest):
         for step in drill.steps:
             self.follow(site, step)
         self.assert_all_is_well(site, drill.lasting_alerts)
+        self.assertEqual(site.redundancy(), redundancy, "the keepers and the copies")
 
     def follow(self, site: Site, step: Step) -> None:
         done: list[str] = []

@@ -10,16 +10,18 @@ import re
 import shutil
 import subprocess
 import threading
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 import distrikv
+from named_machines import isolate, system
 from nodes import PATIENCE_S, eventually, launch, poll
 from prometheus import Prometheus
 from test_full_disk import MIB, SmallDiskTest
 from test_outage_report import on_terminal
 
 CLUSTER_NAME = "drill"
+FIRST_GROUP = 60000  # a firewall tells the nodes apart by their groups
 FILLER = "file-of-another-program"
 PLACEHOLDER = re.compile(r"\b[A-Z]{2}\w*")
 CONNECTION_OPTION = re.compile(r" --(node \S+:7001|credentials \S+)")
@@ -32,6 +34,7 @@ class Layout:
     shards: Mapping[str, str]
     keepers: str = "abc"
     shares_certificate: bool = False  # no node can then join
+    has_firewall: bool = False  # for Site.cut_off()
 
 
 class Application:
@@ -67,6 +70,10 @@ class Site:
 
     def __init__(self, test: SmallDiskTest, layout: Layout, speedup: float = 30) -> None:
         self.test = test
+        if layout.has_firewall:
+            if not shutil.which("nft"):
+                test.skipTest("needs nftables: run scripts/install-dependencies --tests")
+            isolate()
         self.cluster = cluster = test.cluster(layout.shards, layout.keepers, start=False, name=CLUSTER_NAME, secure=not layout.shares_certificate)
         self._shares_certificate = layout.shares_certificate
         if layout.shares_certificate:
@@ -76,6 +83,8 @@ class Site:
         self.credentials = cluster.credentials  # the operator's
         self._log_starts: dict[str, int] = {}
         cluster.node_credentials = lambda node: cluster.folder / f"{node}-credentials"
+        if layout.has_firewall:
+            cluster.launcher = lambda node: ["setpriv", f"--regid={FIRST_GROUP + ord(node)}", "--keep-groups"]
         for node in cluster.first_nodes:
             self._install(node, *layout.machines[node], ["--topology", str(cluster.topology_file)])
         cluster.wait_ready(*cluster.first_nodes)
@@ -95,11 +104,15 @@ class Site:
 
     # ---- machines
 
-    def _install(self, node: str, zone: str, disk_mib: int, source: list[str]) -> None:
+    def provision(self, node: str, disk_mib: int) -> None:
+        """Gives a machine its disk and its credentials."""
         self.test.mount(self.disk(node), "tmpfs", disk_mib * MIB)
         shutil.copytree(self.cluster.credentials_folder / "nodes" / ("shared" if self._shares_certificate else node), self.cluster.node_credentials(node))
-        self.cluster.start(node, source=[*source, "--zone", zone])
         self.nodes.append(node)
+
+    def _install(self, node: str, zone: str, disk_mib: int, source: list[str]) -> None:
+        self.provision(node, disk_mib)
+        self.cluster.start(node, source=[*source, "--zone", zone])
 
     def _join(self, node: str, zone: str, disk_mib: int) -> None:
         through = ",".join(map(self.cluster.rpc, self.cluster.running()))
@@ -120,6 +133,18 @@ class Site:
         for node in nodes:
             self._log_starts[node] = len(self.cluster.log(node))
         self.cluster.start(*nodes)
+
+    @contextlib.contextmanager
+    def cut_off(self, node: str) -> Iterator[None]:
+        """Only clients reach the node. Its other connections are reset, so that none delivers anything later."""
+        rules = [f"meta skgid {FIRST_GROUP + ord(node)} tcp sport != {{ 7001, 8080 }}",
+                 f"ip daddr {self.cluster.hosts[node]} tcp dport {{ 7002, 7003 }}"]
+        chain = "".join(f"{rule} reject with tcp reset; " for rule in rules)
+        system("nft", f"table ip cut {{ chain sent {{ type filter hook output priority 0; {chain}}}; }}")
+        try:
+            yield
+        finally:
+            system("nft delete table ip cut")
 
     def disk(self, node: str) -> pathlib.Path:
         return self.cluster.data(node).parent
@@ -148,6 +173,11 @@ class Site:
         if "findings" not in report:
             return None
         return [one for one in report["causes"] + report["findings"] if "cause" not in one and one["severity"] != "notice"]
+
+    def redundancy(self) -> tuple[int, dict[str, int]]:
+        """The number of keepers, and of each shard's copies."""
+        report = json.loads(self.cli("status", "--json"))
+        return len(report["keepers"]), {shard["name"]: 1 + len(shard["replicas"]) for shard in report["shards"]}
 
     def screen(self) -> str:
         return on_terminal(self.command("status", "--timeout=2"))
@@ -201,6 +231,22 @@ class Advice:
 
     def run(self, **placeholders: object) -> str:
         return self.site.test.succeeds(self.attempt(**placeholders))
+
+    def printed(self, output: str, start: str) -> list["Advice"]:
+        """The commands in a command's output that begin with `start`."""
+        lines = [line.strip() for line in output.splitlines() if line.startswith(f"    {start}")]
+        self.site.test.assertTrue(lines, f"no command begins with {start!r}:\n{output}")
+        return [dataclasses.replace(self, command=line) for line in lines]
+
+    def start_node(self, node: str, zone: str) -> None:
+        """Runs this `distrikvd` command on a new machine."""
+        site, cluster = self.site, self.site.cluster
+        host = cluster.new_host(node)
+        site.provision(node, 144)
+        cluster.launch(node, self._shell({"NAME": node, "HOST": host, "DIR": cluster.data(node), "ZONE": zone,
+                                          "CREDENTIALS": cluster.node_credentials(node)}))
+        cluster.wait_ready(node)
+        site.prometheus.set_targets(site.nodes)
 
     def run_in_background(self, **placeholders: object) -> None:
         process = launch(self._shell(placeholders), self.site.cluster.folder / "background.log")

@@ -63,6 +63,7 @@ class RecoverVariants(RecoverTest):
         for line in (line for step in result["next_steps"] for line in step["commands"]):
             self.succeeds(self.run_advice(cluster, line, "s1\n" if "promote" in line else "test\n"))
         cluster.wait_healthy()
+        self.assertEqual([len(shard["replicas"]) for shard in self.topology(cluster)["shards"]], [1, 1])
         kept = self.records(cluster)
         self.assertTrue(0 < len(kept) < len(RECORDS) and kept.items() <= RECORDS.items(), kept)
 
@@ -81,6 +82,85 @@ class RecoverVariants(RecoverTest):
         self.assertIn('"late"', saved)
         eventually(lambda: len(self.topology(cluster)["shards"][0]["in_sync"]) == 2, "b and c are replicas of a")
         self.assertEqual(self.records(cluster), RECORDS | {"key0": "newer"})
+
+    def test_a_migration_to_a_lost_primary_is_no_loss(self):
+        cluster = self.filled(self.cluster({"s1": ["a", "d", "e"]}))
+        self.succeeds(cluster.cli("import", text="".join(json.dumps({"key": f"large{n}", "value": "v" * 8000}) + "\n" for n in range(2000))))
+        before = self.records(cluster)
+        self.succeeds(cluster.cli("rebalance", "--limit", "1"))
+        with subprocess.Popen(cluster.command("shard", "add", "s2", "b", "c", "d"), stderr=subprocess.DEVNULL) as adding:
+            eventually(lambda: any(move["copied_records"] > 100 for move in self.report(cluster)["moves"]), "records arrive")
+            adding.kill()
+        cluster.kill("b", "c")
+        self.succeeds(cluster.cli("recover", "--lost", "b,c", "--yes"))
+        eventually(lambda: "set-aside" in str(report := self.report(cluster)) and not report["moves"], "d reports the records that had arrived")
+        self.assertEqual(self.report(cluster)["problems"], [])
+        self.assertEqual(self.records(cluster), before)
+
+    def test_a_move_that_was_under_way_needs_no_further_node(self):
+        cluster = self.filled(self.cluster({"s1": ["b", "a", "c"], "s2": ["b", "a", "c"]}))
+        for node in "de":
+            cluster.join(node, "a")
+            cluster.wait_ready(node)
+        cluster.wait_healthy()
+        self.succeeds(cluster.cli("rebalance", "--pause"))
+        with subprocess.Popen(cluster.command("rebalance", "--copies"), stderr=subprocess.DEVNULL) as moving:
+            pairs = eventually(lambda: [pair for shard in self.topology(cluster)["shards"] for pair in shard.get("stand_ins", [])], "a copy moves")
+            moving.kill()
+        self.assertEqual([pair["for"] for pair in pairs], ["a"])
+        cluster.kill("b", "c")
+        self.succeeds(cluster.cli("recover", "--lost", "b,c", "--yes"))
+        self.assert_recovered(cluster, "ade")
+
+    def report(self, cluster):
+        return json.loads(cluster.cli("status", "--json", "--timeout=2").stdout)
+
+    def test_a_removal_that_was_under_way_is_finished(self):
+        """The removal of b, a keeper and the primary, waits for the copy on d."""
+        cluster = self.filled(self.cluster({"s1": ["b", "a", "d"]}))
+        cluster.join("e", "a")
+        cluster.wait_ready("e")
+        cluster.wait_healthy()
+        cluster.kill("d")
+        eventually(lambda: self.topology(cluster)["shards"][0]["in_sync"] == ["a"], "d is out of sync")
+        with subprocess.Popen(cluster.command("node", "remove", "b"), stderr=subprocess.DEVNULL) as removal:
+            eventually(lambda: self.topology(cluster)["leaving"], "the removal begins")
+            removal.kill()
+        self.succeeds(cluster.cli("recover", "--lost", "d", "--yes"))
+        self.assertEqual(self.topology(cluster)["leaving"], [])
+        self.assert_recovered(cluster, "ace")
+
+    def test_says_that_writes_stay_refused(self):
+        cluster = self.filled(self.cluster({"s1": ["a", "b", "c"]}))
+        self.succeeds(cluster.cli("min-in-sync", "2"))
+        cluster.kill("b", "c")
+        steps = " ".join(self.fails(cluster.cli("recover", "--lost", "b,c", "--fewer-copies", "--yes"), 3).stderr.split())
+        self.assertRegex(steps, "Add 1 node.* writes to shard s1 stay refused.* use distrikv min-in-sync 1,")
+        self.fails(cluster.cli("set", "key0", "newer", "--timeout", "1"), 3)
+        self.succeeds(cluster.cli("min-in-sync", "1"))
+        self.succeeds(cluster.cli("set", "key0", "newer"))
+
+    def test_a_keeper_that_was_replaced_under_its_name_stays(self):
+        cluster = self.filled(self.cluster({"s1": ["a", "b", "c"]}))
+        cluster.kill("c")
+        first = self.fails(cluster.cli("recover", "--lost", "c", "--yes"), 3, "nothing was changed")
+        cluster.wipe("c")
+        cluster.start("c")
+        cluster.wait_ready("c")
+        self.succeeds(self.run_advice(cluster, first.stderr.splitlines()[-1]))
+        self.assertEqual(len(self.topology(cluster)["shards"][0]["in_sync"]), 2)
+        self.assert_recovered(cluster, "abc")
+
+    def test_a_replacement_that_starts_before_the_rebuild_stays(self):
+        cluster = self.filled(self.cluster(THREE_COPIES))
+        cluster.kill("b", "c")
+        cluster.wipe("b")
+        cluster.start("b")
+        eventually(lambda: (report := self.report(cluster))["nodes"][1]["reachable"] and report["keepers"][1]["reached_by"] == 0,
+                   "b runs, and its old folder is missed")
+        self.assertIn("so stay: b.", self.succeeds(cluster.cli("recover", "--lost", "b,c", "--yes")))
+        self.assertIn("Nothing is left", self.succeeds(cluster.cli("recover", "--lost", "b,c")))
+        self.assert_recovered(cluster, "abd")
 
     def test_a_secure_cluster(self):
         cluster = self.filled(self.cluster(FIVE_NODES, secure=True))

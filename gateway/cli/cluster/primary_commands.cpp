@@ -12,6 +12,7 @@
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "gateway/diagnosis/findings/keeper_findings.hpp"
 #include "topology/members.hpp"
+#include "topology/min_in_sync.hpp"
 
 namespace dkv::cli {
 
@@ -100,16 +101,16 @@ Result<ClusterView> await_new_primary(const Attempt& attempt, const ShardInfo& b
   }
 }
 
+/// Only a promotion has a `risk`.
 int report_leader(const GlobalOptions& options, const Attempt& attempt, const ShardInfo& shard,
-                  const std::string& leader, const std::string& before, const std::string& done) {
+                  const std::string& leader, const std::string& before, const std::string& done,
+                  std::optional<WriteRisk> risk = {}) {
   erase_progress_line();  // a failover may still be in its Wait
   if (options.json) {
-    print({{"shard", shard.name},
-           {"from", before},
-           {"to", leader},
-           {"epoch", shard.epoch.value},
-           {"seconds", attempt.seconds()},
-           {"message", done}});
+    Json result{{"shard", shard.name},        {"from", before},               {"to", leader},
+                {"epoch", shard.epoch.value}, {"seconds", attempt.seconds()}, {"message", done}};
+    if (risk) result["writes_at_risk"] = name_of(*risk);
+    print(result);
   } else if (leader == before) {
     std::printf("%s is the primary of shard %s: %s.\n", leader.c_str(), shard.name.c_str(), done.c_str());
   } else {
@@ -122,11 +123,16 @@ int report_leader(const GlobalOptions& options, const Attempt& attempt, const Sh
 
 /// Waits until the new primary serves, and says who it is; returns the exit code.
 Result<int> report_new_primary(const GlobalOptions& options, const Attempt& attempt, const ShardInfo& before,
-                               const std::string& old_primary, const std::string& done) {
+                               const std::string& old_primary, const std::string& done,
+                               std::optional<WriteRisk> risk = {}) {
   const auto view = await_new_primary(attempt, before);
   if (!view) return view.error();
   const ShardInfo& shard = *view->topology->find_shard(before.id);
-  return report_leader(options, attempt, shard, view->name_of(shard.primary), old_primary, done);
+  if (risk && has_too_few_in_sync(*view->topology, shard)) {
+    warn(describe_shortage(*view->topology, shard) +
+         ". It refuses writes until enough replicas have caught up: see distrikv status");
+  }
+  return report_leader(options, attempt, shard, view->name_of(shard.primary), old_primary, done, risk);
 }
 
 // ---- promote
@@ -223,7 +229,8 @@ Result<int> promote_without_missing(const GlobalOptions& options, const ClientOp
   const auto view = await_a_leader(attempt, shard, node);
   if (!view) return view.error();
   if (is_led_anew(*view, shard))
-    return report_new_primary(options, attempt, shard, old_primary, "the keepers have recovered");
+    return report_new_primary(options, attempt, shard, old_primary, "the keepers have recovered",
+                              write_risk(before, shard));
   const ShardInfo& now = *view->topology->find_shard(shard.id);
   if (!yes && !is_known(*before.member(node.id, shard.id)) && view->member(node.id, shard.id) != nullptr) {
     std::fprintf(stderr, "The keepers have recovered.\n%s", risk_of(*view, now, node).c_str());
@@ -233,7 +240,7 @@ Result<int> promote_without_missing(const GlobalOptions& options, const ClientOp
   const Attempt last(client);
   const auto done = force(last, shard, node);
   if (!done) return done.error();
-  return report_new_primary(options, last, now, old_primary, *done);
+  return report_new_primary(options, last, now, old_primary, *done, write_risk(before, shard, node.id));
 }
 
 // ---- failover
@@ -370,7 +377,8 @@ class PromoteCommand final : public Command {
     const Attempt attempt(std::move(*made));  // the time that a person took does not count
     const auto done = attempt.ask(node, {rpc::ControlAction::promote, shard_name_, to_});
     if (!done) return done.error();
-    return report_new_primary(options, attempt, shard, view->name_of(shard.primary), *done);
+    return report_new_primary(options, attempt, shard, view->name_of(shard.primary), *done,
+                              write_risk(*view, shard, node.id));
   }
 
  private:

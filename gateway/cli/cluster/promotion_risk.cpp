@@ -17,9 +17,8 @@ std::string reach_of(const MemberStatus& copy) {
          std::to_string(copy.epoch.value) + ")" + (is_damaged(copy) ? " and is damaged" : "");
 }
 
-/// Whether the copy has all committed writes. The in-sync set names a node, whose folder may have changed
-/// since.
-const char* completeness_of(const ShardInfo& shard, NodeId node, const MemberStatus& copy) {
+/// Whether the copy has all committed writes.
+const char* completeness_of(const ShardInfo& shard, const MemberStatus& copy, WriteRisk risk) {
   if (is_damaged(copy))
     return "It is DAMAGED: its unreadable keys are lost once the other copies are replaced by it.\n";
   if (!is_known(copy)) return "It may lack any of the shard's keys.\n";
@@ -28,18 +27,14 @@ const char* completeness_of(const ShardInfo& shard, NodeId node, const MemberSta
   if (shard.folders.empty())
     return "No replica is known to be complete: promoting this one permanently loses any committed writes "
            "that it lacks.\n";
-  const bool is_named = node == shard.primary || contains(shard.in_sync, node);
-  if (is_named && !waits_for_operator(copy) && compat::state_of(copy) != compat::State::copying)
-    return "It is registered as in sync and should have all committed writes.\n";
+  if (risk == WriteRisk::no) return "It is registered as in sync and should have all committed writes.\n";
+  if (risk == WriteRisk::unknown)
+    return "It was registered as in sync, but it is UNKNOWN whether it has all committed writes: the shard may have gone "
+           "on without it.\n";
   return "It is NOT in sync: promoting it may permanently lose committed writes.\n";
 }
 
 }  // namespace
-
-bool is_known(const MemberStatus& copy) {
-  return compat::state_of(copy) != compat::State::starting &&
-         compat::state_of(copy) != compat::State::recovering;
-}
 
 std::string risk_of(const ClusterView& view, const ShardInfo& shard, const NodeInfo& node) {
   const MemberStatus& copy = *view.member(node.id, shard.id);
@@ -78,7 +73,7 @@ std::string risk_of(const ClusterView& view, const ShardInfo& shard, const NodeI
     words +=
         list(silent) + (silent.size() == 1 ? " is" : " are") + " unreachable and may have newer writes.\n";
   }
-  words += completeness_of(shard, node.id, copy);
+  words += completeness_of(shard, copy, write_risk(view, shard, node.id));
   const MemberStatus* registered = view.member(shard.primary, shard.id);
   if (shard.primary != node.id && (registered == nullptr || !waits_for_operator(*registered))) {
     const std::string& primary = view.name_of(shard.primary);

@@ -3,12 +3,9 @@
 
 #include <string>
 
-#include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/diagnosis/measures/write_risk.hpp"
 
 namespace dkv::cli {
-
-/// Whether the replica has opened its log, so that its position is known.
-bool is_known(const MemberStatus& copy);
 
 /// What may be lost if `node` becomes primary. REQUIRES: view.member(node.id, shard.id) exists.
 std::string risk_of(const ClusterView& view, const ShardInfo& shard, const NodeInfo& node);

@@ -19,6 +19,7 @@
 #include "gateway/diagnosis/diagnosis.hpp"
 #include "gateway/diagnosis/findings/heal_findings.hpp"
 #include "gateway/diagnosis/measures/port_probe.hpp"
+#include "gateway/diagnosis/measures/write_risk.hpp"
 #include "gateway/diagnosis/report.hpp"
 #include "gateway/diagnosis/findings/restore_findings.hpp"
 #include "gateway/diagnosis/findings/security_findings.hpp"
@@ -35,6 +36,9 @@ Cell sync_cell(const ClusterView& view, const ShardInfo& shard, NodeId node) {
   const SyncState state = view.sync_state(shard, node);
   // Only a majority of the keepers can take a dead node out of the in-sync set.
   if (state == SyncState::in_sync && view.member(node, shard.id) == nullptr) return {"was", Tone::warning};
+  if (state == SyncState::in_sync && view.server_of(shard.id) == nullptr &&
+      write_risk(view, shard, node) != WriteRisk::no)
+    return {"was", Tone::warning};
   if (state == SyncState::in_sync) return {"yes", Tone::good};
   return {state == SyncState::joining ? "joining" : "no", Tone::warning};
 }

@@ -31,11 +31,12 @@ std::vector<std::string> current_keeper_names(const Topology& topology) {
   return names;
 }
 
-Cell possible_loss_cell(const RecoveryPlan& plan, const PrimaryChoice& choice) {
+Cell possible_loss_cell(const PrimaryChoice& choice) {
   if (choice.action == ShardAction::blocked)
     return {kShardObstacleTexts[static_cast<std::size_t>(choice.obstacle)], Tone::bad};
-  if (choice.is_complete) return {plan.rebuilds_keepers ? "none known" : "none", Tone::good};
-  if (choice.action == ShardAction::elect) return {"none known", Tone::good};
+  if (choice.risk == WriteRisk::no) return {"none", Tone::good};
+  if (choice.risk == WriteRisk::unknown && (choice.is_complete || choice.action == ShardAction::elect))
+    return {"none known (but cannot be checked)", Tone::warning};
   if (!choice.last_event) return {"unknown: no copy is known to be in sync", Tone::warning};
   return {"any writes after event " + std::to_string(choice.last_event->value), Tone::warning};
 }
@@ -66,6 +67,18 @@ std::string wrapped_lines(const std::string& text, const std::string& first, con
   return lines;
 }
 
+/// The last plan finds the shards serving, and no longer says how they got their primaries.
+PrimaryChoice as_carried_out(PrimaryChoice last, const RecoveryPlan& shown) {
+  const PrimaryChoice* planned = shown.choice_for(last.shard);
+  if (planned != nullptr && planned->action != ShardAction::blocked && last.action == ShardAction::keep) {
+    last.action = planned->action;
+    last.risk = planned->risk;
+    last.last_event = planned->last_event;
+  }
+  if (shown.rebuilds_keepers) last.risk = std::max(last.risk, WriteRisk::unknown);
+  return last;
+}
+
 }  // namespace
 
 void print_recovery_plan(const RecoveryPlan& plan, std::FILE* stream) {
@@ -82,7 +95,7 @@ void print_recovery_plan(const RecoveryPlan& plan, std::FILE* stream) {
         {{shard.name},
          {primary == nullptr ? "-"
                              : primary->name + kShardActionNotes[static_cast<std::size_t>(choice.action)]},
-         possible_loss_cell(plan, choice),
+         possible_loss_cell(choice),
          planned_copies_cell(plan, shard)});
   }
   table.print(stream);
@@ -90,8 +103,10 @@ void print_recovery_plan(const RecoveryPlan& plan, std::FILE* stream) {
   say(planned_keepers_text(plan));
   if (!plan.replacements.removals.empty())
     say("Nodes to remove: " + list(names_of(topology, plan.replacements.removals)) + ".");
+  if (!plan.replaced.empty())
+    say("Nodes that answer again, and so stay: " + list(names_of(topology, plan.replaced)) + ".");
   if (!plan.rebuilds_keepers) return;
-  say("The survivors cannot tell whether " + lost +
+  say("It is unknown whether acknowledged writes are lost. The survivors cannot tell whether " + lost +
       " went on serving without them. Any writes and topology changes from such a time are lost.");
   if (std::ranges::any_of(plan.primaries, [](const PrimaryChoice& choice) {
         return choice.action == ShardAction::force && !choice.last_event;
@@ -107,34 +122,41 @@ std::string describe_next_steps(const std::vector<NextStep>& steps, const Global
   std::string text;
   for (const NextStep& step : steps) {
     text += '\n' + wrapped_lines(step.text, "- ", "  ");
+    if (!step.join_command.empty()) text += "\n    " + step.join_command;
     for (const std::string& words : step.commands) text += "\n    " + cluster_command(words, options);
   }
   return text;
 }
 
-Json recovery_json(const RecoveryPlan& plan) {
-  const Topology& topology = *plan.topology;
+Json recovery_json(const RecoveryPlan& shown, const RecoveryPlan& last) {
+  const Topology& topology = *last.topology;
   Json shards = Json::array();
-  for (const PrimaryChoice& choice : plan.primaries) {
+  WriteRisk worst = WriteRisk::no;
+  for (const PrimaryChoice& now : last.primaries) {
+    const PrimaryChoice choice = as_carried_out(now, shown);
+    worst = std::max(worst, choice.risk);
     Json shard{{"name", topology.find_shard(choice.shard)->name},
                {"action", kShardActionNames[static_cast<std::size_t>(choice.action)]}};
     if (choice.action == ShardAction::blocked) {
       shard["obstacle"] = kShardObstacleNames[static_cast<std::size_t>(choice.obstacle)];
     } else {
       shard["primary"] = topology.find_node(choice.primary)->name;
-      shard["may_lose_writes"] = choice.action == ShardAction::force && !choice.is_complete;
+      shard["may_lose_writes"] = choice.risk != WriteRisk::no;
     }
+    shard["writes_at_risk"] = name_of(choice.risk);
     if (choice.last_event) shard["last_event"] = choice.last_event->value;
-    shard["copies"] = names_of(topology, plan.replacements.copies.at(choice.shard));
+    shard["copies"] = names_of(topology, last.replacements.copies.at(choice.shard));
     shards.push_back(std::move(shard));
   }
   return {{"cluster", topology.name},
-          {"lost", names_of(topology, plan.lost)},
-          {"rebuilds_keepers", plan.rebuilds_keepers},
-          {"keepers", names_of(topology, plan.replacements.keepers)},
+          {"lost", names_of(*shown.topology, shown.lost)},
+          {"replaced", names_of(*shown.topology, shown.replaced)},
+          {"rebuilds_keepers", shown.rebuilds_keepers},
+          {"writes_at_risk", name_of(worst)},
+          {"keepers", names_of(topology, last.replacements.keepers)},
           {"shards", std::move(shards)},
-          {"removes", names_of(topology, plan.replacements.removals)},
-          {"missing_nodes", plan.replacements.missing_nodes}};
+          {"removes", names_of(*shown.topology, shown.replacements.removals)},
+          {"missing_nodes", last.replacements.missing_nodes}};
 }
 
 Json next_steps_json(const std::vector<NextStep>& steps, const GlobalOptions& options) {
@@ -143,6 +165,7 @@ Json next_steps_json(const std::vector<NextStep>& steps, const GlobalOptions& op
     Json commands = Json::array();
     for (const std::string& words : step.commands) commands.push_back(cluster_command(words, options));
     all.push_back({{"text", step.text}, {"commands", std::move(commands)}});
+    if (!step.join_command.empty()) all.back()["join_command"] = step.join_command;
   }
   return all;
 }

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <tuple>
 
-#include "gateway/cli/cluster/promotion_risk.hpp"
 #include "messages/compat.hpp"
 #include "topology/stand_ins.hpp"
 #include "topology/zones.hpp"
@@ -130,7 +129,7 @@ bool may_elect_itself(const ShardInfo& shard, const SurvivingCopies& copies, con
 PrimaryChoice choose_primary(const ClusterView& view, const ShardInfo& shard, const ChoiceContext& context,
                              const PrimaryChoice* earlier) {
   const SurvivingCopies copies = surviving_copies(view, shard, context.lost, earlier);
-  PrimaryChoice choice{shard.id, shard.epoch};
+  PrimaryChoice choice{.shard = shard.id, .epoch = shard.epoch, .risk = write_risk(view, shard)};
   for (const SurvivingCopy& copy : copies) {
     if (copy.is_in_sync) choice.in_sync[copy.node] = copy.end.seq;
   }
@@ -156,6 +155,7 @@ PrimaryChoice choose_primary(const ClusterView& view, const ShardInfo& shard, co
     choice.action = ShardAction::force;
   }
   choice.primary = best != nullptr ? best->node : shard.primary;
+  if (choice.action == ShardAction::force) choice.risk = write_risk(view, shard, choice.primary);
   choice.is_complete = best != nullptr && covers_copy_in_sync(*best, copies);
   if (best != nullptr && best->kind == CopyKind::sound) choice.last_event = best->end.seq;
   return choice;

@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/diagnosis/measures/write_risk.hpp"
 
 namespace dkv::cli {
 
@@ -30,9 +30,10 @@ struct PrimaryChoice {
   Epoch epoch;  // the register's, when the choice was made
   ShardAction action = ShardAction::blocked;
   ShardObstacle obstacle = ShardObstacle::none;
-  NodeId primary{};                 // 0 if it is blocked
-  bool is_complete = false;         // that copy has every acknowledged write that the survivors know of
-  std::optional<Seq> last_event{};  // of that copy; unknown until it has read its log
+  NodeId primary{};                     // 0 if it is blocked
+  bool is_complete = false;             // that copy has every acknowledged write that the survivors know of
+  WriteRisk risk = WriteRisk::unknown;  // of continuing with that copy, or with the best one if it is blocked
+  std::optional<Seq> last_event{};      // of that copy; unknown until it has read its log
   /// The surviving copies that were in sync, and their last events. A rebuild of the keepers forgets them.
   std::map<NodeId, Seq> in_sync{};
 };

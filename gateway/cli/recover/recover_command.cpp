@@ -28,18 +28,9 @@ Result<std::vector<std::string>> read_lost_names(const std::vector<std::string>&
   return names;
 }
 
-/// The last plan finds the shards serving, and no longer says how they got their primaries.
-RecoveryPlan as_carried_out(const RecoveryPlan& shown, RecoveryPlan last) {
-  last.rebuilds_keepers = shown.rebuilds_keepers;
-  for (PrimaryChoice& choice : last.primaries) {
-    const PrimaryChoice* planned = shown.choice_for(choice.shard);
-    if (choice.action != ShardAction::keep || planned == nullptr || planned->action == ShardAction::blocked)
-      continue;
-    const NodeId primary = choice.primary;
-    choice = *planned;
-    choice.primary = primary;
-  }
-  return last;
+const char* verdict_of(const RecoveryPlan& shown) {
+  if (!shown.changes_anything()) return "Nothing is left to recover.";
+  return "The cluster has recovered. Never start the lost nodes with their old data folders.";
 }
 
 class RecoverCommand final : public Command {
@@ -90,7 +81,7 @@ class RecoverCommand final : public Command {
     if (!options.json || asks) show(*plan, options);
     if (asks && !is_loss_confirmed(*plan))
       return Error{Errc::bad_request, "not confirmed: nothing was changed. In a script, add --yes"};
-    if (is_dry_run_ || !plan->changes_anything()) return conclude_with(*plan, *plan, options);
+    if (is_dry_run_) return conclude_with(*plan, *plan, options);
     const auto last = recovery.carry_out(*plan);
     if (!last) return explained(last.error(), recovery, options);
     return conclude_with(*plan, *last, options);
@@ -142,18 +133,21 @@ class RecoverCommand final : public Command {
   int conclude_with(const RecoveryPlan& shown, const RecoveryPlan& last, const GlobalOptions& options) const {
     const std::vector<NextStep> steps = steps_after(last);
     if (options.json) {
-      Json result = recovery_json(as_carried_out(shown, last));
+      Json result = recovery_json(shown, last);
       result["done"] = !is_dry_run_ && steps.empty();
       result["next_steps"] = next_steps_json(steps, options);
+      result["later_steps"] = next_steps_json(shown.later_steps, options);
       print(result);
-    } else if (is_dry_run_ || steps.empty()) {
-      print_escaped(is_dry_run_ ? "Nothing was changed."
-                    : shown.changes_anything()
-                        ? "The cluster has recovered. Never start the lost nodes with their old data folders."
-                        : "Nothing is left to recover.");
+    } else {
+      if (!shown.later_steps.empty())
+        print_escaped("After the recovery:" + describe_next_steps(shown.later_steps, options) + "\n");
+      if (is_dry_run_ || steps.empty())
+        print_escaped(is_dry_run_ ? "Nothing was changed." : verdict_of(shown));
     }
     if (is_dry_run_ || steps.empty()) return kOk;
-    return report({Errc::unavailable, "the recovery is not finished:" + describe_next_steps(steps, options)},
+    const std::string state = shown.changes_anything() ? "" : ", and nothing was changed";
+    return report({Errc::unavailable,
+                   "the recovery is not finished" + state + ":" + describe_next_steps(steps, options)},
                   false);
   }
 

@@ -11,36 +11,46 @@
 namespace dkv::cli {
 
 struct RecoveryRequest {
-  std::vector<std::string> lost;  // distinct names; some may have been removed already
+  std::vector<std::string> lost;  // distinct names; some may have been removed or replaced already
   bool allows_fewer_copies = false;
 };
 
-/// What the operator must do before the recovery can finish.
+/// Something for the operator to do.
 struct NextStep {
   std::string text;
   /// The words of `distrikv` commands, to be run in this order.
   std::vector<std::string> commands{};
+  std::string join_command{};  // starts a new node, before those commands
+};
+
+struct LaggingCopy {
+  ShardId shard;
+  NodeId node;
 };
 
 struct RecoveryPlan {
   TopologyPtr topology;
   std::vector<NodeId> lost{};
+  std::vector<NodeId> replaced{};  // they were named as lost, but answer again
   bool rebuilds_keepers = false;
   std::vector<PrimaryChoice> primaries{};  // in the order of the topology's shards
   ReplacementPlan replacements{};
   std::vector<std::string> voteless_keepers{};  // they run, but not with the folders that have their votes
+  std::vector<LaggingCopy> lagging_copies{};    // of shards that serve: they run, but are not in sync
   std::vector<NextStep> next_steps{};           // empty if this plan finishes the recovery
+  std::vector<NextStep> later_steps{};          // the recovery finishes without them
 
   /// Null if the shard is new.
   const PrimaryChoice* choice_for(ShardId shard) const;
   bool changes_seats() const;
   bool changes_anything() const;
+  /// Whether there is nothing to wait for: no election, no copy that catches up and no keeper without a vote.
+  bool is_settled() const;
 };
 
 /// `has_waited`: the cluster has had the time for an ordinary failover. `confirmed` is the plan that the
 /// operator has agreed to, or null.
-/// Errors: bad_request if a lost node answers, or a name is unknown. unavailable for what may pass: another
-/// node is silent, or the survivors still hear a lost one or do not reach each other.
+/// Errors: those of check_named_nodes(). unavailable if the survivors do not reach each other.
 Result<RecoveryPlan> plan_recovery(const ClusterView& view, const RecoveryRequest& request, bool has_waited,
                                    const RecoveryPlan* confirmed = nullptr);
 

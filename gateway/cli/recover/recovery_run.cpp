@@ -2,11 +2,11 @@
 
 #include <algorithm>
 
-#include "gateway/cli/cluster/await_copy.hpp"
 #include "gateway/cli/cluster/layout_change.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
 #include "gateway/cli/wait.hpp"
 #include "gateway/coordinator/errors.hpp"
+#include "gateway/diagnosis/measures/fill_progress.hpp"
 #include "gateway/diagnosis/measures/port_probe.hpp"
 #include "messages/compat.hpp"
 #include "topology/lineage.hpp"
@@ -25,6 +25,8 @@ constexpr std::chrono::milliseconds kRecoveryAnswerTime{6000};
 constexpr std::chrono::seconds kOrdinaryFailoverTime{8};
 /// Each request restarts the rebuild, so it is repeated only after this.
 constexpr std::chrono::seconds kRebuildRequestInterval{5};
+/// As often as the other commands that wait for a copy report.
+constexpr std::chrono::seconds kCatchUpNoteInterval{4};
 
 bool has_shard_action(const RecoveryPlan& plan, ShardAction action) {
   return std::ranges::count(plan.primaries, action, &PrimaryChoice::action) != 0;
@@ -57,6 +59,34 @@ bool follows_keeper_rebuild(const RecoveryPlan& plan) {
            return choice.action == ShardAction::force &&
                   plan.topology->find_shard(choice.shard)->folders.empty();
          });
+}
+
+/// A number that changes while any lagging copy makes progress.
+std::uint64_t catch_up_progress(const ClusterView& view, const RecoveryPlan& plan) {
+  std::uint64_t sum = 0;
+  for (const auto& [shard, node] : plan.lagging_copies) {
+    if (const MemberStatus* copy = view.member(node, shard)) sum += copy->durable.value + copy->copied_bytes;
+  }
+  return sum;
+}
+
+void print_catch_up(const ClusterView& view, const RecoveryPlan& plan) {
+  for (const auto& [id, node] : plan.lagging_copies) {
+    const ShardInfo& shard = *view.topology->find_shard(id);
+    if (const auto fill = fill_progress(view, shard, node))
+      print_escaped("shard " + shard.name + " on " + view.name_of(node) + ": " + describe(*fill), stderr);
+  }
+}
+
+NextStep step_for_unsettled(const ClusterView& view, const RecoveryPlan& plan) {
+  std::vector<std::string> awaited;
+  awaited.reserve(plan.lagging_copies.size());
+  for (const auto& [shard, node] : plan.lagging_copies)
+    awaited.push_back("shard " + view.topology->find_shard(shard)->name + " on " + view.name_of(node));
+  std::string text = "A shard has no primary.";
+  if (!plan.voteless_keepers.empty()) text = "Not all keepers vote: " + list(plan.voteless_keepers) + ".";
+  if (!awaited.empty()) text = "Not all copies are in sync: " + list_briefly(awaited) + ".";
+  return {text + " Find out why.", {"status"}};
 }
 
 }  // namespace
@@ -126,6 +156,15 @@ Result<RecoveryPlan> RecoveryRun::prepare() {
 
 Result<RecoveryPlan> RecoveryRun::carry_out(const RecoveryPlan& confirmed) {
   confirmed_ = &confirmed;
+  if (confirmed.changes_anything()) {
+    if (const auto done = make_changes(); !done) return done.error();
+  } else if (confirmed.is_settled()) {
+    return confirmed;
+  }
+  return await_settled();
+}
+
+Result<void> RecoveryRun::make_changes() {
   auto now = review(false);
   if (!now) return now.error();
   Result<void> done = check_not_frozen(*now);
@@ -139,10 +178,7 @@ Result<RecoveryPlan> RecoveryRun::carry_out(const RecoveryPlan& confirmed) {
   if (!now) return now.error();
   done = replace_keepers(now->plan);
   if (done) done = swap_copies(*now);
-  if (done) done = remove_nodes(*now);
-  if (done) done = await_new_copies(now->plan);
-  if (!done) return done.error();
-  return std::move(now->plan);
+  return done ? remove_nodes(*now) : done;
 }
 
 Result<std::string> RecoveryRun::send(const NodeInfo& node, const rpc::Control& command) {
@@ -287,16 +323,29 @@ Result<void> RecoveryRun::remove_nodes(const Review& now) {
   return {};
 }
 
-Result<void> RecoveryRun::await_new_copies(const RecoveryPlan& plan) {
-  TopologyPtr topology = plan.topology;
-  for (const CopySwap& swap : plan.replacements.swaps) {
-    const ShardInfo* shard = topology->find_shard(swap.shard);
-    if (!swap.to || shard == nullptr || has_current_copy(*shard, *swap.to)) continue;
-    if (auto filled = await_copy(options_, shard->name, plan.topology->find_node(*swap.to)->name); !filled)
-      return filled;
-    if (const auto view = look()) topology = view->topology;
+// ---- the result
+
+/// Only a new look at the cluster shows whether the changes have had their effect.
+Result<RecoveryPlan> RecoveryRun::await_settled() {
+  std::uint64_t progress = 0;
+  Wait silence(Wait::kSilent, kCatchUpNoteInterval);
+  for (Wait wait("the copies", client_.deadline);; wait.pause(kRecoveryPause)) {
+    auto now = review(false);
+    if (!now) return now.error();
+    RecoveryPlan& plan = now->plan;
+    if (const std::uint64_t sum = catch_up_progress(now->view, plan); std::exchange(progress, sum) != sum)
+      wait.restart();
+    if (plan.is_settled() || !wait.has_time()) {
+      if (!plan.is_settled()) plan.next_steps.push_back(step_for_unsettled(now->view, plan));
+      if (plan.next_steps.empty() && plan.changes_anything())
+        plan.next_steps.push_back(
+            {"The cluster has changed since the plan was shown. Check it.", {"status"}});
+      return std::move(plan);
+    }
+    if (silence.has_time()) continue;
+    print_catch_up(now->view, plan);
+    silence.restart();
   }
-  return {};
 }
 
 }  // namespace dkv::cli

@@ -17,7 +17,8 @@ class RecoveryRun {
 
   /// Awaits the ordinary failovers, and plans the rest. Changes nothing. Errors: those of plan_recovery().
   Result<RecoveryPlan> prepare();
-  /// Returns the last plan, whose next steps are still open. Errors: also check_no_greater_loss().
+  /// Returns a new plan, of what is still left. The recovery is finished if that has no next steps. Errors:
+  /// also check_no_greater_loss().
   Result<RecoveryPlan> carry_out(const RecoveryPlan& confirmed);
 
   /// Whether a request that changes the cluster may have taken effect.
@@ -42,7 +43,8 @@ class RecoveryRun {
   Result<void> replace_keepers(const RecoveryPlan& plan);
   Result<void> swap_copies(const Review& now);
   Result<void> remove_nodes(const Review& now);
-  Result<void> await_new_copies(const RecoveryPlan& plan);
+  Result<void> make_changes();
+  Result<RecoveryPlan> await_settled();
 
   GlobalOptions options_;
   ClientOptions client_;

@@ -6,6 +6,7 @@
 #include "gateway/diagnosis/advice/node_choice.hpp"
 #include "messages/compat.hpp"
 #include "topology/lineage.hpp"
+#include "topology/min_in_sync.hpp"
 #include "topology/plan/copy_edits.hpp"
 #include "topology/plan/plan.hpp"
 #include "topology/stand_ins.hpp"
@@ -15,8 +16,6 @@ namespace dkv::cli {
 
 namespace {
 
-/// Enough to survive the next loss.
-constexpr std::size_t kSafeKeeperCount = 3;
 /// A rehearsed change is never proposed, so any number will do for it and for a keeper's folder.
 constexpr std::uint64_t kRehearsalId = 1;
 
@@ -37,13 +36,33 @@ std::size_t wanted_keepers(const Topology& topology, const ReplacementRequest& r
   return std::max(topology.keepers.size(), needs_more ? kSafeKeeperCount : 1);
 }
 
+/// Only a rebuild reduces the number of seats. It fills as many as it can, with any nodes that run.
+std::size_t fewest_seats(const Topology& topology, const NodeSurvey& nodes,
+                         const ReplacementRequest& request) {
+  if (!request.rebuilds_keepers) return topology.keepers.size();
+  const std::size_t seats = std::min(topology.keepers.size(), nodes.size());
+  return seats % 2 == 0 ? seats - 1 : seats;
+}
+
+/// The nodes that hold a seat only until another can take it. Those that run come first.
+std::vector<NodeId> interim_keepers(const Topology& topology, const NodeSurvey& nodes,
+                                    const ReplacementRequest& request) {
+  std::vector<NodeId> interim;
+  for (const NodeId node : topology.leaving) {
+    if (nodes.contains(node) && (request.rebuilds_keepers || is_keeper(topology, node)))
+      interim.push_back(node);
+  }
+  for (const NodeId node : request.lost) {
+    if (is_keeper(topology, node)) interim.push_back(node);
+  }
+  return interim;
+}
+
 std::vector<NodeId> choose_keepers(const Topology& topology, const NodeSurvey& nodes,
                                    const ReplacementRequest& request) {
   if (request.promised_keepers.size() >= wanted_keepers(topology, request)) return request.promised_keepers;
-  std::vector<NodeId> keepers;
-  std::vector<NodeId> gone;
-  for (const Keeper& keeper : topology.keepers)
-    (contains(request.lost, keeper.node) ? gone : keepers).push_back(keeper.node);
+  std::vector<NodeId> keepers = staying_keepers(topology);
+  std::erase_if(keepers, [&](NodeId node) { return contains(request.lost, node); });
   std::vector<NodeId> takers;
   std::set<NodeId> unfit;
   for (const auto& [node, facts] : nodes) {
@@ -55,10 +74,9 @@ std::vector<NodeId> choose_keepers(const Topology& topology, const NodeSurvey& n
     if (!taker) break;
     keepers.push_back(*taker);
   }
-  // Only a rebuild reduces the number of seats.
-  for (; !request.rebuilds_keepers && keepers.size() < topology.keepers.size(); gone.pop_back())
-    keepers.push_back(gone.back());
-  if (keepers.empty()) keepers.push_back(nodes.begin()->first);
+  for (const NodeId node : interim_keepers(topology, nodes, request)) {
+    if (keepers.size() < fewest_seats(topology, nodes, request)) keepers.push_back(node);
+  }
   if (keepers.size() % 2 == 0) keepers.pop_back();
   return keepers;
 }
@@ -105,6 +123,24 @@ std::string obstacles_of_survivors(const Capacity& capacity, ShardInfo shard,
   return describe_obstacles(capacity, replacement_of(capacity, shard, lost.front()));
 }
 
+/// How many copies the operator has chosen. A node that is being removed has a replacement already.
+std::size_t chosen_copies(const ShardInfo& shard, const std::vector<NodeId>& leaving) {
+  return static_cast<std::size_t>(std::ranges::count_if(
+      members_of(shard), [&](NodeId node) { return !contains(leaving, node) && !is_stand_in(shard, node); }));
+}
+
+/// Ends a move or a stand-in between two nodes that both stay, so that the shard keeps both copies. Returns
+/// the node for which `shard add-copy` does that.
+std::optional<NodeId> keep_spare_copy(ShardInfo& shard, const std::vector<NodeId>& leaving) {
+  const auto pair = std::ranges::find_if(shard.stand_ins, [&](const StandIn& one) {
+    return !contains(leaving, one.node) && !contains(leaving, one.original);
+  });
+  if (pair == shard.stand_ins.end()) return std::nullopt;
+  const NodeId spare = pair->is_move ? pair->original : pair->node;
+  shard.stand_ins.erase(pair);
+  return spare;
+}
+
 /// Replaces the shard's lost copies one by one, as far as there are places.
 void swap_lost_copies(Capacity& capacity, ShardInfo shard, const ReplacementRequest& request,
                       const std::vector<NodeId>& leaving, ReplacementPlan& plan) {
@@ -116,6 +152,10 @@ void swap_lost_copies(Capacity& capacity, ShardInfo shard, const ReplacementRequ
     // A removal that has begun has already added a replacement.
     if (is_member(shard, node) && (is_stand_in(shard, node) || contains(leaving, node))) drop(node, {});
   }
+  for (const NodeId node : request.lost) {
+    // So has a move, unless its destination was lost too.
+    if (const StandIn* pair = pair_of(shard, node); pair != nullptr && pair->is_move) drop(node, {});
+  }
   std::size_t unplaced = 0;
   for (const NodeId node : request.lost) {
     if (!is_member(shard, node)) continue;
@@ -123,12 +163,16 @@ void swap_lost_copies(Capacity& capacity, ShardInfo shard, const ReplacementRequ
     const std::vector<NodeId> stand_ins = stand_ins_of(shard, node);
     if (replace_copy(capacity, shard, node)) {
       drop(node, shard.replicas.size() > replicas ? shard.replicas.back() : stand_ins.back());
-    } else if (request.allows_fewer_copies && wanted_copies(shard) > capacity.topology().min_in_sync) {
+    } else if (const auto spare = keep_spare_copy(shard, capacity.topology().leaving)) {
+      drop(node, spare);
+    } else if (request.allows_fewer_copies &&
+               chosen_copies(shard, leaving) > capacity.topology().min_in_sync) {
       drop(node, {});
+      ++plan.dropped[shard.id];
     } else if (++unplaced > plan.missing_nodes) {
       const std::string why = obstacles_of_survivors(capacity, shard, request.lost);
       plan.missing_nodes = unplaced;
-      plan.shortage = "shard " + shard.name + " needs " + std::to_string(wanted_copies(shard)) + " copies" +
+      plan.shortage = "shard " + shard.name + " needs " + counted_copies(chosen_copies(shard, leaving)) +
                       (why.empty() ? "" : " (" + why + ")");
     }
   }
@@ -161,34 +205,67 @@ void count_missing_keepers(const Topology& topology, const NodeSurvey& nodes,
                            const ReplacementRequest& request, ReplacementPlan& plan) {
   std::size_t needed = plan.keepers.size();
   if (!request.allows_fewer_copies)
-    needed = std::max(needed, std::min(wanted_keepers(topology, request), kSafeKeeperCount));
-  const auto can_keep = [&](const auto& node) {
-    return contains(plan.keepers, node.first) || !contains(topology.leaving, node.first);
-  };
+    needed = std::max(needed, std::min(plan.wanted_keepers, kSafeKeeperCount));
+  const auto can_keep = [&](const auto& node) { return !contains(topology.leaving, node.first); };
   const auto available = static_cast<std::size_t>(std::ranges::count_if(nodes, can_keep));
   if (needed <= available + plan.missing_nodes) return;
   plan.missing_nodes = needed - available;
-  plan.shortage = "the cluster needs " + std::to_string(needed) + " keepers";
+  plan.shortage = "the cluster needs " + std::to_string(needed) + " keepers" +
+                  (request.allows_fewer_copies ? ", even with --fewer-copies" : "");
+}
+
+/// `removing` is `promoted` once all removals have begun.
+void plan_removals(const Topology& promoted, const Topology& removing, const std::vector<NodeId>& lost,
+                   ReplacementPlan& plan) {
+  plan.removals = lost;
+  for (const ShardInfo& shard : removing.shards) {
+    const std::size_t after = (plan.copies[shard.id] = staying_copies(removing, shard)).size();
+    const std::size_t before = chosen_copies(*promoted.find_shard(shard.id), promoted.leaving);
+    if (after < before) plan.dropped[shard.id] = before - after;
+  }
+}
+
+/// Adds the removals of running nodes that the operator had begun.
+void finish_removals(const Topology& topology, ReplacementPlan& plan) {
+  for (const NodeId node : topology.leaving) {
+    if (!contains(plan.removals, node)) plan.removals.push_back(node);
+    for (auto& [shard, copies] : plan.copies) std::erase(copies, node);
+  }
+}
+
+ReplacementPlan rehearse_replacements(const ClusterView& view, const std::vector<PrimaryChoice>& primaries,
+                                      const ReplacementRequest& request) {
+  const Topology& topology = *view.topology;
+  const NodeSurvey nodes = survey_of_survivors(view);
+  ReplacementPlan plan{.keepers = choose_keepers(topology, nodes, request),
+                       .wanted_keepers = wanted_keepers(topology, request)};
+  const Topology promoted = after_promotions(topology, primaries, request.lost, plan.keepers);
+  const auto is_blocked = [](const PrimaryChoice& choice) { return choice.action == ShardAction::blocked; };
+  const auto keeps_seat = [&](NodeId node) { return contains(plan.keepers, node); };
+  const bool can_finish =
+      std::ranges::none_of(primaries, is_blocked) && std::ranges::none_of(request.lost, keeps_seat);
+  if (const auto removing = can_finish ? after_removals_begin(promoted, nodes, request) : std::nullopt) {
+    plan_removals(promoted, *removing, request.lost, plan);
+  } else {
+    plan_swaps(promoted, nodes, primaries, request, plan);
+  }
+  count_missing_keepers(topology, nodes, request, plan);
+  if (can_finish && plan.missing_nodes == 0) finish_removals(topology, plan);
+  return plan;
 }
 
 }  // namespace
 
 ReplacementPlan plan_replacements(const ClusterView& view, const std::vector<PrimaryChoice>& primaries,
                                   const ReplacementRequest& request) {
-  const NodeSurvey nodes = survey_of_survivors(view);
-  ReplacementPlan plan{.keepers = choose_keepers(*view.topology, nodes, request)};
-  const Topology promoted = after_promotions(*view.topology, primaries, request.lost, plan.keepers);
-  const auto is_blocked = [](const PrimaryChoice& choice) { return choice.action == ShardAction::blocked; };
-  const auto keeps_seat = [&](NodeId node) { return contains(plan.keepers, node); };
-  const bool can_finish =
-      std::ranges::none_of(primaries, is_blocked) && std::ranges::none_of(request.lost, keeps_seat);
-  if (const auto removing = can_finish ? after_removals_begin(promoted, nodes, request) : std::nullopt) {
-    plan.removals = request.lost;
-    for (const ShardInfo& shard : removing->shards) plan.copies[shard.id] = staying_copies(*removing, shard);
-  } else {
-    plan_swaps(promoted, nodes, primaries, request, plan);
-  }
-  count_missing_keepers(*view.topology, nodes, request, plan);
+  ReplacementRequest strict = request;
+  strict.allows_fewer_copies = false;
+  ReplacementPlan plan = rehearse_replacements(view, primaries, strict);
+  if (plan.missing_nodes == 0 || !request.allows_fewer_copies) return plan;
+  ReplacementPlan smaller = rehearse_replacements(view, primaries, request);
+  if (smaller.missing_nodes == 0) return smaller;
+  plan.missing_nodes = smaller.missing_nodes;
+  plan.shortage = smaller.shortage;
   return plan;
 }
 

@@ -6,7 +6,7 @@
 #include "gateway/diagnosis/findings/copy_findings.hpp"
 #include "gateway/diagnosis/findings/heal_findings.hpp"
 #include "gateway/diagnosis/findings/outage_findings.hpp"
-#include "topology/stand_ins.hpp"
+#include "gateway/diagnosis/measures/write_risk.hpp"
 
 namespace dkv {
 
@@ -52,22 +52,27 @@ void add_outage_cause(const ClusterView& view, const std::vector<std::string>& d
 void add_outage_impact(const ClusterView& view, Finding& summary) {
   const std::vector<const ShardInfo*> shards = shards_in_outage(view);
   std::size_t slots = 0;
-  bool has_every_write = true;
+  WriteRisk worst = WriteRisk::no;
+  std::vector<std::string> uncertain;
   std::vector<std::string> stranded;
   for (const ShardInfo* shard : shards) {
     if (view.server_of(shard->id) != nullptr) continue;
     slots += view.slots_of(shard->id);
-    has_every_write = has_every_write && has_running_current_copy(view, *shard);
-    const auto is_current = [&](const Answer& answer) {
-      return !is_down(answer) && has_current_copy(*shard, answer.node->id);
+    const WriteRisk risk = write_risk(view, *shard);
+    worst = std::max(worst, risk);
+    const auto is_down_member = [&](const Answer& answer) {
+      return is_down(answer) && is_member(*shard, answer.node->id);
     };
-    if (std::ranges::none_of(view.answers, is_current)) stranded.push_back(shard->name);
+    if (risk == WriteRisk::unknown) uncertain.push_back(shard->name);
+    if (risk == WriteRisk::yes && std::ranges::any_of(view.answers, is_down_member))
+      stranded.push_back(shard->name);
   }
   summary.impact = impact_on_shards(view, shards);
   if (shards.empty()) summary.impact = {"No shard is affected."};
   if (slots == 0) return;
   summary.impact.insert(summary.impact.begin(), describe_failing_keys(slots));
-  if (has_every_write) summary.impact.emplace_back("Running nodes have every committed write.");
+  if (worst == WriteRisk::no) summary.impact.emplace_back("Running nodes have every committed write.");
+  if (!uncertain.empty()) summary.impact.push_back(describe_unknown_risk(view, name_shards(uncertain)));
   if (!stranded.empty()) {
     summary.impact.push_back("The latest writes to " + name_shards(stranded) +
                              " may be only on the unreachable nodes.");

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "gateway/diagnosis/findings/reported_conditions.hpp"
+#include "gateway/diagnosis/measures/write_risk.hpp"
 #include "messages/compat.hpp"
 #include "messages/repair.hpp"
 #include "topology/members.hpp"
@@ -122,8 +123,10 @@ void add_shard_damage(const ClusterView& view, const ShardInfo& shard, Diagnosis
     finding.what.insert(0, describe_copy(node->name, copy) + ": ");
     if (sources.in_sync.empty()) {
       finding.cause = no_sound_copy;
-    } else {
+    } else if (write_risk(view, shard) == WriteRisk::no) {
       finding.impact = {"Every committed write is also on " + list(sources.in_sync) + "."};
+    } else {
+      finding.impact = {"No damage is known on " + list(sources.in_sync) + "."};
     }
     diagnosis.add(std::move(finding));
   }

@@ -7,6 +7,7 @@
 #include "gateway/diagnosis/advice/node_choice.hpp"
 #include "gateway/diagnosis/findings/damage_findings.hpp"
 #include "gateway/diagnosis/measures/histories.hpp"
+#include "gateway/diagnosis/measures/write_risk.hpp"
 #include "messages/compat.hpp"
 #include "topology/members.hpp"
 #include "topology/min_in_sync.hpp"
@@ -221,8 +222,10 @@ std::string await_service(const ClusterView& view, const ShardInfo& shard, Findi
                            compat::state_of(*primary) != compat::State::copying;
   const bool is_starting = has_primary && compat::state_of(*primary) != compat::State::comparing;
   if (is_starting || (!has_primary && !copies.heirs.empty())) {
-    if (has_running_current_copy(view, shard))
-      finding.impact.emplace_back("A running node has every committed write.");
+    const WriteRisk risk = write_risk(view, shard);
+    if (risk == WriteRisk::no) finding.impact.emplace_back("A running node has every committed write.");
+    if (risk == WriteRisk::unknown)
+      finding.impact.push_back(describe_unknown_risk(view, "shard " + shard.name));
     finding.cause = outage_of(view, shard);
     if (!view.has_register_majority()) return "a majority of the keepers is reachable";
     if (is_starting) return "its primary " + view.name_of(shard.primary) + " is ready";
@@ -307,14 +310,10 @@ void add_outage_findings(const ClusterView& view, Diagnosis& diagnosis) {
   }
 }
 
-/// A copy that is starting may yet turn out to be empty or replaced.
-bool has_running_current_copy(const ClusterView& view, const ShardInfo& shard) {
-  return std::ranges::any_of(view.topology->nodes, [&](const NodeInfo& node) {
-    const MemberStatus* copy = view.member(node.id, shard.id);
-    return copy != nullptr && has_current_copy(shard, node.id) && copy->durable != Seq{} &&
-           !is_damaged(*copy) && !waits_for_operator(*copy) &&
-           compat::state_of(*copy) != compat::State::starting;
-  });
+std::string describe_unknown_risk(const ClusterView& view, const std::string& shards) {
+  const bool may_have_gone_on = !view.has_register_majority() && !down_nodes(view).empty();
+  return "It is unknown whether running nodes have the latest writes to " + shards +
+         (may_have_gone_on ? ": the others may have gone on without them." : ".");
 }
 
 std::string describe_failing_keys(std::size_t slots) {

@@ -9,8 +9,8 @@ namespace dkv {
 /// Call it after add_node_findings(), whose problems may be the cause.
 void add_outage_findings(const ClusterView& view, Diagnosis& diagnosis);
 
-/// Whether a running node is known to have every committed write of the shard.
-bool has_running_current_copy(const ClusterView& view, const ShardInfo& shard);
+/// Why it is unknown whether writes to `shards`, such as "shard a", may be lost.
+std::string describe_unknown_risk(const ClusterView& view, const std::string& shards);
 
 /// "Requests fail for about 17% of the keys."
 std::string describe_failing_keys(std::size_t slots);

@@ -6,6 +6,7 @@
 
 #include "gateway/diagnosis/advice/node_choice.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/diagnosis/measures/write_risk.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/stand_ins.hpp"
 
@@ -65,6 +66,7 @@ Tolerance tolerance_of(const ClusterView& view, const ShardInfo& shard) {
   }
   Tolerance tolerance = count_tolerance(*view.topology, shard, copies, keepers);
   if (!view.takes_writes(shard.id)) tolerance.writes = 0;
+  if (view.server_of(shard.id) == nullptr && write_risk(view, shard) != WriteRisk::no) tolerance.data = 0;
   return tolerance;
 }
 

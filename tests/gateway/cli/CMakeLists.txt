@@ -5,7 +5,7 @@ dkv_test(lmdb_scratch_test LABEL unit SOURCES lmdb_scratch_test.cpp ${PROJECT_SO
   ${PROJECT_SOURCE_DIR}/gateway/cli/restore/sorted_runs.cpp USES dkv_messages dkv_topology PkgConfig::lmdb)
 set(cli ${PROJECT_SOURCE_DIR}/gateway/cli)
 dkv_test(recovery_plan_test LABEL unit SOURCES recovery_plan_test.cpp ${cli}/recover/primary_choice.cpp ${cli}/recover/recovery_plan.cpp
-  ${cli}/recover/replacement_plan.cpp ${cli}/cluster/promotion_risk.cpp USES dkv_diagnosis dkv_planners)
+  ${cli}/recover/replacement_plan.cpp ${cli}/recover/next_steps.cpp ${cli}/recover/named_nodes.cpp USES dkv_diagnosis dkv_planners)
 
 # The programs and wrong input. They are run from the build folder. A sanitizer would build them for this alone.
 if(DKV_SANITIZE)

@@ -370,6 +370,133 @@ TEST_F(PlanRecovery, ALostKeeperWithoutASuccessorKeepsItsSeat) {
   EXPECT_EQ(made.replacements.missing_nodes, 1U);
 }
 
+TEST_F(PlanRecovery, OnlyAKeeperMajorityRulesOutALoss) {
+  cluster("abcde", "abc", {"bcd", "ade"});
+  look("b");
+  EXPECT_EQ(std::ranges::count(plan().primaries, WriteRisk::no, &PrimaryChoice::risk), 2);
+  look("bc");
+  EXPECT_EQ(std::ranges::count(plan().primaries, WriteRisk::unknown, &PrimaryChoice::risk), 2);
+  fall_behind("d");
+  look("bc");
+  EXPECT_EQ(plan().primaries[0].risk, WriteRisk::yes);
+}
+
+TEST_F(PlanRecovery, ReplacementsOfLostNodesGetTheSeatsBack) {
+  cluster("abc", "a", {"abc"});
+  topology_.is_rebuilt = true;
+  look("");
+  EXPECT_EQ(letters(try_plan("bc")->replaced), "bc");
+  EXPECT_EQ(letters(try_plan("bc")->replacements.keepers), "abc");
+  EXPECT_TRUE(try_plan("bc")->replacements.removals.empty());
+  expect_refusal("a", Errc::bad_request, "a is not lost");
+  answer('b')->topology_version = 3;  // it has its old folder, and has not heard of the rebuild
+  expect_refusal("bc", Errc::unavailable, "has not rejoined");
+}
+
+TEST_F(PlanRecovery, AReplacedKeeperIsKnownByItsSeat) {
+  cluster("abcd", "abc", {"acd"});
+  topology_.keepers[2].since = 8;
+  look("");
+  EXPECT_FALSE(try_plan("cd")->changes_anything());
+  topology_.keepers[1].since = 8;  // both got their seats when the cluster grew
+  look("");
+  expect_refusal("c", Errc::bad_request, "c is not lost");
+}
+
+TEST_F(PlanRecovery, ALostNodeThatAnswersDuringTheRunStopsIt) {
+  cluster("abcd", "abc", {"bcd"});
+  look("bc");
+  const RecoveryPlan confirmed = plan();
+  rebuild("a");
+  look("c");
+  EXPECT_FALSE(try_plan("bc", true, &confirmed));
+}
+
+TEST_F(PlanRecovery, DropsNoCopyWhileANodeIsMissingAnyway) {
+  cluster("abc", "abc", {"abc"});
+  allows_fewer_copies_ = true;
+  look("c");
+  EXPECT_FALSE(plan().changes_anything());
+  EXPECT_EQ(plan().replacements.missing_nodes, 1U);
+}
+
+TEST_F(PlanRecovery, NamesTheWayBackToAllCopiesAndKeepers) {
+  cluster("abcd", "abc", {"abc", "dab"});
+  allows_fewer_copies_ = true;
+  look("bc");
+  EXPECT_EQ(plan().later_steps.at(0).commands,
+            (std::vector<std::string>{"shard add-copy s1 NAME1 --wait", "shard add-copy s2 NAME1 --wait",
+                                      "node keepers a d NAME1"}));
+}
+
+TEST_F(PlanRecovery, NamesTheWayBackToFiveKeepers) {
+  cluster("abcdefg", "abcde", {"afg"});
+  look("bcd");
+  EXPECT_TRUE(plan().next_steps.empty());
+  EXPECT_EQ(plan().later_steps.at(0).commands, std::vector<std::string>{"node keepers a e f g NAME1"});
+}
+
+TEST_F(PlanRecovery, SaysThatWritesStayRefused) {
+  cluster("abc", "abc", {"abc"});
+  look("bc");
+  EXPECT_EQ(plan().next_steps.size(), 1U);
+  topology_.min_in_sync = 2;
+  look("bc");
+  EXPECT_NE(plan().next_steps.at(1).text.find("writes to shard s1 stay refused"), std::string::npos);
+}
+
+TEST_F(PlanRecovery, FinishesARemovalThatWasUnderWay) {
+  cluster("abcde", "abc", {"abcd"});
+  topology_.leaving = {id('b')};
+  look("d");
+  const RecoveryPlan made = plan();
+  EXPECT_EQ(letters(made.replacements.keepers), "ace");
+  EXPECT_EQ(letters(made.replacements.copies.at(ShardId{1})), "ace");
+  EXPECT_EQ(letters(made.replacements.removals), "bd");
+  EXPECT_TRUE(made.next_steps.empty() && made.later_steps.empty());
+}
+
+TEST_F(PlanRecovery, ANodeThatIsBeingRemovedCountsForNothing) {
+  cluster("abcd", "abc", {"abcd", "ac"});
+  topology_.leaving = {id('b')};
+  look("d");
+  EXPECT_EQ(plan().replacements.shortage, "shard s1 needs 3 copies");
+  allows_fewer_copies_ = true;
+  EXPECT_EQ(plan().replacements.missing_nodes, 1U) << "for the seat of b";
+  EXPECT_FALSE(plan().changes_anything());
+}
+
+TEST_F(PlanRecovery, AMoveReplacesItsLostSource) {
+  cluster("abcdef", "abc", {"abde", "ad"});
+  topology_.shards[0].stand_ins = {{id('e'), id('d'), true}};
+  topology_.shards[1].primary = id('d');  // it has no other copy, so d cannot be removed
+  topology_.shards[1].replicas = topology_.shards[1].in_sync = {};
+  topology_.nodes[0].zone = topology_.nodes[4].zone = "one";  // f would be a better place
+  look("d");
+  EXPECT_EQ(letters(plan().replacements.copies.at(ShardId{1})), "abe");
+}
+
+TEST_F(PlanRecovery, AMoveEndsIfItsShardNeedsBothNodes) {
+  cluster("abcd", "abd", {"abcd"});
+  topology_.shards[0].stand_ins = {{id('d'), id('a'), true}};
+  look("c");
+  for (const bool allows_fewer_copies : {false, true}) {
+    allows_fewer_copies_ = allows_fewer_copies;
+    EXPECT_EQ(plan().replacements.swaps, (std::vector<CopySwap>{{ShardId{1}, id('c'), id('a')}}));
+    EXPECT_TRUE(plan().next_steps.empty());
+  }
+}
+
+TEST_F(PlanRecovery, IsNotSettledWhileACopyCatchesUp) {
+  cluster("abc", "abc", {"abc"});
+  topology_.removed_nodes = {id('x')};
+  look("");
+  EXPECT_TRUE(try_plan("x")->is_settled());
+  fall_behind("c");
+  look("");
+  EXPECT_FALSE(try_plan("x")->is_settled());
+}
+
 TEST_F(PlanRecovery, AFullDiskGetsNoCopy) {
   cluster("abcd", "abc", {"abd"});
   look("d");

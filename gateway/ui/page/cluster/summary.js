@@ -2,7 +2,7 @@
 
 import { badge, banner, h } from "../dom.js";
 import { compact, counted, duration, number, size } from "../format.js";
-import { isInSync } from "./tables.js";
+import { isInSync, isUnconfirmed } from "./tables.js";
 
 /** @param {ClusterReport} report */
 export function heading(report) {
@@ -52,7 +52,7 @@ export function tiles(report) {
   return [
     fraction("Nodes", "reachable", report.nodes.map((node) => node.reachable), "warning"),
     fraction("Shards", "available", report.shards.map((shard) => shard.served), "bad"),
-    fraction("Replicas", "in sync", replicas.map(isInSync), "warning"),
+    fraction("Replicas", report.shards.some(isUnconfirmed) ? "last known in sync" : "in sync", replicas.map(isInSync), "warning"),
     tile("Keys", total("keys") < 1e6 ? number(total("keys")) : compact(total("keys")), note),
     tile("Data", size(total("bytes")), note),
     backupTile(report),

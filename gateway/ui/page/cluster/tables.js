@@ -45,6 +45,18 @@ export function isDamaged(report, shard, name) {
  */
 export const isInSync = ({ sync, lag_events: lag }) => sync === "in_sync" && lag !== undefined;
 
+/**
+ * Whether the in-sync set may be out of date.
+ * @param {ShardReport} shard
+ */
+export const isUnconfirmed = ({ writes_at_risk: risk = "no" }) => risk !== "no";
+
+/** @param {ShardReport} shard */
+function riskBadge({ writes_at_risk: risk }) {
+  if (risk === "no") return badge("good", "No write is lost");
+  return risk === "yes" ? badge("bad", "Writes may be lost") : badge("warning", "Unknown whether writes are lost");
+}
+
 /** @param {ClusterReport} report @param {ShardReport} shard */
 function healingBadge(report, shard) {
   if (report.healing.blocked_shards.includes(shard.name)) return badge("bad", "Cannot heal");
@@ -53,18 +65,18 @@ function healingBadge(report, shard) {
 
 /** @param {ClusterReport} report @param {ShardReport} shard */
 function shardState(report, shard) {
-  if (!shard.served) return badge("bad", "Unavailable");
+  if (!shard.served) return chips([badge("bad", "Unavailable"), riskBadge(shard)]);
   if (isDamaged(report, shard, shard.primary)) return badge("bad", "Damaged");
   const locks = shard.transactions.locked.map(({ home, keys }) => badge("warning", `${counted(keys, "key")} locked by ${home}`));
   return chips([shard.writable ? badge("good", "Serving") : badge("warning", "Read-only"), healingBadge(report, shard), ...locks]);
 }
 
-/** @param {ShardReport["replicas"][number]} replica @param {boolean} hasDamage */
-function replicaBadge({ node: name, sync, lag_events: lag, stands_in_for: original }, hasDamage) {
+/** @param {ShardReport} shard @param {ShardReport["replicas"][number]} replica @param {boolean} hasDamage */
+function replicaBadge(shard, { node: name, sync, lag_events: lag, stands_in_for: original }, hasDamage) {
   const node = original ? `${name} for ${original}` : name;
   if (lag === undefined) return badge("bad", `${node}: down`);
   if (hasDamage) return badge("bad", `${node}: damaged`);
-  if (sync === "in_sync") return badge("good", `${node}: in sync`);
+  if (sync === "in_sync") return isUnconfirmed(shard) ? badge("warning", `${node}: was in sync`) : badge("good", `${node}: in sync`);
   return badge("warning", `${node}: ${sync === "behind" && lag > 0 ? `${number(lag)} behind` : sync}`);
 }
 
@@ -86,7 +98,7 @@ export function shardsCard(report, isAdmin) {
     Shard: h("b", {}, h("i", { class: `swatch ${colorOf(report, shard.name)}` }), shard.name),
     State: shardState(report, shard),
     Primary: shard.primary,
-    Replicas: chips(shard.replicas.map((replica) => replicaBadge(replica, isDamaged(report, shard, replica.node)))),
+    Replicas: chips(shard.replicas.map((replica) => replicaBadge(shard, replica, isDamaged(report, shard, replica.node)))),
     "Can lose": counted(shard.can_lose.writes, "node"),
     Slots: number(shard.slot_count),
     Keys: shard.usage ? number(shard.usage.keys) : "–",
