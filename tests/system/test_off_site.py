@@ -7,6 +7,7 @@ import shutil
 import signal
 import subprocess
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 import distrikv
@@ -75,11 +76,11 @@ class OffSiteTest(SystemTest):
         for path in ".config", "shop":
             shutil.rmtree(self.home / path, ignore_errors=True)
         self.configure()
-        target, script = self.cluster({"s": ["a"]}, ["a"]), manual_block("rclone copy")
+        target, script = self.cluster({"s": ["a"]}, ["a"]), manual_block("restore shop")
         if not is_whole:
-            *download, verify, restore = script.splitlines()
+            *download, verify, restore = script.split(" &&\n")
             self.shell("\n".join(download), RCLONE_RETRIES="1", RCLONE_LOW_LEVEL_RETRIES="1")
-            script = f"{restore} --at {json.loads(self.shell(f'{verify} --json').stdout)['newest_restorable']['time']}"
+            script = f"{restore.strip()} --at {json.loads(self.shell(f'{verify} --json').stdout)['newest_restorable']['time']}"
         self.succeeds(self.shell(script, DISTRIKV_NODES=target.rpc("a")))
         with distrikv.Client(target.rpc("a"), timeout=PATIENCE_S) as client:
             records = {item.key.decode(): item.value for item in client.scan("")}
@@ -209,6 +210,8 @@ class Pruning(OffSiteTest):
         self.refused("is damaged")
         base.unlink()
         self.refused("is damaged")
+        base.parent.rmdir()
+        self.refused("is damaged")
         (self.folder / self.local_files("points/*/*")[-1]).unlink()
         self.refused("the newest restore point of offsite:shop")
         shutil.rmtree(self.folder / "points")
@@ -238,12 +241,37 @@ class Pruning(OffSiteTest):
         self.assertIn("Copied 0 files", self.succeeds(self.copy()))
         self.assertEqual(self.restore_from_the_bucket(is_whole=True), {"runs": b"4"})
 
+    def test_damage_during_the_upload_neither_stays_in_the_copy_nor_replaces_a_file(self) -> None:
+        self.back_up()
+        [base], point = self.folder.glob("bases/*"), self.folder / self.local_files("points/*/*")[-1]
+        sound = {path: path.read_bytes() for path in (base, point)}
+        later = time.time() + 2  # as after a move of the folder; S3 lists whole seconds
+        os.utime(base, (later, later))
+        (self.home / "slow").mkdir()
+        (self.home / "slow/rclone").write_text(f"""#!/bin/sh
+            [ "$1" != copy ] || for file in {base} {point}; do printf '\\377\\0\\377' | dd of=$file bs=1 seek=40 conv=notrunc status=none; done
+            exec {self.rclone} "$@" """)
+        (self.home / "slow/rclone").chmod(0o755)
+        done = self.shell(f"PATH={self.home}/slow:$PATH; {unit_command('distrikv-copy-backup.service')}")
+        self.assertEqual((done.returncode, "during the copy" in done.stderr, self.copied_files()), (1, True, self.first_files), done.stderr)
+        self.succeeds(self.shell(manual_block("mktemp")))
+        for path, data in sound.items():
+            path.write_bytes(data)
+            os.utime(path, (later, later))
+        self.assertIn("Copied 2 files", self.succeeds(self.copy()))
+        self.assertEqual(self.copied_files(), {"FORMAT", *self.local_files()})
+        self.assertEqual(self.restore_from_the_bucket(is_whole=True), {"runs": b"3"})
+
     def test_mistakes_in_the_setup_are_named(self) -> None:
         recipe, check = manual_block("config create").splitlines()[1], manual_block("obscure ''")
         self.assertEqual(self.shell(check).stdout, "")
         self.assertIn("PASSPHRASE: parameter null or not set", self.shell(f"unset PASSPHRASE; {recipe}").stderr)
         self.assertIn("offsite/shop is a local folder, so the copy is not encrypted", self.shell("distrikv-copy-backup backup offsite/shop").stderr)
         self.succeeds(self.shell("distrikv backup verify offsite/shop"))
+        self.assertIn("may not be encrypted", self.shell("distrikv-copy-backup backup bucket:backups/plain").stderr)
+        self.assertIn("is the backup folder itself", self.shell("distrikv-copy-backup backup backup/").stderr)
+        self.assertIn("File exists", self.shell(f"mkdir shop; set +e; {manual_block('restore shop')}").stderr)
+        self.assertEqual(list(self.home.glob("shop/*")), [], "a download never goes into an existing folder")
         self.succeeds(self.shell(recipe.replace("${PASSPHRASE:?}", "")))
         self.assertIn("starting a new copy", self.copies())
         self.assertIn("FORMAT", self.shell(check).stdout)

@@ -83,7 +83,7 @@ class Pruning(S3, quick.Pruning):
         for name in base, point:
             (self.home / "damaged").write_bytes(quick.flipped((self.folder / name).read_bytes()))
             self.succeeds(self.shell(f"rclone copyto --s3-no-check-bucket damaged offsite:shop/{name}"))
-        found = self.shell("\n".join(quick.manual_block("rclone copy").splitlines()[:3])).stdout
+        found = self.shell(quick.manual_block("mktemp")).stdout
         self.assertEqual([f"{name} is damaged" in found for name in (base, point)], [True, True], found)
         self.succeeds(self.shell(quick.manual_block("deletefile"), FILE=base))
         repaired = time.time() + 2  # S3 lists whole seconds
