@@ -227,6 +227,13 @@ class FullServer(RedisTest):
         self.assertIn(f"warning: the source evicted at least {3000 - server.client.dbsize():,} keys", done.stderr)
         self.assertNotIn("evicted", self.move(server.url).stderr)
 
+    def test_it_warns_if_its_first_connection_evicts_a_key(self) -> None:
+        server = self.redis()
+        server.client.mset({b"%d" % number: b"v" * 300_000 for number in range(20)})
+        server.limit_memory("allkeys-lru", free_bytes=15_000)
+        done = self.move(server.url)
+        self.assertEqual("evicted" in done.stderr, server.client.dbsize() < 20, done.stderr)
+
     def test_reading_is_no_use_of_a_key_since_redis_7_2(self) -> None:
         server = self.redis("--maxmemory-policy", "allkeys-lfu", "--lfu-decay-time", "0")
         server.client.set("key", 1)
