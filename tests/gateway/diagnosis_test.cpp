@@ -285,6 +285,9 @@ TEST_F(Diagnose, OnlyAKeeperMajorityConfirmsThatACopyHasEveryWrite) {
     EXPECT_EQ(all.find("It is unknown whether") != std::string::npos, risk == WriteRisk::unknown) << all;
   };
   expect_risk("ab", "", WriteRisk::no);
+  node('c').isolated = true;
+  node('c').topology_version = node('d').topology_version + 1;  // the others have started empty
+  EXPECT_EQ(write_risk(view_), WriteRisk::unknown);
   expect_risk("abd", "", WriteRisk::unknown);
   expect_risk("ab", "c", WriteRisk::yes);
   for (ShardInfo& shard : topology_.shards) shard.folders.clear();  // as after a rebuild

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gateway/diagnosis/finding.hpp"
+#include "gateway/diagnosis/findings/outage_findings.hpp"
 #include "gateway/diagnosis/measures/histories.hpp"
 #include "topology/lineage.hpp"
 #include "topology/min_in_sync.hpp"
@@ -51,16 +52,11 @@ NextStep step_for_blocked_shard(const ClusterView& view, const ShardInfo& shard,
           {promotion}};
 }
 
-/// The empty copy that restarts a shard takes the place of a lost one. Otherwise the next run would replace
-/// them all, and the shard would have a copy too many.
 std::optional<NextStep> step_after_empty_restart(const ClusterView& view, const ShardInfo& shard) {
-  if (view.slots_of(shard.id) == 0) return std::nullopt;
-  for (const NodeId node : staying_copies(*view.topology, shard)) {
-    if (pair_of(shard, node) != nullptr) continue;
-    return NextStep{"The empty copy replaces the one on " + view.name_of(node) + ".",
-                    {"shard remove-copy " + shard.name + " " + view.name_of(node)}};
-  }
-  return std::nullopt;
+  const auto lost = copy_to_give_up(*view.topology, shard);
+  if (!lost || view.slots_of(shard.id) == 0) return std::nullopt;
+  return NextStep{"The empty copy replaces the one on " + view.name_of(*lost) + ".",
+                  {"shard remove-copy " + shard.name + " " + view.name_of(*lost)}};
 }
 
 /// Adds to `step` how to start `count` new nodes.

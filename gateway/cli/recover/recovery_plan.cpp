@@ -109,8 +109,9 @@ Result<RecoveryPlan> plan_recovery(const ClusterView& view, const RecoveryReques
     const PrimaryChoice* earlier = confirmed != nullptr ? confirmed->choice_for(shard.id) : nullptr;
     ++context.promotions[plan.primaries.emplace_back(choose_primary(view, shard, context, earlier)).primary];
   }
+  const std::size_t removed = std::max(named->removed, topology.removed_nodes.size());
   plan.replacements = plan_replacements(view, plan.primaries,
-                                        {lost, topology.nodes.size() + named->removed, *rebuilds,
+                                        {lost, topology.nodes.size() + removed, *rebuilds,
                                          request.allows_fewer_copies, promised_keepers(view, confirmed)});
   for (const std::string& name : view.missing_keepers()) {
     if (view.answers_at(topology.find_node(name)->id)) plan.voteless_keepers.push_back(name);

@@ -37,7 +37,7 @@ struct ReplacementPlan {
 
 struct ReplacementRequest {
   std::vector<NodeId> lost;
-  std::size_t former_nodes = 0;  // the cluster's size before any lost node was removed
+  std::size_t former_nodes = 0;  // the cluster's size before any node was removed
   bool rebuilds_keepers = false;
   bool allows_fewer_copies = false;
   std::vector<NodeId> promised_keepers{};  // by an earlier plan. A rebuild chooses others

@@ -12,6 +12,7 @@
 #include "topology/members.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/stand_ins.hpp"
+#include "topology/zones.hpp"
 
 namespace dkv {
 
@@ -159,11 +160,14 @@ void advise_empty_restart(const ClusterView& view, const ShardInfo& shard, Findi
       choose_place(Capacity(*view.topology, nodes), {.shard = &shard, .tolerated = NodeObstacle::sick});
   if (!place) return;
   const std::string& node = view.name_of(place->node);
+  auto command = AdvisedCommand::for_cluster({"shard", "add-copy", shard.name, node})
+                     .then({"promote", shard.name, "--to", node, "--force"});
+  if (const auto lost = copy_to_give_up(*view.topology, shard))
+    command = command.then({"shard", "remove-copy", shard.name, view.name_of(*lost)});
   finding.actions.push_back(
       {.text = "If all nodes of shard " + shard.name +
                " are permanently lost, so are its keys. To continue with an empty shard, run:",
-       .command = AdvisedCommand::for_cluster({"shard", "add-copy", shard.name, node})
-                      .then({"promote", shard.name, "--to", node, "--force"}),
+       .command = std::move(command),
        .risk = Risk::data_loss});
 }
 
@@ -308,6 +312,13 @@ void add_outage_findings(const ClusterView& view, Diagnosis& diagnosis) {
       diagnosis.add(std::move(finding));
     }
   }
+}
+
+std::optional<NodeId> copy_to_give_up(const Topology& topology, const ShardInfo& shard) {
+  for (const NodeId node : staying_copies(topology, shard)) {
+    if (pair_of(shard, node) == nullptr) return node;
+  }
+  return std::nullopt;
 }
 
 std::string describe_unknown_risk(const ClusterView& view, const std::string& shards) {

@@ -17,6 +17,17 @@ bool is_incomplete_copy(const MemberStatus& copy) {
          state == compat::State::copying || (is_known(copy) && !copy.primary && copy.durable == Seq{});
 }
 
+/// A node that has started empty knows no registered topology, so it counts its own new folder as a keeper.
+bool has_current_majority(const ClusterView& view) {
+  std::uint64_t newest = 0;
+  for (const Answer& answer : view.answers) {
+    if (answer.status) newest = std::max(newest, answer.status->topology_version);
+  }
+  return view.has_register_majority() && std::ranges::any_of(view.answers, [&](const Answer& answer) {
+           return answer.status && !answer.status->isolated && answer.status->topology_version == newest;
+         });
+}
+
 }  // namespace
 
 const char* name_of(WriteRisk risk) {
@@ -35,7 +46,7 @@ WriteRisk write_risk(const ClusterView& view, const ShardInfo& shard, NodeId nod
   if (std::ranges::none_of(view.answers, is_running) || (copy != nullptr && is_incomplete_copy(*copy)))
     return WriteRisk::yes;
   // Without a majority, the other keepers may have dropped this copy, and the shard may have gone on.
-  const bool is_confirmed = view.has_register_majority();
+  const bool is_confirmed = has_current_majority(view);
   const NodeInfo* server = view.server_of(shard.id);
   if (server != nullptr && server->id == node) return is_confirmed ? WriteRisk::no : WriteRisk::unknown;
   // Neither a rebuilt register nor the topology file says which copies were in sync.

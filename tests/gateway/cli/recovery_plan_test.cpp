@@ -393,6 +393,14 @@ TEST_F(PlanRecovery, ReplacementsOfLostNodesGetTheSeatsBack) {
   expect_refusal("bc", Errc::unavailable, "has not rejoined");
 }
 
+TEST_F(PlanRecovery, ARemovedNodeCountsTowardThreeKeepersAlthoughItIsNotNamed) {
+  cluster("ab", "a", {"ab"});
+  topology_.is_rebuilt = true;
+  topology_.removed_nodes = {NodeId{3}};
+  look("");
+  EXPECT_EQ(try_plan("b")->replacements.missing_nodes, 1U);
+}
+
 TEST_F(PlanRecovery, AReplacedKeeperIsKnownByItsSeat) {
   cluster("abcd", "abc", {"acd"});
   topology_.keepers[2].since = 8;

@@ -168,7 +168,8 @@ class OperatorTest(ScriptedTest):
         self.cluster.town = Town(slots=100, goal=100)
         self.cluster.down = {"gamma"}
         finished = self.distrikv("status", timeout="1")
-        self.expect(finished, 3, "distrikv shard add-copy town alpha && distrikv promote town --to alpha --force")
+        self.expect(finished, 3, "distrikv shard add-copy town alpha && distrikv promote town --to alpha --force",
+                    "--force && distrikv shard remove-copy town gamma")
         self.assertNotIn(b"given up", finished.stdout)
 
     def test_status_says_what_to_do_after_nodes_were_given_up(self):
