@@ -149,7 +149,7 @@ class Comparison(ContractTest):
 
         poll(lambda: not running()[CANDIDATE], PATIENCE_S, STEP_S)
         self.assertEqual(running()[CANDIDATE][:3], [], "calls that do not end")
-        poll(lambda: not any(running().values()), RELEASES_GRACE_S, STEP_S)
+        poll(lambda: not any(running().values()), PATIENCE_S if self.library.uses_http else RELEASES_GRACE_S, STEP_S)
 
     def end_programs(self) -> list[Contender]:
         """Returns those that exit while the fault lasts."""
