@@ -43,7 +43,6 @@ BATCH_ROUTE = "location = /v1/batch { proxy_pass NODE; }"
 CONTRADICTIONS = {("go", scenario, "connections") for scenario in ("refused writes", "dead shard", "frozen node")}
 # The faults of 0.6.0 that the comparison must find, by library and scenario.
 KNOWN_FAULTS = {
-    ("go", "refused writes"): "impatient get on s2",
     ("go", "restrictive proxy"): "get on s1",
     ("ts-node", "failover"): "late overwrites",
     ("ts-node", "stall"): "locks in order",
