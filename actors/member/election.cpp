@@ -24,7 +24,8 @@ std::optional<Election::Mandate> Election::tick(const ReplicaActor& replica, Tim
   if (may_propose && replica.can_lead()) {
     // R4: a heartbeat may reveal a newer epoch before its topology arrives.
     const bool is_newest = won_.epoch == view_.shard->epoch && won_.epoch >= grantor_.highest_epoch();
-    if (view_.is_registered_primary() && is_newest && won_.epoch != Epoch{}) return mandate(now);
+    const bool is_unused = won_.epoch > replica.head().epoch;  // R6: a term can end before its epoch (N8)
+    if (view_.is_registered_primary() && is_newest && is_unused) return mandate(now);
     if (replica.is_contradicted() && view_.has_registered_folder()) {
       contest("the primary lacks acknowledged writes that this replica has", replica, out);
       return std::nullopt;

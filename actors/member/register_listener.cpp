@@ -34,6 +34,12 @@ void RegisterListener::learn(const TopologyPtr& newer, TimePoint now, Effects& o
     core_.term.advance(shard->epoch, now);
     core_.primary->enter(*shard, out);
   }
+  // N8: after a rollback, the register may have this epoch without one of its migrations. The next epoch
+  // records that, so that the replicas save what the migration has deleted here (N9). No pull may be served
+  // until then.
+  if (core_.is_leading() && core_.view.rules.own_move &&
+      last_move_of(*newer, self.shard).gained < last_move_of(*older, self.shard).gained)
+    roles_.step_down(now, out);
   if (!core_.proposer.is_taking_over())
     core_.role()->on_message({self, self, TopologyChanged{newer}}, now, out);
   if (core_.is_leading()) core_.in_sync->update_counted();

@@ -5,6 +5,15 @@
 
 namespace dkv {
 
+namespace {
+std::string reason_to_step_down(const MemberCore& core) {
+  if (core.view.is_superseded) return "the register has been rebuilt";
+  if (!core.view.is_registered_primary()) return "another node is the shard's primary now";
+  if (core.view.shard->epoch != core.term.epoch()) return "the shard has entered a new epoch";
+  return "the register has lost one of the shard's migrations in a rollback";
+}
+}  // namespace
+
 void RoleSwitch::open_replica(TimePoint now) {
   core_.replica =
       std::make_unique<ReplicaActor>(core_.view.self, core_.store, core_.options.copy, core_.options.replica);
@@ -35,9 +44,7 @@ void RoleSwitch::become_primary(const Election::Mandate& mandate, TimePoint now,
 
 void RoleSwitch::step_down(TimePoint now, Effects& out) {
   if (core_.in_sync->policy().is_quiet()) core_.backoff.note_move(core_.term.epoch(), now);
-  const std::string reason = core_.view.is_superseded             ? "the register has been rebuilt"
-                             : core_.view.is_registered_primary() ? "the shard has entered a new epoch"
-                                                                  : "another node is the shard's primary now";
+  const std::string reason = reason_to_step_down(core_);
   const bool is_planned = core_.handover.has_handed_over(core_.term.epoch());
   core_.view.log(is_planned ? LogLevel::info : LogLevel::warning, "stepping down: " + reason, out);
   const char* cause = core_.in_sync->policy().suspects_own_network()

@@ -65,6 +65,32 @@ void foreign_migration_ends_the_term(FailoverCluster& cluster) {
   fork.reunite();
 }
 
+/// A has deleted the records that migrated since the snapshot, and keeps running. The topology that wins has
+/// no migration, but still names A's epoch. B has the last copy of the records.
+void forgotten_migration_ends_the_term(FailoverCluster& cluster) {
+  constexpr NodeId kKeeper{5};
+  Fork fork(cluster);
+  fork.write(10);
+  cluster.run_for(1s);
+  fork.snapshot();
+  const Epoch epoch = cluster.newest_of(kShard).epoch;
+  fork.empty_first_shard();
+  fork.require(cluster.newest_of(kShard).epoch == epoch, "an ordinary migration has ended the term");
+  cluster.cut_off(kA, true);
+  fork.roll_back({kB, kC, kFourth, kKeeper});
+  cluster.crash(kB);
+  cluster.run_for(5s);
+  fork.raise_version(kC, 8);
+  fork.require(cluster.newest_of(kShard).epoch == epoch, "the histories have different epochs");
+  cluster.cut_off(kA, false);
+  fork.await("A has its slots again", [&] { return fork.world.topology_at(kA)->slots[0] == kShard; });
+  fork.reunite();
+  const Epoch next = cluster.newest_of(kShard).epoch;
+  fork.raise_version(kC, 2);
+  cluster.run_for(2s);
+  fork.require(cluster.newest_of(kShard).epoch == next, "a later change has ended the term again");
+}
+
 /// How a copy that was not rolled back comes to lead again.
 enum class Comeback : std::uint8_t {
   alone,        ///< the other copy has stayed down, and the register has forgotten the migration
@@ -257,6 +283,7 @@ const std::vector<Scenario>& lost_migration_scenarios() {
       on_two_shards("foreign-migration-of-an-idle-shard-proves-nothing",
                     migration_of_another_history_proves_nothing<false, true>, 1),
       on_two_shards("foreign-migration-ends-the-term", foreign_migration_ends_the_term, 1),
+      on_two_shards("forgotten-migration-ends-the-term", forgotten_migration_ends_the_term),
       on_two_shards("deletes-of-a-forgotten-migration-prove-nothing",
                     deletes_of_a_lost_migration_prove_nothing<Comeback::alone>),
       on_two_shards("deletes-of-a-foreign-migration-prove-nothing",
