@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <charconv>
+#include <tuple>
 
 #include "actors/log/set_aside_file.hpp"
 #include "tests/sim/world/volumes.hpp"
-#include "topology/last_moves.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::sim {
@@ -13,6 +13,8 @@ namespace dkv::sim {
 namespace {
 
 constexpr std::string_view kUniquePrefix = "unique-";
+constexpr const char* kMigratedLimit = "a rollback lost keys whose slots had migrated after the snapshot";
+constexpr const char* kMovedCopiesLimit = "a rollback lost keys whose copies had moved after the snapshot";
 
 /// The dot tells a whole key from a torn one in a log.
 std::string unique_key(std::size_t number) {
@@ -39,7 +41,7 @@ std::set<std::size_t> scan_unique_keys(Records&& records) {
 }
 
 /// In the copy as of its log's end, and in its files of abandoned writes.
-std::set<std::size_t> unique_keys_in(Folder folder, Position* head = nullptr) {
+std::set<std::size_t> unique_keys_in(Folder folder) {
   if (!folder.store || folder.store->importing()) return {};
   std::set<std::size_t> numbers = scan_unique_keys(*folder.store);
   const auto replay = [&](std::string_view, const FrameView& frame) {
@@ -53,25 +55,12 @@ std::set<std::size_t> unique_keys_in(Folder folder, Position* head = nullptr) {
   Stopwatch watch;
   Random random(1);
   Log log(std::make_unique<SimDisk>(folder.platter, watch, random), LogOptions{});
-  const auto survey = log.verify(
+  std::ignore = log.verify(
       std::nullopt, [](std::uint64_t) {}, replay);
-  if (survey && head != nullptr) *head = survey->end;
   for (const auto& [name, file] : folder.platter.files) {
     if (name.ends_with(kSetAsideSuffix)) find_unique_keys(file.content, numbers);
   }
   return numbers;
-}
-
-/// The known limit of N9. By a topology that some node has saved, `key` has left the shard after `head`, and
-/// while this replica was out of sync. It looks like any lagging replica, and applies the deletes.
-bool has_missed_migration(SimWorld& world, NodeId replica, ShardId shard, Position head,
-                          const std::string& key) {
-  return std::ranges::any_of(world.topology().nodes, [&](const NodeInfo& node) {
-    const TopologyPtr saved = world.topology_at(node.id);
-    if (!saved || saved->find_shard(shard) == nullptr || saved->owner_of(key) == shard) return false;
-    const LastMove& move = last_move_of(*saved, shard);
-    return !contains(move.holders, replica) && held_by(move, replica) <= head && head <= move.at;
-  });
 }
 
 }  // namespace
@@ -101,36 +90,55 @@ void UniqueWrites::write() {
   });
 }
 
-void UniqueWrites::excuse_moved(const Topology& accepted) {
-  const TopologyPtr newest = cluster_.newest();
-  std::erase_if(required_, [&](std::size_t number) {
-    return accepted.owner_of(unique_key(number)) != newest->owner_of(unique_key(number));
+void UniqueWrites::on_snapshot() {
+  snapshot_at_ = world_.now();
+  for (const NodeInfo& node : world_.topology().nodes) {
+    if (const TopologyPtr saved = world_.topology_at(node.id)) saved_at_snapshot_[node.id] = saved;
+  }
+}
+
+/// Whether a node has given up its copy of the key's shard since the snapshot.
+bool UniqueWrites::has_lost_a_copy(const std::string& key) const {
+  return std::ranges::any_of(saved_at_snapshot_, [&](const auto& entry) {
+    const auto& [node, before] = entry;
+    const ShardInfo& shard = *before->find_shard(before->owner_of(key));
+    const TopologyPtr saved = world_.topology_at(node);
+    const ShardInfo* now = saved ? saved->find_shard(shard.id) : nullptr;
+    return is_member(shard, node) && now != nullptr && !is_member(*now, node);
   });
 }
 
 void UniqueWrites::on_rollback() {
+  Numbers on_disks;
   Numbers committed;
-  Numbers protected_writes;
   for (const NodeInfo& node : world_.topology().nodes) {
     if (world_.is_removed(node.id)) continue;
     const TopologyPtr known = world_.topology_at(node.id);
     for (const auto& [shard, folder] : world_.copy_of_folders(node.id)) {
-      Position head;
-      const Numbers held = unique_keys_in(folder, &head);
-      // The frame of a later write carries the commit position.
+      const Numbers held = unique_keys_in(folder);
       for (const std::size_t number : held) {
-        const Write& write = writes_.at(number);
         // Until a migration is complete, the destination's records are provisional.
-        const bool is_owner = !known || known->owner_of(unique_key(number)) == shard;
-        if (!is_owner || write.acknowledged_at >= writes_.at(*held.rbegin()).sent_at) continue;
-        committed.insert(number);
-        if (!has_missed_migration(world_, node.id, shard, head, unique_key(number)))
-          protected_writes.insert(number);
+        if (known && known->owner_of(unique_key(number)) != shard) continue;
+        on_disks.insert(number);
+        // The frame of a later write carries the commit position.
+        if (writes_.at(number).acknowledged_at < writes_.at(*held.rbegin()).sent_at) committed.insert(number);
       }
     }
   }
-  std::erase_if(required_, [&](std::size_t number) { return !committed.contains(number); });
-  std::ranges::set_difference(required_, protected_writes, std::inserter(unprotected_, unprotected_.end()));
+  std::erase_if(required_, [&](std::size_t number) {
+    return !committed.contains(number) &&
+           (on_disks.contains(number) || writes_[number].acknowledged_at >= snapshot_at_);
+  });
+  for (const std::size_t number : required_) {
+    if (!on_disks.contains(number) && has_lost_a_copy(unique_key(number)))
+      writes_[number].limit = kMovedCopiesLimit;
+  }
+}
+
+void UniqueWrites::excuse_migrated(const SlotBits& slots) {
+  for (std::size_t number = 0; number < writes_.size(); ++number) {
+    if (slots.test(slot_of(unique_key(number)).value)) writes_[number].limit = kMigratedLimit;
+  }
 }
 
 std::vector<std::string> UniqueWrites::judge(OldFolders old) {
@@ -145,9 +153,14 @@ std::vector<std::string> UniqueWrites::judge(OldFolders old) {
     found.merge(readable_in(shard, *newest, problems));
   }
   Numbers lost;
-  std::ranges::set_difference(required_, found, std::inserter(lost, lost.end()));
-  if (std::erase_if(lost, [&](std::size_t number) { return unprotected_.contains(number); }) != 0)
-    cluster_.result().exceptions.insert("a rollback lost migrated keys that only an out-of-sync copy had");
+  for (const std::size_t number : required_) {
+    if (found.contains(number)) continue;
+    if (const char* limit = writes_[number].limit) {
+      cluster_.result().exceptions.insert(limit);
+    } else {
+      lost.insert(number);
+    }
+  }
   if (!lost.empty()) {
     const auto time = [&](std::size_t number) {
       return std::to_string(in_ms(writes_[number].acknowledged_at.time_since_epoch()));

@@ -1,6 +1,8 @@
 #include "tests/sim/faults/history_faults.hpp"
 
-#include "topology/codec.hpp"
+#include <algorithm>
+#include <utility>
+
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
 
@@ -8,6 +10,7 @@ namespace dkv::sim {
 
 namespace {
 constexpr Duration kUniqueWriteInterval = 100ms;
+constexpr Duration kMigrationCheckInterval = 50ms;
 // Enough for a failover, or to drop a replica, and for some writes after that.
 constexpr Duration kHistoryStep = 4s;
 // Longer than a stuck register waits for a keeper to learn of its seat.
@@ -53,17 +56,34 @@ void HistoryFaults::snapshot_or_roll_back() {
     if (is_offline) cluster_.crash(node.id);
     snapshots_[node.id] = world_.snapshot(node.id);
   }
+  writes_.on_snapshot();
+  migrated_.on_snapshot();
+  if (!std::exchange(is_following_, true)) follow_migrations();
   if (is_offline) world_.start_all();
+}
+
+void HistoryFaults::follow_migrations() {
+  migrated_.observe();
+  if (migrated_.has_fork() && have_histories_met()) writes_.excuse_migrated(migrated_.end_fork());
+  world_.at(world_.now() + kMigrationCheckInterval, [this] { follow_migrations(); });
+}
+
+/// All nodes run with the same topology, and no keeper has accepted a later one.
+bool HistoryFaults::have_histories_met() {
+  const TopologyPtr newest = cluster_.newest();
+  return std::ranges::all_of(world_.topology().nodes, [&](const NodeInfo& node) {
+    if (world_.is_removed(node.id)) return true;
+    const TopologyPtr saved = world_.topology_at(node.id);
+    const KeeperState* keeper = life_.keeper_of(node.id);
+    return world_.is_up(node.id) && saved && saved->change == newest->change &&
+           (keeper == nullptr || accepted_version(*keeper) <= newest->version);
+  });
 }
 
 /// The other nodes are down for a while, or cut off, or keep running.
 void HistoryFaults::roll_back() {
   fork();
-  for (const NodeInfo& node : world_.topology().nodes) {
-    const KeeperState* keeper = life_.keeper_of(node.id);
-    if (keeper != nullptr && accepted_version(*keeper) > cluster_.newest()->version)
-      writes_.excuse_moved(*decode_topology(keeper->topology));
-  }
+  migrated_.on_rollback();
   const std::uint64_t fate = random_.below(3);
   const Duration apart = random_.between(kHistoryStep, 3 * kHistoryStep);
   for (const auto& [node, image] : std::exchange(snapshots_, {})) {
@@ -139,6 +159,7 @@ void HistoryFaults::finish(Duration rest) {
     resolve_conflicts(cluster_);
     cluster_.run_for(rest / 3);
   }
+  writes_.excuse_migrated(migrated_.end_fork());
   for (std::string& problem : writes_.judge()) cluster_.result().violations.push_back(std::move(problem));
   cluster_.result().trace_hash = world_.trace_hash();
 }

@@ -33,6 +33,9 @@ class HistoryFaults {
  private:
   void fork();
   void roll_back();
+  /// Repeats itself, also after the faults have ended.
+  void follow_migrations();
+  bool have_histories_met();
   void keep_down(NodeId node, Duration time);
   /// Skips the step if the faults have ended by then.
   void after(Duration time, const std::function<void()>& step);
@@ -42,8 +45,10 @@ class HistoryFaults {
   SimWorld& world_ = cluster_.world();
   Random& random_ = world_.random();
   UniqueWrites writes_{cluster_};
+  MigratedSlots migrated_{world_};
   Volumes volumes_{cluster_};
   std::map<NodeId, MachineImage> snapshots_;
+  bool is_following_ = false;
   bool has_consented_ = false;
 };
 

@@ -72,6 +72,7 @@ class Fork {
   }
   void snapshot() {
     for (const NodeInfo& node : world.topology().nodes) images_[node.id] = world.snapshot(node.id);
+    writes_->on_snapshot();
   }
   void roll_back(std::initializer_list<NodeId> nodes) {
     for (const NodeId node : nodes) {
@@ -82,8 +83,23 @@ class Fork {
     writes_->on_rollback();
   }
   void note_lost_volumes() { writes_->on_rollback(); }
+  void excuse_all_slots() { writes_->excuse_migrated(SlotBits{}.set()); }
   /// All nodes meet, and an operator follows their advice. No write is gone, and the copies agree.
   void reunite(UniqueWrites::OldFolders old = UniqueWrites::OldFolders::counted) {
+    meet(old);
+    for (const std::string& limit : cluster.result().exceptions) require(false, limit);
+  }
+  /// The same, for a script that shows a known limit.
+  void reunite_with_losses() {
+    meet(UniqueWrites::OldFolders::counted);
+    require(!cluster.result().exceptions.empty(), "the check has not met the limit");
+  }
+
+  FailoverCluster& cluster;
+  SimWorld& world;
+
+ private:
+  void meet(UniqueWrites::OldFolders old) {
     world.heal();
     for (int attempt = 0; attempt < 3; ++attempt) {
       cluster.run_for(12s);
@@ -93,10 +109,6 @@ class Fork {
     for (const std::string& problem : writes_->judge(old)) require(false, problem);
   }
 
-  FailoverCluster& cluster;
-  SimWorld& world;
-
- private:
   std::shared_ptr<UniqueWrites> writes_ = std::make_shared<UniqueWrites>(cluster);
   std::map<NodeId, MachineImage> images_;
 };

@@ -225,6 +225,20 @@ void removed_copy_is_kept_without_proof(FailoverCluster& cluster) {
   fork.reunite();
 }
 
+/// A known limit. The shard's only copy has moved from A to B since the snapshot, and only B is rolled back.
+void only_the_new_copy_is_rolled_back(FailoverCluster& cluster) {
+  Fork fork(cluster);
+  cluster.run_for(1s);
+  fork.snapshot();
+  fork.command(kA, {rpc::ControlAction::add_copy, "shard-1", "node-2"});
+  fork.hand_over(kB);
+  fork.command(kB, {rpc::ControlAction::remove_copy, "shard-1", "node-1"});
+  fork.await("A's copy is removed", [&] { return cluster.member(kA, kShard) == nullptr; });
+  cluster.run_for(5s);
+  fork.roll_back({kB});
+  fork.reunite_with_losses();
+}
+
 /// The fourth node was removed, but has an old topology with a higher version. Simulated connections open
 /// with no topology, so the script sends it.
 void outsider_is_overtaken(FailoverCluster& cluster) {
@@ -277,6 +291,7 @@ const std::vector<Scenario>& history_scenarios() {
        .script = missing_nodes_are_given_up_after_a_seat_has_moved,
        .members = 4,
        .first_keeper = 1},
+      on_two_shards("only-the-new-copy-is-rolled-back", only_the_new_copy_is_rolled_back, 1),
       {.name = "removed-copy-is-kept-without-proof",
        .script = removed_copy_is_kept_without_proof,
        .members = 3},

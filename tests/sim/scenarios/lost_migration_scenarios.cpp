@@ -226,8 +226,20 @@ void replica_that_missed_the_migration_applies_it(FailoverCluster& cluster) {
   fork.await("B is dropped", [&] { return !in_sync(cluster, kB); });
   fork.empty_first_shard();
   fork.roll_back({kC, kFourth});
-  fork.reunite();
-  fork.require(!cluster.result().exceptions.empty(), "the check has not met the limit");
+  fork.excuse_all_slots();
+  fork.reunite_with_losses();
+}
+
+/// The same limit. The source has deleted the records, so no disk has them.
+void only_the_destination_is_rolled_back(FailoverCluster& cluster) {
+  Fork fork(cluster);
+  fork.write(10);
+  cluster.run_for(1s);
+  fork.snapshot();
+  fork.empty_first_shard();
+  fork.roll_back({kC, kFourth});
+  fork.excuse_all_slots();
+  fork.reunite_with_losses();
 }
 
 /// The slots leave while B leads without the last writes. Topology format 7 records neither cut nor
@@ -300,6 +312,7 @@ const std::vector<Scenario>& lost_migration_scenarios() {
                     idle_source_and_destination_are_rolled_back),
       on_two_shards("replica-that-missed-the-migration-applies-it",
                     replica_that_missed_the_migration_applies_it),
+      on_two_shards("only-the-destination-is-rolled-back", only_the_destination_is_rolled_back),
       {.name = "second-forced-primary-saves-its-records",
        .script = second_forced_primary_saves_its_records,
        .keepers = 1,
