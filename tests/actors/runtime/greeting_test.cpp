@@ -44,6 +44,24 @@ TEST(Greeting, ForgetsAndAsksANodeThatSpeaksThroughAnotherConnection) {
   EXPECT_TRUE(greeting.is_due(at(1s)));
 }
 
+TEST(Greeting, KnowsAProcessWhoseOldAndNewConnectionsOverlap) {
+  Greeting greeting;
+  greeting.heard_through(2, 77);
+  greeting.got({1, false}, at(0s));
+  EXPECT_TRUE(greeting.heard_through(1, 77));
+  EXPECT_TRUE(greeting.understands(1, at(0s)));
+}
+
+TEST(Greeting, KnowsOnlyTheProcessThatHasGreeted) {
+  Greeting greeting;
+  greeting.heard_through(2, 77);
+  greeting.got({1, false}, at(0s));
+  greeting.heard_through(1, 76);  // a late message of the process before it
+  EXPECT_FALSE(greeting.understands(1, at(0s)));
+  greeting.heard_through(2, 77);
+  EXPECT_TRUE(greeting.understands(1, at(0s)));
+}
+
 TEST(Greeting, ForgetsANodeThatFellSilent) {
   Greeting greeting;
   greeting.heard_through(1);

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "actors/runtime/transfer_notice.hpp"
+#include "actors/runtime/zmq/peer/link.hpp"
 #include "messages/peer/peer.hpp"
 #include "tests/actors/runtime/slow_link.hpp"
 #include "tests/actors/runtime/world_kit.hpp"
@@ -124,10 +125,13 @@ TEST(PeerPort, FindsANodeAgainThatCameBack) {
 /// A node that is a socket of the test's.
 class RawNode {
  public:
-  RawNode(TopologyPtr topology, NodeId self, NodeId other)
+  /// Without a routing id, it is of an older release.
+  RawNode(TopologyPtr topology, NodeId self, NodeId other, const std::string& routing_id = {})
       : topology_(std::move(topology)),
         self_(self),
-        out_(zmq::socket_type::dealer, topology_->find_node(other)->peer) {
+        out_(zmq::socket_type::dealer, topology_->find_node(other)->peer, 10'000, [&](zmq::socket_t& socket) {
+          if (!routing_id.empty()) socket.set(zmq::sockopt::routing_id, routing_id);
+        }) {
     in_.set(zmq::sockopt::linger, 0);
     in_.set(zmq::sockopt::rcvtimeo, static_cast<int>(std::chrono::milliseconds(kPatience).count()));
     in_.bind("tcp://" + topology_->find_node(self)->peer);
@@ -143,13 +147,18 @@ class RawNode {
   }
   peer::Body receive_any() {
     zmq::message_t part;
-    EXPECT_TRUE(in_.recv(part) && in_.recv(part));
+    EXPECT_TRUE(in_.recv(part));
+    other_process_ = runtime::process_in(part.to_string_view());
+    EXPECT_TRUE(in_.recv(part));
     auto message = peer::decode({part.data<char>(), part.size()});
     EXPECT_TRUE(message);
     return message ? std::move(message->body) : peer::Body{};
   }
+  /// The sender of the last message.
+  std::uint64_t other_process() const { return other_process_; }
 
  private:
+  std::uint64_t other_process_ = 0;
   TopologyPtr topology_;
   NodeId self_;
   zmq::context_t context_;
@@ -189,6 +198,32 @@ TEST(PeerPort, SendsItsIdentityAChangedTopologyAndAGreetingFirstOnEachConnection
     const peer::Body answer = peer::Hello{peer::kNewestFeature, false};
     EXPECT_TRUE(eventually([&] { return two.receive() == answer; }));
   }
+}
+
+TEST(PeerPort, GreetsOnceWhenAMessageOpensALink) {
+  const auto topology = make_topology(9);  // in a smaller cluster, links open at the start
+  RawNode two(topology, kTwo, kOne);
+  TestWorld one(topology, kOne);
+  one.spawn(kMainThread, member_of(kOne), member(std::make_shared<Seen<Got>>(), member_of(kTwo), some_ack));
+  one.start();
+  EXPECT_EQ(two.receive(), peer::Body(peer::Hello{peer::kNewestFeature, true}));
+  EXPECT_EQ(two.receive(), peer::Body(some_ack()));
+}
+
+/// The other node has refused the greetings that it got while this one was blank.
+TEST(PeerPort, GreetsUnaskedOnceItHasGotAnIdentity) {
+  const auto topology = make_topology(2);
+  TestWorld one(topology, kOne);
+  one.spawn(kMainThread, member_of(kOne), {});
+  one.start();
+  RawNode two(topology, kTwo, kOne, "dkv-to 1 process2connect1");
+  ASSERT_TRUE(std::get<peer::Identity>(two.receive_any()).founders.empty());
+  two.send(peer::Identity{.founders = {4711}, .echo = two.other_process()});
+  ASSERT_TRUE(eventually([&] {
+    const peer::Body body = two.receive_any();
+    return std::holds_alternative<peer::Identity>(body) && !std::get<peer::Identity>(body).founders.empty();
+  }));
+  EXPECT_EQ(two.receive_any(), peer::Body(peer::Hello{peer::kNewestFeature, false}));
 }
 
 /// Heartbeats and their answers, and an answer to a pull that takes longer than anybody may be silent.

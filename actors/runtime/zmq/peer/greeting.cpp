@@ -15,15 +15,16 @@ constexpr Duration kKnownFor = 2min;
 
 }  // namespace
 
-bool Greeting::heard_through(std::uint64_t connection) {
+bool Greeting::heard_through(std::uint64_t connection, std::uint64_t process) {
   if (connection == connection_) return false;
   connection_ = connection;
-  feature_ = 0;
+  speaker_ = process == kOlderRelease ? connection : process;
   pause_ = std::min(pause_, kShortestPause);
   return true;
 }
 
 void Greeting::got(const peer::Hello& hello, TimePoint now) {
+  greeter_ = speaker_;
   feature_ = hello.feature;
   greeted_at_ = now;
   asked_at_ = now;
@@ -36,7 +37,7 @@ void Greeting::asked(TimePoint now) {
 }
 
 bool Greeting::understands(std::uint64_t feature, TimePoint now) const {
-  return feature == 0 || (feature <= feature_ && now < greeted_at_ + kKnownFor);
+  return feature == 0 || (speaker_ == greeter_ && feature <= feature_ && now < greeted_at_ + kKnownFor);
 }
 
 }  // namespace dkv::runtime

@@ -5,15 +5,17 @@
 #include <cstdint>
 
 #include "actors/runtime/time.hpp"
+#include "actors/runtime/zmq/peer/peer_admission.hpp"
 #include "messages/peer/peer.hpp"
 
 namespace dkv::runtime {
 
 class Greeting {
  public:
-  /// It sent something. True when that came through another connection than before: it may be another
-  /// process, of another release, and what it understands is unknown until it greets through this one.
-  bool heard_through(std::uint64_t connection);
+  /// It sent something. True when that came through another connection than before.
+  /// What it understands is known only while the process that speaks is the one that has greeted. An older
+  /// release has no process number, so each of its connections counts as another process.
+  bool heard_through(std::uint64_t connection, std::uint64_t process = kOlderRelease);
   /// After heard_through().
   void got(const peer::Hello& hello, TimePoint now);
 
@@ -26,6 +28,8 @@ class Greeting {
 
  private:
   std::uint64_t connection_ = 0;  // a hash of its routing id
+  std::uint64_t speaker_ = 0;     // the process that was heard last
+  std::uint64_t greeter_ = 0;     // the process that has greeted last
   std::uint64_t feature_ = 0;
   TimePoint greeted_at_{};
   TimePoint asked_at_{};

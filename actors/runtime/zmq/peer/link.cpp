@@ -113,6 +113,7 @@ void Link::connect(TimePoint now) {
   connection_ = dialer_.dial(kLinkSocket, endpoint_, now, new_routing_id(to_, process_));
   if (!connection_) return;
   for (std::string& message : opening_()) send_part(connection_->socket(), to_message(std::move(message)));
+  greeting.asked(now);
   for (const std::string& message : waiting_) send_part(connection_->socket(), to_message(message));
 }
 

@@ -31,7 +31,7 @@ std::uint64_t process_in(std::string_view routing_id);
 
 class Link {
  public:
-  /// Returns the first messages of a connection.
+  /// Returns the first messages of a connection. They must include a greeting that asks for an answer.
   using Opening = std::function<std::vector<std::string>()>;
 
   /// `endpoint`: the `peer` of the other node, `to`. `process`: this node's, see PeerAdmission.

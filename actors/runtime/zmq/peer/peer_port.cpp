@@ -225,7 +225,7 @@ void PeerPort::publish_identity(const ClusterIdentity& before) {
   if (shared_.options.on_identity) shared_.options.on_identity(identity);
   if (identity.founders == before.founders && identity.is_blank() == before.is_blank()) return;
   for (auto& [node, link] : outgoing_) {
-    if (link.is_open()) send_whole(link, identity_for(node), boot_now());
+    if (link.is_open()) announce(node, link, boot_now());
   }
 }
 
@@ -301,7 +301,7 @@ void PeerPort::take_identity(NodeId from, std::uint64_t process, const peer::Ide
   if (const auto link = outgoing_.find(from); verdict.needs_answer && link != outgoing_.end()) {
     const TimePoint now = boot_now();
     link->second.call_now(now);
-    send_whole(link->second, identity_for(from), now);
+    announce(from, link->second, now);
   }
   publish_identity(before);
 }
@@ -362,7 +362,7 @@ void PeerPort::take(std::string_view routing_id, std::string_view bytes, std::ve
   Link* const known = link_of(from, routing_id);
   if (known == nullptr) return;
   Link& link = *known;
-  if (link.greeting.heard_through(connection)) {
+  if (link.greeting.heard_through(connection, process)) {
     if (link.is_open()) link.call_now(now);  // it may have restarted
     link.pieces.clear();
     link.arriving.clear();
@@ -477,7 +477,13 @@ void PeerPort::send_pieces(Link& link, TimePoint now) {
   }
 }
 
+void PeerPort::announce(NodeId node, Link& link, TimePoint now) {
+  send_whole(link, identity_for(node), now);
+  send_whole(link, peer::Hello{peer::kNewestFeature, false}, now);
+}
+
 void PeerPort::greet(NodeId node, Link& link, TimePoint now) {
+  if (!link.is_open()) link.open(now);
   if (!link.greeting.is_due(now)) return;
   // The other node may have learned more since it last refused this one.
   if (link.is_connected() && !is_known_to_be_older(link, now)) send_whole(link, identity_for(node), now);

@@ -72,7 +72,9 @@ class PeerPort {
   Link* link_of(NodeId from, std::string_view routing_id);
   void deliver(peer::Message message, std::vector<Envelope>& arrived);
   void refuse(const std::string& why);
-  /// Asks the other node what it understands, if that is due.
+  /// Sends this node's identity and feature level. A node refuses greetings until it has accepted the identity.
+  void announce(NodeId node, Link& link, TimePoint now);
+  /// Opens the link, and asks the other node what it understands, if that is due.
   void greet(NodeId node, Link& link, TimePoint now);
   /// An actor's message: in pieces if it is large.
   bool send(Link& link, peer::Body body, TimePoint now);
