@@ -23,14 +23,9 @@ bool OwnCondition::is_low(const ShardCopy& copy) const {
   return copy.room().is_tight() || copy.room().disk().room() < (view_.is_eligible() ? limit : limit / 2);
 }
 
-void OwnCondition::measure_room(ShardCopy& copy, TimePoint now) {
-  if (!view_.avoids_sick_nodes()) return;
-  copy.room().tick(now);
-  condition_.is_low = is_low(copy);
-}
-
 void OwnCondition::tick(ShardCopy& copy, const ReplicaActor* replica, TimePoint now) {
   if (!view_.avoids_sick_nodes()) return;
+  copy.room().tick(now);
   if (replica != nullptr && (now - awaited_since_ >= kBusySync || !replica->log().has_room()))
     busy_until_ = now + kBusyMemory;
   full_from_ = copy.room().is_tight() ? std::min(full_from_, now + kLastingShortage) : kNever;
@@ -60,7 +55,10 @@ bool OwnCondition::is_stalled(const ReplicaActor& replica, TimePoint now) const 
   return !replica.makes_progress(now - patience());
 }
 
-void OwnCondition::report(const Address& primary, Effects& out) const {
+void OwnCondition::report(ShardCopy& copy, const ReplicaActor& replica, const Address& primary, TimePoint now,
+                          Effects& out) {
+  time_sync(replica.log().durable().seq, replica.head().seq, now);
+  tick(copy, &replica, now);
   if (condition_ == peer::CopyCondition{}) return;
   peer::CopyCondition message = condition_;
   message.shard = view_.self.shard;

@@ -13,8 +13,6 @@ class OwnCondition {
  public:
   OwnCondition(const ShardView& view, const MoveBackoff& backoff) : view_(view), backoff_(backoff) {}
 
-  /// Call for each new replica. It may answer a heartbeat before the first tick().
-  void measure_room(ShardCopy& copy, TimePoint now);
   /// Call in each turn, before tick(), with the ends of the synced and of the whole log.
   void time_sync(Seq durable, Seq head, TimePoint now);
   /// Call in each turn. `replica` is null on a primary.
@@ -24,8 +22,9 @@ class OwnCondition {
   bool is_syncing_slowly(TimePoint now) const { return is_syncing_ && now < awaited_since_ + patience(); }
   /// R18: the replica must grant no lease.
   bool is_stalled(const ReplicaActor& replica, TimePoint now) const;
-  /// Sends nothing if there is nothing to report.
-  void report(const Address& primary, Effects& out) const;
+  /// Measures the condition again, and sends it unless there is nothing to report.
+  void report(ShardCopy& copy, const ReplicaActor& replica, const Address& primary, TimePoint now,
+              Effects& out);
 
  private:
   bool is_low(const ShardCopy& copy) const;

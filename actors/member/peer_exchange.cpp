@@ -21,9 +21,7 @@ void PeerExchange::on_heartbeat(const peer::Heartbeat& message, const Address& f
   core_.election.restart_timer(now);
   const bool is_stalled = core_.condition.is_stalled(*core_.replica, now) && core_.view.rules.quiet;  // R18
   core_.repair.on_heartbeat(from, now, out);
-  // The disk may have recovered since the last turn.
-  if (core_.condition.get().is_slow) core_.condition.tick(core_.copy(), core_.replica.get(), now);
-  core_.condition.report(from, out);
+  core_.condition.report(core_.copy(), *core_.replica, from, now, out);
   if (core_.repair.is_leaving()) {
     core_.grantor.revoke_last(out);
   } else if (!core_.stop.is_active() && !is_stalled) {

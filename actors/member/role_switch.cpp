@@ -14,10 +14,9 @@ std::string reason_to_step_down(const MemberCore& core) {
 }
 }  // namespace
 
-void RoleSwitch::open_replica(TimePoint now) {
+void RoleSwitch::open_replica() {
   core_.replica =
       std::make_unique<ReplicaActor>(core_.view.self, core_.store, core_.options.copy, core_.options.replica);
-  core_.condition.measure_room(core_.copy(), now);
 }
 
 /// The whole log is kept, and is committed in the new epoch.
@@ -60,7 +59,7 @@ void RoleSwitch::become_replica(TimePoint now, Effects& out) {
   core_.options.copy.clock->follow();
   ++demotions_;
   core_.primary.reset();
-  open_replica(now);
+  open_replica();
   core_.replica->on_message({core_.view.self, core_.view.self, TopologyChanged{core_.view.topology}}, now,
                             out);
   core_.election.restart_timer(now);

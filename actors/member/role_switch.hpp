@@ -13,7 +13,7 @@ class RoleSwitch {
   explicit RoleSwitch(MemberCore& core) : core_(core) {}
 
   /// Every member starts as a replica. Requires a store, and no role. The replica then needs a topology.
-  void open_replica(TimePoint now);
+  void open_replica();
   /// Requires a replica that can lead.
   void become_primary(const Election::Mandate& mandate, TimePoint now, Effects& out);
   /// Ends the term of a deposed primary. It stays until become_replica().
