@@ -4,11 +4,19 @@
 #include <utility>
 
 #include "messages/compat.hpp"
+#include "topology/last_moves.hpp"
 
 namespace dkv {
 
 namespace {
 constexpr Duration kSurveyRetryInterval = 200ms;
+
+/// A primary enters the epoch of a migration without interruption (M5), and the register records where its
+/// log ended then. A copy that reaches that position is as recent as one with the epoch's first event.
+bool reaches_last_migration(const ShardView& view, Position head) {
+  const LastMove& move = last_move_of(*view.topology, view.self.shard);
+  return move.gained == view.shard->epoch && head.epoch == move.at.epoch && head >= move.at;
+}
 }  // namespace
 
 bool Surveyor::verify(Position head, TimePoint now, Effects& out) {
@@ -22,9 +30,10 @@ bool Surveyor::verify(Position head, TimePoint now, Effects& out) {
   if (!view_.is_eligible()) standing = Standing::unnamed;
   if (!view_.rules.contains_all) standing = Standing::reaching;
   // The only in-sync copy had every committed event, whether or not it began its epoch.
-  const bool was_alone = standing == Standing::named && view_.shard->in_sync.empty();
+  const bool is_vouched_for =
+      standing == Standing::named && (view_.shard->in_sync.empty() || reaches_last_migration(view_, head));
   const bool timed_out = now - survey_->begun() >= 2 * view_.timing.grace;
-  const bool ignores_silent = (standing == Standing::reaching || was_alone) && timed_out;
+  const bool ignores_silent = (standing == Standing::reaching || is_vouched_for) && timed_out;
   if (survey_->allows(view_.other_members(), standing, view_.shard->epoch, ignores_silent)) return true;
   tail_.tick(*survey_, head, now, out);
   return false;

@@ -94,6 +94,29 @@ void primary_with_a_blocked_log_gives_way(FailoverCluster& cluster) {
   cluster.run_until("a replica leads", 6s, [&] { return cluster.leader(kShard) > kA; });
 }
 
+/// The power fails as the slots of a removed shard arrive, and the destination's primary stays away. Its
+/// replica has no event of the epoch that the migration has begun. If `IsRolledBack`, it lacks records too.
+template <bool IsRolledBack>
+void power_fails_as_slots_arrive(FailoverCluster& cluster) {
+  constexpr ShardId kDestination{2};
+  SimWorld& world = cluster.world();
+  settle_at_newest_format(cluster);
+  for (int i = 0; i < 20; ++i) cluster.put_new_key();
+  cluster.run_for(2s);
+  const Folders old = world.copy_of_folders(kFourth);
+  world.delay(kC, kFourth, 30ms);
+  run_command(cluster, kA, {rpc::ControlAction::remove_shard, "shard-1", ""}, 0s);
+  cluster.run_until("the slots arrive", 10s,
+                    [&] { return cluster.newest_of(kDestination).gained != Epoch{}; });
+  for (const NodeInfo& node : world.topology().nodes) cluster.crash(node.id);
+  if (IsRolledBack) world.put_back(kFourth, kDestination, old);
+  world.heal({{kC, Absence::down}});
+  cluster.run_for(10s);
+  if ((cluster.leader(kDestination) == kFourth) == IsRolledBack)
+    cluster.violated(IsRolledBack ? "a copy leads without the migrated records"
+                                  : "the replica does not lead");
+}
+
 // ---- nothing is left
 
 /// Before format 8, the raised epochs look like a forced promotion. A lone copy cannot rule that out.
@@ -161,6 +184,8 @@ const std::vector<Scenario>& unattended_scenarios() {
       {"rolled-back-replica-waits-for-the-primary", rolled_back_replica_waits_for_the_primary, 3},
       {"copy-dies-during-a-survey", copy_dies_during_a_survey},
       {"primary-with-a-blocked-log-gives-way", primary_with_a_blocked_log_gives_way, 3},
+      on_two_shards("power-fails-as-slots-arrive", power_fails_as_slots_arrive<false>),
+      on_two_shards("replica-without-the-migrated-records-waits", power_fails_as_slots_arrive<true>),
       on_two_shards("epochs-are-raised-during-a-migration", epochs_are_raised_during_a_migration),
       on_two_shards("epochs-of-lone-copies-are-raised-during-a-migration",
                     epochs_are_raised_during_a_migration, 1),
