@@ -8,7 +8,7 @@ dkv_library(dkv_topology
 if(DKV_PROGRAMS)
   dkv_library(dkv_planners
     SOURCES plan/cancel_fills.cpp plan/capacity.cpp plan/choose_keeper.cpp plan/choose_place.cpp plan/copy_edits.cpp plan/plan.cpp plan/shard_plan.cpp
-            plan/heal_plan.cpp plan/stand_in_plan.cpp plan/heal_commands.cpp plan/user_plan.cpp plan/quota_plan.cpp raise.cpp
+            plan/full_copies.cpp plan/heal_plan.cpp plan/stand_in_plan.cpp plan/heal_commands.cpp plan/user_plan.cpp plan/quota_plan.cpp raise.cpp
     LINKS dkv_topology)
   dkv_cold(dkv_planners -Og)
 endif()

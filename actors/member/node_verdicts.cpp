@@ -23,6 +23,7 @@ constexpr Duration kWaitForVerdict = 1375ms;
 // After the last wait. Long enough for every shard of the node to act.
 constexpr Duration kVerdictLifetime = 3s;
 constexpr Duration kStallVerdictLifetime = 1s;
+constexpr Duration kFullVerdictLifetime = 1s;
 constexpr Duration kHeardLifetime = 1s;
 // Two links that are bad within this time have a common cause.
 constexpr Duration kLinkWindow = 10s;
@@ -120,6 +121,11 @@ void NodeVerdicts::note_large_probe_passed(NodeId node, TimePoint now) {
 void NodeVerdicts::note_doubt(NodeId node, TimePoint now) {
   const std::lock_guard lock(mutex_);
   nodes_[node].doubted_until = now + kVerdictLifetime;
+}
+
+void NodeVerdicts::note_full(NodeId node, TimePoint now) {
+  const std::lock_guard lock(mutex_);
+  nodes_[node].full_until = now + kFullVerdictLifetime;
 }
 
 void NodeVerdicts::note_space(std::uint64_t disk_bytes, std::uint64_t free_bytes) {

@@ -44,6 +44,9 @@ class NodeVerdicts {
   /// Repeat it while the stall lasts.
   void note_stall(NodeId node, TimePoint now);
   void end_stall(NodeId node);
+  /// A copy on `node` refuses writes for lack of disk space. Repeat it while that lasts.
+  void note_full(NodeId node, TimePoint now);
+  bool is_full(NodeId node, TimePoint now) const { return now < record_of(node).full_until; }
   /// A heartbeat or a grant shows that `node` runs.
   void note_heard(NodeId node, TimePoint now);
   void note_large_probe_passed(NodeId node, TimePoint now);
@@ -92,6 +95,7 @@ class NodeVerdicts {
     Score port{};
     TimePoint disk_blamed_until{};
     TimePoint stalled_until{};
+    TimePoint full_until{};
     TimePoint doubted_until{};
     TimePoint runs_until{};
     TimePoint passed_at{};             // a large probe

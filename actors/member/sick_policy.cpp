@@ -6,6 +6,7 @@
 #include "actors/member/in_sync_set.hpp"
 #include "actors/primary/primary_actor.hpp"
 #include "topology/min_in_sync.hpp"
+#include "topology/spare_copy.hpp"
 
 namespace dkv {
 
@@ -32,6 +33,7 @@ void SickPolicy::on_condition(NodeId node, const peer::CopyCondition& condition,
   if (condition.is_busy && view_.verdicts->is_read_late(now)) replica.condition.is_slow = false;
   replica.reported_at = replica.heard_at = now;
   if (condition.is_busy) pace_.on_busy(node, now);
+  if (condition.is_full) view_.verdicts->note_full(node, now);
 }
 
 void SickPolicy::on_ack(NodeId node, std::uint64_t process, TimePoint now) {
@@ -111,22 +113,13 @@ bool SickPolicy::is_sound(NodeId node, bool needs_room, TimePoint now) const {
   return is_responsive(node, now) && !in_sync_.is_stopping(node) && !in_sync_.is_damaged(node, now);
 }
 
-/// Enough others among the primary and `replicas` count, and `node` is not the only one outside their zone.
+/// Judges by the others among the primary and `replicas` that count.
 bool SickPolicy::may_spare(NodeId node, const std::vector<NodeId>& replicas, const auto& counts) const {
   if (!view_.rules.keep_two) return true;
-  unsigned others = 0;
-  const std::string* zone = nullptr;  // of the first other copy
-  bool is_one_zone = true;
-  const auto count = [&](NodeId other) {
-    if (other == node || !counts(other)) return;
-    const std::string& its_zone = view_.topology->find_node(other)->zone;
-    if (others++ == 0) zone = &its_zone;
-    is_one_zone = is_one_zone && its_zone == *zone;
-  };
-  std::ranges::for_each(replicas, count);
-  count(view_.self.node);
-  if (zone == nullptr || others < std::max(view_.topology->min_in_sync, 2U)) return false;
-  return zone->empty() || !is_one_zone || view_.topology->find_node(node)->zone == *zone;
+  std::vector<NodeId> others = replicas;
+  others.push_back(view_.self.node);
+  std::erase_if(others, [&](NodeId other) { return other == node || !counts(other); });
+  return may_spare_copy(*view_.topology, node, others);
 }
 
 bool SickPolicy::may_spare(NodeId node, bool needs_room, TimePoint now) const {
@@ -268,6 +261,7 @@ bool SickPolicy::allows_return(NodeId node, TimePoint now) const {
 void SickPolicy::review_own_disk(TimePoint now, Effects& out) {
   // A log that cannot take its last frame never drains, so a handover would fail.
   const bool is_blocked = primary_.log_blocked_for(now) >= view_.timing.grace;
+  if (is_blocked || own_.get().is_full) view_.verdicts->note_full(view_.self.node, now);
   const auto has_space = [&](NodeId node) {
     return was_heard_lately(node, now) && !condition_of(node, now).is_low;
   };

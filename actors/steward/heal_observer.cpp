@@ -85,7 +85,9 @@ void HealObserver::restart_counts() {
 }
 
 bool HealObserver::needs_care(const ShardInfo& shard) const {
+  const auto is_full = [](const auto& copy) { return copy.second.attendance.is_full; };
   return !has_all_copies(shard) || !shard.stand_ins.empty() ||
+         (!shard.replicas.empty() && std::ranges::any_of(shards_.at(shard.id).copies, is_full)) ||
          (shard.primary == self_ && (shard.home != NodeId{} || is_drained(*topology_, self_)));
 }
 
@@ -123,6 +125,7 @@ void HealObserver::count_copies(const ShardInfo& info, Shard& shard, Duration el
   const Duration fill_time = delay + std::chrono::seconds(shard.bytes / kMinFillBytesPerSecond);
   for (auto& [node, copy] : shard.copies) {
     Attendance& attendance = copy.attendance;
+    attendance.is_full = info.store != StoreKind::memory && verdicts_->is_full(node, now);
     const auto known = facts_of(node, now);
     const bool is_healthy = known && known->fitness < Fitness::sick && !known->is_full;
     if (is_healthy && is_fill_paused(*topology_, info, node)) continue;
@@ -140,7 +143,7 @@ void HealObserver::count_copies(const ShardInfo& info, Shard& shard, Duration el
 
 void HealObserver::count(Attendance& attendance, Duration elapsed) const {
   const Duration delay = heal_delay(*topology_);
-  if (attendance.is_missing) {
+  if (attendance.is_missing || attendance.is_full) {
     attendance.missing += rules_.heal_waits ? elapsed : delay;
     attendance.well = {};
     return;

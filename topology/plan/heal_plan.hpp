@@ -22,6 +22,7 @@ struct Attendance {
   HealTime well{};     // without a break
   bool is_missing = false;
   bool is_catching_up = false;
+  bool is_full = false;  // its disk refuses writes. That time counts as missing, even if the copy is current
 };
 
 /// A shard that the observer serves as its primary.

@@ -3,6 +3,7 @@
 
 #include "topology/fills.hpp"
 #include "topology/min_in_sync.hpp"
+#include "topology/plan/full_copies.hpp"
 #include "topology/plan/heal_step.hpp"
 #include "topology/plan/plan_step.hpp"
 #include "topology/zones.hpp"
@@ -40,12 +41,15 @@ class StandInPlanner {
         facts_(facts),
         shard_(shard),
         known_(facts.shards.at(shard.id)),
+        full_(capacity, shard, known_),
         plan_(plan) {}
 
   void run() {
     for (const NodeId node : shard_.replicas) {
       if (pair_of(shard_, node) == nullptr && is_lacking(node)) report({{}, node}, replace({{}, node}));
     }
+    if (const auto node = full_.stop_writes() ? full_.next_original() : std::nullopt)
+      report({{}, *node}, make_space(*node));
     for (const StandIn& pair : shard_.stand_ins) report(pair, pair.is_move ? tend_move(pair) : tend(pair));
   }
 
@@ -58,35 +62,43 @@ class StandInPlanner {
 
   HealProgress tend(const StandIn& pair) {
     const bool is_filled = has_current_copy(shard_, pair.node);
-    const bool is_back = has_current_copy(shard_, pair.original);
     const std::vector<NodeId> all = stand_ins_of(shard_, pair.original);
     if (!is_filled && is_low(pair.node) && !held_by_operator(topology_)) return drop(pair.node, true);
     if (is_filled && must_make_way(pair.node))
       return give_up(pair.node, all.size() > 1 ? all.back() : pair.original);
     if (all.size() > 1)
       return pair.node == all.back() ? tend_successor(pair) : tend_outgoing(pair, all.back());
-    if (is_back) return retire(pair);
+    if (is_back(pair.original)) return retire(pair);
     if (contains(topology_.leaving, pair.original))  // the removal has added a copy elsewhere
       return is_filled ? HealProgress{HealState::covered} : await_or_abandon(pair.node);
     if (is_filled) return cover(pair);
     if (is_fill_paused(topology_, shard_, pair.node))
       return held_by_operator(topology_).value_or(HealProgress{});
-    return is_filling(shard_, pair.node) ? HealProgress{} : replace(pair);
+    if (is_filling(shard_, pair.node)) return {};
+    // If writes still need a stand-in, make_space() adds another.
+    return has_current_copy(shard_, pair.original) ? await_or_abandon(pair.node) : replace(pair);
   }
 
   /// H8: once its disk runs short, the stand-in gets a successor, and stays until that is in sync.
   HealProgress cover(const StandIn& pair) {
-    if (!is_short(pair.node, kPartsToMove) || !topology_.format_9 || !may_go(pair.node) ||
-        held_by_outage(topology_, facts_) || known_.is_damaged || shard_.replicas.size() >= kMaxReplicas ||
-        is_source_busy())
+    const bool stops_writes = full_.stop_writes() && !full_.has_space(pair.node);
+    if (!(stops_writes || is_short(pair.node, kPartsToMove)) || !topology_.format_9 || !may_go(pair.node) ||
+        (!stops_writes && held_by_outage(topology_, facts_)) || known_.is_damaged ||
+        shard_.replicas.size() >= kMaxReplicas || is_source_busy())
       return {HealState::covered};
-    const auto place = choose_place(capacity_, stand_in_for(pair.original),
-                                    [](const NodeFit& one) { return one.failures == 0; });
-    if (!place)
+    const NodeId successor = stops_writes ? full_.next_place().node : successor_for(pair.original);
+    if (successor == NodeId{})
       return {HealState::covered, "its disk is filling up, and no other node can take the stand-in"};
-    assign({{}, pair.original}, place->node);
+    assign({{}, pair.original}, successor);
     plan_.changes.back().text += ", because " + node_name(pair.node) + " is short of space";
     return {HealState::covered};
+  }
+
+  /// 0 if there is none.
+  NodeId successor_for(NodeId original) const {
+    const auto place =
+        choose_place(capacity_, stand_in_for(original), [](const NodeFit& one) { return one.failures == 0; });
+    return place ? place->node : NodeId{};
   }
 
   HealProgress tend_outgoing(const StandIn& pair, NodeId successor) {
@@ -205,6 +217,23 @@ class StandInPlanner {
                       known_.copies.at(missing).missing >= kDelaysUntilOverdue * heal_delay(topology_));
   }
 
+  /// Finds a stand-in for a current copy, so that the shard can drop its full ones.
+  HealProgress make_space(NodeId original) {
+    if (auto held = held_by_operator(topology_)) return *held;
+    if (known_.is_damaged) return {HealState::blocked, "the primary's copy is damaged"};
+    const FullCopies::Place place = full_.next_place();
+    if (place.node == NodeId{}) return {HealState::blocked, place.obstacle};
+    if (shard_.replicas.size() >= kMaxReplicas)
+      return {HealState::blocked, "the shard has the most copies allowed"};
+    const std::string cause = "the disk of " + node_name(full_.fullest()) + " is full";
+    const HealTime left = heal_delay(topology_) - known_.copies.at(full_.fullest()).missing;
+    if (left > HealTime{}) return {HealState::waiting, cause, left};  // H1
+    if (is_source_busy()) return {HealState::waiting, "its primary is filling another copy"};
+    assign({{}, original}, place.node);
+    plan_.changes.back().text += ", because " + cause;
+    return {};
+  }
+
   HealProgress start_fill(const StandIn& pair, const NewCopy& copy, const NodeFit& best, bool is_overdue) {
     if (is_source_busy()) return {HealState::waiting, "its primary is filling another copy"};
     const bool can_wait = !is_overdue && !is_urgent();
@@ -239,8 +268,7 @@ class StandInPlanner {
   /// One whose original is back. It needs no filling.
   std::optional<NodeId> spare_stand_in() const {
     for (const StandIn& pair : shard_.stand_ins) {
-      if (!pair.is_move && has_current_copy(shard_, pair.node) && has_current_copy(shard_, pair.original))
-        return pair.node;
+      if (!pair.is_move && has_current_copy(shard_, pair.node) && is_back(pair.original)) return pair.node;
     }
     return std::nullopt;
   }
@@ -300,12 +328,15 @@ class StandInPlanner {
   }
   /// A fill there is cancelled.
   bool is_low(NodeId node) const { return is_full(node) || is_short(node, kPartsToCancel); }
+  bool is_back(NodeId original) const {
+    return has_current_copy(shard_, original) && !full_.needs_stand_in(original);
+  }
   /// A removal replaces the copies of a leaving node itself.
   bool is_lacking(NodeId node) const {
     return !is_covered(shard_, node) && !contains(topology_.leaving, node);
   }
   /// H6: it cannot write, or is down to its last copy.
-  bool is_urgent() const { return needs_copy_urgently(topology_, shard_); }
+  bool is_urgent() const { return needs_copy_urgently(topology_, shard_) || full_.stop_writes(); }
   const std::string& node_name(NodeId node) const { return topology_.find_node(node)->name; }
 
   const Capacity& capacity_;
@@ -313,6 +344,7 @@ class StandInPlanner {
   const HealFacts& facts_;
   const ShardInfo& shard_;
   const ShardFacts& known_;
+  FullCopies full_;
   HealPlan& plan_;
 };
 

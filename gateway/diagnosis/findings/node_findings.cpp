@@ -13,6 +13,7 @@
 #include "topology/members.hpp"
 #include "topology/plan/choose_keeper.hpp"
 #include "topology/plan/plan.hpp"
+#include "topology/stand_ins.hpp"
 #include "topology/zones.hpp"
 
 namespace dkv {
@@ -269,12 +270,26 @@ void write_finding(const std::string& node, NodeProblem& problem, Diagnosis& dia
   }
 }
 
+/// A primary reports the full disks of its current copies, so their healing belongs to its finding.
+std::vector<HealTask> tasks_by_reporting_node(const ClusterView& view) {
+  std::vector<HealTask> tasks = heal_tasks(view);
+  for (HealTask& task : tasks) {
+    const ShardInfo* shard = view.topology->find_shard(task.shard);
+    const NodeInfo* node = view.topology->find_node(task.node);
+    if (task.subject != HealSubject::copy || shard == nullptr || node == nullptr) continue;
+    const MemberStatus* primary = view.member(shard->primary, shard->id);
+    if (primary != nullptr && is_read_only(*primary) && has_current_copy(*shard, node->id))
+      task.node = view.name_of(shard->primary);
+  }
+  return tasks;
+}
+
 }  // namespace
 
 void add_node_findings(const ClusterView& view, Diagnosis& diagnosis) {
   for (const auto& [node, ailments] : find_sick_nodes(view))
     diagnosis.nodes[view.name_of(node)].ailments = ailments;
-  const std::vector<HealTask> tasks = heal_tasks(view);
+  const std::vector<HealTask> tasks = tasks_by_reporting_node(view);
   for (const Answer& answer : view.answers) {
     const std::string& name = answer.node->name;
     Findings symptoms = symptoms_of(view, answer, diagnosis);

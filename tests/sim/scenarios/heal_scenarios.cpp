@@ -1,11 +1,14 @@
 // Scripted runs of a cluster that heals itself. A, B and C hold the shards, and the other nodes start empty.
 #include <algorithm>
+#include <map>
 
+#include "actors/store/disk_level.hpp"
 #include "messages/compat.hpp"
 #include "tests/sim/clients/steady_writer.hpp"
 #include "tests/sim/runs/life.hpp"
 #include "tests/sim/scenarios/failover_scenarios.hpp"
 #include "tests/sim/scenarios/scenario_steps.hpp"
+#include "topology/min_in_sync.hpp"
 #include "topology/stand_ins.hpp"
 #include "topology/zones.hpp"
 
@@ -21,6 +24,7 @@ class HealingCluster {
  public:
   explicit HealingCluster(FailoverCluster& cluster) : cluster_(cluster), writer_(cluster) {
     settle(cluster);
+    copies_ = wanted_copies(shard());
     order(rpc::ControlAction::enable_all);
     order(rpc::ControlAction::set_healing, "", in_ms(kHealAfter));
     await("all shards are in sync", 10s, [&] { return is_at_rest(); });
@@ -73,11 +77,11 @@ class HealingCluster {
     expect(cluster_.newest()->layout == layout, "the layout stays as it is");
   }
 
-  /// Every shard has three current copies on other nodes than these, and takes writes.
+  /// Every shard has all its current copies on other nodes than these, and takes writes.
   void await_copies_without(const std::vector<NodeId>& lost, Duration most = 3 * kHealAfter) {
-    await("every shard has three copies", most, [&] {
+    await("every shard has all its copies", most, [&] {
       return all_shards([&](const ShardInfo& shard) {
-        return has_all_copies(shard) && wanted_copies(shard) == 3 &&
+        return has_all_copies(shard) && wanted_copies(shard) == copies_ &&
                cluster_.leader(shard.id) == shard.primary &&
                std::ranges::none_of(lost, [&](NodeId node) { return has_current_copy(shard, node); });
       });
@@ -103,7 +107,7 @@ class HealingCluster {
 
   bool is_at_rest() {
     return all_shards([&](const ShardInfo& one) {
-      return one.replicas.size() == 2 && one.in_sync.size() == 2 && one.home == NodeId{} &&
+      return one.replicas.size() + 1 == copies_ && copies_in_sync(one) == copies_ && one.home == NodeId{} &&
              cluster_.leader(one.id) == one.primary;
     });
   }
@@ -126,6 +130,7 @@ class HealingCluster {
 
   FailoverCluster& cluster_;
   SteadyWriter writer_;
+  std::size_t copies_ = 0;  // of each shard
 };
 
 void two_of_five_die_in_turn(FailoverCluster& cluster) {
@@ -351,6 +356,127 @@ void any_two_faults_heal(FailoverCluster& cluster) {
   healing.recover();
 }
 
+// ---- full disks. A and B hold the shards, and the other nodes start empty.
+
+constexpr std::uint64_t kHealVolumeBytes = std::uint64_t{1} << 30;
+constexpr std::uint64_t kFreeOnFullDisk = DiskLevel::kMostReservedBytes / 2;
+/// It takes writes, but no full copy is dropped in its favor.
+constexpr std::uint64_t kFreeOnLowDisk = DiskLevel::kMostReservedBytes + kScarceRoomBytes * 3 / 4;
+
+/// Gives every node a disk of which another program can take any part.
+class SharedDisks {
+ public:
+  explicit SharedDisks(FailoverCluster& cluster) {
+    cluster.world().never_cut_checkpoints();  // or a stand-in may stall, and count as failed
+    for (const NodeInfo& node : cluster.world().topology().nodes)
+      volumes_[node.id] = &cluster.world().mount(node.id, kHealVolumeBytes);
+  }
+
+  void leave_free(NodeId node, std::uint64_t bytes) {
+    volumes_.at(node)->foreign_bytes = 0;
+    volumes_.at(node)->leave_free(bytes);
+  }
+
+ private:
+  std::map<NodeId, Volume*> volumes_;
+};
+
+/// B leads one shard, and is the replica of the other.
+void full_copy_gets_a_stand_in(FailoverCluster& cluster) {
+  SharedDisks disks(cluster);
+  HealingCluster healing(cluster);
+  healing.expect_no_healing([&] {
+    disks.leave_free(kB, kFreeOnFullDisk);
+    cluster.run_for(kHealAfter - 1s);
+  });
+  healing.expect(healing.writer().write(kShard) == Errc::disk_full, "writes are refused at first");
+  healing.expect(healing.reports(kA, HealSubject::copy, HealState::waiting), "it says so");
+  healing.await_copies_without({kB});
+  healing.expect_no_healing([&] {
+    for (const NodeId node : {kA, kB, kC}) {
+      cluster.crash(node);
+      cluster.run_for(200ms);
+      cluster.world().start(node);
+      cluster.run_for(kHealAfter);
+      healing.await_copies_without({kB});
+    }
+  });
+  healing.recover();
+}
+
+void full_copy_obeys_heal_off(FailoverCluster& cluster) {
+  SharedDisks disks(cluster);
+  HealingCluster healing(cluster);
+  healing.order(rpc::ControlAction::set_healing, "", 0);
+  healing.expect_no_healing([&] {
+    disks.leave_free(kB, kFreeOnFullDisk);
+    cluster.run_for(3 * kHealAfter);
+  });
+  healing.expect(healing.reports(kA, HealSubject::copy, HealState::stopped), "it says so");
+  healing.order(rpc::ControlAction::set_healing, "", in_ms(kHealAfter));
+  healing.await_copies_without({kB});
+  healing.recover();
+}
+
+/// B is never full, nor free, for as long as kHealAfter.
+void hovering_disk_keeps_its_stand_in(FailoverCluster& cluster) {
+  SharedDisks disks(cluster);
+  HealingCluster healing(cluster);
+  const auto hover = [&] {
+    for (int round = 0; round < 4; ++round) {
+      for (const std::uint64_t bytes : {kFreeOnFullDisk, kHealVolumeBytes}) {
+        disks.leave_free(kB, bytes);
+        healing.writer().write_for(5s);
+      }
+    }
+  };
+  hover();
+  healing.expect(pair_of(healing.shard(), kB) != nullptr, "B has a stand-in");
+  healing.expect_no_healing(hover);
+  healing.recover();
+}
+
+/// Writes need two copies with space, so one node that has some is of no use.
+void full_disks_heal_only_if_writes_resume(FailoverCluster& cluster) {
+  SharedDisks disks(cluster);
+  HealingCluster healing(cluster);
+  healing.expect_no_healing([&] {
+    for (const NodeId node : {kA, kB, kC, kFirstSpare}) disks.leave_free(node, kFreeOnFullDisk);
+    cluster.run_for(2 * kHealAfter);
+    disks.leave_free(kA, kFreeOnLowDisk);
+    disks.leave_free(kC, kHealVolumeBytes);
+    disks.leave_free(kFirstSpare, kFreeOnLowDisk);
+    cluster.run_for(2 * kHealAfter);
+  });
+  healing.expect(healing.reports(kA, HealSubject::copy, HealState::blocked), "it says so");
+  disks.leave_free(kFirstSpare, kHealVolumeBytes);
+  healing.await_copies_without({kB});
+  healing.expect_no_healing([&] { healing.writer().write_for(3 * kHealAfter); });
+  healing.recover();
+}
+
+/// The stand-in's own disk fills, and the copy that it stands in for is still full.
+void stand_in_for_a_full_copy_moves_on(FailoverCluster& cluster) {
+  SharedDisks disks(cluster);
+  HealingCluster healing(cluster);
+  disks.leave_free(kB, kFreeOnFullDisk);
+  healing.await_copies_without({kB, kFirstSpare});
+  disks.leave_free(kC, kFreeOnFullDisk);
+  healing.await_copies_without({kB, kC});
+  healing.await("the full stand-in goes", 2 * kHealAfter, [&] { return !is_member(healing.shard(), kC); });
+  healing.expect_no_healing([&] { healing.writer().write_for(2 * kHealAfter); });
+  healing.recover();
+}
+
+/// Another program takes the last byte, so the primary cannot finish a write.
+void primary_with_a_blocked_log_gets_a_stand_in(FailoverCluster& cluster) {
+  HealingCluster healing(cluster);
+  cluster.world().heal({{kA, Absence::full}});
+  cluster.put(kA, "key-1", std::string(10'000, 'v'));
+  healing.await_copies_without({kA});
+  healing.recover();
+}
+
 /// Five nodes unless the keepers reach further.
 Scenario healing_scenario(const char* name, void (*script)(FailoverCluster&), std::size_t shards = 1,
                           std::size_t first_keeper = 1, std::size_t keepers = 5) {
@@ -364,6 +490,13 @@ Scenario healing_scenario(const char* name, void (*script)(FailoverCluster&), st
           .shares_nodes = true,
           .resilience = true,
           .spreads_primaries = true};
+}
+
+/// On four nodes.
+Scenario with_two_copies(const char* name, void (*script)(FailoverCluster&), std::size_t shards = 1) {
+  Scenario scenario = healing_scenario(name, script, shards, 2, 3);
+  scenario.members = 2;
+  return scenario;
 }
 
 }  // namespace
@@ -385,6 +518,13 @@ const std::vector<Scenario>& heal_scenarios() {
       healing_scenario("dead-keepers-seat-moves", dead_keepers_seat_moves, 1, 3, 3),
       healing_scenario("dead-keeper-without-a-successor", dead_keeper_is_removed_without_a_successor),
       healing_scenario("any-two-faults-heal", any_two_faults_heal, 3, 3),
+      with_two_copies("full-copy-gets-a-stand-in", full_copy_gets_a_stand_in, 2),
+      with_two_copies("full-copy-obeys-heal-off", full_copy_obeys_heal_off),
+      with_two_copies("hovering-disk-keeps-its-stand-in", hovering_disk_keeps_its_stand_in),
+      with_two_copies("full-disks-heal-only-if-writes-resume", full_disks_heal_only_if_writes_resume),
+      with_two_copies("stand-in-for-a-full-copy-moves-on", stand_in_for_a_full_copy_moves_on),
+      with_two_copies("primary-with-a-blocked-log-gets-a-stand-in",
+                      primary_with_a_blocked_log_gets_a_stand_in),
   };
   return kAll;
 }
