@@ -6,8 +6,10 @@
 
 #include "messages/compat.hpp"
 #include "tests/linearizability/batches.hpp"
+#include "topology/last_moves.hpp"
 #include "topology/members.hpp"
 #include "topology/min_in_sync.hpp"
+#include "topology/stand_ins.hpp"
 #include "topology/zones.hpp"
 
 namespace dkv::sim {
@@ -17,6 +19,8 @@ namespace {
 constexpr Duration kAbsenceShowsAfter = 4s;
 // The longest probation, and a snapshot after it.
 constexpr Duration kCoreServesWithin = 40s;
+// With a longer delay, the check ends before healing does.
+constexpr Duration kLongestHealDelay = kCoreServesWithin / 4;
 constexpr Duration kProbeTimeout = 500ms;
 constexpr std::array kAbsenceNames = {"down", "frozen", "full", "deaf", "mute"};
 }  // namespace
@@ -106,24 +110,48 @@ LivenessCheck::Service LivenessCheck::required_of(const ShardInfo& shard) {
   return std::cmp_less(copies, copies_for_write(*registered(), shard)) ? Service::reads : Service::writes;
 }
 
-const char* LivenessCheck::exception_for(const ShardInfo& shard) {
+/// Whether healing must give the shard a second copy with space before the check ends. An absent full node
+/// still reports free space here, so with two of them, a stand-in may first be tried on the other one.
+bool LivenessCheck::can_heal_full_primary(const ShardInfo& shard) {
   const TopologyPtr topology = registered();
-  const auto is_full = [&](NodeId node) {
-    return absent_.contains(node) && absent_.at(node) == Absence::full;
+  const std::uint64_t delay_ms = topology->healing.after_ms;
+  if (!topology->format_9 || delay_ms == 0 || delay_ms > in_ms(kLongestHealDelay) ||
+      !topology->leaving.empty() || wanted_copies(shard) < 2 || is_stand_in(shard, shard.primary) ||
+      world_.is_damaged(shard.primary, shard.id) ||
+      std::ranges::count_if(absent_, [](const auto& one) { return one.second == Absence::full; }) > 1)
+    return false;
+  return std::ranges::any_of(topology->nodes, [&](const NodeInfo& node) {
+    return !absent_.contains(node.id) && !is_member(shard, node.id) && !is_drained(*topology, node.id);
+  });
+}
+
+/// It waits for the absent copies, and the register does not show that it is recent.
+bool LivenessCheck::has_missed_epoch(const ShardInfo& shard, NodeId node) {
+  const auto head_of_copy = [&](NodeId one) {
+    MemberActor* member = absent_.contains(one) ? nullptr : cluster_.member(one, shard.id);
+    return member != nullptr && member->replica() != nullptr ? member->replica()->head() : Position{};
   };
+  MemberActor* member = cluster_.member(node, shard.id);
+  if (member == nullptr || member->replica() == nullptr || head_of_copy(node).epoch >= shard.epoch ||
+      compat::state_of(status_of(*member, world_.now_at(node))) != compat::State::comparing)
+    return false;
+  const TopologyPtr topology = registered();
+  const LastMove& move = last_move_of(*topology, shard.id);
+  return move.gained != shard.epoch || head_of_copy(node) < move.at ||
+         std::ranges::any_of(members_of(shard),
+                             [&](NodeId other) { return head_of_copy(other).epoch >= shard.epoch; });
+}
+
+const char* LivenessCheck::exception_for(const ShardInfo& shard) {
+  const bool is_primary_full = absent_.contains(shard.primary) && absent_.at(shard.primary) == Absence::full;
   const auto present =
       std::ranges::count_if(members_of(shard), [&](NodeId node) { return !absent_.contains(node); });
-  const bool may_spare = present >= 2 && topology->resilience && shard.store != StoreKind::memory;
-  if (is_full(shard.primary) && !may_spare && cluster_.leader(shard.id) == shard.primary)
-    return "a full primary has no two sound copies to give way to (G4)";
-  const auto has_missed_epoch = [&](NodeId node) {
-    if (absent_.contains(node)) return true;
-    MemberActor* member = cluster_.member(node, shard.id);
-    return member != nullptr && member->replica() != nullptr &&
-           member->replica()->head().epoch < shard.epoch &&
-           compat::state_of(status_of(*member, world_.now_at(node))) == compat::State::comparing;
-  };
-  if (std::ranges::all_of(sound_in_sync_copies(shard), has_missed_epoch))
+  const bool may_spare = (present >= 2 || can_heal_full_primary(shard)) && registered()->resilience &&
+                         shard.store != StoreKind::memory;
+  if (is_primary_full && !may_spare && cluster_.leader(shard.id) == shard.primary)
+    return "a full primary has no two sound copies to give way to, and healing can add none (G4)";
+  const auto waits = [&](NodeId node) { return absent_.contains(node) || has_missed_epoch(shard, node); };
+  if (std::ranges::all_of(sound_in_sync_copies(shard), waits))
     return "a restarted copy has no event of the last epoch (R22)";
   return nullptr;
 }

@@ -32,6 +32,8 @@ class LivenessCheck {
   void heal_core();
   bool has_keeper_majority();
   Service required_of(const ShardInfo& shard);
+  bool can_heal_full_primary(const ShardInfo& shard);
+  bool has_missed_epoch(const ShardInfo& shard, NodeId node);
   /// Null if the shard's outage is not a known limit.
   const char* exception_for(const ShardInfo& shard);
 
