@@ -10,7 +10,7 @@ import random
 import signal
 import sys
 import time
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 
 from application import Call
 from contender import Contender, routes_of
@@ -18,7 +18,7 @@ from contract_test import ContractTest
 from libraries import checkout_of, has_commit
 from nodes import PATIENCE_S, eventually, freeze, poll
 from score import Score, table
-from workload import FIRST_WAITERS_STEP, LOCKS_FREED_STEP, SECOND_WAITERS_STEP, STEP_S, STEPS, WRITES, Request, Workload
+from workload import FIRST_WAITERS_STEP, LOCKS_FREED_STEP, RARE_STEPS, SECOND_WAITERS_STEP, STEP_S, STEPS, WRITES, Neighbours, Request, Workload
 
 RELEASES = {"0.5.0": "5a38a0e", "0.6.0": "52aa5cb"}
 CANDIDATE = "candidate"
@@ -43,6 +43,8 @@ BATCH_ROUTE = "location = /v1/batch { proxy_pass NODE; }"
 CONTRADICTIONS = {("go", scenario, "connections") for scenario in ("refused writes", "dead shard", "frozen node")}
 # The faults of 0.6.0 that the comparison must find, by library and scenario.
 KNOWN_FAULTS = {
+    ("go", "refused writes"): "rare get on s2",
+    ("go", "dead shard"): "rare put on s1",
     ("go", "restrictive proxy"): "get on s1",
     ("ts-node", "failover"): "late overwrites",
     ("ts-node", "stall"): "locks in order",
@@ -60,6 +62,14 @@ class Scenario:
     lock_shards: Sequence[str] = ("s1", "s2")
     impatient_ms: int = 300  # over 100 ms, so that a node can tell the close from a half-close
     proxy: str = ""  # the locations of an nginx between each client and node a
+    neighbours: Neighbours | None = None  # they run after the mix, while its patient calls time out
+
+
+def on_schedule(steps: int) -> Iterator[int]:
+    began = time.monotonic()
+    for step in range(steps):
+        time.sleep(max(0, began + step * STEP_S - time.monotonic()))
+        yield step
 
 
 class Comparison(ContractTest):
@@ -98,9 +108,7 @@ class Comparison(ContractTest):
         locks = self.workload.lock_keys(scenario.lock_shards)
         held = [contender.key(key) for contender in self.contenders for key in locks]
         self.put(*self.workload.read_keys, *held)
-        began = time.monotonic()
-        for step in range(STEPS):
-            time.sleep(max(0, began + step * STEP_S - time.monotonic()))
+        for step in on_schedule(STEPS):
             scenario.events.get(step, lambda: None)()
             if step == LOCKS_FREED_STEP:
                 self.delete(*held)
@@ -108,6 +116,9 @@ class Comparison(ContractTest):
                 for contender in self.contenders if step == waiters_step else ():
                     contender.add_waiters(locks, number)
             self.start_everywhere(self.workload.step(step))
+        if scenario.neighbours:
+            for step in on_schedule(RARE_STEPS):
+                self.start_everywhere(self.workload.rare_step(step, scenario.neighbours))
         self.await_calls()
         exited = self.end_programs()
         for contender in self.contenders:
@@ -162,17 +173,17 @@ class Comparison(ContractTest):
         self.rounds(EXIT_PATIENCE_ROUNDS, until=lambda: exited() == self.contenders)
         return exited()
 
-    def outage(self, name: str, s2: str, fault: Callable[[], None]) -> Scenario:
+    def outage(self, name: str, s2: str, fault: Callable[[], None], neighbours: Neighbours | None = None) -> Scenario:
         """It lasts until the end. A backlog of writes stands for those that would gather during a longer test."""
         backlog = dict.fromkeys(range(FAULT_STEP + 1, FAULT_STEP + 1 + BACKLOG_STEPS),
                                 lambda: self.start_everywhere(self.workload.mixed(BACKLOG_PER_STEP, WRITES, is_patient=True)))
-        return Scenario(name, s2, {FAULT_STEP: fault, **backlog}, lock_shards=["s1"])
+        return Scenario(name, s2, {FAULT_STEP: fault, **backlog}, lock_shards=["s1"], neighbours=neighbours)
 
     def test_refused_writes(self) -> None:
-        self.compare(self.outage("refused writes", "abc", lambda: (self.nodes.stop("b"), self.nodes.stop("c"))))  # the shard still serves reads
+        self.compare(self.outage("refused writes", "abc", lambda: (self.nodes.stop("b"), self.nodes.stop("c")), Neighbours("s2", "put", "get")))
 
     def test_the_dead_shard_of_a_lease(self) -> None:
-        self.compare(self.outage("dead shard", "c", lambda: self.nodes.kill("c")))
+        self.compare(self.outage("dead shard", "c", lambda: self.nodes.kill("c"), Neighbours("s1", "leased put", "put")))
 
     def test_a_failover(self) -> None:
         self.compare(Scenario("failover", "bc", {FAULT_STEP: lambda: self.nodes.kill("b")}))
