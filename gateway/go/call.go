@@ -20,6 +20,8 @@ const (
 	// How long an abandoned read may take to get its answer, and so save its connection. Otherwise, on a busy machine,
 	// each missed deadline would cost a handshake, and make the next call miss its own.
 	lingerTime = time.Second
+	// A node takes a close within 100 ms for a half-close, and a proxy turns a reset into a close.
+	minWithdrawalTime = 150 * time.Millisecond
 )
 
 // A call sends a request until it has an answer. An attempt whose node is silent stays open beside the next one,
@@ -86,6 +88,11 @@ func (c *call) runInTurn(ctx context.Context, read func(*reply) error, bytes int
 		queued, err = c.awaitTurn(ctx, &c.turn, c.startedAt.Add(c.timeout-c.minReplyTime()))
 		c.startedAt = c.startedAt.Add(queued)
 	}
+	if c.isTooLate(ctx) { // callers expect the context's error
+		err = notSent()
+		c.turn.end(err)
+		await(ctx, c.client.lifetime, nil, c.timeout)
+	}
 	if reason := reasonToStop(ctx, c.client.lifetime); reason != nil {
 		return reason
 	}
@@ -118,6 +125,13 @@ func (c *call) timeLeft() time.Duration { return c.wait + c.timeout - time.Since
 // An attempt that has no time for its reply would only turn a refusal into an unknown outcome.
 func (c *call) minReplyTime() time.Duration { return c.timeout / 10 }
 
+// isTooLate reports whether a write has used up so much of its context that an attempt could no longer be withdrawn,
+// and might overwrite the caller's next write. That does not apply to a context that never had the time.
+func (c *call) isTooLate(ctx context.Context) bool {
+	return c.lane.isWrite && c.pool == callPool && c.budget > minWithdrawalTime &&
+		capByDeadline(ctx, c.budget) < smaller(minWithdrawalTime, c.budget/2)
+}
+
 func reasonToStop(ctx, lifetime context.Context) error {
 	if lifetime.Err() != nil {
 		return ErrClosed
@@ -146,7 +160,7 @@ func (c *call) run(ctx context.Context, read func(*reply) error) error {
 			}
 		case t := <-c.granted:
 			c.takeTurn(t)
-			if left := c.timeLeft(); t.request.queue != nil && left > c.minReplyTime() && ctx.Err() == nil {
+			if left := c.timeLeft(); t.request.queue != nil && left > c.minReplyTime() && ctx.Err() == nil && !c.isTooLate(ctx) {
 				c.startAttempt(ctx)
 				resetTimer(timer, smaller(c.patience, left))
 			} else if c.turn.request.release(c.failure); !c.keepsTurn() {

@@ -99,6 +99,46 @@ func TestImpatientWritesCostFewConnections(t *testing.T) {
 	is(t, errorOf(c.Put(ctx, "{a}", nil)), nil)
 }
 
+// A nearlyOver context gives a call an hour at its start, and hardly any time once isOver is set.
+type nearlyOver struct {
+	context.Context
+	hasStarted atomic.Bool
+	isOver     *atomic.Bool
+}
+
+func (c *nearlyOver) Deadline() (time.Time, bool) {
+	if c.hasStarted.Swap(true) && c.isOver.Load() {
+		return time.Now().Add(100 * time.Millisecond), true
+	}
+	return time.Now().Add(time.Hour), true
+}
+
+func TestNoWriteIsSentTooLateToBeWithdrawn(t *testing.T) {
+	t.Parallel()
+	for name, sent := range map[string]int32{"first attempt": 0, "second attempt": 1} {
+		sent := sent
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			var isOver atomic.Bool
+			isOver.Store(sent == 0)
+			c, puts := twoShards(t, distrikv.Config{}, "late", func(w http.ResponseWriter, r *http.Request) {
+				isOver.Store(true)
+				refuse(503, "unavailable")(w, r)
+			})
+			cancelled, cancel := context.WithCancel(ctx)
+			defer cancel()
+			ended := make(chan error)
+			go func() { ended <- errorOf(c.Put(&nearlyOver{Context: cancelled, isOver: &isOver}, "{a}late", nil)) }()
+			eventually(t, "the timely attempts arrive", isOver.Load)
+			time.Sleep(500 * time.Millisecond)
+			cancel()
+			is(t, <-ended, context.Canceled)
+			equal(t, puts.Load(), sent)
+			is(t, errorOf(c.Get(&nearlyOver{Context: ctx, isOver: &isOver}, "{a}")), nil)
+		})
+	}
+}
+
 func TestACancelledWriteIsReset(t *testing.T) {
 	t.Parallel()
 	cancelled, cancel := context.WithCancel(ctx)

@@ -13,8 +13,6 @@ const (
 	debtTime = 3 * time.Second
 	// The time between paced attempts is a tenth of the debt's age, within these bounds.
 	minPace, maxPace = 50 * time.Millisecond, 250 * time.Millisecond
-	// A node takes a close within 100 ms for a half-close, and a proxy turns a reset into a close.
-	minWithdrawalTime = 150 * time.Millisecond
 )
 
 // A pacer bounds the rate at which each lane repeats and abandons requests, until the lane's next success.
@@ -72,13 +70,11 @@ func (p *pacer) applies(c *call) bool {
 
 // wait returns false if the call must end. It has no queue, because the oldest call is the one with the least time for an answer.
 func (p *pacer) wait(ctx context.Context, c *call, deadline time.Time) bool {
-	for time.Now().Before(deadline) && reasonToStop(ctx, c.client.lifetime) == nil {
+	for time.Now().Before(deadline) && reasonToStop(ctx, c.client.lifetime) == nil && !c.isTooLate(ctx) {
 		p.mu.Lock()
 		d := p.debtLocked(c.lane)
 		pause := time.Until(d.nextAttempt)
-		if c.lane.isWrite && capByDeadline(ctx, c.budget) < smaller(minWithdrawalTime, c.budget/2) {
-			pause = minWithdrawalTime // it could no longer be withdrawn, so it waits for the lane's next success
-		} else if pause <= 0 {
+		if pause <= 0 {
 			d.nextAttempt = time.Now().Add(larger(minPace, smaller(time.Since(d.since)/10, maxPace)))
 		}
 		p.mu.Unlock()
