@@ -16,6 +16,8 @@ const UNUSED_MS = 15_000;
 export interface Needs {
   readonly kind: "read" | "replica read" | "write";
   readonly operations: readonly { readonly fields: Fields }[];
+  /** The request is closed after a brief silence, so its duration cannot be compared with that of a success. */
+  readonly givesUpEarly?: boolean;
 }
 
 interface Lane {

@@ -100,8 +100,8 @@ export class Turns {
   /** Returns whether the call must join the retries. It need not if its node is down: another one will serve it, or none any call. */
   noteFailure(turn: Turn, { elapsedMs }: Stopwatch, isNodeDown: boolean): boolean {
     if (elapsedMs >= STALL_MS) this.#lastStall = new Stopwatch();
-    // If successes take as long, the program or the cluster is only busy. A batch of gets has no operations, and is given up early.
-    const isUnusual = elapsedMs >= 2 * this.#slowestMs || turn.needs.operations.length === 0;
+    // If successes take as long, the program or the cluster is only busy.
+    const isUnusual = elapsedMs >= 2 * this.#slowestMs || turn.needs.givesUpEarly;
     if (elapsedMs >= STALL_MS && isUnusual && turn.needs.kind !== "write") this.#lastReadStall = this.#lastStall;
     if (!this.#yields || isNodeDown) return false;
     if (turn.state === "retrying") return this.#retries.hasWaiters && elapsedMs >= LONG_RETRY_MS;

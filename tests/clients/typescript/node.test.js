@@ -72,6 +72,19 @@ test("a get from a dead shard holds no others", async (t) => {
   await assert.rejects(dead, (reason) => reason === "enough");
 });
 
+test("a scan that is no slower than the successes does not stop the batching", async (t) => {
+  stopTimers(t);
+  let now = performance.now();
+  for (const clock of [performance, Date]) t.mock.method(clock, "now", () => now);
+  const controller = new AbortController();
+  const node = await mockNode(t, (call) => ((now += 1000), call.keys.length > 0 ? echo(call) : controller.abort()));
+  const client = connect({ nodes: node.url });
+  await client.get("slow");
+  await assert.rejects(client.count("", { signal: controller.signal }), { name: "AbortError" });
+  await getAll(client, ["a", "b"]);
+  assert.deepEqual(node.calls.at(-1).keys, ["a", "b"]);
+});
+
 test("a signal ends only its own get, and the last one ends the request", async (t) => {
   stopTimers(t);
   const [first, second] = [new AbortController(), new AbortController()];

@@ -91,7 +91,7 @@ export class GetBatcher {
     try {
       // Its gets may belong to different lanes, so it waits in none.
       const request = Object.assign(batchRequest(this.nodes, operations, false, options),
-        { route, needs: { kind: "read", operations: [] }, onTurn, onHeaders: () => { sent?.silence.stop(); } });
+        { route, needs: { kind: "read", operations: [], givesUpEarly: true }, onTurn, onHeaders: () => { sent?.silence.stop(); } });
       results = await new Call(this.nodes, "harmless", { ...options, signal: end.signal }).run(request, (reply) => resultsOf(reply, operations), 0);
     } catch (error) {
       if (!sent) for (const { reject } of gets) reject(error); // no connection became free
