@@ -77,6 +77,7 @@ if(DKV_PROGRAMS)
   dkv_find(simdjson simdjson PACKAGE simdjson)
   dkv_find(unistring libunistring HEADER unistr.h)
   find_package(CLI11 REQUIRED)
+  pkg_check_modules(uring IMPORTED_TARGET GLOBAL liburing>=2.2) # optional
 
   if(NOT lmdb_FOUND)
     file(STRINGS ${DKV_lmdb_INCLUDE_DIR}/lmdb.h lmdb_VERSION REGEX "^#define[ \t]+MDB_VERSION_(MAJOR|MINOR|PATCH)[ \t]")

@@ -13,6 +13,7 @@ dependencies:
   - msgpack-cxx
   - lmdb <0.9.90
   - cpp-httplib
+  - liburing
   - openssl >=3
   - tomlplusplus
   - cli11

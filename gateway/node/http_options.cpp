@@ -38,6 +38,7 @@ HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup, con
   options.max_value_bytes = setup.options.limits.primary.max_value_bytes;
   options.budgets = budgets;
   options.forwards = setup.options.forwards;
+  if (!setup.options.io_uring) options.min_io_batch = 0;
   options.is_foreign = [&foreign](const std::string& other) { return foreign && foreign->contains(other); };
   options.access = setup.security.access();
   options.allowed_origins = setup.options.allowed_origins;

@@ -25,6 +25,7 @@
 #include "gateway/folder/data_folder.hpp"
 #include "gateway/folder/saved_state.hpp"
 #include "gateway/folder/unreadable_files.hpp"
+#include "gateway/http/server/socket_batch.hpp"
 #include "gateway/node/logging.hpp"
 #include "gateway/node/memory/memory_budget.hpp"
 #include "gateway/node/node.hpp"
@@ -230,6 +231,7 @@ int run(DaemonOptions& options) {
   configure_allocator(options.memory.budget);
   const sigset_t taken = block_signals();
   raise_open_file_limit();
+  if (options.io_uring) (void)http::SocketBatch::probe();  // before any thread, store or port exists
   set_up_logging(options.log_level, options.log_format == "json");
   for (const std::string& warning : options.warnings) log_line(LogLevel::warning, warning);
   replace_unreadable_files(options.data, log_warning);

@@ -164,6 +164,8 @@ class RunningNode final : public Node {
     budget_monitor_.add_outcomes(options_.primary.outcome_budgets.senders);
     auto started = http_->start();
     serves_http_ = started.has_value();
+    if (const auto& use = http_->io_uring_use(); started)
+      setup_.log(LogLevel::info, use ? "HTTP uses io_uring" : "HTTP does not use io_uring: " + use.error().message);
     return started;
   }
 

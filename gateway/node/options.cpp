@@ -333,6 +333,9 @@ void add_options(CLI::App& app, DaemonOptions& options) {
         const auto valid = check_thread_setting(setting);
         return valid ? "" : valid.error().message;
       });
+  app.add_flag("--io-uring", options.io_uring,
+               "Read and send for several HTTP connections in one system call, where the system allows it. "
+               "On by default; --io-uring=false turns it off");
   add_memory_options(app, options);
   add_scrub_options(app, options.limits.scrub);
   add_slow_options(app, options);

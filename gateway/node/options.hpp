@@ -36,6 +36,7 @@ struct DaemonOptions {
   MemoryOptions memory;
   SlowLimits slow;
   bool forwards = false;
+  bool io_uring = true;
   std::vector<std::string> allowed_origins;
   std::vector<std::string> warnings;  // about the settings, to be logged
 };

@@ -23,12 +23,13 @@ from named_machines import system
 SYS_PROCESS_MADVISE, MADV_PAGEOUT = 440, 21
 FIBMAP, BLOCK_BYTES = 1, 4096
 Fault = contextlib.AbstractContextManager[None]
+SECCOMP_KILL_THREAD, SECCOMP_TRAP, SECCOMP_ERROR, SECCOMP_KILL_PROCESS = 0, 0x30000, 0x50000, 0x80000000
 SECCOMP_LAUNCHER = """
 import ctypes, os, struct, sys
-LOAD, JUMP_IF_EQUAL, RETURN, ERROR, ALLOW = 0x20, 0x15, 0x06, 0x50000, 0x7FFF0000
+LOAD, JUMP_IF_EQUAL, RETURN, ALLOW = 0x20, 0x15, 0x06, 0x7FFF0000
 NO_NEW_PRIVS, SECCOMP, FILTER = 38, 22, 2
-call, error = map(int, sys.argv[1:3])
-rules = [(LOAD, 0, 0, 0), (JUMP_IF_EQUAL, 0, 1, call), (RETURN, 0, 0, ERROR + error), (RETURN, 0, 0, ALLOW)]
+call, action = map(int, sys.argv[1:3])
+rules = [(LOAD, 0, 0, 0), (JUMP_IF_EQUAL, 0, 1, call), (RETURN, 0, 0, action), (RETURN, 0, 0, ALLOW)]
 code = ctypes.create_string_buffer(b"".join(struct.pack("HBBI", *rule) for rule in rules))
 prctl = ctypes.CDLL(None).prctl
 assert prctl(NO_NEW_PRIVS, 1, 0, 0, 0) == 0
@@ -48,7 +49,12 @@ def absence() -> str | None:
 
 def without_system_call(number: int, error: int) -> list[str]:
     """The words before a program for which that system call fails with `error`."""
-    return [sys.executable, "-c", SECCOMP_LAUNCHER, str(number), str(error)]
+    return [sys.executable, "-c", SECCOMP_LAUNCHER, str(number), str(SECCOMP_ERROR + error)]
+
+
+def killed_by_system_call(number: int, action: int = SECCOMP_KILL_PROCESS) -> list[str]:
+    """The words before a program that is killed if it makes that system call."""
+    return [sys.executable, "-c", SECCOMP_LAUNCHER, str(number), str(action)]
 
 
 def device_blocks(path: pathlib.Path, offsets: Iterable[int]) -> list[int]:

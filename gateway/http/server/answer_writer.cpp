@@ -39,6 +39,11 @@ std::size_t AnswerWriter::size() const {
   return flushed;
 }
 
+void AnswerWriter::skip(std::size_t bytes, std::size_t& effort) {
+  sent_ += bytes;
+  effort += Slice::kEffortPerTransfer + bytes;
+}
+
 /// What the client does not take of a spool is read again, so a slow client holds no buffer.
 [[gnu::noinline]] AnswerWriter::Flushed AnswerWriter::flush_large(Transport& transport, std::size_t& effort) {
   const auto send_from = [&](std::string_view bytes, std::size_t offset, bool more) {

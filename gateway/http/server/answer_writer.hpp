@@ -37,6 +37,10 @@ class AnswerWriter {
 
   /// Adds to `effort`: see Connection::take_effort().
   Flushed flush(Transport& transport, std::size_t& effort);
+  /// Whether somebody else may send text() in place of flush().
+  bool is_all_in_text() const { return !large_ && sent_ == 0 && !text_.empty(); }
+  /// Then flush() sends only what follows these bytes.
+  void skip(std::size_t bytes, std::size_t& effort);
   /// Whether the client has made it wait since it was last empty. Only then is there a deadline.
   bool has_waited() const { return has_waited_; }
   Pace::Clock::time_point deadline() const { return pace_.deadline(); }

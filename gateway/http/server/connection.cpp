@@ -116,7 +116,7 @@ bool Connection::has_slow_work() const {
   return exchange_.batch && exchange_.has_reply() && exchange_.batch->is_slow_to_finish(exchange_.reply());
 }
 
-Wait Connection::serve(Responder& responder, bool timed_out) {
+Wait Connection::serve(Responder& responder, bool timed_out, bool may_batch) {
   if (state_ == State::opening) {
     if (const auto wait = detect_tls(timed_out)) return *wait;
   }
@@ -126,6 +126,7 @@ Wait Connection::serve(Responder& responder, bool timed_out) {
   if (exchange_.has_reply()) {
     finish(responder);
     if (need_) return {Wait::For::room, {}, false};
+    if (may_batch && has_only_answer_left()) return {Wait::For::batch, {}, false};
   } else if (body_space() != nullptr && !yield_space(responder)) {
     return {};
   }

@@ -29,6 +29,7 @@ struct Wait {
     nothing,  ///< it is finished: close it
     input,
     output,
+    batch,   ///< for its answer to be sent with others: see Connection::answer()
     turn,    ///< others have been kept waiting
     thread,  ///< see Connection::needed_thread()
     room,    ///< see Connection::need()
@@ -68,8 +69,17 @@ class Connection {
   /// There may be something to read. `has_ended`: and the client sends nothing after it.
   void expect_input(bool has_ended) { reader_.expect_input(has_ended); }
   bool has_ended() const { return reader_.has_ended(); }
-  /// Goes as far as it can. `timed_out`: the last wait's deadline has passed.
-  Wait serve(Responder& responder, bool timed_out);
+  /// Whether serve() would begin by reading a new request without TLS. Then the caller may read instead.
+  bool reads_next() const {
+    return state_ == State::head && reader_.is_readable() && reader_.input().empty() && !transport_.is_tls();
+  }
+  void add_input(std::string_view bytes) { reader_.add_input(bytes, effort_); }
+  /// Goes as far as it can. `timed_out`: the last wait's deadline has passed. `may_batch`: if all that is left
+  /// is to send a small answer without TLS, it waits for a batch.
+  Wait serve(Responder& responder, bool timed_out, bool may_batch = false);
+  /// During that wait, the caller may send the start of this, and report it. serve() sends the rest.
+  std::string_view answer() { return writer_.text(); }
+  void note_sent(std::size_t bytes) { writer_.skip(bytes, effort_); }
   /// Whether it receives a large body, has a large batch to render, or uses a spool. Others would wait
   /// meanwhile.
   bool has_slow_work() const;
@@ -113,6 +123,10 @@ class Connection {
 
   /// Whether take_request() has something to look at.
   bool has_input() const { return state_ == State::head ? !reader_.input().empty() : state_ == State::body; }
+  bool has_only_answer_left() const {
+    return state_ == State::head && !reader_.is_readable() && reader_.input().empty() &&
+           writer_.is_all_in_text() && !transport_.is_tls();
+  }
   void leave_loop();
   std::optional<Wait> detect_tls(bool timed_out);
   bool yield_space(Responder& responder);

@@ -27,6 +27,11 @@ constexpr int kLongRunDivisor = 5;
 constexpr std::chrono::milliseconds kHalfCloseTime{100};
 /// Between the attempts of a scan that needs an unavailable shard.
 constexpr std::chrono::milliseconds kUnavailablePause{100};
+/// The first clients should work on their answers while the loop writes the next ones.
+constexpr std::size_t kAnswersPerBatch = 8;
+static_assert(kAnswersPerBatch <= SocketBatch::kCapacity && SocketBatch::kReadBytes == kUncountedBytes);
+/// With more connections due, input stays in the kernel until their turn, and takes none of our memory.
+constexpr std::size_t kMaxReadAhead = 256;
 /// Each change is told once, so that nothing has to be set anew between requests.
 constexpr std::uint32_t kAllChanges = EPOLLIN | EPOLLOUT | EPOLLRDHUP | EPOLLET;
 
@@ -59,7 +64,8 @@ EventLoop::EventLoop(std::size_t number, LoopGroup& loops, int listener, Shared&
 
 EventLoop::~EventLoop() { end(); }
 
-void EventLoop::start() {
+void EventLoop::start(std::unique_ptr<SocketBatch> batch) {
+  batch_ = std::move(batch);
   options_.run_loop(number_, this);
   runs_ = true;
 }
@@ -73,6 +79,7 @@ void EventLoop::end() {
   stop();
   mailbox_.expect_other_reader();
   options_.run_loop(number_, nullptr);
+  batch_.reset();
   before_turn(true);
   read_mail();
   while (mailbox_.has_replies()) on_reply(mailbox_.next_reply());
@@ -118,6 +125,7 @@ void EventLoop::before_turn(bool is_readable) {
   read_mail();
   if (is_readable) read_events();
   serve_due();
+  send_batch();
   listener_.resume(slice_.now());
   submit();
 }
@@ -127,6 +135,7 @@ void EventLoop::after_turn() {
   read_mail();
   answer_replies();
   expire();
+  send_batch();
   submit();
 }
 
@@ -166,7 +175,31 @@ void EventLoop::read_events() {
     if (event.data.fd == listener_.descriptor()) has_connections = true;
   }
   if (connections_.due_count() != 0) busy_poll_.received(slice_.now());
+  if (batch_ && count > 0) read_ahead(std::span(events).first(static_cast<std::size_t>(count)));
   if (has_connections) listener_.accept(kAcceptsPerTurn);
+}
+
+/// Reads the requests of idle connections in batches. They are served in the usual order.
+void EventLoop::read_ahead(std::span<const epoll_event> events) {
+  if (connections_.due_count() > kMaxReadAhead) return;
+  for (const epoll_event& event : events) {
+    const Held* held = connections_.find(event.data.fd);
+    if (held == nullptr || !held->is_idle || !held->connection->reads_next()) continue;
+    batch_->receive(held->fd);
+    if (!batch_->is_full()) continue;
+    receive_batch();
+    if (slice_.is_over()) return;
+  }
+  receive_batch();
+}
+
+void EventLoop::receive_batch() {
+  for (const auto& [fd, bytes] : batch_->run()) {
+    if (bytes.empty()) continue;
+    Connection& connection = *connections_.find(fd)->connection;
+    connection.add_input(bytes);
+    slice_.spend(connection.take_effort());
+  }
 }
 
 /// Those that become due again meanwhile wait for the next slice.
@@ -180,6 +213,7 @@ void EventLoop::serve_due() {
                (held->connection->has_ended() || held->connection->must_give_way())) {
       review_wait(*held);
     }
+    if (unsent_.size() == kAnswersPerBatch) send_batch();
     if (slice_.is_over()) return;
   }
 }
@@ -190,11 +224,31 @@ void EventLoop::answer_replies() {
   do {
     on_reply(mailbox_.next_reply());
     if (!mailbox_.has_replies()) break;
+    if (unsent_.size() == kAnswersPerBatch) send_batch();
     defers_answers_ = slice_.is_over();
   } while (true);
   defers_answers_ = false;
+  send_batch();
   slice_.read_clock();
   busy_poll_.answered(slice_.now());
+}
+
+/// Leaves out those that have been served or closed meanwhile. It may close others, so keep no Held across
+/// it.
+[[gnu::noinline]] void EventLoop::send_batch() {
+  if (unsent_.empty()) return;
+  for (const int fd : unsent_) {
+    Held* held = connections_.find(fd);
+    if (held == nullptr || held->awaits != Wait::For::batch) continue;
+    held->awaits = Wait::For::turn;
+    batch_->send(fd, held->connection->answer());
+  }
+  unsent_.clear();
+  for (const auto& [fd, bytes] : batch_->run()) {
+    Held& held = *connections_.find(fd);
+    held.connection->note_sent(bytes.size());
+    serve(held, false);
+  }
 }
 
 void EventLoop::expire() {
@@ -336,7 +390,7 @@ void EventLoop::displace(Held& held, ConnectionSlot* heir) {
 void EventLoop::serve(Held& held, bool timed_out) {
   Connection& connection = *held.connection;
   if (connection.has_slow_work() || connection.is_in_handshake()) return to_worker_(let_go(held), timed_out);
-  const Wait wait = connection.serve(responder_, timed_out);
+  const Wait wait = connection.serve(responder_, timed_out, batch_ && unsent_.size() < kAnswersPerBatch);
   slice_.spend(connection.take_effort());
   settle(held, wait);
 }
@@ -350,6 +404,9 @@ void EventLoop::serve(Held& held, bool timed_out) {
       return to_worker_(let_go(held), false);
     case Wait::For::turn:
       return connections_.await_turn(held);
+    case Wait::For::batch:
+      unsent_.push_back(held.fd);
+      return connections_.await(held, Clock::time_point::max());
     case Wait::For::room:
       return await_room(held);
     case Wait::For::input:

@@ -12,7 +12,9 @@
 
 #include <cstdint>
 #include <functional>
+#include <span>
 #include <sys/epoll.h>
+#include <vector>
 
 #include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/hosted_loop.hpp"
@@ -20,6 +22,7 @@
 #include "gateway/http/server/listener.hpp"
 #include "gateway/http/server/loop_group.hpp"
 #include "gateway/http/server/responder.hpp"
+#include "gateway/http/server/socket_batch.hpp"
 #include "gateway/http/server/waits.hpp"
 
 namespace dkv::http {
@@ -47,8 +50,8 @@ class EventLoop final : private HostedLoop {
   /// end()
   ~EventLoop() override;
 
-  /// From here on `to_worker` is called.
-  void start();
+  /// From here on `to_worker` is called. Without a `batch`, each read and send is a system call.
+  void start(std::unique_ptr<SocketBatch> batch);
   /// The watcher's thread. Only for a watch of this loop: see PrefixWaits::loop_of().
   void tell(const WatchNews& news);
   /// Has the listener closed, and every connection after its next answer or a short silence. Never waits.
@@ -67,8 +70,11 @@ class EventLoop final : private HostedLoop {
   void read_mail();
   void take_mail(Mailbox::Mail& mail);
   void read_events();
+  void read_ahead(std::span<const epoll_event> events);
+  void receive_batch();
   void serve_due();
   void answer_replies();
+  void send_batch();
   void expire();
   void submit();
   void begin_stop();
@@ -114,7 +120,9 @@ class EventLoop final : private HostedLoop {
   Slice slice_;
   bool defers_answers_ = false;  // the slice is over
   bool has_asked_for_names_ = false;
-  std::size_t last_dealt_ = 0;  // the loop
+  std::size_t last_dealt_ = 0;          // the loop
+  std::unique_ptr<SocketBatch> batch_;  // may be null
+  std::vector<int> unsent_;             // the connections that wait for it; empty between turns
   BusyPoll busy_poll_;
   Responder responder_;
   ConnectionTable connections_;

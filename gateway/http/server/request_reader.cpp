@@ -23,6 +23,12 @@ namespace dkv::http {
   return Received::some;
 }
 
+void RequestReader::add_input(std::string_view bytes, std::size_t& effort) {
+  effort += Slice::kEffortPerTransfer + bytes.size();
+  input_.append(bytes);
+  is_readable_ = bytes.size() == kUncountedBytes || has_ended_;
+}
+
 Head RequestReader::parse_again() const {
   Head head = std::get<Head>(parse_head(upload_ ? upload_->head() : input().substr(0, head_bytes_), limits_));
   head.body = upload_ ? upload_->body() : body();

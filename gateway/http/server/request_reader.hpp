@@ -32,6 +32,8 @@ class RequestReader {
   bool has_ended() const { return has_ended_; }
   /// Reads once. Adds to `effort`: see Connection::take_effort().
   Received receive(Transport& transport, std::size_t& effort);
+  /// Takes what somebody else has read in place of receive(), with a buffer of the same size.
+  void add_input(std::string_view bytes, std::size_t& effort);
   /// From the start of the present request, unless that is an upload.
   std::string_view input() const { return input_.view(); }
 

@@ -125,7 +125,7 @@ class HttpServer::Impl {
             [this](http::ConnectionPtr connection, bool) { shake_hands(std::move(connection)); });
       }
       streams_->start();
-      for (const auto& loop : loops_) loop->start();
+      for (const auto& loop : loops_) loop->start(open_batch());
     } catch (const std::system_error& error) {
       return Error{Errc::io_error, std::string("http: cannot start: ") + error.what()};
     }
@@ -150,6 +150,16 @@ class HttpServer::Impl {
           http::Workers& threads = threads_for(*connection);
           threads.add(std::move(connection), timed_out);
         }));
+  }
+
+  /// Null if the loop must do without.
+  std::unique_ptr<http::SocketBatch> open_batch() {
+    if (options_.min_io_batch == 0) io_uring_use_ = Error{Errc::unavailable, "it is turned off"};
+    if (!io_uring_use_) return nullptr;
+    auto batch = http::SocketBatch::open(options_.min_io_batch);
+    if (batch) return std::move(*batch);
+    io_uring_use_ = batch.error();
+    return nullptr;
   }
 
   void give_turn(std::size_t loop, http::RoomQueue::Turn turn) {
@@ -199,6 +209,7 @@ class HttpServer::Impl {
   http::Shared shared_;
   http::Api api_;
   std::uint16_t port_ = 0;
+  Result<void> io_uring_use_;
   std::unique_ptr<http::Streams> streams_;
   std::unique_ptr<http::LoopGroup> group_;
   std::vector<std::unique_ptr<http::EventLoop>> loops_;
@@ -234,6 +245,8 @@ void HttpServer::announce(const Topology& topology) {
 }
 
 std::uint16_t HttpServer::port() const { return impl_->port_; }
+
+const Result<void>& HttpServer::io_uring_use() const { return impl_->io_uring_use_; }
 
 std::vector<HttpServer::Count> HttpServer::counts() const {
   const http::Shared& shared = impl_->shared_;

@@ -43,6 +43,8 @@ struct HttpServerOptions {
   std::size_t loops = 1;     // one for each request thread, up to kMaxRequestThreads
   std::size_t cores = 1;     // that the process may use; the loops poll only if there are more than loops
   std::size_t threads = 64;  // for scans, administration, and large bodies and batches
+  /// The fewest reads or sends for which a loop uses io_uring, if the system allows it. 0: never.
+  std::size_t min_io_batch = 2;
   std::size_t max_scans = 16;  // at once
   std::size_t max_connections = 10'000;
   std::size_t max_streams = 5'000;  // of them
@@ -98,6 +100,8 @@ class HttpServer {
   void stop();
   /// The bound port; 0 before start().
   std::uint16_t port() const;
+  /// Whether all loops use io_uring. The error's message says why not. Call start() first.
+  const Result<void>& io_uring_use() const;
   struct Open {
     std::size_t connections = 0;
     std::size_t streams = 0;  // of them

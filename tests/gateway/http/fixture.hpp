@@ -23,6 +23,8 @@ class ServerTest : public ::testing::Test {
     options.retry_time = {};
     options.run_loop = [this](std::size_t thread, HostedLoop* loop) { loop_hosts_.at(thread).host(loop); };
     if (const char* loops = std::getenv("DKV_HTTP_LOOPS")) options.loops = std::stoul(loops);
+    // Most tests have one client at a time, which would never reach io_uring.
+    options.min_io_batch = std::getenv("DKV_HTTP_NO_IO_URING") == nullptr ? 1 : 0;
   }
   ~ServerTest() override { backend.release(); }
 

@@ -1,0 +1,110 @@
+"""A node answers alike with io_uring, without it, and under seccomp filters that forbid it."""
+
+import errno
+import http.client
+import pathlib
+import re
+import socket
+from collections.abc import Sequence
+
+from nodes import PATIENCE_S, Cluster, eventually
+from sickness import SECCOMP_KILL_THREAD, SECCOMP_TRAP, killed_by_system_call, without_system_call
+from system_test import SystemTest
+
+SETUP, ENTER, REGISTER = 425, 426, 427  # io_uring's system calls, on all architectures
+CLIENTS = 40
+USES, DOES_WITHOUT = "HTTP uses io_uring", "HTTP does not use io_uring: "
+
+
+def batched_transfers(cluster: Cluster) -> int:
+    """The reads and sends that the node has submitted to io_uring. Each ring starts with one empty operation."""
+    count = 0
+    for path in pathlib.Path(f"/proc/{cluster.processes['a'].pid}/fd").iterdir():
+        if path.resolve().name == "anon_inode:[io_uring]":
+            info = path.parent.with_name("fdinfo") / path.name
+            count += int(eventually(lambda: re.search(r"SqHead:\s+(\d+)", info.read_text()), "the ring is described")[1]) - 1
+    return count
+
+
+class IoUringTest(SystemTest):
+    first_log = ""  # of a node without a filter or options
+
+    def node(self, launcher: Sequence[str] = (), options: Sequence[str] = ()) -> Cluster:
+        cluster: Cluster = self.cluster({"s1": ["a"], "s2": ["a"]}, keepers=["a"], start=False)
+        setattr(cluster, "launcher", lambda node: list(launcher))
+        cluster.options = list(options)
+        cluster.start("a")
+        cluster.wait_ready("a")
+        self.wait_for_match(cluster, "a", f"{USES}|{DOES_WITHOUT}")
+        return cluster
+
+    def require_io_uring(self) -> None:
+        IoUringTest.first_log = IoUringTest.first_log or self.node().log("a")
+        if reason := re.search(DOES_WITHOUT + ".*", IoUringTest.first_log):
+            self.skipTest(reason[0])
+
+    def node_with_io_uring(self, launcher: Sequence[str] = (), options: Sequence[str] = ()) -> Cluster:
+        self.require_io_uring()
+        return self.node(launcher, options)
+
+
+class Replies(IoUringTest):
+    def replies(self, cluster: Cluster) -> list[tuple[int, list[str], bytes]]:
+        """The node is frozen while the clients send, so that it finds their requests together."""
+        clients = [http.client.HTTPConnection(cluster.hosts["a"], 8080, timeout=PATIENCE_S) for _ in range(CLIENTS)]
+        values = [bytes([number]) * (number * 500) for number in range(CLIENTS)]  # some exceed one read
+        found = []
+        for client in clients:
+            self.addCleanup(client.close)
+        for method, status in ("GET", 404), ("PUT", 201), ("GET", 200), ("DELETE", 204):
+            cluster.freeze("a")
+            for number, client in enumerate(clients):
+                client.request(method, f"/v1/kv/{number}", values[number] if method == "PUT" else None)
+            cluster.thaw("a")
+            for client, value in zip(clients, values):
+                reply = client.getresponse()
+                found.append((reply.status, list(reply.headers), reply.read()))
+                self.assertEqual(reply.status, status)
+                if status == 200:
+                    self.assertEqual(found[-1][2], value)
+        return found
+
+    def test_the_option_changes_the_system_calls_and_no_reply(self) -> None:
+        batching, plain = self.node_with_io_uring(options=["--threads", "2"]), self.node(options=["--io-uring=false"])
+        self.assertIn(USES, batching.log("a"))
+        self.assertIn(DOES_WITHOUT + "it is turned off", plain.log("a"))
+        self.assertEqual(self.replies(batching), self.replies(plain))
+        self.assertGreater(batched_transfers(batching), 2 * CLIENTS)
+        self.assertEqual(batched_transfers(plain), 0)
+
+    def test_a_filter_for_other_calls_leaves_it_on(self) -> None:
+        cluster = self.node_with_io_uring(killed_by_system_call(REGISTER))
+        self.replies(cluster)
+        self.assertGreater(batched_transfers(cluster), 0)
+
+    def test_a_node_serves_under_filters_that_forbid_it(self) -> None:
+        self.require_io_uring()
+        forbids = "a seccomp filter forbids it"
+        for launcher, reason in ((without_system_call(SETUP, errno.ENOSYS), "io_uring_setup: Function not implemented"),
+                                 (without_system_call(ENTER, errno.EPERM), "io_uring_enter: Operation not permitted"),
+                                 (killed_by_system_call(SETUP), forbids), (killed_by_system_call(ENTER), forbids),
+                                 (killed_by_system_call(SETUP, SECCOMP_KILL_THREAD), forbids),
+                                 (killed_by_system_call(SETUP, SECCOMP_TRAP), forbids)):
+            with self.subTest(filter=launcher[-2:]):
+                cluster = self.node(launcher)
+                self.assertIn(DOES_WITHOUT + reason, cluster.log("a"))
+                self.replies(cluster)
+                self.assertEqual(cluster.stop("a"), 0)
+
+    def test_requests_before_a_half_close_are_answered(self) -> None:
+        cluster = self.node_with_io_uring()
+        clients = [self.enterContext(socket.create_connection((cluster.hosts["a"], 8080), PATIENCE_S)) for _ in range(CLIENTS)]
+        eventually(lambda: cluster.metric("a", "distrikv_http_connections") > CLIENTS, "all are accepted")
+        cluster.freeze("a")
+        for client in clients:
+            client.sendall(b"GET /v1/kv/missing HTTP/1.1\r\nHost: a\r\n\r\n" * 2)
+            client.shutdown(socket.SHUT_WR)
+        cluster.thaw("a")
+        for client in clients:
+            self.assertEqual(self.enterContext(client.makefile("rb")).read().count(b"HTTP/1.1 404"), 2)
+        self.assertGreater(batched_transfers(cluster), 0)
