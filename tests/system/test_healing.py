@@ -1,9 +1,11 @@
 """Real nodes rebuild a missing copy without an operator, and `status`, `heal` and the metrics say how far they are."""
 
 import json
+import subprocess
 
 from nodes import PROGRAMS, eventually
 from redundancy import in_sync, is_whole, newest_topology, placement, ring_of
+from test_full_disk import MIB, VALUE, SmallDiskTest
 from test_removed_copies import CopiesTest, records_in
 
 RECORDS = {f"key/{number}": f"value {number}" for number in range(100)}
@@ -134,6 +136,38 @@ class Healing(HealingTest):
         self.await_whole()
         self.until(lambda: set(newest_topology(self.nodes)["keepers"]) == set("abd"), "d takes the keeper's seat")
         self.await_metric("distrikv_healing_blocked", 0)
+
+
+class FullCopies(HealingTest, SmallDiskTest):
+    def test_writes_resume_on_stand_ins_which_go_when_the_disk_is_enlarged(self) -> None:
+        """Node b leads one shard, and is the replica of the other."""
+        self.nodes = self.cluster({"s1": "ab", "s2": "ba"}, "abc", start=False)
+        disk = self.nodes.data("b").parent
+        self.mount(disk, "tmpfs", 32 * MIB)
+        self.nodes.start(*"abc")
+        self.await_text("All is well")
+        self.order("heal off")
+        eventually(lambda: [self.put(self.nodes, MIB // 8) for _ in range(8)] == [507] * 8, "the disk of b is full")
+        self.until(lambda: self.put(self.nodes, MIB // 8) == 507 and self.report()["healing"]["blocked_shards"] == ["s1", "s2"],
+                   "healing is held")
+        self.order("heal after 1h")
+        self.until(lambda: self.put(self.nodes, MIB // 8) == 507 and any(
+            "Healing of shard s1 is due" in problem and "the disk of b is full" in problem for problem in self.report()["problems"]),
+            "status says when writes will resume")
+        self.assertEqual(self.placement(), {"s1": set("ab"), "s2": set("ab")})
+
+        self.order("heal after 2s")
+        self.until(lambda: self.put(self.nodes, MIB // 8) and all(in_sync(shard) == set("ac") for shard in self.shards()),
+                   "the stand-ins have replaced b")
+        for _ in range(40):
+            eventually(lambda: self.put(self.nodes, MIB // 8) == 201, "a value is stored")
+        self.await_text("Shards s1 and s2 have a stand-in on c", "heal")
+
+        subprocess.run(["mount", "-n", "-o", f"remount,size={512 * MIB}", disk], check=True)
+        self.until(lambda: self.placement() == {"s1": set("ab"), "s2": set("ab")}, "the stand-ins are gone")
+        self.await_text("All is well")
+        for key, size in self.sizes.items():
+            eventually(lambda key=key, size=size: self.nodes.http("a", "GET", f"/v1/kv/{key}").body == VALUE[:size], f"{key} is read")
 
 
 class Commands(HealingTest):
