@@ -72,6 +72,8 @@ class Healing : public ::testing::Test {
   HealPlan plan(NodeId self = id('a')) const {
     HealFacts facts{.self = self, .nodes = survey(), .silent_nodes = count_silent_nodes(now_, nodes_)};
     const auto attendance = [&](NodeId node, bool is_current) {
+      if (nodes_.contains(node) && nodes_.at(node).is_full)
+        return Attendance{.missing = age_, .is_missing = !is_current, .is_full = true};
       if (is_current) return Attendance{.well = age_};
       return Attendance{.missing = age_, .is_missing = true, .is_catching_up = nodes_.contains(node)};
     };
@@ -158,6 +160,79 @@ TEST_F(Healing, WaitsTenMinutesAndFillsOneCopyAtATime) {
   now_.drained = {id('a'), id('e'), id('f')};
   EXPECT_EQ(heal(id('b')), "waiting: d is receiving another copy");
   EXPECT_TRUE(*decode_topology(encode(now_)) == now_);
+}
+
+/// Only the shard s, with copies on a and b. The disk of b is full.
+class HealingOfFullCopies : public Healing {
+ protected:
+  HealingOfFullCopies() {
+    now_.shards.pop_back();
+    now_.slots.fill(now_.shards[0].id);
+    now_.shards[0].replicas = now_.shards[0].in_sync = {id('b')};
+    for (auto& [node, facts] : nodes_) facts.low_bytes = 300;
+    leave_free("b", 0);
+  }
+
+  void leave_free(const std::string& names, std::uint64_t bytes) {
+    for (const char name : names) {
+      nodes_.at(id(name)).free_bytes = bytes;
+      nodes_.at(id(name)).is_full = bytes == 0;
+    }
+  }
+};
+
+TEST_F(HealingOfFullCopies, WaitsForTheDelayAndKeepsTheStandInUntilThereIsSpace) {
+  age_ -= std::chrono::seconds(1);
+  EXPECT_EQ(heal(), "waiting: the disk of b is full");
+  age_ += std::chrono::seconds(1);
+  EXPECT_EQ(heal(), "shard s gets a stand-in on c for its copy on b, because the disk of b is full");
+  heal_all();
+  EXPECT_EQ(heal(), "covered: ");
+  EXPECT_EQ(members(0), "abC");
+  leave_free("b", kDiskBytes);
+  heal_all();
+  EXPECT_EQ(members(0), "ab");
+}
+
+TEST_F(HealingOfFullCopies, ChoosesAPlaceThatLetsThePrimaryDropTheFullCopy) {
+  set_zones("xyxxxx");
+  EXPECT_EQ(heal(), "blocked: the copies with free space would all be in one zone");
+  set_zones("xyxzzx");
+  leave_free("d", 380);  // the copy would leave a quarter, but too little to count
+  nodes_.at(id('e')).failed_stand_ins = 1;
+  heal_all();
+  EXPECT_EQ(members(0), "abE");
+}
+
+TEST_F(HealingOfFullCopies, AddsNoStandInUnlessThereAreNodesForAllThatWritesNeed) {
+  leave_free("adef", 0);
+  EXPECT_EQ(heal(),
+            "blocked: writes need 2 copies with free space, and too few nodes can take one: d has too little "
+            "free space, e has too little free space, f has too little free space");
+  leave_free("f", kDiskBytes);
+  heal_all();
+  EXPECT_EQ(members(0), "abCF");
+}
+
+TEST_F(HealingOfFullCopies, KeepsTheStandInOfALowDiskThatHovers) {
+  for (const std::uint64_t bytes : {290U, 310U, 290U, 590U}) {
+    leave_free("a", bytes);
+    heal_all();
+    EXPECT_EQ(members(0), "abCD") << bytes;
+  }
+  leave_free("a", 600);
+  heal_all();
+  EXPECT_EQ(members(0), "abC");
+}
+
+TEST_F(HealingOfFullCopies, ReplacesAStandInThatHasFailedOrIsLow) {
+  heal();
+  kill(id('c'));
+  heal_all();
+  EXPECT_EQ(members(0), "abD");
+  leave_free("d", 290);
+  heal_all();
+  EXPECT_EQ(members(0), "abE");
 }
 
 TEST_F(Healing, KeepsCopiesAndKeepersInDifferentZones) {
