@@ -9,6 +9,7 @@ from pathlib import Path
 
 from engine_servers import PEERS, ZEROMQ, EtcdCluster, Kvrocks, OurCluster, Ours, Peer, Redis, Work, await_checkpoints
 from idle import undisturbed
+from replicated_redis import ReplicatedRedis
 from rounds import RATE, Figures, in_turn, ratio, summarize
 from servers import measure_command, run
 from session import say
@@ -16,9 +17,10 @@ from threads import with_threads
 
 OURS = "ours"
 NOT_INSTALLED = "not installed"
-CLUSTERS = {OURS: OurCluster, "etcd": EtcdCluster}
 CLUSTER_FOLDER = "cluster"
 WARM_UP_SECONDS = 2
+
+Store = Ours | Peer | OurCluster | EtcdCluster | ReplicatedRedis
 
 
 @dataclass(frozen=True)
@@ -47,12 +49,12 @@ class Schedule:
     settle: bool = False  # wait for each store's background work after the fill
 
 
-def data_of(work: Work) -> tuple[int, int, str]:
+def data_of(work: Work) -> tuple[int, int, int, str]:
     """Works that agree in this share a fill."""
-    return work.nodes, work.keys, str(work.value_options())
+    return work.nodes, work.shards, work.keys, str(work.value_options())
 
 
-def settle(server: Ours | Peer | OurCluster | EtcdCluster, work: Work, warm_up_seconds: float = WARM_UP_SECONDS) -> None:
+def settle(server: Store, work: Work, warm_up_seconds: float = WARM_UP_SECONDS) -> None:
     """Waits for the background work of a fill, and leaves the caches warm. The fills of Redis and etcd leave no such work."""
     reads = (*replace(work, operation="get").options(warm_up_seconds), "--batch", 64)
     if isinstance(server, Ours):
@@ -80,12 +82,20 @@ class Contest:
                 if works:
                     self.run_turn(number, system, sorted(works, key=lambda work: work.operation != "get"))
 
+    def new_store(self, system: str, work: Work) -> Store:
+        kind = PEERS.get(system, Ours)
+        if work.nodes == 1:
+            return kind(self.folder / system, self.programs)
+        folder = self.folder / CLUSTER_FOLDER / system
+        if issubclass(kind, Redis):
+            return ReplicatedRedis(kind, folder, self.programs)
+        return OurCluster(folder, self.programs, work.shards) if system == OURS else EtcdCluster(folder, self.programs)
+
     def run_turn(self, number: int, system: str, works: list[Work]) -> None:
-        """The works have the same nodes, keys and values."""
+        """The works have the same nodes, shards, keys and values."""
         nodes, keys = works[0].nodes, works[0].keys
         say(f"[round {number} of {self.schedule.rounds}] {system}{f', {nodes} nodes' if nodes > 1 else ''}: writing {keys:,} keys")
-        kind, folder = (CLUSTERS[system], self.folder / CLUSTER_FOLDER) if nodes > 1 else (PEERS.get(system, Ours), self.folder)
-        with kind(folder / system, self.programs) as server:
+        with self.new_store(system, works[0]) as server:
             server.fill(keys, *works[0].value_options())
             if self.schedule.settle:
                 settle(server, works[0])
@@ -96,7 +106,7 @@ class Contest:
             if system == OURS and keys == self.schedule.restart_keys:
                 self.restarts.append(server.size_and_restart())
 
-    def measure_forms(self, server: Ours | Peer | OurCluster | EtcdCluster, work: Work, number: int) -> dict[str, Figures]:
+    def measure_forms(self, server: Store, work: Work, number: int) -> dict[str, Figures]:
         reads = work.operation == "get"
         seconds = self.schedule.read_seconds if reads else self.schedule.write_seconds
         if isinstance(server, Ours | OurCluster):

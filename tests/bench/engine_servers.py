@@ -10,7 +10,8 @@ import re
 import shutil
 import socket
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -42,6 +43,7 @@ class Work:
     separate: bool = False  # each caller has its own client
     nodes: int = 1  # or 3, for a cluster
     values: Path | None = None  # a file with one per line, instead of generated ones; not for etcd
+    shards: int = len(NAMES)  # of our cluster
 
     def value_options(self) -> tuple[object, ...]:
         return (*(("--values", self.values) if self.values else ()), *(["--sessions"] if self.operation == SESSIONS else []))
@@ -129,8 +131,8 @@ class OurCluster(Cluster):
             say(f"warning: the cluster changed during the measurements: {changes[0]}")
         super().__exit__()
 
-    def fill(self, keys: int) -> None:
-        self.nodes[NAMES[0]].fill(keys)
+    def fill(self, keys: int, *options: object) -> None:
+        run(self.nodes[NAMES[0]].bench("fill", "--keys", keys, *options))
 
     def commands(self, work: Work, seconds: float) -> dict[str, list[str]]:
         return our_commands(self.nodes[NAMES[0]], work, seconds)
@@ -146,6 +148,9 @@ class Peer(Server):
         super().__init__(folder)
         self.programs = programs
         self.host = HOST
+        self.choose_ports()
+
+    def choose_ports(self) -> None:
         self.port, self.peer_port = free_ports(2)
 
     @classmethod
@@ -184,9 +189,14 @@ class Redis(Peer):
             return False
 
     def fill(self, keys: int, *options: object) -> None:
+        with self.rewritten_afterwards():
+            super().fill(keys, *options)
+
+    @contextmanager
+    def rewritten_afterwards(self) -> Iterator[None]:
         """Ends with a rewrite of the append-only file, so that every round starts equally far from the next one."""
         self.ask("CONFIG", "SET", "appendonly", "no")
-        super().fill(keys, *options)
+        yield
         self.ask("CONFIG", "SET", "appendonly", "yes")
         done = {"aof_enabled:1", "aof_rewrite_scheduled:0", "aof_rewrite_in_progress:0"}
         if not poll(lambda: done <= set(self.ask("INFO", "persistence").split()), REWRITE_SECONDS, interval_s=0.1):

@@ -13,7 +13,7 @@ from engine_servers import APIS, PEERS, SESSIONS, VALUE_BYTES, Kvrocks, Valkey, 
 from orders import ORDERS_FOLDER, write_orders
 from page import add_write
 from rounds import Figures
-from servers import append_command, machine, run
+from servers import append_command, machine, raise_file_limit, run
 from session import add_keys, add_only, conduct, parser_of, say
 
 MOST_READ_SECONDS = 5
@@ -23,6 +23,7 @@ WORKS = {"1 client": (1, 1), "32 clients": (32, 1), "32 clients, batches of 64":
 
 
 def rows(keys: int, peers: tuple[str, ...], orders: Path) -> list[Row]:
+    """The first of `peers` is Valkey or Redis."""
     def name(group: str, clients: int, batch: int) -> str:
         return f"{group}-{clients}" + (f"x{batch}" if batch > 1 else "")
 
@@ -33,13 +34,19 @@ def rows(keys: int, peers: tuple[str, ...], orders: Path) -> list[Row]:
                for operation in ("set", "get") for title, (clients, batch) in WORKS.items() if clients > 1]
     single.append(Row(SESSIONS, "nine GETs to one durable SET, 32 clients",
                       Work(SESSIONS, 32, 1, min(keys, MOST_JSON_KEYS), True, values=orders), tuple(peer for peer in peers if peer != "etcd")))
-    return single + [Row(name(report.CLUSTER, clients, batch), title, Work("set", clients, batch, min(keys, MOST_CLUSTER_KEYS), True, 3), ("etcd",))
-                     for title, (clients, batch) in WORKS.items() if clients > 1]
+    cluster_keys, redis = min(keys, MOST_CLUSTER_KEYS), peers[:1]
+    cluster = [Row(name(report.CLUSTER, clients, batch), title, Work("set", clients, batch, cluster_keys, True, 3), ("etcd",))
+               for title, (clients, batch) in WORKS.items()]
+    replicated = [Row(name(report.REPLICATED, clients, batch), f"SET, {title}", Work("set", clients, batch, cluster_keys, True, 3, shards=1), redis)
+                  for title, (clients, batch) in sorted((WORKS | {"256 clients": (256, 1)}).items(), key=lambda work: work[1][::-1])]
+    replicated.append(Row(f"{report.REPLICATED}-{SESSIONS}", "sessions, 32 clients", Work(SESSIONS, 32, 1, cluster_keys, True, 3, orders, 1), redis))
+    return replicated + single + cluster
 
 
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
     for part in report.PARTS:
         part.check(options.write)
+    raise_file_limit()  # for 256 clients
     redis = "valkey" if Valkey.is_installed() else "redis"
     stores = (redis, "kvrocks", "etcd") if Kvrocks.is_installed() else (redis, "etcd")
     wanted = [row for row in rows(options.keys, stores, write_orders(run_dir, options.quick)) if not options.only or row.name in options.only]

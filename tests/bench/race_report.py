@@ -1,6 +1,7 @@
 """The output of scripts/race: text tables of every form, and Markdown tables and a picture of our APIs and each peer's fastest form."""
 
 from html import escape
+from itertools import zip_longest
 from pathlib import Path
 
 import page
@@ -12,8 +13,8 @@ from threads import thread_lines
 
 SYSTEMS = {OURS: "distri-kv", "redis": "Redis", "valkey": "Valkey", "kvrocks": "Kvrocks", "etcd": "etcd"}
 API_NAMES = tuple(APIS.values())
-CLUSTER = "cluster"
-GROUPS = {"set": "Durable SET", "get": "GET", SESSIONS: "Sessions", CLUSTER: "Three nodes, durable SET"}
+CLUSTER, REPLICATED = "cluster", "replicated"
+GROUPS = {REPLICATED: "On three disks", "set": "Durable SET", "get": "GET", SESSIONS: "Sessions", CLUSTER: "Three nodes, durable SET"}
 PICTURE = "tests/bench/race.svg"
 PARTS = RATES_PART, THREADS_PART = page.Part("scripts/race --write"), page.Part("scripts/race --write: threads")
 BATCH_FORMS = ("pipeline", "MSET", "MGET", "Txn")
@@ -60,7 +61,8 @@ def form_lines(report: Figures) -> Lines:
 def peer_cell(found: Figures | None) -> str:
     if found is None:
         return ""
-    return spread_text(fastest(found)) + (f", {found['fastest']}" if found["fastest"] in BATCH_FORMS else "")
+    form = found["fastest"]
+    return spread_text(fastest(found)) + (f", {form}" if form in BATCH_FORMS or "WAIT" in form else "")
 
 
 def rate_lines(report: Figures) -> Lines:
@@ -88,10 +90,17 @@ def latency_lines(report: Figures) -> Lines:
               for system, found in latency["systems"].items())]
 
 
+def lone_write_lines(report: Figures) -> Lines:
+    """The latency of one client on three nodes."""
+    return [("One client's durable SET on three nodes", "p50 ms", "p99 ms"),
+            *((SYSTEMS.get(name, f"{SYSTEMS[OURS]}, {name}"), spread_text(found, "p50_ms"), spread_text(found, "p99_ms"))
+              for row in report["rows"] if row["name"] == f"{CLUSTER}-1" for name, found in entrants(row).items())]
+
+
 def cpu_lines(report: Figures) -> Lines:
     """One client does not saturate the node."""
     return thread_lines([(f"{title_of(row)}, {api}", entrants(row)[api], not row["name"].endswith("-1"))
-                         for row in report["rows"] if group_of(row) != CLUSTER for api in API_NAMES])
+                         for row in report["rows"] if group_of(row) not in (CLUSTER, REPLICATED) for api in API_NAMES])
 
 
 def conditions(report: Figures) -> str:
@@ -102,7 +111,8 @@ def conditions(report: Figures) -> str:
 
 def details(report: Figures) -> str:
     tables = ["\n".join(aligned(lines))
-              for lines in (form_lines(report), cpu_lines(report), ratio_lines(report), latency_lines(report)) if len(lines) > 1]
+              for lines in (form_lines(report), cpu_lines(report), ratio_lines(report), lone_write_lines(report), latency_lines(report))
+              if len(lines) > 1]
     return "\n\n".join([*tables, LOAD_NOTES, conditions(report)])
 
 
@@ -149,19 +159,20 @@ def section(y: int, headings: tuple[str, ...], columns: list[list[Figures]]) -> 
     """Headings at `y`, and below them the rows of each column. Also returns where the next section begins."""
     parts = [text(MARGIN + column * COLUMN, y, heading, "head") for column, heading in enumerate(headings)]
     y += HEAD
-    for rows in zip(*columns):
+    for rows in zip_longest(*columns):
         for column, row in enumerate(rows):
             x = MARGIN + column * COLUMN
-            parts += [text(x, y, row["title"], "quiet"), *bars(x, y + 8, entrants(row))]
-        y += LINE * (1 + len(entrants(rows[0]))) + GAP
+            parts += [text(x, y, row["title"], "quiet"), *bars(x, y + 8, entrants(row))] if row else []
+        y += LINE * (1 + max(len(entrants(row)) for row in rows if row)) + GAP
     return parts, y + GAP // 2
 
 
 def picture(report: Figures) -> str:
     rows = {group: [row for row in report["rows"] if group_of(row) == group] for group in GROUPS}
-    single, y = section(32, ("One node: durable SETs per second", "One node: GETs per second"), [rows["set"], rows["get"]])
+    cluster, y = section(32, ("On three disks: operations per second", "Three nodes: durable SETs per second"),
+                         [rows[REPLICATED], rows[CLUSTER]])
+    single, y = section(y, ("One node: durable SETs per second", "One node: GETs per second"), [rows["set"], rows["get"]])
     sessions, y = section(y, ("One node: operations on sessions per second",), [rows[SESSIONS]])
-    cluster, y = section(y, ("Three nodes, three copies: durable SETs per second",), [[row] for row in rows[CLUSTER]])
     notes = ["Bars are medians, lines the range of the rounds. Other stores run their fastest form. Each group has its own scale.",
              *page.warning(summaries(report))]
     height = y - GAP // 2 + LINE * len(notes)
@@ -170,13 +181,13 @@ def picture(report: Figures) -> str:
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{WIDTH}" height="{height}" viewBox="0 0 {WIDTH} {height}" '
         'role="img" aria-labelledby="title">',
         f'<title id="title">{title}</title>', f"<style>\n{STYLE}\n</style>",
-        f'<rect x="0.5" y="0.5" width="{WIDTH - 1}" height="{height - 1}" rx="6" class="paper"/>', *single, *sessions, *cluster,
+        f'<rect x="0.5" y="0.5" width="{WIDTH - 1}" height="{height - 1}" rx="6" class="paper"/>', *cluster, *single, *sessions,
         *(text(MARGIN, y - GAP // 2 + place * LINE, words, "quiet") for place, words in enumerate(notes)), "</svg>", ""])
 
 
 def write(report: Figures, root: Path) -> None:
     """Replaces the page's tables and the picture in the source tree."""
     RATES_PART.write(root, page.markdown(rate_lines(report)), page.markdown(ratio_lines(report)),
-                     page.markdown(latency_lines(report)), conditions(report))
+                     page.markdown(lone_write_lines(report)), page.markdown(latency_lines(report)), conditions(report))
     THREADS_PART.write(root, page.markdown(cpu_lines(report)))
     (root / PICTURE).write_text(picture(report), encoding="utf-8")

@@ -131,6 +131,17 @@ void expect_forms(const Json& row, const std::string& system, const Names& forms
   EXPECT_EQ(keys_of(figures.at("forms")), forms) << row.at("name") << " " << system;
 }
 
+/// Each of the forms with WAIT, and with WAITAOF, which only an old Redis may lack.
+void expect_waiting_forms(const Json& row, const std::string& system, const Names& forms) {
+  const bool has_waitaof = system == "valkey" || row.dump().find("WAITAOF") != std::string::npos;
+  Names waiting;
+  for (const std::string& form : forms) {
+    waiting.insert(form + ", WAIT");
+    if (has_waitaof) waiting.insert(form + ", WAITAOF");
+  }
+  expect_forms(row, system, waiting);
+}
+
 TEST_F(Bench, MeasuresEveryRowAndKeepsNothing) {
   const Finished done = quick({"bench", "engine"});
   ASSERT_EQ(done.code, 0) << done.out << done.err;
@@ -602,8 +613,8 @@ TEST_F(Bench, RaceGivesThreeStoresTheSameWork) {
   const Json report = found();
   const auto rows = checked_rows(report);
   ASSERT_EQ(keys_of(rows),
-            (Names{"get-1", "get-32", "get-32x64", "set-1", "set-32", "set-32x64", "cluster-32",
-                   "cluster-32x64", "get-32-json", "get-32x64-json", "set-32-json", "set-32x64-json",
+            (Names{"get-1", "get-32", "get-32x64", "set-1", "set-32", "set-32x64", "cluster-1", "cluster-32",
+                   "cluster-32x64", "replicated-1", "replicated-32", "replicated-256", "replicated-32x64", "replicated-sessions", "get-32-json", "get-32x64-json", "set-32-json", "set-32x64-json",
                    "sessions"}));
   const std::string redis = report["versions"].contains("valkey") ? "valkey" : "redis";
   expect_forms(rows.at("set-32x64"), redis, {"pipeline", "MSET", redis + "-benchmark"});
@@ -611,6 +622,12 @@ TEST_F(Bench, RaceGivesThreeStoresTheSameWork) {
   expect_forms(rows.at("set-32x64"), "etcd", {"Put", "Txn"});
   expect_forms(rows.at("get-32x64"), "etcd", {"Range", "Txn"});
   expect_forms(rows.at("cluster-32x64"), "etcd", {"Put", "Txn"});
+  expect_forms(rows.at("cluster-1"), "etcd", {"Put"});
+  expect_forms(rows.at("replicated-1"), redis, {"SET, WAIT"});
+  expect_waiting_forms(rows.at("replicated-32"), redis, {"SET"});
+  expect_waiting_forms(rows.at("replicated-256"), redis, {"SET"});
+  expect_waiting_forms(rows.at("replicated-32x64"), redis, {"pipeline", "MSET"});
+  expect_waiting_forms(rows.at("replicated-sessions"), redis, {"GET, SET"});
   EXPECT_GT(rows.at("get-32x64")["systems"]["ours"]["forms"]["C++ client"]["busiest_thread_us"], 0.0);
   for (const auto& [system, figures] : report.at("latency").at("systems").items()) {
     EXPECT_GE(figures.at("checkpoints"), 1) << system;
@@ -618,7 +635,7 @@ TEST_F(Bench, RaceGivesThreeStoresTheSameWork) {
   }
   EXPECT_EQ(report["latency"]["systems"].contains(redis), report["versions"].contains(redis));
   for (const char* line :
-       {"| Operations/s |", "| Ratio of the medians |", "| GET, 32 clients, HTTP |", "| p99.9 ms |"})
+       {"| Operations/s |", "| Ratio of the medians |", "| GET, 32 clients, HTTP |", "| p99.9 ms |", "| On three disks, SET, 256 clients |", "| One client's durable SET on three nodes | p50 ms |"})
     EXPECT_NE(written.find(line), std::string::npos) << written;
 
   std::size_t bars = 0;

@@ -34,9 +34,11 @@ struct Call {
   std::size_t operations = 1;
 };
 
-/// Keeps so many calls of `next()` under way on each until it gives an empty one, and waits for the rest.
+/// Keeps so many calls of `next()` under way on each until it gives an empty one, and waits for the rest
+/// if `awaits_rest`.
 template <class Connection, class Next>
-Result<Outcome> drive(std::vector<Connection>& connections, std::size_t under_way, Next next) {
+Result<Outcome> drive(std::vector<Connection>& connections, std::size_t under_way, Next next,
+                      bool awaits_rest = true) {
   Outcome outcome;
   const Meter meter;
   Poller poller;
@@ -58,7 +60,8 @@ Result<Outcome> drive(std::vector<Connection>& connections, std::size_t under_wa
     if (auto good = poller.watch(connections[i].socket(), i); !good) return good.error();
     if (auto good = send(i); !good) return good.error();
   }
-  while (std::ranges::any_of(connections, [](const Connection& one) { return one.under_way() > 0; })) {
+  while ((more || awaits_rest) &&
+         std::ranges::any_of(connections, [](const Connection& one) { return one.under_way() > 0; })) {
     const auto events = poller.wait();
     if (!events) return events.error();
     for (const epoll_event& event : *events) {

@@ -219,6 +219,10 @@ void add_redis_command(CLI::App& app, Arguments& given) {
   add_count(command, "--batch", redis.batch, "Keys per batch");
   add_seconds(command, redis.seconds);
   add_rate(command, redis.rate);
+  add_count(command, "--wait", redis.wait, "After a batch that writes, WAIT for this many replicas");
+  add_count(command, "--waitaof", redis.waitaof, "The same with WAITAOF");
+  command.get_option("--wait")->excludes("--rate", "--fill");
+  command.get_option("--waitaof")->excludes("--rate", "--fill", "--wait");
   command.callback(
       [&] { given.code = report(given.fills ? fill_redis(redis.endpoint, redis.space) : run_redis(redis)); });
 }

@@ -1,5 +1,6 @@
 #include "tests/bench/engine/redis.hpp"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <deque>
@@ -56,13 +57,30 @@ std::string commands(std::span<const Operation> operations, bool multi) {
   return bytes;
 }
 
+/// The command that follows a batch with a write; empty if there is none. It has no timeout.
+std::string wait_command(const RedisLoad& load) {
+  std::vector<std::string> words;
+  if (load.wait != 0) words = {"WAIT", std::to_string(load.wait), "0"};
+  if (load.waitaof != 0) words = {"WAITAOF", "1", std::to_string(load.waitaof), "0"};
+  std::string bytes;
+  if (!words.empty()) put_length(bytes, '*', words.size());
+  for (const std::string& word : words) put_argument(bytes, word);
+  return bytes;
+}
+
+bool has_write(std::span<const Operation> operations) {
+  return std::ranges::any_of(operations, [](const Operation& one) { return one.code != OpCode::get; });
+}
+
 /// One connection. A call is a batch, and calls are answered in order.
 class RedisConnection {
  public:
   RedisConnection(int socket, const RedisLoad& load)
       : stream_(socket),
         value_bytes_(load.space.value_bytes),
-        is_mset_(load.multi && load.mix == Mix::puts) {}
+        is_mset_(load.multi && load.mix == Mix::puts),
+        wait_(wait_command(load)),
+        wait_answers_(load.waitaof != 0 ? 2 : 1) {}
 
   int socket() const { return stream_.socket(); }
   std::size_t under_way() const { return calls_.size(); }
@@ -70,7 +88,8 @@ class RedisConnection {
   bool has_room() const { return true; }
   void call(std::string_view message, std::size_t operations, Clock::time_point start = Clock::now()) {
     stream_.unsent += message;
-    calls_.push_back({start, operations, is_mset_ ? 1 : operations});
+    const bool waits = !wait_.empty() && message.ends_with(wait_);
+    calls_.push_back({start, operations, (is_mset_ ? 1 : operations) + (waits ? wait_answers_ : 0)});
   }
   Result<void> flush() { return stream_.flush(); }
 
@@ -84,7 +103,7 @@ class RedisConnection {
       if (*size == 0) break;
       const bool starts_array = left.front() == '*';
       left.remove_prefix(*size);
-      if (starts_array) continue;  // MGET's values follow
+      if (starts_array) continue;  // the values of MGET or WAITAOF follow
       Call& call = calls_.front();
       if (--call.unanswered > 0) continue;
       outcome.add(call.operations, now - call.start);
@@ -101,7 +120,7 @@ class RedisConnection {
     std::size_t unanswered = 0;
   };
 
-  /// The size of the first value, status or array header; 0 if it is incomplete.
+  /// The size of the first value, status, count or array header; 0 if it is incomplete.
   Result<std::size_t> answer_size(std::string_view bytes) const {
     const std::size_t line = bytes.find(kEnd);
     if (line == std::string_view::npos) return std::size_t{0};
@@ -109,8 +128,8 @@ class RedisConnection {
     std::size_t size = 0;
     const bool has_value =
         is_value && std::from_chars(bytes.data() + 1, bytes.data() + line, size).ec == std::errc();
-    const bool is_expected =
-        is_value ? has_value && is_value_length(size, value_bytes_) : bytes[0] == '+' || bytes[0] == '*';
+    const bool is_expected = is_value ? has_value && is_value_length(size, value_bytes_)
+                                      : bytes[0] == '+' || bytes[0] == '*' || bytes[0] == ':';
     if (calls_.empty() || !is_expected)
       return Error{Errc::corrupt, "unexpected reply: " + std::string(bytes.substr(0, line))};
     const std::size_t whole = line + kEnd.size() + (is_value ? size + kEnd.size() : 0);
@@ -120,6 +139,8 @@ class RedisConnection {
   Stream stream_;
   std::size_t value_bytes_;
   bool is_mset_;
+  std::string wait_;
+  std::size_t wait_answers_;  // counts in its reply
   std::deque<Call> calls_;
 };
 
@@ -128,10 +149,15 @@ template <class Next>
 Result<Outcome> drive_redis(const RedisLoad& load, Next next) {
   auto connections = connect<RedisConnection>(load.endpoint, load.connections, load);
   if (!connections) return connections.error();
-  return drive(*connections, load.in_flight, [&]() -> Call {
+  const std::string wait = wait_command(load);
+  const auto next_call = [&]() -> Call {
     const std::span<const Operation> operations = next();
-    return {commands(operations, load.multi), operations.size()};
-  });
+    Call call{commands(operations, load.multi), operations.size()};
+    if (!wait.empty() && has_write(operations)) call.message += wait;
+    return call;
+  };
+  // With no write after them, the last WAITAOFs would take up to a second.
+  return drive(*connections, load.in_flight, next_call, load.waitaof == 0);
 }
 
 Result<Outcome> run_redis_at_rate(const RedisLoad& load, Feed& feed) {

@@ -19,6 +19,9 @@ struct RedisLoad {
   std::size_t batch = 1;      // keys per batch
   double seconds = 60;
   std::size_t rate = 0;  // unless 0: batches per second, until standard input ends
+  // Unless 0, a batch that writes ends with a wait for so many replicas. At most one of them may be set.
+  std::size_t wait = 0;     // WAIT
+  std::size_t waitaof = 0;  // WAITAOF, which also waits for the primary's sync
 };
 
 /// Errors: the first command that failed, or a get without a value of the right length.
