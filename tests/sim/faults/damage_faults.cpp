@@ -51,12 +51,13 @@ void DamageFaults::act_as_operator() {
     const auto is_damaged = [&](NodeId node) {
       return world_.is_damaged(node, shard.id) || world_.has_bad_log_sector(node, shard.id);
     };
-    // A sound copy is no help if it reports that it cannot lead (R14, R22).
+    // A sound copy is no help if it reports that it cannot lead (R14, R22). Nor is a damaged one that was set
+    // aside while its admission was being decided.
     const auto cannot_lead = [&](NodeId node) {
       MemberActor* member = cluster_.member(node, shard.id);
       if (member == nullptr || is_damaged(node)) return false;
       const compat::State state = compat::state_of(status_of(*member, world_.now_at(node)));
-      return state == compat::State::replaced ||
+      return state == compat::State::replaced || state == compat::State::copying ||
              (state == compat::State::contradicted && cluster_.result().set_back != 0);
     };
     if (cluster_.leader(shard.id) == NodeId{} && std::ranges::any_of(trusted, is_damaged))
