@@ -94,6 +94,11 @@ class Examples(SystemTest):
     def test_cli(self) -> None:
         self.check_examples(DOCS / "cli.md")
 
+    def test_healing_and_guarantees(self) -> None:
+        cluster = self.four_cities()
+        self.check_examples(DOCS / "healing.md", cluster)
+        self.check_examples(DOCS / "guarantees.md", cluster)
+
     def test_testing(self) -> None:
         self.check_examples(DOCS / "testing.md", self.cluster({"s": ["a"]}, ["a"]))
 
