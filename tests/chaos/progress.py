@@ -1,5 +1,6 @@
 """With one sick node in a healthy cluster, the others must serve without an operator."""
 
+import collections
 import itertools
 import time
 from typing import Any
@@ -20,6 +21,7 @@ class Progress:
         self.cluster, self.journal = cluster, cluster.journal
         self._serial = itertools.count()
         self._acknowledged: list[str] = []
+        self._outcomes: collections.Counter[str] = collections.Counter()  # of the current check's writes
 
     def shards_that_tolerate(self, node: str) -> list[Any]:
         """Those with three copies in sync, or none on the node. None if the cluster has a problem, or depends on this keeper."""
@@ -33,14 +35,15 @@ class Progress:
     def check(self, shards: list[Any], sick: str, fault: str) -> None:
         host = next(self.cluster.hosts[node] for node in self.cluster.nodes() if node != sick)
         began = time.monotonic()
+        self._outcomes.clear()
         for shard in shards:
             while not all(self._write(host, shard) for _ in range(STREAK)):
                 if time.monotonic() > began + PROGRESS_S:
-                    self.journal.violation("progress", f"{shard['name']} stalls for {PROGRESS_S} s after {fault} {sick}:\n"
+                    self.journal.violation("progress", f"{shard['name']} stalls for {PROGRESS_S} s after {fault} {sick} ({self._summary()}):\n"
                                                        + self.cluster.cli("status", "--timeout", "2").stdout)
                     return
                 time.sleep(0.1)
-        self.journal.note(f"progress after {time.monotonic() - began:.1f} s")
+        self.journal.note(f"progress after {time.monotonic() - began:.1f} s ({self._summary()})")
         self.journal.count("progress checks")
 
     def check_commits(self, shards: list[Any]) -> None:
@@ -55,13 +58,19 @@ class Progress:
             eventually(lambda: commits().get(name, 0) > first + STREAK, f"{name} commits beside a slow disk", SLOW_PROGRESS_S, 0.5)
         self.journal.count("progress checks")
 
+    def _summary(self) -> str:
+        """Shows whether writes waited in the cluster, or a starved machine could not even finish their TLS handshakes."""
+        return "; ".join(f"{count} times {outcome}" for outcome, count in self._outcomes.most_common())
+
     def _write(self, host: str, shard: Any) -> bool:
         [key] = key_of_each([shard], f"progress/{next(self._serial)}/")
         try:
             reply = request(f"{host}:8080", "PUT", f"/v1/kv/{key}?forward=true", key.encode().ljust(VALUE_BYTES), timeout_s=WRITE_S,
                             credentials=self.cluster.credentials)
-        except NO_ANSWER:
+        except NO_ANSWER as error:
+            self._outcomes[str(error)] += 1
             return False
+        self._outcomes[f"status {reply.status}"] += 1
         if reply.status < 300:
             self._acknowledged.append(key)
         return reply.status < 300
