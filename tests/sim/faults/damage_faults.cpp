@@ -56,8 +56,12 @@ void DamageFaults::act_as_operator() {
     const auto cannot_lead = [&](NodeId node) {
       MemberActor* member = cluster_.member(node, shard.id);
       if (member == nullptr || is_damaged(node)) return false;
+      const ReplicaActor* replica = member->replica();
+      if (replica != nullptr && !replica->is_opening() &&
+          (replica->is_partial() || replica->head() == Position{}))
+        return true;
       const compat::State state = compat::state_of(status_of(*member, world_.now_at(node)));
-      return state == compat::State::replaced || state == compat::State::copying ||
+      return state == compat::State::replaced ||
              (state == compat::State::contradicted && cluster_.result().set_back != 0);
     };
     if (cluster_.leader(shard.id) == NodeId{} && std::ranges::any_of(trusted, is_damaged))
