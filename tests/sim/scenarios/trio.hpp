@@ -82,8 +82,9 @@ struct Trio {
       });
       cluster.run_until("the command is answered", 5s, [&] { return answer->has_value(); });
       if (!*answer || (*answer)->code == Errc::ok) return;
-      if (!compat::step_in_progress(**answer)) ++failures;
-      cluster.run_for(200ms);
+      const bool has_failed = !compat::step_in_progress(**answer);
+      if (has_failed) ++failures;
+      cluster.run_for(has_failed ? 1000ms : 200ms);  // the attempts must outlast a few slow syncs
     }
     expect(false, "the command is done");
   }
