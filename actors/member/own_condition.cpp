@@ -12,14 +12,12 @@ constexpr Duration kBusySync = 300ms;
 constexpr Duration kBusyMemory = 2s;
 // A shorter shortage usually ends with the next checkpoint.
 constexpr Duration kLastingShortage = 1s;
-// A quarter of a small disk.
-constexpr std::uint64_t kLowRoomInReserves = 4;
 }  // namespace
 
 /// Disks of one size fill up together. A copy is worth giving up only for disks with clearly more room.
 /// So a copy that is not in sync, and would be kept out, counts as low only at half of the others' limit.
 bool OwnCondition::is_low(const ShardCopy& copy) const {
-  const std::uint64_t limit = std::min(kScarceRoomBytes, kLowRoomInReserves * copy.room().disk().reserve());
+  const std::uint64_t limit = DiskLevel::low_room(copy.room().disk().reserve());
   return copy.room().is_tight() || copy.room().disk().room() < (view_.is_eligible() ? limit : limit / 2);
 }
 

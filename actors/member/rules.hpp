@@ -22,7 +22,7 @@ struct MemberRules {
   SafetyRule skip_versions{};    // N3: the first epoch after a restart skips versions at random
   SafetyRule outbid{};           // N6: a copy whose epoch is above the register's asks for a higher one
   SafetyRule keep_moved{};       // N8: a copy that has other slots than the register says is saved before it leads
-  SafetyRule own_move{};         // N8: a primary enters only the epoch of a migration that it has made
+  SafetyRule own_move{};         // N8: a primary leads only while its migrations are those of the register
   SafetyRule cut_lost_move{};    // N10: a primary without the last migration begins with a cut
   SafetyRule vouched_first{};    // R22: a restarted member leads only after others have told what they have
   SafetyRule contains_all{};     // R22: a copy that the register does not name has all that the others have

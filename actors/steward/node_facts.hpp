@@ -1,8 +1,6 @@
 // Judges a node by its answer to a peer::NodeQuery, for commands and for the healer alike.
 #pragma once
 
-#include <algorithm>
-
 #include "actors/member/node_verdicts.hpp"
 #include "actors/store/disk_level.hpp"
 #include "messages/peer/peer.hpp"
@@ -17,8 +15,7 @@ inline NodeFacts node_facts(NodeId node, const peer::NodeState& state, const Nod
   const DiskLevel level = DiskLevel::of(health.free_bytes, health.disk_bytes);
   NodeFacts facts{state.keeper, health.free_bytes, health.disk_bytes, level.room < level.reserve,
                   verdicts.fitness(node, health.disk_bytes != 0 ? &health : nullptr, now)};
-  // As OwnCondition::is_low() judges a copy that is in sync.
-  facts.low_bytes = level.reserve + std::min(kScarceRoomBytes, 4 * level.reserve);
+  facts.low_bytes = level.reserve + DiskLevel::low_room(level.reserve);
   for (const peer::CopySize& copy : state.copies) facts.copy_bytes[copy.shard] = copy.bytes;
   return facts;
 }

@@ -22,6 +22,11 @@ struct DiskLevel {
   std::uint64_t reserve = 0;
   bool can_punch = true;  // holes, so that deletes return space to the file system
 
+  /// With less room, the disk of an in-sync copy counts as low. It is a quarter of a small disk.
+  static constexpr std::uint64_t low_room(std::uint64_t reserve) {
+    return std::min(kScarceRoomBytes, 4 * reserve);
+  }
+
   static constexpr DiskLevel of(std::uint64_t free_bytes, std::uint64_t disk_bytes) {
     const std::uint64_t reserve = std::min(kMostReservedBytes, disk_bytes / kReservedShare);
     return {free_bytes - std::min(free_bytes, reserve),
