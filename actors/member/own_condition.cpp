@@ -23,7 +23,6 @@ bool OwnCondition::is_low(const ShardCopy& copy) const {
 
 void OwnCondition::tick(ShardCopy& copy, const ReplicaActor* replica, TimePoint now) {
   if (!view_.avoids_sick_nodes()) return;
-  copy.room().tick(now);
   if (replica != nullptr && (now - awaited_since_ >= kBusySync || !replica->log().has_room()))
     busy_until_ = now + kBusyMemory;
   full_from_ = copy.room().is_tight() ? std::min(full_from_, now + kLastingShortage) : kNever;
@@ -56,6 +55,8 @@ bool OwnCondition::is_stalled(const ReplicaActor& replica, TimePoint now) const 
 void OwnCondition::report(ShardCopy& copy, const ReplicaActor& replica, const Address& primary, TimePoint now,
                           Effects& out) {
   time_sync(replica.log().durable().seq, replica.head().seq, now);
+  // The copy may not have had a turn yet, and an unmeasured disk counts as empty.
+  if (view_.avoids_sick_nodes()) copy.room().tick(now);
   tick(copy, &replica, now);
   if (condition_ == peer::CopyCondition{}) return;
   peer::CopyCondition message = condition_;
