@@ -371,8 +371,11 @@ void PeerPort::take(std::string_view routing_id, std::string_view bytes, std::ve
   if (const auto* hello = std::get_if<peer::Hello>(&message->body)) {
     link.greeting.got(*hello, now);
     // It asks again if it has refused this node's messages.
-    if (hello->asks && process != kOlderRelease) send_whole(link, identity_for(from), now);
-    if (hello->asks) send_whole(link, peer::Hello{peer::kNewestFeature, false}, now);
+    if (hello->asks && process != kOlderRelease) {
+      announce(from, link, now);
+    } else if (hello->asks) {
+      send_whole(link, peer::Hello{peer::kNewestFeature, false}, now);
+    }
   } else if (const auto* receipt = std::get_if<peer::PieceReceipt>(&message->body)) {
     link.pieces.got(*receipt, now);
     for (const Question& question : link.pieces.report_slow_answers(now)) {
