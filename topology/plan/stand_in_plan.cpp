@@ -81,12 +81,14 @@ class StandInPlanner {
 
   /// H8: once its disk runs short, the stand-in gets a successor, and stays until that is in sync.
   HealProgress cover(const StandIn& pair) {
-    const bool stops_writes = full_.stop_writes() && !full_.has_space(pair.node);
-    if (!(stops_writes || is_short(pair.node, kPartsToMove)) || !topology_.format_9 || !may_go(pair.node) ||
-        (!stops_writes && held_by_outage(topology_, facts_)) || known_.is_damaged ||
-        shard_.replicas.size() >= kMaxReplicas || is_source_busy())
+    if (!topology_.format_9 || !may_go(pair.node) || blocker({}, true) || is_source_busy())
       return {HealState::covered};
-    const NodeId successor = stops_writes ? full_.next_place().node : successor_for(pair.original);
+    if (full_.stop_writes() && !full_.has_space(pair.node)) return relieve(pair, full_.next_place().node);
+    if (!is_short(pair.node, kPartsToMove) || held_by_outage(topology_, facts_)) return {HealState::covered};
+    return relieve(pair, successor_for(pair.original));
+  }
+
+  HealProgress relieve(const StandIn& pair, NodeId successor) {
     if (successor == NodeId{})
       return {HealState::covered, "its disk is filling up, and no other node can take the stand-in"};
     assign({{}, pair.original}, successor);
@@ -204,10 +206,7 @@ class StandInPlanner {
     const NewCopy copy = stand_in_for(pair.original);
     const auto best = choose_place(capacity_, copy);
     if (!spare) {
-      if (known_.is_damaged) return {HealState::blocked, "the primary's copy is damaged"};
-      if (!best) return {HealState::blocked, why_no_place(copy)};
-      if (is_first && shard_.replicas.size() >= kMaxReplicas)
-        return {HealState::blocked, "the shard has the most copies allowed"};
+      if (auto blocked = blocker(best ? "" : why_no_place(copy), is_first)) return *blocked;
       if (auto held = held_by_outage(topology_, facts_); held && !is_urgent()) return *held;
     }
     if (const HealTime left = time_left(shard_, missing); left > HealTime{})  // H1
@@ -220,11 +219,8 @@ class StandInPlanner {
   /// Finds a stand-in for a current copy, so that the shard can drop its full ones.
   HealProgress make_space(NodeId original) {
     if (auto held = held_by_operator(topology_)) return *held;
-    if (known_.is_damaged) return {HealState::blocked, "the primary's copy is damaged"};
     const FullCopies::Place place = full_.next_place();
-    if (place.node == NodeId{}) return {HealState::blocked, place.obstacle};
-    if (shard_.replicas.size() >= kMaxReplicas)
-      return {HealState::blocked, "the shard has the most copies allowed"};
+    if (auto blocked = blocker(place.obstacle, true)) return *blocked;
     const std::string cause = "the disk of " + node_name(full_.fullest()) + " is full";
     const HealTime left = heal_delay(topology_) - known_.copies.at(full_.fullest()).missing;
     if (left > HealTime{}) return {HealState::waiting, cause, left};  // H1
@@ -232,6 +228,15 @@ class StandInPlanner {
     assign({{}, original}, place.node);
     plan_.changes.back().text += ", because " + cause;
     return {};
+  }
+
+  /// Why no stand-in can be filled. `no_place` is empty if a node can take it.
+  std::optional<HealProgress> blocker(const std::string& no_place, bool adds_copy) const {
+    if (known_.is_damaged) return HealProgress{HealState::blocked, "the primary's copy is damaged"};
+    if (!no_place.empty()) return HealProgress{HealState::blocked, no_place};
+    if (adds_copy && shard_.replicas.size() >= kMaxReplicas)
+      return HealProgress{HealState::blocked, "the shard has the most copies allowed"};
+    return std::nullopt;
   }
 
   HealProgress start_fill(const StandIn& pair, const NewCopy& copy, const NodeFit& best, bool is_overdue) {
