@@ -49,9 +49,7 @@ void LogFollower::take_live(FrameBytes bytes, const FrameView& frame, Effects& o
     return;
   }
   if (frame.last() <= core_.log.head()) return;  // seen before
-  if (core_.space.is_log_paused() ||
-      (core_.state.snapshot.active() && !core_.space.events_fit(bytes->size())))
-    return core_.puller.want();
+  if (!core_.space.takes_live_frame(bytes->size())) return core_.puller.want();
   if (frame.prev == core_.log.head() || !core_.state.options.rules.detect_gaps)
     return core_.log.append(std::move(bytes), frame, out);
   if (core_.stash.empty()) ++gaps_repaired_;

@@ -1,5 +1,7 @@
 #include "actors/replica/space_guard.hpp"
 
+#include "topology/fills.hpp"
+
 namespace dkv {
 
 namespace {
@@ -39,6 +41,21 @@ bool SpaceGuard::events_fit(std::size_t bytes) const {
          (log_.head().seq < uses_reserve_upto_ && state_.copy.room().disk().fits_reserve(2 * bytes));
 }
 
+/// F8: the primary checks only the disks of in-sync replicas.
+bool SpaceGuard::takes_live_frame(std::size_t bytes) const {
+  if (is_log_paused()) return false;
+  return events_fit(bytes) || (!state_.copy.room().disk().rules().left_out && !state_.snapshot.active());
+}
+
+/// The last step lets a replica rejoin a full shard. But for a replica that the primary leaves out, every
+/// write is a last step. So it must fit too, unless the shard needs this copy (F8).
+bool SpaceGuard::pull_fits(const Pause& pull) const {
+  if (events_fit(pull.bytes)) return true;
+  if (!pull.is_last_step || !log_.problem().empty()) return false;
+  return pull.bytes == 0 || needs_copy_urgently(*state_.topology, state_.shard()) ||
+         state_.copy.room().disk().fits_reserve(2 * pull.bytes);
+}
+
 /// Asks the store each time: chunks arrive faster than the copy checks its room.
 bool SpaceGuard::chunk_fits(std::size_t bytes) const {
   return state_.copy.store().room() >= kSpareRoomBytes + 2 * bytes || fits_free_pages(bytes) ||
@@ -50,9 +67,9 @@ bool SpaceGuard::pauses_for(const peer::PullReply& reply, TimePoint now) {
   const Pulled pulled = summary_of(reply);
   const bool is_last_step = pulled.last >= reply.commit && reply.frames.size() <= kMaxPullBytes &&
                             (!state_.snapshot.active() || state_.snapshot.has_all_chunks());
-  const std::size_t bytes = pulled.has_puts ? reply.frames.size() : 0;
-  if (is_last_step || events_fit(bytes)) return false;
-  log_pause_ = Pause{bytes, now};
+  const Pause pause{pulled.has_puts ? reply.frames.size() : 0, now, is_last_step};
+  if (pull_fits(pause)) return false;
+  log_pause_ = pause;
   backlog_.emplace(log_.head(), now + kLastingPause, state_.copy.share().replica_work);
   return true;
 }
@@ -106,7 +123,7 @@ void SpaceGuard::resume_log() {
 void SpaceGuard::tick(bool is_aligned, TimePoint now, Effects& out) {
   tick_snapshot(now, out);
   if (!log_pause_ || !backlog_) return;
-  if (!is_aligned || events_fit(log_pause_->bytes)) return resume_log();
+  if (!is_aligned || pull_fits(*log_pause_)) return resume_log();
   if (now >= backlog_->due_at())
     out.send(state_.primary,
              backlog_->ask(state_.self.shard, state_.options.process, state_.next_request, now));

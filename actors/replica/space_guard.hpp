@@ -1,4 +1,4 @@
-// Keeps a replica that is catching up out of its disk's reserve, by pausing its log or its snapshot. See "Low
+// Keeps a replica that is not in sync out of its disk's reserve, by pausing its log or its snapshot. See "Low
 // disk space" in README.md.
 #pragma once
 
@@ -19,6 +19,8 @@ class SpaceGuard {
 
   /// Whether the log may take so many bytes of puts. `bytes` is 0 for deletes.
   bool events_fit(std::size_t bytes) const;
+  /// If false, pull the frame. The reply then decides whether to pause.
+  bool takes_live_frame(std::size_t bytes) const;
   /// True if there is no room for the reply. Drop it, and request it again after the pause.
   bool pauses_for(const peer::PullReply& reply, TimePoint now);
   bool pauses_for(const peer::SnapshotReply& reply, TimePoint now);
@@ -42,10 +44,12 @@ class SpaceGuard {
   struct Pause {
     std::size_t bytes;  // that did not fit
     TimePoint since;
+    bool is_last_step = false;  // they would have made the log level
   };
 
   bool is_checkpointed() const { return log_.head() <= state_.copy.checkpoints().applied(); }
   bool fits_free_pages(std::size_t bytes) const;
+  bool pull_fits(const Pause& pull) const;
   bool chunk_fits(std::size_t bytes) const;
   void tick_snapshot(TimePoint now, Effects& out);
 

@@ -23,6 +23,7 @@ struct DiskRules {
   SafetyRule log_tail{};       // F3: a log on a full disk keeps its newest events
   SafetyRule deletes_first{};  // F4: deletes join a checkpoint that does not fit
   SafetyRule catch_up{};       // F5: a replica may use the reserve to finish catching up
+  SafetyRule left_out{};       // F8: a replica that is not in sync takes new events only while they fit
 };
 
 /// Shared by the durable copies of a node. Thread-safe.

@@ -669,6 +669,8 @@ const std::vector<Mutation>& mutations() {
        "nodes-stall-while-disks-fill"},
       {"F7 log-hold", "a primary without replicas keeps no log for them",
        [](NodeOptions& o) { o.primary.log_hold = SafetyRule::disabled(); }, 0, "lone-primary-keeps-its-log"},
+      {"F8 left-out", "a replica that is not in sync takes every live frame", without<&DiskRules::left_out>, 0,
+       "left-out-replica-stays-within-its-disk"},
       {"W1 one-step", "a read parks although its key has changed", without<&WaitRules::one_step>, 0,
        "key-changes-before-a-wait"},
       {"W2 wake-up", "the end of a lease wakes nobody", without<&WaitRules::expiry_wakes>, 0,

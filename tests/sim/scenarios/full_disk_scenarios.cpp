@@ -1,4 +1,4 @@
-// Full disks (rules F1 to F7). The scripts check progress: reads, deletes, expiry and locks go on, replicas
+// Full disks (rules F1 to F8). The scripts check progress: reads, deletes, expiry and locks go on, replicas
 // stay in sync, and deleting keys lets writes resume.
 #include <algorithm>
 #include <deque>
@@ -197,6 +197,24 @@ void one_disk_of_three_fills(FailoverCluster& cluster) {
   stage.check_service();
 }
 
+/// The other two copies go on, and the deletes follow puts that the third disk cannot hold.
+void left_out_replica_stays_within_its_disk(FailoverCluster& cluster) {
+  DiskStage stage(cluster, {kAmpleVolumeBytes, kVolumeBytes, kAmpleVolumeBytes});
+  stage.deny_room_for_second_copies();
+  for (int i = 0; i < 40; ++i) stage.write(kLargestFillBytes);
+  cluster.run_for(3s);
+  stage.volume(2).leave_free(kVolumeBytes / DiskLevel::kReservedShare / 2);
+  cluster.run_until("the full replica is left out", 20s, [&] { return !in_sync(cluster, kB); });
+  for (std::uint64_t bytes = 0; bytes < kVolumeBytes; bytes += kLargestFillBytes) {
+    stage.write(kLargestFillBytes);
+    cluster.run_for(100ms);
+  }
+  stage.check_no_write_failed();
+  for (int i = 0; i < 8; ++i) stage.delete_a_quarter();
+  stage.await_in_sync();
+  stage.check_service(1);
+}
+
 void expiry_frees_a_full_disk(FailoverCluster& cluster) {
   DiskStage stage(cluster, {kVolumeBytes, kVolumeBytes});
   const std::string_view value = cluster.transactions().keep(std::string(kLargestFillBytes, 'e'));
@@ -384,6 +402,7 @@ const std::vector<Scenario>& full_disk_scenarios() {
       on_volumes("all-disks-fill", all_disks_fill, 3, 6),
       on_volumes("replica-has-the-smaller-disk", replica_has_the_smaller_disk, 2, 1),
       on_volumes("one-disk-of-three-fills", one_disk_of_three_fills, 3, 3),
+      on_volumes("left-out-replica-stays-within-its-disk", left_out_replica_stays_within_its_disk, 3, 1),
       on_volumes("expiry-frees-a-full-disk", expiry_frees_a_full_disk, 2, 2),
       on_volumes("nodes-restart-on-full-disks", nodes_restart_on_full_disks, 3, 3),
       on_volumes("nodes-stall-while-disks-fill", nodes_stall_while_disks_fill, 3, 3),
