@@ -437,6 +437,21 @@ class FullDisk(SmallDiskTest):
         self.expect_writes(cluster)
         self.assertNotIn("No space left", cluster.log("b"))
 
+    def test_a_left_out_replica_stays_within_its_disk_and_rejoins_after_deletes(self):
+        cluster = self.cluster({"s1": "abc", "s2": "ab"}, "abc", start=False)
+        self.mount(cluster.data("b").parent, "tmpfs", 24 * MIB)
+        cluster.start(*"abc")
+        cluster.wait_healthy()
+        self.succeeds(cluster.cli("heal", "off"))
+        eventually(lambda: self.put(cluster, MIB // 8) and sum(self.sizes.values()) > 48 * MIB, "s1 outgrows the disk of b",
+                   3 * PATIENCE_S, interval_s=0.01)
+        self.assertNotIn("writes are paused until space is freed", cluster.log("b"))
+        while self.sizes:
+            self.delete_a_quarter(cluster)
+        cluster.wait_healthy()
+        eventually(lambda: [self.put(cluster, MIB // 64) for _ in range(16)] == [201] * 16, "both shards take writes")
+        self.expect_values(cluster)
+
     def test_deletes_work_after_another_program_has_taken_the_last_byte(self):
         cluster = self.small_cluster(ONE_NODE)
         self.fill(cluster)

@@ -31,10 +31,14 @@ class ReplicaWithoutRoom : public testing::Test {
     return store;
   }
 
-  void start(std::vector<NodeId> in_sync = {}) {
+  void set_in_sync(std::vector<NodeId> in_sync) {
     auto topology = std::make_shared<Topology>(*one_shard(std::move(in_sync)));
     topology->shards[0].folders = {{kReplicaNode, 5}};
     world_.tell(TopologyChanged{topology});
+  }
+
+  void start(std::vector<NodeId> in_sync = {}) {
+    set_in_sync(std::move(in_sync));
     world_.tell(LogOpened{event(1)});
   }
 
@@ -114,6 +118,23 @@ TEST_F(ReplicaWithoutRoom, TakesASmallLastStep) {
   start();
   answer_pull({kPut, kPut});
   EXPECT_EQ(replica_.head(), event(3));
+}
+
+TEST_F(ReplicaWithoutRoom, TakesALastStepThatDoesNotFitOnlyOnceTheShardNeedsIt) {  // F8
+  start({NodeId{3}});
+  answer_pull({kPut, kPut});
+  EXPECT_EQ(replica_.head(), event(1));
+  set_in_sync({});
+  world_.pass(400ms);
+  answer_pull({kPut, kPut});
+  EXPECT_EQ(replica_.head(), event(3));
+}
+
+TEST_F(ReplicaWithoutRoom, QueuesNothingBehindABlockedLog) {  // F8
+  start();
+  world_.tell(LogBlocked{Error{Errc::disk_full, "no space"}});
+  answer_pull({kPut, kPut});
+  EXPECT_EQ(replica_.head(), event(1));
 }
 
 TEST_F(ReplicaWithoutRoom, TakesASnapshotIfTheShardHasShrunk) {

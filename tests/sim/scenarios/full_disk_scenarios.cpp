@@ -203,8 +203,10 @@ void left_out_replica_stays_within_its_disk(FailoverCluster& cluster) {
   stage.deny_room_for_second_copies();
   for (int i = 0; i < 40; ++i) stage.write(kLargestFillBytes);
   cluster.run_for(3s);
-  stage.volume(2).leave_free(kVolumeBytes / DiskLevel::kReservedShare / 2);
-  cluster.run_until("the full replica is left out", 20s, [&] { return !in_sync(cluster, kB); });
+  cluster.run_until("the full replica is left out", 20s, [&] {
+    stage.volume(2).leave_free(kVolumeBytes / DiskLevel::kReservedShare);  // also what its log gives up
+    return !in_sync(cluster, kB);
+  });
   for (std::uint64_t bytes = 0; bytes < kVolumeBytes; bytes += kLargestFillBytes) {
     stage.write(kLargestFillBytes);
     cluster.run_for(100ms);
