@@ -7,7 +7,7 @@
 #include "messages/codec/fields.hpp"
 #include "messages/limits.hpp"
 #include "topology/check.hpp"
-#include "topology/extended_format.hpp"
+#include "topology/formats.hpp"
 #include "topology/last_moves.hpp"
 #include "topology/removed_nodes.hpp"
 
@@ -22,8 +22,6 @@ constexpr std::uint64_t kChangedFormat = 3;
 constexpr std::uint64_t kUsersFormat = 4;
 /// With zones or min_in_sync, from a command or from the file.
 constexpr std::uint64_t kExtendedFormat = 5;
-/// With transactions. It has the fields of format 5.
-constexpr std::uint64_t kTransactionsFormat = 6;
 /// With the rules for sick machines, and quotas.
 constexpr std::uint64_t kResilienceFormat = 7;
 /// With each shard's cut, healing, and tokens that expire.
@@ -134,22 +132,13 @@ void list_topology(auto& io, Is<Topology> auto& m, std::uint64_t format, bool ha
 }
 
 std::uint64_t format_of(const Topology& topology) {
-  if (topology.format_9) return kFormat9;
-  if (topology.format_8) return kFormat8;
-  if (topology.resilience) return kResilienceFormat;
-  if (topology.transactions) return kTransactionsFormat;
+  if (const TopologyFormat* enabled = newest_enabled_format(topology)) return enabled->number;
   if (needs_extended_format(topology)) return kExtendedFormat;
   if (!topology.users.empty()) return kUsersFormat;
   return topology.is_changed() ? kChangedFormat : kFormatVersion;
 }
 
-/// Without the optional last field of formats 2 and 9.
-std::size_t fields_of(std::uint64_t format) {
-  if (format == kFormat9) return 26;
-  if (format == kFormat8) return 23;
-  if (format == kResilienceFormat) return 19;
-  return format == kFormatVersion ? 9 : format == kChangedFormat ? 13 : format == kUsersFormat ? 14 : 16;
-}
+std::size_t fields_of(std::uint64_t format) { return kTopologyFormats.at(format - kFormatVersion).fields; }
 
 Error malformed() { return Error{Errc::bad_request, "topology: invalid encoding"}; }
 
@@ -202,7 +191,7 @@ std::string encode(const Topology& topology) {
 std::string encode_for_clients(const Topology& topology) {
   if (format_of(topology) == kFormatVersion) return encode(topology);
   Topology told = topology;
-  strip_extensions(told);
+  strip_to_format(told, kUsersFormat);
   told.layout = told.placement = 0;
   told.leaving.clear();
   told.users.clear();
@@ -242,19 +231,18 @@ Result<Topology> decode_topology(std::string_view bytes) {
   const std::size_t fields = in.array();
   const std::uint64_t format = in.uint();
   if (!in.ok()) return malformed();
-  if (format < kFormatVersion || format > kFormat9) {
+  if (format < kFormatVersion || format > kNewestTopologyFormat.number) {
     return Error{Errc::wrong_version, "topology format " + std::to_string(format) +
-                                          " is not supported; this release reads formats 2 to 9"};
+                                          " is not supported; this release reads formats 2 to " + std::to_string(kNewestTopologyFormat.number)};
   }
   const bool has_optional =
       (format == kFormatVersion || format == kFormat9) && fields == fields_of(format) + 1;
   if (fields != fields_of(format) && !has_optional) return malformed();
 
   Topology topology;
-  topology.transactions = format >= kTransactionsFormat;
-  topology.resilience = format >= kResilienceFormat;
-  topology.format_8 = format >= kFormat8;
-  topology.format_9 = format >= kFormat9;
+  for (const TopologyFormat& known : kTopologyFormats) {
+    if (known.enabled_flag != nullptr) topology.*known.enabled_flag = format >= known.number;
+  }
   FieldReader reader(in);
   list_topology(reader, topology, format, has_optional);
   if (!in.done() || format != format_of(topology)) return malformed();  // one topology has one encoding

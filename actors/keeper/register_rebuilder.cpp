@@ -4,6 +4,7 @@
 
 #include "messages/compat.hpp"
 #include "messages/lost_keepers.hpp"
+#include "topology/formats.hpp"
 #include "topology/history.hpp"
 
 namespace dkv {
@@ -59,10 +60,9 @@ Topology RegisterRebuilder::first_topology(const Round& round, Effects& out) con
       return unread != unread_formats_.end() && (unread->second & question) == 0;
     });
   };
-  first.transactions = first.transactions || all_read(compat::kAsksForTransactions);
-  first.resilience = first.resilience || all_read(compat::kAsksForResilience);
-  first.format_8 = first.format_8 || all_read(compat::kAsksForFormat8);
-  first.format_9 = first.format_9 || all_read(compat::kAsksForFormat9);
+  for (const TopologyFormat& format : kTopologyFormats) {
+    if (format.enabled_flag != nullptr && all_read(format.question)) first.*format.enabled_flag = true;
+  }
   first.allows_one_copy = first.allows_one_copy && first.resilience;
   first.compression = first.compression && first.format_9;
   const TopologyPtr& newest =

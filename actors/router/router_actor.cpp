@@ -8,7 +8,7 @@
 #include "messages/once.hpp"
 #include "topology/atomic_batch.hpp"
 #include "topology/codec.hpp"
-#include "topology/extended_format.hpp"
+#include "topology/formats.hpp"
 #include "topology/fills.hpp"
 #include "topology/members.hpp"
 #include "topology/stand_ins.hpp"
@@ -178,11 +178,7 @@ std::string RouterActor::encoded_topology_for(const rpc::Request& request) const
   if (!request.whole) return encoded_topology_;
   Topology visible = *topology_;
   if (!sees_users(request.caller)) visible.users.clear();
-  if (!request.reads_format_9) strip_format_9(visible);
-  if (!request.reads_format_8) strip_format_8(visible);
-  if (!request.reads_resilience_format) strip_resilience(visible);
-  if (!request.reads_transactions_format) visible.transactions = false;
-  if (!request.reads_extended_format) strip_extensions(visible);
+  strip_to_format(visible, readable_format(request));
   return encode(visible);
 }
 

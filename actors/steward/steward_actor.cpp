@@ -5,7 +5,7 @@
 #include "actors/runtime/jitter.hpp"
 #include "actors/steward/node_facts.hpp"
 #include "messages/compat.hpp"
-#include "topology/extended_format.hpp"
+#include "topology/formats.hpp"
 #include "topology/members.hpp"
 #include "topology/plan/user_plan.hpp"
 #include "topology/zones.hpp"
@@ -349,12 +349,8 @@ bool StewardActor::needs_user_support(const rpc::Control& wanted) const {
 
 /// The question that every node must answer first, if the command raises the format above 4. Else 0.
 std::uint64_t StewardActor::needed_format(const rpc::Control& wanted) const {
-  if (wanted.action == rpc::ControlAction::enable_all)
-    return topology_->format_9 ? 0 : compat::kAsksForFormat9;
-  if (wanted.action == rpc::ControlAction::enable_resilience)
-    return topology_->resilience ? 0 : compat::kAsksForResilience;
-  if (wanted.action == rpc::ControlAction::enable_transactions)
-    return topology_->transactions ? 0 : compat::kAsksForTransactions;
+  if (const TopologyFormat* format = format_enabled_by(wanted.action))
+    return (*topology_).*format->enabled_flag ? 0 : format->question;
   return uses_extended_format(wanted) && !needs_extended_format(*topology_) ? compat::kAsksForExtendedFormat
                                                                             : 0;
 }
@@ -362,10 +358,7 @@ std::uint64_t StewardActor::needed_format(const rpc::Control& wanted) const {
 /// A node that cannot read the topology counts as down. Zones that were added to the topology file reach the
 /// register with the first change.
 std::uint64_t StewardActor::format_question() const {
-  if (topology_->format_9) return compat::kAsksForFormat9;
-  if (topology_->format_8) return compat::kAsksForFormat8;
-  if (topology_->resilience) return compat::kAsksForResilience;
-  if (topology_->transactions) return compat::kAsksForTransactions;
+  if (const TopologyFormat* format = newest_enabled_format(*topology_)) return format->question;
   return !topology_->is_changed() && has_zones(*topology_) ? compat::kAsksForExtendedFormat : 0;
 }
 
@@ -379,11 +372,9 @@ Result<void> StewardActor::check_releases(const Command& command) const {
       if (!command.survey.answers.contains(node.id)) unknown.push_back(node.id);
     }
     if (unknown.empty()) return {};
-    const std::string what = users                                    ? "users can be changed"
-                             : format == compat::kAsksForTransactions ? "transactions can be enabled"
-                             : format == compat::kAsksForFormat9      ? "the features of 0.5.0 can be enabled"
-                             : format == compat::kAsksForResilience   ? "the resilience rules can be enabled"
-                                                                      : "zones and min_in_sync can be set";
+    std::string what = users ? "users can be changed" : "zones and min_in_sync can be set";
+    if (const TopologyFormat* wanted = format_enabled_by(command.wanted.action))
+      what = std::string(wanted->features) + " can be enabled";
     return Error{Errc::unavailable, what + " once every node runs a release that supports them" +
                                         release_obstacles(*topology_, unknown, command.survey.too_old)};
   }

@@ -7,8 +7,9 @@
 #include <set>
 
 #include "messages/codec/pack.hpp"
+#include "messages/compat_requests.hpp"
 #include "topology/check.hpp"
-#include "topology/extended_format.hpp"
+#include "topology/formats.hpp"
 #include "topology/last_moves.hpp"
 #include "topology/placement.hpp"
 #include "topology/removed_nodes.hpp"
@@ -170,8 +171,24 @@ TEST(TopologyCodec, FormatNineNamesTheHistory) {
   EXPECT_NE(bytes.find(encode(eight).substr(4) + "\x05"), std::string::npos);
   EXPECT_TRUE(*decode_topology(bytes) == nine);
   EXPECT_EQ(cluster_id_of(nine), cluster_id_of(eight));
-  strip_format_9(nine);
+  strip_to_format(nine, 8);
   EXPECT_EQ(encode(nine), encode(eight));
+}
+
+TEST(TopologyFormats, AClientGetsTheNewestFormatThatItReads) {
+  Topology topology = ring(2, 1);
+  topology.min_in_sync = 2;
+  topology.transactions = topology.resilience = topology.format_8 = topology.format_9 = true;
+  rpc::Request request = whole_topology_request();
+  for (const std::uint64_t number : {9U, 8U, 7U, 6U, 5U}) {
+    ASSERT_EQ(readable_format(request), number);
+    strip_to_format(topology, number);
+    EXPECT_EQ(encode(topology).at(3), static_cast<char>(number));
+    EXPECT_TRUE(*decode_topology(encode(topology)) == topology);
+    ASSERT_TRUE(compat::drop_newest_detail(request));
+  }
+  strip_to_format(topology, readable_format(request));
+  EXPECT_TRUE(topology == ring(2, 1));
 }
 
 TEST(RemovedNodes, ARemovedNodeNeverCountsAsForgotten) {
@@ -208,7 +225,7 @@ TEST(TopologyCodec, FormatEightAddsTheCutsWhichOlderReadersDoNotSee) {
   EXPECT_TRUE(*decode_topology(bytes) == eight);
   EXPECT_EQ(encode_for_clients(eight), encode_for_clients(seven));
   EXPECT_EQ(cluster_id_of(eight), cluster_id_of(seven));
-  strip_format_8(eight);
+  strip_to_format(eight, 7);
   EXPECT_EQ(encode(eight), encode(seven));
 
   EXPECT_FALSE(decode_topology(bytes.substr(0, bytes.size() - healing.size() - 4) + "\x91\x05\xc3" + healing))

@@ -4,7 +4,7 @@
 #include "tests/actors/conversation.hpp"
 #include "topology/access/access_control.hpp"
 #include "topology/codec.hpp"
-#include "topology/extended_format.hpp"
+#include "topology/formats.hpp"
 #include "topology/plan/quota_plan.hpp"
 
 namespace dkv {
@@ -73,7 +73,7 @@ TEST_F(QuotaCommands, OtherChangesKeepQuotasAndOlderReadersSeeNone) {
   EXPECT_EQ(run({rpc::ControlAction::limit_moves, "", "", {}, 5}), "");
   EXPECT_EQ(now_.quotas, (std::vector<Quota>{{"a/", 1}}));
   EXPECT_TRUE(decode_topology(encode_for_clients(now_))->quotas.empty());
-  strip_resilience(now_);
+  strip_to_format(now_, 6);
   EXPECT_EQ(*decode_topology(encode(now_)), now_);
 }
 

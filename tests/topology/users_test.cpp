@@ -5,7 +5,7 @@
 #include "topology/access/access_control.hpp"
 #include "topology/access/token_expiry.hpp"
 #include "topology/codec.hpp"
-#include "topology/extended_format.hpp"
+#include "topology/formats.hpp"
 #include "topology/plan/user_plan.hpp"
 
 namespace dkv {
@@ -101,7 +101,7 @@ TEST_F(UserCommands, AnExpiryNeedsFormatEightAndAnAdminWithoutOne) {
   Topology older = now_;
   older.format_8 = false;
   EXPECT_FALSE(decode_topology(encode(older))) << "format 7 has no expiries";
-  strip_format_8(older);
+  strip_to_format(older, 7);
   ASSERT_EQ(*decode_topology(encode(older)), older);
   EXPECT_EQ(older.users.front(), admin_);
   EXPECT_NE(older.users.back().token_hash, guest.token_hash);

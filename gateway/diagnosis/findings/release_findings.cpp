@@ -6,19 +6,14 @@
 #include <string>
 
 #include "messages/release_number.hpp"
+#include "topology/formats.hpp"
 #include "topology/min_in_sync.hpp"
 
 namespace dkv {
 
 namespace {
 
-/// The oldest release that reads the topology, if it has any feature that must be enabled.
-std::optional<ReleaseNumber> required_release(const Topology& topology) {
-  if (topology.format_9) return kReleaseWithHistories;
-  if (topology.format_8) return kReleaseWithHealing;
-  if (topology.resilience) return kReleaseWithResilience;
-  return topology.transactions ? std::optional(kReleaseWithTransactions) : std::nullopt;
-}
+bool has_all_features(const Topology& topology) { return topology.*kNewestTopologyFormat.enabled_flag; }
 
 Finding outdated_node_problem(const std::string& node, const ReleaseNumber& release) {
   return {.code = FindingCode::release_outdated,
@@ -49,7 +44,7 @@ std::optional<Finding> mixed_releases_notice(const ClusterView& view) {
   Finding finding{.code = FindingCode::mixed_releases,
                   .what = "The nodes run different releases: " + releases + ".",
                   .actions = {{"Finish the upgrade, one node at a time."}}};
-  if (!view.topology->format_9 && nodes.begin()->first < kReleaseWithHistories)
+  if (!has_all_features(*view.topology) && nodes.begin()->first < kNewestTopologyFormat.release)
     finding.impact = {"The new features cannot be enabled yet."};
   return finding;
 }
@@ -57,9 +52,9 @@ std::optional<Finding> mixed_releases_notice(const ClusterView& view) {
 std::optional<Finding> enable_advice(const ClusterView& view, bool is_mixed) {
   const Topology& topology = *view.topology;
   const auto is_upgraded = [](const Answer& answer) {
-    return answer.status && runs_at_least(*answer.status, kReleaseWithHistories);
+    return answer.status && runs_at_least(*answer.status, kNewestTopologyFormat.release);
   };
-  if (!topology.format_9 && !is_mixed && std::ranges::all_of(view.answers, is_upgraded)) {
+  if (!has_all_features(topology) && !is_mixed && std::ranges::all_of(view.answers, is_upgraded)) {
     Finding finding{.code = FindingCode::features_off,
                     .what = "All nodes are upgraded, but the new features are off.",
                     .actions = {{.text = "Enabling them rules out a downgrade. To enable them, run:",
@@ -83,10 +78,10 @@ std::optional<Finding> enable_advice(const ClusterView& view, bool is_mixed) {
 
 void add_release_findings(const ClusterView& view, Diagnosis& diagnosis) {
   // An older node can still register itself with --join, like a released `distrikv node add`.
-  const std::optional<ReleaseNumber> required = required_release(*view.topology);
+  const TopologyFormat* format = newest_enabled_format(*view.topology);
   for (const Answer& answer : view.answers) {
-    if (required && answer.status && !runs_at_least(*answer.status, *required))
-      diagnosis.add(outdated_node_problem(answer.node->name, *required));
+    if (format != nullptr && answer.status && !runs_at_least(*answer.status, format->release))
+      diagnosis.add(outdated_node_problem(answer.node->name, format->release));
   }
   const std::optional<Finding> mixed = mixed_releases_notice(view);
   if (mixed) diagnosis.add(*mixed);

@@ -6,6 +6,7 @@
 #include "messages/authorizer.hpp"
 #include "messages/compat.hpp"
 #include "topology/codec.hpp"
+#include "topology/formats.hpp"
 
 namespace dkv::http {
 
@@ -157,10 +158,8 @@ Answer handle_status(const Context& context, const Request&, const Target& targe
 
 Answer handle_topology(const Context& context, const Request& asked, const Target& target) {
   if (const auto none = expect_no_parameters(target); !none) return answer_to(none.error());
-  rpc::Request request = rpc::topology_request();
-  request.whole = authorize(asked.caller, UserRole::monitor).has_value();
-  request.reads_extended_format = request.reads_transactions_format = request.whole;
-  request.reads_resilience_format = request.reads_format_8 = request.reads_format_9 = request.whole;
+  const bool is_monitor = authorize(asked.caller, UserRole::monitor).has_value();
+  rpc::Request request = is_monitor ? whole_topology_request() : rpc::topology_request();
   const auto encoded = ask_node<rpc::TopologyReply>(context, std::move(request));
   if (!encoded) return answer_to(encoded.error());
   const auto decoded = decode_topology(encoded->encoded, encoded->site);

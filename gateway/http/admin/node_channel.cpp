@@ -7,6 +7,7 @@
 #include "gateway/http/admin/ask_node.hpp"
 #include "messages/compat.hpp"
 #include "topology/codec.hpp"
+#include "topology/formats.hpp"
 
 namespace dkv::http {
 
@@ -41,11 +42,7 @@ Result<std::string> NodeChannel::send(const rpc::Control& command) {
 }
 
 Result<Topology> NodeChannel::topology(const rpc::Control& /*command*/) {
-  rpc::Request request;
-  request.type = rpc::Type::topology;
-  request.whole = request.reads_extended_format = request.reads_transactions_format = true;
-  request.reads_resilience_format = request.reads_format_8 = request.reads_format_9 = true;
-  const auto reply = ask_node<rpc::TopologyReply>(context_, std::move(request));
+  const auto reply = ask_node<rpc::TopologyReply>(context_, whole_topology_request());
   return reply ? decode_topology(reply->encoded) : reply.error();
 }
 

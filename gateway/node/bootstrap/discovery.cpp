@@ -13,7 +13,7 @@
 #include "gateway/node/bootstrap/addresses.hpp"
 #include "messages/compat.hpp"
 #include "messages/compat_requests.hpp"
-#include "topology/extended_format.hpp"
+#include "topology/formats.hpp"
 #include "topology/inner.hpp"
 
 namespace dkv {
