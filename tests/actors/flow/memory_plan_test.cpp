@@ -57,8 +57,8 @@ TEST(MemoryPlan, IsTheTableOfTheManual) {
   std::string table = "|---|---|---|---|---|---|\n";
   for (const PlanRow& row : memory_plan()) table += manual_row(row);
   std::ostringstream page;
-  page << std::ifstream(test::source_folder() + "/gateway/docs/capacity.md").rdbuf();
-  EXPECT_NE(page.str().find(table + '\n'), std::string::npos) << "capacity.md must have:\n" << table;
+  page << std::ifstream(test::source_folder() + "/actors/flow/README.md").rdbuf();
+  EXPECT_NE(page.str().find(table + '\n'), std::string::npos) << "The README must have:\n" << table;
 }
 
 }  // namespace
