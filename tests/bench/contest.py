@@ -9,10 +9,10 @@ from pathlib import Path
 
 from engine_servers import PEERS, ZEROMQ, EtcdCluster, Kvrocks, OurCluster, Ours, Peer, Redis, Work, await_checkpoints
 from idle import undisturbed
-from replicated_redis import ReplicatedRedis
 from rounds import RATE, Figures, in_turn, ratio, summarize
 from servers import measure_command, run
 from session import say
+from sharded_redis import ShardedRedis
 from threads import with_threads
 
 OURS = "ours"
@@ -20,7 +20,7 @@ NOT_INSTALLED = "not installed"
 CLUSTER_FOLDER = "cluster"
 WARM_UP_SECONDS = 2
 
-Store = Ours | Peer | OurCluster | EtcdCluster | ReplicatedRedis
+Store = Ours | Peer | OurCluster | EtcdCluster | ShardedRedis
 
 
 @dataclass(frozen=True)
@@ -31,10 +31,14 @@ class Row:
     title: str
     work: Work
     peers: tuple[str, ...]
+    other_shards: tuple[int, ...] = ()  # each system also runs its forms with these numbers of shards
 
-    def work_of(self, system: str) -> Work:
-        """Peers get a connection per caller for batches in any case, so such rows can share a measurement."""
-        return self.work if system == OURS or self.work.batch == 1 else replace(self.work, separate=True)
+    def works_of(self, system: str) -> dict[str, Work]:
+        """The work for each number of shards, by the suffix of its forms' names.
+
+        Peers get a connection per caller for batches in any case, so such rows can share a measurement."""
+        work = self.work if system == OURS or self.work.batch == 1 else replace(self.work, separate=True)
+        return {"": work} | {f", {shards} shards": replace(work, shards=shards) for shards in self.other_shards}
 
 
 @dataclass(frozen=True)
@@ -75,10 +79,10 @@ class Contest:
         self.restarts: list[Figures] = []
 
     def run_round(self, number: int) -> None:
-        for data in sorted({data_of(row.work) for row in self.rows}):
+        for data in sorted({data_of(work) for row in self.rows for work in row.works_of(OURS).values()}):
             for system in in_turn([OURS, *self.peers], number):
-                works = dict.fromkeys(row.work_of(system) for row in self.rows
-                                      if data_of(row.work) == data and system in (OURS, *row.peers))
+                works = dict.fromkeys(work for row in self.rows for work in row.works_of(system).values()
+                                      if data_of(work) == data and system in (OURS, *row.peers))
                 if works:
                     self.run_turn(number, system, sorted(works, key=lambda work: work.operation != "get"))
 
@@ -88,7 +92,7 @@ class Contest:
             return kind(self.folder / system, self.programs)
         folder = self.folder / CLUSTER_FOLDER / system
         if issubclass(kind, Redis):
-            return ReplicatedRedis(kind, folder, self.programs)
+            return ShardedRedis(kind, folder, self.programs, work.shards)
         return OurCluster(folder, self.programs, work.shards) if system == OURS else EtcdCluster(folder, self.programs)
 
     def run_turn(self, number: int, system: str, works: list[Work]) -> None:
@@ -124,7 +128,9 @@ class Contest:
         return found
 
     def compare(self, row: Row) -> Figures:
-        found = {system: self.found.get((system, row.work_of(system)), {}) for system in (OURS, *row.peers)}
+        found = {system: {form + suffix: rounds for suffix, work in row.works_of(system).items()
+                          for form, rounds in self.found.get((system, work), {}).items()}
+                 for system in (OURS, *row.peers)}
         return {"name": row.name, "title": row.title, "systems": compared(found)}
 
 

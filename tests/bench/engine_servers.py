@@ -43,7 +43,7 @@ class Work:
     separate: bool = False  # each caller has its own client
     nodes: int = 1  # or 3, for a cluster
     values: Path | None = None  # a file with one per line, instead of generated ones; not for etcd
-    shards: int = len(NAMES)  # of our cluster
+    shards: int = len(NAMES)  # of a cluster, except etcd's
 
     def value_options(self) -> tuple[object, ...]:
         return (*(("--values", self.values) if self.values else ()), *(["--sessions"] if self.operation == SESSIONS else []))

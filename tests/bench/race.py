@@ -37,9 +37,11 @@ def rows(keys: int, peers: tuple[str, ...], orders: Path) -> list[Row]:
     cluster_keys, redis = min(keys, MOST_CLUSTER_KEYS), peers[:1]
     cluster = [Row(name(report.CLUSTER, clients, batch), title, Work("set", clients, batch, cluster_keys, True, 3), ("etcd",))
                for title, (clients, batch) in WORKS.items()]
-    replicated = [Row(name(report.REPLICATED, clients, batch), f"SET, {title}", Work("set", clients, batch, cluster_keys, True, 3, shards=1), redis)
+    replicated = [Row(name(report.REPLICATED, clients, batch), f"SET, {title}", Work("set", clients, batch, cluster_keys, True, 3, shards=1), redis,
+                      other_shards=(3,) if clients > 1 else ())
                   for title, (clients, batch) in sorted((WORKS | {"256 clients": (256, 1)}).items(), key=lambda work: work[1][::-1])]
-    replicated.append(Row(f"{report.REPLICATED}-{SESSIONS}", "sessions, 32 clients", Work(SESSIONS, 32, 1, cluster_keys, True, 3, orders, 1), redis))
+    replicated.append(Row(f"{report.REPLICATED}-{SESSIONS}", "sessions, 32 clients", Work(SESSIONS, 32, 1, cluster_keys, True, 3, orders, 1), redis,
+                          other_shards=(3,)))
     return replicated + single + cluster
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import page
 from contest import NOT_INSTALLED, OURS, fastest
-from engine_servers import APIS, SESSIONS
+from engine_servers import APIS, SESSIONS, ZEROMQ
 from rounds import RATE, Figures, number_text, ratio, ratio_text, spread_text
 from tables import LOAD_HEADINGS, LOAD_NOTES, aligned, load_cells
 from threads import thread_lines
@@ -35,10 +35,16 @@ def peers_of(report: Figures) -> list[str]:
     return [system for system in report["versions"] if system != OURS]
 
 
+def our_fastest(row: Figures, form: str) -> str:
+    """The name of that form with the number of shards that suits it best."""
+    forms = row["systems"][OURS]["forms"]
+    return max((name for name in forms if name.startswith(form)), key=lambda name: forms[name][RATE])
+
+
 def entrants(row: Figures) -> Figures:
-    """The summary of each of our APIs, and of the fastest form of each peer that ran."""
+    """The summary of the fastest form of each of our APIs, and of each peer that ran."""
     systems = row["systems"]
-    return ({api: systems[OURS]["forms"][form] for form, api in APIS.items()}
+    return ({api: systems[OURS]["forms"][our_fastest(row, form)] for form, api in APIS.items()}
             | {system: fastest(found) for system, found in systems.items() if system != OURS and found != NOT_INSTALLED})
 
 
@@ -53,9 +59,14 @@ def form_lines(report: Figures) -> Lines:
         lines.append((title_of(row),))
         for system, found in row["systems"].items():
             if found != NOT_INSTALLED:
-                lines += [(f"  {SYSTEMS[system]}, {APIS.get(form, form)}", *load_cells(one), ratio_text(one["ratio"]) if "ratio" in one else "")
+                lines += [(f"  {SYSTEMS[system]}, {form.replace(ZEROMQ, APIS[ZEROMQ])}", *load_cells(one),
+                           ratio_text(one["ratio"]) if "ratio" in one else "")
                           for form, one in found["forms"].items()]
     return lines
+
+
+def our_cell(row: Figures, form: str) -> str:
+    return spread_text(entrants(row)[APIS[form]]) + our_fastest(row, form).removeprefix(form)
 
 
 def peer_cell(found: Figures | None) -> str:
@@ -68,7 +79,7 @@ def peer_cell(found: Figures | None) -> str:
 def rate_lines(report: Figures) -> Lines:
     peers = peers_of(report)
     return [("Operations/s", *(f"{SYSTEMS[OURS]}, {api}" for api in API_NAMES), *(SYSTEMS[peer] for peer in peers)),
-            *((title_of(row), *(spread_text(entrants(row)[api]) for api in API_NAMES), *(peer_cell(row["systems"].get(peer)) for peer in peers))
+            *((title_of(row), *(our_cell(row, form) for form in APIS), *(peer_cell(row["systems"].get(peer)) for peer in peers))
               for row in report["rows"])]
 
 

@@ -5,18 +5,17 @@ from pathlib import Path
 
 from cluster import NAMES
 from engine_servers import HOST, REWRITE_SECONDS, Forms, Redis, Work
-from servers import READY_SECONDS, Failed, Group, poll
+from servers import READY_SECONDS, Failed, poll
 
 REPLICAS = len(NAMES) - 1
 
 
-class ReplicatedRedis(Group):
-    """A context: a primary and its replicas, all with `appendfsync always`."""
+class ReplicatedRedis:
+    """A primary and its replicas, all with `appendfsync always`. Its owner stops the `servers`."""
 
     def __init__(self, kind: type[Redis], folder: Path, programs: Path):
         self.servers = [kind(folder / name, programs) for name in NAMES]
         self.primary = self.servers[0]
-        super().__init__(folder, self.servers)
 
     def start(self) -> None:
         """One after the other, so that each finds a free port."""
@@ -45,9 +44,6 @@ class ReplicatedRedis(Group):
                 replicas.enter_context(replica.rewritten_afterwards())
             self.primary.fill(keys, *options)
             self.await_replicas(REWRITE_SECONDS)
-
-    def load(self, *options: object) -> list[str]:
-        return self.primary.load(*options)
 
     def forms(self, work: Work) -> Forms:
         """A replica sends its acknowledgement after its sync, so WAIT suffices. But it fills in the synced offset before.

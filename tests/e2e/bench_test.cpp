@@ -131,6 +131,13 @@ void expect_forms(const Json& row, const std::string& system, const Names& forms
   EXPECT_EQ(keys_of(figures.at("forms")), forms) << row.at("name") << " " << system;
 }
 
+/// Each of the forms with one shard, and with three.
+Names with_both_layouts(const Names& forms) {
+  Names both = forms;
+  for (const std::string& form : forms) both.insert(form + ", 3 shards");
+  return both;
+}
+
 /// Each of the forms with WAIT, and with WAITAOF, which only an old Redis may lack.
 void expect_waiting_forms(const Json& row, const std::string& system, const Names& forms) {
   const bool has_waitaof = system == "valkey" || row.dump().find("WAITAOF") != std::string::npos;
@@ -139,7 +146,7 @@ void expect_waiting_forms(const Json& row, const std::string& system, const Name
     waiting.insert(form + ", WAIT");
     if (has_waitaof) waiting.insert(form + ", WAITAOF");
   }
-  expect_forms(row, system, waiting);
+  expect_forms(row, system, with_both_layouts(waiting));
 }
 
 TEST_F(Bench, MeasuresEveryRowAndKeepsNothing) {
@@ -640,7 +647,9 @@ TEST_F(Bench, RaceGivesThreeStoresTheSameWork) {
 
   std::size_t bars = 0;
   for (const auto& [name, row] : rows) {
-    expect_forms(row, "ours", {"HTTP", "C++ client"});
+    const Names apis{"HTTP", "C++ client"};
+    const bool has_layouts = name.starts_with("replicated-") && name != "replicated-1";
+    expect_forms(row, "ours", has_layouts ? with_both_layouts(apis) : apis);
     for (const auto& [system, figures] : row["systems"].items())
       bars += system == "ours" ? 2U : figures.is_object() ? 1U : 0U;
   }

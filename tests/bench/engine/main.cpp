@@ -221,6 +221,8 @@ void add_redis_command(CLI::App& app, Arguments& given) {
   add_rate(command, redis.rate);
   add_count(command, "--wait", redis.wait, "After a batch that writes, WAIT for this many replicas");
   add_count(command, "--waitaof", redis.waitaof, "The same with WAITAOF");
+  command.add_option("--other-primary", redis.other_primaries, "Shares the connections and keys; repeatable")
+      ->excludes("--fill");
   command.get_option("--wait")->excludes("--rate", "--fill");
   command.get_option("--waitaof")->excludes("--rate", "--fill", "--wait");
   command.callback(

@@ -144,10 +144,21 @@ class RedisConnection {
   std::deque<Call> calls_;
 };
 
+Result<std::vector<RedisConnection>> connect_to_primaries(const RedisLoad& load) {
+  std::vector<RedisConnection> connections;
+  for (std::size_t i = 0; i < load.connections; ++i) {
+    const std::size_t primary = i % (1 + load.other_primaries.size());
+    const auto socket = connect_to(primary == 0 ? load.endpoint : load.other_primaries[primary - 1]);
+    if (!socket) return socket.error();
+    connections.emplace_back(*socket, load);
+  }
+  return connections;
+}
+
 /// Sends the batches of `next()` until it returns an empty one.
 template <class Next>
 Result<Outcome> drive_redis(const RedisLoad& load, Next next) {
-  auto connections = connect<RedisConnection>(load.endpoint, load.connections, load);
+  auto connections = connect_to_primaries(load);
   if (!connections) return connections.error();
   const std::string wait = wait_command(load);
   const auto next_call = [&]() -> Call {
@@ -161,7 +172,7 @@ Result<Outcome> drive_redis(const RedisLoad& load, Next next) {
 }
 
 Result<Outcome> run_redis_at_rate(const RedisLoad& load, Feed& feed) {
-  auto connections = connect<RedisConnection>(load.endpoint, load.connections, load);
+  auto connections = connect_to_primaries(load);
   if (!connections) return connections.error();
   Poller poller;
   for (std::size_t i = 0; i < connections->size(); ++i) {
@@ -188,7 +199,9 @@ Result<Outcome> run_redis_at_rate(const RedisLoad& load, Feed& feed) {
 }  // namespace
 
 Result<Outcome> run_redis(const RedisLoad& load) {
-  Feed feed(load.space, load.mix, load.batch, std::random_device{}());
+  KeySpace share = load.space;
+  share.keys = std::max<std::uint64_t>(1, share.keys / (1 + load.other_primaries.size()));
+  Feed feed(share, load.mix, load.batch, std::random_device{}());
   if (load.rate != 0) return run_redis_at_rate(load, feed);
   const auto end = Clock::now() + std::chrono::duration<double>(load.seconds);
   return drive_redis(load, [&] { return Clock::now() < end ? feed.random() : std::span<const Operation>{}; });

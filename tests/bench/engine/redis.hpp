@@ -3,6 +3,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "tests/bench/engine/feed.hpp"
 #include "tests/bench/engine/outcome.hpp"
@@ -22,6 +23,8 @@ struct RedisLoad {
   // Unless 0, a batch that writes ends with a wait for so many replicas. At most one of them may be set.
   std::size_t wait = 0;     // WAIT
   std::size_t waitaof = 0;  // WAITAOF, which also waits for the primary's sync
+  // With these endpoints, each primary gets an equal share of the connections and of the number of keys.
+  std::vector<std::string> other_primaries{};
 };
 
 /// Errors: the first command that failed, or a get without a value of the right length.
