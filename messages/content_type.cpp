@@ -1,6 +1,7 @@
 #include "messages/content_type.hpp"
 
 #include <algorithm>
+#include <array>
 #include <openssl/asn1.h>
 
 #include "messages/limits.hpp"
@@ -41,25 +42,32 @@ bool has_type_characters(std::string_view text) {
   return true;
 }
 
-}  // namespace
-
-bool is_token(std::string_view text) {
-  return !text.empty() && std::all_of(text.begin(), text.end(), [](char c) {
-    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-           (c != '\0' && std::string_view("!#$%&'*+-.^_`|~").find(c) != std::string_view::npos);
-  });
+/// The length of the token at the start of `text`.
+std::size_t token_bytes(std::string_view text) {
+  static constexpr auto kIsInToken = [] {
+    std::array<bool, 256> is_in_token{};
+    for (char c = '!'; c <= '~'; ++c) is_in_token[static_cast<unsigned char>(c)] = true;
+    for (const char c : R"x("(),/:;<=>?@[\]{})x") is_in_token[static_cast<unsigned char>(c)] = false;
+    return is_in_token;
+  }();
+  std::size_t bytes = 0;
+  while (bytes < text.size() && kIsInToken[static_cast<unsigned char>(text[bytes])]) ++bytes;
+  return bytes;
 }
 
+}  // namespace
+
+bool is_token(std::string_view text) { return !text.empty() && token_bytes(text) == text.size(); }
+
 bool is_content_type(std::string_view text) {
-  if (text.size() > kMaxContentTypeBytes || !has_type_characters(text)) return false;
-  const std::size_t slash = text.find('/');
-  if (slash == text.npos || !is_token(text.substr(0, slash))) return false;
-  text.remove_prefix(slash + 1);
-  const std::size_t subtype = std::min(text.find_first_of(" \t;"), text.size());
-  if (!is_token(text.substr(0, subtype))) return false;
-  text.remove_prefix(subtype);
-  text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
-  return text.empty() || text.front() == ';';
+  if (text.size() > kMaxContentTypeBytes) return false;
+  const std::size_t type = token_bytes(text);
+  if (type == 0 || !text.substr(type).starts_with('/')) return false;
+  text.remove_prefix(type + 1);
+  const std::size_t subtype = token_bytes(text);
+  if (subtype == 0) return false;
+  text.remove_prefix(std::min(text.find_first_not_of(" \t", subtype), text.size()));
+  return text.empty() || (text.front() == ';' && has_type_characters(text));
 }
 
 std::size_t bytes_of_type(const Operation& operation) {

@@ -16,8 +16,8 @@ constexpr std::uint64_t kNsPerMs = 1'000'000;
 
 /// Removes the leading characters of `text` that are digits or points, or those that are not.
 std::string_view take_duration_part(std::string_view& text, bool is_number) {
-  constexpr std::string_view kOfNumbers = "0123456789.";
-  const auto part = text.substr(0, is_number ? text.find_first_not_of(kOfNumbers) : text.find_first_of(kOfNumbers));
+  const auto belongs = [&](char c) { return ((c >= '0' && c <= '9') || c == '.') == is_number; };
+  const std::string_view part(text.begin(), std::ranges::find_if_not(text, belongs));
   text.remove_prefix(part.size());
   return part;
 }
@@ -38,9 +38,9 @@ std::optional<std::uint64_t> scaled_to_ns(std::string_view number, std::uint64_t
 }
 
 /// Numbers with descending units, as Go prints a duration: "1h30m0s" or "1.5s". Rounds up.
-std::optional<std::uint64_t> duration_in_ms(std::string_view text) {
+[[gnu::flatten]] std::optional<std::uint64_t> duration_in_ms(std::string_view text) {
   constexpr std::uint64_t kSecond = 1000 * kNsPerMs;
-  constexpr std::pair<std::string_view, std::uint64_t> kUnits[] = {
+  static constexpr std::pair<std::string_view, std::uint64_t> kUnits[] = {
       {"d", 86'400 * kSecond}, {"h", 3600 * kSecond}, {"m", 60 * kSecond}, {"s", kSecond}, {"ms", kNsPerMs}};
   std::uint64_t ns = 0;
   for (const auto* unit = std::begin(kUnits); !text.empty(); ++unit) {

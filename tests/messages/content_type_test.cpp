@@ -23,6 +23,20 @@ TEST(ContentType, IsATypeWithParametersInPrintableAsciiOrQuotedUtf8) {
   EXPECT_FALSE(is_content_type(std::string_view("a/b;\0", 5)));
 }
 
+TEST(ContentType, HasOnlyTheBytesOfTokensInItsTypeAndSubtype) {
+  constexpr std::string_view kOfTokens =
+      "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789!#$%&'*+-.^_`|~";
+  for (int byte = 0; byte < 256; ++byte) {
+    const char c = static_cast<char>(byte);
+    const bool is_allowed = kOfTokens.find(c) != std::string_view::npos;
+    EXPECT_EQ(is_token(std::string{c}), is_allowed) << byte;
+    EXPECT_EQ(is_content_type(std::string{'a', c, '/', 'b'}), is_allowed) << byte;
+    EXPECT_EQ(is_content_type(std::string{'a', '/', c, 'b'}), is_allowed) << byte;
+    EXPECT_EQ(is_content_type(std::string{'a', '/', 'b', c}), is_allowed || c == ' ' || c == '\t' || c == ';')
+        << byte;
+  }
+}
+
 Operation put(std::string_view key, std::string_view type) {
   Operation operation{OpCode::put, key, "v"};
   operation.content_type = type;
