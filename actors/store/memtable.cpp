@@ -238,19 +238,15 @@ std::uint64_t abbreviation(std::string_view key, std::size_t skip) {
   return bytes;
 }
 
-}  // namespace
-
 /// By numbers where they decide: keys themselves are all over the memory.
-void Memtable::sort(Run& run) {
+void sort_by_abbreviations(std::span<const Memtable::Entry*> run) {
+  using Entry = Memtable::Entry;
   struct Abbreviated {
     std::uint64_t number;
     const Entry* entry;
   };
   std::size_t common = kMaxKeyBytes;
-  for (std::size_t i = 0; i < run.size(); ++i) {
-    if (i + kSortLookahead < run.size()) prefetch(run[i + kSortLookahead]);
-    common = common_prefix(run.front()->key, run[i]->key, common);
-  }
+  for (const Entry* entry : run) common = common_prefix(run.front()->key, entry->key, common);
   std::vector<Abbreviated> order;
   order.reserve(run.size());
   for (const Entry* entry : run) order.push_back({abbreviation(entry->key, common), entry});
@@ -258,6 +254,19 @@ void Memtable::sort(Run& run) {
     return a.number != b.number ? a.number < b.number : a.entry->key < b.entry->key;
   });
   std::transform(order.begin(), order.end(), run.begin(), [](const Abbreviated& one) { return one.entry; });
+}
+
+}  // namespace
+
+/// Reserved keys begin with the highest byte. They are sorted apart, so that the others keep their common prefix.
+void Memtable::sort(Run& run) {
+  std::size_t lower = 0;
+  for (std::size_t i = 0; i < run.size(); ++i) {
+    if (i + kSortLookahead < run.size()) prefetch(run[i + kSortLookahead]);
+    if (!run[i]->key.starts_with('\xff')) std::swap(run[i], run[lower++]);
+  }
+  sort_by_abbreviations(std::span(run).first(lower));
+  sort_by_abbreviations(std::span(run).subspan(lower));
 }
 
 void Memtable::sort_last_run() {

@@ -3,7 +3,10 @@
 #include <gtest/gtest.h>
 #include <map>
 #include <random>
+#include <set>
 #include <string>
+
+#include "messages/reserved/keys.hpp"
 
 namespace dkv {
 namespace {
@@ -48,6 +51,19 @@ TEST(Memtable, KeepsTheNewestRecordOfAKey) {
   EXPECT_FALSE(memtable.find("k")->removed);
   EXPECT_EQ(memtable.find("k")->version, (Position{Epoch{1}, Seq{3}}));
   EXPECT_EQ(memtable.size(), 1U);
+}
+
+TEST(Memtable, OrdersReservedKeysAmongTheOthers) {
+  const std::vector<std::string> prefixes{"session:0000", std::string(kReservedPrefix), "\xff", "\xfe", "\xff\xff\xff"};
+  for (std::size_t kinds = 2; kinds <= prefixes.size(); ++kinds) {
+    Memtable memtable;
+    std::set<std::string> keys;
+    for (std::size_t i = 0; i < 1000; ++i)
+      memtable.set(*keys.insert(prefixes[i % kinds] + std::to_string(i * 7919 % 1000)).first, put(1, "v"));
+    std::vector<std::string> expected;
+    for (const std::string& key : keys) expected.push_back(key + "=v@1");
+    EXPECT_EQ(content(memtable), expected);
+  }
 }
 
 TEST(Memtable, CopiesWhatItIsGiven) {
