@@ -2,6 +2,7 @@
 
 #include "messages/limits.hpp"
 #include "messages/reserved/keys.hpp"
+#include "messages/reserved/type_key.hpp"
 
 namespace dkv {
 
@@ -140,7 +141,7 @@ Position WorkingSet::put(const RecordWrite& record) {
   if (!record.content_type.empty()) {
     const std::uint16_t slot = slot_of(record.key).value;
     state_.copy.reserved().typed_slots().add(slot);
-    const std::string_view key = keep(type_key(slot, record.key));
+    const std::string_view key = copy(TypeKey(slot, record.key).view());
     add({EventType::put, key, copy(record.content_type), record.expires_ms});
   }
   const Position version = add({EventType::put, record.key, record.value, record.expires_ms});

@@ -2,6 +2,7 @@
 
 #include "messages/once.hpp"
 #include "messages/reserved/keys.hpp"
+#include "messages/reserved/type_key.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
@@ -11,6 +12,14 @@ bool needs_value(const Operation& operation) {
   if (operation.code == OpCode::get) return operation.max_value_bytes != 0;
   return operation.code == OpCode::increment || operation.code == OpCode::touch ||
          operation.condition.kind == Condition::Kind::value;
+}
+
+/// Only the hash of the key's content type, which is all that Memtable::prefetch_writes() reads.
+HashedKey hash_of_type(std::string_view key) {
+  const TypeKey type(slot_of(key).value, key);
+  HashedKey hashed(type.view());
+  hashed.key = {};
+  return hashed;
 }
 }  // namespace
 
@@ -47,6 +56,7 @@ void ReadSet::clear() {
     }
     if (!operation.content_type.empty()) {
       adds_typed_slot_ = true;  // it replaces the old type without reading it
+      if (request.operations.size() > 1) blind_puts.push_back(hash_of_type(operation.key));
     } else if ((writes(operation) || operation.tells_type) &&
                (adds_typed_slot_ || reserved.typed_slots().covers(operation.key))) {
       type_uses_.push_back({key, operation.code});

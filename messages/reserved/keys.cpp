@@ -5,6 +5,7 @@
 
 #include "messages/lease.hpp"
 #include "messages/reserved/outcomes.hpp"
+#include "messages/reserved/type_key.hpp"
 
 namespace dkv {
 
@@ -15,7 +16,6 @@ constexpr std::size_t kIdBytes = 8;
 // Stands where an outcome's key has its client id, which is never 0.
 constexpr std::string_view kNoClient("\0\0\0\0\0\0\0\0", kIdBytes);
 constexpr std::size_t kSlotPrefixBytes = kReservedPrefix.size() + kSlotBytes;
-constexpr std::size_t kTypeKeyBytes = kSlotPrefixBytes + kNoClient.size() + sizeof(XXH128_canonical_t);
 
 static_assert(kTypeOperationKey.starts_with(kReservedPrefix));
 
@@ -48,7 +48,7 @@ std::uint64_t read_big_endian(std::string_view bytes) {
   return value;
 }
 
-RecordKind reserved_kind(std::string_view key) {
+[[gnu::flatten]] RecordKind reserved_kind(std::string_view key) {
   if (key == kSlotsKey) return RecordKind::slots_note;
   if (key == kEpochsKey) return RecordKind::epoch_list;
   if (key.size() < kSlotPrefixBytes) return RecordKind::unknown;
@@ -87,8 +87,7 @@ std::uint16_t record_slot(std::string_view reserved_key) {
 std::string outcome_key(std::uint16_t slot, OnceId id) { return std::string(OutcomeKey(slot, id).view()); }
 
 std::string type_key(std::uint16_t slot, std::string_view key) {
-  const KeyHash hash = hash_of_key(key);
-  return first_type_key(slot).append(hash.data(), hash.size());
+  return std::string(TypeKey(slot, key).view());
 }
 
 std::string first_type_key(std::uint16_t slot) { return reserved_key(slot).append(kNoClient); }

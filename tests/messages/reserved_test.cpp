@@ -45,6 +45,7 @@ TEST(ContentType, HasAKeyOfItsOwnInTheSlotOfItsValue) {
       EXPECT_EQ(slot_in(of_type), slot);
       EXPECT_GE(of_type, first_type_key(slot));
       EXPECT_LT(of_type, kReservedEnd);
+      EXPECT_EQ(of_type, first_type_key(slot).append(hash_of_key(key).data(), sizeof(KeyHash)));
       keys.insert(of_type);
     }
     const std::string outcome = outcome_key(slot, {1, 1});
