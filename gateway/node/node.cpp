@@ -587,8 +587,8 @@ class RunningNode final : public Node {
   std::optional<FormerCopies> former_copies_{std::in_place, data_, coordinator_.node_client_options(),
                                              setup_.log};
   std::optional<ForeignNodes> foreign_;
-  std::jthread disk_prober_;
-  std::jthread link_prober_;
+  PeriodicThread disk_prober_;
+  PeriodicThread link_prober_;
   std::optional<HttpServer> http_;
   const double began_ =
       std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();

@@ -80,7 +80,10 @@ ForeignNodes::ForeignNodes(NodeId self, std::function<TopologyPtr()> known, cons
     : self_(self),
       known_(std::move(known)),
       identity_(identity),
-      thread_([this](const std::stop_token& stop) { run(stop); }) {}
+      thread_({.name = "foreign-probe", .pause = kForeignProbeInterval}, [this](const std::stop_token& stop) {
+        check_until_nodes_change(stop);
+        return PeriodicThread::Next::repeat;
+      }) {}
 
 bool ForeignNodes::contains(const std::string& http_endpoint) const {
   const std::lock_guard lock(mutex_);
@@ -91,21 +94,6 @@ bool ForeignNodes::contains(const std::string& http_endpoint) const {
 bool ForeignNodes::was_asked_about(const std::string& http_endpoint) const {
   const std::lock_guard lock(mutex_);
   return asked_about_.contains(http_endpoint);
-}
-
-bool ForeignNodes::pause(const std::stop_token& stop) {
-  std::unique_lock lock(mutex_);
-  return !stopped_.wait_for(lock, stop, kForeignProbeInterval, [&] { return stop.stop_requested(); });
-}
-
-void ForeignNodes::run(const std::stop_token& stop) {
-  while (pause(stop)) {
-    try {
-      check_until_nodes_change(stop);
-    } catch (const std::exception&) {  // out of memory or descriptors
-      continue;
-    }
-  }
 }
 
 /// Returning closes the connections, including those to addresses that the cluster has left.
@@ -127,7 +115,7 @@ void ForeignNodes::check_until_nodes_change(const std::stop_token& stop) {
       if (membership == Membership::foreign) foreign_.insert(endpoint);
       if (membership == Membership::confirmed) foreign_.erase(endpoint);
     }
-    if (!pause(stop)) return;
+    if (!sleep_unless_stopped(kForeignProbeInterval, stop)) return;
   }
 }
 

@@ -6,14 +6,13 @@
 // the first redirect to it on.
 #pragma once
 
-#include <condition_variable>
 #include <functional>
 #include <mutex>
 #include <set>
 #include <string>
-#include <thread>
 
 #include "gateway/folder/known_identity.hpp"
+#include "gateway/node/periodic_thread.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
@@ -29,19 +28,15 @@ class ForeignNodes {
 
  private:
   bool was_asked_about(const std::string& http_endpoint) const;
-  void run(const std::stop_token& stop);
   void check_until_nodes_change(const std::stop_token& stop);
-  /// Waits for the next round. False if the thread must end.
-  bool pause(const std::stop_token& stop);
 
   const NodeId self_;
   const std::function<TopologyPtr()> known_;
   const KnownIdentity& identity_;
   mutable std::mutex mutex_;
-  std::condition_variable_any stopped_;
   std::set<std::string> foreign_;              // HTTP endpoints; under the mutex
   mutable std::set<std::string> asked_about_;  // likewise
-  std::jthread thread_;
+  PeriodicThread thread_;
 };
 
 }  // namespace dkv

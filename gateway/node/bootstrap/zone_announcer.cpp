@@ -4,7 +4,6 @@
 #include <stop_token>
 #include <utility>
 
-#include "gateway/node/probes/interruptible_sleep.hpp"
 #include "messages/compat.hpp"
 
 namespace dkv {
@@ -19,24 +18,25 @@ constexpr int kQuietZoneAttempts = 10;
 
 }  // namespace
 
-std::jthread announce_zone(Node& node, const NodeInfo& self, const std::string& zone,
-                           std::function<void(LogLevel, std::string_view)> log) {
+PeriodicThread announce_zone(Node& node, const NodeInfo& self, const std::string& zone,
+                             std::function<void(LogLevel, std::string_view)> log) {
   if (zone.empty() || zone == self.zone) return {};
   rpc::Control command{rpc::ControlAction::set_zone, "", self.name};
   compat::add_zone(command, zone);
   rpc::Request request;
   request.type = rpc::Type::control;
   request.control = std::make_shared<const rpc::Control>(std::move(command));
-  return std::jthread([&node, request, zone, say = std::move(log)](const std::stop_token& stop) {
-    for (int attempt = 1; !stop.stop_requested(); ++attempt) {
-      const rpc::Reply reply = node.call(request, kZoneAnswerWithin);
-      const auto* error = std::get_if<Error>(&reply.body);
-      if (error == nullptr) return say(LogLevel::info, "this node is now in zone " + zone);
-      if (attempt == kQuietZoneAttempts)
+  auto announce = [&node, request, zone, say = std::move(log), attempts = 0](const std::stop_token&) mutable {
+    const rpc::Reply reply = node.call(request, kZoneAnswerWithin);
+    if (const auto* error = std::get_if<Error>(&reply.body)) {
+      if (++attempts == kQuietZoneAttempts)
         say(LogLevel::warning, "--zone " + zone + " is not registered yet; retrying: " + error->message);
-      sleep_unless_stopped(kZoneRetryPause, stop);
+      return PeriodicThread::Next::repeat;
     }
-  });
+    say(LogLevel::info, "this node is now in zone " + zone);
+    return PeriodicThread::Next::finish;
+  };
+  return PeriodicThread({.name = "zone", .pause = kZoneRetryPause, .first_pause = 0s}, announce);
 }
 
 }  // namespace dkv

@@ -5,16 +5,16 @@
 #include <functional>
 #include <string>
 #include <string_view>
-#include <thread>
 
 #include "actors/runtime/actor.hpp"
 #include "gateway/node/node.hpp"
+#include "gateway/node/periodic_thread.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
 
 /// Starts no thread if `zone` is empty or is already the node's. Joining the thread takes up to 2 s.
-std::jthread announce_zone(Node& node, const NodeInfo& self, const std::string& zone,
-                           std::function<void(LogLevel, std::string_view)> log);
+PeriodicThread announce_zone(Node& node, const NodeInfo& self, const std::string& zone,
+                             std::function<void(LogLevel, std::string_view)> log);
 
 }  // namespace dkv

@@ -6,13 +6,13 @@
 
 #include <memory>
 #include <string>
-#include <thread>
 
 #include "actors/member/node_verdicts.hpp"
+#include "gateway/node/periodic_thread.hpp"
 
 namespace dkv {
 
 /// `file` is in the data folder, and is not empty.
-[[nodiscard]] std::jthread start_disk_prober(std::string file, std::shared_ptr<NodeVerdicts> verdicts);
+[[nodiscard]] PeriodicThread start_disk_prober(std::string file, std::shared_ptr<NodeVerdicts> verdicts);
 
 }  // namespace dkv

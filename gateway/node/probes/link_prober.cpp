@@ -2,14 +2,12 @@
 
 #include <algorithm>
 #include <map>
-#include <pthread.h>
 #include <string>
 #include <utility>
 
 #include "actors/member/link_probe.hpp"
 #include "actors/runtime/zmq/shared.hpp"
 #include "gateway/client/connections/transport.hpp"
-#include "gateway/node/probes/interruptible_sleep.hpp"
 #include "messages/rpc.hpp"
 #include "topology/inner.hpp"
 
@@ -103,17 +101,12 @@ void probe_until_targets_change(const LinkProberOptions& options, const std::sto
 
 }  // namespace
 
-std::jthread start_link_prober(LinkProberOptions options) {
-  return std::jthread([given = std::move(options)](const std::stop_token& stop) {
-    ::pthread_setname_np(::pthread_self(), "link-probe");
-    while (sleep_unless_stopped(1s, stop)) {
-      try {
-        probe_until_targets_change(given, stop);
-      } catch (const std::exception&) {  // out of memory or descriptors
-        continue;
-      }
-    }
-  });
+PeriodicThread start_link_prober(LinkProberOptions options) {
+  const auto probe = [given = std::move(options)](const std::stop_token& stop) {
+    probe_until_targets_change(given, stop);
+    return PeriodicThread::Next::repeat;
+  };
+  return PeriodicThread({.name = "link-probe", .pause = 1s}, probe);
 }
 
 }  // namespace dkv

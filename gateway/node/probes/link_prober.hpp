@@ -3,10 +3,10 @@
 
 #include <functional>
 #include <memory>
-#include <thread>
 
 #include "actors/member/node_verdicts.hpp"
 #include "gateway/client/options.hpp"
+#include "gateway/node/periodic_thread.hpp"
 #include "topology/topology.hpp"
 
 namespace dkv {
@@ -18,6 +18,6 @@ struct LinkProberOptions {
   std::shared_ptr<NodeVerdicts> verdicts;
 };
 
-[[nodiscard]] std::jthread start_link_prober(LinkProberOptions options);
+[[nodiscard]] PeriodicThread start_link_prober(LinkProberOptions options);
 
 }  // namespace dkv

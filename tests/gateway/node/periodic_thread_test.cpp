@@ -1,0 +1,63 @@
+// A thread that fails to run or to stop makes these tests hang. None measures time.
+#include "gateway/node/periodic_thread.hpp"
+
+#include <future>
+#include <gtest/gtest.h>
+#include <memory>
+#include <new>
+
+namespace dkv {
+namespace {
+
+constexpr std::chrono::hours kEndlessPause{24};
+
+/// Returns once the thread has ended by itself, and so has destroyed its job.
+void repeat_until_finished(const std::function<PeriodicThread::Next()>& job) {
+  auto owned = std::make_shared<std::promise<void>>();
+  const std::future<void> destroyed = owned->get_future();
+  const PeriodicThread thread({.name = "test", .pause = 1ms},
+                              [&job, held = std::move(owned)](const std::stop_token&) { return job(); });
+  destroyed.wait();
+}
+
+TEST(PeriodicThread, RepeatsAJobUntilItFinishes) {
+  int runs = 0;
+  repeat_until_finished(
+      [&] { return ++runs < 3 ? PeriodicThread::Next::repeat : PeriodicThread::Next::finish; });
+  EXPECT_EQ(runs, 3);
+}
+
+TEST(PeriodicThread, RepeatsAJobThatThrows) {
+  int runs = 0;
+  repeat_until_finished([&] {
+    if (++runs == 1) throw std::bad_alloc();
+    return PeriodicThread::Next::finish;
+  });
+  EXPECT_EQ(runs, 2);
+}
+
+TEST(PeriodicThread, DestructionInterruptsTheFirstPause) {
+  const PeriodicThread thread({.name = "test", .pause = kEndlessPause}, [](const std::stop_token&) {
+    ADD_FAILURE() << "the job ran before the first pause ended";
+    return PeriodicThread::Next::finish;
+  });
+}
+
+TEST(PeriodicThread, DestructionStopsARunningJobAndWaitsForIt) {
+  std::promise<void> started;
+  const std::future<void> running = started.get_future();
+  bool was_stopped = false;
+  const auto job = [&](const std::stop_token& stop) {
+    started.set_value();
+    was_stopped = !sleep_unless_stopped(kEndlessPause, stop);
+    return PeriodicThread::Next::repeat;
+  };
+  {
+    const PeriodicThread thread({.name = "test", .pause = kEndlessPause, .first_pause = 0s}, job);
+    running.wait();
+  }
+  EXPECT_TRUE(was_stopped);
+}
+
+}  // namespace
+}  // namespace dkv
