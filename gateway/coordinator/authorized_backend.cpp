@@ -138,7 +138,7 @@ Result<std::string> AuthorizedBackend::metrics() const {
   return backend_.metrics();
 }
 
-Result<std::string> AuthorizedBackend::cluster_report() const {
+Result<ClusterReport> AuthorizedBackend::cluster_report() const {
   if (const auto allowed = admit(UserRole::monitor); !allowed) return allowed.error();
   return backend_.cluster_report();
 }

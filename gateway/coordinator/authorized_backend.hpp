@@ -45,7 +45,7 @@ class AuthorizedBackend {
   Result<LeasePage> list_leases(const LeaseListing& listing) const;
   Result<lease_admin::Entry> revoke_lease(const LeaseId& lease, bool ends_now) const;
   Result<std::string> metrics() const;
-  Result<std::string> cluster_report() const;
+  Result<ClusterReport> cluster_report() const;
   /// With keys only for an admin.
   Result<std::string> slow_requests() const;
   /// Likewise.

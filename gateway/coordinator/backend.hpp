@@ -10,6 +10,7 @@
 
 #include "actors/runtime/call.hpp"
 #include "gateway/coordinator/lease_operator.hpp"
+#include "gateway/diagnosis/cluster_report.hpp"
 #include "messages/rpc.hpp"
 #include "messages/scan.hpp"
 #include "messages/watch.hpp"
@@ -70,8 +71,8 @@ class Backend {
   virtual Result<lease_admin::Entry> revoke_lease(const LeaseId& lease, bool ends_now) = 0;
   /// The node's metrics in Prometheus' text format.
   virtual std::string metrics() = 0;
-  /// The whole cluster's state and diagnosis as JSON. Errors: unavailable, overloaded.
-  virtual Result<std::string> cluster_report() = 0;
+  /// The whole cluster's state and diagnosis. Errors: unavailable, overloaded.
+  virtual Result<ClusterReport> cluster_report() = 0;
   /// The slow and large requests of all nodes as JSON. Errors: the same.
   virtual Result<std::string> slow_requests(bool with_keys) = 0;
   /// The busiest shards, clients and keys as JSON. Errors: the same.

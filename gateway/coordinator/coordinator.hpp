@@ -20,7 +20,7 @@ class Coordinator final : public Backend {
   struct Options {
     std::string own_rpc_endpoint;
     std::function<std::string()> metrics;
-    std::function<Result<std::string>()> cluster_report;
+    std::function<Result<ClusterReport>()> cluster_report;
     std::function<Result<std::string>(bool with_keys)> slow_requests{};
     std::function<Result<std::string>(std::size_t limit, bool with_keys)> top{};
     TrafficSampler* sampler = nullptr;
@@ -43,7 +43,7 @@ class Coordinator final : public Backend {
   Result<LeasePage> list_leases(const LeaseListing& listing) override;
   Result<lease_admin::Entry> revoke_lease(const LeaseId& lease, bool ends_now) override;
   std::string metrics() override { return options_.metrics(); }
-  Result<std::string> cluster_report() override { return options_.cluster_report(); }
+  Result<ClusterReport> cluster_report() override { return options_.cluster_report(); }
   Result<std::string> slow_requests(bool with_keys) override { return options_.slow_requests(with_keys); }
   Result<std::string> top(std::size_t limit, bool with_keys) override {
     return options_.top(limit, with_keys);

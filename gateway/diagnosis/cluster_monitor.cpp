@@ -35,6 +35,10 @@ std::uint64_t report_clock_ms() {
   return static_cast<std::uint64_t>(std::chrono::duration_cast<std::chrono::milliseconds>(now).count());
 }
 
+std::string response_body(const nlohmann::ordered_json& json) {
+  return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
+}
+
 }  // namespace
 
 ClusterMonitor::ClusterMonitor(ClientOptions client, std::string node,
@@ -47,18 +51,18 @@ ClusterMonitor::~ClusterMonitor() = default;
 
 void ClusterMonitor::observe(const TopologyPtr& topology) { failovers_.observe(topology, report_clock_ms()); }
 
-Result<std::string> ClusterMonitor::report() {
+Result<ClusterReport> ClusterMonitor::report() {
   std::unique_lock lock(mutex_);
   return recent_report(lock);
 }
 
-Result<std::string> ClusterMonitor::recent_report(std::unique_lock<std::mutex>& lock) {
+Result<ClusterReport> ClusterMonitor::recent_report(std::unique_lock<std::mutex>& lock) {
   const auto age = std::chrono::steady_clock::now() - reported_at_;
   if (reports_ > 0 && (age < kReportFreshFor || (is_refreshing_ && age < kReportUsableFor))) return report_;
   return next_report(lock);
 }
 
-Result<std::string> ClusterMonitor::next_report(std::unique_lock<std::mutex>& lock) {
+Result<ClusterReport> ClusterMonitor::next_report(std::unique_lock<std::mutex>& lock) {
   if (!is_refreshing_) {
     is_refreshing_ = true;
     const bool with_requests = std::chrono::steady_clock::now() < requests_until_;
@@ -84,19 +88,18 @@ Result<std::string> ClusterMonitor::slow_requests(bool with_keys) {
   do {  // again if the report was begun before the requests were wanted
     requests_until_ = std::chrono::steady_clock::now() + kSamplesWantedFor;
     if (auto refreshed = slowness_ || !report_ ? recent_report(lock) : next_report(lock); !refreshed)
-      return refreshed;
+      return refreshed.error();
   } while (!slowness_);
   const auto nodes = slowness_;
   lock.unlock();
-  const auto json = slow_json(*nodes, with_keys);
-  return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
+  return response_body(slow_json(*nodes, with_keys));
 }
 
 Result<std::string> ClusterMonitor::top(std::size_t limit, bool with_keys) {
   std::unique_lock lock(mutex_);
   for (int round = 1;; ++round) {
     samples_until_ = std::chrono::steady_clock::now() + kSamplesWantedFor;
-    if (auto refreshed = recent_report(lock); !refreshed) return refreshed;
+    if (auto refreshed = recent_report(lock); !refreshed) return refreshed.error();
     if (traffic_ && (round == kMaxTopRounds || sampled_time(*traffic_) >= kLeastSampledTime)) break;
     if (round == kMaxTopRounds || waiting_ >= kMaxReportWaiters)
       return Error{Errc::overloaded, "the nodes are starting to sample; retry in a second"};
@@ -108,8 +111,7 @@ Result<std::string> ClusterMonitor::top(std::size_t limit, bool with_keys) {
   }
   const auto nodes = traffic_;
   lock.unlock();
-  const auto json = top_json(*nodes, limit, with_keys);
-  return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
+  return response_body(top_json(*nodes, limit, with_keys));
 }
 
 std::shared_ptr<const std::vector<NodeTraffic>> ClusterMonitor::refresh_traffic(const ClusterView& view) {
@@ -122,7 +124,7 @@ std::shared_ptr<const std::vector<NodeTraffic>> ClusterMonitor::refresh_traffic(
   return nodes;
 }
 
-void ClusterMonitor::publish(Result<std::string> report) {
+void ClusterMonitor::publish(Result<ClusterReport> report) {
   const std::lock_guard lock(mutex_);
   report_ = std::move(report);
   reported_at_ = std::chrono::steady_clock::now();
@@ -131,7 +133,7 @@ void ClusterMonitor::publish(Result<std::string> report) {
   published_.notify_all();
 }
 
-Result<std::string> ClusterMonitor::query(bool with_requests) {
+Result<ClusterReport> ClusterMonitor::query(bool with_requests) {
   if (!client_) client_ = std::make_unique<Observer>(options_);
   // Nothing else updates this client's topology. If the node is slow, the one it has will do.
   static_cast<void>(client_->topology_of(options_.seeds.front()));
@@ -169,7 +171,11 @@ Result<std::string> ClusterMonitor::query(bool with_requests) {
                          {"to", entry.to},
                          {"epoch", entry.epoch}});
   }
-  return json.dump(-1, ' ', false, nlohmann::ordered_json::error_handler_t::replace) + "\n";
+  ClusterReport result{response_body(json)};
+  for (const Answer& answer : view->answers)
+    result.nodes.push_back(
+        {answer.node->name, answer.status.has_value(), answer.status && answer.status->isolated});
+  return result;
 }
 
 }  // namespace dkv

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "gateway/client/options.hpp"
+#include "gateway/diagnosis/cluster_report.hpp"
 #include "gateway/diagnosis/failover_log.hpp"
 #include "messages/result.hpp"
 
@@ -34,10 +35,10 @@ class ClusterMonitor {
   /// See FailoverLog::observe().
   void observe(const TopologyPtr& topology);
 
-  /// The report as JSON text. One caller refreshes it, which takes a second or more if a node is down.
+  /// One caller refreshes the report, which takes a second or more if a node is down.
   /// Meanwhile, others get the previous report if it is recent. Otherwise a few wait, and the rest get
   /// `overloaded`. Other errors: unavailable.
-  Result<std::string> report();
+  Result<ClusterReport> report();
   /// The answer to GET /v1/slow, which is refreshed with the report while it is asked for. Errors: as
   /// report().
   Result<std::string> slow_requests(bool with_keys);
@@ -47,11 +48,11 @@ class ClusterMonitor {
 
  private:
   // Both release the lock while they wait.
-  Result<std::string> recent_report(std::unique_lock<std::mutex>& lock);
-  Result<std::string> next_report(std::unique_lock<std::mutex>& lock);
-  Result<std::string> query(bool with_requests);
+  Result<ClusterReport> recent_report(std::unique_lock<std::mutex>& lock);
+  Result<ClusterReport> next_report(std::unique_lock<std::mutex>& lock);
+  Result<ClusterReport> query(bool with_requests);
   std::shared_ptr<const std::vector<NodeTraffic>> refresh_traffic(const ClusterView& view);
-  void publish(Result<std::string> report);
+  void publish(Result<ClusterReport> report);
 
   ClientOptions options_;
   const std::string node_;
@@ -61,7 +62,7 @@ class ClusterMonitor {
 
   std::mutex mutex_;
   std::condition_variable published_;
-  Result<std::string> report_ = Error{};
+  Result<ClusterReport> report_ = Error{};
   std::shared_ptr<const std::vector<NodeSlowness>> slowness_;  // null unless the latest report has requests
   std::chrono::steady_clock::time_point requests_until_;
   std::chrono::steady_clock::time_point reported_at_;

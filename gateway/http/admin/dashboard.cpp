@@ -45,7 +45,7 @@ Answer handle_dashboard_redirect(const Context&, const Request&, const Target&) 
 Answer handle_cluster_report(const Context& context, const Request&, const Target& target) {
   if (const auto none = expect_no_parameters(target); !none) return answer_to(none.error());
   auto report = context.backend.cluster_report();
-  return report ? json_answer(std::move(*report)) : answer_to(report.error());
+  return report ? json_answer(std::move(report->json)) : answer_to(report.error());
 }
 
 Answer handle_slow_requests(const Context& context, const Request&, const Target& target) {

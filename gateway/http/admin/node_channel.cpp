@@ -1,11 +1,11 @@
 #include "gateway/http/admin/node_channel.hpp"
 
 #include <algorithm>
-#include <nlohmann/json.hpp>
 #include <thread>
 
 #include "gateway/http/admin/ask_node.hpp"
 #include "messages/compat.hpp"
+#include "messages/try.hpp"
 #include "topology/codec.hpp"
 #include "topology/formats.hpp"
 
@@ -15,30 +15,17 @@ namespace {
 
 constexpr std::chrono::milliseconds kQuotaPollInterval{50};
 
-struct NodeContact {
-  std::string name;
-  bool answers = false;
-  bool is_isolated = false;
-};
-
 /// Empty if this node cannot tell.
 std::vector<NodeContact> node_contacts(const Context& context) {
   const auto report = context.backend.cluster_report();
-  if (!report) return {};
-  std::vector<NodeContact> contacts;
-  for (const auto& node : nlohmann::json::parse(*report).value("nodes", nlohmann::json::array())) {
-    const bool answers = node.contains("status");
-    contacts.push_back({node.value("name", ""), answers, answers && node["status"].value("isolated", false)});
-  }
-  return contacts;
+  return report ? report->nodes : std::vector<NodeContact>{};
 }
 
 }  // namespace
 
 Result<std::string> NodeChannel::send(const rpc::Control& command) {
-  auto reply = send_command(context_, command);
-  if (!reply) return reply.error();
-  return std::move(reply->text);
+  DKV_TRY(rpc::ControlReply reply, send_command(context_, command));
+  return std::move(reply.text);
 }
 
 Result<Topology> NodeChannel::topology(const rpc::Control& /*command*/) {
@@ -52,9 +39,8 @@ bool NodeChannel::is_running(const std::string& node) {
 }
 
 Result<std::vector<QuotaStatus>> NodeChannel::quotas() {
-  auto status = ask_status(context_);
-  if (!status) return status.error();
-  return std::move(status->quotas);
+  DKV_TRY(NodeStatus status, ask_status(context_));
+  return std::move(status.quotas);
 }
 
 Result<std::vector<QuotaStatus>> NodeChannel::await_counts(const std::vector<Quota>& awaited) {

@@ -140,9 +140,9 @@ rpc::Reply FakeBackend::execute(const ClusterRequest& call) {
   return {request.request_id, std::move(results), session};
 }
 
-Result<std::string> FakeBackend::cluster_report() {
+Result<ClusterReport> FakeBackend::cluster_report() {
   if (refuses_all) return *refuses_all;
-  return std::string(R"({"cluster":"test","problems":[]})");
+  return ClusterReport{R"({"cluster":"test","problems":[]})"};
 }
 
 Result<LeasePage> FakeBackend::list_leases(const LeaseListing& listing) {

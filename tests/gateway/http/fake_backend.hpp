@@ -32,13 +32,13 @@ class FakeBackend : public Backend {
   Result<lease_admin::Entry> revoke_lease(const LeaseId& lease, bool ends_now) override;
   bool has_hung_thread() override { return hangs; }
   std::string metrics() override { return "up 1\n"; }
-  Result<std::string> cluster_report() override;
+  Result<ClusterReport> cluster_report() override;
   Result<std::string> slow_requests(bool with_keys) override {
-    if (auto report = cluster_report(); !report) return report;
+    if (auto report = cluster_report(); !report) return report.error();
     return std::string(with_keys ? R"({"requests":[{"key":"k"}]})" : R"({"requests":[{}]})");
   }
   Result<std::string> top(std::size_t, bool with_keys) override {
-    if (auto report = cluster_report(); !report) return report;
+    if (auto report = cluster_report(); !report) return report.error();
     return std::string(with_keys ? R"({"keys":[]})" : "{}");
   }
   void tell_watcher(WatchCommand command) override;
