@@ -3,7 +3,7 @@ set(libraries dkv_admin dkv_client dkv_coordinator dkv_diagnosis dkv_json dkv_fo
   dkv_text nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::lmdb PkgConfig::openssl PkgConfig::xxhash)
 
 # The parser, and the commands that handle few records. They mostly wait for nodes, so they are optimized less.
-add_library(dkv_cli_control OBJECT command_index.cpp console.cpp global_options.cpp main.cpp outcome_view.cpp parser.cpp seed_check.cpp usage.cpp wait.cpp
+add_library(dkv_cli_control OBJECT command_index.cpp command_session.cpp console.cpp global_options.cpp main.cpp outcome_view.cpp parser.cpp seed_check.cpp usage.cpp wait.cpp
   cluster/layout_change.cpp cluster/layout_commands.cpp cluster/primary_commands.cpp cluster/promotion_risk.cpp cluster/spread_primaries.cpp
   cluster/rebuild_keepers_command.cpp cluster/status_command.cpp cluster/table.cpp cluster/top_command.cpp cluster/topology_commands.cpp
   cluster/comparison.cpp cluster/comparison_report.cpp cluster/verify_command.cpp cluster/compact_command.cpp

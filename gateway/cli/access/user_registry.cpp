@@ -7,7 +7,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/wait.hpp"
 #include "gateway/coordinator/errors.hpp"
-#include "gateway/diagnosis/cluster_view.hpp"
+#include "messages/try.hpp"
 #include "topology/access/credentials.hpp"
 #include "topology/access/token_expiry.hpp"
 
@@ -19,8 +19,6 @@ using namespace std::chrono_literals;
 
 /// A dead node delays a revocation by this much.
 constexpr std::chrono::milliseconds kObserverDeadline = 2s;
-/// Longer than a node works on a command before it answers.
-constexpr std::chrono::milliseconds kCommandDeadline = 6s;
 constexpr std::chrono::milliseconds kSpreadsWithin = 3s;
 constexpr std::chrono::milliseconds kRetryPause = 50ms;
 
@@ -34,16 +32,13 @@ Result<T> with_usage_error(Result<T> result) {
 }  // namespace
 
 UserRegistry::UserRegistry(const ClientOptions& options)
-    : options_(options),
-      observer_(with_deadline(options, std::min(options.deadline, kObserverDeadline))),
-      commander_(with_deadline(options, kCommandDeadline)) {}
+    : options_(options), session_(options, std::min(options.deadline, kObserverDeadline)) {}
 
 Result<UserRegistry> UserRegistry::open(const GlobalOptions& options) {
-  const auto made = client_options(options);
-  if (!made) return made.error();
-  UserRegistry registry(*made);
+  DKV_TRY(const ClientOptions connection, client_options(options));
+  UserRegistry registry(connection);
   registry.credentials_path_ = credentials_path(options);
-  const Wait wait("a node", made->deadline);
+  const Wait wait("a node", connection.deadline);
   Result<void> read = registry.read_users();
   while (!read && is_transient(read.error()) && wait.try_pause(kRetryPause)) read = registry.read_users();
   if (!read && read.error().code == Errc::forbidden)  // the status that it asked for needs only a monitor
@@ -70,32 +65,22 @@ std::string UserRegistry::own_hash() const {
 }
 
 Result<void> UserRegistry::read_users() {
-  const auto topology = observer_.topology();
-  if (!topology) return topology.error();
-  std::vector<std::string> all;
+  DKV_TRY(const TopologyPtr topology, session_.observer().topology());
+  DKV_TRY(const auto nodes, session_.ask(*topology));
   names_.clear();
-  for (const NodeInfo& node : (*topology)->nodes) {
-    all.push_back(node.rpc);
-    names_.emplace(node.rpc, node.name);
-  }
-  const auto statuses = observer_.status(all);
-  if (auto admitted = check_admitted(statuses); !admitted) return admitted;
-  std::multimap<std::pair<bool, std::uint64_t>, std::string> ranked;
-  for (std::size_t i = 0; i < all.size(); ++i) {
-    if (statuses[i])
-      ranked.emplace(std::pair(statuses[i]->isolated, UINT64_MAX - statuses[i]->topology_version), all[i]);
-  }
+  for (const NodeInfo& node : topology->nodes) names_.emplace(node.rpc, node.name);
   endpoints_.clear();
-  for (const auto& [rank, endpoint] : ranked) {
+  for (const AskedNode& node : session_.rank(nodes)) {
     // This fails for a node of another cluster.
-    const auto whole = observer_.whole_topology_of(endpoint);
+    const auto whole = session_.observer().whole_topology_of(node.endpoint);
     if (!whole) continue;
     if (endpoints_.empty()) {
-      if (rank.first) warn("no node reaches a majority of the keepers, so the users may be out of date");
+      if (node.status->isolated)
+        warn("no node reaches a majority of the keepers, so the users may be out of date");
       topology_ = *whole;
       users_ = whole->users;
     }
-    endpoints_.push_back(endpoint);
+    endpoints_.push_back(node.endpoint);
   }
   if (endpoints_.empty()) return Error{Errc::unavailable, "no node is reachable"};
   return {};
@@ -125,7 +110,7 @@ Result<std::string> UserRegistry::send(const rpc::Control& command) {
   std::optional<Error> undecided;
   std::optional<Wait> wait;  // from the first failure, which may itself take the whole timeout
   while (true) {
-    auto answer = with_usage_error(commander_.control(endpoints_.front(), command));
+    auto answer = with_usage_error(session_.send(endpoints_.front(), command));
     if (answer || answer.error().code == Errc::bad_request) return answer;
     if (answer.error().code == Errc::unknown_outcome) undecided = answer.error();
     if (!wait) wait.emplace("the cluster", options_.deadline);
@@ -146,7 +131,7 @@ std::vector<std::string> UserRegistry::unconfirmed_nodes(const rpc::Control& com
   std::vector<std::string> awaited = endpoints_;
   std::uint64_t newest = 0;
   while (!awaited.empty() && wait.has_time()) {
-    const auto statuses = observer_.status(awaited);
+    const auto statuses = session_.observer().status(awaited);
     for (const auto& status : statuses) {
       if (status) newest = std::max(newest, status->topology_version);
       ends_own_rights = ends_own_rights || (!status && status.error().code == Errc::forbidden);

@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "gateway/admin/users.hpp"
+#include "gateway/cli/command_session.hpp"
 #include "gateway/cli/global_options.hpp"
-#include "gateway/client/client.hpp"
 
 namespace dkv::cli {
 
@@ -40,8 +40,7 @@ class UserRegistry final : public admin::UserChannel {
 
   ClientOptions options_;
   std::string credentials_path_;
-  Client observer_;
-  Client commander_;
+  CommandSession session_;
   std::vector<std::string> endpoints_;        // of the nodes that answered, best first
   std::map<std::string, std::string> names_;  // of all nodes, by endpoint
   std::vector<User> users_;

@@ -11,6 +11,7 @@
 
 #include "gateway/admin/layout.hpp"
 #include "gateway/cli/cluster/spread_primaries.hpp"
+#include "gateway/cli/command_session.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/outcome_view.hpp"
 #include "gateway/cli/wait.hpp"
@@ -19,6 +20,7 @@
 #include "messages/compat.hpp"
 #include "messages/compat_requests.hpp"
 #include "messages/release_number.hpp"
+#include "messages/try.hpp"
 #include "topology/members.hpp"
 #include "topology/plan/plan.hpp"
 #include "topology/stand_ins.hpp"
@@ -30,9 +32,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::chrono::milliseconds kBetweenQuestions = 200ms;
-/// Longer than a node works on a command before it says how far it is.
-constexpr std::chrono::milliseconds kLayoutAnswersWithin = 6s;
-/// Whoever lives. So a dead node holds up nothing for long.
+/// A dead node delays each round of questions by this much.
 constexpr std::chrono::milliseconds kStatusAnswersWithin = 2s;
 
 /// The release whose features a form of `enable` turns on. Nothing for other commands.
@@ -42,113 +42,9 @@ std::optional<ReleaseNumber> release_enabled_by(rpc::ControlAction action) {
   return action == rpc::ControlAction::enable_all ? std::optional(kReleaseWithHistories) : std::nullopt;
 }
 
-std::string upgrade_request(const std::string& node, const ReleaseNumber& release) {
-  return node + " runs a release before " + to_string(release) + ". Upgrade every node";
+Error upgrade_request(const std::string& node, const ReleaseNumber& release) {
+  return {Errc::unavailable, node + " runs a release before " + to_string(release) + ". Upgrade every node"};
 }
-
-/// Sends a command to one node until that fails, then to another.
-class Sender {
- public:
-  explicit Sender(ClientOptions options) : seeds_(options.seeds), client_(std::move(options)) {}
-
-  /// Chooses the node for the next attempt, and returns its topology.
-  Result<Topology> prepare(Client& observer, const rpc::Control& command) {
-    auto topology = choose_node(observer, compat::subject_node(command), release_enabled_by(command.action));
-    if (!topology) return topology;
-    has_healing_ = topology->format_8;
-    // This node has not seen the earlier steps, and would repeat those that another command has undone.
-    if (progress_) {
-      if (auto intact = progress_->observe(*topology, command); !intact) return intact.error();
-    }
-    return topology;
-  }
-
-  Result<std::string> send(Client& observer, const rpc::Control& command) {
-    if (node_.empty()) {
-      if (const auto prepared = prepare(observer, command); !prepared) return prepared.error();
-    }
-    auto answer = client_.control(node_, command);
-    if (answer) return answer;
-    const auto release = release_enabled_by(command.action);
-    if (release && compat::lacks_request(answer.error()))
-      answer = Error{Errc::unavailable, upgrade_request(node_, *release)};
-    // An older node would only say that it does not know the command.
-    if (rpc::concerns_healing(command.action) && !has_healing_ && compat::lacks_request(answer.error()))
-      return Error{Errc::bad_request, "healing is not enabled. Upgrade every node, and run: distrikv enable"};
-    if (rpc::concerns_compression(command.action) && compat::lacks_request(answer.error()))
-      return Error{Errc::bad_request,
-                   "compression needs 0.5.0. Upgrade every node, and run: distrikv enable"};
-    if (!compat::step_in_progress(answer.error())) {
-      ++failures_[std::exchange(node_, {})];
-    } else if (const auto topology = observer.whole_topology_of(node_)) {
-      if (!progress_) progress_.emplace();
-      std::ignore = progress_->observe(*topology, command);  // this node reports it in its next answer
-    }
-    return answer;
-  }
-
-  bool is_running(const std::string& node) const { return running_.contains(node); }
-  /// Whether every node is older than the release that the command enables.
-  bool are_all_older() const { return are_all_older_; }
-
- private:
-  /// Sets node_ and returns its topology. Prefers nodes that reach the keepers, have not failed this command,
-  /// are not its subject and are up to date, in that order. A node before `release` would enable only the
-  /// features that it knows, and report success. So it is chosen only if no node has been upgraded.
-  Result<Topology> choose_node(Client& observer, const std::string& subject,
-                               const std::optional<ReleaseNumber>& release) {
-    const auto topology = observer.topology();
-    if (!topology) return topology.error();
-    std::vector<std::string> endpoints;
-    for (const NodeInfo& node : (*topology)->nodes) endpoints.push_back(node.rpc);
-    auto statuses = observer.status(endpoints);
-    if (const auto admitted = check_admitted(statuses); !admitted) return admitted.error();
-    const auto is_usable = [](const Result<NodeStatus>& status) { return status && !status->isolated; };
-    if (std::none_of(statuses.begin(), statuses.end(), is_usable)) {  // the topology's addresses may be old
-      endpoints.insert(endpoints.end(), seeds_.begin(), seeds_.end());
-      for (auto& status : observer.status(seeds_)) statuses.push_back(std::move(status));
-    }
-    const auto is_older = [&](const Result<NodeStatus>& status) {
-      return release && status && !runs_at_least(*status, *release);
-    };
-    are_all_older_ = std::ranges::all_of(statuses, is_older);
-    Error why{Errc::unavailable, "no node is reachable"};
-    std::multimap<std::tuple<bool, unsigned, bool, std::uint64_t>, std::string> ranked;
-    for (std::size_t i = 0; i < endpoints.size(); ++i) {
-      if (!statuses[i]) continue;
-      if (release && is_older(statuses[i]) && !are_all_older_) {
-        why.message = upgrade_request(statuses[i]->node, *release);
-        continue;
-      }
-      if (i < (*topology)->nodes.size()) running_.insert(statuses[i]->node);
-      const unsigned failures = failures_.contains(endpoints[i]) ? failures_.at(endpoints[i]) : 0;
-      ranked.emplace(std::tuple(statuses[i]->isolated, failures, statuses[i]->node == subject,
-                                UINT64_MAX - statuses[i]->topology_version),
-                     endpoints[i]);
-    }
-    for (const auto& [rank, endpoint] : ranked) {
-      auto known = observer.whole_topology_of(endpoint);
-      if (known && known->id == (*topology)->id) {
-        node_ = endpoint;
-        // So that nodes which have joined are candidates next time.
-        if (known->version > (*topology)->version) std::ignore = observer.topology_of(endpoint);
-        return known;
-      }
-      if (!known && compat::lacks_request(known.error()))
-        why.message = "the reachable nodes run an older release; upgrade them first";
-    }
-    return why;
-  }
-
-  std::vector<std::string> seeds_;
-  Client client_;
-  std::string node_;                          // empty: none yet
-  std::map<std::string, unsigned> failures_;  // by endpoint
-  std::optional<CommandProgress> progress_;   // once the command is under way
-  std::set<std::string> running_;             // at their registered addresses
-  bool has_healing_ = false;
-  bool are_all_older_ = false;
-};
 
 /// What may hold up a command until an operator acts: a full disk, for example, or a shard that is lost.
 std::vector<std::string> obstacles_in(const ClusterView& view) {
@@ -241,21 +137,44 @@ void await_keepers(Observer& observer, std::chrono::milliseconds patience) {
   }
 }
 
-/// Prints progress to stderr. The timeout applies only while no node accepts the command.
+/// Sends a command to one node until that fails, then to another. Prints progress to stderr. The timeout
+/// applies only while no node accepts the command.
 class ClusterLayoutChannel final : public admin::LayoutChannel {
  public:
   ClusterLayoutChannel(const ClientOptions& options, std::chrono::milliseconds patience)
       : options_(options),
         patience_(patience),
-        observer_(with_deadline(options, kStatusAnswersWithin)),
-        sender_(with_deadline(options, kLayoutAnswersWithin)),
+        session_(options, kStatusAnswersWithin),
         wait_("the change", patience) {}
 
+  /// Chooses the node for the next attempt, and returns its topology.
   Result<Topology> topology(const rpc::Control& command) override {
-    return sender_.prepare(observer_, command);
+    DKV_TRY(Topology known, choose_node(command));
+    has_healing_ = known.format_8;
+    // This node has not seen the earlier steps, and would repeat those that another command has undone.
+    if (steps_) {
+      if (auto intact = steps_->observe(known, command); !intact) return intact.error();
+    }
+    return known;
   }
-  bool is_running(const std::string& node) override { return sender_.is_running(node); }
-  Result<std::string> send(const rpc::Control& command) override { return sender_.send(observer_, command); }
+
+  bool is_running(const std::string& node) override { return running_.contains(node); }
+
+  Result<std::string> send(const rpc::Control& command) override {
+    if (node_.empty()) {
+      if (const auto chosen = topology(command); !chosen) return chosen.error();
+    }
+    auto answer = session_.send(node_, command);
+    if (answer) return answer;
+    if (compat::lacks_request(answer.error())) answer = explain_unknown(command.action, answer.error());
+    if (!compat::step_in_progress(answer.error())) {
+      node_.clear();
+    } else if (const auto known = session_.observer().whole_topology_of(node_)) {
+      if (!steps_) steps_.emplace();
+      std::ignore = steps_->observe(*known, command);  // this node reports it in its next answer
+    }
+    return answer;
+  }
 
   bool await_retry(const rpc::Control& command, const Error& why) override {
     const auto step = compat::step_in_progress(why);
@@ -263,21 +182,62 @@ class ClusterLayoutChannel final : public admin::LayoutChannel {
     if (!std::exchange(is_failing_, !step)) wait_.restart();
     if (!step) return wait_.try_pause(kBetweenQuestions);
     print_if_new(*step, last_step_);
-    print_if_new(progress_.look(observer_, command), last_progress_);
+    print_if_new(progress_.look(session_.observer(), command), last_progress_);
     wait_.pause(kBetweenQuestions);
     return true;
   }
 
   Result<std::string> finish(const rpc::Control& command, std::string answer) override {
     if (command.action == rpc::ControlAction::give_keepers && !command.only_tells)
-      await_keepers(observer_, patience_);
+      await_keepers(session_.observer(), patience_);
     if (command.action != rpc::ControlAction::rebalance) return answer;
     return spread_primaries(options_, command.only_tells, answer);
   }
 
-  bool are_all_nodes_older() const { return sender_.are_all_older(); }
+  /// Whether every node is older than the release that the command enables.
+  bool are_all_nodes_older() const { return are_all_older_; }
 
  private:
+  /// Sets node_ and returns its topology. For `enable`, an older node would turn on only the features that it
+  /// knows, and report success. So it is chosen only if no node has been upgraded.
+  Result<Topology> choose_node(const rpc::Control& command) {
+    Observer& observer = session_.observer();
+    DKV_TRY(const TopologyPtr cluster, observer.topology());
+    DKV_TRY(auto nodes, session_.ask(*cluster, options_.seeds));
+    const auto release = release_enabled_by(command.action);
+    const auto is_older = [&](const AskedNode& node) {
+      return release && node.status && !runs_at_least(*node.status, *release);
+    };
+    are_all_older_ = std::ranges::all_of(nodes, is_older);
+    Error why{Errc::unavailable, "no node is reachable"};
+    for (AskedNode& node : nodes) {
+      if (is_older(node) && !are_all_older_) node.status = why = upgrade_request(node.status->node, *release);
+      if (node.status && !node.is_seed) running_.insert(node.status->node);
+    }
+    for (const AskedNode& node : session_.rank(std::move(nodes), compat::subject_node(command))) {
+      auto known = observer.whole_topology_of(node.endpoint);
+      if (known && known->id == cluster->id) {
+        node_ = node.endpoint;
+        // So that nodes which have joined are candidates next time.
+        if (known->version > cluster->version) std::ignore = observer.topology_of(node_);
+        return known;
+      }
+      if (!known && compat::lacks_request(known.error()))
+        why.message = "the reachable nodes run an older release; upgrade them first";
+    }
+    return why;
+  }
+
+  /// An older node says only that it does not know the command.
+  Error explain_unknown(rpc::ControlAction action, const Error& error) const {
+    if (const auto release = release_enabled_by(action)) return upgrade_request(node_, *release);
+    if (rpc::concerns_healing(action) && !has_healing_)
+      return {Errc::bad_request, "healing is not enabled. Upgrade every node, and run: distrikv enable"};
+    if (rpc::concerns_compression(action))
+      return {Errc::bad_request, "compression needs 0.5.0. Upgrade every node, and run: distrikv enable"};
+    return error;
+  }
+
   static void print_if_new(std::string text, std::string& last) {
     if (text.empty() || text == last) return;
     print_escaped(text, stderr);
@@ -286,8 +246,12 @@ class ClusterLayoutChannel final : public admin::LayoutChannel {
 
   ClientOptions options_;
   std::chrono::milliseconds patience_;
-  Observer observer_;
-  Sender sender_;
+  CommandSession session_;
+  std::string node_;                      // its endpoint; empty: none yet
+  std::optional<CommandProgress> steps_;  // once the command is under way
+  std::set<std::string> running_;         // at their registered addresses
+  bool has_healing_ = false;
+  bool are_all_older_ = false;
   Wait wait_;
   LayoutProgress progress_;
   bool is_failing_ = false;
@@ -298,9 +262,8 @@ class ClusterLayoutChannel final : public admin::LayoutChannel {
 }  // namespace
 
 Result<admin::Outcome> change_layout(const GlobalOptions& options, const rpc::Control& command) {
-  const auto made = client_options(options);
-  if (!made) return made.error();
-  ClusterLayoutChannel channel(*made, options.timeout.value_or(kDefaultTimeout));
+  DKV_TRY(const ClientOptions connection, client_options(options));
+  ClusterLayoutChannel channel(connection, options.timeout.value_or(kDefaultTimeout));
   auto outcome = admin::change_layout(channel, command);
   if (const auto release = release_enabled_by(command.action);
       outcome && release && channel.are_all_nodes_older()) {
@@ -311,9 +274,8 @@ Result<admin::Outcome> change_layout(const GlobalOptions& options, const rpc::Co
 }
 
 Result<std::string> run_layout_command(const GlobalOptions& options, const rpc::Control& command) {
-  const auto outcome = change_layout(options, command);
-  if (!outcome) return outcome.error();
-  return print_remarks(*outcome);
+  DKV_TRY(const admin::Outcome outcome, change_layout(options, command));
+  return print_remarks(outcome);
 }
 
 }  // namespace dkv::cli

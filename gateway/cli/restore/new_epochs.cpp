@@ -3,19 +3,17 @@
 #include <string>
 #include <utility>
 
-#include "gateway/cli/global_options.hpp"
+#include "gateway/cli/command_session.hpp"
 #include "gateway/cli/wait.hpp"
-#include "gateway/diagnosis/cluster_view.hpp"
 #include "messages/compat.hpp"
 #include "messages/compat_requests.hpp"
+#include "messages/try.hpp"
 
 namespace dkv::cli {
 
 namespace {
 
 constexpr std::chrono::milliseconds kRaisePause{25};
-/// Longer than a node works on a command before it answers.
-constexpr std::chrono::milliseconds kRaiseAnswerTime{6000};
 /// A dead node delays the command by this much.
 constexpr std::chrono::milliseconds kRaiseStatusTime{1000};
 /// Adding a node moves a raised version ahead by up to two seconds, so it may briefly lead a correct clock.
@@ -53,13 +51,13 @@ Result<void> check_new_epochs(const ClusterView& view, std::uint64_t version) {
 }
 
 /// Asks the nodes that reach the keepers, until one has an answer.
-Result<void> send_raise(Client& client, const ClusterView& view, std::uint64_t version) {
+Result<void> send_raise(CommandSession& session, const ClusterView& view, std::uint64_t version) {
   rpc::Control command{rpc::ControlAction::raise_epochs, "", ""};
   compat::set_min_version(command, version);
   Error failure{Errc::unavailable, "no node reaches a majority of the keepers"};
   for (const Answer& answer : view.answers) {
     if (!answer.status || answer.status->isolated) continue;
-    const auto done = client.control(answer.node->rpc, command);
+    const auto done = session.send(answer.node->rpc, command);
     if (done) return {};
     failure = done.error();
     if (compat::lacks_request(failure))
@@ -78,30 +76,27 @@ Result<bool> has_no_keys(Client& client) {
   first.keys_only = true;
   first.limit = 1;
   do {
-    auto page = client.scan(first);
-    if (!page) return page.error();
-    if (!page->items.empty()) return false;
-    first.cursor = std::move(page->cursor);
+    DKV_TRY(auto page, client.scan(first));
+    if (!page.items.empty()) return false;
+    first.cursor = std::move(page.cursor);
   } while (!first.cursor.empty());
   return true;
 }
 
-Result<void> raise_epochs(ClientOptions options, std::uint64_t old_version,
+Result<void> raise_epochs(const ClientOptions& options, std::uint64_t old_version,
                           std::chrono::milliseconds patience, bool awaits_primaries) {
-  const auto version = version_above(old_version);
-  if (!version) return version.error();
-  Observer observer(with_deadline(options, kRaiseStatusTime));
-  Client commander(with_deadline(std::move(options), kRaiseAnswerTime));
+  DKV_TRY(const std::uint64_t version, version_above(old_version));
+  CommandSession session(options, kRaiseStatusTime);
   const Wait wait("new epochs", patience);
   bool is_chosen = false;
   while (true) {
-    const auto view = look_at_cluster(observer);
+    const auto view = look_at_cluster(session.observer());
     Result<void> done = view ? Result<void>() : view.error();
     if (done && !is_chosen) {
-      done = send_raise(commander, *view, *version);
+      done = send_raise(session, *view, version);
       is_chosen = done.has_value();
     }
-    if (done && awaits_primaries) done = check_new_epochs(*view, *version);
+    if (done && awaits_primaries) done = check_new_epochs(*view, version);
     if (done) return {};
     if (done.error().code == Errc::forbidden)
       return Error{Errc::forbidden, "raising the epochs needs the role admin"};

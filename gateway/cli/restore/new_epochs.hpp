@@ -17,7 +17,7 @@ Result<bool> has_no_keys(Client& client);
 /// Errors: bad_request if the clock is behind `old_version`, or the nodes run an older release; forbidden
 /// unless the caller is an admin; unavailable after `patience`.
 /// Without `awaits_primaries`, it returns once the register has the new epochs.
-Result<void> raise_epochs(ClientOptions options, std::uint64_t old_version,
+Result<void> raise_epochs(const ClientOptions& options, std::uint64_t old_version,
                           std::chrono::milliseconds patience, bool awaits_primaries = true);
 
 }  // namespace dkv::cli
