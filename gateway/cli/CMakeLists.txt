@@ -1,6 +1,6 @@
 find_package(ZLIB REQUIRED)
 set(libraries dkv_admin dkv_client dkv_coordinator dkv_diagnosis dkv_json dkv_folder dkv_salvage dkv_actors dkv_backup dkv_backup_folder
-  dkv_text nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::lmdb PkgConfig::openssl PkgConfig::xxhash)
+  dkv_recover dkv_text nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::lmdb PkgConfig::openssl PkgConfig::xxhash)
 
 # The parser, and the commands that handle few records. They mostly wait for nodes, so they are optimized less.
 add_library(dkv_cli_control OBJECT command_index.cpp command_session.cpp console.cpp global_options.cpp main.cpp outcome_view.cpp parser.cpp seed_check.cpp usage.cpp wait.cpp
@@ -14,15 +14,11 @@ add_library(dkv_cli_control OBJECT command_index.cpp command_session.cpp console
   access/certificates.cpp access/credentials_commands.cpp access/credentials_folder.cpp access/issuing.cpp
   access/new_token.cpp access/private_file.cpp access/rotation.cpp access/token_copies.cpp access/user_commands.cpp
   access/user_registry.cpp
+  recover/plan_output.cpp recover/recover_command.cpp recover/recovery_run.cpp
   dev/dev_command.cpp dev/temporary_node.cpp
   child_command.cpp lock/descendants.cpp lock/guard.cpp lock/lease_commands.cpp lock/lock_command.cpp)
 target_link_libraries(dkv_cli_control PRIVATE dkv_options ${libraries})
 dkv_cold(dkv_cli_control -Og)
-
-add_library(dkv_cli_recover OBJECT recover/named_nodes.cpp recover/next_steps.cpp recover/plan_output.cpp recover/primary_choice.cpp
-  recover/recover_command.cpp recover/recovery_plan.cpp recover/recovery_run.cpp recover/replacement_plan.cpp)
-target_link_libraries(dkv_cli_recover PRIVATE dkv_options ${libraries} dkv_planners)
-dkv_cold(dkv_cli_recover -Og)
 
 dkv_program(distrikv
   SOURCES long_task.cpp shell_command.cpp
@@ -39,7 +35,7 @@ dkv_program(distrikv
     backup/backup_commands.cpp backup/backup_link.cpp backup/backup_run.cpp
     backup/history_command.cpp backup/history_format.cpp backup/point_choice.cpp backup/point_reads.cpp backup/temporary_backup.cpp
     backup/history_summary.cpp backup/known_keys.cpp restore/sorted_runs.cpp
-  USES dkv_cli_control dkv_cli_recover ${libraries}
+  USES dkv_cli_control ${libraries}
   HOT dkv_messages dkv_topology dkv_client dkv_backup_parts dkv_store)
 install(TARGETS distrikv)
 install(FILES distrikv.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME distrikv)

@@ -1,6 +1,7 @@
 add_subdirectory(http)
 add_subdirectory(client)
 add_subdirectory(node)
+add_subdirectory(recover)
 add_subdirectory(salvage)
 add_subdirectory(cli)
 add_subdirectory(python)

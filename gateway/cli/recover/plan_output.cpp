@@ -54,7 +54,7 @@ Cell planned_copies_cell(const RecoveryPlan& plan, const ShardInfo& shard) {
 }
 
 std::string planned_keepers_text(const RecoveryPlan& plan) {
-  const std::string after = list(names_of(*plan.topology, plan.replacements.keepers));
+  const std::string after = list(node_names_of(*plan.topology, plan.replacements.keepers));
   if (!plan.rebuilds_keepers && !plan.changes_seats()) return "Keepers: " + after + ", as now.";
   return "Keepers: " + after + ", instead of " + list(current_keeper_names(*plan.topology)) + "." +
          (plan.rebuilds_keepers ? " No majority is left, so they are rebuilt by force." : "");
@@ -84,7 +84,7 @@ PrimaryChoice as_carried_out(PrimaryChoice last, const RecoveryPlan& shown) {
 void print_recovery_plan(const RecoveryPlan& plan, std::FILE* stream) {
   const Topology& topology = *plan.topology;
   const auto say = [&](const std::string& text) { print_escaped(wrapped_lines(text, "", ""), stream); };
-  const std::string lost = list(names_of(topology, plan.lost));
+  const std::string lost = list(node_names_of(topology, plan.lost));
   say("Plan for cluster " + topology.name + (lost.empty() ? "" : ", which has lost " + lost) + ":");
   say("");
   Table table({"SHARD", "PRIMARY", "POSSIBLE LOSS", "COPIES AFTERWARDS"});
@@ -102,9 +102,9 @@ void print_recovery_plan(const RecoveryPlan& plan, std::FILE* stream) {
   say("");
   say(planned_keepers_text(plan));
   if (!plan.replacements.removals.empty())
-    say("Nodes to remove: " + list(names_of(topology, plan.replacements.removals)) + ".");
+    say("Nodes to remove: " + list(node_names_of(topology, plan.replacements.removals)) + ".");
   if (!plan.replaced.empty())
-    say("Nodes that answer again, and so stay: " + list(names_of(topology, plan.replaced)) + ".");
+    say("Nodes that answer again, and so stay: " + list(node_names_of(topology, plan.replaced)) + ".");
   if (!plan.rebuilds_keepers) return;
   say("It is unknown whether acknowledged writes are lost. The survivors cannot tell whether " + lost +
       " went on serving without them. Any writes and topology changes from such a time are lost.");
@@ -145,17 +145,17 @@ Json recovery_json(const RecoveryPlan& shown, const RecoveryPlan& last) {
     }
     shard["writes_at_risk"] = name_of(choice.risk);
     if (choice.last_event) shard["last_event"] = choice.last_event->value;
-    shard["copies"] = names_of(topology, last.replacements.copies.at(choice.shard));
+    shard["copies"] = node_names_of(topology, last.replacements.copies.at(choice.shard));
     shards.push_back(std::move(shard));
   }
   return {{"cluster", topology.name},
-          {"lost", names_of(*shown.topology, shown.lost)},
-          {"replaced", names_of(*shown.topology, shown.replaced)},
+          {"lost", node_names_of(*shown.topology, shown.lost)},
+          {"replaced", node_names_of(*shown.topology, shown.replaced)},
           {"rebuilds_keepers", shown.rebuilds_keepers},
           {"writes_at_risk", name_of(worst)},
-          {"keepers", names_of(topology, last.replacements.keepers)},
+          {"keepers", node_names_of(topology, last.replacements.keepers)},
           {"shards", std::move(shards)},
-          {"removes", names_of(*shown.topology, shown.replacements.removals)},
+          {"removes", node_names_of(*shown.topology, shown.replacements.removals)},
           {"missing_nodes", last.replacements.missing_nodes}};
 }
 

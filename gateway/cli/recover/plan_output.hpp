@@ -5,7 +5,7 @@
 
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/global_options.hpp"
-#include "gateway/cli/recover/recovery_plan.hpp"
+#include "gateway/recover/recovery_plan.hpp"
 
 namespace dkv::cli {
 

@@ -112,7 +112,7 @@ class RecoverCommand final : public Command {
   }
 
   static bool is_loss_confirmed(const RecoveryPlan& plan) {
-    if (const auto lost = names_of(*plan.topology, plan.lost); !lost.empty()) {
+    if (const auto lost = node_names_of(*plan.topology, plan.lost); !lost.empty()) {
       print_escaped(
           std::string(lost.size() == 1 ? "Is " : "Are ") + list(lost) +
               " stopped for good? A node that still runs elsewhere may acknowledge writes that are lost.",

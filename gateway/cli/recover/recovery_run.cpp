@@ -279,7 +279,7 @@ Result<void> RecoveryRun::submit(const rpc::Control& command, const Review& now)
 
 Result<void> RecoveryRun::replace_keepers(const RecoveryPlan& plan) {
   if (!plan.changes_seats()) return {};
-  const std::vector<std::string> names = names_of(*plan.topology, plan.replacements.keepers);
+  const std::vector<std::string> names = node_names_of(*plan.topology, plan.replacements.keepers);
   print_escaped("making " + list(names) + " the keepers", stderr);
   const auto done = run_layout_command(options_, {rpc::ControlAction::give_keepers, "", "", names});
   has_begun_ = has_begun_ || done || is_transient(done.error());
@@ -311,7 +311,7 @@ Result<void> RecoveryRun::swap_copies(const Review& now) {
 /// begin before any is awaited.
 Result<void> RecoveryRun::remove_nodes(const Review& now) {
   std::vector<rpc::Control> removals;
-  for (const std::string& name : names_of(*now.plan.topology, now.plan.replacements.removals)) {
+  for (const std::string& name : node_names_of(*now.plan.topology, now.plan.replacements.removals)) {
     removals.push_back({rpc::ControlAction::remove_node, "", name});
     compat::set_allows_fewer_copies(removals.back(), request_.allows_fewer_copies);
     print_escaped("removing " + name, stderr);

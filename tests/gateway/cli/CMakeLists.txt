@@ -3,9 +3,6 @@ dkv_test(record_format_test LABEL unit SOURCES record_format_test.cpp ${PROJECT_
 dkv_test(time_text_test LABEL unit SOURCES time_text_test.cpp USES dkv_messages dkv_text)
 dkv_test(lmdb_scratch_test LABEL unit SOURCES lmdb_scratch_test.cpp ${PROJECT_SOURCE_DIR}/gateway/cli/restore/lmdb_scratch.cpp
   ${PROJECT_SOURCE_DIR}/gateway/cli/restore/sorted_runs.cpp USES dkv_messages dkv_topology PkgConfig::lmdb)
-set(cli ${PROJECT_SOURCE_DIR}/gateway/cli)
-dkv_test(recovery_plan_test LABEL unit SOURCES recovery_plan_test.cpp ${cli}/recover/primary_choice.cpp ${cli}/recover/recovery_plan.cpp
-  ${cli}/recover/replacement_plan.cpp ${cli}/recover/next_steps.cpp ${cli}/recover/named_nodes.cpp USES dkv_diagnosis dkv_planners)
 
 # The programs and wrong input. They are run from the build folder. A sanitizer would build them for this alone.
 if(DKV_SANITIZE)

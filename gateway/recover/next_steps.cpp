@@ -1,4 +1,4 @@
-#include "gateway/cli/recover/next_steps.hpp"
+#include "gateway/recover/next_steps.hpp"
 
 #include <algorithm>
 
@@ -9,7 +9,7 @@
 #include "topology/min_in_sync.hpp"
 #include "topology/zones.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 namespace {
 
@@ -95,7 +95,7 @@ NextStep step_for_missing_nodes(const ClusterView& view, const RecoveryPlan& pla
   advise_joining(view, plan.replacements.missing_nodes, step);
   if (const std::vector<NodeId> nodes = replaceable_nodes(plan); !nodes.empty()) {
     step.text += " If new machines have the addresses of the lost ones, start " +
-                 list(names_of(topology, nodes)) + " empty instead, with the usual options.";
+                 list(node_names_of(topology, nodes)) + " empty instead, with the usual options.";
   }
   return step;
 }
@@ -192,4 +192,4 @@ std::vector<NextStep> later_steps_of(const ClusterView& view, const RecoveryPlan
   return steps;
 }
 
-}  // namespace dkv::cli
+}  // namespace dkv

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "gateway/cli/recover/primary_choice.hpp"
+#include "gateway/recover/primary_choice.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 /// `shard add-copy` on `to`, then `shard remove-copy` on `from`.
 struct CopySwap {
@@ -48,4 +48,4 @@ struct ReplacementRequest {
 ReplacementPlan plan_replacements(const ClusterView& view, const std::vector<PrimaryChoice>& primaries,
                                   const ReplacementRequest& request);
 
-}  // namespace dkv::cli
+}  // namespace dkv

@@ -1,4 +1,4 @@
-#include "gateway/cli/recover/named_nodes.hpp"
+#include "gateway/recover/named_nodes.hpp"
 
 #include <algorithm>
 
@@ -6,7 +6,7 @@
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 namespace {
 
@@ -136,4 +136,4 @@ Result<NamedNodes> check_named_nodes(const ClusterView& view, const std::vector<
   return named;
 }
 
-}  // namespace dkv::cli
+}  // namespace dkv

@@ -1,15 +1,15 @@
-#include "gateway/cli/recover/recovery_plan.hpp"
+#include "gateway/recover/recovery_plan.hpp"
 
 #include <algorithm>
 
-#include "gateway/cli/recover/named_nodes.hpp"
-#include "gateway/cli/recover/next_steps.hpp"
 #include "gateway/diagnosis/findings/keeper_findings.hpp"
+#include "gateway/recover/named_nodes.hpp"
+#include "gateway/recover/next_steps.hpp"
 #include "topology/lineage.hpp"
 #include "topology/stand_ins.hpp"
 #include "topology/zones.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 namespace {
 
@@ -134,11 +134,11 @@ Result<void> check_no_greater_loss(const RecoveryPlan& now, const RecoveryPlan& 
   return Error{Errc::unavailable, list_shards(shards) + " may lose more writes than the plan has shown"};
 }
 
-std::vector<std::string> names_of(const Topology& topology, const std::vector<NodeId>& nodes) {
+std::vector<std::string> node_names_of(const Topology& topology, const std::vector<NodeId>& nodes) {
   std::vector<std::string> names;
   names.reserve(nodes.size());
   for (const NodeId node : nodes) names.push_back(topology.find_node(node)->name);
   return names;
 }
 
-}  // namespace dkv::cli
+}  // namespace dkv

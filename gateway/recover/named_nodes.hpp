@@ -6,7 +6,7 @@
 
 #include "gateway/diagnosis/cluster_view.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 struct NamedNodes {
   std::vector<NodeId> lost{};
@@ -21,4 +21,4 @@ struct NamedNodes {
 Result<NamedNodes> check_named_nodes(const ClusterView& view, const std::vector<std::string>& names,
                                      const std::vector<NodeId>* agreed);
 
-}  // namespace dkv::cli
+}  // namespace dkv

@@ -7,7 +7,7 @@
 
 #include "gateway/diagnosis/measures/write_risk.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 enum class ShardAction : std::uint8_t {
   keep,     ///< a surviving primary serves
@@ -53,4 +53,4 @@ PrimaryChoice choose_primary(const ClusterView& view, const ShardInfo& shard, co
 /// Whether `now` forces a promotion that may lose more than the operator has agreed to.
 bool risks_more(const PrimaryChoice& now, const PrimaryChoice* confirmed);
 
-}  // namespace dkv::cli
+}  // namespace dkv

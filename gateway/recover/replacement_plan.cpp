@@ -1,4 +1,4 @@
-#include "gateway/cli/recover/replacement_plan.hpp"
+#include "gateway/recover/replacement_plan.hpp"
 
 #include <algorithm>
 #include <set>
@@ -12,7 +12,7 @@
 #include "topology/stand_ins.hpp"
 #include "topology/zones.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 namespace {
 
@@ -269,4 +269,4 @@ ReplacementPlan plan_replacements(const ClusterView& view, const std::vector<Pri
   return plan;
 }
 
-}  // namespace dkv::cli
+}  // namespace dkv

@@ -1,4 +1,4 @@
-#include "gateway/cli/recover/primary_choice.hpp"
+#include "gateway/recover/primary_choice.hpp"
 
 #include <algorithm>
 #include <tuple>
@@ -7,7 +7,7 @@
 #include "topology/stand_ins.hpp"
 #include "topology/zones.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 namespace {
 
@@ -167,4 +167,4 @@ bool risks_more(const PrimaryChoice& now, const PrimaryChoice* confirmed) {
          now.last_event < confirmed->last_event;
 }
 
-}  // namespace dkv::cli
+}  // namespace dkv

@@ -5,10 +5,10 @@
 #include <string>
 #include <vector>
 
-#include "gateway/cli/recover/primary_choice.hpp"
-#include "gateway/cli/recover/replacement_plan.hpp"
+#include "gateway/recover/primary_choice.hpp"
+#include "gateway/recover/replacement_plan.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 struct RecoveryRequest {
   std::vector<std::string> lost;  // distinct names; some may have been removed or replaced already
@@ -57,6 +57,6 @@ Result<RecoveryPlan> plan_recovery(const ClusterView& view, const RecoveryReques
 /// Errors: unavailable if `now` forces a step that may lose more than `confirmed` has shown.
 Result<void> check_no_greater_loss(const RecoveryPlan& now, const RecoveryPlan& confirmed);
 
-std::vector<std::string> names_of(const Topology& topology, const std::vector<NodeId>& nodes);
+std::vector<std::string> node_names_of(const Topology& topology, const std::vector<NodeId>& nodes);
 
-}  // namespace dkv::cli
+}  // namespace dkv

@@ -1,4 +1,4 @@
-#include "gateway/cli/recover/recovery_plan.hpp"
+#include "gateway/recover/recovery_plan.hpp"
 
 #include <algorithm>
 #include <gtest/gtest.h>
@@ -8,7 +8,7 @@
 #include "topology/stand_ins.hpp"
 #include "topology/zones.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 namespace {
 
 /// Nodes are letters. Every copy starts in sync, with 100 events of epoch 5.
@@ -554,4 +554,4 @@ TEST_F(PlanRecovery, StopsIfTheKeepersNeedARebuildThatWasNotShown) {
 }
 
 }  // namespace
-}  // namespace dkv::cli
+}  // namespace dkv

@@ -3,9 +3,9 @@
 
 #include <vector>
 
-#include "gateway/cli/recover/recovery_plan.hpp"
+#include "gateway/recover/recovery_plan.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 /// What must be done before the recovery can finish.
 std::vector<NextStep> next_steps_of(const ClusterView& view, const RecoveryPlan& plan);
@@ -13,4 +13,4 @@ std::vector<NextStep> next_steps_of(const ClusterView& view, const RecoveryPlan&
 /// What is left afterwards, to reach the cluster that the operator had chosen.
 std::vector<NextStep> later_steps_of(const ClusterView& view, const RecoveryPlan& plan);
 
-}  // namespace dkv::cli
+}  // namespace dkv
