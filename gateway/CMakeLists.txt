@@ -8,6 +8,7 @@ if(DKV_PROGRAMS)
   add_subdirectory(ui)
   add_subdirectory(http)
   add_subdirectory(recover)
+  add_subdirectory(restore)
   add_subdirectory(cli)
   add_subdirectory(salvage) # not joined, because the node's sandbox forbids some of its system calls
   dkv_cold(dkv_salvage -O1)

@@ -1,6 +1,6 @@
 find_package(ZLIB REQUIRED)
 set(libraries dkv_admin dkv_client dkv_coordinator dkv_diagnosis dkv_json dkv_folder dkv_salvage dkv_actors dkv_backup dkv_backup_folder
-  dkv_recover dkv_text nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::lmdb PkgConfig::openssl PkgConfig::xxhash)
+  dkv_recover dkv_restore dkv_text nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::openssl PkgConfig::xxhash)
 
 # The parser, and the commands that handle few records. They mostly wait for nodes, so they are optimized less.
 add_library(dkv_cli_control OBJECT command_index.cpp command_session.cpp console.cpp global_options.cpp main.cpp outcome_view.cpp parser.cpp seed_check.cpp usage.cpp wait.cpp
@@ -28,15 +28,15 @@ dkv_program(distrikv
     data/foreign_formats.cpp data/packed_records.cpp data/tsv_escapes.cpp data/folder_export.cpp data/export_command.cpp
     data/set_aside_command.cpp data/table_records.cpp data/text_input.cpp data/watch_command.cpp
     restore/key_comparison.cpp restore/restore_check.cpp restore/undo_file.cpp
-    restore/live_restore.cpp restore/space_forecast.cpp restore/undo_command.cpp restore/undo_format.cpp restore/undo_reader.cpp
-    restore/new_epochs.cpp restore/cluster_restore.cpp restore/gated_chain.cpp restore/lmdb_scratch.cpp
-    restore/prefix_restore.cpp restore/record_stream.cpp restore/record_writer.cpp restore/restore_command.cpp
-    restore/restore_job.cpp restore/restore_marker.cpp restore/restore_time.cpp restore/rollback_plan.cpp
+    restore/live_restore.cpp restore/undo_command.cpp restore/undo_format.cpp restore/undo_reader.cpp
+    restore/new_epochs.cpp restore/cluster_restore.cpp
+    restore/prefix_restore.cpp restore/record_writer.cpp restore/restore_command.cpp
+    restore/restore_job.cpp restore/restore_time.cpp restore/rollback_plan.cpp
     backup/backup_commands.cpp backup/backup_link.cpp backup/backup_run.cpp
     backup/history_command.cpp backup/history_format.cpp backup/point_choice.cpp backup/point_reads.cpp backup/temporary_backup.cpp
-    backup/history_summary.cpp backup/known_keys.cpp restore/sorted_runs.cpp
+    backup/history_summary.cpp backup/known_keys.cpp
   USES dkv_cli_control ${libraries}
-  HOT dkv_messages dkv_topology dkv_client dkv_backup_parts dkv_store)
+  HOT dkv_restore dkv_messages dkv_topology dkv_client dkv_backup_parts dkv_store)
 install(TARGETS distrikv)
 install(FILES distrikv.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME distrikv)
 install(FILES distrikv.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/site-functions RENAME _distrikv)

@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "gateway/cli/global_options.hpp"
-#include "gateway/cli/restore/restore_marker.hpp"
+#include "gateway/restore/restore_marker.hpp"
 #include "messages/backup.hpp"
 #include "messages/compat_requests.hpp"
 #include "topology/lineage.hpp"

@@ -5,7 +5,7 @@
 
 #include "gateway/backup/replay.hpp"
 #include "gateway/cli/long_task.hpp"
-#include "gateway/cli/restore/lmdb_scratch.hpp"
+#include "gateway/restore/lmdb_scratch.hpp"
 #include "messages/operation.hpp"
 
 namespace dkv::cli {

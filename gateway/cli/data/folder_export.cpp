@@ -11,10 +11,10 @@
 #include "actors/runtime/posix_disk.hpp"
 #include "actors/runtime/time.hpp"
 #include "gateway/cli/data/key_range.hpp"
-#include "gateway/cli/restore/lmdb_scratch.hpp"
 #include "gateway/cli/wall_clock.hpp"
 #include "gateway/folder/data_folder.hpp"
 #include "gateway/folder/saved_state.hpp"
+#include "gateway/restore/lmdb_scratch.hpp"
 #include "gateway/salvage/copy_remains.hpp"
 #include "messages/reserved/transactions.hpp"
 

@@ -14,9 +14,9 @@
 #include "gateway/cli/restore/record_writer.hpp"
 #include "gateway/cli/restore/restore_check.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
-#include "gateway/cli/restore/restore_marker.hpp"
 #include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/restore/restore_marker.hpp"
 
 namespace dkv::cli {
 

@@ -7,7 +7,7 @@
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/restore/live_restore.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
-#include "gateway/cli/restore/restore_marker.hpp"
+#include "gateway/restore/restore_marker.hpp"
 #include "topology/raise.hpp"
 
 namespace dkv::cli {

@@ -7,8 +7,8 @@
 #include <cstdint>
 #include <functional>
 
-#include "gateway/cli/restore/record_stream.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
+#include "gateway/restore/record_stream.hpp"
 
 namespace dkv::cli {
 

@@ -7,8 +7,8 @@
 
 #include "gateway/cli/data/key_group.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
-#include "gateway/cli/restore/space_forecast.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/restore/space_forecast.hpp"
 
 namespace dkv::cli {
 

@@ -6,8 +6,8 @@
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/allocator.hpp"
 #include "gateway/cli/cluster/layout_change.hpp"
-#include "gateway/cli/restore/lmdb_scratch.hpp"
 #include "gateway/cli/wall_clock.hpp"
+#include "gateway/restore/lmdb_scratch.hpp"
 #include "messages/retry.hpp"
 #include "topology/lineage.hpp"
 

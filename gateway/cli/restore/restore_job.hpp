@@ -12,8 +12,8 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/global_options.hpp"
 #include "gateway/cli/long_task.hpp"
-#include "gateway/cli/restore/restore_marker.hpp"
 #include "gateway/client/client.hpp"
+#include "gateway/restore/restore_marker.hpp"
 #include "topology/lineage.hpp"
 
 namespace dkv::cli {

@@ -5,8 +5,8 @@
 
 #include "gateway/cli/data/key_reads.hpp"
 #include "gateway/cli/data/leased_keys.hpp"
-#include "gateway/cli/restore/lmdb_scratch.hpp"
 #include "gateway/cli/wait.hpp"
+#include "gateway/restore/lmdb_scratch.hpp"
 #include "gateway/text/file_lock_keys.hpp"
 
 namespace dkv::cli {

@@ -10,8 +10,8 @@
 #include "gateway/backup/scratch.hpp"
 #include "gateway/cli/data/key_group.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
-#include "gateway/cli/restore/space_forecast.hpp"
 #include "gateway/cli/restore/undo_file.hpp"
+#include "gateway/restore/space_forecast.hpp"
 
 namespace dkv::cli {
 

@@ -11,10 +11,10 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 #include <string_view>
 
+#include "gateway/restore/record_stream.hpp"
 #include "messages/rpc.hpp"
 #include "topology/lineage.hpp"
 
@@ -25,14 +25,6 @@ struct UndoOrigin {
   Lineage lineage{};
   /// The file has at least so many. A finished restore has written exactly these.
   std::uint64_t entries = 0;
-};
-
-/// What the restore was about to do to a key. It is saved before the write, whose version is not known yet.
-struct UndoNote {
-  std::uint64_t time_ms = 0;             // Unix time, from which both TTLs run
-  std::optional<std::uint64_t> wrote{};  // digest_of_write(); nothing for a delete
-  std::uint64_t wrote_ttl_ms = 0;        // 0: none
-  Position replaced{};                   // the version of the saved record; zero if the key was missing
 };
 
 struct UndoEntry {

@@ -10,8 +10,8 @@
 #include <string>
 
 #include "gateway/cli/data/text_input.hpp"
-#include "gateway/cli/restore/record_stream.hpp"
 #include "gateway/cli/restore/undo_format.hpp"
+#include "gateway/restore/record_stream.hpp"
 
 namespace dkv::cli {
 

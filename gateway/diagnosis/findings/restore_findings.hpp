@@ -7,7 +7,7 @@
 
 namespace dkv {
 
-/// Exists while a restore is unfinished. Its value is JSON: see cli/restore/restore_marker.hpp.
+/// Exists while a restore is unfinished. Its value is JSON: see restore/restore_marker.hpp.
 inline constexpr std::string_view kRestoreMarkerKey = ".distrikv-restore";
 
 /// Finds nothing unless `client` may read that key.

@@ -1,8 +1,6 @@
 dkv_test(record_format_test LABEL unit SOURCES record_format_test.cpp ${PROJECT_SOURCE_DIR}/gateway/cli/data/record_format.cpp
   USES dkv_messages dkv_text nlohmann_json::nlohmann_json rapidcheck)
 dkv_test(time_text_test LABEL unit SOURCES time_text_test.cpp USES dkv_messages dkv_text)
-dkv_test(lmdb_scratch_test LABEL unit SOURCES lmdb_scratch_test.cpp ${PROJECT_SOURCE_DIR}/gateway/cli/restore/lmdb_scratch.cpp
-  ${PROJECT_SOURCE_DIR}/gateway/cli/restore/sorted_runs.cpp USES dkv_messages dkv_topology PkgConfig::lmdb)
 
 # The programs and wrong input. They are run from the build folder. A sanitizer would build them for this alone.
 if(DKV_SANITIZE)

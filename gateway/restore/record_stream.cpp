@@ -1,13 +1,13 @@
-#include "gateway/cli/restore/record_stream.hpp"
+#include "gateway/restore/record_stream.hpp"
 
 #include <algorithm>
 #include <utility>
 
-#include "gateway/cli/restore/gated_chain.hpp"
-#include "gateway/cli/restore/lmdb_scratch.hpp"
-#include "gateway/cli/restore/restore_marker.hpp"
+#include "gateway/restore/gated_chain.hpp"
+#include "gateway/restore/lmdb_scratch.hpp"
+#include "gateway/restore/restore_marker.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 namespace {
 
@@ -145,4 +145,4 @@ void RecordStream::publish(BatchPtr batch) {
   has_news_.notify_one();
 }
 
-}  // namespace dkv::cli
+}  // namespace dkv

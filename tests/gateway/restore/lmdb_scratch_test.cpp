@@ -1,4 +1,4 @@
-#include "gateway/cli/restore/lmdb_scratch.hpp"
+#include "gateway/restore/lmdb_scratch.hpp"
 
 #include <gtest/gtest.h>
 #include <map>
@@ -8,7 +8,7 @@
 #include "messages/limits.hpp"
 #include "tests/file_size_limit.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 namespace {
 
 /// With `looks_up_first`, the first get() precedes for_each(). Otherwise its visitor makes that call.
@@ -61,4 +61,4 @@ TEST(LmdbScratch, NamesAShortWriteAsAFullDisk) {
 }
 
 }  // namespace
-}  // namespace dkv::cli
+}  // namespace dkv

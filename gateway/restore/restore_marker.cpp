@@ -1,11 +1,11 @@
-#include "gateway/cli/restore/restore_marker.hpp"
+#include "gateway/restore/restore_marker.hpp"
 
+#include <nlohmann/json.hpp>
 #include <utility>
 
-#include "gateway/cli/console.hpp"
 #include "messages/session.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 namespace {
 
@@ -28,7 +28,7 @@ RestoreMarker::RestoreMarker(const backup::StoredPoint& point, std::string choic
 
 Result<RestoreMarker> RestoreMarker::decode(const std::string& text) {
   try {
-    const Json fields = Json::parse(text);
+    const auto fields = nlohmann::ordered_json::parse(text);
     RestoreMarker marker;
     fields.at("point").get_to(marker.point_.number);
     fields.at("time_ms").get_to(marker.point_.time_ms);
@@ -37,19 +37,19 @@ Result<RestoreMarker> RestoreMarker::decode(const std::string& text) {
     fields.at("done").get_to(marker.done_);
     if (fields.at("format") != kMarkerFormat) marker.done_.assign(marker.done_.size(), 0);
     return marker;
-  } catch (const Json::exception&) {
+  } catch (const nlohmann::json::exception&) {
     return Error{Errc::bad_request, "the cluster is not empty: it has a key " +
                                         std::string(kRestoreMarkerKey) + " that no restore wrote"};
   }
 }
 
 std::string RestoreMarker::encode() const {
-  const Json fields{{"format", kMarkerFormat},
-                    {"point", point_.number},
-                    {"time_ms", point_.time_ms},
-                    {"choice", choice_},
-                    {"cut", cut_},
-                    {"done", done_}};
+  const nlohmann::ordered_json fields{{"format", kMarkerFormat},
+                                      {"point", point_.number},
+                                      {"time_ms", point_.time_ms},
+                                      {"choice", choice_},
+                                      {"cut", cut_},
+                                      {"done", done_}};
   return fields.dump();
 }
 
@@ -63,4 +63,4 @@ void RestoreMarker::add_done(std::size_t chain, std::uint64_t first, std::uint64
   while (const auto next = early_.extract({chain, done_[chain]})) done_[chain] += next.mapped();
 }
 
-}  // namespace dkv::cli
+}  // namespace dkv

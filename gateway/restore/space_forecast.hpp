@@ -13,7 +13,7 @@
 #include "messages/operation.hpp"
 #include "topology/topology.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 class SpaceForecast {
  public:
@@ -47,4 +47,4 @@ class SpaceForecast {
   std::mt19937_64 random_;
 };
 
-}  // namespace dkv::cli
+}  // namespace dkv

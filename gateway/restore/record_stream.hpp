@@ -22,10 +22,17 @@
 
 #include "gateway/backup/folder/folder_reader.hpp"
 #include "gateway/backup/replay.hpp"
-#include "gateway/cli/restore/undo_format.hpp"
 #include "messages/operation.hpp"
 
-namespace dkv::cli {
+namespace dkv {
+
+/// What the restore was about to do to a key. It is saved before the write, whose version is not known yet.
+struct UndoNote {
+  std::uint64_t time_ms = 0;             // Unix time, from which both TTLs run
+  std::optional<std::uint64_t> wrote{};  // digest_of_write(); nothing for a delete
+  std::uint64_t wrote_ttl_ms = 0;        // 0: none
+  Position replaced{};                   // the version of the saved record; zero if the key was missing
+};
 
 /// Consecutive records of one chain.
 struct RecordBatch {
@@ -106,4 +113,4 @@ class RecordStream final : public BatchSource {
   std::vector<std::thread> readers_;
 };
 
-}  // namespace dkv::cli
+}  // namespace dkv

@@ -1,4 +1,4 @@
-#include "gateway/cli/restore/lmdb_scratch.hpp"
+#include "gateway/restore/lmdb_scratch.hpp"
 
 #include <cstdlib>
 #include <functional>
@@ -7,9 +7,9 @@
 #include <unistd.h>
 #include <utility>
 
-#include "gateway/cli/restore/sorted_runs.hpp"
+#include "gateway/restore/sorted_runs.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 namespace {
 
@@ -83,4 +83,4 @@ Result<std::unique_ptr<backup::Scratch>> make_lmdb_scratch(const std::filesystem
   return std::unique_ptr<backup::Scratch>(std::move(scratch));
 }
 
-}  // namespace dkv::cli
+}  // namespace dkv

@@ -1,4 +1,4 @@
-#include "gateway/cli/restore/space_forecast.hpp"
+#include "gateway/restore/space_forecast.hpp"
 
 #include <algorithm>
 #include <iterator>
@@ -6,12 +6,12 @@
 #include "actors/store/lmdb/compression/record_encoder.hpp"
 #include "topology/members.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 namespace {
 
 /// The most common size. Nodes do not report theirs.
-constexpr std::size_t kAssumedPageBytes = 4096;
+constexpr std::size_t kForecastPageBytes = 4096;
 constexpr std::size_t kSpaceSampleBytes = std::size_t{4} << 20;
 /// Pieces of some sampled values serve as the dictionary for the others. A store's trained one is a little
 /// better, so the estimate errs towards a warning.
@@ -21,7 +21,7 @@ constexpr std::size_t kSpacePieceBytes = 1024;
 constexpr std::size_t kExpiryEntryBytes = 18;
 
 double plain_space(std::string_view key, std::size_t value_bytes) {
-  return static_cast<double>(plain_footprint(key.size(), value_bytes, kAssumedPageBytes));
+  return static_cast<double>(plain_footprint(key.size(), value_bytes, kForecastPageBytes));
 }
 
 }  // namespace
@@ -69,7 +69,7 @@ double SpaceForecast::compressed_share() const {
   double share = 1;
   for (; next != sample_.end(); ++next) {
     const auto& [key, value] = next->second;
-    const std::size_t saved = encoder.encode({key, {}, value}).saved_bytes(kAssumedPageBytes);
+    const std::size_t saved = encoder.encode({key, {}, value}).saved_bytes(kForecastPageBytes);
     share -= static_cast<double>(saved) / plain_space(key, value.size()) / measured;
   }
   return share;
@@ -85,4 +85,4 @@ std::uint64_t SpaceForecast::growth_of(const Topology& topology, NodeId node, do
   return static_cast<std::uint64_t>(std::max(bytes, 0.0));
 }
 
-}  // namespace dkv::cli
+}  // namespace dkv

@@ -6,7 +6,7 @@
 
 #include "gateway/backup/replay.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 /// `given`, unless it is empty. Then the first of $TMPDIR, /var/tmp and /tmp that is writable and not in
 /// memory, or else the first writable one.
@@ -17,4 +17,4 @@ std::filesystem::path choose_scratch_folder(const std::filesystem::path& given);
 /// Errors, also of its functions: io_error, which names the folder.
 Result<std::unique_ptr<backup::Scratch>> make_lmdb_scratch(const std::filesystem::path& folder);
 
-}  // namespace dkv::cli
+}  // namespace dkv

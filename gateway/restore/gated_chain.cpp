@@ -1,8 +1,8 @@
-#include "gateway/cli/restore/gated_chain.hpp"
+#include "gateway/restore/gated_chain.hpp"
 
 #include <utility>
 
-namespace dkv::cli {
+namespace dkv {
 
 namespace {
 
@@ -58,4 +58,4 @@ std::unique_ptr<backup::ChainSource> gate_chain(std::unique_ptr<backup::ChainSou
   return std::make_unique<GatedChain>(std::move(chain), gate);
 }
 
-}  // namespace dkv::cli
+}  // namespace dkv

@@ -8,9 +8,9 @@
 
 #include "gateway/backup/chain.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 /// A thread may have only one base or log of such chains open at a time.
 std::unique_ptr<backup::ChainSource> gate_chain(std::unique_ptr<backup::ChainSource> chain, std::mutex& gate);
 
-}  // namespace dkv::cli
+}  // namespace dkv

@@ -12,7 +12,7 @@
 #include "gateway/diagnosis/findings/restore_findings.hpp"
 #include "messages/result.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 inline constexpr const char* kPointOfIncompleteRestore =
     "this restore point was taken during an incomplete restore, and lacks some of that backup's keys";
@@ -43,4 +43,4 @@ class RestoreMarker {
   std::map<std::pair<std::size_t, std::uint64_t>, std::uint64_t> early_;  // counts, by chain and first record
 };
 
-}  // namespace dkv::cli
+}  // namespace dkv

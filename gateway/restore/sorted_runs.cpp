@@ -1,5 +1,5 @@
 //     stored key = run:4 key        the run is big-endian, and counts from 0
-#include "gateway/cli/restore/sorted_runs.hpp"
+#include "gateway/restore/sorted_runs.hpp"
 
 #include <algorithm>
 #include <cerrno>
@@ -14,7 +14,7 @@
 #include "actors/store/lmdb/commit.hpp"
 #include "messages/reserved/keys.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 namespace {
 
@@ -159,4 +159,4 @@ void SortedRuns::note_read(std::string_view bytes) {
   ::madvise(const_cast<char*>(page), static_cast<std::size_t>(highest_ - page), MADV_DONTNEED);
 }
 
-}  // namespace dkv::cli
+}  // namespace dkv

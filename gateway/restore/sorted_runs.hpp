@@ -14,7 +14,7 @@
 
 #include "gateway/backup/scratch.hpp"
 
-namespace dkv::cli {
+namespace dkv {
 
 /// A run is a sequence of entries with ascending keys. No append follows a read. Views are valid as long as
 /// this object. Errors: io_error, which names the folder.
@@ -65,4 +65,4 @@ class SortedRuns {
   const char* highest_ = nullptr;
 };
 
-}  // namespace dkv::cli
+}  // namespace dkv
