@@ -5,6 +5,7 @@
 #include "gateway/diagnosis/findings/keeper_findings.hpp"
 #include "gateway/recover/named_nodes.hpp"
 #include "gateway/recover/next_steps.hpp"
+#include "messages/try.hpp"
 #include "topology/lineage.hpp"
 #include "topology/stand_ins.hpp"
 #include "topology/zones.hpp"
@@ -91,27 +92,25 @@ bool RecoveryPlan::is_settled() const {
 Result<RecoveryPlan> plan_recovery(const ClusterView& view, const RecoveryRequest& request, bool has_waited,
                                    const RecoveryPlan* confirmed) {
   const Topology& topology = *view.topology;
-  const auto named =
-      check_named_nodes(view, request.lost, confirmed != nullptr ? &confirmed->replaced : nullptr);
-  if (!named) return named.error();
-  const std::vector<NodeId>& lost = named->lost;
+  DKV_TRY(const auto named,
+          check_named_nodes(view, request.lost, confirmed != nullptr ? &confirmed->replaced : nullptr));
+  const std::vector<NodeId>& lost = named.lost;
   const bool is_rebuild_agreed = confirmed != nullptr && confirmed->rebuilds_keepers &&
                                  topology.version < confirmed->topology->version + kRestartStep;
-  const auto rebuilds = needs_keeper_rebuild(view, lost, has_waited || is_rebuild_agreed);
-  if (!rebuilds) return rebuilds.error();
-  if (*rebuilds && !has_surviving_member(topology, lost)) {
+  DKV_TRY(const bool rebuilds, needs_keeper_rebuild(view, lost, has_waited || is_rebuild_agreed));
+  if (rebuilds && !has_surviving_member(topology, lost)) {
     return Error{Errc::bad_request,
                  "no copy of any shard is left. Start a new cluster, and fill it with distrikv restore"};
   }
-  RecoveryPlan plan{view.topology, lost, named->replaced, *rebuilds};
-  ChoiceContext context{lost, *rebuilds, has_waited};
+  RecoveryPlan plan{view.topology, lost, named.replaced, rebuilds};
+  ChoiceContext context{lost, rebuilds, has_waited};
   for (const ShardInfo& shard : topology.shards) {
     const PrimaryChoice* earlier = confirmed != nullptr ? confirmed->choice_for(shard.id) : nullptr;
     ++context.promotions[plan.primaries.emplace_back(choose_primary(view, shard, context, earlier)).primary];
   }
-  const std::size_t removed = std::max(named->removed, topology.removed_nodes.size());
+  const std::size_t removed = std::max(named.removed, topology.removed_nodes.size());
   plan.replacements = plan_replacements(view, plan.primaries,
-                                        {lost, topology.nodes.size() + removed, *rebuilds,
+                                        {lost, topology.nodes.size() + removed, rebuilds,
                                          request.allows_fewer_copies, promised_keepers(view, confirmed)});
   for (const std::string& name : view.missing_keepers()) {
     if (view.answers_at(topology.find_node(name)->id)) plan.voteless_keepers.push_back(name);

@@ -6,6 +6,7 @@
 #include "gateway/restore/gated_chain.hpp"
 #include "gateway/restore/lmdb_scratch.hpp"
 #include "gateway/restore/restore_marker.hpp"
+#include "messages/try.hpp"
 
 namespace dkv {
 
@@ -71,10 +72,9 @@ bool RecordStream::is_finished() const {
 
 Result<void> BatchSource::for_each(const std::function<Result<void>(RecordBatch&)>& visit) {
   while (!is_finished()) {
-    const auto batch = take(std::chrono::seconds(1));
-    if (!batch) return batch.error();
-    if (*batch == nullptr) continue;
-    if (auto visited = visit(**batch); !visited) return visited;
+    DKV_TRY(const auto batch, take(std::chrono::seconds(1)));
+    if (batch == nullptr) continue;
+    if (auto visited = visit(*batch); !visited) return visited;
   }
   return {};
 }
@@ -92,8 +92,7 @@ void RecordStream::read_chains() {
 }
 
 Result<void> RecordStream::read_chain(std::size_t chain) {
-  const auto scratch = make_lmdb_scratch(scratch_folder_);
-  if (!scratch) return scratch.error();
+  DKV_TRY(const auto scratch, make_lmdb_scratch(scratch_folder_));
   const backup::ShardCut& cut = point_.point().shards[chain];
   const auto source = gate_chain(point_.chain(cut.shard), block_gate_);
   std::uint64_t seen = 0;
@@ -116,7 +115,7 @@ Result<void> RecordStream::read_chain(std::size_t chain) {
     if (batch->count == kBatchRecords || size >= kBatchBytes) publish(std::exchange(batch, {}));
     return {};
   };
-  auto replayed = backup::replay(*source, cut, *point_.point().topology, decided_, {prefix_}, **scratch, add);
+  auto replayed = backup::replay(*source, cut, *point_.point().topology, decided_, {prefix_}, *scratch, add);
   if (replayed && batch) publish(std::move(batch));
   return replayed;
 }

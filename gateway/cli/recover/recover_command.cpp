@@ -7,6 +7,7 @@
 #include "gateway/cli/recover/plan_output.hpp"
 #include "gateway/cli/recover/recovery_run.hpp"
 #include "gateway/cli/shell_command.hpp"
+#include "messages/try.hpp"
 #include "topology/check.hpp"
 
 namespace dkv::cli {
@@ -65,12 +66,9 @@ class RecoverCommand final : public Command {
   }
 
   Result<int> run(const GlobalOptions& options) override {
-    auto names = read_lost_names(lost_);
-    if (!names) return names.error();
-    request_.lost = std::move(*names);
-    const auto client = client_options(options, kRecoverTimeout);
-    if (!client) return client.error();
-    RecoveryRun recovery(options, *client, request_);
+    DKV_TRY(request_.lost, read_lost_names(lost_));
+    DKV_TRY(const auto client, client_options(options, kRecoverTimeout));
+    RecoveryRun recovery(options, client, request_);
     const auto plan = recovery.prepare();
     if (!plan) return explained(plan.error(), recovery, options);
     for (const std::string& name : request_.lost) {

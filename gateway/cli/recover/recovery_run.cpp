@@ -9,6 +9,7 @@
 #include "gateway/diagnosis/measures/fill_progress.hpp"
 #include "gateway/diagnosis/measures/port_probe.hpp"
 #include "messages/compat.hpp"
+#include "messages/try.hpp"
 #include "topology/lineage.hpp"
 #include "topology/stand_ins.hpp"
 
@@ -141,15 +142,14 @@ Result<RecoveryPlan> RecoveryRun::prepare() {
   const Wait opening(Wait::kSilent, client_.deadline);
   bool is_probed = false;
   for (Wait wait("a failover", kOrdinaryFailoverTime);; wait.pause(kRecoveryPause)) {
-    auto now = review(!wait.has_time());
-    if (!now) return now.error();
+    DKV_TRY(auto now, review(!wait.has_time()));
     if (!std::exchange(is_probed, true)) {
-      if (const auto gone = check_not_frozen(*now); !gone) return gone.error();
+      if (const auto gone = check_not_frozen(now); !gone) return gone.error();
     }
-    if (has_opening_copy(now->plan) && opening.has_time()) {
+    if (has_opening_copy(now.plan) && opening.has_time()) {
       wait.restart();
-    } else if (now->plan.rebuilds_keepers || !has_shard_action(now->plan, ShardAction::elect)) {
-      return std::move(now->plan);
+    } else if (now.plan.rebuilds_keepers || !has_shard_action(now.plan, ShardAction::elect)) {
+      return std::move(now.plan);
     }
   }
 }
@@ -199,10 +199,9 @@ Result<void> RecoveryRun::rebuild_keepers(Review now) {
       if (!begun && !is_transient(begun.error())) return begun.error();
       asks_at = std::chrono::steady_clock::now() + kRebuildRequestInterval;
     }
-    auto next = review(false);
-    if (!next) return next.error();
-    if (!next->plan.rebuilds_keepers) return {};
-    now = std::move(*next);
+    DKV_TRY(auto next, review(false));
+    if (!next.plan.rebuilds_keepers) return {};
+    now = std::move(next);
   }
   return Error{Errc::unavailable, "the keepers are not rebuilt yet: see distrikv status"};
 }
@@ -330,20 +329,19 @@ Result<RecoveryPlan> RecoveryRun::await_settled() {
   std::uint64_t progress = 0;
   Wait silence(Wait::kSilent, kCatchUpNoteInterval);
   for (Wait wait("the copies", client_.deadline);; wait.pause(kRecoveryPause)) {
-    auto now = review(false);
-    if (!now) return now.error();
-    RecoveryPlan& plan = now->plan;
-    if (const std::uint64_t sum = catch_up_progress(now->view, plan); std::exchange(progress, sum) != sum)
+    DKV_TRY(auto now, review(false));
+    RecoveryPlan& plan = now.plan;
+    if (const std::uint64_t sum = catch_up_progress(now.view, plan); std::exchange(progress, sum) != sum)
       wait.restart();
     if (plan.is_settled() || !wait.has_time()) {
-      if (!plan.is_settled()) plan.next_steps.push_back(step_for_unsettled(now->view, plan));
+      if (!plan.is_settled()) plan.next_steps.push_back(step_for_unsettled(now.view, plan));
       if (plan.next_steps.empty() && plan.changes_anything())
         plan.next_steps.push_back(
             {"The cluster has changed since the plan was shown. Check it.", {"status"}});
       return std::move(plan);
     }
     if (silence.has_time()) continue;
-    print_catch_up(now->view, plan);
+    print_catch_up(now.view, plan);
     silence.restart();
   }
 }

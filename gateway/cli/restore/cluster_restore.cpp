@@ -17,6 +17,7 @@
 #include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "gateway/restore/restore_marker.hpp"
+#include "messages/try.hpp"
 
 namespace dkv::cli {
 
@@ -99,9 +100,7 @@ class ClusterRestore {
 
   /// Everything that can fail before the first write.
   Result<void> prepare() {
-    auto chosen = open_chosen_point(job_.settings);
-    if (!chosen) return chosen.error();
-    point_ = std::move(*chosen);
+    DKV_TRY(point_, open_chosen_point(job_.settings));
     if (const auto reached = client_.topology(); !reached) return reached.error();
     const auto found = read_marker();
     if (!found && found.error().code == Errc::forbidden)
@@ -109,11 +108,10 @@ class ClusterRestore {
     if (!found && found.error().code != Errc::not_found) return found.error();
     if (auto usable = found ? adopt_marker(found->value) : check_empty(); !usable) return usable;
     if (!marker_) marker_.emplace(*point_, job_.settings.choice());
-    const auto target = client_.topology();
-    if (!target) return target.error();
-    if (makes_keys_volatile(*point_->point().topology, **target))
+    DKV_TRY(const auto target, client_.topology());
+    if (makes_keys_volatile(*point_->point().topology, *target))
       check_.add("volatile_shards", "some keys of durable shards go to volatile shards of this cluster");
-    is_source_ = is_backup_source(job_.client, **target, *point_);
+    is_source_ = is_backup_source(job_.client, *target, *point_);
     choose_users();
     if (auto verified = verify_for_restore(job_.settings, *point_); !verified) return verified;
     return check_records();
@@ -157,10 +155,9 @@ class ClusterRestore {
   }
 
   Result<void> adopt_marker(const std::string& text) {
-    auto marker = RestoreMarker::decode(text);
-    if (!marker) return marker.error();
-    if (auto same = continue_restore(job_.settings, *marker, point_); !same) return same;
-    marker_ = std::move(*marker);
+    DKV_TRY(auto marker, RestoreMarker::decode(text));
+    if (auto same = continue_restore(job_.settings, marker, point_); !same) return same;
+    marker_ = std::move(marker);
     is_resumed_ = true;
     earlier_ = std::accumulate(marker_->done().begin(), marker_->done().end(), std::uint64_t{0});
     std::fprintf(stderr, "Resuming %s\n", describe_point(point_->info()).c_str());
@@ -184,9 +181,8 @@ class ClusterRestore {
     if (put) return {};
     if (put.error().code != Errc::condition_failed) return put.error();
     // An earlier attempt has written it, or another restore has.
-    const auto found = read_marker();
-    if (!found) return found.error();
-    if (found->value == marker_->encode()) return {};
+    DKV_TRY(const auto found, read_marker());
+    if (found.value == marker_->encode()) return {};
     return Error{Errc::bad_request, "another restore is running"};
   }
 
@@ -220,9 +216,7 @@ class ClusterRestore {
       save_at = Steady::now() + kMarkerInterval;
     };
     RecordStream stream(*point_, "", job_.settings.scratch_folder, marker_->done());
-    const auto counts = write_records(job_, stream, hooks);
-    if (!counts) return counts.error();
-    counts_ = *counts;
+    DKV_TRY(counts_, write_records(job_, stream, hooks));
     return {};
   }
 
@@ -248,10 +242,9 @@ class ClusterRestore {
     GlobalOptions options = job_.options;
     options.timeout = job_.patience;
     ClusterQuotaChannel channel(options);
-    const auto present = channel.quotas();
-    if (!present) return present.error();
+    DKV_TRY(const auto present, channel.quotas());
     std::erase_if(quotas, [&](const Quota& one) {
-      return std::ranges::count(*present, one.prefix, &QuotaStatus::prefix) != 0;
+      return std::ranges::count(present, one.prefix, &QuotaStatus::prefix) != 0;
     });
     const auto added = admin::enforce_quotas(channel, quotas);
     if (!added && added.error().code != Errc::bad_request) return added.error();

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "gateway/backup/folder/point_times.hpp"
+#include "messages/try.hpp"
 
 namespace dkv::cli {
 
@@ -13,15 +14,14 @@ Result<void> LiveRestore::compare_keys(std::uint64_t expected_keys) {
   ProgressMeter meter("Comparing", ProgressMeter::Unit::records);
   meter.set_total(expected_keys);
   RateLimit rate = settings_.rate;
-  const auto source = earlier_.read();
-  if (!source) return source.error();
-  auto done = (*source)->for_each([&](RecordBatch& batch) {
+  DKV_TRY(const auto source, earlier_.read());
+  auto done = source->for_each([&](RecordBatch& batch) {
     auto compared = earlier_.compare(batch, [&](ComparedKey key) { return plan_key(std::move(key)); });
     meter.add(batch.count);
     rate.wait(batch.bytes.size());
     return compared;
   });
-  forecast_.is_incomplete = (*source)->has_met_marker();
+  forecast_.is_incomplete = source->has_met_marker();
   tally_.leased = forecast_.leased;
   forecast_.differing = tally_.differing.count;
   forecast_.replaced = (settings_.overwrites ? tally_.differing.count : 0) + tally_.extra->count;
@@ -114,9 +114,7 @@ Result<void> LiveRestore::write_keys() {
   if (forecast_.changes_keys) undo_.print_instructions();
   // The deletes come first, because the extra keys may have filled a quota or a disk.
   if (settings_.is_exact) {
-    const auto deleted = plan_.delete_extra_keys(tally_.kept);
-    if (!deleted) return deleted.error();
-    tally_.written.deleted = *deleted;
+    DKV_TRY(tally_.written.deleted, plan_.delete_extra_keys(tally_.kept));
   }
   tally_.leased = {};
   ProgressMeter meter("Restoring", ProgressMeter::Unit::records);
@@ -142,12 +140,10 @@ Result<void> LiveRestore::write_pass(WritePass pass, ProgressMeter& meter) {
   };
   hooks.after = [](const RecordBatch& /*batch*/) {};
   hooks.kept = [&](std::string_view key) { keep(key); };
-  const auto source = earlier_.read();
-  if (!source) return source.error();
-  const auto counts = write_records(job_, **source, hooks);
-  if (!counts) return counts.error();
-  tally_.written.written += counts->written;
-  tally_.written.deleted += counts->deleted;
+  DKV_TRY(const auto source, earlier_.read());
+  DKV_TRY(const auto counts, write_records(job_, *source, hooks));
+  tally_.written.written += counts.written;
+  tally_.written.deleted += counts.deleted;
   return {};
 }
 
@@ -157,9 +153,8 @@ Result<void> LiveRestore::narrow_to_pass(WritePass pass, RecordBatch& batch) {
   const WritePass last = *passes_.rbegin();
   if (pass != last) batch.leased.clear();
   for (const Operation& put : std::exchange(batch.puts, {})) {
-    const auto planned = plan_.pass_of(put.key);
-    if (!planned) return planned.error();
-    if (std::min(*planned, last) == pass) {
+    DKV_TRY(const auto planned, plan_.pass_of(put.key));
+    if (std::min(planned, last) == pass) {
       batch.puts.push_back(put);
     } else {
       batch.skipped_bytes += put.key.size() + put.value.size() + put.content_type.size();
@@ -174,9 +169,8 @@ Result<void> LiveRestore::choose_write(ComparedKey key, std::vector<Operation>& 
   if (key.state == State::leased_at_point || key.state == State::leased_now) tally_.leased.add(put.key);
   if (key.state == State::changed) keep(put.key);
   if (settings_.is_exact && (needs_write(key.state) || key.state == State::leased_now)) {
-    const auto is_planned = plan_.has_put(put);
-    if (!is_planned) return is_planned.error();
-    if (!*is_planned) {
+    DKV_TRY(const bool is_planned, plan_.has_put(put));
+    if (!is_planned) {
       if (!has_just_expired(key)) keep(put.key);
       return {};
     }

@@ -8,6 +8,7 @@
 #include "gateway/cli/restore/live_restore.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
 #include "gateway/restore/restore_marker.hpp"
+#include "messages/try.hpp"
 #include "topology/raise.hpp"
 
 namespace dkv::cli {
@@ -83,12 +84,8 @@ class PrefixRestore final : EarlierState {
   }
 
   Result<void> preview() {
-    auto chosen = open_chosen_point(settings_);
-    if (!chosen) return chosen.error();
-    point_ = std::move(*chosen);
-    const auto target = job_.client.topology();
-    if (!target) return target.error();
-    target_ = *target;
+    DKV_TRY(point_, open_chosen_point(settings_));
+    DKV_TRY(target_, job_.client.topology());
     if (!settings_.shard.empty() && target_->find_shard(settings_.shard) == nullptr)
       return Error{Errc::bad_request, "the cluster has no shard " + printable(settings_.shard)};
     if (auto joined = join_unfinished_restore(); !joined) return joined;

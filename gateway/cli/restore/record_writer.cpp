@@ -10,6 +10,7 @@
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/wait.hpp"
 #include "messages/quota_refusal.hpp"
+#include "messages/try.hpp"
 
 namespace dkv::cli {
 
@@ -52,14 +53,13 @@ class RecordWriter {
   /// The stream's window ends the loop.
   Result<void> submit_new_batches() {
     while (Steady::now() >= paused_until_) {
-      auto batch = stream_.take(std::chrono::milliseconds(0));
-      if (!batch) return batch.error();
-      if (*batch == nullptr) break;
+      DKV_TRY(auto batch, stream_.take(std::chrono::milliseconds(0)));
+      if (batch == nullptr) break;
       if (hooks_.before) {
-        if (auto prepared = hooks_.before(**batch); !prepared) return prepared;
+        if (auto prepared = hooks_.before(*batch); !prepared) return prepared;
       }
-      paused_until_ = Steady::now() + rate_.charge((*batch)->bytes.size() - (*batch)->skipped_bytes);
-      submit({std::move(*batch), Steady::now()});
+      paused_until_ = Steady::now() + rate_.charge(batch->bytes.size() - batch->skipped_bytes);
+      submit({std::move(batch), Steady::now()});
     }
     return {};
   }

@@ -9,6 +9,7 @@
 #include "gateway/cli/wall_clock.hpp"
 #include "gateway/restore/lmdb_scratch.hpp"
 #include "messages/retry.hpp"
+#include "messages/try.hpp"
 #include "topology/lineage.hpp"
 
 namespace dkv::cli {
@@ -41,12 +42,11 @@ bool RestoreSettings::selects(const Topology& target, std::string_view key) cons
 
 Result<int> run_restore_job(const RestoreSettings& settings, const GlobalOptions& options,
                             const std::function<Result<int>(const RestoreJob&)>& run) {
-  auto connection = client_options(options);
-  if (!connection) return connection.error();
-  connection->deadline = std::min<std::chrono::milliseconds>(connection->deadline, kDefaultTimeout);
+  DKV_TRY(auto connection, client_options(options));
+  connection.deadline = std::min<std::chrono::milliseconds>(connection.deadline, kDefaultTimeout);
   configure_allocator_for_streams();
-  Client client(*connection);
-  return run({settings, options, *connection, client, options.timeout.value_or(kRestorePatience)});
+  Client client(connection);
+  return run({settings, options, connection, client, options.timeout.value_or(kRestorePatience)});
 }
 
 Result<void> turn_on_compression(const RestoreJob& job) {

@@ -8,6 +8,7 @@
 #include "gateway/cli/wait.hpp"
 #include "gateway/restore/lmdb_scratch.hpp"
 #include "gateway/text/file_lock_keys.hpp"
+#include "messages/try.hpp"
 
 namespace dkv::cli {
 
@@ -28,9 +29,7 @@ Operation delete_of_version(std::string_view key, Position version) {
 
 Result<void> RollbackPlan::open() {
   for (auto* map : {&backed_up_, &extra_}) {
-    auto made = make_lmdb_scratch(job_.settings.scratch_folder);
-    if (!made) return made.error();
-    *map = std::move(*made);
+    DKV_TRY(*map, make_lmdb_scratch(job_.settings.scratch_folder));
   }
   return {};
 }
@@ -53,15 +52,13 @@ Result<KeyGroup> RollbackPlan::find_extra_keys(const Topology& target, KeyGroup&
   ProgressMeter meter("Looking for extra keys", ProgressMeter::Unit::records);
   KeyGroup extra;
   do {
-    auto page = scan(range);
-    if (!page) return page.error();
-    range.cursor = page->cursor;
-    meter.add(page->items.size());
+    DKV_TRY(auto page, scan(range));
+    range.cursor = page.cursor;
+    meter.add(page.items.size());
     std::vector<rpc::ScanItem> items;
-    for (rpc::ScanItem& item : page->items) {
-      const auto known = backed_up_->get(item.key);
-      if (!known) return known.error();
-      if (!*known && item.key != kRestoreMarkerKey && settings.selects(target, item.key))
+    for (rpc::ScanItem& item : page.items) {
+      DKV_TRY(const auto known, backed_up_->get(item.key));
+      if (!known && item.key != kRestoreMarkerKey && settings.selects(target, item.key))
         items.push_back(std::move(item));
     }
     if (auto read = drop_leased_items(job_.client, items, job_.patience, leased); !read) return read.error();
@@ -174,16 +171,14 @@ Result<void> RollbackPlan::delete_batch(std::vector<Operation> removes, KeyGroup
 }
 
 Result<bool> RollbackPlan::has_put(const Operation& put) {
-  const auto planned = backed_up_->get(put.key);
-  if (!planned) return planned.error();
-  const std::string_view entry = planned->value_or("");
+  DKV_TRY(const auto planned, backed_up_->get(put.key));
+  const std::string_view entry = planned.value_or("");
   return !entry.empty() && entry.substr(1) == to_string(put.condition.version);
 }
 
 Result<WritePass> RollbackPlan::pass_of(std::string_view key) {
-  const auto planned = backed_up_->get(key);
-  if (!planned) return planned.error();
-  const std::string_view entry = planned->value_or("");
+  DKV_TRY(const auto planned, backed_up_->get(key));
+  const std::string_view entry = planned.value_or("");
   return entry.empty() ? WritePass::others : static_cast<WritePass>(entry.front());
 }
 

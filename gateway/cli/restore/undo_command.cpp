@@ -11,6 +11,7 @@
 #include "gateway/cli/restore/undo_reader.hpp"
 #include "gateway/cli/shell_command.hpp"
 #include "gateway/text/json_bytes.hpp"
+#include "messages/try.hpp"
 #include "topology/identity.hpp"
 
 namespace dkv::cli {
@@ -48,9 +49,8 @@ class Undo final : EarlierState {
 
  private:
   Result<std::unique_ptr<BatchSource>> read() override {
-    auto reader = UndoReader::open(file_.get());
-    if (!reader) return reader.error();
-    return std::unique_ptr<BatchSource>(std::move(*reader));
+    DKV_TRY(auto reader, UndoReader::open(file_.get()));
+    return std::unique_ptr<BatchSource>(std::move(reader));
   }
 
   Result<void> compare(RecordBatch& batch, const TakeComparedKey& take) override {
@@ -78,9 +78,7 @@ class Undo final : EarlierState {
   }
 
   Result<void> check_cluster() {
-    const auto target = job_.client.topology();
-    if (!target) return target.error();
-    target_ = *target;
+    DKV_TRY(target_, job_.client.topology());
     if (lineage_of(*target_).keepers.empty())
       return Error{Errc::unavailable, "the cluster has not started yet"};
     if (is_earlier_state_of(job_.client, *target_, origin_.lineage)) return {};
@@ -105,10 +103,9 @@ class Undo final : EarlierState {
   /// For a run that does not write. Otherwise the writer reports them.
   Result<void> list_changed_keys() {
     if (restore_.tally().changed.count == 0) return {};
-    const auto source = read();
-    if (!source) return source.error();
+    DKV_TRY(const auto source, read());
     RateLimit rate = job_.settings.rate;
-    return (*source)->for_each([&](RecordBatch& batch) {
+    return source->for_each([&](RecordBatch& batch) {
       rate.wait(batch.bytes.size());
       return compare(batch, [&](const ComparedKey& key) {
         if (key.state == ComparedKey::State::changed) note_kept(key.put.key);

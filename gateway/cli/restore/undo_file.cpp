@@ -10,6 +10,7 @@
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/shell_command.hpp"
 #include "gateway/cli/wall_clock.hpp"
+#include "messages/try.hpp"
 
 namespace dkv::cli {
 
@@ -85,13 +86,12 @@ void UndoFile::expect(const Operation& write, OperationResult found) {
 
 Result<void> UndoFile::prepare() {
   const bool is_default = job_.settings.undo_path.empty();
-  const auto path = is_default ? default_undo_path() : given_undo_path(job_.settings.undo_path);
-  if (!path) return path.error();
-  Path folder = folder_of(*path);
+  DKV_TRY(const auto path, is_default ? default_undo_path() : given_undo_path(job_.settings.undo_path));
+  Path folder = folder_of(path);
   while (is_default && !is_present(folder)) folder = folder_of(folder);
   // A file that nobody asked for must not fill a disk, which a node may be using too.
-  auto probed = probe_undo_path(folder / path->filename(), expected_bytes_ * (is_default ? 2 : 1));
-  if (probed) path_ = *path;
+  auto probed = probe_undo_path(folder / path.filename(), expected_bytes_ * (is_default ? 2 : 1));
+  if (probed) path_ = path;
   return probed;
 }
 
@@ -127,15 +127,12 @@ Json UndoFile::to_json() const {
 }
 
 Result<void> UndoFile::create() {
-  const auto target = job_.client.topology();
-  if (!target) return target.error();
-  origin_ = {(*target)->name, lineage_of(**target)};
+  DKV_TRY(const auto target, job_.client.topology());
+  origin_ = {target->name, lineage_of(*target)};
   auto created = create_undo_folders(folder_of(path_));
   if (created) created = create_private_file(path_, undo_file_start(origin_));
   if (!created) return created;
-  auto file = PosixDisk(folder_of(path_)).open(path_.filename(), /*create=*/false);
-  if (!file) return file.error();
-  file_ = std::move(*file);
+  DKV_TRY(file_, PosixDisk(folder_of(path_)).open(path_.filename(), /*create=*/false));
   print_instructions();
   return {};
 }
