@@ -12,6 +12,7 @@
 #include <toml++/toml.h>
 #include <tuple>
 
+#include "messages/list_text.hpp"
 #include "topology/check.hpp"
 #include "topology/codec.hpp"
 #include "topology/endpoint.hpp"
@@ -94,12 +95,6 @@ std::string problem_of(std::string_view text, const Error& error) {
          (is_wildcard ? "; to listen on all addresses, use distrikvd --listen" : " or a host name");
 }
 
-std::string list(Keys keys) {
-  std::string out;
-  for (const std::string_view key : keys) out += (out.empty() ? "" : ", ") + std::string(key);
-  return out;
-}
-
 std::string_view kind_of(const toml::node& node) {
   switch (node.type()) {
     case toml::node_type::table:
@@ -160,7 +155,7 @@ class TableReader {
     for (const auto& [key, value] : table_) {
       if (std::find(keys.begin(), keys.end(), key.str()) != keys.end()) continue;
       mistakes_.add(key.source().begin,
-                    "unknown key " + in_quotes(key.str()) + " in " + title_ + "; allowed are " + list(keys));
+                    "unknown key " + in_quotes(key.str()) + " in " + title_ + "; allowed are " + join(keys, ", "));
     }
   }
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gateway/text/quota_text.hpp"
+#include "messages/list_text.hpp"
 #include "topology/access/token_expiry.hpp"
 #include "topology/plan/user_plan.hpp"
 
@@ -25,8 +26,7 @@ void warn_of_idle_revocation(const User& before, const User& revoked, Warnings& 
 }
 
 Warning unconfirmed_user_change(const std::vector<std::string>& nodes) {
-  std::string names;
-  for (const std::string& node : nodes) names += (names.empty() ? "" : ", ") + node;
+  const std::string names = join(nodes, ", ");
   return {
       "unconfirmed",
       (nodes.size() == 1 ? "node " + names + " has" : "nodes " + names + " have") +

@@ -4,6 +4,8 @@
 #include <filesystem>
 #include <vector>
 
+#include "messages/list_text.hpp"
+
 namespace dkv::cli {
 
 namespace {
@@ -21,9 +23,7 @@ std::vector<std::string> nodes_to_name(const GlobalOptions& options) {
     return {named};
   const auto defaults = client_options(options);
   if (!defaults) return {};
-  std::string nodes;
-  for (const std::string& seed : defaults->seeds) nodes += (nodes.empty() ? "" : ",") + seed;
-  return {nodes};
+  return {join(defaults->seeds, ",")};
 }
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include "gateway/diagnosis/finding.hpp"
 #include "gateway/diagnosis/findings/outage_findings.hpp"
 #include "gateway/diagnosis/measures/histories.hpp"
+#include "messages/list_text.hpp"
 #include "topology/lineage.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/zones.hpp"
@@ -64,8 +65,8 @@ void advise_joining(const ClusterView& view, std::size_t count, NextStep& step) 
   const Answer& seed = *std::ranges::find_if(view.answers, [&](const Answer& one) {
     return one.status && (!contains(view.topology->leaving, one.node->id) || view.willing_nodes().empty());
   });
-  step.text += " Add " + std::to_string(count) + (count == 1 ? " node, with" : " nodes, each with") +
-               " a new name and an empty data folder.";
+  step.text +=
+      " Add " + counted(count, "node, with", "nodes, each with") + " a new name and an empty data folder.";
   step.join_command = "distrikvd --join " + seed.node->rpc + " --node NAME --host HOST --data DIR";
   if (has_zones(*view.topology)) step.join_command += " --zone ZONE";
   if (!seed.status->security || seed.status->security->certificate_expires == 0) return;

@@ -4,6 +4,7 @@
 #include <bit>
 #include <tuple>
 
+#include "messages/list_text.hpp"
 #include "topology/stand_ins.hpp"
 #include "topology/zones.hpp"
 
@@ -109,7 +110,7 @@ std::string describe_obstacles(const Capacity& capacity, const NewCopy& copy) {
     const NodeObstacle obstacle = judge_place(capacity, copy, node.id).obstacle;
     if (obstacle <= copy.tolerated) continue;
     if (named++ == kMaxNamed) return text + ", and so on";
-    text += (text.empty() ? "" : ", ") + node.name + obstacle_text(obstacle);
+    join_to(text, ", ", node.name + obstacle_text(obstacle));
   }
   return text;
 }

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "messages/compat.hpp"
+#include "messages/list_text.hpp"
 #include "topology/check.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/members.hpp"
@@ -260,7 +261,7 @@ std::string behind(const Topology& topology, const ShardInfo& shard, NodeId leav
     const StandIn* pair = pair_of(shard, node);
     if (pair != nullptr && (pair->original == node || contains(topology.leaving, pair->original))) continue;
     std::string& names = nodes.contains(node) ? running : silent;
-    names += (names.empty() ? "" : " and ") + topology.find_node(node)->name;
+    join_to(names, " and ", topology.find_node(node)->name);
   }
   if (!silent.empty()) return " is waiting for its unreachable copy on " + silent;
   return running.empty() ? "" : " is catching up on " + running;
@@ -280,8 +281,8 @@ Planned remove_copies(const Topology& topology, const NodeInfo& leaving, const N
     const std::string copying = behind(topology, shard, leaving.id, nodes);
     if (copying.empty() && shard.primary != leaving.id)
       return with_shard(topology, without_copy(shard, leaving.id).next);
-    awaits += (awaits.empty() ? "" : "; ") + std::string("shard ") + shard.name +
-              (copying.empty() ? " is waiting for a new primary" : copying);
+    join_to(awaits, "; ",
+            "shard " + shard.name + (copying.empty() ? " is waiting for a new primary" : copying));
   }
   return Step{std::nullopt, std::move(awaits)};
 }
@@ -538,7 +539,7 @@ Result<void> check_quorum(const Topology& topology, const TopologyChange& change
     } else if (can_vote(keeper, folders)) {
       ++voters;
     } else {
-      silent += (silent.empty() ? "" : ", ") + node.name;
+      join_to(silent, ", ", node.name);
     }
   }
   if (displaced.empty() || voters > topology.keepers.size() / 2) return {};
@@ -579,7 +580,7 @@ std::string describe(const Topology& topology, const TopologyChange& change, std
     return *is_on ? "compression is turned on" : "compression is turned off";
   if (change.layout->min_in_sync) return "min_in_sync becomes " + std::to_string(*change.layout->min_in_sync);
   std::string text;
-  const auto say = [&](const std::string& what) { text += (text.empty() ? "" : "; ") + what; };
+  const auto say = [&](const std::string& what) { join_to(text, "; ", what); };
   const auto name_of = [&](NodeId id) {
     const NodeInfo* node = topology.find_node(id);
     return node != nullptr ? node->name : std::to_string(id.value);

@@ -3,6 +3,7 @@
 #include <set>
 
 #include "messages/compat.hpp"
+#include "messages/list_text.hpp"
 #include "topology/members.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/placement.hpp"
@@ -58,9 +59,9 @@ std::string moves(const Topology& topology, const SlotMap& goal, ShardId only_to
     if (only_to != ShardId{} && to != only_to) continue;
     if (told++ == kMostMovesTold) return text + " and others";
     const ShardInfo* taker = topology.find_shard(to);
-    text += (text.empty() ? "" : ", ") + std::to_string(slots) +
-            (slots == 1 ? " slot from " : " slots from ") + topology.find_shard(from)->name + " to " +
-            (taker != nullptr ? taker->name : "the new shard");
+    join_to(text, ", ",
+            counted(slots, "slot") + " from " + topology.find_shard(from)->name + " to " +
+                (taker != nullptr ? taker->name : "the new shard"));
   }
   return text;
 }
@@ -245,7 +246,7 @@ Planned limit_moves(const Topology& topology, const rpc::Control& command) {
 
 std::string describe(const Topology& topology, const PlacementEdit& edit, std::uint32_t weight) {
   std::string text;
-  const auto say = [&](const std::string& what) { text += (text.empty() ? "" : "; ") + what; };
+  const auto say = [&](const std::string& what) { join_to(text, "; ", what); };
   const auto name_of_shard = [&](ShardId id) { return "shard " + topology.find_shard(id)->name; };
   for (const ShardInfo& shard : edit.added) {
     Topology with = topology;

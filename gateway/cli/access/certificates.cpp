@@ -7,6 +7,7 @@
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
 
+#include "messages/list_text.hpp"
 #include "topology/access/keys.hpp"
 #include "topology/access/pem.hpp"
 #include "topology/endpoint.hpp"
@@ -124,7 +125,7 @@ Result<Identity> issue_certificate(const Identity& authority, const std::string&
   std::string names;
   for (const std::string& host : hosts) {
     if (host.find(',') != std::string::npos) return Error{Errc::bad_request, "a host contains a comma"};
-    names += (names.empty() ? "" : ",") + std::string(parse_address(host) ? "IP:" : "DNS:") + host;
+    join_to(names, ",", (parse_address(host) ? "IP:" : "DNS:") + host);
   }
   // The space keeps clients from taking the common name for a host name.
   return make_identity("node " + node, static_cast<int>(days),

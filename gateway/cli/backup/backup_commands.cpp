@@ -17,6 +17,7 @@
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/cli/wall_clock.hpp"
 #include "gateway/program/open_file_limit.hpp"
+#include "messages/list_text.hpp"
 
 namespace dkv::cli {
 
@@ -126,10 +127,8 @@ class BackupCommand final : public Command {
 
   void warn_of_lost_logs() const {
     if (totals_.lost_logs.empty()) return;
-    std::string names;
-    for (const std::string& name : totals_.lost_logs) names.append(names.empty() ? "" : ", ").append(name);
-    warn(std::string("stored all data of ") + (totals_.lost_logs.size() == 1 ? "shard " : "shards ") + names +
-         " again, because the log no longer reaches back to the last backup" +
+    warn(std::string("stored all data of ") + (totals_.lost_logs.size() == 1 ? "shard " : "shards ") +
+         join(totals_.lost_logs, ", ") + " again, because the log no longer reaches back to the last backup" +
          (settings_.follow
               ? ""
               : ". To store only changes, use --follow, or give the nodes a larger --log-retain"));

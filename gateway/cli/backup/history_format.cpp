@@ -5,6 +5,7 @@
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/text/escaping.hpp"
 #include "gateway/text/json_bytes.hpp"
+#include "messages/list_text.hpp"
 
 namespace dkv::cli {
 
@@ -63,9 +64,8 @@ std::string HistoryFormat::missing(backup::PointInfo point, std::string_view key
 
 std::string HistoryFormat::gap(Interval interval, const std::vector<std::string>& shards) const {
   if (json) return history_json(interval, "gap", {{"shards", shards}});
-  std::string text = shards.size() == 1 ? "changes are unknown in shard" : "changes are unknown in shards";
-  for (const std::string& shard : shards) text += (&shard == shards.data() ? " " : ", ") + printable(shard);
-  return history_text(interval, "gap", text);
+  const std::string noun = shards.size() == 1 ? "shard " : "shards ";
+  return history_text(interval, "gap", "changes are unknown in " + noun + join(shards, ", ", printable));
 }
 
 std::string HistoryFormat::with_value(Interval interval, const char* event,

@@ -8,14 +8,11 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/long_task.hpp"
 #include "gateway/folder/folder_files.hpp"
+#include "messages/list_text.hpp"
 
 namespace dkv::cli {
 
 namespace {
-
-std::string counted(std::uint64_t count, const std::string& what) {
-  return std::to_string(count) + " " + what + (count == 1 ? "" : "s");
-}
 
 // ---- for people
 

@@ -19,6 +19,7 @@
 #include "gateway/diagnosis/measures/moves.hpp"
 #include "messages/compat.hpp"
 #include "messages/compat_requests.hpp"
+#include "messages/list_text.hpp"
 #include "messages/release_number.hpp"
 #include "messages/try.hpp"
 #include "topology/members.hpp"
@@ -96,7 +97,7 @@ class LayoutProgress {
     if (!view) return {};
     const auto now = std::chrono::steady_clock::now();
     std::string text;
-    const auto say = [&](const std::string& what) { text += (text.empty() ? "" : "; ") + what; };
+    const auto say = [&](const std::string& what) { join_to(text, "; ", what); };
     const auto moves = rpc::concerns_slots(command.action) ? moves_of(*view) : std::vector<Move>();
     for (const Move& move : moves) {
       if (move.taker == nullptr && move.awaits.empty()) continue;

@@ -5,6 +5,7 @@
 #include "gateway/cli/cluster/prose.hpp"
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/shell_command.hpp"
+#include "messages/list_text.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::cli {
@@ -44,7 +45,7 @@ Cell possible_loss_cell(const PrimaryChoice& choice) {
 Cell planned_copies_cell(const RecoveryPlan& plan, const ShardInfo& shard) {
   Cell cell;
   for (const NodeId node : plan.replacements.copies.at(shard.id)) {
-    cell.text += (cell.text.empty() ? "" : ", ") + plan.topology->find_node(node)->name;
+    join_to(cell.text, ", ", plan.topology->find_node(node)->name);
     if (!is_member(shard, node)) cell.text += " (new)";
     if (!contains(plan.lost, node)) continue;
     cell.text += " (lost)";

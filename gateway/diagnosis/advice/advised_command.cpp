@@ -3,16 +3,13 @@
 #include <algorithm>
 
 #include "gateway/text/escaping.hpp"
+#include "messages/list_text.hpp"
 
 namespace dkv {
 
 namespace {
 
-std::string shell_line(const AdvisedCommand::Words& words) {
-  std::string line;
-  for (const std::string& word : words) line.append(line.empty() ? "" : " ").append(quoted_for_shell(word));
-  return line;
-}
+std::string shell_line(const AdvisedCommand::Words& words) { return join(words, " ", quoted_for_shell); }
 
 }  // namespace
 

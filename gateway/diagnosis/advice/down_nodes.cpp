@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gateway/diagnosis/findings/damage_findings.hpp"
+#include "messages/list_text.hpp"
 #include "topology/lineage.hpp"
 #include "topology/members.hpp"
 
@@ -111,9 +112,7 @@ AdvisedCommand recover_command(const ClusterView& view) {
   const auto is_at_risk = [&](const ShardInfo& shard) { return lacks_repair_source(view, shard); };
   if (down.empty() || down != view.silent_nodes() || std::ranges::any_of(view.topology->shards, is_at_risk))
     return {};
-  std::string names;
-  for (const std::string& name : down) names += (names.empty() ? "" : ",") + name;
-  return AdvisedCommand::for_cluster({"recover", "--lost", names});
+  return AdvisedCommand::for_cluster({"recover", "--lost", join(down, ",")});
 }
 
 }  // namespace dkv

@@ -8,6 +8,7 @@
 #include <set>
 
 #include "gateway/diagnosis/measures/ca_rotation.hpp"
+#include "messages/list_text.hpp"
 #include "topology/access/keys.hpp"
 #include "topology/access/pem.hpp"
 #include "topology/access/tls.hpp"
@@ -104,8 +105,9 @@ std::optional<Finding> node_keys_problem(const ClusterView& view) {
   if (nodes_by_keys.size() < 2) return {};
   std::string groups;
   for (const auto& [keys, nodes] : nodes_by_keys) {
-    groups += (groups.empty() ? "" : "; ") + list(nodes) + (nodes.size() == 1 ? " trusts " : " trust ") +
-              (keys.size() == 1 ? "key " : "keys ") + list({keys.begin(), keys.end()});
+    join_to(groups, "; ",
+            list(nodes) + (nodes.size() == 1 ? " trusts " : " trust ") +
+                (keys.size() == 1 ? "key " : "keys ") + list({keys.begin(), keys.end()}));
   }
   return Finding{.code = FindingCode::node_keys_differ,
                  .what = "the nodes trust different node keys: " + groups + ".",

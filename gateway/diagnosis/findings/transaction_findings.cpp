@@ -1,6 +1,7 @@
 #include "gateway/diagnosis/findings/transaction_findings.hpp"
 
 #include "gateway/diagnosis/advice/down_nodes.hpp"
+#include "messages/list_text.hpp"
 
 namespace dkv {
 
@@ -10,8 +11,7 @@ Finding locked_keys_problem(const ClusterView& view, const ShardInfo& shard, con
   const ShardInfo* home = view.topology->find_shard(locked.home);
   Finding finding{FindingCode::keys_locked,
                   {.shard = shard.name},
-                  "shard " + shard.name + ": " + std::to_string(locked.keys) +
-                      (locked.keys == 1 ? " key stays" : " keys stay") +
+                  "shard " + shard.name + ": " + counted(locked.keys, "key stays", "keys stay") +
                       " locked by transactions that wait for shard " + locked.home + ", for up to " +
                       std::to_string(locked.oldest_ms / 1000) + " s so far."};
   if (home != nullptr && view.takes_writes(home->id)) {

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "messages/compat.hpp"
+#include "messages/list_text.hpp"
 #include "topology/lineage.hpp"
 #include "topology/stand_ins.hpp"
 
@@ -81,8 +82,9 @@ std::string describe_histories(const ClusterView& view, const ShardInfo& shard) 
   if (has_one_epoch && !is_rollback(view, shard)) return {};
   std::string text;
   for (const auto& [end, nodes] : nodes_by_end) {
-    text += (text.empty() ? "" : "; ") + list(nodes) + (nodes.size() == 1 ? " ends" : " end") + " at event " +
-            std::to_string(end.seq.value) + " of epoch " + std::to_string(end.epoch.value);
+    join_to(text, "; ",
+            list(nodes) + (nodes.size() == 1 ? " ends" : " end") + " at event " +
+                std::to_string(end.seq.value) + " of epoch " + std::to_string(end.epoch.value));
   }
   return text;
 }

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "messages/compat.hpp"
+#include "messages/list_text.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/placement.hpp"
 
@@ -46,8 +47,7 @@ std::vector<Move> moves_of(const ClusterView& view) {
 }
 
 std::string describe(const Move& move) {
-  std::string text = std::to_string(move.slots) + (move.slots == 1 ? " slot" : " slots") + " from " +
-                     move.from->name + " to " + move.to->name;
+  std::string text = counted(move.slots, "slot") + " from " + move.from->name + " to " + move.to->name;
   if (move.taker != nullptr) {
     text += ": " + std::to_string(move.taker->copied_records) + " records (" +
             std::to_string(move.taker->copied_bytes >> 20) + " MiB) copied";

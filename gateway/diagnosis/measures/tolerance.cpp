@@ -7,6 +7,7 @@
 #include "gateway/diagnosis/advice/node_choice.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "gateway/diagnosis/measures/write_risk.hpp"
+#include "messages/list_text.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/stand_ins.hpp"
 
@@ -26,9 +27,7 @@ Tolerance count_tolerance(const Topology& topology, const ShardInfo& shard,
           surplus(copies.size(), 1)};
 }
 
-std::string more_nodes(std::size_t count) {
-  return std::to_string(count) + (count == 1 ? " more node" : " more nodes");
-}
+std::string more_nodes(std::size_t count) { return counted(count, "more node"); }
 
 /// `shards` is "every shard", "shard a" or "shards a and b".
 std::string tolerance_line(const std::string& shards, bool takes_writes, const Tolerance& tolerance) {

@@ -8,6 +8,7 @@
 #include "gateway/http/protocol/answer.hpp"
 #include "gateway/text/lease_text.hpp"
 #include "gateway/text/operation_text.hpp"
+#include "messages/list_text.hpp"
 
 namespace dkv::http {
 
@@ -122,7 +123,7 @@ Result<void> take_mode(KeyRequest& asked, const Parameters& parameters, const Fi
   std::string paths;
   for (const OpCode code : all_operations()) {
     if (kind_of(code).http_method != method) continue;
-    paths.append(paths.empty() ? "" : " and ").append("/v1/kv/KEY").append(kind_of(code).http_suffix);
+    join_to(paths, " and ", "/v1/kv/KEY" + std::string(kind_of(code).http_suffix));
   }
   return {Errc::bad_request,
           std::string(method) + " applies only to " + paths + "; use PUT to store a value"};

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gateway/http/protocol/head.hpp"
+#include "messages/list_text.hpp"
 
 namespace dkv::http {
 
@@ -40,9 +41,7 @@ std::string_view take_parameter(std::string_view& query) {
 
 std::string list(std::span<const std::string_view> names) {
   if (names.size() == 0) return "none are";
-  std::string text;
-  for (const auto name : names) text += (text.empty() ? "" : ", ") + std::string(name);
-  return text + (names.size() == 1 ? " is" : " are");
+  return join(names, ", ") + (names.size() == 1 ? " is" : " are");
 }
 
 }  // namespace

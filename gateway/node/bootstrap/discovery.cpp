@@ -13,6 +13,7 @@
 #include "gateway/node/bootstrap/addresses.hpp"
 #include "messages/compat.hpp"
 #include "messages/compat_requests.hpp"
+#include "messages/list_text.hpp"
 #include "topology/formats.hpp"
 #include "topology/inner.hpp"
 
@@ -124,9 +125,8 @@ void add_endpoints(const Topology& topology, const std::string& self, std::vecto
 }
 
 Error unknown_node(const std::string& source, const Topology& topology, const std::string& node) {
-  std::string names;
-  for (const NodeInfo& one : topology.nodes) names += (names.empty() ? "" : ", ") + one.name;
-  return {Errc::bad_request, source + " has no node '" + node + "'; it has " + names};
+  return {Errc::bad_request,
+          source + " has no node '" + node + "'; it has " + join(topology.nodes, ", ", &NodeInfo::name)};
 }
 
 std::vector<TopologyAnswer> ask_each_for_topology(const NodeSecurity& security,

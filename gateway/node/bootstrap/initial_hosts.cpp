@@ -13,6 +13,7 @@
 #include "gateway/node/bootstrap/discovery.hpp"
 #include "gateway/node/bootstrap/one_node_store.hpp"
 #include "gateway/node/bootstrap/waiting_ports.hpp"
+#include "messages/list_text.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/inner.hpp"
 #include "topology/resolver.hpp"
@@ -53,10 +54,7 @@ bool is_of_running_cluster(const ReportedTopology& reported) {
 }
 
 std::string peers_of(const Topology& topology) {
-  std::string peers;
-  for (const NodeInfo& node : topology.nodes)
-    peers += (peers.empty() ? "" : ",") + parse_endpoint(node.peer)->host;
-  return peers;
+  return join(topology.nodes, ",", [](const NodeInfo& node) { return parse_endpoint(node.peer)->host; });
 }
 
 /// The option that another forming node has set differently, or nothing.

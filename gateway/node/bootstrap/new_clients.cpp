@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "gateway/node/bootstrap/registered_host.hpp"
+#include "messages/list_text.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/inner.hpp"
 
@@ -58,7 +59,7 @@ void warn_of_kept_addresses(const Topology& before, const Topology& moved, const
   for (const NodeInfo& node : moved.nodes) {
     const NodeInfo* earlier = before.find_node(node.name);
     if (earlier != nullptr && earlier->http == node.http && !(has_new_clients && hosts.contains(node.name)))
-      kept.append(kept.empty() ? "" : ", ").append(node.name).append(" at ").append(node.http);
+      join_to(kept, ", ", node.name + " at " + node.http);
   }
   if (kept.empty()) return;
   sources.listen.warn("--new-hosts keeps these addresses for clients: " + kept +

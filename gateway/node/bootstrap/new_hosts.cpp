@@ -5,6 +5,7 @@
 #include <utility>
 #include <xxhash.h>
 
+#include "messages/list_text.hpp"
 #include "topology/check.hpp"
 #include "topology/endpoint.hpp"
 
@@ -59,13 +60,8 @@ std::uint64_t site_after(const NewHosts& hosts, const Topology& saved, std::uint
 }
 
 std::string new_hosts_of(const Topology& topology) {
-  std::string list;
-  for (const NodeInfo& node : topology.nodes)
-    list.append(list.empty() ? "" : ",")
-        .append(node.name)
-        .append("=")
-        .append(parse_endpoint(node.peer)->host);
-  return list;
+  return join(topology.nodes, ",",
+              [](const NodeInfo& node) { return node.name + "=" + parse_endpoint(node.peer)->host; });
 }
 
 }  // namespace dkv

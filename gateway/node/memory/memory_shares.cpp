@@ -7,6 +7,7 @@
 #include "actors/flow/memory_plan.hpp"
 #include "actors/store/lmdb/lmdb_store.hpp"
 #include "messages/limits.hpp"
+#include "messages/list_text.hpp"
 
 namespace dkv {
 
@@ -50,7 +51,7 @@ std::string kept_options(const MemoryOptions& memory) {
                                       {memory.keeps_memtable_max, "--memtable-max"},
                                       {memory.keeps_in_flight, "--in-flight"},
                                       {memory.keeps_owed_replies, "--owed-replies"}}) {
-    if (is_kept) names.append(names.empty() ? "" : ", ").append(name);
+    if (is_kept) join_to(names, ", ", name);
   }
   return names;
 }
@@ -105,8 +106,8 @@ Result<void> check_memory_budget(const MemoryOptions& memory, const NodeOptions&
   const std::string kept = kept_options(memory);
   return Error{Errc::bad_request,
                "--memory is too small: " + std::to_string(memory.budget / kShareMiB) + " MiB leaves " +
-                   std::to_string(room / kShareMiB) + " MiB for shards, but " + std::to_string(copies) +
-                   (copies == 1 ? " shard needs " : " shards need ") +
+                   std::to_string(room / kShareMiB) + " MiB for shards, but " +
+                   counted(copies, "shard needs ", "shards need ") +
                    std::to_string((needed + kShareMiB - 1) / kShareMiB) + " MiB; raise --memory, or " +
                    (kept.empty() ? "move shards to other nodes" : "lower " + kept + " or --memtable-growth")};
 }
