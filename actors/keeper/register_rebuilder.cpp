@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "messages/compat.hpp"
+#include "messages/list_text.hpp"
 #include "messages/lost_keepers.hpp"
 #include "topology/formats.hpp"
 #include "topology/history.hpp"
@@ -183,12 +184,10 @@ std::string RegisterRebuilder::awaited(const Round& round) const {
 }
 
 std::string RegisterRebuilder::names_of(const std::vector<NodeId>& nodes) const {
-  std::string names;
-  for (const NodeId id : nodes) {
+  return join(nodes, ", ", [&](NodeId id) {
     const NodeInfo* node = learner_.seats()->find_node(id);
-    names += (names.empty() ? "" : ", ") + (node != nullptr ? node->name : std::to_string(id.value));
-  }
-  return names;
+    return node != nullptr ? node->name : std::to_string(id.value);
+  });
 }
 
 // ---- lost folders (R28)

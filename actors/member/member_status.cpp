@@ -4,6 +4,7 @@
 
 #include "actors/runtime/disk_faults.hpp"
 #include "messages/compat.hpp"
+#include "messages/list_text.hpp"
 
 namespace dkv {
 
@@ -19,7 +20,7 @@ void explain_health(const MemberCore& core, TimePoint now, MemberStatus& status)
     status.ready = status.ready && status.primary;
     return;
   }
-  if (!problem.empty()) status.problem += (status.problem.empty() ? "" : "; ") + problem;
+  if (!problem.empty()) join_to(status.problem, "; ", problem);
   core.repair.explain(core.has_successor(now), now, status);
 }
 
@@ -27,7 +28,7 @@ void explain_health(const MemberCore& core, TimePoint now, MemberStatus& status)
 void join_problem_parts(MemberStatus& status) {
   status.problem_parts->own = status.problem;
   for (const SickReplica& replica : status.problem_parts->replicas)
-    status.problem += (status.problem.empty() ? "" : "; ") + replica.text;
+    join_to(status.problem, "; ", replica.text);
 }
 }  // namespace
 

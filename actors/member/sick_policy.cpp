@@ -5,6 +5,7 @@
 
 #include "actors/member/in_sync_set.hpp"
 #include "actors/primary/primary_actor.hpp"
+#include "messages/list_text.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/spare_copy.hpp"
 
@@ -223,8 +224,8 @@ void SickPolicy::explain(TimePoint now, MemberStatus& status) const {
           !condition.is_full && !condition.is_low);
   }
   if (awaited_receiver_ && view_.is_in_sync(*awaited_receiver_)) {
-    problem += problem.empty() ? "" : "; ";
-    problem += "writes wait for a transfer over the slow link to node " + view_.node_name(*awaited_receiver_);
+    join_to(problem, "; ",
+            "writes wait for a transfer over the slow link to node " + view_.node_name(*awaited_receiver_));
   }
   if (has_all_copies(*view_.shard)) return;
   for (const NodeId node : view_.shard->in_sync) {

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "messages/compat.hpp"
+#include "messages/list_text.hpp"
 #include "topology/last_moves.hpp"
 
 namespace dkv {
@@ -73,7 +74,7 @@ bool Surveyor::is_surpassed() const {
 void Surveyor::explain(MemberStatus& status) const {
   std::string silent;
   for (const NodeId node : view_.other_members()) {
-    if (!survey_->has_told(node)) silent += (silent.empty() ? "" : ", ") + view_.node_name(node);
+    if (!survey_->has_told(node)) join_to(silent, ", ", view_.node_name(node));
   }
   compat::set_state(status, silent.empty() ? compat::State::contradicted : compat::State::comparing);
   status.problem = silent.empty() ? "another copy has writes that this one lacks"

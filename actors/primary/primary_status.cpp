@@ -2,6 +2,7 @@
 
 #include "actors/execution/lease_operations.hpp"
 #include "messages/compat.hpp"
+#include "messages/list_text.hpp"
 
 namespace dkv {
 
@@ -71,7 +72,7 @@ MemberStatus primary_status(const PrimaryCore& core, const LogReaders& readers, 
     report_availability(core, status);
     for (const std::string& paused :
          {migrator.problem(now), core.migration.problem(), lease_memory_problem(core.state)}) {
-      if (!paused.empty()) status.problem += (status.problem.empty() ? "" : "; ") + paused;
+      if (!paused.empty()) join_to(status.problem, "; ", paused);
     }
   }
   status.epoch = core.state.epoch;

@@ -5,6 +5,7 @@
 #include "actors/runtime/jitter.hpp"
 #include "actors/steward/node_facts.hpp"
 #include "messages/compat.hpp"
+#include "messages/list_text.hpp"
 #include "topology/formats.hpp"
 #include "topology/members.hpp"
 #include "topology/plan/user_plan.hpp"
@@ -42,9 +43,7 @@ bool has_last_copy(const Topology& topology, NodeId node) {
 }
 
 std::string node_names(const Topology& topology, const std::vector<NodeId>& nodes) {
-  std::string names;
-  for (const NodeId node : nodes) names += (names.empty() ? "" : ", ") + topology.find_node(node)->name;
-  return names;
+  return join(nodes, ", ", [&](NodeId node) { return topology.find_node(node)->name; });
 }
 
 /// What to do about the nodes that have not confirmed a format. Each sentence begins with ". ".

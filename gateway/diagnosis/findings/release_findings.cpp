@@ -5,6 +5,7 @@
 #include <optional>
 #include <string>
 
+#include "messages/list_text.hpp"
 #include "messages/release_number.hpp"
 #include "topology/formats.hpp"
 #include "topology/min_in_sync.hpp"
@@ -37,10 +38,7 @@ std::optional<Finding> mixed_releases_notice(const ClusterView& view) {
   if (nodes.size() < 2) return {};
   std::string releases;
   for (const auto& [release, names] : nodes)
-    releases.append(releases.empty() ? "" : "; ")
-        .append(to_string(release))
-        .append(" on ")
-        .append(list(names));
+    join_to(releases, "; ", to_string(release) + " on " + list(names));
   Finding finding{.code = FindingCode::mixed_releases,
                   .what = "The nodes run different releases: " + releases + ".",
                   .actions = {{"Finish the upgrade, one node at a time."}}};

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "messages/list_text.hpp"
 #include "messages/lost_keepers.hpp"
 #include "messages/repair.hpp"
 
@@ -23,7 +24,7 @@ CopyProblem read_copy_problem(const MemberStatus& copy) {
       problem.replicas.push_back(
           {replica->node, clause, clause.find(" has been slow or silent") != std::string::npos});
     } else {
-      problem.own += (problem.own.empty() ? "" : "; ") + clause;
+      join_to(problem.own, "; ", clause);
     }
     at = end + 2;
   }

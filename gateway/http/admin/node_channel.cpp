@@ -5,6 +5,7 @@
 
 #include "gateway/http/admin/ask_node.hpp"
 #include "messages/compat.hpp"
+#include "messages/list_text.hpp"
 #include "messages/try.hpp"
 #include "topology/codec.hpp"
 #include "topology/formats.hpp"
@@ -67,9 +68,7 @@ std::vector<std::string> NodeChannel::unconfirmed_nodes(const rpc::Control& /*co
 }
 
 void add_warning_codes(const admin::Warnings& warnings, Answer& answer) {
-  std::string codes;
-  for (const admin::Warning& warning : warnings) codes.append(codes.empty() ? "" : ", ").append(warning.code);
-  if (!codes.empty()) answer.headers.add("X-Warnings", codes);
+  if (!warnings.empty()) answer.headers.add("X-Warnings", join(warnings, ", ", &admin::Warning::code));
 }
 
 Answer outcome_answer(const Result<admin::Outcome>& outcome) {
