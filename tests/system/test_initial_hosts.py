@@ -204,6 +204,7 @@ class InitialHostsTest(SystemTest):
         cluster.kill("a")
         self.form(cluster, "a", "b")
         self.assertEqual(cluster.http("b", "GET", "/v1/kv/city").body, b"Delhi")
+        self.wait_for_line(cluster, "a", f"the data folder holds a one-node store at {cluster.hosts['a']}.")
 
     def test_port_options_apply_to_a_one_node_store_and_to_initial_hosts(self):
         cluster = self.listed("ab")

@@ -217,6 +217,14 @@ void warn_of_ignored_options(const Topology& topology, const NodeInfo& self, con
     sources.listen.warn("ignoring --cluster-name " + sources.options.cluster_name +
                         ": the data folder belongs to the cluster " + topology.name);
   }
+  if (sources.options.initial && topology.nodes.size() == 1 && began_as_one_node_store(topology)) {
+    sources.listen.warn(
+        "--initial-hosts forms no new cluster: the data folder holds a one-node store at " +
+        registered_host_of(self) +
+        ". Other nodes can join it only at that address. To form a new cluster, stop this node, save its "
+        "keys with `distrikv export --data " +
+        sources.options.data + "`, and empty the folder");
+  }
 }
 
 }  // namespace
