@@ -199,7 +199,7 @@ class ImportCommand final : public Command {
                 "no ETag of a cluster that it replaces.",
             .examples =
                 "distrikv import all.jsonl\n"
-                "python -m distrikv.from_redis redis://localhost | distrikv import\n"
+                "python3 -m distrikv.from_redis redis://localhost | distrikv import\n"
                 "consul kv export | distrikv import\n"
                 "etcdctl get --prefix '' -w json | distrikv import\n",
             .exit_codes =
