@@ -446,6 +446,10 @@ class FullDisk(SmallDiskTest):
         eventually(lambda: self.put(cluster, MIB // 8) and sum(self.sizes.values()) > 48 * MIB, "s1 outgrows the disk of b",
                    3 * PATIENCE_S, interval_s=0.01)
         self.assertNotIn("writes are paused until space is freed", cluster.log("b"))
+        cluster.kill("c")
+        eventually(lambda: self.put(cluster, MIB // 8) and "Deletes in shard s1 are refused" in cluster.cli("status", "--timeout=2").stdout,
+                   "status promises no deletes without a second copy")
+        cluster.start("c")
         while self.sizes:
             self.delete_a_quarter(cluster)
         cluster.wait_healthy()

@@ -12,6 +12,7 @@
 #include "gateway/diagnosis/measures/tolerance.hpp"
 #include "messages/compat.hpp"
 #include "topology/members.hpp"
+#include "topology/min_in_sync.hpp"
 #include "topology/stand_ins.hpp"
 
 namespace dkv {
@@ -37,7 +38,6 @@ std::optional<CopySymptom> own_symptom(const std::string& node, const MemberStat
   if (is_read_only(copy)) {
     // A failover does not help: the full copy stays in sync, or the primary leaves its disk by itself (G4).
     finding.code = FindingCode::disk_full;
-    finding.impact = {"Reads and deletes continue."};
     finding.automatic = {"Writes resume when there is free space."};
     finding.actions.push_back(
         {"To see which prefixes use the space, run:", AdvisedCommand::for_cluster({"usage"})});
@@ -59,6 +59,16 @@ std::optional<CopySymptom> own_symptom(const std::string& node, const MemberStat
     finding.actions.push_back({"If this persists, check the node's log."});
   }
   return CopySymptom{node + (copy.primary ? ", primary of " : ", replica of "), std::move(finding)};
+}
+
+/// It covers all shards of the node, because they share one finding.
+std::string impact_of_full_disk(const Topology& topology, NodeId node) {
+  std::vector<std::string> lacking;
+  for (const ShardInfo& shard : topology.shards) {
+    if (is_member(shard, node) && has_too_few_in_sync(topology, shard)) lacking.push_back(shard.name);
+  }
+  if (lacking.empty()) return "Reads and deletes continue.";
+  return "Reads continue. Deletes in " + name_shards(lacking) + " are refused until more copies are in sync.";
 }
 
 const MemberStatus* serving_copy(const ClusterView& view, const ShardInfo& shard) {
@@ -201,6 +211,7 @@ Findings copy_symptoms(const ClusterView& view, const Answer& answer, const Diag
     auto own = own_symptom(node.name, copy, fill);
     if (own && problem_of(copy).cannot_set_aside && can_start_empty(view, node.id))
       own->finding.actions.push_back(empty_start_remedy(node.name));
+    if (own && is_read_only(copy)) own->finding.impact = {impact_of_full_disk(*view.topology, node.id)};
     if (own) own->finding.cause = cause_of_waiting(view, shard, copy);
     add(own, copy.shard_name);
     if (shard != nullptr) add(replica_symptom(view, *shard, node.name, copy), shard->name);
