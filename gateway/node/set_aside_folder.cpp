@@ -10,6 +10,7 @@
 #include "gateway/diagnosis/finding_codes.hpp"
 #include "gateway/folder/copy_markers.hpp"
 #include "gateway/node/repair/repairs.hpp"
+#include "gateway/text/escaping.hpp"
 #include "messages/repair.hpp"
 
 namespace dkv {
@@ -64,7 +65,7 @@ NodeCondition set_aside_file_problem(const std::filesystem::path& file) {
           .text = what +
                   ". Delete the file once you have what you need. To read it, run on that node: distrikv "
                   "export-set-aside " +
-                  file.string()};
+                  quoted_for_shell(file.string())};
 }
 
 NodeCondition kept_folder_problem(const std::filesystem::path& folder) {
@@ -82,7 +83,7 @@ NodeCondition kept_folder_problem(const std::filesystem::path& folder) {
           .text = what +
                   ". Delete the folder when you no longer need it. To read it, run on that node: distrikv "
                   "export --data " +
-                  folder.string()};
+                  quoted_for_shell(folder.string())};
 }
 
 }  // namespace

@@ -16,6 +16,7 @@
 #include "gateway/folder/saved_state.hpp"
 #include "gateway/restore/lmdb_scratch.hpp"
 #include "gateway/salvage/copy_remains.hpp"
+#include "gateway/text/escaping.hpp"
 #include "messages/reserved/transactions.hpp"
 
 namespace dkv::cli {
@@ -112,7 +113,7 @@ Result<std::set<std::filesystem::path>> find_copies(const std::filesystem::path&
       copies.insert(entry->path());
     } else {
       warnings.push_back("left out an old copy. To read it, run: distrikv export --data " +
-                         entry->path().string());
+                         quoted_for_shell(entry->path().string()));
     }
   }
   if (code) return Error{Errc::bad_request, system_error(code.value(), "cannot list folder", folder).message};

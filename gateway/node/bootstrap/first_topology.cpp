@@ -11,6 +11,7 @@
 #include "gateway/node/bootstrap/new_clients.hpp"
 #include "gateway/node/bootstrap/one_node_store.hpp"
 #include "gateway/node/bootstrap/registered_host.hpp"
+#include "gateway/text/escaping.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/toml.hpp"
 
@@ -223,7 +224,7 @@ void warn_of_ignored_options(const Topology& topology, const NodeInfo& self, con
         registered_host_of(self) +
         ". Other nodes can join it only at that address. To form a new cluster, stop this node, save its "
         "keys with `distrikv export --data " +
-        sources.options.data + "`, and empty the folder");
+        quoted_for_shell(sources.options.data) + "`, and empty the folder");
   }
 }
 

@@ -13,6 +13,7 @@
 #include "gateway/node/bootstrap/discovery.hpp"
 #include "gateway/node/bootstrap/one_node_store.hpp"
 #include "gateway/node/bootstrap/waiting_ports.hpp"
+#include "gateway/text/escaping.hpp"
 #include "messages/list_text.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/inner.hpp"
@@ -328,7 +329,8 @@ Result<void> check_not_apart(const NodeSecurity& security, const DaemonOptions& 
         Errc::in_use,
         "the data folder " + options.data + " holds a separate one-node store, but " + endpoint +
             " belongs to the cluster " + cluster.name +
-            ". To join that cluster, save the store's keys with `distrikv export --data " + options.data +
+            ". To join that cluster, save the store's keys with `distrikv export --data " +
+            quoted_for_shell(options.data) +
             "`, empty the folder, and start the node again. To keep the store, remove that cluster's "
             "hosts from the options"};
   }
