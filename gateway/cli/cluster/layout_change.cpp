@@ -22,6 +22,7 @@
 #include "messages/list_text.hpp"
 #include "messages/release_number.hpp"
 #include "messages/try.hpp"
+#include "topology/formats.hpp"
 #include "topology/members.hpp"
 #include "topology/plan/plan.hpp"
 #include "topology/stand_ins.hpp"
@@ -38,9 +39,8 @@ constexpr std::chrono::milliseconds kStatusAnswersWithin = 2s;
 
 /// The release whose features a form of `enable` turns on. Nothing for other commands.
 std::optional<ReleaseNumber> release_enabled_by(rpc::ControlAction action) {
-  if (action == rpc::ControlAction::enable_transactions) return kReleaseWithTransactions;
-  if (action == rpc::ControlAction::enable_resilience) return kReleaseWithResilience;
-  return action == rpc::ControlAction::enable_all ? std::optional(kReleaseWithHistories) : std::nullopt;
+  const TopologyFormat* format = format_enabled_by(action);
+  return format != nullptr ? std::optional(format->release) : std::nullopt;
 }
 
 Error upgrade_request(const std::string& node, const ReleaseNumber& release) {
