@@ -11,6 +11,9 @@ namespace {
 /// A watch opens only once all shards answer. A prefix with a hash tag can change before that.
 constexpr std::chrono::seconds kUnwatchedPoll{1};
 constexpr std::chrono::milliseconds kFailedReadPause{200};
+/// On a slow link, a watch lags for seconds before it counts as stalled. So a timeout needs a read that is
+/// younger than this. Sharing it bounds the reads that many waiters cause.
+constexpr std::chrono::seconds kRecentRead{1};
 /// A group outlasts its last request, so that clients who come straight back cost no read.
 constexpr std::chrono::seconds kGroupLinger{3};
 /// Each group has a watch. With more of them than a node has connections, none lingers.
@@ -50,6 +53,8 @@ void PrefixWaits::on_timeout(std::uint64_t request, std::string_view prefix) {
   Group* group = find(prefix);
   if (group == nullptr || !group->waiters.contains(request)) return;
   Waiter& waiter = group->waiters.at(request);
+  if (!waiter.waiting->is_slice && std::chrono::steady_clock::now() >= group->read_at + kRecentRead)
+    waiter.arrival = last_id_;
   const bool is_current = group->is_watched && !group->is_stalled && !group->needs_read && group->read == 0;
   if (is_current && group->seen->read > waiter.arrival) {
     reply(request, *group->seen);
@@ -228,6 +233,7 @@ void PrefixWaits::tend_empty(Group& group, Time now, Work& work) {
 ClusterRequest PrefixWaits::begin_read(Group& group, Time now) {
   group.needs_read = false;
   group.read = next_id();
+  group.read_at = now;
   if (!group.room) group.room = std::make_shared<Room>();
   by_id_.emplace(group.read, &group);
   const auto prefix = std::make_shared<const std::string>(group.prefix);

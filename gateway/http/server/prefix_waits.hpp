@@ -111,6 +111,7 @@ class PrefixWaits {
     std::uint64_t watch = 0;
     bool is_watched = false;  // the watch has opened
     bool is_stalled = false;  // it may be missing changes
+    Time read_at{};           // when the last read began
     Time retry_at{};          // after a failed read
     Time poll_at{};           // until it is watched
     Time ends_at{};           // without waiters

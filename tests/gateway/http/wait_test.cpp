@@ -257,6 +257,17 @@ TEST_F(WatchedPrefix, ATimeoutNeedsAReadButASliceOnlyIfTheWatchHasStalled) {
   EXPECT_EQ(server().open().waits, 1U);
 }
 
+TEST_F(WatchedPrefix, ATimeoutFindsAChangeThatALaggingWatchHasNotReported) {
+  RawClient& waiter = begin("3s");
+  await_waits(2);
+  tell(WatchNews::Kind::events);
+  finish_read();
+  backend.await_held(1);
+  backend.answers_all = listing(2, {});
+  finish_read();
+  EXPECT_EQ(waiter.receive().header("etag"), "\"2-2\"");
+}
+
 TEST_F(WatchedPrefix, TheReadAndTheWatchEndWithTheLastClient) {
   tell(WatchNews::Kind::events);
   backend.await_held(1);
