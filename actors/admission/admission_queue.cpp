@@ -81,7 +81,7 @@ std::size_t cost_to_resume(const ShardCall& call) {
 /// A call requests its pages even if it must wait for its turn, so that the reads overlap.
 std::optional<WaitFor> AdmissionQueue::attempt(ShardCall& call, std::uint64_t arrival, TimePoint now,
                                                Effects& out) {
-  if (!handler_.prepare(call)) return WaitFor{WaitReason::disk};
+  if (!handler_.prepare(call, now)) return WaitFor{WaitReason::disk};
   if (!lines_.empty()) {
     const auto line = lines_.find(LineOrder::View{call.connection(), 0});
     if (line != lines_.end() && line->second.begin()->first < arrival) return WaitFor{WaitReason::disk};

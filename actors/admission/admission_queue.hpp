@@ -70,7 +70,7 @@ class RequestHandler {
   virtual ~RequestHandler() = default;
 
   /// Requests the call's pages. False if that leaves call.disk pending.
-  virtual bool prepare(ShardCall& call) = 0;
+  virtual bool prepare(ShardCall& call, TimePoint now) = 0;
   /// Either takes the call and returns nothing, or says why it must wait, and has had no effect.
   virtual std::optional<WaitFor> run(ShardCall& call, TimePoint now, Effects& out) = 0;
   /// The reply to a request that has passed its deadline, or found the queue full.

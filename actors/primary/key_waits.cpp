@@ -36,6 +36,13 @@ bool has_ended_lease(const PrimaryState& state, const Operation& put) {
 
 KeyWaits::~KeyWaits() { kept_.clear(); }
 
+void KeyWaits::enqueue(ShardCall& call, TimePoint now) {
+  const Operation& operation = call->request.operations.front();
+  if (call.waits_since != kNever || !writes(operation) || !state_.owns(operation.key)) return;
+  call.waits_since = now;
+  if (!call->request.wait->withdraws) call.position = join(call);
+}
+
 KeyWaits::Decision KeyWaits::decide(ShardCall& call, bool is_locked, TimePoint now) {
   const rpc::Wait& wait = *call->request.wait;
   const Operation& operation = call->request.operations.front();

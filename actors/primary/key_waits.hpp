@@ -40,6 +40,8 @@ class KeyWaits final : public QueuePosition::Queue {
   static OnceId id_of(const rpc::Request& request) {
     return {request.client_id, request.atomic ? request.number : request.operations.front().number};
   }
+  /// K3: a put joins its queue on arrival, before it may have to wait for the disk or a migration.
+  void enqueue(ShardCall& call, TimePoint now);
   /// Requires a valid wait, and that the call's pages are loaded. `is_locked`: by a transaction.
   Decision decide(ShardCall& call, bool is_locked, TimePoint now);
 

@@ -62,8 +62,9 @@ void RequestRunner::release_outcomes(CallPtr call, Effects& out) {
   send_answer(core_.state.self.node, std::move(call), rpc::ReleaseReply{}, out);
 }
 
-bool RequestRunner::prepare(ShardCall& call) {
+bool RequestRunner::prepare(ShardCall& call, TimePoint now) {
   if (!core_.authority.may_serve()) return true;
+  if (call->request.wait) waits_.enqueue(call, now);
   return core_.state.copy.prefetcher().prepare(call->request, call.disk) &&
          (core_.state.quotas == nullptr || core_.quotas.prepare(call->request, call.disk));
 }
@@ -157,10 +158,7 @@ void RequestRunner::count_operations(const rpc::Request& request, bool has_write
 // ---- waiting
 
 KeyWaits::Decision RequestRunner::decide_wait(ShardCall& call, TimePoint now) {
-  if (const auto wait = transactions_.wait_for_first_attempt(KeyWaits::id_of(call->request))) {
-    call.waits_since = std::min(call.waits_since, now);  // K3: this time counts towards its age
-    return {wait};
-  }
+  if (const auto wait = transactions_.wait_for_first_attempt(KeyWaits::id_of(call->request))) return {wait};
   return waits_.decide(call, transactions_.locks().blocks(call->request.operations.front()), now);
 }
 

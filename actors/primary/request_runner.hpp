@@ -43,7 +43,7 @@ class RequestRunner final : private RequestHandler, public TransactionHost {
   const Transactions& transactions() const { return transactions_; }
 
  private:
-  bool prepare(ShardCall& call) override;
+  bool prepare(ShardCall& call, TimePoint now) override;
   std::optional<WaitFor> run(ShardCall& call, TimePoint now, Effects& out) override;
   rpc::Reply refusal(const rpc::Request& request, WaitReason reason, Error error) const override;
 

@@ -33,7 +33,7 @@ void ReplicaReader::end_turn(TimePoint now, Effects& out) {
   state_.open_ranges.expire(now);
 }
 
-bool ReplicaReader::prepare(ShardCall& call) {
+bool ReplicaReader::prepare(ShardCall& call, TimePoint /*now*/) {
   return !state_.answers_reads() || state_.copy.prefetcher().prepare(call->request, call.disk);
 }
 

@@ -30,7 +30,7 @@ class ReplicaReader final : private RequestHandler {
     bool operator==(const View&) const = default;
   };
 
-  bool prepare(ShardCall& call) override;
+  bool prepare(ShardCall& call, TimePoint now) override;
   std::optional<WaitFor> run(ShardCall& call, TimePoint now, Effects& out) override;
   rpc::Reply refusal(const rpc::Request& request, WaitReason reason, Error error) const override;
 

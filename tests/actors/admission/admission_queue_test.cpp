@@ -18,7 +18,7 @@ class Admission : public ::testing::Test, public RequestHandler {
   static constexpr WaitFor kHold{WaitReason::slot_hold};
   static constexpr WaitFor kSession{WaitReason::session};
 
-  bool prepare(ShardCall& call) override {
+  bool prepare(ShardCall& call, TimePoint /*now*/) override {
     ++visits_;
     const auto wait = waits_.find(call->request.request_id);
     if (wait == waits_.end() || wait->second.reason != WaitReason::disk) return true;

@@ -127,6 +127,27 @@ TEST_F(KeyWait, AMigrationRedirectsTheWaitersOfItsSlot) {  // W2
   EXPECT_FALSE(is_answered(other));
 }
 
+TEST_F(KeyWait, APutIsNotPassedWhileItsLeaseMigrates) {  // K3; --everything --seed 71000461
+  const LeaseId lease = grant(kA, "a1");
+  hold("a1", kB);
+  const auto first = acquire(1, {60'000}, lease);
+  const auto second = acquire(2);
+  EXPECT_FALSE(is_answered(second));
+  change_owner(kB);
+  EXPECT_EQ(code(first), Errc::ok);
+  EXPECT_FALSE(is_answered(second));
+}
+
+TEST_F(KeyWait, APutIsNotPassedWhileItWaitsForTheDisk) {  // K3
+  nodes_[kA].store->is_cold = true;
+  const auto first = acquire(1);
+  ASSERT_FALSE(is_answered(first));
+  nodes_[kA].store->is_cold = false;
+  const auto second = acquire(2);
+  EXPECT_EQ(code(first), Errc::ok);
+  EXPECT_FALSE(is_answered(second));
+}
+
 TEST_F(KeyWait, ALeavingPrimaryRefusesItsWaiters) {
   write(put_of("a"));
   const auto put = acquire(1);
