@@ -117,6 +117,9 @@ void TransactionDriver::start(At at, TimePoint now, Effects& out) {
     transaction.obstacle = context_.state.self.shard;
     return;
   }
+  // K3: a put that timed out has left its queue. If the key has become free since, it must queue again.
+  if (transaction.call->request.wait && !transaction.call.position && plan.failure == Errc::ok)
+    return refuse(at, repeat_reply(transaction.call->request), out);
   attempt.depends_on = records.depends_on();
   if (!take_results(at, own, std::move(plan.results), now, out)) return;
   attempt.written_bytes = bytes_of_writes(plan.writes);

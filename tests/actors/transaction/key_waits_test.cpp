@@ -280,6 +280,23 @@ TEST_F(KeyWait, APutKeepsItsPositionWhileItAsksTheShardOfItsLease) {  // K3
   EXPECT_FALSE(is_answered(second));
 }
 
+TEST_F(KeyWait, APutThatTimesOutWhileItsLeaseIsUnreachablePassesNobody) {  // K3; --everything --seed 71001020
+  const LeaseId lease = grant(kB, "b");
+  write(put_of("a"));
+  for (const Kind kind : {Kind::prepare, Kind::confirm}) delay(kind, kB);
+  ask(kA, batch({put_of("a1"), put_of("b1")}));
+  pass(400ms);  // shard b counts as silent
+  const auto patient = acquire(1, {60'000}, lease);
+  const auto impatient = acquire(2, {.wait_ms = 0}, lease);
+  ASSERT_FALSE(is_answered(impatient));
+  release();
+  resume();
+  pass(500ms);
+  EXPECT_EQ(code(patient), Errc::ok);
+  EXPECT_EQ(code(impatient), Errc::repeat);
+  EXPECT_EQ(code(acquire(2, {.wait_ms = 0}, lease)), Errc::condition_failed);
+}
+
 TEST_F(KeyWait, ATransactionThatIsOvertakenLeavesNoOutcome) {
   const LeaseId lease = grant(kB, "b");
   primary(kB).set_handing_over(true);

@@ -126,7 +126,7 @@ std::function<void(const OperationResult&)> LeaseClient::record_wait(const Call&
     call.acquisition->counted_share = 0;
     return {};
   }
-  // A put that has timed out leaves the queue. It can still succeed, if its transaction restarts.
+  // A put that has timed out leaves the queue. It joins again if the key is free before it fails.
   const TimePoint ends_at = sent + std::chrono::milliseconds(call.wait->remaining_ms());
   return [&queued = call.acquisition->queued, &world = world_, sent, ends_at](const OperationResult& result) {
     const bool continues = !queued.empty() && sent <= queued.back().until;

@@ -370,6 +370,9 @@ void waiter_gives_up_too_late(LeaseStage& stage) {
 void lock_is_free_between_two_repeats(LeaseStage& stage) {
   const auto holder = stage.holder(kLongTtl);
   const auto hasty = stage.with_lease(kLongTtl);
+  const auto hasty_without_transaction = stage.process();
+  hasty_without_transaction->grant(kLongTtl, stage.key);
+  stage.finish(hasty_without_transaction);
   const auto first = stage.waiter(kLongTtl);
   const LeaseHistory::Put& put = stage.cluster.leases().puts.back();
   first->answer_delay = 300ms;
@@ -377,6 +380,7 @@ void lock_is_free_between_two_repeats(LeaseStage& stage) {
   holder->release();
   stage.finish(holder);
   hasty->acquire(stage.key, 50ms);
+  hasty_without_transaction->acquire(stage.key, 50ms);
   stage.cluster.run_for(1s);
 }
 
