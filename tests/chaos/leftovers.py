@@ -10,7 +10,7 @@ from machines import Machines
 from nodes import poll
 
 REPAIR_S = 60
-PATTERNS = ("set-aside/*", "shard-*/*.writes", "damaged-*", "replaced-*", "former-*", "kept-*", "salvaged-*", "split-*")
+PATTERNS = ("set-aside/*", "shard-*/*.writes", "damaged-*", "replaced-*", "former-*-*", "kept-*", "salvaged-*", "split-*")
 
 
 def leftovers_in(data: pathlib.Path, damaged_shards: Set[str], findings: list[Any]) -> Iterator[tuple[pathlib.Path, str | None]]:
