@@ -130,6 +130,7 @@ void Aligner::resume_after_set_aside(TimePoint now) {
 }
 
 void Aligner::diverge(TimePoint now, Effects& out) {
+  core_.state.is_foreign = false;  // an older topology may have left its folder out. It must contest now
   if (core_.state.problem.empty()) {  // log it only once
     core_.state.problem =
         "this replica's history, up to " + to_string(core_.log.head()) +

@@ -471,6 +471,23 @@ TEST_F(DivergedReplica, GivesItsHistoryUpWhenTheChangeThatBeganTheEpochLeftItsFo
   EXPECT_EQ(error_of(world_.said<ClientReply>()), Errc::unavailable);
 }
 
+TEST_F(DivergedReplica, MayContestOnceALaterTopologyTrustsItsFolder) {  // R23; --everything --seed 72001395
+  Topology topology = *one_shard();
+  topology.shards[0].epoch = kNew;
+  topology.shards[0].folders = {{kPrimaryNode, 1}};
+  world_.tell(TopologyChanged{std::make_shared<Topology>(topology)});
+  compare_with_another_history();
+  expect_set_aside_after({});
+  ASSERT_FALSE(replica_.can_lead());
+  topology.shards[0].folders.push_back({kReplicaNode, 0});
+  world_.tell(TopologyChanged{std::make_shared<Topology>(topology)});
+  compare_with_another_history();
+  EXPECT_TRUE(replica_.is_contradicted());
+  EXPECT_TRUE(replica_.can_lead());
+  world_.tell(ClientRequest{{0, "reader"}, get("a")});
+  EXPECT_EQ(error_of(world_.said<ClientReply>()), Errc::unavailable);
+}
+
 TEST_F(Replica, IsReadyOnceLevelWithItsPrimaryAndWhileItHearsIt) {
   const auto ready = [&] {
     world_.tell(StatusQuery{1});
