@@ -62,7 +62,8 @@ void Aligner::on_local_epochs(const LogEpochs& message, TimePoint now, Effects& 
     // Only the topology shows whether the primary's epoch began without this folder, and it may arrive after
     // the primary's frames. The replica answers no reads until then.
     if (core_.state.shard().epoch < core_.upstream.highest_epoch) return ask_again_later(now);
-    if (core_.is_commit_binding()) return diverge(now, out);
+    // An unfinished snapshot has acknowledged nothing and cannot contest, so it starts again.
+    if (core_.is_commit_binding() && !core_.state.snapshot.store_is_partial()) return diverge(now, out);
     core_.state.is_foreign = true;
     const bool is_in_log = common && common->seq >= message.epochs.front().first;
     // N9: a migration of the primary's history may also have deleted records that both had.
@@ -130,7 +131,7 @@ void Aligner::resume_after_set_aside(TimePoint now) {
 }
 
 void Aligner::diverge(TimePoint now, Effects& out) {
-  core_.state.is_foreign = false;  // an older topology may have left its folder out. It must contest now
+  core_.state.is_foreign = false;     // an older topology may have left its folder out. It must contest now
   if (core_.state.problem.empty()) {  // log it only once
     core_.state.problem =
         "this replica's history, up to " + to_string(core_.log.head()) +

@@ -167,6 +167,28 @@ TEST_F(ReplicaWithoutRoom, KeepsItsDataIfTheDeletedRecordIsWrittenAgain) {
   EXPECT_FALSE(world_.has_said<peer::SnapshotRequest>());
 }
 
+TEST_F(ReplicaWithoutRoom, RestartsASnapshotOfAnotherHistory) {  // --everything --seed 72001395
+  start();
+  answer_pull({}, peer::PullOutcome::too_old);
+  answer_chunk("a");
+  world_.tell(ImportBegun{event(3)});
+  world_.tell(LogOpened{event(3)});
+  auto topology = std::make_shared<Topology>(*one_shard());
+  topology->shards[0].epoch = Epoch{4};
+  topology->shards[0].folders = {{kReplicaNode, 5}};
+  world_.forget();
+  world_.tell(TopologyChanged{topology});
+  if (!world_.has_said<peer::PullRequest>()) world_.pass(1s);
+  const auto pull = world_.said<peer::PullRequest>();
+  peer::PullReply reply{kShard,   pull.process,       pull.request, peer::PullOutcome::diverged,
+                        Epoch{4}, {Epoch{4}, Seq{9}}, Seq{9},       {}};
+  reply.epochs = {{{}, {}, {}}, {Epoch{4}, Seq{1}, Seq{9}}};
+  world_.tell(reply);
+  world_.tell(LogEpochs{world_.said<ReadEpochs>().token, {{{}, {}, {}}, {Epoch{1}, Seq{1}, Seq{3}}}});
+  EXPECT_FALSE(replica_.is_contradicted());
+  EXPECT_TRUE(replica_.is_foreign());
+}
+
 TEST_F(ReplicaWithoutRoom, PausesASnapshotUntilTheStoreHasFreePages) {
   start();
   answer_pull({}, peer::PullOutcome::too_old);
