@@ -233,7 +233,8 @@ Result<Topology> decode_topology(std::string_view bytes) {
   if (!in.ok()) return malformed();
   if (format < kFormatVersion || format > kNewestTopologyFormat.number) {
     return Error{Errc::wrong_version, "topology format " + std::to_string(format) +
-                                          " is not supported; this release reads formats 2 to " + std::to_string(kNewestTopologyFormat.number)};
+                                          " is not supported; this release reads formats 2 to " +
+                                          std::to_string(kNewestTopologyFormat.number)};
   }
   const bool has_optional =
       (format == kFormatVersion || format == kFormat9) && fields == fields_of(format) + 1;

@@ -155,7 +155,8 @@ class TableReader {
     for (const auto& [key, value] : table_) {
       if (std::find(keys.begin(), keys.end(), key.str()) != keys.end()) continue;
       mistakes_.add(key.source().begin,
-                    "unknown key " + in_quotes(key.str()) + " in " + title_ + "; allowed are " + join(keys, ", "));
+                    "unknown key " + in_quotes(key.str()) + " in " + title_ + "; allowed are " +
+                        join(keys, ", "));
     }
   }
 

@@ -8,8 +8,8 @@
 #include "messages/once.hpp"
 #include "topology/atomic_batch.hpp"
 #include "topology/codec.hpp"
-#include "topology/formats.hpp"
 #include "topology/fills.hpp"
+#include "topology/formats.hpp"
 #include "topology/members.hpp"
 #include "topology/stand_ins.hpp"
 

@@ -258,7 +258,7 @@ void sort_by_abbreviations(std::span<const Memtable::Entry*> run) {
 
 }  // namespace
 
-/// Reserved keys begin with the highest byte. They are sorted apart, so that the others keep their common prefix.
+/// Reserved keys begin with the highest byte. Sorting them apart lets the others keep their common prefix.
 void Memtable::sort(Run& run) {
   std::size_t lower = 0;
   for (std::size_t i = 0; i < run.size(); ++i) {

@@ -54,7 +54,8 @@ TEST(Memtable, KeepsTheNewestRecordOfAKey) {
 }
 
 TEST(Memtable, OrdersReservedKeysAmongTheOthers) {
-  const std::vector<std::string> prefixes{"session:0000", std::string(kReservedPrefix), "\xff", "\xfe", "\xff\xff\xff"};
+  const std::vector<std::string> prefixes{"session:0000", std::string(kReservedPrefix), "\xff", "\xfe",
+                                          "\xff\xff\xff"};
   for (std::size_t kinds = 2; kinds <= prefixes.size(); ++kinds) {
     Memtable memtable;
     std::set<std::string> keys;
