@@ -16,8 +16,9 @@ class LogHistory {
   /// Call for each frame that Log::verify() reports.
   void add(const FrameView& frame) {
     commit_ = std::max(commit_, frame.commit);
-    if (frame.epoch == frame.prev.epoch) return;
+    if (!starts_.empty() && starts_.rbegin()->second == frame.epoch) return;
     starts_.emplace(frame.after(1).seq, frame.epoch);
+    if (frame.epoch == frame.prev.epoch) epochs_ = {};  // the epoch's first frame is trimmed or unreadable
     for (const Event& event : frame.events) {
       if (event.key == kEpochsKey) epochs_ = EpochList::decode(event.value);
     }
@@ -30,12 +31,12 @@ class LogHistory {
     return {later == starts_.begin() ? survey.begin.epoch : std::prev(later)->second, commit};
   }
 
-  /// Empty if the start of the last epoch was trimmed. The store then has the list.
+  /// Empty if the start of the last epoch is trimmed or unreadable. The store then has the list.
   const EpochList& epochs() const { return epochs_; }
 
  private:
   Seq commit_;
-  std::map<Seq, Epoch> starts_;  // the first event of each epoch
+  std::map<Seq, Epoch> starts_;  // the first readable event of each epoch
   EpochList epochs_;
 };
 
