@@ -1,6 +1,8 @@
 """Calls of the Python client at real nodes."""
 
+import sys
 import time
+from concurrent.futures import ThreadPoolExecutor
 from datetime import timedelta
 from unittest import mock
 
@@ -56,6 +58,20 @@ class UnreachableNodes(SystemTest):
         client._network.run(client._cluster.fetch_topology(time.monotonic() + PATIENCE_S))
         for call in lambda: client.put("k", "v"), client.count, lambda: next(client.watch(reconnect_timeout=0)):
             self.assertRaisesRegex(distrikv.Unavailable, rf"answered at {tunnel}.*\({nodes.rpc('a')}\).*tunnel.*HTTP", call)
+
+    def test_a_watch_that_never_gives_up_warns_and_continues(self) -> None:
+        nodes = self.cluster({"s1": ["a"]}, ["a"])
+        client = self.enterContext(distrikv.Client(nodes.rpc("a"), PATIENCE_S))
+        pool = self.enterContext(ThreadPoolExecutor())
+        events = self.enterContext(client.watch(reconnect_timeout=None))
+        self.assertEqual(next(events).kind, "open")
+        nodes.kill("a")
+        with mock.patch.object(sys.modules["distrikv.watch"], "RECONNECT_TIMEOUT", 0), self.assertLogs("distrikv") as logs:
+            event = pool.submit(next, events)
+            eventually(lambda: logs.output, "a warning")
+            nodes.start("a")
+            self.assertEqual(event.result(PATIENCE_S).kind, "open")
+        self.assertIn("the watch cannot reach any node", logs.output[0])
 
     def test_a_dead_shard_holds_up_only_its_own_idempotent_writes(self) -> None:
         nodes = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"])
