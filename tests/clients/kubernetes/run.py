@@ -123,7 +123,7 @@ class Chart(ShellTest):
         self.install(3 * [["large"]])
         self.placement()
         self.add_machine("second")
-        self.shell("kubectl delete pod --all --force")
+        self.shell("kubectl delete pod --all --force --wait=false")
         self.assertEqual(self.placement(), 3 * ["large"])
 
     def test_new_pods_get_a_machine_each(self):
