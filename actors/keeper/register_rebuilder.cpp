@@ -19,6 +19,9 @@ constexpr Duration kRebuildsWithin = 30s;
 constexpr unsigned kStuckRounds = 8;
 /// Who is to be given up has so long to answer.
 constexpr Duration kAnswersWithin = 1s;
+/// N3: an earlier rebuild may have started from the same topology, and lost its folders too. Clients still
+/// have its versions. Released clients may not recognize a rebuild that skips much more.
+constexpr std::uint64_t kMostSkippedInRebuild = 500;
 /// The request of a poll that asks for a node's release. Ordinary polls never count this far.
 constexpr std::uint64_t kReleasePoll = std::uint64_t{1} << 58;
 
@@ -73,7 +76,10 @@ Topology RegisterRebuilder::first_topology(const Round& round, Effects& out) con
     first.version =
         std::max(first.version, learner_.known().topology ? learner_.known().topology->version : 0);
     first.version += kRestartStep;
-    if (first.format_9) first.history = history_after(first.history, change);
+    if (first.format_9) {
+      first.version += change / 2 % kMostSkippedInRebuild;
+      first.history = history_after(first.history, change);
+    }
     first.is_rebuilt = first.format_8;
     for (ShardInfo& shard : first.shards) {
       shard.in_sync.clear();

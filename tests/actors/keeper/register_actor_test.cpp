@@ -190,6 +190,18 @@ TEST_F(ConsentingRegistrar, KeepsTheConsentWhileItLearnsWhatPrecededTheLoss) {
   EXPECT_EQ(proposed().version, 6 + kRestartStep);
 }
 
+// Found by distrikv-sim --everything --seed 82001071.
+TEST_F(ConsentingRegistrar, RebuildsFromOneTopologyGetDifferentVersions) {
+  auto remembered = std::make_shared<Topology>(*version(5, lost_keepers()));
+  remembered->transactions = remembered->resilience = remembered->format_8 = remembered->format_9 = true;
+  learn(remembered);
+  all_promise();
+  const std::uint64_t first = proposed().version;
+  EXPECT_GE(first, 6 + kRestartStep);
+  all_promise();
+  EXPECT_NE(proposed().version, first);
+}
+
 TEST_F(ConsentingRegistrar, NeedsNewConsentForALaterLoss) {
   learn(version(5));
   learn(version(6, lost_keepers()));
