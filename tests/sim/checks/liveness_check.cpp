@@ -150,6 +150,11 @@ const char* LivenessCheck::exception_for(const ShardInfo& shard) {
                          shard.store != StoreKind::memory;
   if (is_primary_full && !may_spare && cluster_.leader(shard.id) == shard.primary)
     return "a full primary has no two sound copies to give way to, and healing can add none (G4)";
+  // No other copy answers its probes, so it cannot learn that its own link is sound.
+  MemberActor* primary = absent_.contains(shard.primary) ? nullptr : cluster_.member(shard.primary, shard.id);
+  if (primary != nullptr && present == 1 &&
+      status_of(*primary, world_.now_at(shard.primary)).problem.starts_with("it cannot send large packets"))
+    return "a primary has lost large packets to two nodes, and waits for its last in-sync replica (G10)";
   const auto waits = [&](NodeId node) { return absent_.contains(node) || has_missed_epoch(shard, node); };
   if (std::ranges::all_of(sound_in_sync_copies(shard), waits))
     return "a restarted copy has no event of the last epoch (R22)";
