@@ -74,14 +74,8 @@ std::optional<OperationResult> check_condition(const Operation& operation, Worki
 }
 
 OperationResult run_check(const Operation& operation, WorkingSet& records) {
-  const std::size_t events = records.batch().events().size();
   const auto current = records.look_up(operation.key, Store::Check::record);
   if (!current) return failed_result(current.error());
-  const bool has_expired = records.batch().events().size() != events;
-  if (const auto error = has_expired ? records.backpressure() : std::nullopt) {
-    records.discard();
-    return failed_result(*error);
-  }
   if (auto failure = test_condition(operation, *current, records)) return std::move(*failure);
   records.depend_on(current->changed);
   OperationResult result;

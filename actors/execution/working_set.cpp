@@ -28,8 +28,6 @@ OperationResult WorkingSet::get(const Operation& operation, std::size_t& room) {
   if (is_expired) {
     if (const auto confirmed = confirm_expired(operation.key); !confirmed) {
       result = failed_result(confirmed.error());
-    } else if (const auto error = journal_.backpressure()) {
-      result = failed_result(*error);
     } else {
       result = no_such_key();
       result.version = expire(operation.key);
@@ -119,10 +117,13 @@ LeaseId WorkingSet::lease_of(std::string_view key, Position version) const {
   return index ? pending_lease(*index) : state_.copy.reserved().leases().lease_of(key, version);
 }
 
-/// Verifies the checksum, so that a flipped bit in the expiry time deletes nothing.
+/// Verifies the checksum, so that a flipped bit in the expiry time deletes nothing. Fails if the delete
+/// cannot be logged now: the next primary might still find the record.
 Result<void> WorkingSet::confirm_expired(std::string_view key) {
   const auto checked = state_.copy.records().look_up(key, Store::Check::record);
-  return checked ? Result<void>() : checked.error();
+  if (!checked) return checked.error();
+  if (auto error = journal_.backpressure()) return std::move(*error);
+  return {};
 }
 
 // ---- writes

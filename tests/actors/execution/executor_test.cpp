@@ -208,6 +208,24 @@ TEST_F(ExecutorTest, ACheckReportsAnExpiryOnlyIfItCanLogIt) {
   EXPECT_EQ(response.depends_on, state_.head.seq);
 }
 
+// Found by distrikv-sim --everything --seed 82002942.
+TEST_F(ExecutorTest, APlannedWriteReportsAnExpiryOnlyIfItCanLogIt) {
+  put("n", "1", {Ttl::Kind::limited, 5});
+  now_ += 5ms;
+  journal_.appends.clear();
+  const Operation replace{OpCode::put, "n", "2", false, {Condition::Kind::exists}};
+  const Operation touch{.code = OpCode::touch, .key = "n", .value = "", .ttl = {Ttl::Kind::limited, 5}};
+  const auto plan = [&](const Operation& operation) {
+    return executor_.plan(std::vector{operation}, std::vector<std::uint32_t>{0}, now_, out_).failure;
+  };
+  journal_.refusal = Error{Errc::disk_full, ""};
+  for (const Operation& operation : {replace, touch, increment(1, {}), Operation{OpCode::remove, "n", ""}})
+    EXPECT_EQ(plan(operation), Errc::disk_full) << kind_of(operation.code).name;
+  journal_.refusal.reset();
+  EXPECT_EQ(plan(replace), Errc::condition_failed);
+  EXPECT_EQ(journal_.appends, Appends{"delete n"});
+}
+
 TEST_F(ExecutorTest, IfValueNeedsExactlyThatValue) {
   for (const OpCode code : {OpCode::check, OpCode::put, OpCode::increment, OpCode::touch, OpCode::remove}) {
     SCOPED_TRACE(kind_of(code).name);
