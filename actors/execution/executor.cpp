@@ -42,6 +42,20 @@ constexpr std::size_t kReplyTypeBytes = std::size_t{512} << 10;
 
 bool awaits_disk(const DiskWait* wait) { return wait != nullptr && wait->is_pending(); }
 
+/// If the pending writes delete expired records, logs those deletes, discards the rest, and returns true.
+/// remove_expired() misses a record that it or the sweep could not read.
+bool keep_only_expiries(WorkingSet& records, Journal& journal, Effects& out) {
+  std::vector<std::string> keys;
+  for (const Event& event : records.batch().events()) {
+    if (event.type == EventType::remove && event.expires_ms == kExpired) keys.emplace_back(event.key);
+  }
+  if (keys.empty()) return false;
+  records.discard();
+  for (const std::string& key : keys) journal.append(records.state().expiry_of(key), out);
+  records.depend_on(records.state().head.seq);
+  return true;
+}
+
 /// Lets emplace_back() construct a result in place, because moving one takes as long as finding it.
 template <class Make>
 struct ResultOf {
@@ -258,7 +272,7 @@ Errc Executor::run_all(Operations operations, const Run& run, Results& results, 
           Errc::too_large,
           "the batch would write more than 17 MiB, and a touch writes its key's whole value again; split it");
     if (!is_answer(result.code)) {
-      records_.discard();
+      if (!keep_only_expiries(records_, journal_, out)) records_.discard();
       const std::size_t index = results.size();
       results.resize(first);
       results.resize(first + operations.size(), aborted());
@@ -316,9 +330,12 @@ Plan Executor::plan(Operations part, std::span<const std::uint32_t> indexes, Tim
     return plan;
   }
   remove_expired(part, now, out);
-  plan.failure =
-      run_all(part, {.report_created = true, .is_part = true, .now = now, .wait = wait}, plan.results, out);
-  if (plan.failure != Errc::ok) return plan;
+  do {
+    plan.results.clear();
+    plan.failure =
+        run_all(part, {.report_created = true, .is_part = true, .now = now, .wait = wait}, plan.results, out);
+    if (plan.failure != Errc::ok) return plan;
+  } while (keep_only_expiries(records_, journal_, out));
   std::map<Position, std::uint32_t> writer_of;
   std::set<std::uint64_t> new_expiries;  // an expiry time that is not among them was kept from a record
   for (std::size_t i = 0; i < part.size(); ++i) {

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "actors/execution/prefix_read.hpp"
+#include "actors/store/expiry_scan.hpp"
 #include "messages/reserved/keys.hpp"
 #include "tests/actors/primary/primary_kit.hpp"
 
@@ -209,6 +210,25 @@ TEST_F(ExecutorTest, ACheckReportsAnExpiryOnlyIfItCanLogIt) {
 }
 
 // Found by distrikv-sim --everything --seed 82002942.
+TEST_F(ExecutorTest, LogsAnExpiryThatTheSweepHasPassed) {
+  auto topology = std::make_shared<Topology>(*state_.topology);
+  topology->transactions = true;
+  state_.topology = topology;
+  for (const char* key : {"b", "c"}) put(key, "1", {Ttl::Kind::limited, 5});
+  now_ += 5ms;
+  DiskWait wait;
+  ASSERT_TRUE(ExpiryScan(state_.copy, now_, wait).take_expired(9, [](std::string_view) { return false; }));
+
+  const Response failed = run(atomic({kPutA, {OpCode::put, "b", "2", false, {Condition::Kind::exists}}}));
+  EXPECT_EQ(result(failed, 1).code, Errc::condition_failed);
+  EXPECT_EQ(failed.depends_on, state_.head.seq);
+  const std::vector<Operation> part{kPutA, {OpCode::get, "c", ""}};
+  const Plan plan = executor_.plan(part, std::vector<std::uint32_t>{0, 1}, now_, out_);
+  EXPECT_EQ(plan.results.at(1).code, Errc::not_found);
+  EXPECT_EQ(plan.writes.size(), 1U);
+  EXPECT_EQ(journal_.appends, (Appends{"delete b", "delete c"}));
+}
+
 TEST_F(ExecutorTest, APlannedWriteReportsAnExpiryOnlyIfItCanLogIt) {
   put("n", "1", {Ttl::Kind::limited, 5});
   now_ += 5ms;
