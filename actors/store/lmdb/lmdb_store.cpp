@@ -42,6 +42,11 @@ constexpr std::size_t kBytesPerRecord = 160;
 // Branches, the metadata and the free list, about.
 constexpr std::size_t kPagesPerCommit = 16;
 
+/// Once a read has met a damaged page, LMDB answers all others in its transaction with MDB_BAD_TXN.
+Error read_failure(const std::string& what, int code) {
+  return failure(what, code == MDB_BAD_TXN ? MDB_CORRUPTED : code);
+}
+
 /// Where room is scarce, a checkpoint writes its removals first, and then the records that the store lacks.
 enum class CheckpointPass : std::uint8_t { all, removals, missing };
 
@@ -288,7 +293,7 @@ Result<std::string_view> LmdbStore::Databases::find(std::string_view key) {
   MDB_val found;
   const int code = mdb_get((*view)->for_reader(), env.trees().records, &wanted, &found);
   if (code == MDB_NOTFOUND) return std::string_view{};
-  if (code != 0) return failure("cannot read a record", code);
+  if (code != 0) return read_failure("cannot read a record", code);
   return to_view(found);
 }
 
@@ -341,7 +346,7 @@ Result<void> LmdbStore::scan_cached(std::string_view from, bool is_up, const Cho
   const auto view = databases_->env.read();
   if (!view) return view.error();
   const lmdb::Cursor cursor((*view)->for_reader(), databases_->env.trees().records);
-  if (cursor.code() != 0) return failure("cannot open a cursor", cursor.code());
+  if (cursor.code() != 0) return read_failure("cannot open a cursor", cursor.code());
   std::optional<lmdb::ScanGuard> guard;
   databases_->start_guard(guard, (*view)->mapped(Tree::records), is_up, missing);
   if (guard && !guard->seek(from)) return guard->result();
@@ -367,7 +372,7 @@ Result<void> LmdbStore::scan_cached(std::string_view from, bool is_up, const Cho
     if (guard && !guard->step()) return guard->result();
     code = mdb_cursor_get(cursor.get(), &key, &value, next);
   }
-  if (code != MDB_NOTFOUND) return failure("cannot scan", code);
+  if (code != MDB_NOTFOUND) return read_failure("cannot scan", code);
   return {};
 }
 
@@ -378,7 +383,7 @@ Result<void> LmdbStore::scan_expiries(const Expiry& after, const ExpiryVisitor& 
   const auto view = databases_->env.read();
   if (!view) return view.error();
   const lmdb::Cursor cursor((*view)->for_reader(), databases_->env.trees().expiry);
-  if (cursor.code() != 0) return failure("cannot open a cursor", cursor.code());
+  if (cursor.code() != 0) return read_failure("cannot open a cursor", cursor.code());
   const std::string last = encode_expiry(after.at_ms, after.key);
   std::optional<lmdb::ScanGuard> guard;
   databases_->start_guard(guard, (*view)->mapped(Tree::expiry), true, missing);
@@ -391,7 +396,7 @@ Result<void> LmdbStore::scan_expiries(const Expiry& after, const ExpiryVisitor& 
     if (at_ms && !visit(*at_ms, to_view(key).substr(kExpiryBytes))) return {};
     if (guard && !guard->step()) return guard->result();
   }
-  if (code != MDB_NOTFOUND) return failure("cannot scan", code);
+  if (code != MDB_NOTFOUND) return read_failure("cannot scan", code);
   return {};
 }
 

@@ -448,6 +448,21 @@ TEST_F(StoreDamage, DamageAfterAPageWasCheckedIsFoundToo) {
   EXPECT_GT(errors_, 100U);
 }
 
+// An unreadable page becomes zeros. If LMDB meets it before the checks do, it fails all further reads.
+TEST_F(StoreDamage, ReadsAfterLmdbHasMetAnUnreadablePageReportDamageToo) {
+  ASSERT_TRUE(open().has_value());
+  ASSERT_TRUE(write({{"key-a", record(3)}, {"key-z", record(3)}}, sound_model_).has_value());
+  keep_as_sound_file();
+  ASSERT_TRUE(open().has_value());
+  const std::string_view missing[] = {"last-1", "last-2"};  // prefetch() checks a miss at the end of a leaf
+  Uncached uncached;
+  store_->prefetch(missing, 0, &uncached);
+  std::string bytes = sound_;
+  bytes.replace(sound_.find("key-a") / kFilePageBytes * kFilePageBytes, kFilePageBytes, kFilePageBytes, '\0');
+  std::fstream(folder_ + "/data.mdb", std::ios::in | std::ios::out | std::ios::binary) << bytes;
+  for (const std::string_view key : missing) EXPECT_TRUE(has_failed(store_->get(key))) << key;
+}
+
 /// Large values, of which the test spoils everything but the first page.
 class BesideALargeValue : public StoreDamage {
  protected:
