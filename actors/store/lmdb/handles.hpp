@@ -25,6 +25,12 @@ inline Error failure(const std::string& what, int code) {
   return {errc, "store: " + what + ": " + mdb_strerror(code)};
 }
 
+/// The same for a read-only transaction. Once a read has met a damaged page, LMDB answers all others in its
+/// transaction with MDB_BAD_TXN.
+inline Error read_failure(const std::string& what, int code) {
+  return failure(what, code == MDB_BAD_TXN ? MDB_CORRUPTED : code);
+}
+
 /// A transaction that is aborted unless committed. Usable only if code() is 0.
 class Transaction {
  public:

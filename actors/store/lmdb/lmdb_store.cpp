@@ -22,6 +22,7 @@
 namespace dkv {
 
 using lmdb::failure;
+using lmdb::read_failure;
 using lmdb::to_val;
 using lmdb::to_view;
 using lmdb::Tree;
@@ -41,11 +42,6 @@ constexpr std::size_t kBytesPerRecord = 160;
 
 // Branches, the metadata and the free list, about.
 constexpr std::size_t kPagesPerCommit = 16;
-
-/// Once a read has met a damaged page, LMDB answers all others in its transaction with MDB_BAD_TXN.
-Error read_failure(const std::string& what, int code) {
-  return failure(what, code == MDB_BAD_TXN ? MDB_CORRUPTED : code);
-}
 
 /// Where room is scarce, a checkpoint writes its removals first, and then the records that the store lacks.
 enum class CheckpointPass : std::uint8_t { all, removals, missing };

@@ -83,7 +83,7 @@ Result<void> Rewrite::copy_some(WriteTransaction& to, Progress& progress) {
   const CommitView& from = *source_.latest();
   const Cursor source(from.for_writer(), source_.trees().handle(progress.tree));
   const Cursor target(to.get(), env_.trees().handle(progress.tree));
-  if (source.code() != 0) return failure("cannot open a cursor", source.code());
+  if (source.code() != 0) return read_failure("cannot open a cursor", source.code());
   if (target.code() != 0) return failure("cannot open a cursor", target.code());
   CheckMemo memo(kPagesPerRewriteMemo);
   std::optional<ScanGuard> guard;
@@ -114,7 +114,7 @@ Result<void> Rewrite::copy_some(WriteTransaction& to, Progress& progress) {
     if (put != 0) return to.failure("cannot write the new file", put);
     if (guard && !guard->step()) return guard->result();
   }
-  if (code != 0 && code != MDB_NOTFOUND) return failure("cannot scan", code);
+  if (code != 0 && code != MDB_NOTFOUND) return read_failure("cannot scan", code);
   progress.is_complete = code == MDB_NOTFOUND;
   return {};
 }
