@@ -179,12 +179,13 @@ void EventLoop::read_events() {
   if (has_connections) listener_.accept(kAcceptsPerTurn);
 }
 
-/// Reads the requests of idle connections in batches. They are served in the usual order.
+/// Reads the requests of idle connections in batches. They are served in the usual order. Only those that are
+/// due may be read: epoll does not report input that has already been taken.
 void EventLoop::read_ahead(std::span<const epoll_event> events) {
   if (connections_.due_count() > kMaxReadAhead) return;
   for (const epoll_event& event : events) {
     const Held* held = connections_.find(event.data.fd);
-    if (held == nullptr || !held->is_idle || !held->connection->reads_next()) continue;
+    if (held == nullptr || !held->is_due || !held->is_idle || !held->connection->reads_next()) continue;
     batch_->receive(held->fd);
     if (!batch_->is_full()) continue;
     receive_batch();

@@ -30,6 +30,7 @@ class RawClient {
   ~RawClient();
   RawClient(RawClient&& other) noexcept;
   RawClient(const RawClient&) = delete;
+  int fd() const { return fd_; }
 
   /// Shakes hands, and accepts any certificate. `version`: the only one to offer; 0: the usual ones.
   bool start_tls(int version = 0);

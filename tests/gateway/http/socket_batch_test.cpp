@@ -1,6 +1,7 @@
 // A batch never waits, and leaves to its caller what it cannot move.
 #include "gateway/http/server/socket_batch.hpp"
 
+#include <filesystem>
 #include <future>
 #include <gtest/gtest.h>
 #include <sys/socket.h>
@@ -116,6 +117,48 @@ TEST_F(BatchedAnswers, ReachTheirClientsWhileOthersHaveGone) {
     client.send(request("GET", path(0)));
     EXPECT_EQ(client.receive().body, value(0));
   }
+}
+
+/// The server's end of the client's connection, or -1.
+int find_server_socket(const RawClient& client) {
+  const auto address = [](auto get_name, int fd) {
+    sockaddr name{};
+    socklen_t size = sizeof name;
+    return get_name(fd, &name, &size) == 0 ? std::string(name.sa_data, sizeof name.sa_data) : std::string();
+  };
+  const std::string wanted = address(::getsockname, client.fd());
+  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd")) {
+    const int fd = std::stoi(entry.path().filename());
+    if (address(::getpeername, fd) == wanted) return fd;
+  }
+  return -1;
+}
+
+using BatchedReads = ServerTest;
+
+// SO_RCVLOWAT hides the second request from epoll, as if it had arrived just after epoll_wait().
+TEST_F(BatchedReads, ServeARequestThatArrivesWhileAWorkerReturnsTheConnection) {
+  const std::string key = key_of_shard("delhi", "key-");
+  ASSERT_EQ(ask("PUT", "/v1/kv/" + key, "value").status, 201);
+  const std::string get = R"({"op": "get", "key": ")" + key + "\"}";
+  std::string batch = R"({"operations": [)" + std::string(std::size_t{100} << 10, ' ') + get;
+  for (int i = 0; i < 1000; ++i) batch += "," + get;
+  backend.hold();
+  RawClient client = connect();
+  client.send(request("POST", "/v1/batch", batch + "]}"));
+  backend.await_held(1);
+  const int fd = find_server_socket(client);
+  const auto set_low_water_mark = [fd](int bytes) {
+    ASSERT_EQ(::setsockopt(fd, SOL_SOCKET, SO_RCVLOWAT, &bytes, sizeof bytes), 0);
+  };
+  set_low_water_mark(4096);
+  client.send(request("GET", "/v1/kv/" + key));
+  backend.release();
+  EXPECT_EQ(client.receive().status, 200);
+  // Meanwhile the loop takes the connection back.
+  for (int i = 0; i < 20; ++i) ASSERT_EQ(ask("GET", "/v1/kv/" + key).status, 200);
+  set_low_water_mark(1);
+  EXPECT_EQ(client.receive().body, "value");
 }
 
 }  // namespace
