@@ -7,6 +7,8 @@ import unittest
 import uuid
 
 import distrikv
+import msgpack
+from distrikv.errors import REPEAT
 from test_client import FakeNodeTest, one_shard
 
 NODES = os.environ.get("DISTRIKV_NODES", "")
@@ -92,6 +94,25 @@ class AsyncClientTest(FakeNodeTest, unittest.IsolatedAsyncioTestCase):
         lost, *repeated = await calls
         self.assertIsInstance(lost, distrikv.UnknownOutcome)
         self.assertEqual((repeated, list(new.records)), ([1, None], [b"b"]))
+
+    async def test_waits_are_repeated_in_the_order_of_their_replies(self):
+        """After a stall, that decides which of a program's waiters gets a lock."""
+        keys, held, repeated = [b"%d" % number for number in range(100)], {}, []
+
+        def hold(operations, request_id):
+            held[operations[0][1]] = request_id
+            if len(held) < len(keys):
+                return []
+            node.script = lambda operations, _: repeated.append(operations[0][1]) or []
+            return [msgpack.packb([1, 1, held[key], [[REPEAT, "scripted"]] * len(operations)]) for key in keys]
+
+        node = self.node(hold)
+        client = self.connect(node.endpoint)
+        waits = asyncio.gather(*map(client.wait, keys), return_exceptions=True)
+        await until(lambda: set(repeated) == set(keys))
+        await client.close()
+        await waits
+        self.assertEqual(list(dict.fromkeys(repeated)), keys)
 
     async def test_belongs_to_one_loop_and_works_beside_a_synchronous_client(self):
         node = self.node()
