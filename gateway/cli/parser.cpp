@@ -31,10 +31,11 @@ std::string footer_of(const Help& help) {
 }
 
 void declare_globals(CLI::App& app, GlobalOptions& options, Globals accepted) {
+  const std::string usual_group = app.option_defaults()->get_group();
   app.option_defaults()->group("Global options");
   Usage usage(app);
   options.declare(usage, accepted);
-  app.option_defaults()->group("Options");
+  app.option_defaults()->group(usual_group);
 }
 
 /// A group may share its name with an earlier command, as in `backup DIR` and `backup list DIR`.

@@ -13,6 +13,10 @@ class HelpFormatter final : public CLI::Formatter {
   /// The type name of a positional argument that stands for the words after `--`.
   static constexpr const char* kAfterDashes = "--";
 
+#if CLI11_VERSION_MAJOR > 2 || CLI11_VERSION_MINOR >= 5
+  HelpFormatter() { right_column_width(kColumns); }  // or CLI11 would wrap the descriptions again
+#endif
+
   /// Breaks lines at spaces. A word that is longer than `columns` stays whole.
   static std::string wrap(std::string text, std::size_t columns = kColumns) {
     std::size_t line = 0;
@@ -25,6 +29,15 @@ class HelpFormatter final : public CLI::Formatter {
       line = space + 1;
     }
     return text;
+  }
+
+  /// From version 2.5 on, CLI11's own layout omits the label "Usage" and reflows the footer's examples.
+  std::string make_help(const CLI::App* app, std::string name, CLI::AppFormatMode mode) const override {
+    std::string usage = CLI::detail::trim_copy(make_usage(app, ""));
+    usage.insert(usage.find(':') + 1, ' ' + name);
+    const std::string footer = app->get_footer();
+    return app->get_description() + '\n' + usage + '\n' + make_positionals(app) + make_groups(app, mode) +
+           make_subcommands(app, mode) + '\n' + (footer.empty() ? "" : footer + '\n');
   }
 
   std::string make_option_opts(const CLI::Option* option) const override {
