@@ -41,7 +41,7 @@ _distrikv_placeholder() {
 }
 
 # The commands that a help text on stdin lists.
-_distrikv_commands() { sed -n '/^[A-Z][a-z ]*commands:$/I,/^$/s/^  \([a-z][a-z-]*\) .*/\1/p'; }
+_distrikv_commands() { sed -n '/^[A-Z][a-z ]*commands:$/,/^$/s/^  \([a-z][a-z-]*\) .*/\1/p'; }
 
 # shellcheck disable=SC2046,SC2154  # the choices are split into words; zsh sets words, CURRENT and funcstack
 if [[ -n ${ZSH_VERSION-} ]]; then

@@ -251,6 +251,7 @@ int parse_and_run(const Commands& commands, int argc, char** argv) {
   Command* chosen = nullptr;
   CLI::App app(kProgramHelp.summary, kProgramHelp.name);
   app.formatter(std::make_shared<HelpFormatter>());
+  app.group("Subcommands");  // which nested commands inherit; CLI11 2.5 would write it in capitals
   app.set_version_flag("--version", "distrikv " DKV_VERSION);
   app.require_subcommand(1)->footer(footer_of(kProgramHelp));
   declare_globals(app, options, Globals::all);
