@@ -16,7 +16,8 @@ const agents = new Map();
 /** Node does not export the class of fetch's connection pool, which takes a CA. */
 function secureFetch(url, init) {
   const { ca } = credentials();
-  const Pool = globalThis[Symbol.for("undici.globalDispatcher.1")].constructor;
+  const pool = (version) => globalThis[Symbol.for(`undici.globalDispatcher.${version}`)];
+  const Pool = (pool(2) ?? pool(1)).constructor; // in Node 26, version 1 is only a wrapper
   if (!agents.has(ca)) agents.set(ca, new Pool({ connect: { ca } }));
   return fetch(url, { ...init, dispatcher: agents.get(ca) });
 }
