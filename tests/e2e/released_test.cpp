@@ -16,8 +16,8 @@ namespace {
 namespace fs = std::filesystem;
 
 const std::vector<std::string> kReleasedNodes = {"node-1", "node-2", "node-3"};
-const std::vector<std::string> kReleases = {"b7c07b5", "670e94f", "1bbb26c", "2bd0112",
-                                            "04e6016", "5e72d85", "5a38a0e", "52aa5cb"};
+const std::vector<std::string> kReleases = {"b7c07b5", "670e94f", "1bbb26c", "2bd0112", "04e6016",
+                                            "5e72d85", "5a38a0e", "52aa5cb", "7706ab1"};
 // Their data.tar.xz records no addresses.
 const std::vector<std::string> kRelocatableReleases = {"b7c07b5", "670e94f"};
 const fs::path kReleasedData = test::source_folder() + "/tests/e2e/released";
@@ -188,6 +188,10 @@ TEST(ReleasedData, OpensWholeAfterAnExactRestore) {
   in_own_network([] { ReleasedCluster("52aa5cb", "data.tar.xz", recorded_layout()).expect_opens_whole(); });
 }
 
+TEST(ReleasedData, OpensWholeAfterAMarkedWatch) {
+  in_own_network([] { ReleasedCluster("7706ab1", "data.tar.xz", recorded_layout()).expect_opens_whole(); });
+}
+
 TEST_F(Released, TheLayoutChangesOnceEveryNodeKnowsHow) {
   ReleasedCluster cluster("b7c07b5");  // the release without layout changes
   cluster.set_node_program(cluster.released("distrikvd"));
@@ -307,6 +311,13 @@ TEST_P(RollingUpgrade, LosesNothingOfTheLastReleaseWithoutCompression) {
 TEST_P(RollingUpgrade, LosesNothingOfTheLastReleaseWithoutTheUndoCommand) {
   in_own_network([] {
     ReleasedCluster cluster("5a38a0e", "data.tar.xz", recorded_layout());
+    upgrade(cluster);
+  });
+}
+
+TEST_P(RollingUpgrade, LosesNothingOfTheLastReleaseWithoutMarkedTokens) {
+  in_own_network([] {
+    ReleasedCluster cluster("52aa5cb", "data.tar.xz", recorded_layout());
     upgrade(cluster);
   });
 }
