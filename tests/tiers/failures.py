@@ -7,7 +7,7 @@ involves stored data, or if it compares values that are not clearly the cluster'
 import dataclasses
 import re
 
-from assertions import assertion_at
+from assertions import assertion_at, functions_called_by
 
 # Anywhere in the output, also in a node's log. Both harnesses print the first text.
 FINAL_OUTPUT = {
@@ -17,10 +17,15 @@ FINAL_OUTPUT = {
     "a sanitizer's report": r"(Address|Thread|Leak|UndefinedBehavior)Sanitizer|: runtime error: |WARNING: DATA RACE"}
 CHECKER = re.compile(r"lineariz|serializab|linear::|judge|verdict|checker|[\"'](verify|check)[\"']|verify\(|keys? differ", re.IGNORECASE)
 # In the source of an assertion: a read of keys, or a name for what was read or written.
-READS = re.compile(r"/v1/(kv|files|batch|scan|watch)|/get\?|kv_path|(?<![a-z])(get|mget|scan|restored|exists|export|increment|incr|transact|transaction|batch|watch"
+READS = re.compile(r"/v1/(kv|files|batch|scan|watch)|/get\?|kv_path|\.delete\("
+                   r"|(?<![a-z])(get|mget|scan|restored|exists|export|increment|incr|transact|transaction|batch|watch"
                    r"|read(?!_text|_bytes|_file|line)|reads|values?|records?|contents?|stored|written|writes|acknowledged|keys?|counter|balances?"
                    r"|history|events?|lost|loses|kept|intact|whole|survive[sd]?)(?![a-z])")
-COMPARES = re.compile(r"assert\w*(Equal|Is|Less|Greater)|(EXPECT|ASSERT)_(STR)?(EQ|NE|LT|LE|GT|GE)|==")
+# In a function that the assertion calls. Those also use words such as "key" and "get" for other things.
+READING_CALL = re.compile(r"/v1/(kv|files|batch|scan|watch)|/get\?|kv_path|[\"'](get|mget|scan|export)[\"']|client\w*(\(\))?(\.|->)(get|scan|exists|batch)")
+COMPARES = re.compile(r"assert\w*(Equal|Is|Less|Greater)|(EXPECT|ASSERT)_(STR)?(EQ|NE|LT|LE|GT|GE)|[=!<>]=| [<>] "
+                      # A search compares too, unless it is in an error message.
+                      r"|\A(?!(?s:.*)stderr)(?s:.*)(assert(Not)?(In|Regex)\(|^(?!.*\bfor\b).* in |\.(contains|count|starts_?with|ends_?with)\()")
 CLUSTER_STATE = re.compile(r"(?<![a-z])(status|returncode|code|wait|poll|stop|running|put|primary|role|placement|topology|shards|in_sync|keepers"
                            r"|metric|log|findings|problems|notices|warnings|alerts|firing)(?![a-z])")
 # In a message: missing or wrong data.
@@ -51,7 +56,8 @@ class Failure:
             return "a checker's verdict"
         compares_data = any(COMPARES.search(statement) and not CLUSTER_STATE.search(statement) for statement, *_ in assertions)
         has_only_no_answer = NO_ANSWER.search(self.message) and "\nAssertionError" not in self.message  # later in a chain
-        involves_data = (compares_data or READS.search(source)) and not has_only_no_answer
+        calls_a_read = any(READING_CALL.search(function) for place in self.places for function in functions_called_by(*place))
+        involves_data = (compares_data or calls_a_read or READS.search(source)) and not has_only_no_answer
         if involves_data or WRONG_DATA.search(self.message) or FOREIGN_ASSERTION.search(self.message):
             return "possibly a lost write"
         return None

@@ -7,7 +7,7 @@ import tempfile
 import textwrap
 import unittest
 
-from failures import googletest_failures, unittest_failures, why_final
+from failures import Failure, googletest_failures, unittest_failures, why_final
 
 LOSS, CHECKER, CRASH = "possibly a lost write", "a checker's verdict", "a crash"
 MODULE = '''
@@ -19,11 +19,16 @@ def eventually(condition):
 def refuse(*_): raise Unavailable("no primary")
 def primary(): return "b"
 def sell(): return "1"
+def status(): return "a problem"
 def http(*_): return types.SimpleNamespace(status=503, body="")
 client, down = {"city": "Pune"}, types.SimpleNamespace(get=refuse)
 class Case(unittest.TestCase):
     def expect_intact(self, found):
         self.assertTrue(found)
+    def sizes(self, node):
+        return http(node, "GET", "/v1/kv?prefix=cache/").body
+    def has_all(self, node):
+        return bool(self.sizes(node))
     def test_loses_nothing(self):
 '''
 
@@ -42,16 +47,16 @@ class Failures(unittest.TestCase):
         self.assertEqual({failure.case for failure in failures}, {"sample.Case.test_loses_nothing"}, output)
         return why_final(output, failures)
 
-    def cpp(self, body, message="  Actual: false", log="", end=" 1 FAILED TEST"):
+    def cpp(self, body, message="  Actual: false", log="", end=" 1 FAILED TEST", before=""):
         """The last line of `body` that asserts has failed."""
-        lines = ["TEST(Suite, LosesNothing) {", *textwrap.indent(body, "  ").splitlines(), "}"]
+        lines = [*before.splitlines(), "TEST(Suite, LosesNothing) {", *textwrap.indent(body, "  ").splitlines(), "}"]
         line = max(number for number, text in enumerate(lines, 1) if "EXPECT" in text)
         output = f"[ RUN      ] Suite.A\n{self.write('a_test.cpp', chr(10).join(lines))}:{line}: Failure\n{message}\n--- end of the log of a\n{log}\n[  FAILED  ] Suite.A\n{end}\n"
         return why_final(output, googletest_failures(output))
 
     def test_a_failure_that_involves_no_data_may_run_again(self):
         for body in ('client.get("city")\neventually(lambda: http("GET", "/readyz").status == 200)', 'self.assertEqual(primary(), "a")',
-                     'self.assertIn("All is well", "a problem")', 'with self.subTest(node="a"):\n    self.fail("not ready")',
+                     'self.assertIn("All is well", status())', 'with self.subTest(node="a"):\n    self.fail("not ready")',
                      'try:\n    refuse()\nfinally:\n    self.fail("not ready")'):
             self.assertIsNone(self.python(body), body)
 
@@ -67,6 +72,25 @@ class Failures(unittest.TestCase):
                      'try:\n    refuse()\nfinally:\n    self.assertTrue(client.get("town"))',
                      'with self.subTest():\n    self.fail("not ready")\nself.assertIsNone(sell())'):
             self.assertEqual(self.python(body), LOSS, body)
+
+    def test_a_search_in_a_result_is_a_comparison(self):
+        for body in ('self.assertIn("2", sell())', 'self.assertNotIn("1", sell())', 'self.assertRegex(sell(), "2")',
+                     'self.assertTrue("2" in sell())', 'eventually(lambda: sell() >= "2")', 'assert sell() != "1"'):
+            self.assertEqual(self.python(body), LOSS, body)
+        self.assertEqual(self.cpp('EXPECT_TRUE(listed.contains("pinned"));'), LOSS)
+
+    def test_a_read_in_a_function_of_the_tests_is_final(self):
+        for body in ('self.assertIn("cache/pinned", self.sizes(primary()))', 'self.assertTrue(self.has_all("a"))',
+                     'node = self.sizes("a")\nself.assertTrue(node)', 'eventually(lambda: self.has_all("a"))'):
+            self.assertEqual(self.python(body), LOSS, body)
+        function = 'bool has_all(int node) {\n  return client.once(node, "GET", kv_path(k)).ok;\n}'
+        self.assertEqual(self.cpp("EXPECT_TRUE(has_all(1));", before=function), LOSS)
+        self.assertIsNone(self.cpp("EXPECT_TRUE(is_up(1));", before="bool is_up(int node) { return runs(node); }\n" + function))
+
+    def test_a_function_of_an_imported_test_module_counts_too(self):
+        path = self.write("test_a.py", "from test_b import Base\ndef test_a(self):\n    self.assertTrue(self.has_all())\n")
+        path.with_name("test_b.py").write_text('class Base:\n    def has_all(self):\n        return self.client.scan()\n')
+        self.assertEqual(Failure("", [(str(path), 3)], "False is not true").why_final(), LOSS)
 
     def test_googletest_failures_follow_the_same_rules(self):
         self.assertIsNone(self.cpp("const auto before = get(key);\nEXPECT_TRUE(cluster.start_and_wait(kCity));", log="lost the connection"))
