@@ -19,3 +19,6 @@ func (l *lane) add(s shardID) {
 	}
 	l.shards = [2]shardID{manyShards, manyShards}
 }
+
+// isMixed reports whether the lane's calls need different shards, so that the failure of one says nothing about the next.
+func (l lane) isMixed() bool { return l.shards[0] == 0 || l.shards[0] == manyShards }

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -97,6 +98,32 @@ func TestImpatientWritesCostFewConnections(t *testing.T) {
 	}
 	atMostPerSecond(t, "closed writes", closed.Load(), started, 100, 20)
 	is(t, errorOf(c.Put(ctx, "{a}", nil)), nil)
+}
+
+// One such call may need a dead shard, and the next only healthy ones.
+func TestAbandonedWideBatchesAndScansDelayNoFirstAttempt(t *testing.T) {
+	t.Parallel()
+	for route, call := range map[string]func(context.Context, *distrikv.Client, string){
+		"/v1/batch": func(ctx context.Context, c *distrikv.Client, key string) {
+			_, _ = c.GetMany(ctx, strings.Fields("a b c d e f g h "+key))
+		},
+		"prefix": func(ctx context.Context, c *distrikv.Client, key string) { _, _ = c.Count(ctx, key) },
+	} {
+		c, arrived := twoShards(t, distrikv.Config{SkipClusterCheck: true}, route, hang) // it guesses eight shards
+		for _, count := range []int32{40, 200} {
+			cancelled, cancel := context.WithCancel(ctx)
+			defer cancel()
+			var calls sync.WaitGroup
+			calls.Add(int(count))
+			arrived.Store(0)
+			go together(int(count), func(i int) { defer calls.Done(); call(cancelled, c, fmt.Sprint(i)) })
+			limit := within(t, patience/3) // at the pace of repeats, half of them would arrive
+			eventually(t, "the calls arrive", func() bool { return arrived.Load() == count || limit.Err() != nil })
+			equal(t, arrived.Load(), count)
+			cancel()
+			calls.Wait()
+		}
+	}
 }
 
 // A nearlyOver context gives a call an hour at its start, and hardly any time once isOver is set.

@@ -62,6 +62,9 @@ func (p *pacer) noteAbandoned(c *call, a *attempt) {
 
 // applies reports whether the call's next attempt must be paced.
 func (p *pacer) applies(c *call) bool {
+	if c.attempts == 0 && c.lane.isMixed() {
+		return false
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	d := p.debts[c.lane]
