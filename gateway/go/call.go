@@ -88,10 +88,11 @@ func (c *call) runInTurn(ctx context.Context, read func(*reply) error, bytes int
 		queued, err = c.awaitTurn(ctx, &c.turn, c.startedAt.Add(c.timeout-c.minReplyTime()))
 		c.startedAt = c.startedAt.Add(queued)
 	}
-	if c.isTooLate(ctx) { // callers expect the context's error
+	// A late first attempt is held back only behind failures. Behind successes, the node will answer it at once.
+	if (err != nil || c.turn.followsFailures()) && c.isTooLate(ctx) {
 		err = notSent()
 		c.turn.end(err)
-		await(ctx, c.client.lifetime, nil, c.timeout)
+		await(ctx, c.client.lifetime, nil, c.timeout) // callers expect the context's error
 	}
 	if reason := reasonToStop(ctx, c.client.lifetime); reason != nil {
 		return reason

@@ -140,29 +140,36 @@ func (c *nearlyOver) Deadline() (time.Time, bool) {
 	return time.Now().Add(time.Hour), true
 }
 
-func TestNoWriteIsSentTooLateToBeWithdrawn(t *testing.T) {
+func TestNoWriteIsRepeatedTooLateToBeWithdrawn(t *testing.T) {
 	t.Parallel()
-	for name, sent := range map[string]int32{"first attempt": 0, "second attempt": 1} {
-		sent := sent
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			var isOver atomic.Bool
-			isOver.Store(sent == 0)
-			c, puts := twoShards(t, distrikv.Config{}, "late", func(w http.ResponseWriter, r *http.Request) {
-				isOver.Store(true)
-				refuse(503, "unavailable")(w, r)
-			})
-			cancelled, cancel := context.WithCancel(ctx)
-			defer cancel()
-			ended := make(chan error)
-			go func() { ended <- errorOf(c.Put(&nearlyOver{Context: cancelled, isOver: &isOver}, "{a}late", nil)) }()
-			eventually(t, "the timely attempts arrive", isOver.Load)
-			time.Sleep(500 * time.Millisecond)
-			cancel()
-			is(t, <-ended, context.Canceled)
-			equal(t, puts.Load(), sent)
-			is(t, errorOf(c.Get(&nearlyOver{Context: ctx, isOver: &isOver}, "{a}")), nil)
-		})
+	var isOver atomic.Bool
+	isOver.Store(true)
+	c, puts := twoShards(t, distrikv.Config{}, "late", refuse(503, "unavailable"))
+	cancelled, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ended := make(chan error)
+	go func() { ended <- errorOf(c.Put(&nearlyOver{Context: cancelled, isOver: &isOver}, "{a}late", nil)) }()
+	eventually(t, "the first attempt arrives", func() bool { return puts.Load() > 0 })
+	time.Sleep(500 * time.Millisecond)
+	cancel()
+	is(t, <-ended, context.Canceled)
+	equal(t, puts.Load(), 1)
+	is(t, errorOf(c.Get(&nearlyOver{Context: ctx, isOver: &isOver}, "{a}")), nil)
+}
+
+func TestAQueuedWriteIsSentLateUnlessThoseAheadHaveFailed(t *testing.T) {
+	t.Parallel()
+	for _, test := range []struct {
+		ahead http.HandlerFunc
+		want  error
+	}{{answer(200, ""), nil}, {refuse(500, "io_error"), context.DeadlineExceeded}} {
+		test, isQueued := test, make(chan struct{})
+		c, ahead := twoShards(t, distrikv.Config{MaxCalls: 1}, "ahead", func(w http.ResponseWriter, r *http.Request) { <-isQueued; test.ahead(w, r) })
+		go c.Put(ctx, "{a}ahead", nil)
+		eventually(t, "the first write is sent", func() bool { return ahead.Load() > 0 })
+		var isOver atomic.Bool
+		time.AfterFunc(time.Second, func() { isOver.Store(true); close(isQueued) })
+		is(t, errorOf(c.Put(&nearlyOver{Context: within(t, patience/10), isOver: &isOver}, "{a}", nil)), test.want)
 	}
 }
 

@@ -23,6 +23,11 @@ func (t *turn) end(outcome error) {
 	}
 }
 
+// followsFailures reports whether the call has waited in a queue, and the calls ahead of it have only failed.
+func (t *turn) followsFailures() bool {
+	return t.transfer.followsFailures || t.call.followsFailures || t.request.followsFailures
+}
+
 // withReserve opens the last part of a queue only to lanes that hold less than half of what is free, so some of it remains.
 func withReserve(reserve int) func(lane, int, int) bool {
 	return func(_ lane, held, free int) bool { return held == 0 || free >= reserve || 2*held < free }
