@@ -375,6 +375,9 @@ func (c *call) abandonOpen() {
 			continue
 		} else if conn != nil && c.resets {
 			resetOnClose(*conn)
+			if c.pool == callPool {
+				go c.client.redial(a.node)
+			}
 		}
 		a.cancel()
 	}

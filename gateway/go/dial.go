@@ -10,9 +10,10 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptrace"
 )
 
-const topologyPath = "/v1/topology"
+const topologyPath, healthPath = "/v1/topology", "/healthz"
 
 // Not the error of a context, which would look like the caller's.
 var errDialTimeout = errors.New("the connection timed out")
@@ -37,6 +38,16 @@ func (c *Client) dial(ofRequest context.Context, p pool, address string) (net.Co
 		err = errDialTimeout
 	}
 	return conn, err
+}
+
+// redial replaces a connection that a write has reset. Otherwise, on a slow link, the next write would lose its time to
+// a dial, and reset that connection too. net/http dials only for a request, so this one ends as its dial begins.
+// If a connection is idle, the request is sent there.
+func (c *Client) redial(n *node) {
+	ctx, cancel := context.WithTimeout(c.lifetime, c.nodes.probeTimeout)
+	defer cancel()
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{ConnectStart: func(_, _ string) { cancel() }})
+	sendOnce(ctx, c.transports[callPool], n, &request{method: http.MethodGet, path: healthPath, pool: urgentPool}, "")
 }
 
 // connect checks the node before any request can use the connection, because another cluster may have taken over the

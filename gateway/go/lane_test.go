@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httptrace"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -186,4 +187,20 @@ func TestACancelledWriteIsReset(t *testing.T) {
 	is(t, errorOf(c.Put(cancelled, "{a}stuck", nil)), context.Canceled, distrikv.ErrUnknownOutcome)
 	is(t, <-ended, syscall.ECONNRESET)
 	is(t, errorOf(c.Put(ctx, "{a}", nil)), nil)
+}
+
+func TestACancelledWriteLeavesAConnectionForTheNext(t *testing.T) {
+	t.Parallel()
+	cancels := make(chan context.CancelFunc, 1)
+	c, _ := twoShards(t, distrikv.Config{}, "stuck", func(w http.ResponseWriter, r *http.Request) { (<-cancels)(); hang(w, r) })
+	findsConnection := func() bool {
+		var wasIdle atomic.Bool
+		trace := &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { wasIdle.Store(got.WasIdle) }}
+		cancelled, cancel := context.WithCancel(httptrace.WithClientTrace(ctx, trace))
+		cancels <- cancel
+		is(t, errorOf(c.Put(cancelled, "{a}stuck", nil)), context.Canceled)
+		return wasIdle.Load()
+	}
+	findsConnection() // that of the first get
+	eventually(t, "a write needs no dial", findsConnection)
 }

@@ -187,7 +187,7 @@ func (s *nodeSet) probeLocked(n *node, interval time.Duration) {
 
 // probe also takes a hang-up for an answer, because a proxy may forward only some routes.
 func (s *nodeSet) probe(n *node) bool {
-	a := s.ask(n, "/healthz", "")
+	a := s.ask(n, healthPath, "")
 	return a.err == nil || a.connections.Load() > 0 && a.ctx.Err() != context.DeadlineExceeded
 }
 
