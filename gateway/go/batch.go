@@ -157,6 +157,8 @@ func (c *Client) batch(ctx context.Context, ops []Op, o *options) []Result {
 		if err != nil {
 			return err
 		}
-		return progress.take(results, r.effect)
+		err = progress.take(results, r.effect)
+		answer.isPartial = !progress.isSettled()
+		return err
 	}))
 }

@@ -38,6 +38,15 @@ func (p batchProgress) take(results []Result, e effect) error {
 	return finalError(reason, false) // each operation keeps its own doubt
 }
 
+func (p batchProgress) isSettled() bool {
+	for _, settled := range p.settled {
+		if !settled {
+			return false
+		}
+	}
+	return true
+}
+
 // finish takes the outcome of the call.
 func (p batchProgress) finish(callInDoubt bool, callErr error) []Result {
 	for i := range p.ops {

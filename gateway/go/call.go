@@ -17,7 +17,7 @@ const (
 	maxRequestBytes = 17 << 20
 	// TCP shares a full link unevenly, so an upload that was too slow may succeed the next time.
 	maxRestarts = 2
-	// How long an abandoned read may take to get its answer, and so save its connection. Otherwise, on a busy machine,
+	// How long a harmless request may stay open after its call, to save its connection. Otherwise, on a busy machine,
 	// each missed deadline would cost a handshake, and make the next call miss its own.
 	lingerTime = time.Second
 	// A node takes a close within 100 ms for a half-close, and a proxy turns a reset into a close.
@@ -104,9 +104,8 @@ func (c *call) runInTurn(ctx context.Context, read func(*reply) error, bytes int
 	defer c.client.uploadBytes.Add(-int64(len(c.body)))
 
 	c.patience = smaller(c.timeout/attemptsPerTimeout, larger(capByDeadline(ctx, c.timeout)/attemptsPerTimeout, minPatience))
-	if c.answers = make(chan *attempt); c.client.config.Transport == nil {
-		c.resets, c.lingers = c.lane.isWrite, !c.lane.isWrite && ctx.Done() != nil && c.pool == callPool && c.weight == 0
-	}
+	c.answers = make(chan *attempt)
+	c.resets, c.lingers = c.lane.isWrite && c.client.config.Transport == nil, !c.lane.isWrite && ctx.Done() != nil && c.mayLinger()
 	err = c.run(ctx, read)
 	if err == nil && len(c.body) >= minMeasuredUpload {
 		c.client.transfers.resize(transferCapacity(len(c.body), time.Since(c.startedAt)))
@@ -306,7 +305,7 @@ func (c *call) receive(ctx context.Context, a *attempt, read func(*reply) error)
 			c.client.nodes.avoid(other.node)
 		}
 	}
-	if succeeded {
+	if succeeded && a.content == nil {
 		c.abandonOpen() // or a large value would cross the link twice
 	}
 	if a.err == nil && a.content == nil && !(succeeded && c.isStream) {
@@ -319,12 +318,28 @@ func (c *call) receive(ctx context.Context, a *attempt, read func(*reply) error)
 		}
 	}
 	err := c.interpret(a, read)
+	if len(c.open) > 0 && c.hasStoredResult(a, err) {
+		c.lingers = c.mayLinger()
+		c.abandonOpen()
+	} else if succeeded {
+		c.abandonOpen()
+	}
 	a.permit.release(err)
 	if err != nil || !c.isStream {
 		a.close()
 	}
 	c.inDoubt = c.inDoubt || leavesDoubt(err) || a.wasResent()
 	return err
+}
+
+// hasStoredResult reports whether the call's other attempts can write nothing, because they would get this one's result.
+func (c *call) hasStoredResult(a *attempt, err error) bool {
+	return c.header.Get("Idempotency-Key") != "" && (err == nil || isOutcome(err)) && !a.isPartial
+}
+
+// mayLinger is false for a large request, which would take the link from others.
+func (c *call) mayLinger() bool {
+	return c.client.config.Transport == nil && c.pool == callPool && c.weight == 0
 }
 
 func (c *call) interpret(a *attempt, read func(*reply) error) error {
@@ -361,7 +376,7 @@ func (c *call) forget(a *attempt) {
 	}
 }
 
-// abandonOpen closes a write before it returns, because the caller's next write must not overtake an open one.
+// abandonOpen closes a write that can still take effect before it returns, because the caller's next write must not overtake it.
 func (c *call) abandonOpen() {
 	open, answers := c.open, c.answers
 	if len(open) == 0 {

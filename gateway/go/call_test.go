@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
+	"syscall"
 	"testing"
 	"time"
 
@@ -127,4 +129,41 @@ func TestAQueuedCallEndsWithItsContextAndIsNotSent(t *testing.T) {
 	go c.Get(within(t, patience), "k")
 	eventually(t, "the first call is sent", func() bool { return node.requests.Load() > 0 })
 	equal(t, errorOf(c.Put(within(t, 50*time.Millisecond), "k", nil)), context.DeadlineExceeded)
+}
+
+func TestAnAttemptOutlivesItsWriteOnlyIfItCanChangeNothing(t *testing.T) {
+	t.Parallel()
+	put := func(bytes int) func(*distrikv.Client) error {
+		return func(c *distrikv.Client) error { return errorOf(c.Put(ctx, "k", make([]byte, bytes))) }
+	}
+	batch := func(c *distrikv.Client) error { return errorOf(c.Batch(ctx, []distrikv.Op{distrikv.OpPut("k", nil)})) }
+	deleteAll := func(c *distrikv.Client) error { return errorOf(c.DeleteAll(ctx, "k")) }
+	for name, test := range map[string]struct {
+		write   func(*distrikv.Client) error
+		second  http.HandlerFunc
+		want    error
+		isReset bool
+	}{
+		"success":            {put(0), answer(200, ""), nil, false},
+		"failed condition":   {put(0), refuse(412, "condition_failed"), distrikv.ErrConditionFailed, false},
+		"batch":              {batch, answer(200, `{"results":[{"status":201}]}`), nil, false},
+		"large":              {put(32 << 10), answer(200, ""), nil, true},
+		"refusal":            {put(0), refuse(507, "disk_full"), distrikv.ErrUnknownOutcome, true},
+		"refusal in a batch": {batch, answer(200, `{"results":[{"status":507,"error":{"code":"disk_full"}}]}`), distrikv.ErrUnknownOutcome, true},
+		"no idempotency key": {deleteAll, answer(200, `{"deleted":0}`), nil, true},
+	} {
+		test := test
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			ended := make(chan error, 1)
+			node := newFakeNode(t, func(w http.ResponseWriter, r *http.Request) {
+				_, _ = io.Copy(io.Discard, r.Body)
+				conn, _, _ := w.(http.Hijacker).Hijack()
+				defer conn.Close()
+				ended <- errorOf(conn.Read(make([]byte, 1)))
+			}, test.second)
+			is(t, test.write(newClient(t, distrikv.Config{Timeout: 10 * time.Second}, node.URL)), test.want)
+			equal(t, errors.Is(<-ended, syscall.ECONNRESET), test.isReset) // one that has lingered in vain gets a plain close
+		})
+	}
 }

@@ -18,10 +18,11 @@ var errSilence = errors.New("the node fell silent")
 // A reply is a node's answer to one attempt.
 type reply struct {
 	*http.Response
-	content []byte // nil until the body is read
-	node    *node
-	sentAt  time.Time
-	cancel  context.CancelFunc
+	content   []byte // nil until the body is read
+	isPartial bool   // an operation of its batch has no result that nodes store
+	node      *node
+	sentAt    time.Time
+	cancel    context.CancelFunc
 }
 
 func (r *reply) close() {
