@@ -61,7 +61,7 @@ func (c *Client) WithLock(ctx context.Context, key string, fn func(context.Conte
 }
 
 // acquire tries to take the lock with one new lease. Each request waits for slice; zero sends only one.
-func (c *Client) acquire(ctx context.Context, key string, slice time.Duration, opts []Option) (*Lock, error) {
+func (c *Client) acquire(ctx context.Context, key string, slice time.Duration, opts []Option) (lock *Lock, err error) {
 	o, err := parseOptions("Lock", kindTTL|kindLockValue, opts)
 	if err != nil {
 		return nil, err
@@ -70,6 +70,11 @@ func (c *Client) acquire(ctx context.Context, key string, slice time.Duration, o
 	if err != nil {
 		return nil, err
 	}
+	defer func() {
+		if lock == nil { // also after a panic
+			lease.stop()
+		}
+	}()
 	waiting, cancel := withEither(ctx, lease.ctx)
 	defer cancel()
 	token, err := c.putInOrder(waiting, OpPut(key, []byte(o.lockValue), IfMissing(), WithLease(lease.id)), slice)

@@ -3,10 +3,12 @@ package distrikv
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptrace"
+	"runtime"
 	"sync/atomic"
 )
 
@@ -24,6 +26,7 @@ type attempt struct {
 	out           *http.Request
 	token         string
 	err           error
+	unwind        func() // repeats the transport's panic or Goexit; nil if it has returned
 	uploadBytes   int64  // the most that the client was sending at once meanwhile
 	answersBefore uint32 // of its node
 	permit        permit
@@ -32,6 +35,9 @@ type attempt struct {
 	isTraced      atomic.Bool
 	connections   atomic.Int32
 }
+
+// errUnwinding ends a call, whose caller then gets the attempt's panic instead.
+var errUnwinding = errors.New("the transport has panicked")
 
 // attemptKey is the context key of a request's *attempt. A dialer gets only the address otherwise.
 type attemptKey struct{}
@@ -79,6 +85,22 @@ func (a *attempt) send(transport http.RoundTripper, r *request) {
 	if a.err == nil && !r.isStream && a.ContentLength >= 0 && a.ContentLength <= smallReplyBytes {
 		a.err = a.readContent(a.Body)
 	}
+}
+
+// sendBeside runs on a goroutine of its own, where no caller could recover from a panic of the application's transport.
+func (a *attempt) sendBeside(transport http.RoundTripper, r *request, answers chan<- *attempt) {
+	defer func() {
+		if value := recover(); value != nil {
+			a.unwind = func() { panic(value) }
+		}
+		if a.unwind != nil {
+			a.err = errUnwinding
+		}
+		answers <- a
+	}()
+	a.unwind = runtime.Goexit // as after t.Fatal in a mock
+	a.send(transport, r)
+	a.unwind = nil
 }
 
 // resetOnClose makes the node drop a request that still waits. It may take a plain close for a half-close.

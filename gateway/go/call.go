@@ -48,6 +48,7 @@ type call struct {
 	latest    *attempt // nil once it has failed or is overdue
 	failure   error    // the last one
 	inDoubt   bool     // an attempt has had an unknown outcome
+	unwind    func()   // of an attempt whose transport has panicked
 }
 
 // send runs a call. It passes each reply to read, and tries again if that returns a transient error.
@@ -106,7 +107,9 @@ func (c *call) runInTurn(ctx context.Context, read func(*reply) error, bytes int
 	c.patience = smaller(c.timeout/attemptsPerTimeout, larger(capByDeadline(ctx, c.timeout)/attemptsPerTimeout, minPatience))
 	c.answers = make(chan *attempt)
 	c.resets, c.lingers = c.lane.isWrite && c.client.config.Transport == nil, !c.lane.isWrite && ctx.Done() != nil && c.mayLinger()
-	err = c.run(ctx, read)
+	if err = c.run(ctx, read); c.unwind != nil {
+		c.unwind()
+	}
 	if err == nil && len(c.body) >= minMeasuredUpload {
 		c.client.transfers.resize(transferCapacity(len(c.body), time.Since(c.startedAt)))
 	}
@@ -289,10 +292,7 @@ func (c *call) startAttempt(ctx context.Context) {
 		a.isTraced.Store(true) // the client's own transport always reports its connections
 	}
 	a.prepare(ctx, &out, c.lane.isWrite || c.lingers)
-	go func(answers chan<- *attempt) {
-		a.send(c.client.transports[c.pool], &c.request)
-		answers <- a
-	}(c.answers)
+	go a.sendBeside(c.client.transports[c.pool], &c.request, c.answers)
 }
 
 // receive finishes an attempt that has its headers, or has failed.
@@ -343,7 +343,8 @@ func (c *call) mayLinger() bool {
 }
 
 func (c *call) interpret(a *attempt, read func(*reply) error) error {
-	if a.err == errPathChanges {
+	if a.err == errPathChanges || a.err == errUnwinding {
+		c.unwind = a.unwind
 		return a.err
 	}
 	if a.err != nil {
@@ -399,7 +400,9 @@ func (c *call) abandonOpen() {
 	for range open {
 		if c.lingers {
 			go c.discardNext(answers)
-		} else if c.discardNext(answers).mayHaveArrived() {
+		} else if a := c.discardNext(answers); a.unwind != nil {
+			c.unwind = a.unwind
+		} else if a.mayHaveArrived() {
 			c.inDoubt = true
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"runtime"
 	"syscall"
 	"testing"
 	"time"
@@ -166,4 +167,38 @@ func TestAnAttemptOutlivesItsWriteOnlyIfItCanChangeNothing(t *testing.T) {
 			equal(t, errors.Is(<-ended, syscall.ECONNRESET), test.isReset) // one that has lingered in vain gets a plain close
 		})
 	}
+}
+
+type transportFunc func(*http.Request) (*http.Response, error)
+
+func (f transportFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+func TestATransportsPanicReachesTheCaller(t *testing.T) {
+	key := ownPrefix(t)
+	var onPut func(*http.Request)
+	c := newClient(t, distrikv.Config{MaxCalls: 1, Transport: transportFunc(func(r *http.Request) (*http.Response, error) {
+		if r.Method == http.MethodPut {
+			onPut(r)
+		}
+		return http.DefaultTransport.RoundTrip(r)
+	})}, nodeURL)
+	recovered := func(call func()) any {
+		values := make(chan any, 2)
+		go func() { defer func() { values <- recover() }(); call(); values <- "it has returned" }()
+		return <-values
+	}
+	cancelled, cancel := context.WithCancel(ctx)
+	defer cancel()
+	put := func() { _, _ = c.Put(cancelled, key, nil) }
+
+	onPut = func(*http.Request) { panic("at once") }
+	equal[any](t, recovered(put), "at once")
+	onPut = func(*http.Request) { runtime.Goexit() }
+	equal[any](t, recovered(put), nil)
+	onPut = func(r *http.Request) { cancel(); <-r.Context().Done(); panic("when cancelled") }
+	equal[any](t, recovered(put), "when cancelled")
+
+	onPut = func(r *http.Request) { must(http.DefaultTransport.RoundTrip(r)).Body.Close(); panic("with the lock") }
+	equal[any](t, recovered(func() { _, _ = c.Lock(within(t, patience), key, distrikv.TTL(5*time.Second)) }), "with the lock")
+	eventually(t, "the lock expires", func() bool { return errors.Is(errorOf(c.Get(ctx, key)), distrikv.ErrNotFound) })
 }

@@ -45,6 +45,7 @@ type Config struct {
 	LocalAck bool
 	// Transport replaces the client's own, for example to add a proxy or tracing. It excludes TLS.
 	// The client then does not check which cluster a node belongs to, and leaves the limits on connections to it.
+	// If it panics during a call, that call panics with the same value.
 	Transport http.RoundTripper
 	// SkipClusterCheck keeps the client from asking for /v1/topology, for a proxy that drops that request.
 	// It then cannot recognize a node of another cluster, and guesses which keys share a shard.
