@@ -24,12 +24,24 @@ interface Lane {
   readonly share: Queue;
   /** Otherwise it also has calls to healthy shards. */
   readonly hasShards: boolean;
+  /** Without known shards, only calls with these fingerprints are limited: such a call has been closed. */
+  readonly closed: Set<number>;
   /** Undefined once two keys have stalled. One alone may just be held by a transaction. */
   onlyKey: string | undefined;
   used: Stopwatch;
 }
 
 const firstKey = ({ operations }: Needs): string => toBinary(operations[0]?.fields.key ?? "");
+
+/** NaN stands for a prefix. A lease's id begins with its slot. */
+function slotsOf({ operations }: Needs): number[] {
+  return operations.flatMap(({ fields: { key, lease } }) => [key?.length ? slotOf(key) : NaN, ...(lease ? [parseInt(lease)] : [])]);
+}
+
+/** The slot, if the call needs only one. There are no more fingerprints than slots. */
+function fingerprintOf(needs: Needs): number {
+  return [...new Set(slotsOf(needs))].reduce((all, slot) => all ^ slot, 0);
+}
 
 export class Lanes {
   readonly #limited = new Map<string, Lane>();
@@ -44,14 +56,16 @@ export class Lanes {
     for (const [name, { used, share }] of this.#limited) if (used.elapsedMs > UNUSED_MS && !share.hasWaiters) this.#lift(name);
     const lane = this.#limited.size > 0 ? this.#limited.get(this.#nameOf(needs)) : undefined;
     if (lane?.hasShards) lane.used = new Stopwatch();
-    return lane?.onlyKey === undefined || lane.onlyKey === firstKey(needs) ? lane : undefined;
+    else if (!lane?.closed.has(fingerprintOf(needs))) return undefined;
+    return lane.onlyKey === undefined || lane.onlyKey === firstKey(needs) ? lane : undefined;
   }
 
   /** Limits the lane of a call that is late while others wait, or of a closed write. Only the latter needs no known shards. */
   async limit(needs: Needs, route: Route, cause: "late" | "closed"): Promise<void> {
     await this.#learnShards(route);
     const [name, key, used] = [this.#nameOf(needs), firstKey(needs), new Stopwatch()];
-    const lane = this.#limited.get(name) ?? { share: new Queue(this.shareSize), hasShards: name !== needs.kind, onlyKey: key };
+    const lane = this.#limited.get(name) ?? { share: new Queue(this.shareSize), hasShards: name !== needs.kind, closed: new Set<number>(), onlyKey: key };
+    if (!lane.hasShards && cause === "closed") lane.closed.add(fingerprintOf(needs));
     if (lane.hasShards || cause === "closed") this.#limited.set(name, { ...lane, used, onlyKey: lane.onlyKey === key ? key : undefined });
   }
 
@@ -64,11 +78,10 @@ export class Lanes {
     this.#limited.delete(name);
   }
 
-  /** Only the kind, if a shard is unknown. A lease's id begins with its slot. */
-  #nameOf({ kind, operations }: Needs): string {
-    const slots = operations.flatMap(({ fields: { key, lease } }) => [key?.length ? slotOf(key) : NaN, ...(lease ? [parseInt(lease)] : [])]);
-    const shards = slots.map((slot) => this.#shards.find((shard) => shard.slots.some(([first, last]) => first <= slot && slot <= last))?.name);
-    return shards.includes(undefined) ? kind : [kind, ...new Set(shards.sort())].join();
+  /** Only the kind, if a shard is unknown. */
+  #nameOf(needs: Needs): string {
+    const shards = slotsOf(needs).map((slot) => this.#shards.find((shard) => shard.slots.some(([first, last]) => first <= slot && slot <= last))?.name);
+    return shards.includes(undefined) ? needs.kind : [needs.kind, ...new Set(shards.sort())].join();
   }
 
   #learnShards(route: Route): Promise<void> {

@@ -122,6 +122,21 @@ for (const checkCluster of [true, false]) {
   });
 }
 
+test("without a topology, aborted writes hold back no write to another slot", async (t) => {
+  const node = await mockNode(t, (call) => call.keys.some((key) => key.startsWith("{c}")) || echo(call));
+  const client = connect({ nodes: node.url, checkCluster: false });
+  const startPuts = (count, signal) => Array.from({ length: count }, (_, number) => client.put(`{c}${number}`, "v", { signal }).catch(ignore));
+  const [first, second] = [new AbortController(), new AbortController()];
+  t.after(() => second.abort());
+  const aborted = startPuts(20, first.signal);
+  await eventually(() => node.calls.length === 20);
+  first.abort();
+  await Promise.all(aborted);
+  await eventually(() => node.probes.length > 0);
+  startPuts(2000, second.signal); // at their pace, they outlast the next put's timeout
+  await assert.doesNotReject(client.put("a", "v", { timeoutMs: 20_000 }));
+});
+
 test("a lock's waiter keeps one long put open, resends it if the key is free, and finds its success by a read", async (t) => {
   const reads = [{ ...found(""), lease: "other" }, { status: 404, error: { code: "not_found" } }, { ...found(""), etag: '"1-7"', lease: "own" }];
   const node = await mockNode(t, ({ request, response, keys }) => {
