@@ -54,7 +54,7 @@ export class Lanes {
   /** The call's lane, if that is limited. */
   find(needs: Needs): Lane | undefined {
     for (const [name, { used, share }] of this.#limited) if (used.elapsedMs > UNUSED_MS && !share.hasWaiters) this.#lift(name);
-    const lane = this.#limited.size > 0 ? this.#limited.get(this.#nameOf(needs)) : undefined;
+    const lane = this.#limited.size > 0 ? this.#limited.get(this.nameOf(needs)) : undefined;
     if (lane?.hasShards) lane.used = new Stopwatch();
     else if (!lane?.closed.has(fingerprintOf(needs))) return undefined;
     return lane.onlyKey === undefined || lane.onlyKey === firstKey(needs) ? lane : undefined;
@@ -62,15 +62,15 @@ export class Lanes {
 
   /** Limits the lane of a call that is late while others wait, or of a closed write. Only the latter needs no known shards. */
   async limit(needs: Needs, route: Route, cause: "late" | "closed"): Promise<void> {
-    await this.#learnShards(route);
-    const [name, key, used] = [this.#nameOf(needs), firstKey(needs), new Stopwatch()];
+    await this.learnShards(route);
+    const [name, key, used] = [this.nameOf(needs), firstKey(needs), new Stopwatch()];
     const lane = this.#limited.get(name) ?? { share: new Queue(this.shareSize), hasShards: name !== needs.kind, closed: new Set<number>(), onlyKey: key };
     if (!lane.hasShards && cause === "closed") lane.closed.add(fingerprintOf(needs));
     if (lane.hasShards || cause === "closed") this.#limited.set(name, { ...lane, used, onlyKey: lane.onlyKey === key ? key : undefined });
   }
 
   noteSuccess(needs: Needs): void {
-    if (this.#limited.size > 0) this.#lift(this.#nameOf(needs));
+    if (this.#limited.size > 0) this.#lift(this.nameOf(needs));
   }
 
   #lift(name: string): void {
@@ -79,12 +79,13 @@ export class Lanes {
   }
 
   /** Only the kind, if a shard is unknown. */
-  #nameOf(needs: Needs): string {
+  nameOf(needs: Needs): string {
     const shards = slotsOf(needs).map((slot) => this.#shards.find((shard) => shard.slots.some(([first, last]) => first <= slot && slot <= last))?.name);
     return shards.includes(undefined) ? needs.kind : [needs.kind, ...new Set(shards.sort())].join();
   }
 
-  #learnShards(route: Route): Promise<void> {
+  /** Never rejects. */
+  learnShards(route: Route): Promise<void> {
     if (this.#reading && this.#reading.since.elapsedMs < this.#reading.validMs) return this.#reading.done;
     const read = async (): Promise<void> => {
       const { shards } = (await this.readTopology(route)) as { shards: { name: string; slots: [number, number][] }[] };

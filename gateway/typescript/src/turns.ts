@@ -20,7 +20,7 @@ const LANE_SHARE = 0.25;
 /** An attempt that fails after this time has stalled. */
 const STALL_MS = 100;
 /** After a stall, more are expected for this long. */
-const STALLS_EXPECTED_MS = 5000;
+export const STALLS_EXPECTED_MS = 5000;
 /** The same for reads alone. It is shorter, because gets are not batched meanwhile, and so need more processor time. */
 const READ_STALLS_EXPECTED_MS = 2000;
 /** A call keeps its turn through so many prompt refusals, because its retry must not queue behind those of a dead shard. */
@@ -45,11 +45,11 @@ export interface Turn {
 }
 
 export class Turns {
+  readonly lanes: Lanes;
   /** Otherwise a call keeps its turn until it ends, and none of its requests stays open longer. */
   readonly #yields: boolean;
   readonly #calls: Queue;
   readonly #retries: Queue;
-  readonly #lanes: Lanes;
   /** The oldest comes first. */
   readonly #running = new Set<Turn>();
   #freeParking: number;
@@ -65,7 +65,7 @@ export class Turns {
     if (!(count >= 1) || Math.floor(count) !== count) throw new RangeError(`maxConnections must be a positive integer, not ${String(count)}`);
     this.#calls = new Queue(count);
     this.#retries = new Queue(count);
-    this.#lanes = new Lanes(Math.ceil(LANE_SHARE * count), readTopology);
+    this.lanes = new Lanes(Math.ceil(LANE_SHARE * count), readTopology);
     this.#yields = mayYield && !hasRequestLimit();
     this.#freeParking = this.#yields ? PARKED_PER_TURN * count : 0;
   }
@@ -84,7 +84,7 @@ export class Turns {
       const place = this.#calls.take(turn.started, LONGEST_SHARE * timeoutMs, signal);
       if (this.#calls.hasWaiters && !this.#isParking) void this.#parkWhileCallsWait();
       turn.started = (await place) ?? fail("the client's connections are all taken by calls that get no answer");
-      const lane = this.#lanes.find(turn.needs); // only now, because it may have been limited during the wait
+      const lane = this.lanes.find(turn.needs); // only now, because it may have been limited during the wait
       if (!lane || lane.share === passed) break;
       this.#calls.giveBack();
       passed = lane.share;
@@ -128,7 +128,7 @@ export class Turns {
   }
 
   noteAnswer({ state, taken, needs }: Turn, isRefused: boolean): void {
-    if (!isRefused) this.#lanes.noteSuccess(needs);
+    if (!isRefused) this.lanes.noteSuccess(needs);
     this.#calls.noteSuccess();
     if (state === "retrying") this.#retries.noteSuccess();
     const ms = taken.elapsedMs;
@@ -158,7 +158,7 @@ export class Turns {
   }
 
   #limitLane({ needs, attempts: { route } }: Turn, cause: "late" | "closed"): void {
-    if (route) void this.#lanes.limit(needs, route, cause);
+    if (route) void this.lanes.limit(needs, route, cause);
   }
 
   get #slowestMs(): number {

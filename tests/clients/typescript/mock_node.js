@@ -7,6 +7,8 @@ export const found = (value) => ({ status: 200, value, etag: '"1-1"' });
 /** Answers each operation with its key as the value. */
 export const echo = ({ keys, response }) => response.end(JSON.stringify({ results: keys.map(found) }));
 export const ignore = () => undefined;
+/** The tag {c} is in the shard "dead", and the key "a" in "sound". */
+export const twoShards = (response) => response.end(JSON.stringify({ shards: [{ name: "sound", slots: [[0, 8191]] }, { name: "dead", slots: [[8192, 16383]] }] }));
 
 /**
  * Ends with the test. A test may replace `handle`, and `describe`, which answers requests for the topology. `checks` counts those,

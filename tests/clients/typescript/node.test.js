@@ -5,8 +5,8 @@ import { createRequire } from "node:module";
 import { test } from "node:test";
 import timers from "node:timers";
 import * as plain from "distrikv";
-import { connect, eventually, kv } from "./cluster.js";
-import { echo, ignore, mockNode } from "./mock_node.js";
+import { connect, eventually, kv, skipTime } from "./cluster.js";
+import { echo, ignore, mockNode, twoShards } from "./mock_node.js";
 
 const getAll = (client, keys, options) => Promise.all(keys.map((key) => client.get(key, options)));
 /** Stops the client's timers, so that a busy machine cannot make a batch look silent. */
@@ -71,6 +71,40 @@ test("a get from a dead shard holds no others", async (t) => {
   controller.abort("enough");
   await assert.rejects(dead, (reason) => reason === "enough");
 });
+
+for (const checkCluster of [true, false]) {
+  test(`a stalled shard's gets stay out of batches until it answers, ${checkCluster ? "with" : "without"} a topology`, async (t) => {
+    const isDead = ({ keys }) => keys.some((key) => key.startsWith("{c}"));
+    const node = Object.assign(await mockNode(t, (call) => isDead(call) || echo(call)), { describe: twoShards });
+    const client = connect({ nodes: node.url, checkCluster, timeoutMs: 300_000 });
+    /** Gives up on the dead key. Returns whether it shared a request with the others. */
+    async function isBatched(others, dead) {
+      const controller = new AbortController();
+      const start = (key) => client.get(key, { signal: controller.signal }).catch(ignore);
+      const [sound, stalled] = [others.map(start), start(dead)];
+      const request = () => node.calls.find(({ keys }) => keys.includes(dead));
+      await eventually(request);
+      if (request().keys.length === 1) assert.deepEqual(await Promise.all(sound), others);
+      skipTime(t, 60_000); // far longer than any success
+      controller.abort();
+      await stalled;
+      await timers.promises.setTimeout(1100); // the client reads the topology, or gives that up
+      return request().keys.length > 1;
+    }
+    assert.equal(await isBatched(["a"], "{c}1"), true);
+    await client.get("a");
+    skipTime(t, 3000);
+    assert.equal(await isBatched(["a", "{a}"], "{c}2"), false);
+    assert.equal(node.calls.some(({ keys }) => keys.join() === "a,{a}"), checkCluster);
+    skipTime(t, 60_000);
+    assert.equal(await isBatched(["a"], "{c}3"), false);
+    skipTime(t, 60_000);
+    node.handle = echo;
+    await client.get("{c}4");
+    await getAll(client, ["a", "{c}5"]);
+    assert.ok(node.calls.some(({ keys }) => keys.join() === "a,{c}5"));
+  });
+}
 
 test("a scan that is no slower than the successes does not stop the batching", async (t) => {
   stopTimers(t);

@@ -5,14 +5,12 @@ import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { test } from "node:test";
 import { connect, eventually, kv } from "./cluster.js";
-import { echo, found, ignore, mockNode } from "./mock_node.js";
+import { echo, found, ignore, mockNode, twoShards } from "./mock_node.js";
 
 const ONE_TURN = { maxConnections: 1, yieldStalledCalls: true };
 const refuse = ({ response }) => response.writeHead(503).end(JSON.stringify({ error: { code: "unavailable", message: "no primary" } }));
 const callsFor = (node, key) => node.calls.filter(({ keys }) => keys.includes(key));
 const isEnough = (reason) => reason === "enough";
-/** The tag {c} is in the shard "dead", and the key "a" in "sound". */
-const twoShards = (response) => response.end(JSON.stringify({ shards: [{ name: "sound", slots: [[0, 8191]] }, { name: "dead", slots: [[8192, 16383]] }] }));
 
 /** Starts a put that lasts until the test ends. */
 function startPut(t, client, key) {

@@ -5,12 +5,14 @@ import { clearImmediate, setImmediate } from "node:timers";
 import { batchRequest, executeOne, resultsOf } from "../batch.js";
 import { Call, type ReadOptions } from "../call.js";
 import type { Entry } from "../entry.js";
+import type { Needs } from "../lanes.js";
 import { checkedTimeout, type Nodes } from "../nodes.js";
 import type { Operation, ResultJson } from "../operations.js";
 import { Silence } from "../silence.js";
 import { onAbort, type Stopwatch, unlessAborted } from "../time.js";
 import type { Route } from "../transport.js";
 import type { Session } from "../versions.js";
+import { StalledShards } from "./stalled_shards.js";
 
 /** Larger batches save no more CPU time, and take longer to answer. */
 const MOST_GETS = 256;
@@ -41,19 +43,33 @@ function afterThisTurn(callback: () => void): void {
   void Promise.resolve().then(callback);
 }
 
+function needsOf(operation: Operation, { fromReplica }: ReadOptions): Needs {
+  return { kind: fromReplica ? "replica read" : "read", operations: [operation] };
+}
+
 export class GetBatcher {
   /** The batches that can take more gets: by session, and then by the route and the other options. */
   readonly #open = new Map<Session | undefined, Map<string, Batch>>();
+  readonly #stalled: StalledShards;
 
-  constructor(private readonly nodes: Nodes) {}
+  constructor(private readonly nodes: Nodes) {
+    this.#stalled = new StalledShards(nodes);
+  }
 
   async get(operation: Operation<Found>, options: ReadOptions): Promise<Found> {
     const { signal, session, fromReplica } = options;
-    const { gets } = this.#batchFor(options, this.nodes.hasOneRoute ? undefined : await this.nodes.route(signal));
+    const { gets, route } = this.#batchFor(options, this.nodes.hasOneRoute ? undefined : await this.nodes.route(signal));
     const pending = new Promise<ResultJson | number>((resolve, reject) => gets.push({ operation, signal, resolve, reject }));
     const answer = await (signal ? unlessAborted(pending, signal) : pending);
     if (typeof answer !== "number") return operation.read(answer);
-    return executeOne(this.nodes, operation, { signal, session, fromReplica, timeoutMs: answer });
+    try {
+      const found = await executeOne(this.nodes, operation, { signal, session, fromReplica, timeoutMs: answer });
+      this.#stalled.noteAnswer(needsOf(operation, options));
+      return found;
+    } catch (error) {
+      void this.#stalled.noteFailure([needsOf(operation, options)], route);
+      throw error;
+    }
   }
 
   #batchFor({ session, fromReplica = false, timeoutMs: given }: ReadOptions, route: Route | undefined): Batch {
@@ -72,9 +88,16 @@ export class GetBatcher {
   }
 
   #send(batch: Batch): void {
-    // After a stall, a shard is probably still dead, or the node far away.
-    if (batch.gets.length > 1 && !this.nodes.turns.expectsReadStalls) void this.#sendTogether(batch);
-    else for (const { resolve } of batch.gets) resolve(batch.options.timeoutMs);
+    const { options } = batch;
+    // Right after a stall, its cause is unknown. It may also be a far node, or a key that a transaction holds.
+    const mayBatch = batch.gets.length > 1 && !this.nodes.turns.expectsReadStalls;
+    const gets: Get[] = [];
+    for (const get of batch.gets) {
+      if (mayBatch && !this.#stalled.has(needsOf(get.operation, options))) gets.push(get);
+      else get.resolve(options.timeoutMs);
+    }
+    if (gets.length > 1) void this.#sendTogether({ ...batch, gets });
+    else gets[0]?.resolve(options.timeoutMs);
   }
 
   async #sendTogether({ options, route, gets }: Batch): Promise<void> {
@@ -94,7 +117,8 @@ export class GetBatcher {
         { route, needs: { kind: "read", operations: [], givesUpEarly: true }, onTurn, onHeaders: () => { sent?.silence.stop(); } });
       results = await new Call(this.nodes, "harmless", { ...options, signal: end.signal }).run(request, (reply) => resultsOf(reply, operations), 0);
     } catch (error) {
-      if (!sent) for (const { reject } of gets) reject(error); // no connection became free
+      if (sent) void this.#stalled.noteFailure(operations.map((operation) => needsOf(operation, options)), route);
+      else for (const { reject } of gets) reject(error); // no connection became free
     }
     for (const cancel of cancels) cancel?.();
     sent?.silence.stop();
