@@ -7,7 +7,10 @@ import (
 
 const (
 	defaultLockTTL = 15 * time.Second
-	// Of one put. Proxies often give up after a minute. It is not shorter, because others can pass between two puts.
+	// Of one put. A proxy may give up after ten seconds, and then takes the node for dead.
+	// It is not shorter, because others can pass between two puts.
+	lockSlice = 8 * time.Second
+	// Of one request, among thousands of waits. Proxies often give up after a minute.
 	longestWait = 30 * time.Second
 	// Nodes accept a wait of up to an hour, including the time already waited.
 	longestWaited = time.Hour - longestWait
@@ -23,7 +26,7 @@ func LockValue(value []byte) Option {
 // the wait: the caller must call [Lock.Unlock]. It takes [LockValue], and the [TTL] of its lease, by default 15 seconds.
 func (c *Client) Lock(ctx context.Context, key string, opts ...Option) (*Lock, error) {
 	for {
-		lock, err := c.acquire(ctx, key, longestWait, opts)
+		lock, err := c.acquire(ctx, key, lockSlice, opts)
 		// A waiter whose lease has ended, as after a pause, queues again with a new one.
 		if !isAny(err, ErrLeaseEnded) && !c.outlasts(ctx, err) {
 			return lock, err
@@ -60,7 +63,7 @@ func (c *Client) WithLock(ctx context.Context, key string, fn func(context.Conte
 	}
 }
 
-// acquire tries to take the lock with one new lease. Each request waits for slice; zero sends only one.
+// acquire tries to take the lock with one new lease. Each request waits for at least slice; zero sends only one.
 func (c *Client) acquire(ctx context.Context, key string, slice time.Duration, opts []Option) (lock *Lock, err error) {
 	o, err := parseOptions("Lock", kindTTL|kindLockValue, opts)
 	if err != nil {
@@ -97,8 +100,11 @@ func (c *Client) acquire(ctx context.Context, key string, slice time.Duration, o
 // putInOrder returns the put's version. Each request is idempotent (rule K2), and keeps the position in the queue (K3).
 func (c *Client) putInOrder(ctx context.Context, put Op, slice time.Duration) (Version, error) {
 	started, r := time.Now(), c.toRequest(&put)
-	r.waits, r.wait, r.pool = true, slice, waitPool
+	r.waits, r.pool = true, waitPool
 	for {
+		if slice > 0 {
+			r.wait = larger(slice, c.stretched(keySlice))
+		}
 		if err := r.markWrite("", true); err != nil {
 			return Version{}, err
 		}
@@ -126,7 +132,7 @@ func (c *Client) sendWaitingPut(ctx context.Context, put *Op, r request) (Result
 	defer stop()
 	seen := make(chan Result, 1)
 	go func() {
-		o := &options{pool: waitPool, timeout: smaller(c.config.Timeout, 2*keySlice)}
+		o := &options{pool: waitPool, timeout: smaller(c.config.Timeout, lockSlice)}
 		for r.wait > 0 && sleep(waiting, c.stretched(keySlice)) {
 			if key, err := c.do(waiting, OpGet(put.key), o); err == nil && (key.Missing || key.Lease == put.options.lease) {
 				seen <- key

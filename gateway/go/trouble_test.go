@@ -140,6 +140,21 @@ func TestManyWaitsRepeatTheirRequestsLessOften(t *testing.T) {
 	eventually(t, "a request waits longer", isLong.Load)
 }
 
+func TestALocksRequestEndsBeforeAProxyGivesUp(t *testing.T) {
+	t.Parallel()
+	waits := make(chan string, 1)
+	node := newFakeNode(t, forward, func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut {
+			waits <- r.URL.Query().Get("wait")
+			refuse(403, "forbidden")(w, r)
+			return
+		}
+		forward(w, r)
+	})
+	is(t, errorOf(newClient(t, distrikv.Config{}, node.URL).Lock(ctx, "k")), distrikv.ErrForbidden)
+	equal(t, <-waits, "8000ms")
+}
+
 func TestADeadShardsCallsWaitInTheClient(t *testing.T) {
 	t.Parallel()
 	var attempts atomic.Int32

@@ -24,6 +24,8 @@ export interface LockOptions extends WaitOptions {
 const DEFAULT_TTL_MS = 15_000;
 /** Nodes take a wait of up to an hour, including the time already waited. */
 const LONGEST_WAITED_MS = 3_600_000 - LONGEST_WAIT_MS;
+/** Of one put. A proxy may give up after ten seconds, and then takes the node for dead. */
+const PUT_WAIT_MS = 8000;
 const POLL_MS = 100;
 const READ_INTERVAL_MS = 2000;
 /** An aborted lock() waits this long for its revocation, in case the process exits next. The rest runs in the background. */
@@ -54,7 +56,7 @@ async function pathOf(nodes: Nodes, key: Bytes, options: CallOptions): Promise<s
  * succeeded. Throws ConditionFailed if the key is free within `waitMs`, so that the put is sent again.
  */
 async function observePut(nodes: Nodes, { key = "", lease }: Fields, waitMs: number, signal: AbortSignal): Promise<Version> {
-  const options = { signal, isUrgent: true, timeoutMs: Math.min(nodes.timeoutMs, 2 * READ_INTERVAL_MS) };
+  const options = { signal, isUrgent: true, timeoutMs: Math.min(nodes.timeoutMs, PUT_WAIT_MS) };
   for (const sent = new Stopwatch(); ;) {
     await sleep(stretched(nodes, READ_INTERVAL_MS), signal);
     signal.throwIfAborted();
@@ -66,12 +68,12 @@ async function observePut(nodes: Nodes, { key = "", lease }: Fields, waitMs: num
 
 /**
  * Returns the version of the put. Each request is idempotent (rule K2), and with a `path` it keeps the position in the queue (K3).
- * The requests are long, because a waiter loses that position if its event loop is blocked between two.
+ * The requests are longer than those of a wait, because a waiter loses that position if its event loop is blocked between two.
  */
 async function waitForKey(nodes: Nodes, path: string | undefined, put: Operation<PutResult>, options: WaitOptions): Promise<Version> {
   const timeout = new LockTimeout("the lock is still held at the timeout");
   let started: Stopwatch | undefined;
-  for (const ms of slices(nodes, options, LONGEST_WAIT_MS)) {
+  for (const ms of slices(nodes, options, PUT_WAIT_MS)) {
     const waitedMs = Math.min(Math.floor(started?.elapsedMs ?? 0), LONGEST_WAITED_MS);
     started ??= new Stopwatch();
     try {

@@ -27,12 +27,12 @@ export function stretched(nodes: Nodes, shortestMs: number): number {
 }
 
 /** Divides a wait among requests: yields how long each may wait, at least once. */
-export function* slices(nodes: Nodes, options: WaitOptions, shortestMs = SHORTEST_WAIT_MS): Generator<number, void> {
+export function* slices(nodes: Nodes, options: WaitOptions, leastMs = 0): Generator<number, void> {
   const timeoutMs = checkedMs("timeoutMs", options.timeoutMs ?? Infinity, 0);
   const started = new Stopwatch();
   nodes.openWaits++;
   try {
-    do yield Math.max(0, Math.min(stretched(nodes, shortestMs), Math.ceil(timeoutMs - started.elapsedMs)));
+    do yield Math.max(0, Math.min(Math.max(leastMs, stretched(nodes, SHORTEST_WAIT_MS)), Math.ceil(timeoutMs - started.elapsedMs)));
     while (started.elapsedMs < timeoutMs);
   } finally {
     nodes.openWaits--;

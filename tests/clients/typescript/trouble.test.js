@@ -135,7 +135,7 @@ test("without a topology, aborted writes hold back no write to another slot", as
   await assert.doesNotReject(client.put("a", "v", { timeoutMs: 20_000 }));
 });
 
-test("a lock's waiter keeps one long put open, resends it if the key is free, and finds its success by a read", async (t) => {
+test("a lock's waiter keeps a put open for less than a proxy's timeout, resends it if the key is free, and finds its success by a read", async (t) => {
   const reads = [{ ...found(""), lease: "other" }, { status: 404, error: { code: "not_found" } }, { ...found(""), etag: '"1-7"', lease: "own" }];
   const node = await mockNode(t, ({ request, response, keys }) => {
     if (request.url.startsWith("/v1/leases")) response.writeHead(request.url.includes("?") ? 201 : 204).end("own");
@@ -144,7 +144,7 @@ test("a lock's waiter keeps one long put open, resends it if the key is free, an
   const lock = await connect({ nodes: node.url }).lock("k", { ttlMs: 600_000, timeoutMs: 40_000 });
   await lock.release();
   const puts = node.calls.filter(({ request }) => request.method === "PUT").map(({ request }) => new URL(request.url, node.url).searchParams);
-  assert.deepEqual([lock.token, puts[0].get("wait"), puts.map((query) => parseInt(query.get("waited")) > 1000)], ["1-7", "30000ms", [false, true]]);
+  assert.deepEqual([lock.token, puts[0].get("wait"), puts.map((query) => parseInt(query.get("waited")) > 1000)], ["1-7", "8000ms", [false, true]]);
 });
 
 test("slots are those of the nodes, at every length of a key", () => {
