@@ -84,6 +84,13 @@ if(DKV_PROGRAMS)
   dkv_find(unistring libunistring HEADER unistr.h)
   find_package(CLI11 REQUIRED)
   pkg_check_modules(uring IMPORTED_TARGET GLOBAL liburing>=2.2) # optional
+  if(uring_FOUND)
+    # Linked statically where possible, so that a machine without this optional library can run the server.
+    find_library(DKV_uring_ARCHIVE liburing.a PATHS ${uring_LIBDIR} NO_DEFAULT_PATH)
+    if(DKV_uring_ARCHIVE)
+      set_target_properties(PkgConfig::uring PROPERTIES INTERFACE_LINK_LIBRARIES ${DKV_uring_ARCHIVE})
+    endif()
+  endif()
 
   if(NOT lmdb_FOUND)
     file(STRINGS ${DKV_lmdb_INCLUDE_DIR}/lmdb.h lmdb_VERSION REGEX "^#define[ \t]+MDB_VERSION_(MAJOR|MINOR|PATCH)[ \t]")

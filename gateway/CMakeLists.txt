@@ -16,6 +16,9 @@ if(DKV_PROGRAMS)
   dkv_join(dkv_node_parts)
   add_subdirectory(diagnosis)
   add_subdirectory(folder)
-  add_subdirectory(node)
   dkv_cold(dkv_node_parts -O1)
+
+  dkv_join(dkv_node_server) # apart, or the CLI would link the HTTP server and need its libraries
+  add_subdirectory(node)
+  dkv_cold(dkv_node_server -O1)
 endif()

@@ -2,12 +2,15 @@
 
 import errno
 import http.client
+import os
 import pathlib
 import re
 import socket
+import subprocess
+import tempfile
 from collections.abc import Sequence
 
-from nodes import PATIENCE_S, Cluster, eventually
+from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
 from sickness import SECCOMP_KILL_THREAD, SECCOMP_TRAP, killed_by_system_call, without_system_call
 from system_test import SystemTest
 
@@ -108,3 +111,21 @@ class Replies(IoUringTest):
         for client in clients:
             self.assertEqual(self.enterContext(client.makefile("rb")).read().count(b"HTTP/1.1 404"), 2)
         self.assertGreater(batched_transfers(cluster), 0)
+
+
+class WithoutTheLibrary(SystemTest):
+    def expect_to_start(self, program: str) -> None:
+        """The loader finds an empty file first, and would refuse to start a program that needs it."""
+        folder = self.enterContext(tempfile.TemporaryDirectory())
+        pathlib.Path(folder, "liburing.so.2").touch()
+        self.succeeds(subprocess.run([PROGRAMS / program, "--version"], capture_output=True, text=True, check=False,
+                                     env=os.environ | {"LD_LIBRARY_PATH": folder}))
+
+    def test_the_cli_starts(self) -> None:
+        self.expect_to_start("distrikv")
+
+    def test_the_server_starts(self) -> None:
+        cache = PROGRAMS.parent / "CMakeCache.txt"
+        if cache.exists() and "DKV_uring_ARCHIVE-NOTFOUND" in cache.read_text():
+            self.skipTest("this system has no static liburing")
+        self.expect_to_start("distrikvd")

@@ -97,7 +97,9 @@ class Package(SystemTest):
         self.assertRegex((self.portable / "README").read_text(), r"glibc 2\.\d+ .* GLIBCXX_3\.4\.\d+")
         self.assertTrue((self.portable / "clients" / self.wheel.name).is_file())
         self.assertIn("nginx.conf", os.listdir(self.portable / "examples"))
-        self.assertLessEqual({"libzmq5", "liblmdb0", "cppzmq-dev", "libjs-chart.js"}, set(os.listdir(self.portable / "licenses")))
+        self.assertLessEqual({"libzmq5", "liblmdb0", "cppzmq-dev", "libjs-chart.js", "liburing-dev"},
+                             set(os.listdir(self.portable / "licenses")))
+        self.assertIn("liburing", self.read("usr/share/doc/distrikv/copyright"))
 
     def test_an_ordinary_user_runs_the_readme_with_the_portable_tarball(self) -> None:
         if os.geteuid() != 0 or subprocess.run(["unshare", "--net", "--pid", "--fork", "true"], check=False).returncode != 0:
