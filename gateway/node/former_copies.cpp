@@ -66,7 +66,13 @@ void FormerCopies::tend(TimePoint now) {
   if (copies_.empty() || now < review_at_) return;
   review_at_ = now + pause_;
   pause_ = std::min(pause_ + Duration{1s}, kLongestReviewPause);
-  review_ = std::async(std::launch::async, [this] { review(); });
+  review_ = std::async(std::launch::async, [this] {
+    try {
+      review();
+    } catch (const std::exception& error) {
+      failures_.report(error);
+    }
+  });
 }
 
 void FormerCopies::review() {

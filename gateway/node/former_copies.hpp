@@ -15,6 +15,7 @@
 #include "actors/runtime/actor.hpp"
 #include "gateway/client/options.hpp"
 #include "gateway/folder/data_folder.hpp"
+#include "gateway/node/job_failures.hpp"
 #include "messages/reserved/epoch_list.hpp"
 
 namespace dkv {
@@ -48,6 +49,7 @@ class FormerCopies {
   const DataFolder& data_;
   ClientOptions client_;
   std::function<void(LogLevel, std::string_view)> log_;
+  JobFailures failures_{"review-former-copies", log_};
   TimePoint review_at_{};
   Duration pause_{};
   std::map<std::filesystem::path, Copy> copies_;  // the review's, while one runs

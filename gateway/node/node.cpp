@@ -150,7 +150,7 @@ class RunningNode final : public Node {
     // In a secure cluster, another cluster's node fails the client's certificate check.
     if (!setup_.security.access())
       foreign_.emplace(
-          self_.id, [this] { return layout_.known(); }, identity_);
+          self_.id, [this] { return layout_.known(); }, identity_, setup_.log);
     HttpServerOptions http = http_options(self_, setup_, memory_.budgets(), foreign_);
     http.identity = [this] { return identity_.get(); };
     http.loops = options_.threads;
@@ -260,9 +260,9 @@ class RunningNode final : public Node {
   }
 
   void start_probers() {
-    disk_prober_ = start_disk_prober(data_.path() + "/" + DataFolder::kIdentityFile, options_.verdicts);
+    disk_prober_ = start_disk_prober(data_.path() + "/" + DataFolder::kIdentityFile, options_.verdicts, setup_.log);
     link_prober_ = start_link_prober({self_.id, [this] { return layout_.known(); },
-                                      coordinator_.node_client_options(), options_.verdicts});
+                                      coordinator_.node_client_options(), options_.verdicts, setup_.log});
   }
 
   /// An orderly stop would write new files, and the next start would refuse a folder that has only those.

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "actors/runtime/time.hpp"
+#include "gateway/node/job_failures.hpp"
 
 namespace dkv {
 
@@ -25,7 +26,7 @@ inline bool sleep_unless_stopped(Duration time, const std::stop_token& stop) {
 class PeriodicThread {
  public:
   enum class Next : bool { finish, repeat };
-  /// A job that throws, as when memory or descriptors run out, is repeated.
+  /// A job that throws, as when memory or descriptors run out, is logged and repeated.
   using Job = std::function<Next(const std::stop_token&)>;
   struct Options {
     const char* name;  ///< a literal of at most 15 characters
@@ -34,18 +35,19 @@ class PeriodicThread {
   };
 
   PeriodicThread() = default;
-  PeriodicThread(Options options, Job job) : thread_(run, options, std::move(job)) {}
+  PeriodicThread(Options options, JobFailures::Log log, Job job)
+      : thread_(run, options, JobFailures(options.name, std::move(log)), std::move(job)) {}
 
   void request_stop() { thread_.request_stop(); }
 
  private:
-  static void run(const std::stop_token& stop, Options options, const Job& job) {
+  static void run(const std::stop_token& stop, Options options, JobFailures failures, const Job& job) {
     ::pthread_setname_np(::pthread_self(), options.name);
     for (Duration pause = options.first_pause; sleep_unless_stopped(pause, stop); pause = options.pause) {
       try {
         if (job(stop) == Next::finish) return;
-      } catch (const std::exception&) {
-        continue;
+      } catch (const std::exception& error) {
+        failures.report(error);
       }
     }
   }

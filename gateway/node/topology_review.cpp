@@ -81,7 +81,8 @@ bool TopologyReview::is_apart() {
   is_apart_ = std::async(std::launch::async, [this, known] {
     try {
       return !check_not_apart(setup_.security, setup_.options, *known);
-    } catch (const std::exception&) {  // out of memory or descriptors
+    } catch (const std::exception& error) {
+      listed_failures_.report(error);
       return false;
     }
   });
@@ -103,7 +104,8 @@ std::optional<ReportedTopology> TopologyReview::ask_others(bool is_isolated) {
     answer_ = std::async(std::launch::async, [this] {
       try {
         return ask_silent_nodes(setup_.security, *layout_.known(), self_.id, silent(), identity_.get());
-      } catch (const std::exception&) {  // out of memory or descriptors
+      } catch (const std::exception& error) {
+        silent_failures_.report(error);
         return ReportedTopology{};
       }
     });

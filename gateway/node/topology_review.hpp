@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "gateway/folder/known_identity.hpp"
+#include "gateway/node/job_failures.hpp"
 #include "gateway/node/layout.hpp"
 #include "gateway/node/node.hpp"
 #include "messages/status.hpp"
@@ -57,8 +58,10 @@ class TopologyReview {
   std::vector<NodeId> silent_;   // under the mutex
   const std::chrono::steady_clock::time_point started_ = std::chrono::steady_clock::now();
   std::chrono::steady_clock::time_point asks_at_;
+  JobFailures silent_failures_{"ask-silent-nodes", setup_.log};
   std::future<ReportedTopology> answer_;
   std::chrono::steady_clock::time_point asks_listed_at_{};
+  JobFailures listed_failures_{"ask-initial-hosts", setup_.log};
   std::future<bool> is_apart_;
   bool has_refused_to_leave_ = false;
 };

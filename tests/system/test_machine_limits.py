@@ -8,7 +8,7 @@ import pathlib
 import socket
 import subprocess
 
-from nodes import PATIENCE_S, Cluster, eventually
+from nodes import PATIENCE_S, Cluster, eventually, thread_names
 from sickness import without_system_call
 from system_test import SystemTest
 
@@ -54,6 +54,16 @@ class MachineLimitsTest(SystemTest):
         self.succeeds(cluster.cli("compact"))  # opens new files
         self.assertNotIn("Too many open files", cluster.log("a"))
         self.assertLess(len(os.listdir(f"/proc/{cluster.processes['a'].pid}/fd")), 230)
+
+    def test_a_background_job_without_descriptors_logs_its_failure(self) -> None:
+        self.require_strace()
+        cluster = self.one_node()
+        [thread] = [number for number, name in thread_names(cluster.processes["a"].pid).items() if name == "foreign-probe"]
+        tracer = self.enterContext(subprocess.Popen(["strace", "-q", "-p", str(thread), "-o", os.devnull, "-e", "inject=eventfd2:error=EMFILE"]))
+        self.addCleanup(tracer.terminate)
+        eventually(lambda: f"TracerPid:\t{tracer.pid}\n" in pathlib.Path(f"/proc/{thread}/status").read_text(), "strace has attached")
+        cluster.join("b", "a")  # the job opens its sockets once there is another node
+        self.wait_for_line(cluster, "a", "warning the background job foreign-probe failed; retrying: Too many open files")
 
     def test_a_node_serves_and_sleeps_without_epoll_pwait2(self) -> None:
         cluster = self.one_node(*without_system_call(EPOLL_PWAIT2, errno.EPERM))

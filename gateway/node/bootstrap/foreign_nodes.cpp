@@ -76,14 +76,16 @@ class Probes {
 
 }  // namespace
 
-ForeignNodes::ForeignNodes(NodeId self, std::function<TopologyPtr()> known, const KnownIdentity& identity)
+ForeignNodes::ForeignNodes(NodeId self, std::function<TopologyPtr()> known, const KnownIdentity& identity,
+                           JobFailures::Log log)
     : self_(self),
       known_(std::move(known)),
       identity_(identity),
-      thread_({.name = "foreign-probe", .pause = kForeignProbeInterval}, [this](const std::stop_token& stop) {
-        check_until_nodes_change(stop);
-        return PeriodicThread::Next::repeat;
-      }) {}
+      thread_({.name = "foreign-probe", .pause = kForeignProbeInterval}, std::move(log),
+              [this](const std::stop_token& stop) {
+                check_until_nodes_change(stop);
+                return PeriodicThread::Next::repeat;
+              }) {}
 
 bool ForeignNodes::contains(const std::string& http_endpoint) const {
   const std::lock_guard lock(mutex_);

@@ -21,7 +21,8 @@ class ForeignNodes {
  public:
   /// `known` returns this node's newest topology. It is called on another thread, until destruction.
   /// `identity` must outlive this object.
-  ForeignNodes(NodeId self, std::function<TopologyPtr()> known, const KnownIdentity& identity);
+  ForeignNodes(NodeId self, std::function<TopologyPtr()> known, const KnownIdentity& identity,
+               JobFailures::Log log);
 
   /// Whether the last node that was identified at this address belongs to another cluster. Any thread.
   bool contains(const std::string& http_endpoint) const;

@@ -26,7 +26,7 @@ PeriodicThread announce_zone(Node& node, const NodeInfo& self, const std::string
   rpc::Request request;
   request.type = rpc::Type::control;
   request.control = std::make_shared<const rpc::Control>(std::move(command));
-  auto announce = [&node, request, zone, say = std::move(log), attempts = 0](const std::stop_token&) mutable {
+  auto announce = [&node, request, zone, say = log, attempts = 0](const std::stop_token&) mutable {
     const rpc::Reply reply = node.call(request, kZoneAnswerWithin);
     if (const auto* error = std::get_if<Error>(&reply.body)) {
       if (++attempts == kQuietZoneAttempts)
@@ -36,7 +36,8 @@ PeriodicThread announce_zone(Node& node, const NodeInfo& self, const std::string
     say(LogLevel::info, "this node is now in zone " + zone);
     return PeriodicThread::Next::finish;
   };
-  return PeriodicThread({.name = "zone", .pause = kZoneRetryPause, .first_pause = 0s}, announce);
+  return PeriodicThread({.name = "zone", .pause = kZoneRetryPause, .first_pause = 0s}, std::move(log),
+                        announce);
 }
 
 }  // namespace dkv

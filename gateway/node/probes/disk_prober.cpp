@@ -10,7 +10,8 @@
 
 namespace dkv {
 
-PeriodicThread start_disk_prober(std::string file, std::shared_ptr<NodeVerdicts> verdicts) {
+PeriodicThread start_disk_prober(std::string file, std::shared_ptr<NodeVerdicts> verdicts,
+                                 JobFailures::Log log) {
   const auto probe = [path = std::move(file), judge = std::move(verdicts)](const std::stop_token&) {
     constexpr std::size_t kProbedBytes = 4096;
     alignas(kProbedBytes) std::array<char, kProbedBytes> block{};
@@ -20,7 +21,7 @@ PeriodicThread start_disk_prober(std::string file, std::shared_ptr<NodeVerdicts>
     judge->end_read();
     return PeriodicThread::Next::repeat;
   };
-  return PeriodicThread({.name = "disk-probe", .pause = 1s}, probe);
+  return PeriodicThread({.name = "disk-probe", .pause = 1s}, std::move(log), probe);
 }
 
 }  // namespace dkv

@@ -13,6 +13,7 @@
 namespace dkv {
 
 /// `file` is in the data folder, and is not empty.
-[[nodiscard]] PeriodicThread start_disk_prober(std::string file, std::shared_ptr<NodeVerdicts> verdicts);
+[[nodiscard]] PeriodicThread start_disk_prober(std::string file, std::shared_ptr<NodeVerdicts> verdicts,
+                                               JobFailures::Log log);
 
 }  // namespace dkv

@@ -102,11 +102,12 @@ void probe_until_targets_change(const LinkProberOptions& options, const std::sto
 }  // namespace
 
 PeriodicThread start_link_prober(LinkProberOptions options) {
+  JobFailures::Log log = options.log;
   const auto probe = [given = std::move(options)](const std::stop_token& stop) {
     probe_until_targets_change(given, stop);
     return PeriodicThread::Next::repeat;
   };
-  return PeriodicThread({.name = "link-probe", .pause = 1s}, probe);
+  return PeriodicThread({.name = "link-probe", .pause = 1s}, std::move(log), probe);
 }
 
 }  // namespace dkv

@@ -16,6 +16,7 @@ struct LinkProberOptions {
   std::function<TopologyPtr()> topology;  // called on the prober's thread
   ClientOptions client;                   // only its credentials are used
   std::shared_ptr<NodeVerdicts> verdicts;
+  JobFailures::Log log;
 };
 
 [[nodiscard]] PeriodicThread start_link_prober(LinkProberOptions options);
