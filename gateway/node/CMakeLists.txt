@@ -3,7 +3,7 @@ dkv_library(dkv_node
           bootstrap/initial_hosts.cpp bootstrap/own_host.cpp bootstrap/waiting_ports.cpp repair/repair_history.cpp repair/repairs.cpp
           topology_review.cpp copy_placement.cpp http_options.cpp probes/disk_prober.cpp probes/link_prober.cpp
           repair/disk_recovery.cpp
-          bootstrap/forgotten_node.cpp bootstrap/new_clients.cpp bootstrap/own_addresses.cpp bootstrap/registered_host.cpp set_aside_folder.cpp former_copies.cpp
+          bootstrap/forgotten_node.cpp bootstrap/new_clients.cpp bootstrap/own_addresses.cpp bootstrap/registered_host.cpp set_aside_folder.cpp former_copies.cpp log_writer.cpp
           memory/cgroups.cpp threads/machine_cores.cpp threads/thread_advisor.cpp threads/thread_count.cpp memory/budget_monitor.cpp
           conditions/condition_log.cpp conditions/own_conditions.cpp
   LINKS dkv_diagnosis dkv_folder dkv_topology dkv_runtime dkv_clock

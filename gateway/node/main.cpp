@@ -1,5 +1,6 @@
 // distrikvd: runs one node of a cluster. gateway/docs/configuration.md has the options and the
 // exit codes.
+#include <cerrno>
 #include <cstddef>
 #include <cstdio>
 #include <cstdlib>
@@ -82,17 +83,22 @@ std::string systemd_status(const std::string& text) {
 }
 
 /// Sends assignments and a status line in the protocol of sd_notify(3). Does nothing outside systemd.
-void notify_systemd(const std::string& assignments, const std::string& status) {
+/// Returns false if the receiver's queue stays full, so that the message is worth repeating.
+bool notify_systemd(const std::string& assignments, const std::string& status) {
   const char* const variable = std::getenv("NOTIFY_SOCKET");
   const std::string_view path = variable != nullptr ? variable : "";
   sockaddr_un address{.sun_family = AF_UNIX, .sun_path = {}};
-  if (path.empty() || path.size() > sizeof address.sun_path) return;
+  if (path.empty() || path.size() > sizeof address.sun_path) return true;
   path.copy(address.sun_path, path.size());
   if (path.front() == '@') address.sun_path[0] = '\0';  // an abstract socket
   const std::string message = assignments + "STATUS=" + systemd_status(status);
   const Descriptor sender(::socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC, 0));
-  ::sendto(sender.get(), message.data(), message.size(), MSG_NOSIGNAL, reinterpret_cast<sockaddr*>(&address),
-           static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + path.size()));
+  constexpr timeval kSendTimeout{.tv_sec = 0, .tv_usec = 100'000};
+  ::setsockopt(sender.get(), SOL_SOCKET, SO_SNDTIMEO, &kSendTimeout, sizeof kSendTimeout);
+  const ssize_t sent =
+      ::sendto(sender.get(), message.data(), message.size(), MSG_NOSIGNAL, reinterpret_cast<sockaddr*>(&address),
+               static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + path.size()));
+  return sent >= 0 || (errno != EAGAIN && errno != EINTR);
 }
 
 int end_as_removed() {
@@ -115,9 +121,11 @@ int wait_for_signal(const sigset_t& taken, TimePoint deadline) {
   return 0;
 }
 
-/// Until a signal to stop, or until nothing is left to serve. No exit code: the node must restart.
+/// Reports readiness to systemd. Returns at a signal to stop, or when nothing is left to serve. No exit code:
+/// the node must restart.
 std::optional<int> wait_for_end(Node& node, const sigset_t& taken) {
-  for (;;) {
+  for (bool has_sent_ready = false;;) {
+    if (!has_sent_ready) has_sent_ready = notify_systemd("READY=1\n", node.description());
     const int number = wait_for_signal(taken, runtime::boot_now() + kHealthInterval);
     if (number > 0 && number != kWakeSignal) {
       const std::string& name = kSignalNames.at(number);
@@ -231,8 +239,9 @@ int run(DaemonOptions& options) {
   configure_allocator(options.memory.budget);
   const sigset_t taken = block_signals();
   raise_open_file_limit();
-  if (options.io_uring) (void)http::SocketBatch::probe();  // before any thread, store or port exists
   set_up_logging(options.log_level, options.log_format == "json");
+  if (options.io_uring) (void)http::SocketBatch::probe();  // before any thread, store or port exists
+  start_log_thread();
   for (const std::string& warning : options.warnings) log_line(LogLevel::warning, warning);
   replace_unreadable_files(options.data, log_warning);
   if (auto named = choose_node_name(options); !named)
@@ -258,11 +267,12 @@ int run(DaemonOptions& options) {
     }
     Node::Failure failure;
     const auto node =
-        Node::start({*security, conditions, options, *first, log_line, [] { kill(getpid(), kWakeSignal); }}, failure);
+        Node::start({*security, conditions, options, *first, log_line, [] { kill(getpid(), kWakeSignal); },
+                     dropped_log_lines},
+                    failure);
     if (node == nullptr)
       return fail(with_port_option(failure.error, options, *first->topology), exit_code(failure));
     log_line(LogLevel::info, "ready: " + node->description());
-    notify_systemd("READY=1\n", node->description());
     const auto announcer =
         announce_zone(*node, *first->topology->find_node(options.node), options.zone, log_line);
     code = wait_for_end(*node, taken);

@@ -404,6 +404,9 @@ void add_node(const NodeStatus& status, const NodeLevels& levels, Page& page) {
   }
   one("distrikv_access_refusals_total", "counter",
       "Connections and requests that were refused for their credentials or rights.", levels.access_refusals);
+  one("distrikv_dropped_log_lines_total", "counter",
+      "Log lines that were dropped because standard error was blocked or could not be written.",
+      levels.dropped_log_lines);
   // A file system that reports no size must not look full.
   page.family("distrikv_disk_free_bytes", "gauge", "Free space on the data folder's file system.");
   if (levels.disk_bytes > 0) page.sample("", levels.disk_free_bytes);

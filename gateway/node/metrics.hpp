@@ -39,6 +39,7 @@ struct NodeLevels {
   std::uint64_t access_refusals = 0;
   std::uint64_t slow_requests = 0;
   std::uint64_t large_requests = 0;
+  std::uint64_t dropped_log_lines = 0;
   std::vector<BudgetLevel> budgets{};
   std::map<FindingCode, std::uint64_t> conditions{};
   TopologyPtr topology{};  // may be null

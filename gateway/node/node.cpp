@@ -273,7 +273,7 @@ class RunningNode final : public Node {
                *lost +
                    " was deleted, moved or replaced while the node was running; exiting. If the files that "
                    "it had open still exist, put them back: a copy may lack the latest writes");
-    std::_Exit(EXIT_FAILURE);
+    std::quick_exit(EXIT_FAILURE);
   }
 
   /// Nothing while the actors are too busy to give one.
@@ -456,6 +456,7 @@ class RunningNode final : public Node {
     levels.start_time = began_;
     levels.slow_requests = slow_log_->slow_count();
     levels.large_requests = slow_log_->large_count();
+    levels.dropped_log_lines = setup_.dropped_log_lines();
     levels.security = setup_.security.status();
     if (const auto& access = setup_.security.access()) {
       levels.access_refusals = access->refusals();

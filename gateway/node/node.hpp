@@ -1,6 +1,7 @@
 // A node: its data folder, its actors in a ZmqWorld, and its HTTP door, put together from the topology.
 #pragma once
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -23,6 +24,7 @@ struct NodeSetup {
   FirstTopology first;                                  // has the node `options.node`
   std::function<void(LogLevel, std::string_view)> log;  // from any thread
   std::function<void()> wake{};                         // from any thread: Node::tend() should be called now
+  std::function<std::uint64_t()> dropped_log_lines{};   // from any thread
 };
 
 class Node {

@@ -283,6 +283,13 @@ groups:
           summary: "The last backup of shard {{ $labels.shard }} is more than 26 hours old."
           runbook: findings.md#distrikvbackupisold
 
+      - alert: DistrikvLogLinesDropped
+        expr: increase(distrikv_dropped_log_lines_total[15m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} drops log lines. Check the reader of its standard error."
+          runbook: findings.md#distrikvloglinesdropped
+
       - alert: DistrikvOpenPorts
         expr: distrikv_open_ports > 0
         for: 1h

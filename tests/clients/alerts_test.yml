@@ -185,6 +185,20 @@ tests:
           - exp_labels: {job: distrikv, instance: a, severity: warning}
             exp_annotations: {summary: "The certificate of a or its CA expires soon.", runbook: findings.md#distrikvcertificateexpires}
 
+  - name: dropped log lines are reported for a quarter of an hour
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_dropped_log_lines_total{job="distrikv", instance="a"}', values: 0x4 7x20}
+      - {series: 'distrikv_dropped_log_lines_total{job="distrikv", instance="restarted"}', values: 7x4 0x20}
+    alert_rule_test:
+      - {alertname: DistrikvLogLinesDropped, eval_time: 4m, exp_alerts: []}
+      - alertname: DistrikvLogLinesDropped
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {job: distrikv, instance: a, severity: warning}
+            exp_annotations: {summary: "a drops log lines. Check the reader of its standard error.", runbook: findings.md#distrikvloglinesdropped}
+      - {alertname: DistrikvLogLinesDropped, eval_time: 21m, exp_alerts: []}
+
   - name: a token is reported once, from 14 days before it expires until it is replaced
     interval: 1m
     input_series:

@@ -90,6 +90,12 @@ void find(std::uintptr_t address, Place& place) {
 
 void say(std::string_view text) { (void)!::write(STDERR_FILENO, text.data(), text.size()); }
 
+/// For a reader of standard error that has stalled.
+void exit_in_a_second() {
+  ::signal(SIGALRM, [](int) { ::_exit(exit_code); });
+  ::alarm(1);
+}
+
 bool replace_by_zeros(char* address) {
   char* const page = address - reinterpret_cast<std::uintptr_t>(address) % system_page_bytes;
   return ::mmap(page, system_page_bytes, PROT_READ, MAP_PRIVATE | MAP_ANONYMOUS | MAP_FIXED, -1, 0) == page;
@@ -140,6 +146,7 @@ void handle(int, siginfo_t* info, void*) {
   }
   char offset[20];
   const auto written = std::to_chars(offset, offset + sizeof offset, place.offset);
+  exit_in_a_second();
   say("distrikvd failed: cannot read ");
   say(place.path);
   say(" at offset ");
