@@ -39,6 +39,10 @@ HttpServerOptions http_options(const NodeInfo& self, const NodeSetup& setup, con
   options.budgets = budgets;
   options.forwards = setup.options.forwards;
   if (!setup.options.io_uring) options.min_io_batch = 0;
+  options.on_io_uring_closed = [log = setup.log](const Error& why) {
+    log(LogLevel::warning,
+        "HTTP no longer uses io_uring on one thread, until the node restarts: " + why.message);
+  };
   options.is_foreign = [&foreign](const std::string& other) { return foreign && foreign->contains(other); };
   options.access = setup.security.access();
   options.allowed_origins = setup.options.allowed_origins;

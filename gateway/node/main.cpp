@@ -235,12 +235,19 @@ Result<void> choose_node_name(DaemonOptions& options) {
   return {};
 }
 
+/// At every log level, because it may be the node's last line.
+void announce_probe() {
+  log_audit_line(
+      "testing io_uring in a child process; if the seccomp filter kills this node now, start it with "
+      "--io-uring=false");
+}
+
 int run(DaemonOptions& options) {
   configure_allocator(options.memory.budget);
   const sigset_t taken = block_signals();
   raise_open_file_limit();
   set_up_logging(options.log_level, options.log_format == "json");
-  if (options.io_uring) (void)http::SocketBatch::probe();  // before any thread, store or port exists
+  if (options.io_uring) (void)http::SocketBatch::probe(announce_probe);  // before any thread, store or port exists
   start_log_thread();
   for (const std::string& warning : options.warnings) log_line(LogLevel::warning, warning);
   replace_unreadable_files(options.data, log_warning);

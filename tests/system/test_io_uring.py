@@ -4,7 +4,9 @@ import errno
 import http.client
 import os
 import pathlib
+import platform
 import re
+import signal
 import socket
 import subprocess
 import tempfile
@@ -15,6 +17,7 @@ from sickness import SECCOMP_KILL_THREAD, SECCOMP_TRAP, killed_by_system_call, w
 from system_test import SystemTest
 
 SETUP, ENTER, REGISTER = 425, 426, 427  # io_uring's system calls, on all architectures
+CLONE_AND_WAIT4 = {"x86_64": (56, 61), "aarch64": (220, 260)}
 CLIENTS = 40
 USES, DOES_WITHOUT = "HTTP uses io_uring", "HTTP does not use io_uring: "
 
@@ -98,6 +101,40 @@ class Replies(IoUringTest):
                 self.assertIn(DOES_WITHOUT + reason, cluster.log("a"))
                 self.replies(cluster)
                 self.assertEqual(cluster.stop("a"), 0)
+
+    def test_a_filter_that_kills_for_the_child_process_leaves_the_remedy_in_the_log(self) -> None:
+        for call in CLONE_AND_WAIT4[platform.machine()]:
+            with self.subTest(call=call):
+                cluster = self.cluster({"s": ["a"]}, keepers=["a"], start=False)
+                launcher = ["prlimit", "--core=0", *killed_by_system_call(call)]
+                setattr(cluster, "launcher", lambda node, words=launcher: words)
+                cluster.options = ["--log-level", "error"]
+                cluster.start("a")
+                self.assertEqual(cluster.processes.pop("a").wait(PATIENCE_S), -signal.SIGSYS)
+                self.assertRegex(cluster.log("a"), r"start it with --io-uring=false\n$")
+        self.assertIn(DOES_WITHOUT + "it is turned off", self.node(launcher, ["--io-uring=false"]).log("a"))
+
+    def node_with_failing_calls(self, error: str, when: str) -> Cluster:
+        """strace counts the calls of each thread. The one that opens the ring makes only one."""
+        self.require_strace()
+        return self.node_with_io_uring(["strace", "-D", "-f", "-o", os.devnull, "-e", "trace=io_uring_enter",
+                                        "-e", f"inject=io_uring_enter:error={error}:when={when}"], ["--threads", "1"])
+
+    def test_it_stays_in_use_after_a_call_has_failed_once(self) -> None:
+        for error in "EAGAIN", "EINTR":
+            with self.subTest(error):
+                cluster = self.node_with_failing_calls(error, "2")
+                self.replies(cluster)
+                self.assertGreater(batched_transfers(cluster), 2 * CLIENTS)
+                self.assertNotIn("no longer uses io_uring", cluster.log("a"))
+
+    def test_the_log_says_why_it_is_no_longer_used(self) -> None:
+        for error in "EAGAIN", "EBADF":
+            with self.subTest(error):
+                cluster = self.node_with_failing_calls(error, "2+")
+                self.replies(cluster)
+                self.assert_logged_times(cluster, "a", "warning HTTP no longer uses io_uring on one thread, until the node restarts: "
+                                         f"io_uring_enter: {os.strerror(getattr(errno, error))}", 1)
 
     def test_requests_before_a_half_close_are_answered(self) -> None:
         cluster = self.node_with_io_uring()

@@ -156,7 +156,7 @@ class HttpServer::Impl {
   std::unique_ptr<http::SocketBatch> open_batch() {
     if (options_.min_io_batch == 0) io_uring_use_ = Error{Errc::unavailable, "it is turned off"};
     if (!io_uring_use_) return nullptr;
-    auto batch = http::SocketBatch::open(options_.min_io_batch);
+    auto batch = http::SocketBatch::open(options_.min_io_batch, options_.on_io_uring_closed);
     if (batch) return std::move(*batch);
     io_uring_use_ = batch.error();
     return nullptr;

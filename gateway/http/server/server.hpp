@@ -45,6 +45,8 @@ struct HttpServerOptions {
   std::size_t threads = 64;  // for scans, administration, and large bodies and batches
   /// The fewest reads or sends for which a loop uses io_uring, if the system allows it. 0: never.
   std::size_t min_io_batch = 2;
+  /// Gets the reason why a loop has stopped using io_uring. Optional; called on that loop's thread.
+  std::function<void(const Error&)> on_io_uring_closed{};
   std::size_t max_scans = 16;  // at once
   std::size_t max_connections = 10'000;
   std::size_t max_streams = 5'000;  // of them

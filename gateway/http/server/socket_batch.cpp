@@ -34,7 +34,8 @@ bool may_have_seccomp_filter() {
 }
 
 template <class Trial>
-Result<void> try_in_child(const Trial& trial) {
+Result<void> try_in_child(const std::function<void()>& before_child, const Trial& trial) {
+  if (before_child) before_child();
   const pid_t child = ::fork();
   if (child < 0) return no_ring("cannot test the seccomp filter", errno);
   if (child == 0) {
@@ -52,24 +53,25 @@ Result<void> try_in_child(const Trial& trial) {
 
 }  // namespace
 
-const Result<void>& SocketBatch::probe() {
+const Result<void>& SocketBatch::probe(const std::function<void()>& before_child) {
   static const Result<void> found =
-      may_have_seccomp_filter() ? try_in_child([] { (void)open_ring(); }) : Result<void>{};
+      may_have_seccomp_filter() ? try_in_child(before_child, [] { (void)open_ring(); }) : Result<void>{};
   return found;
 }
 
-Result<std::unique_ptr<SocketBatch>> SocketBatch::open(std::size_t min_transfers) {
+Result<std::unique_ptr<SocketBatch>> SocketBatch::open(std::size_t min_transfers, OnClose on_close) {
   if (!probe()) return probe().error();
   // When a ring closes, the kernel interrupts every thread that has used it, as a signal would.
   auto ring = std::async(std::launch::async, open_ring).get();
   if (!ring) return ring.error();
-  return std::unique_ptr<SocketBatch>(new SocketBatch(std::move(*ring), min_transfers));
+  return std::unique_ptr<SocketBatch>(new SocketBatch(std::move(*ring), min_transfers, std::move(on_close)));
 }
 
 /// The buffers are not initialized, so only the pages that requests reach take memory.
-SocketBatch::SocketBatch(Ring ring, std::size_t min_transfers)
+SocketBatch::SocketBatch(Ring ring, std::size_t min_transfers, OnClose on_close)
     : ring_(std::move(ring)),
       min_transfers_(min_transfers),
+      on_close_(std::move(on_close)),
       buffers_(std::make_unique_for_overwrite<Buffers>()) {}
 
 std::span<const SocketBatch::Transfer> SocketBatch::run() {
@@ -95,6 +97,25 @@ std::pair<std::size_t, int> take_completion(io_uring& ring) {
   return taken;
 }
 
+/// Submits the `count` prepared entries, and calls `on_done` with the index and the result of each. After an
+/// error, the rest are still in the ring.
+template <class OnDone>
+Result<void> submit_entries(io_uring& ring, std::size_t count, const OnDone& on_done) {
+  // A signal, or a moment without kernel memory, makes a call fail or take only some entries.
+  constexpr int kSubmitAttempts = 4;
+  int error = EAGAIN;
+  for (int attempts = 0; attempts < kSubmitAttempts && (error == EAGAIN || error == EINTR); ++attempts) {
+    const int taken = io_uring_submit(&ring);
+    error = taken < 0 ? -taken : EAGAIN;
+    for (int left = taken; left > 0; --left, --count) {
+      const auto [index, result] = take_completion(ring);
+      on_done(index, result);
+    }
+    if (count == 0) return {};
+  }
+  return no_ring("io_uring_enter", error);
+}
+
 }  // namespace
 
 void SocketBatch::RingCloser::operator()(io_uring* ring) const {
@@ -112,8 +133,7 @@ Result<SocketBatch::Ring> SocketBatch::open_ring() {
   if (error != 0) return no_ring("io_uring_setup", -error);
   Ring ring(fresh.release());
   io_uring_prep_nop(io_uring_get_sqe(ring.get()));
-  if (const int taken = io_uring_submit(ring.get()); taken != 1) return no_ring("io_uring_enter", -taken);
-  take_completion(*ring);
+  if (const auto done = submit_entries(*ring, 1, [](std::size_t, int) {}); !done) return done.error();
   return ring;
 }
 
@@ -130,13 +150,12 @@ void SocketBatch::attempt(std::span<Transfer> transfers, Counts& moved) {
     }
     entry->user_data = i;
   }
-  const int taken = io_uring_submit(ring_.get());
-  for (int left = taken; left > 0; --left) {
-    const auto [index, result] = take_completion(*ring_);
+  const auto done = submit_entries(*ring_, transfers.size(), [&moved](std::size_t index, int result) {
     moved[index] = static_cast<std::size_t>(std::max(result, 0));
-  }
-  // The others are still in the ring, and would run with the next batch.
-  if (std::cmp_not_equal(taken, transfers.size())) ring_.reset();
+  });
+  if (done) return;
+  ring_.reset();  // the entries that are left would run with the next batch
+  if (on_close_) on_close_(done.error());
 }
 
 #else

@@ -8,6 +8,7 @@
 
 #include <array>
 #include <cstddef>
+#include <functional>
 #include <memory>
 #include <span>
 #include <string_view>
@@ -28,12 +29,16 @@ class SocketBatch {
     std::string_view bytes;  // that were received or sent
   };
 
+  /// Gets the reason why a batch has closed its ring for good. It is called once, from run().
+  using OnClose = std::function<void(const Error&)>;
+
   /// Whether this process may ask for io_uring. A seccomp filter may kill it for that, so under a filter the
-  /// first call has a child process try. That is cheapest while the process is small.
-  static const Result<void>& probe();
+  /// first call has a child process try. That is cheapest while the process is small. The filter may also
+  /// kill for creating that child, so `before_child` is called first.
+  static const Result<void>& probe(const std::function<void()>& before_child = {});
   /// run() attempts nothing unless it has `min_transfers`. An error's message says why there is no io_uring.
   /// Throws std::system_error if it cannot start a thread.
-  static Result<std::unique_ptr<SocketBatch>> open(std::size_t min_transfers);
+  static Result<std::unique_ptr<SocketBatch>> open(std::size_t min_transfers, OnClose on_close = {});
 
   bool is_full() const { return size_ == kCapacity; }
   /// These two require !is_full(). `bytes` must not be empty, and must stay valid until run() returns.
@@ -50,12 +55,13 @@ class SocketBatch {
   using Buffers = std::array<std::array<char, kReadBytes>, kCapacity>;
   using Counts = std::array<std::size_t, kCapacity>;
 
-  SocketBatch(Ring ring, std::size_t min_transfers);
+  SocketBatch(Ring ring, std::size_t min_transfers, OnClose on_close);
   static Result<Ring> open_ring();
   void attempt(std::span<Transfer> transfers, Counts& moved);
 
   Ring ring_;  // null once the kernel has refused a batch
   const std::size_t min_transfers_;
+  const OnClose on_close_;
   const std::unique_ptr<Buffers> buffers_;
   std::array<Transfer, kCapacity> transfers_;
   std::size_t size_ = 0;
