@@ -55,6 +55,7 @@ extra:
     undo.html#undo-a-mistake: [undo, undelete, rollback, roll back]
     backup.html#back-up: [snapshot]
     backup.html#keep-an-encrypted-copy-off-site: [s3, rclone backup, offsite]
+    site-loss.html#loss-of-a-site: [disaster recovery, lost data center, region outage, rpo]
     move-in.html#move-in: [migrate redis, import redis]
     concepts.html#failover: [quorum, split brain]
     install.html#debian-package: [uninstall]

@@ -1,4 +1,4 @@
-"""Encrypted copies of a backup, with the commands of backup.md and of the systemd units. A local folder stands in for the bucket."""
+"""Encrypted copies of a backup, with the commands of the manual and of the systemd units. A local folder stands in for the bucket."""
 
 import json
 import os
@@ -21,7 +21,7 @@ LARGE_BYTES = 8 << 20
 
 
 def manual_block(text: str) -> str:
-    [block] = (block for block in Page(ROOT / "gateway/docs/backup.md").blocks("sh") if text in block)
+    [block] = (block for page in ("backup.md", "site-loss.md") for block in Page(ROOT / "gateway/docs" / page).blocks("sh") if text in block)
     return block
 
 
@@ -41,9 +41,9 @@ def flipped(data: bytes, position: int = 40) -> bytes:
 class OffSiteTest(SystemTest):
     rclone = shutil.which("rclone")
 
-    def start(self, *layout) -> None:
-        self.nodes = self.cluster(*layout)
-        self.client = self.enterContext(distrikv.Client(self.nodes.rpc("a"), timeout=PATIENCE_S, exactly_once=True))
+    def start(self, *layout, **options) -> None:
+        self.nodes = self.cluster(*layout, **options)
+        self.client = self.enterContext(distrikv.Client(self.nodes.rpc("a"), timeout=PATIENCE_S, exactly_once=True, credentials=self.nodes.credentials))
         self.home = self.nodes.folder
         self.folder = self.home / "backup"
         (self.home / "bin").mkdir()
@@ -76,7 +76,7 @@ class OffSiteTest(SystemTest):
         for path in ".config", "shop":
             shutil.rmtree(self.home / path, ignore_errors=True)
         self.configure()
-        target, script = self.cluster({"s": ["a"]}, ["a"]), manual_block("restore shop")
+        target, script = self.cluster({"s": ["a"]}, ["a"]), f"{manual_block('verify shop').strip()} &&\n{manual_block('restore shop').splitlines()[0]}"
         if not is_whole:
             *download, verify, restore = script.split(" &&\n")
             self.shell("\n".join(download), RCLONE_RETRIES="1", RCLONE_LOW_LEVEL_RETRIES="1")
@@ -89,8 +89,6 @@ class OffSiteTest(SystemTest):
 
 
 class UnderLoad(OffSiteTest):
-    shows_partial_files = True
-
     def setUp(self) -> None:
         self.start()
         self.transfers = 0
@@ -148,7 +146,7 @@ class UnderLoad(OffSiteTest):
         self.kill_unit(copy)
         copied = sorted(name for name in self.copied_files() if name.startswith("points/"))
         self.assertEqual(copied, self.local_files("points/*/*")[:len(copied)], "the points arrive in order")
-        self.assert_one_moment(self.restore_from_the_bucket(is_whole=not self.shows_partial_files), early_transfers)
+        self.assert_one_moment(self.restore_from_the_bucket(is_whole=True), early_transfers)
 
         late_transfers = self.await_points()
         self.succeeds(self.copy())
@@ -270,7 +268,7 @@ class Pruning(OffSiteTest):
         self.succeeds(self.shell("distrikv backup verify offsite/shop"))
         self.assertIn("may not be encrypted", self.shell("distrikv-copy-backup backup bucket:backups/plain").stderr)
         self.assertIn("is the backup folder itself", self.shell("distrikv-copy-backup backup backup/").stderr)
-        self.assertIn("File exists", self.shell(f"mkdir shop; set +e; {manual_block('restore shop')}").stderr)
+        self.assertIn("File exists", self.shell(f"mkdir shop; set +e; {manual_block('verify shop')}").stderr)
         self.assertEqual(list(self.home.glob("shop/*")), [], "a download never goes into an existing folder")
         self.succeeds(self.shell(recipe.replace("${PASSPHRASE:?}", "")))
         self.assertIn("starting a new copy", self.copies())

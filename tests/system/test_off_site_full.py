@@ -19,7 +19,6 @@ HOURS_PER_POINT = 8
 @unittest.skipUnless((TOOLS / "weed").exists(), "needs scripts/install-dependencies --full, with micromamba")
 class S3:
     rclone = TOOLS / "rclone"
-    shows_partial_files = False
 
     def configure(self) -> None:
         if "ENDPOINT" not in self.environment:
@@ -36,6 +35,7 @@ class S3:
         for part, port in ports.items():
             self.addCleanup(pathlib.Path(f"/tmp/seaweedfs-{part}-grpc-{port + 10_000}.sock").unlink, missing_ok=True)
         self.environment |= {"ENDPOINT": f"http://{host}:{ports['s3']}", "KEY_ID": "backup", "SECRET_KEY": "secret"}
+        self.filer = f"{host}:{ports['filer']}"
         rights = {"admin": ["Admin", "Read", "Write", "List"], "backup": ["Read:backups", "Write:backups", "List:backups"]}
         users = [{"name": name, "credentials": [{"accessKey": name, "secretKey": "secret"}], "actions": actions} for name, actions in rights.items()]
         (folder / "users.json").write_text(json.dumps({"identities": users}))
