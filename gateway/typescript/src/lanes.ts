@@ -64,7 +64,8 @@ export class Lanes {
   async limit(needs: Needs, route: Route, cause: "late" | "closed"): Promise<void> {
     await this.learnShards(route);
     const [name, key, used] = [this.nameOf(needs), firstKey(needs), new Stopwatch()];
-    const lane = this.#limited.get(name) ?? { share: new Queue(this.shareSize), hasShards: name !== needs.kind, closed: new Set<number>(), onlyKey: key };
+    const lane = this.#limited.get(name) ??
+      { share: new Queue(this.shareSize), hasShards: name !== needs.kind, closed: new Set<number>(), onlyKey: key };
     if (!lane.hasShards && cause === "closed") lane.closed.add(fingerprintOf(needs));
     if (lane.hasShards || cause === "closed") this.#limited.set(name, { ...lane, used, onlyKey: lane.onlyKey === key ? key : undefined });
   }
@@ -80,7 +81,7 @@ export class Lanes {
 
   /** Only the kind, if a shard is unknown. */
   nameOf(needs: Needs): string {
-    const shards = slotsOf(needs).map((slot) => this.#shards.find((shard) => shard.slots.some(([first, last]) => first <= slot && slot <= last))?.name);
+    const shards = slotsOf(needs).map((slot) => this.#shards.find(({ slots }) => slots.some(([first, last]) => first <= slot && slot <= last))?.name);
     return shards.includes(undefined) ? needs.kind : [needs.kind, ...new Set(shards.sort())].join();
   }
 
