@@ -16,6 +16,7 @@ from nodes import PATIENCE_S, eventually, launch, poll
 from on_call import FILLER, Advice, Layout, Site
 from prometheus import USER
 from test_full_disk import MIB, SmallDiskTest
+from test_recover import wait_for_saved_topology
 
 FOUR_NODES = Layout({"a": ("east", 160), "b": ("west", 128), "c": ("north", 112), "d": ("north", 96)},
                     {"s1": "abc", "s2": "bda", "s3": "cab"})
@@ -76,6 +77,7 @@ def crash_after_healing(site: Site) -> None:
     eventually(lambda: "a" not in (topology := site.cluster.http("b", "GET", "/v1/topology").json())["keepers"]
                and topology["shards"][0]["in_sync"], "healing has replaced a")
     site.application.wait_for_writes()
+    wait_for_saved_topology(site.cluster, "b")
     site.cluster.kill("b", "c", "d")
     site.start("a", "b")
 

@@ -4,12 +4,20 @@ import json
 import shlex
 import subprocess
 
+import msgpack
 from nodes import PATIENCE_S, eventually
 from system_test import SystemTest
 
 THREE_COPIES = {"s1": ["a", "b", "c"], "s2": ["b", "c", "d"], "s3": ["c", "d", "a"], "s4": ["d", "a", "b"]}
 FIVE_NODES = {"s1": ["a", "b", "c"], "s2": ["b", "c", "d"], "s3": ["c", "d", "e"], "s4": ["e", "a", "d"]}
 RECORDS = {f"key{number}": f"value{number}" for number in range(40)}
+
+
+def wait_for_saved_topology(cluster, node):
+    """A node saves the topology about once a second. After a crash, it shows that one until it reaches the keepers."""
+    version = cluster.http(node, "GET", "/v1/topology").json()["version"]
+    eventually(lambda: msgpack.unpackb((cluster.data(node) / "topology").read_bytes(), raw=True)[1] >= version,
+               f"{node} has saved the topology")
 
 
 class RecoverTest(SystemTest):

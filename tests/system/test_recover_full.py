@@ -5,7 +5,7 @@ import subprocess
 
 from nodes import eventually
 from system_test import RELEASES
-from test_recover import FIVE_NODES, RECORDS, THREE_COPIES, RecoverTest
+from test_recover import FIVE_NODES, RECORDS, THREE_COPIES, RecoverTest, wait_for_saved_topology
 
 
 class RecoverVariants(RecoverTest):
@@ -48,6 +48,7 @@ class RecoverVariants(RecoverTest):
         eventually(lambda: "a" not in (topology := self.topology(cluster, "b"))["keepers"] and topology["shards"][0]["in_sync"],
                    "healing has replaced a")
         self.succeeds(cluster.cli("set", "late", "write"))
+        wait_for_saved_topology(cluster, "b")
         cluster.kill("b", "c", "d")
         cluster.start("a", "b")
         result = cluster.cli("recover", "--lost", "c,d", "--fewer-copies", "--yes")
