@@ -13,6 +13,11 @@ namespace {
 constexpr std::uint64_t kBurstPauseMs = 5000;
 /// Numbers of deletes are similar if they differ by less than this factor.
 constexpr double kSimilarDeletesFactor = 10;
+/// A job may stall this long, if it then deletes at least kFewestJobDeletes keys in an interval.
+constexpr std::uint64_t kJobStallMs = 30'000;
+constexpr std::uint64_t kFewestJobDeletes = 10;
+/// A window starts at most this many intervals before its burst. They also show the usual rate of deletes.
+constexpr std::size_t kIntervalsBeforeBurst = 300;
 
 /// How many keys are both put and deleted in a typical interval, as in a queue.
 struct Turnover {
@@ -96,11 +101,54 @@ std::optional<IntervalRange> largest_burst_above(std::span<const ChangeCounts> i
   return largest;
 }
 
+/// The median of the intervals before a burst, without the unbroken run of deletes that leads up to it.
+/// `nearest_first` goes back in time.
+Turnover deletes_before_job(std::span<const ChangeCounts> nearest_first) {
+  auto quiet = std::ranges::find(nearest_first, std::uint64_t{0}, &ChangeCounts::deletes);
+  if (quiet == nearest_first.end()) quiet = nearest_first.begin();
+  std::vector<std::uint64_t> keys;
+  std::vector<std::uint64_t> durations_ms;
+  for (; quiet != nearest_first.end(); ++quiet) {
+    keys.push_back(quiet->deletes);
+    durations_ms.push_back(std::max<std::uint64_t>(quiet->duration_ms, 1));
+  }
+  if (keys.empty()) return {};
+  return {lower_median(std::move(keys)), lower_median(std::move(durations_ms))};
+}
+
+/// How many of the intervals on one side of a burst belong to its window.
+std::size_t reach_of_job(std::span<const ChangeCounts> nearest_first, Turnover usual) {
+  std::size_t reach = 0;
+  std::uint64_t pause_ms = 0;
+  for (std::size_t i = 0; i < nearest_first.size(); ++i) {
+    const ChangeCounts& interval = nearest_first[i];
+    pause_ms += interval.duration_ms;
+    if (pause_ms > kJobStallMs) break;
+    if (static_cast<double>(interval.deletes) <= routine_limit(interval, usual) + std::sqrt(usual.keys))
+      continue;
+    if (interval.deletes < kFewestJobDeletes && (i != reach || pause_ms > kBurstPauseMs)) continue;
+    reach = i + 1;
+    pause_ms = 0;
+  }
+  // The job's first or last few deletes may hide among the usual ones.
+  const auto rest = nearest_first.subspan(reach);
+  const bool may_hide = !rest.empty() && rest[0].deletes != 0 && rest[0].duration_ms <= kBurstPauseMs;
+  return may_hide ? reach + 1 : reach;
+}
+
 }  // namespace
 
 std::optional<IntervalRange> largest_delete_burst(std::span<const ChangeCounts> intervals) {
   const auto unusual = largest_burst_above(intervals, usual_turnover(intervals));
   return unusual ? unusual : largest_burst_above(intervals, {});
+}
+
+IntervalRange window_around(std::span<const ChangeCounts> intervals, IntervalRange burst) {
+  const auto earlier = intervals.first(burst.first).last(std::min(burst.first, kIntervalsBeforeBurst));
+  const std::vector<ChangeCounts> before(earlier.rbegin(), earlier.rend());
+  const Turnover usual = deletes_before_job(before);
+  return {burst.first - reach_of_job(before, usual),
+          burst.end + reach_of_job(intervals.subspan(burst.end), usual)};
 }
 
 std::optional<IntervalRange> largest_overwrite_burst(std::span<const ChangeCounts> intervals) {

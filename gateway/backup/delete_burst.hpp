@@ -27,7 +27,11 @@ struct IntervalRange {
 /// `intervals` are consecutive. Returns the latest of equally large bursts, and nothing without any delete.
 std::optional<IntervalRange> largest_delete_burst(std::span<const ChangeCounts> intervals);
 
-/// The same for overwrites. Nothing if their rate is steady.
+/// The burst, and the intervals beside it that may belong to the same job. A job that fills much of the time
+/// looks like turnover, so this compares with the time before the burst. In doubt, the window is larger.
+IntervalRange window_around(std::span<const ChangeCounts> intervals, IntervalRange burst);
+
+/// Like largest_delete_burst(), for overwrites. Nothing if their rate is steady.
 std::optional<IntervalRange> largest_overwrite_burst(std::span<const ChangeCounts> intervals);
 
 /// Whether there are deletes, but none beyond a steady turnover. The largest burst is then hardly a mistake.

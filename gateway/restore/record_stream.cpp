@@ -14,6 +14,21 @@ namespace {
 
 constexpr std::size_t kMostChainReaders = 4;
 
+RecordStream::ReadChain replay_chains_of(backup::StoredPoint& point, std::string prefix,
+                                         std::filesystem::path scratch_folder) {
+  const auto decided = std::make_shared<backup::DecidedIntents>(
+      point.point(), [&point](ShardId shard) { return point.chain(shard); });
+  const auto block_gate = std::make_shared<std::mutex>();
+  return [&point, decided, block_gate, keys = std::move(prefix), folder = std::move(scratch_folder)](
+             std::size_t chain, const RecordStream::TakeRecord& take) -> Result<void> {
+    DKV_TRY(const auto scratch, make_lmdb_scratch(folder));
+    const backup::ShardCut& cut = point.point().shards[chain];
+    const auto source = gate_chain(point.chain(cut.shard), *block_gate);
+    return backup::replay(*source, cut, *point.point().topology, *decided, {keys}, *scratch,
+                          [&](const backup::RestoredRecord& record) { return take(record, 0); });
+  };
+}
+
 }  // namespace
 
 Operation& RecordBatch::add(const backup::RestoredRecord& record) {
@@ -34,12 +49,13 @@ Operation& RecordBatch::add(const backup::RestoredRecord& record) {
 
 RecordStream::RecordStream(backup::StoredPoint& point, std::string prefix,
                            std::filesystem::path scratch_folder, std::vector<std::uint64_t> written)
-    : point_(point),
-      prefix_(std::move(prefix)),
-      scratch_folder_(std::move(scratch_folder)),
-      written_(std::move(written)),
-      decided_(point.point(), [this](ShardId shard) { return point_.chain(shard); }) {
-  written_.resize(point_.point().shards.size());
+    : RecordStream(point.point().shards.size(),
+                   replay_chains_of(point, std::move(prefix), std::move(scratch_folder)),
+                   std::move(written)) {}
+
+RecordStream::RecordStream(std::size_t chains, ReadChain read, std::vector<std::uint64_t> written)
+    : read_(std::move(read)), written_(std::move(written)) {
+  written_.resize(chains);
   const std::size_t count = running_ = std::min(written_.size(), kMostChainReaders);
   for (std::size_t i = 0; i < count; ++i) readers_.emplace_back([this] { read_chains(); });
 }
@@ -92,12 +108,9 @@ void RecordStream::read_chains() {
 }
 
 Result<void> RecordStream::read_chain(std::size_t chain) {
-  DKV_TRY(const auto scratch, make_lmdb_scratch(scratch_folder_));
-  const backup::ShardCut& cut = point_.point().shards[chain];
-  const auto source = gate_chain(point_.chain(cut.shard), block_gate_);
   std::uint64_t seen = 0;
   BatchPtr batch;
-  const auto add = [&](const backup::RestoredRecord& record) -> Result<void> {
+  const auto add = [&](const backup::RestoredRecord& record, std::uint64_t point_time_ms) -> Result<void> {
     if (is_closing_) return Error{Errc::aborted, {}};
     if (record.key == kRestoreMarkerKey) {
       has_met_marker_ = true;
@@ -110,12 +123,13 @@ Result<void> RecordStream::read_chain(std::size_t chain) {
     if (!batch) batch = new_batch(chain, seen - 1, std::max(size, kBatchBytes));
     if (!batch) return Error{Errc::aborted, {}};
     batch->was_written = was_written;
-    batch->add(record);
+    const std::string_view key = batch->add(record).key;
+    if (point_time_ms != 0 && record.ttl_ms != 0) batch->point_times_ms.emplace(key, point_time_ms);
     // A large batch must not be held back, since it may fill the window.
     if (batch->count == kBatchRecords || size >= kBatchBytes) publish(std::exchange(batch, {}));
     return {};
   };
-  auto replayed = backup::replay(*source, cut, *point_.point().topology, decided_, {prefix_}, *scratch, add);
+  auto replayed = read_(chain, add);
   if (replayed && batch) publish(std::move(batch));
   return replayed;
 }

@@ -45,6 +45,8 @@ struct RecordBatch {
   std::string bytes{};              // what they point into
   std::size_t skipped_bytes = 0;    // the part of `bytes` that does not count towards the rate limit
   std::map<std::string_view, UndoNote> undo_notes{};  // of an undo file, by key. Its `puts` include deletes
+  /// For the keys that have their own restore point: its time, from which the TTL runs.
+  std::map<std::string_view, std::uint64_t> point_times_ms{};
 
   /// Requires capacity in `bytes`, so that earlier views stay valid.
   Operation& add(const backup::RestoredRecord& record);
@@ -74,9 +76,16 @@ class BatchSource {
 
 class RecordStream final : public BatchSource {
  public:
+  /// `point_time_ms` is 0, unless the record has its own restore point.
+  using TakeRecord = std::function<Result<void>(const backup::RestoredRecord&, std::uint64_t point_time_ms)>;
+  /// Passes on the records of one chain, until `take` fails. The stream's threads call it.
+  using ReadChain = std::function<Result<void>(std::size_t chain, const TakeRecord& take)>;
+
   /// `written`: for each chain, how many of its first records an earlier run has written. May be empty.
   RecordStream(backup::StoredPoint& point, std::string prefix, std::filesystem::path scratch_folder,
                std::vector<std::uint64_t> written = {});
+  /// For records from elsewhere.
+  RecordStream(std::size_t chains, ReadChain read, std::vector<std::uint64_t> written = {});
   ~RecordStream() override;
   RecordStream(const RecordStream&) = delete;
   RecordStream& operator=(const RecordStream&) = delete;
@@ -94,15 +103,11 @@ class RecordStream final : public BatchSource {
   BatchPtr new_batch(std::size_t chain, std::uint64_t first, std::size_t capacity);
   void publish(BatchPtr batch);
 
-  backup::StoredPoint& point_;
-  const std::string prefix_;
-  const std::filesystem::path scratch_folder_;
+  const ReadChain read_;
   std::vector<std::uint64_t> written_;
-  backup::DecidedIntents decided_;
   std::atomic<std::size_t> next_chain_ = 0;
   std::atomic<bool> is_closing_ = false;
   std::atomic<bool> has_met_marker_ = false;
-  std::mutex block_gate_;
   mutable std::mutex mutex_;  // guards the fields below
   std::condition_variable has_room_;
   std::condition_variable has_news_;

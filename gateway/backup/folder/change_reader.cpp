@@ -38,9 +38,11 @@ Result<std::vector<ShardId>> ChangeReader::advance(const Visit& visit) {
   std::vector<Cursor> cursors;
   for (const ShardEntry& entry : current().shards) {
     const ShardEntry* from = same_chain_in(before, entry);
-    if (from == nullptr || from->cut.mark == entry.cut.mark) continue;
+    if (from == nullptr && !(includes_new_chains_ && entry.base.first_log == current().self)) continue;
+    const Position start = from == nullptr ? entry.cut.base_start : from->cut.mark;
+    if (start == entry.cut.mark) continue;
     if (topology_ != earlier || has_selected_keys(entry.cut.shard))
-      cursors.push_back({&entry, from->cut.mark, from->cut.mark.epoch});
+      cursors.push_back({&entry, start, start.epoch});
   }
   // A key reaches another shard only with a higher epoch (M5), so this keeps its writes in order.
   while (!cursors.empty()) {

@@ -35,6 +35,10 @@ class ChangeReader {
   /// Goes to the next point, which must exist, and calls `visit` with the writes on the way. Those of one key
   /// are in order. Returns the shards of that point whose selected keys may have had further writes.
   Result<std::vector<ShardId>> advance(const Visit& visit);
+  /// From now on, advance() also visits the end of a gap: the writes since a new chain's base was begun.
+  void include_new_chains() { includes_new_chains_ = true; }
+  /// Of the current point.
+  const Topology& topology() const { return *topology_; }
 
  private:
   struct OpenPoint {
@@ -62,6 +66,7 @@ class ChangeReader {
   PointFiles files_;
   std::deque<OpenPoint> recent_;  // the current point, after those that hold frames beyond its marks
   TopologyPtr topology_;          // of the current point
+  bool includes_new_chains_ = false;
 };
 
 }  // namespace dkv::backup

@@ -15,6 +15,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/long_task.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
+#include "gateway/cli/shell_command.hpp"
 #include "gateway/cli/wall_clock.hpp"
 
 namespace dkv::cli {
@@ -56,8 +57,8 @@ class HistoryCommand final : public Command {
     usage.parsed("--until", "TIME", until_, parse_history_time, "Only changes up to this time");
     usage.flag("--keys-only", format_.keys_only, "Omit values");
     usage.flag("--summary", wants_summary_,
-               "Chart puts and deletes over time, and name the points before the largest bursts of deletes "
-               "and overwrites");
+               "Chart puts and deletes over time, name the points before the largest bursts of deletes and "
+               "overwrites, and print the command that brings deleted keys back");
     usage.option("--scratch", "DIR", scratch_, "Folder for temporary files (default: $TMPDIR or /var/tmp)");
   }
 
@@ -69,7 +70,8 @@ class HistoryCommand final : public Command {
     if (done) done = choose_points();
     if (done) done = list();
     meter_.reset();
-    if (done && summary_) options.json ? print(summary_->json()) : summary_->print_text();
+    const auto advice = done && summary_ ? advise_restores(options) : std::vector<RestoreAdvice>();
+    if (done && summary_) options.json ? print(summary_->json(advice)) : summary_->print_text();
     if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) return kUnavailable;
     if (!done) {
       const Error error = source_error(folder_, done.error());
@@ -81,10 +83,53 @@ class HistoryCommand final : public Command {
                       (gaps_ == 0 ? "" : ". Gaps: " + std::to_string(gaps_)),
                   stderr);
     if (summary_) warn_of_misleading_summary();
+    // Scripts read the last lines of stdout, so this goes to stderr.
+    for (const RestoreAdvice& one : advice) print_escaped(one.text + ":\n  " + one.command, stderr);
     return kOk;
   }
 
  private:
+  /// The mistake may be in no backup.
+  bool has_stopped() const { return reaches_end_ && age_ms_of(points_.back()) > kLongestPointDistanceMs; }
+
+  /// The most likely case comes first. A restore cannot select a single key.
+  std::vector<RestoreAdvice> advise_restores(const GlobalOptions& options) const {
+    std::vector<RestoreAdvice> advice;
+    if (key_option_.is_given()) return advice;
+    const auto time_of = [&](std::size_t point) { return backup::utc_text(points_[point].time_ms); };
+    const auto add = [&](const std::string& text, backup::IntervalRange window) {
+      advice.push_back({text, restore_command(points_[window.first], points_[window.end], options)});
+    };
+    const auto job = summary_->delete_window();
+    if (job) {
+      add("To bring back the keys of " + summary_->describe_deletes(*job) + ", from " + time_of(job->first) +
+              " to " + time_of(job->end),
+          *job);
+    }
+    if (const auto gap = summary_->last_gap(); gap && (!job || gap->first >= job->end))
+      add("If the keys were deleted in the gap after " + time_of(gap->first), *gap);
+    const std::size_t last = points_.size() - 1;
+    if (has_stopped() || (reaches_end_ && (!job || summary_->is_routine())))
+      add("If the keys were deleted after the backup's end", {last, last});
+    return advice;
+  }
+
+  std::string restore_command(backup::PointInfo first, backup::PointInfo last,
+                              const GlobalOptions& options) const {
+    std::string words = "restore " + quoted_for_shell(folder_.starts_with('-') ? "./" + folder_ : folder_);
+    const std::string option = key_.starts_with('-') ? " --prefix=" : " --prefix ";
+    words += key_.empty() ? " --everything" : option + quoted_for_shell(key_);
+    words += " --point " + std::to_string(first.number) + " --deleted";
+    // The time of a misdated point would be refused.
+    if (last.time_ms <= unix_time_ms() + backup::kClockToleranceMs)
+      words += " --until " + backup::utc_text(last.time_ms);
+    words += " --original-expiry";
+    if (!scratch_.empty()) words += " --scratch " + quoted_for_shell(scratch_);
+    // This command has no cluster of its own, so it does not name the default one.
+    const bool names_cluster = !options.nodes.empty() || !options.topology_file.empty();
+    return names_cluster ? cluster_command(words, options) : "distrikv " + words;
+  }
+
   void warn_of_misleading_summary() const {
     if (changes_ == 0 && key_option_.is_given())
       warn("no changes of this key were found. If it is a prefix, pass it with --prefix");
@@ -115,17 +160,12 @@ class HistoryCommand final : public Command {
     if (all->empty())
       return Error{Errc::not_found, folder_ + " has no restore point: no backup into it has finished"};
     if (auto single = backup::check_not_merged(folder_, *all); !single) return single;
-    const auto now_ms = unix_time_ms();
-    const auto find = [&](const RestoreTime& time) {
-      return std::ranges::find(*all, backup::point_at(folder_, *all, time.unix_ms, now_ms));
-    };
-    auto first = since_ ? find(*since_) : all->end();
-    auto last = until_ ? find(*until_) : all->end() - 1;
-    if (last == all->end()) {
-      return Error{Errc::not_found,
-                   "--until is before the oldest restore point, " + backup::utc_text(all->front().time_ms)};
-    }
-    if (last + 1 != all->end() && last->time_ms != until_->unix_ms) ++last;
+    const auto end = until_ ? point_covering(folder_, *all, *until_) : all->back();
+    if (!end) return end.error();
+    const auto first =
+        since_ ? std::ranges::find(*all, backup::point_at(folder_, *all, since_->unix_ms, unix_time_ms()))
+               : all->end();
+    const auto last = std::ranges::find(*all, *end);
     starts_with_values_ = first == all->end();
     reaches_end_ = last + 1 == all->end();
     points_.assign(starts_with_values_ ? all->begin() : std::min(first, last), last + 1);

@@ -47,6 +47,24 @@ void HistorySummary::add_gap(backup::IntervalRange range) {
   for (std::size_t i = range.first; i < range.end; ++i) intervals_[i].has_gap = true;
 }
 
+std::optional<backup::IntervalRange> HistorySummary::delete_window() const {
+  const auto burst = backup::largest_delete_burst(intervals_);
+  return burst ? std::optional(backup::window_around(intervals_, *burst)) : std::nullopt;
+}
+
+std::optional<backup::IntervalRange> HistorySummary::last_gap() const {
+  for (std::size_t end = intervals_.size(); end > 0; --end) {
+    if (intervals_[end - 1].has_gap) return backup::IntervalRange{end - 1, end};
+  }
+  return std::nullopt;
+}
+
+std::string HistorySummary::describe_deletes(backup::IntervalRange range) const {
+  const std::uint64_t some = sum(range).deletes;
+  const std::uint64_t all = sum({0, intervals_.size()}).deletes;
+  return (some == all ? "all " : std::to_string(some) + " of the ") + std::to_string(all) + " deletes";
+}
+
 std::vector<backup::IntervalRange> HistorySummary::rows() const {
   const std::size_t per_row = (intervals_.size() + kSummaryRows - 1) / kSummaryRows;
   std::vector<backup::IntervalRange> ranges;
@@ -131,7 +149,7 @@ Json HistorySummary::json_of(backup::IntervalRange range) const {
           {"gap", counts.has_gap}};
 }
 
-Json HistorySummary::json() const {
+Json HistorySummary::json(std::span<const RestoreAdvice> advice) const {
   Json result = json_of({0, intervals_.size()});
   result["rows"] = Json::array();
   for (const backup::IntervalRange row : rows()) result["rows"].push_back(json_of(row));
@@ -143,6 +161,9 @@ Json HistorySummary::json() const {
     overwritten = json_of(*range);
     overwritten["overwrites"] = keys_.is_complete() ? Json(sum(*range).overwrites) : Json();
   }
+  result["restores"] = Json::array();
+  for (const RestoreAdvice& one : advice)
+    result["restores"].push_back({{"text", one.text}, {"command", one.command}});
   return result;
 }
 

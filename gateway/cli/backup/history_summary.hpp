@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <optional>
 #include <span>
+#include <string>
 #include <vector>
 
 #include "gateway/backup/delete_burst.hpp"
@@ -12,6 +13,12 @@
 #include "gateway/cli/console.hpp"
 
 namespace dkv::cli {
+
+/// A restore that brings deleted keys back, and when to choose it.
+struct RestoreAdvice {
+  std::string text;
+  std::string command;
+};
 
 /// Interval `i` lies between the points `i` and `i + 1`.
 class HistorySummary {
@@ -25,8 +32,13 @@ class HistorySummary {
 
   /// Prints the chart and the largest bursts of deletes and overwrites to stdout.
   void print_text() const;
-  Json json() const;
+  Json json(std::span<const RestoreAdvice> advice) const;
   bool is_routine() const { return backup::has_only_routine_deletes(intervals_); }
+  /// What a restore should cover to undo the largest burst of deletes. Nothing without deletes.
+  std::optional<backup::IntervalRange> delete_window() const;
+  std::optional<backup::IntervalRange> last_gap() const;
+  /// "80 of the 930 deletes", or "all 80 deletes".
+  std::string describe_deletes(backup::IntervalRange range) const;
 
  private:
   std::vector<backup::IntervalRange> rows() const;

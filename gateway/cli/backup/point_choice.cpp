@@ -1,9 +1,11 @@
 #include "gateway/cli/backup/point_choice.hpp"
 
+#include <algorithm>
 #include <filesystem>
 #include <vector>
 
 #include "gateway/backup/folder/layout.hpp"
+#include "gateway/backup/folder/point_times.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/cli/wall_clock.hpp"
 
@@ -55,6 +57,17 @@ Result<std::unique_ptr<backup::StoredPoint>> open_chosen_point(const PointChoice
   if (choice.point != 0) return backup::open_numbered_point(choice.folder, choice.point);
   return backup::open_point(choice.folder, choice.at ? std::optional(choice.at->unix_ms) : std::nullopt,
                             unix_time_ms());
+}
+
+Result<backup::PointInfo> point_covering(const std::string& folder, std::span<const backup::PointInfo> points,
+                                         RestoreTime until) {
+  const auto last =
+      std::ranges::find(points, backup::point_at(folder, points, until.unix_ms, unix_time_ms()));
+  if (last == points.end()) {
+    return Error{Errc::not_found,
+                 "--until is before the oldest restore point, " + backup::utc_text(points.front().time_ms)};
+  }
+  return last + 1 != points.end() && last->time_ms != until.unix_ms ? last[1] : *last;
 }
 
 std::string describe_chosen_point(const PointChoice& choice, backup::PointInfo info) {

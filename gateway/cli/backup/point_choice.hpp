@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string>
 
 #include "gateway/backup/folder/folder_reader.hpp"
@@ -31,6 +32,11 @@ struct PointChoice {
 
 /// Errors: those of open_point().
 Result<std::unique_ptr<backup::StoredPoint>> open_chosen_point(const PointChoice& choice);
+
+/// For --until: the first of `points` at or after this time, or the last of them. Errors: not_found if the
+/// time is before all of them.
+Result<backup::PointInfo> point_covering(const std::string& folder, std::span<const backup::PointInfo> points,
+                                         RestoreTime until);
 
 /// Names the point, and its distance from --at if that is more than a moment.
 std::string describe_chosen_point(const PointChoice& choice, backup::PointInfo info);

@@ -57,6 +57,19 @@ Result<void> read_point_key(backup::StoredPoint& point, std::string_view key,
   return MeteredPoint(point).replay(point.point().topology->owner_of(key), {key, true}, scratch, visit);
 }
 
+Result<void> read_point_records(backup::StoredPoint& point, backup::KeySelection keys,
+                                const std::string& scratch_folder, const backup::VisitRecord& visit,
+                                const std::vector<ShardId>& shards) {
+  MeteredPoint chains(point);
+  for (const backup::ShardCut& cut : point.point().shards) {
+    if (!shards.empty() && std::ranges::find(shards, cut.shard) == shards.end()) continue;
+    const auto scratch = make_lmdb_scratch(scratch_folder);
+    if (!scratch) return scratch.error();
+    if (auto read = chains.replay(cut.shard, keys, **scratch, visit); !read) return read;
+  }
+  return {};
+}
+
 Result<std::unique_ptr<backup::Scratch>> sort_point_records(backup::StoredPoint& point,
                                                             backup::KeySelection keys,
                                                             const std::string& scratch_folder,
@@ -73,13 +86,8 @@ Result<std::unique_ptr<backup::Scratch>> sort_point_records(backup::StoredPoint&
     const auto formatted = format(output, record);
     return !formatted || output.empty() ? formatted : (*sorted)->put(record.key, output);
   };
-  MeteredPoint chains(point);
-  for (const backup::ShardCut& cut : point.point().shards) {
-    if (!shards.empty() && std::ranges::find(shards, cut.shard) == shards.end()) continue;
-    const auto scratch = make_lmdb_scratch(scratch_folder);
-    if (!scratch) return scratch.error();
-    if (const auto read = chains.replay(cut.shard, keys, **scratch, add); !read) return read.error();
-  }
+  if (const auto read = read_point_records(point, keys, scratch_folder, add, shards); !read)
+    return read.error();
   return sorted;
 }
 

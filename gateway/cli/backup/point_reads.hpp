@@ -17,11 +17,16 @@ namespace dkv::cli {
 Result<void> read_point_key(backup::StoredPoint& point, std::string_view key,
                             const backup::VisitRecord& visit);
 
+/// Calls `visit` for each selected record, in no order. It reads only `shards`, unless that is empty. An
+/// empty `scratch_folder` selects the default. Errors: those of replay() and of the scratch map.
+Result<void> read_point_records(backup::StoredPoint& point, backup::KeySelection keys,
+                                const std::string& scratch_folder, const backup::VisitRecord& visit,
+                                const std::vector<ShardId>& shards = {});
+
 /// Appends the output for a record to an empty string. It may append nothing.
 using FormatRecord = std::function<Result<void>(std::string& out, const backup::RestoredRecord&)>;
 
-/// The output for each selected record, by key. It reads only `shards`, unless that is empty. An empty
-/// `scratch_folder` selects the default. Errors: those of replay() and of the scratch map.
+/// The output for each selected record, by key. The rest is as in read_point_records().
 Result<std::unique_ptr<backup::Scratch>> sort_point_records(backup::StoredPoint& point,
                                                             backup::KeySelection keys,
                                                             const std::string& scratch_folder,

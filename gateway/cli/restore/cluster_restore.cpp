@@ -140,6 +140,7 @@ class ClusterRestore {
     forecast_.changes_keys = forecast_.keys != forecast_.leased.count;
     forecast_.is_source = is_source_;
     forecast_.is_incomplete = stream.has_met_marker();
+    note_later_keys(job_.settings, point_->info());
     check_.run(*point_, forecast_);
     return {};
   }

@@ -132,7 +132,9 @@ Result<void> compare_batch(const RestoreJob& job, const Topology& target, backup
     if (auto taken = take({ComparedKey::State::leased_at_point, put}); !taken) return taken;
   }
   return read_and_compare(job, puts, [&](const Operation& put, OperationResult found) {
-    return take(compare_key(job.settings, age_ms_of(point), put, std::move(found)));
+    const auto own = batch.point_times_ms.find(put.key);
+    const std::uint64_t time_ms = own == batch.point_times_ms.end() ? point.time_ms : own->second;
+    return take(compare_key(job.settings, age_ms_of({.time_ms = time_ms}), put, std::move(found)));
   });
 }
 

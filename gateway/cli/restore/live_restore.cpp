@@ -192,10 +192,10 @@ void LiveRestore::keep(std::string_view key) {
 }
 
 std::string LiveRestore::describe_puts() const {
+  const char* const kept = settings_.restores_deleted ? ", kept" : ", kept without --overwrite";
   return "\n  missing: " + std::to_string(tally_.missing.count) + ", to be restored" +
          tally_.missing.examples + "\n  differing: " + std::to_string(tally_.differing.count) +
-         (settings_.overwrites ? ", to be OVERWRITTEN" : ", kept without --overwrite") +
-         tally_.differing.examples;
+         (settings_.overwrites ? ", to be OVERWRITTEN" : kept) + tally_.differing.examples;
 }
 
 std::string LiveRestore::describe_result() const {

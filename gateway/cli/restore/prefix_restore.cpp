@@ -1,10 +1,13 @@
 // `distrikv restore --prefix`.
 #include <cstdio>
 #include <memory>
+#include <optional>
 #include <utility>
 
+#include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/backup/point_reads.hpp"
 #include "gateway/cli/data/printable.hpp"
+#include "gateway/cli/restore/last_values.hpp"
 #include "gateway/cli/restore/live_restore.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
 #include "gateway/restore/restore_marker.hpp"
@@ -28,6 +31,7 @@ class PrefixRestore final : EarlierState {
     print_preview(has_work);
     auto done = restore_.prepare_undo(has_work);
     if (done) check_.run(*point_, forecast_);
+    if (done && window_) window_->add_warnings(check_);
     if (done && writes) done = restore_.confirm(*target_);
     if (done) done = turn_on_compression(job_);
     if (!done) return done.error();
@@ -38,6 +42,7 @@ class PrefixRestore final : EarlierState {
 
  private:
   Result<std::unique_ptr<BatchSource>> read() override {
+    if (window_) return window_->read();
     return std::unique_ptr<BatchSource>(
         std::make_unique<RecordStream>(*point_, prefix_, settings_.scratch_folder));
   }
@@ -51,6 +56,7 @@ class PrefixRestore final : EarlierState {
     std::string text = ". Run the command again to restore the remaining keys, with --point " +
                        std::to_string(point_->info().number);
     if (settings_.at) text += " instead of --at";
+    if (window_) text += " and --until " + backup::utc_text(window_->end().time_ms);
     return settings_.undo_path.empty() ? text : text + ", and a new name for --undo";
   }
 
@@ -77,9 +83,14 @@ class PrefixRestore final : EarlierState {
     return print_result();
   }
 
+  /// No restored record had a higher epoch.
+  std::uint64_t saved_version() const {
+    return window_ ? window_->topology_version() : point_->point().topology->version;
+  }
+
   /// B9. A cluster never repeats its own versions, and a later raise exceeds those of the backup's cluster.
   bool needs_new_epochs() const {
-    const bool is_ahead = is_raised(target_->version) && target_->version > point_->point().topology->version;
+    const bool is_ahead = is_raised(target_->version) && target_->version > saved_version();
     return !forecast_.is_source && !is_ahead;
   }
 
@@ -89,8 +100,12 @@ class PrefixRestore final : EarlierState {
     if (!settings_.shard.empty() && target_->find_shard(settings_.shard) == nullptr)
       return Error{Errc::bad_request, "the cluster has no shard " + printable(settings_.shard)};
     if (auto joined = join_unfinished_restore(); !joined) return joined;
-    if (auto verified = verify_for_restore(settings_, *point_); !verified) return verified;
-    auto done = settings_.is_exact ? check_point_is_complete() : Result<void>();
+    auto done =
+        settings_.restores_deleted ? window_.emplace(settings_, *point_).choose_end() : Result<void>();
+    if (done) done = verify_for_restore(settings_, *point_);
+    if (!done) return done;
+    if (window_) done = window_->collect();
+    if (settings_.is_exact) done = check_point_is_complete();
     if (done) done = restore_.compare_keys(prefix_.empty() ? point_->base_records() : 0);
     if (done) done = restore_.find_extra_keys(*target_);
     forecast_.is_source = is_backup_source(job_.client, *target_, *point_);
@@ -106,9 +121,9 @@ class PrefixRestore final : EarlierState {
   /// The lines about the keys that the backup does not have.
   std::string describe_extra_keys() const {
     if (!tally_.extra) return "\n  extra: kept, and not counted: " + printable(tally_.extra.error().message);
+    const char* const kept = window_ ? ", kept" : ", kept without --exact";
     std::string text = "\n  extra: " + std::to_string(tally_.extra->count) +
-                       (settings_.is_exact ? ", to be DELETED" : ", kept without --exact") +
-                       tally_.extra->examples;
+                       (settings_.is_exact ? ", to be DELETED" : kept) + tally_.extra->examples;
     if (tally_.extra_leased.count != 0)
       text += "\n  extra and leased: " + std::to_string(tally_.extra_leased.count) + ", kept" +
               tally_.extra_leased.examples;
@@ -122,6 +137,7 @@ class PrefixRestore final : EarlierState {
     if (!settings_.shard.empty()) which += ", of shard " + settings_.shard;
     std::string text = "Found " + std::to_string(forecast_.keys) + " keys" + which + " in " +
                        describe_chosen_point(settings_, point_->info());
+    if (window_) text += ", or written by " + backup::utc_text(window_->end().time_ms);
     text += restore_.describe_puts();
     if (tally_.leased.count != 0)
       text += "\n  leased: " + std::to_string(tally_.leased.count) + ", skipped" + tally_.leased.examples;
@@ -130,14 +146,14 @@ class PrefixRestore final : EarlierState {
       text += "The backup is from another cluster";
       text += needs_new_epochs() ? ", so the epochs will be raised. Each shard pauses briefly.\n" : ".\n";
     }
+    if (window_) text += window_->describe();
     std::fputs(text.c_str(), stderr);
+    if (!window_) note_later_keys(settings_, point_->info());
   }
 
   Result<void> write_keys() {
     if (needs_new_epochs()) {
-      if (auto raised = raise_epochs(job_.connection, point_->point().topology->version, job_.patience);
-          !raised)
-        return raised;
+      if (auto raised = raise_epochs(job_.connection, saved_version(), job_.patience); !raised) return raised;
     }
     return restore_.write_keys();
   }
@@ -147,20 +163,21 @@ class PrefixRestore final : EarlierState {
     if (tally_.kept.count != 0)
       warn(std::to_string(tally_.kept.count) + " keys changed during the restore, and were kept" +
            tally_.kept.examples);
-    const Json result{{"point", restore_point_json(point_->info())},
-                      {"missing", tally_.missing.count},
-                      {"differing", tally_.differing.count},
-                      {"equal", tally_.equal.count},
-                      {"leased", tally_.leased.count},
-                      {"restored", tally_.written.written},
-                      {"kept", tally_.kept.count},
-                      {"extra", tally_.extra ? Json(tally_.extra->count) : Json()},
-                      {"extra_leased", tally_.extra_leased.count},
-                      {"deleted", tally_.written.deleted},
-                      {"expired", forecast_.expired.count},
-                      {"locks", forecast_.file_locks.count},
-                      {"undo", restore_.undo_json()},
-                      {"warnings", check_.warnings()}};
+    Json result{{"point", restore_point_json(point_->info())},
+                {"missing", tally_.missing.count},
+                {"differing", tally_.differing.count},
+                {"equal", tally_.equal.count},
+                {"leased", tally_.leased.count},
+                {"restored", tally_.written.written},
+                {"kept", tally_.kept.count},
+                {"extra", tally_.extra ? Json(tally_.extra->count) : Json()},
+                {"extra_leased", tally_.extra_leased.count},
+                {"deleted", tally_.written.deleted},
+                {"expired", forecast_.expired.count},
+                {"locks", forecast_.file_locks.count},
+                {"undo", restore_.undo_json()},
+                {"warnings", check_.warnings()}};
+    if (window_) window_->add_fields(result);
     print_answer(job_.options.json, result, restore_.describe_result());
     return settings_.is_exact && tally_.kept.count != 0 ? kProblems : kOk;
   }
@@ -169,6 +186,7 @@ class PrefixRestore final : EarlierState {
   const RestoreSettings& settings_;
   std::string prefix_;
   std::unique_ptr<backup::StoredPoint> point_;
+  std::optional<LastValues> window_;  // with --deleted
   TopologyPtr target_;
   LiveRestore restore_{job_, *this};
   RestoreForecast& forecast_ = restore_.forecast();

@@ -4,6 +4,7 @@
 
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/cluster/usable_space.hpp"
+#include "gateway/cli/restore/setting_differences.hpp"
 #include "gateway/cli/shell_command.hpp"
 
 namespace dkv::cli {
@@ -46,7 +47,7 @@ void RestoreCheck::run(const backup::StoredPoint& point, const RestoreForecast& 
   check_keys(forecast);
   check_users(*point.point().topology, forecast.is_source);
   check_quotas(*point.point().topology, forecast.is_source);
-  check_disks(forecast, point.point().topology.get());
+  check_cluster(forecast, point.point().topology.get());
 }
 
 void RestoreCheck::run_for_undo(const RestoreForecast& forecast) {
@@ -55,7 +56,7 @@ void RestoreCheck::run_for_undo(const RestoreForecast& forecast) {
                                 " saved records are past their deadline, and do not return" +
                                 forecast.expired.examples);
   }
-  check_disks(forecast, nullptr);
+  check_cluster(forecast, nullptr);
 }
 
 void RestoreCheck::add(const char* code, const std::string& message) {
@@ -71,8 +72,10 @@ void RestoreCheck::check_for_mistake(backup::PointInfo point, const RestoreForec
                        ? "this restore point has no keys"
                        : "this restore point has none of the selected keys. Check the prefix");
   if (!forecast.changes_keys && forecast.differing != 0)
-    add("needs_overwrite", "no key is missing, but " + std::to_string(forecast.differing) +
-                               " keys differ. Add --overwrite to bring back their old values");
+    add("needs_overwrite",
+        "no key is missing, but " + std::to_string(forecast.differing) + " keys differ. " +
+            (settings_.restores_deleted ? "Use --overwrite instead of --deleted" : "Add --overwrite") +
+            " to bring back their old values");
   if (point.number == 1) return;  // there is no earlier one to suggest
   const bool is_useless = forecast.keys == 0 || !forecast.changes_keys;
   if (!is_useless && !(settings_.is_newest() && forecast.is_source)) return;
@@ -98,10 +101,12 @@ void RestoreCheck::check_time(backup::PointInfo point, const RestoreForecast& fo
     const std::uint64_t distance_ms = settings_.at->unix_ms - point.time_ms;
     const std::string distance = span_in_words(distance_ms) + " before the requested time";
     if (point == newest) return warn_of_end(distance);
-    if (distance_ms > kLongestPointDistanceMs)
+    if (distance_ms > kLongestPointDistanceMs && !settings_.restores_deleted)
       add("backup_gap", "the point at " + backup::utc_text(point.time_ms) + " is " + distance +
                             ". It lacks the writes in between" + risk);
   }
+  if (settings_.until && settings_.until->unix_ms > newest.time_ms + kLongestPointDistanceMs)
+    return warn_of_end(span_in_words(settings_.until->unix_ms - newest.time_ms) + " before --until");
   // Whichever point is restored, the writes since the newest one are in no backup.
   if (forecast.replaced != 0 && age_ms_of(newest) > kLongestPointDistanceMs)
     warn_of_end(span_in_words(age_ms_of(newest)) + " ago");
@@ -148,8 +153,9 @@ void RestoreCheck::check_quotas(const Topology& saved, bool is_source) {
                              how_to_add_missing(cluster_command("quota set", job_.options), is_source));
 }
 
-void RestoreCheck::check_disks(const RestoreForecast& forecast, const Topology* saved) {
-  if (!forecast.changes_keys) return;
+void RestoreCheck::check_cluster(const RestoreForecast& forecast, const Topology* saved) {
+  const bool replaces_cluster = saved != nullptr && !forecast.is_source && settings_.covers_all_keys();
+  if (!forecast.changes_keys && !replaces_cluster) return;
   Observer observer(with_deadline(job_.connection, kSpaceCheckTime));
   const auto view = look_at_cluster(observer, StatusDetail::usage);
   if (!view) return;
@@ -157,8 +163,15 @@ void RestoreCheck::check_disks(const RestoreForecast& forecast, const Topology* 
       !settings_.turns_on_compression)
     add("compression_off",
         "the backup's cluster compressed its values, and this one does not. Add --compression to turn that "
-        "on");
-  check_space(*view, forecast.space, saved != nullptr);
+        "on, or run: " +
+            cluster_command("compression on", job_.options));
+  if (replaces_cluster) {
+    Topology target = *view->topology;
+    if (settings_.turns_on_compression) target.compression = saved->compression;
+    for (const SettingDifference& setting : find_setting_differences(*saved, target, job_.options))
+      add(setting.code, setting.message);
+  }
+  if (forecast.changes_keys) check_space(*view, forecast.space, saved != nullptr);
 }
 
 void RestoreCheck::check_space(const ClusterView& view, const SpaceForecast& space, bool may_compress) {

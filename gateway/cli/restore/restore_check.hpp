@@ -44,9 +44,9 @@ class RestoreCheck {
   void check_keys(const RestoreForecast& forecast);
   void check_users(const Topology& saved, bool is_source);
   void check_quotas(const Topology& saved, bool is_source);
-  /// `saved` is the backup's topology, or null for an undo. It needs the role monitor, and is skipped
-  /// without.
-  void check_disks(const RestoreForecast& forecast, const Topology* saved);
+  /// Checks its settings and disks. `saved` is the backup's topology, or null for an undo. It needs the role
+  /// monitor, and is skipped without.
+  void check_cluster(const RestoreForecast& forecast, const Topology* saved);
   void check_space(const ClusterView& view, const SpaceForecast& space, bool may_compress);
 
   const RestoreJob& job_;

@@ -20,6 +20,9 @@ class RestoreCommand final : public Command {
             "preview and asks for confirmation. It skips keys that have a lease, in the backup or in the "
             "cluster, and the locks of /v1/files. To undo a mistake, give --at a time before it: the newest "
             "point may include it."
+            "\n\n--deleted also brings back the keys that were written after the point, each with its last "
+            "value in the backup. Expired keys stay gone, but keys that were deleted on purpose return too. "
+            "distrikv history --summary prints the whole command."
             "\n\n--exact rolls the prefix back. It is not atomic, and keeps any key that a client writes "
             "after the preview."
             "\n\nWith --prefix, each change is first saved to an undo file, for distrikv undo."
@@ -29,6 +32,7 @@ class RestoreCommand final : public Command {
             "distrikv restore /backups/kv\n"
             "distrikv restore /backups/kv --at '2026-03-01 14:30:00'\n"
             "distrikv restore /backups/kv --at '10m ago' --prefix users/ --original-expiry\n"
+            "distrikv restore /backups/kv --point 812 --prefix users/ --deleted --original-expiry\n"
             "distrikv restore /backups/kv --at '10m ago' --prefix shop/ --exact --original-expiry\n",
         .exit_codes =
             "0 success, 1 no such restore point, damaged backup, or --exact has kept a changed key, 2 usage "
@@ -49,6 +53,11 @@ class RestoreCommand final : public Command {
         .not_empty();
     usage.option("--shard", "NAME", settings_.shard, "With --prefix, only the keys that this shard has now")
         .not_empty();
+    usage.flag("--deleted", settings_.restores_deleted,
+               "With --prefix, also restore the missing keys that were written after the point");
+    usage.parsed("--until", "TIME", settings_.until, parse_restore_time,
+                 "With --deleted, take the writes up to the first point at or after this time (default: the "
+                 "newest point)");
     usage.flag("--overwrite", settings_.overwrites, "With --prefix, also replace the keys that differ");
     usage.flag("--exact", settings_.is_exact,
                "Like --overwrite, but also delete the keys that the backup lacks");
@@ -72,6 +81,7 @@ class RestoreCommand final : public Command {
   /// An empty prefix selects all keys, as in 0.1.2. It may be an unset shell variable, hence the warning.
   Result<void> choose_keys() {
     if (selects_all_ && !settings_.prefix) settings_.prefix.emplace();
+    if (auto checked = check_deleted(); !checked) return checked;
     if (settings_.is_exact && !selects_all_ && settings_.prefix.value_or("").empty())
       return Error{Errc::bad_request, "--exact needs a --prefix that is not empty, or --everything"};
     settings_.overwrites = settings_.overwrites || settings_.is_exact;
@@ -85,6 +95,19 @@ class RestoreCommand final : public Command {
     }
     if (selects_all_ || !settings_.prefix->empty()) return {};
     warn("--prefix is empty, so keys of every prefix are selected; write --everything if that is intended");
+    return {};
+  }
+
+  Result<void> check_deleted() const {
+    if (!settings_.restores_deleted) {
+      if (!settings_.until) return {};
+      return Error{Errc::bad_request, "--until needs --deleted. To restore an earlier point, use --at"};
+    }
+    if (settings_.is_exact || settings_.overwrites) {
+      return Error{Errc::bad_request,
+                   "--deleted cannot be combined with --exact or --overwrite: it restores only missing keys"};
+    }
+    if (!settings_.prefix) return Error{Errc::bad_request, "--deleted needs --prefix or --everything"};
     return {};
   }
 

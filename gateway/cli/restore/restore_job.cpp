@@ -110,6 +110,24 @@ bool is_earlier_state_of(Client& client, const Topology& target, const Lineage& 
   return false;
 }
 
+void note_later_keys(const RestoreSettings& settings, backup::PointInfo point) {
+  const auto points = backup::list_points(settings.folder);
+  const bool is_newest = points && !points->empty() && points->back() == point;
+  if (is_newest && !settings.prefix) return;  // it restores all that the backup has
+  std::string text = "Keys that were created after this point are not restored";
+  if (is_newest) {
+    text += ", because the backup ends there";
+  } else if (!settings.prefix) {
+    text += ". To get them too, run the command again with --everything --deleted";
+  } else if (settings.overwrites) {
+    text += ". To get them too, use --deleted instead of ";
+    text += settings.is_exact ? "--exact" : "--overwrite";
+  } else {
+    text += ". To get them too, add --deleted";
+  }
+  print_escaped(text, stderr);
+}
+
 bool passes_with_time(Errc code) { return judge(code, Repeatable::yes) == Verdict::send_again; }
 
 std::uint64_t age_ms_of(const backup::PointInfo& point) {

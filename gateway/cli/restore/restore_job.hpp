@@ -32,6 +32,8 @@ struct RestoreSettings : PointChoice {
   bool keeps_deadlines = false;  // --original-expiry
   bool overwrites = false;
   bool is_exact = false;  // implies `overwrites`
+  bool restores_deleted = false;
+  std::optional<RestoreTime> until;  // with `restores_deleted`
   bool is_confirmed = false;
   bool is_dry_run = false;
   bool skips_users = false;
@@ -77,6 +79,8 @@ Result<void> verify_for_restore(const RestoreSettings& settings, backup::StoredP
 bool is_backup_source(Client& client, const Topology& target, const backup::StoredPoint& point);
 /// Whether `earlier` is of this very cluster and site. Its keepers may all have been replaced since.
 bool is_earlier_state_of(Client& client, const Topology& target, const Lineage& earlier);
+/// Says on stderr that a restore without --deleted lacks the keys that were created after its point.
+void note_later_keys(const RestoreSettings& settings, backup::PointInfo point);
 /// Whether the same request may succeed later.
 bool passes_with_time(Errc code);
 

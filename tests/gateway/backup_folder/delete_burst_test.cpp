@@ -22,6 +22,31 @@ std::string burst_in(const std::vector<ChangeCounts>& intervals) {
   return burst ? std::to_string(burst->first) + " to " + std::to_string(burst->end) : "none";
 }
 
+std::string window_in(const std::vector<ChangeCounts>& intervals) {
+  const IntervalRange window = window_around(intervals, largest_delete_burst(intervals).value());
+  return std::to_string(window.first) + " to " + std::to_string(window.end);
+}
+
+TEST(DeleteWindow, CoversAJobThatKeepsUpWithThePutsForMostOfTheTime) {
+  const auto intervals = intervals_with({0, 0, 20, 2000, 70, 72, 69, 70, 71, 70, 3, 0, 0}, 70);
+  EXPECT_EQ(burst_in(intervals), "3 to 4");
+  EXPECT_EQ(window_in(intervals), "2 to 11");
+  EXPECT_EQ(window_in(intervals_with({0, 70, 70, 70, 70, 400, 70, 70, 0}, 70)), "1 to 8");
+}
+
+TEST(DeleteWindow, OutlastsAStallButLeavesOutStrayDeletes) {
+  auto intervals = intervals_with({1, 0, 2000, 0, 70, 70, 0, 1, 0}, 70);
+  intervals[3].duration_ms = 12'000;
+  EXPECT_EQ(window_in(intervals), "2 to 6");
+  intervals[3].duration_ms = 60'000;
+  EXPECT_EQ(window_in(intervals), "2 to 3");
+}
+
+TEST(DeleteWindow, TakesOneIntervalOfAQueueOnEachSideButNoOtherNight) {
+  EXPECT_EQ(window_in(intervals_with({50, 52, 49, 54, 900, 55, 50, 51}, 50)), "3 to 6");
+  EXPECT_EQ(window_in(intervals_with({30, 50, 9000, 40}, 0, 86'400'000)), "2 to 3");
+}
+
 TEST(DeleteBurst, NeedsADelete) {
   EXPECT_EQ(burst_in({}), "none");
   EXPECT_EQ(burst_in({{.puts = 5, .expired = 900}}), "none");

@@ -1,0 +1,107 @@
+#include "gateway/cli/restore/setting_differences.hpp"
+
+#include <algorithm>
+#include <array>
+#include <cstdint>
+#include <utility>
+
+#include "gateway/cli/data/printable.hpp"
+#include "gateway/cli/shell_command.hpp"
+
+namespace dkv::cli {
+
+namespace {
+
+/// One cluster's value of a setting, and the words of the commands that choose it.
+struct SettingValue {
+  std::string text;
+  std::vector<std::string> commands;
+};
+
+/// In the largest unit that keeps it exact, such as "90s".
+std::string duration_argument(std::uint64_t ms) {
+  constexpr std::array<std::pair<const char*, std::uint64_t>, 4> kUnits{
+      {{"d", 86'400'000}, {"h", 3'600'000}, {"m", 60'000}, {"s", 1000}}};
+  for (const auto& [unit, unit_ms] : kUnits) {
+    if (ms % unit_ms == 0) return std::to_string(ms / unit_ms) + unit;
+  }
+  return std::to_string(ms) + "ms";
+}
+
+SettingValue min_in_sync_setting(const Topology& topology) {
+  if (topology.min_in_sync == 1 && !topology.allows_one_copy)
+    return {"the default", {"min-in-sync 1", "enable resilience"}};
+  const std::string copies = std::to_string(topology.min_in_sync);
+  return {copies, {"min-in-sync " + copies}};
+}
+
+SettingValue healing_setting(const Topology& topology) {
+  const std::uint64_t ms = topology.healing.after_ms;
+  const std::string text = ms == 0 ? "off" : "after " + duration_argument(ms);
+  return {text, {"heal " + text}};
+}
+
+SettingValue move_rate_setting(const Topology& topology) {
+  if (topology.move_rate == 0) return {"paused", {"rebalance --pause"}};
+  if (topology.move_rate == kAnyMoveRate) return {"unlimited", {"rebalance --resume"}};
+  const std::string mib = std::to_string(std::max<std::uint64_t>(topology.move_rate >> 10, 1));
+  return {"limited to " + mib + " MiB/s", {"rebalance --limit " + mib}};
+}
+
+SettingValue quota_setting(const Quota& quota) {
+  const std::string bytes = std::to_string(quota.max_bytes);
+  std::string words = "quota set " + quoted_for_shell(quota.prefix) + ' ' + bytes;
+  if (quota.prefix.empty()) words += " --everything";
+  if (quota.evicts) words += " --evict";
+  return {bytes + (quota.evicts ? " bytes with eviction" : " bytes"), {words}};
+}
+
+/// Each of these implies the ones before it.
+int enabled_features(const Topology& topology) {
+  return int{topology.transactions} + int{topology.resilience} + int{topology.format_8} +
+         int{topology.format_9};
+}
+
+}  // namespace
+
+std::vector<SettingDifference> find_setting_differences(const Topology& saved, const Topology& target,
+                                                        const GlobalOptions& options) {
+  std::vector<SettingDifference> differences;
+  const auto compare = [&](const char* code, const std::string& name, const SettingValue& then,
+                           const SettingValue& now) {
+    if (then.text == now.text) return;
+    std::string message =
+        name + " was " + then.text + " in the backup's cluster, and is " + now.text + " in this one. Run: ";
+    for (const std::string& words : then.commands)
+      message += (&words == &then.commands.front() ? "" : " && ") + cluster_command(words, options);
+    differences.push_back({code, std::move(message)});
+  };
+  if (enabled_features(saved) > enabled_features(target)) {
+    differences.push_back(
+        {"features_off", "the backup's cluster had enabled features that this one has not. Run: " +
+                             cluster_command("enable", options)});
+  }
+  compare("min_in_sync_differs", "min-in-sync", min_in_sync_setting(saved), min_in_sync_setting(target));
+  compare("healing_differs", "healing", healing_setting(saved), healing_setting(target));
+  compare("move_rate_differs", "migration", move_rate_setting(saved), move_rate_setting(target));
+  if (target.compression && !saved.compression)
+    compare("compression_on", "compression", {"off", {"compression off"}}, {"on", {}});
+  for (const Quota& quota : saved.quotas) {
+    const auto present = std::ranges::find(target.quotas, quota.prefix, &Quota::prefix);
+    if (present == target.quotas.end()) continue;
+    compare("quota_differs", "the quota of " + (quota.prefix.empty() ? "all keys" : printable(quota.prefix)),
+            quota_setting(quota), quota_setting(*present));
+  }
+  if (saved.failover != target.failover) {
+    const std::string name = name_of(saved.failover);
+    differences.push_back({"failover_differs",
+                           "failover was " + name + " in the backup's cluster, and is " +
+                               name_of(target.failover) +
+                               " in this one. It cannot be changed later. To keep it, restore into a cluster "
+                               "whose topology file comes from: distrikv topology new --failover " +
+                               name});
+  }
+  return differences;
+}
+
+}  // namespace dkv::cli
