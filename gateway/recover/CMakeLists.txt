@@ -1,5 +1,6 @@
 dkv_library(dkv_recover
-  SOURCES named_nodes.cpp next_steps.cpp primary_choice.cpp recovery_plan.cpp replacement_plan.cpp
-  LINKS dkv_diagnosis
-  USES dkv_planners)
+  SOURCES loss_account.cpp lost_writes.cpp named_nodes.cpp next_steps.cpp primary_choice.cpp recovery_plan.cpp
+    replacement_plan.cpp surviving_history.cpp
+  LINKS dkv_diagnosis dkv_restore
+  USES dkv_actors dkv_planners)
 dkv_cold(dkv_recover -Og)

@@ -36,6 +36,7 @@ struct PrimaryChoice {
   std::optional<Seq> last_event{};      // of that copy; unknown until it has read its log
   /// The surviving copies that were in sync, and their last events. A rebuild of the keepers forgets them.
   std::map<NodeId, Seq> in_sync{};
+  bool follows_cut = false;  // an earlier run may have forced it, so `risk` is at least unknown
 };
 
 struct ChoiceContext {

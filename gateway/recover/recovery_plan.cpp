@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "gateway/diagnosis/findings/keeper_findings.hpp"
+#include "gateway/recover/loss_account.hpp"
 #include "gateway/recover/named_nodes.hpp"
 #include "gateway/recover/next_steps.hpp"
 #include "messages/try.hpp"
@@ -106,8 +107,13 @@ Result<RecoveryPlan> plan_recovery(const ClusterView& view, const RecoveryReques
   ChoiceContext context{lost, rebuilds, has_waited};
   for (const ShardInfo& shard : topology.shards) {
     const PrimaryChoice* earlier = confirmed != nullptr ? confirmed->choice_for(shard.id) : nullptr;
-    ++context.promotions[plan.primaries.emplace_back(choose_primary(view, shard, context, earlier)).primary];
+    PrimaryChoice& choice = plan.primaries.emplace_back(choose_primary(view, shard, context, earlier));
+    ++context.promotions[choice.primary];
+    choice.follows_cut = may_follow_cut(topology, shard, named);
+    if (choice.follows_cut) choice.risk = std::max(choice.risk, WriteRisk::unknown);
   }
+  plan.follows_rebuild = may_follow_rebuild(topology, named);
+  plan.has_users = has_users(view);
   const std::size_t removed = std::max(named.removed, topology.removed_nodes.size());
   plan.replacements = plan_replacements(view, plan.primaries,
                                         {lost, topology.nodes.size() + removed, rebuilds,

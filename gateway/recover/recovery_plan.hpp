@@ -39,6 +39,8 @@ struct RecoveryPlan {
   std::vector<LaggingCopy> lagging_copies{};    // of shards that serve: they run, but are not in sync
   std::vector<NextStep> next_steps{};           // empty if this plan finishes the recovery
   std::vector<NextStep> later_steps{};          // the recovery finishes without them
+  bool follows_rebuild = false;                 // an earlier run may have rebuilt the keepers
+  bool has_users = false;
 
   /// Null if the shard is new.
   const PrimaryChoice* choice_for(ShardId shard) const;

@@ -3,6 +3,7 @@
 A step may do only what its advice says, and runs a command as it is printed. If that does not help, fix the advice.
 """
 
+import contextlib
 import dataclasses
 import json
 import pathlib
@@ -82,12 +83,38 @@ def crash_after_healing(site: Site) -> None:
     site.start("a", "b")
 
 
-def lose_the_side_that_went_on(site: Site) -> None:
+def lose_the_side_that_went_on(site: Site, before_the_loss: Callable[[Site], None] = lambda _: None) -> None:
+    for key in "app/overwritten", "app/rewritten", "app/deleted":
+        site.cli("set", key, "old")
     with site.cut_off("a"):
         eventually(lambda: all("a" not in [shard["primary"], *shard["in_sync"]]
                                for shard in site.cluster.http("b", "GET", "/v1/topology").json()["shards"]), "b and c go on without a")
         site.application.wait_for_writes()
+        for key in "app/overwritten", "app/rewritten":
+            site.test.succeeds(site.cluster.cli("set", key, "lost", "--timeout=60", through="bc"))
+        before_the_loss(site)
         site.cluster.kill("b", "c")
+
+
+def lose_that_side_under_a_backup(site: Site) -> None:
+    """The application pauses for the last restore point, because no backup has the writes after it."""
+    folder = str(site.cluster.folder / "backup")
+    backup = launch(site.command("backup", folder, "--follow", "--keep=7d"), site.cluster.folder / "backup.log")
+    site.test.addCleanup(backup.wait)
+    site.test.addCleanup(backup.kill)
+
+    def wait_for_a_point(site: Site) -> None:
+        site.test.succeeds(site.cluster.cli("set", "app/last", mark := str(random.random()), "--timeout=60", through="bc"))
+        eventually(lambda: site.cluster.cli("get", "app/last", "--from", folder).stdout.strip() == mark, "the backup is current",
+                   interval_s=0.5)
+
+    def pause_for_a_point(site: Site) -> None:
+        pause.enter_context(site.application.writing)
+        wait_for_a_point(site)
+
+    wait_for_a_point(site)
+    with contextlib.ExitStack() as pause:
+        lose_the_side_that_went_on(site, pause_for_a_point)
 
 
 def damage_both_copies(site: Site) -> None:
@@ -165,13 +192,15 @@ def begin_recovery(site: Site, advice: Advice, *phrases: str) -> str:
     return first.stderr
 
 
-def finish_recovery(advice: Advice, steps: str, new_zones: Mapping[str, str]) -> None:
-    """A repeat must succeed too."""
+def finish_recovery(advice: Advice, steps: str, new_zones: Mapping[str, str]) -> str:
+    """A repeat must succeed too. Returns the account of what may be lost."""
     for node, zone in new_zones.items():
         advice.printed(steps, "distrikvd ")[0].start_node(node, zone)
     [finish] = advice.printed(steps, "distrikv recover")
-    advice.site.test.assertIn("The cluster has recovered", finish.run())
+    last = finish.attempt()
+    advice.site.test.assertIn("The cluster has recovered", advice.site.test.succeeds(last))
     advice.site.test.assertIn("Nothing is left", finish.run())
+    return last.stderr
 
 
 def with_options(advice: Advice, options: str) -> Advice:
@@ -194,16 +223,29 @@ def recover_without_the_latest_writes(site: Site, advice: Advice) -> None:
     test.assertIn("UNKNOWN whether it has all committed writes", site.cluster.cli("promote", "s2", "--to", "a").stderr)
     plan = json.loads(with_options(advice, "--dry-run --json").run())
     test.assertEqual({(shard["writes_at_risk"], shard["may_lose_writes"]) for shard in plan["shards"]}, {("unknown", True)})
-    earlier = set(site.application.acknowledged)
     steps = begin_recovery(site, advice, "Add 2 nodes")
     eventually(lambda: site.advice("may hold lost writes: distrikv export --data reads it"), "status names the old folders")
-    finish_recovery(advice, steps, {"d": "west", "e": "north"})
+    restore_lost_writes(site, advice, steps, "--data", DIR=site.cluster.data("b"))
+
+
+def recover_with_the_backup(site: Site, advice: Advice) -> None:
+    restore_lost_writes(site, advice, begin_recovery(site, advice, "Add 2 nodes"), "--from", BACKUP=site.cluster.folder / "backup")
+
+
+def restore_lost_writes(site: Site, advice: Advice, steps: str, source: str, **placeholders: object) -> None:
+    """Uses only what the last run prints. Meanwhile the application has changed two keys."""
+    account = finish_recovery(advice, steps, {"d": "west", "e": "north"})
     site.forget("b", "c")
-    kept, saved = ({json.loads(line)["key"] for line in site.cli("export", *source, "app/").splitlines()}
-                   for source in ([], ["--data", str(site.cluster.data("b"))]))
-    test.assertTrue(set() < earlier - kept <= saved, "writes are lost, and the folder of b has them")
-    for key in earlier - kept:
-        del site.application.acknowledged[key]
+    for phrase in "Writes: unknown", "before the recovery expire", "Users and tokens: unknown", "Settings: unknown":
+        site.test.assertIn(phrase, " ".join(account.split()))
+    site.cli("set", "app/rewritten", "newer")
+    site.cli("del", "app/deleted")
+    site.test.assertEqual(site.cli("get", "app/overwritten").strip(), "old")
+    for step in advice.printed(account, "distrikv "):
+        if "restore-lost" not in step.command or source in step.command:
+            step.run(**placeholders)
+    site.application.acknowledged |= {"app/overwritten": "lost", "app/rewritten": "newer"}
+    site.test.assertEqual(site.cluster.cli("get", "app/deleted").returncode, 1)
 
 
 def recover_with_the_same_names(site: Site, advice: Advice) -> None:
@@ -275,6 +317,9 @@ DRILLS = {
     "the_side_that_went_on_is_lost": Drill(
         lose_the_side_that_went_on, ["no_keeper_majority"], A_IS_ALONE, ["NoKeeperMajority", "NoPrimary", "NodeDown"],
         [Step(r"distrikv recover --lost b,c", recover_without_the_latest_writes)], layout=dataclasses.replace(THREE_NODES, has_firewall=True)),
+    "a_backup_has_the_writes_of_the_lost_side": Drill(
+        lose_that_side_under_a_backup, ["no_keeper_majority"], A_IS_ALONE, ["NoKeeperMajority", "NoPrimary", "NodeDown"],
+        [Step(r"distrikv recover --lost b,c", recover_with_the_backup)], layout=dataclasses.replace(THREE_NODES, has_firewall=True)),
     "two_keepers_are_replaced_under_their_names": Drill(
         kill("bc"), ["no_keeper_majority"], A_IS_ALONE, ["NoKeeperMajority", "NoPrimary", "NodeDown"],
         [Step(r"distrikv recover --lost b,c", recover_with_the_same_names)], layout=THREE_NODES),

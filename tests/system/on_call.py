@@ -42,6 +42,7 @@ class Application:
 
     def __init__(self, nodes: Sequence[str], credentials: pathlib.Path) -> None:
         self.acknowledged: dict[str, str] = {}
+        self.writing = threading.Lock()  # hold it to pause the application
         self._stops = threading.Event()
         self._thread = threading.Thread(target=self._write, args=(nodes, credentials))
         self._thread.start()
@@ -52,7 +53,7 @@ class Application:
                 if self._stops.wait(0.05):
                     return
                 key, value = f"app/{number}", f"value {number}"
-                with contextlib.suppress(distrikv.DistriKVError):
+                with self.writing, contextlib.suppress(distrikv.DistriKVError):
                     client.put(key, value)
                     self.acknowledged[key] = value
 

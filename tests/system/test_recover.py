@@ -54,6 +54,17 @@ class RecoverTest(SystemTest):
         self.assertEqual({len(shard["in_sync"]) + 1 for shard in topology["shards"]}, {copies})
         self.assertEqual(self.records(cluster), RECORDS)
 
+    def lose_all_but_a_stale_node(self, cluster, *commands):
+        """Only b and c have run the commands."""
+        cluster.kill("a")
+        for words in commands:
+            self.succeeds(cluster.cli(*words.split(), "--timeout", "30"))
+        cluster.kill("b", "c")
+        cluster.start("a")
+
+    def restore_lost(self, cluster, *source):
+        return json.loads(self.succeeds(cluster.cli("restore-lost", *map(str, source), "--yes", "--json")))
+
     def lose_two_keepers_of_four_nodes(self, cluster):
         token = self.fencing_token(cluster)
         cluster.kill("b", "c")
@@ -81,6 +92,28 @@ class Recover(RecoverTest):
         saved = (self.succeeds(cluster.cli("export", "--data", str(cluster.data(node)))) for node in "bc")
         self.assertIn('"value0"', "".join(saved))
         cluster.wait_healthy()
+
+    def test_a_later_run_admits_the_loss_and_the_backup_has_the_writes(self):
+        cluster = self.filled(self.cluster({"s1": ["b", "c", "a"], "s2": ["c", "b", "a"]}))
+        backup = cluster.folder / "backup"
+        self.lose_all_but_a_stale_node(cluster, "set late write", "set key0 lost", "set key1 lost", f"backup {backup}")
+        self.fails(cluster.cli("recover", "--lost", "b,c", "--yes"), 3, "Add 2 nodes", "Writes: unknown", "restore-lost --from BACKUP")
+        for node in "de":
+            cluster.join(node, "a")
+        cluster.wait_ready("d", "e")
+        self.assertNotIn("none", self.succeeds(cluster.cli("recover", "--lost", "b,c", "--dry-run")))
+        last = json.loads(self.succeeds(cluster.cli("recover", "--lost", "b,c", "--yes", "--json")))
+        self.assertEqual([last[f"{what}_at_risk"] for what in ("writes", "users", "settings")], ["unknown", "no", "unknown"])
+        self.assertEqual([shard["may_lose_writes"] for shard in last["shards"]], [True, True])
+        for words in "set key1 newer", "del key2", f"backup {backup}":
+            self.succeeds(cluster.cli(*words.split()))
+        self.fails(cluster.cli("restore-lost", "--from", str(backup)), 2, "not confirmed", "and kept: key1")
+        result = self.restore_lost(cluster, "--from", backup)
+        self.assertEqual([result[name] for name in ("missing", "differing", "restored", "kept")], [1, 1, 2, 1])
+        expected = RECORDS | {"late": "write", "key0": "lost", "key1": "newer"}
+        del expected["key2"]
+        self.assertEqual(self.records(cluster), expected)
+        self.assertEqual(self.restore_lost(cluster, "--from", backup)["restored"], 0)
 
     def test_changes_nothing_unless_exactly_the_named_nodes_are_gone_and_it_is_confirmed(self):
         cluster = self.filled(self.cluster(FIVE_NODES))

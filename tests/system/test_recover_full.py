@@ -27,6 +27,7 @@ class RecoverVariants(RecoverTest):
         cluster.kill("c")
         result = json.loads(self.succeeds(cluster.cli("recover", "--lost", "c", "--yes", "--json")))
         self.assertEqual(({shard["action"] for shard in result["shards"]}, result["done"]), ({"keep"}, True))
+        self.assertEqual([step["text"] for step in result["losses"]], ["Writes: none.", "Users and tokens: none.", "Settings: none."])
         self.assertFalse(any("forced" in cluster.log(node) for node in "abd"))
         self.assert_recovered(cluster, "abd")
 
@@ -83,6 +84,69 @@ class RecoverVariants(RecoverTest):
         self.assertIn('"late"', saved)
         eventually(lambda: len(self.topology(cluster)["shards"][0]["in_sync"]) == 2, "b and c are replicas of a")
         self.assertEqual(self.records(cluster), RECORDS | {"key0": "newer"})
+
+    def test_a_revoked_token_that_works_again_is_warned_of_in_every_run(self):
+        cluster = self.filled(self.cluster({"s1": ["b", "c", "a"]}, secure=True))
+        login = cluster.folder / "former.json"
+        self.succeeds(cluster.cli("user", "add", "former", "--read-all", "--out", str(login)))
+        wait_for_saved_topology(cluster, "a")
+        self.lose_all_but_a_stale_node(cluster, "user remove former")
+        runs = [cluster.cli("recover", "--lost", "b,c", "--fewer-copies", "--yes", credentials=cluster.node_credentials("a")) for _ in range(2)]
+        self.assertRegex(" ".join(self.succeeds(runs[0]).split()), "users and tokens.* distrikv user list")
+        self.succeeds(cluster.cli("get", "key0", credentials=login))
+        for run in runs:
+            self.fails(run, 0, "Users and tokens: unknown")
+            [line] = [line for line in run.stderr.splitlines() if "distrikv user list" in line]
+            self.assertIn("former", self.succeeds(self.run_advice(cluster, line)))
+
+    def test_nodes_that_return_between_two_runs_stay_and_their_writes_are_restored(self):
+        cluster = self.filled(self.cluster({"s1": ["b", "c", "a"]}))
+        self.lose_all_but_a_stale_node(cluster, "set late write", "set key0 lost", "set key1 lost")
+        self.fails(cluster.cli("recover", "--lost", "b,c", "--yes"), 3, "Add 2 nodes")
+        self.succeeds(cluster.cli("set", "key1", "newer"))
+        cluster.start("b", "c")
+        eventually(lambda: len(self.topology(cluster)["shards"][0]["in_sync"]) == 2, "b and c are replicas of a")
+        last = cluster.cli("recover", "--lost", "b,c", "--yes")
+        self.assertIn("Keep b and c running", self.succeeds(last))
+        self.assertNotIn("Never start", last.stdout)
+        self.assertEqual(sorted(self.topology(cluster)["keepers"]), ["a", "b", "c"])
+        [line] = [line for line in last.stderr.splitlines() if "restore-lost --data DIR" in line]
+        self.succeeds(self.run_advice(cluster, line.replace("DIR", str(cluster.data("b")))))
+        self.assertEqual(self.records(cluster), RECORDS | {"late": "write", "key0": "lost", "key1": "newer"})
+
+    def test_the_newest_lost_write_of_all_sources_returns_with_its_attributes_and_can_be_undone(self):
+        cluster = self.filled(self.cluster({"s1": ["b", "c", "a"]}))
+        backup, undo = cluster.folder / "backup", cluster.folder / "undo"
+        many = {f"many{number}": "v" * 5000 for number in range(2000)}  # several batches, and more than one window
+        (cluster.folder / "many").write_text("".join(json.dumps({"key": key, "value": value}) + "\n" for key, value in many.items()))
+        self.lose_all_but_a_stale_node(cluster, "set key0 first", "set brief gone --ttl 1s", f"backup {backup}",
+                                       "set key0 second --ttl 1h --content-type text/csv", f"import {cluster.folder / 'many'}")
+        self.succeeds(cluster.cli("recover", "--lost", "b,c", "--fewer-copies", "--yes"))
+        self.restore_lost(cluster, "--from", backup, "--data", cluster.data("b"), "--data", cluster.data("c"), "--undo", undo)
+        self.assertEqual(self.records(cluster), RECORDS | many | {"key0": "second"})
+        record = json.loads(self.succeeds(cluster.cli("get", "key0", "--json")))
+        self.assertEqual((record["content_type"], 0 < record["ttl_ms"] < 3_600_000), ("text/csv", True))
+        self.succeeds(cluster.cli("undo", str(undo), "--yes"))
+        self.assertEqual(self.records(cluster), RECORDS)
+        other = self.cluster({"other": ["a"]}, ["a"])
+        self.succeeds(other.cli("backup", str(other.folder / "backup")))
+        other.stop("a")
+        for source in ["--from", str(other.folder / "backup")], ["--data", str(other.data("a"))]:
+            self.fails(cluster.cli("restore-lost", *source, "--yes"), 2, "another cluster")
+        self.succeeds(cluster.cli("backup", str(cluster.folder / "later")))
+        self.fails(cluster.cli("restore-lost", "--from", str(cluster.folder / "later"), "--yes"), 2, "no restore point from before")
+
+    def test_a_rebuild_of_empty_keepers_ends_with_steps_that_restore_the_writes(self):
+        cluster = self.filled(self.cluster({"s1": ["b", "c", "a"]}))
+        self.lose_all_but_a_stale_node(cluster, "set key0 lost", f"backup {cluster.folder / 'backup'}")
+        for node in "bc":
+            cluster.wipe(node)
+        cluster.start("b", "c")
+        eventually(lambda: "rebuild-keepers" in cluster.cli("status").stdout, "status advises a rebuild")
+        rebuild = self.fails(cluster.cli("rebuild-keepers", "--yes"), 0, "Writes: unknown", "Settings: unknown")
+        [line] = [line for line in rebuild.stderr.splitlines() if "restore-lost --from BACKUP" in line]
+        self.succeeds(self.run_advice(cluster, line.replace("BACKUP", str(cluster.folder / "backup"))))
+        self.assertEqual(self.records(cluster), RECORDS | {"key0": "lost"})
 
     def test_a_migration_to_a_lost_primary_is_no_loss(self):
         cluster = self.filled(self.cluster({"s1": ["a", "d", "e"]}))

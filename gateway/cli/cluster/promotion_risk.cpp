@@ -73,7 +73,12 @@ std::string risk_of(const ClusterView& view, const ShardInfo& shard, const NodeI
     words +=
         list(silent) + (silent.size() == 1 ? " is" : " are") + " unreachable and may have newer writes.\n";
   }
-  words += completeness_of(shard, copy, write_risk(view, shard, node.id));
+  const WriteRisk risk = write_risk(view, shard, node.id);
+  words += completeness_of(shard, copy, risk);
+  if (risk != WriteRisk::no) {
+    words += "Afterwards, distrikv restore-lost brings back the lost writes that a backup or an old data folder has. "
+             "The backup's restore points may expire.\n";
+  }
   const MemberStatus* registered = view.member(shard.primary, shard.id);
   if (shard.primary != node.id && (registered == nullptr || !waits_for_operator(*registered))) {
     const std::string& primary = view.name_of(shard.primary);
@@ -90,6 +95,8 @@ std::string risk_of_giving_up(const ClusterView& view, const ShardInfo& shard, c
   words += "The cluster will continue without " + list(silent) +
            ". Make sure that those nodes are stopped or permanently lost: their data is abandoned. If one "
            "comes back, move its data folder away before you start it.\n";
+  words += "Changes to users, tokens and settings that only they know are lost, so a revoked token may work again. "
+           "Afterwards, check distrikv user list and distrikv topology show.\n";
   std::vector<std::string> others;
   for (const ShardInfo& other : view.topology->shards) {
     const bool misses_one = std::any_of(view.answers.begin(), view.answers.end(), [&](const Answer& answer) {

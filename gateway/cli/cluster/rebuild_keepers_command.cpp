@@ -5,6 +5,7 @@
 
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/recover/plan_output.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
 #include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/findings/keeper_findings.hpp"
@@ -51,6 +52,8 @@ class RebuildKeepersCommand final : public Command {
                    "no node is waiting for the keepers' data folders; nothing was changed"};
     if (!yes_) {
       warn("acknowledged writes and topology changes that only the missing data folders hold will be lost");
+      if (has_users(*view))
+        warn("that includes changes to users and tokens, so a revoked token may work again");
       if (!is_confirmed("cluster", view->topology->name))
         return Error{Errc::bad_request, "not confirmed: nothing was changed"};
     }
@@ -71,9 +74,14 @@ class RebuildKeepersCommand final : public Command {
                    "the keepers are rebuilt, but fencing tokens could repeat: " + raised.error().message +
                        ". When the shards serve, run: distrikv import --new-versions </dev/null"};
     }
-    return print_message(
-        "The keepers are rebuilt. The shards now compare their copies; check them with distrikv status.",
-        options.json);
+    const std::string message =
+        "The keepers are rebuilt. The shards now compare their copies; check them with distrikv status.";
+    const LossAccount account = account_of_rebuild(*view);
+    Json result{{"message", message}};
+    add_losses_json(account, options, result);
+    print_answer(options.json, result, message);
+    if (!options.json) print_losses(account, options);
+    return kOk;
   }
 
  private:

@@ -36,6 +36,8 @@ Cell possible_loss_cell(const PrimaryChoice& choice) {
   if (choice.action == ShardAction::blocked)
     return {kShardObstacleTexts[static_cast<std::size_t>(choice.obstacle)], Tone::bad};
   if (choice.risk == WriteRisk::no) return {"none", Tone::good};
+  if (choice.follows_cut && choice.action != ShardAction::force)
+    return {"unknown: it was forced earlier", Tone::warning};
   if (choice.risk == WriteRisk::unknown && (choice.is_complete || choice.action == ShardAction::elect))
     return {"none known (but cannot be checked)", Tone::warning};
   if (!choice.last_event) return {"unknown: no copy is known to be in sync", Tone::warning};
@@ -68,18 +70,6 @@ std::string wrapped_lines(const std::string& text, const std::string& first, con
   return lines;
 }
 
-/// The last plan finds the shards serving, and no longer says how they got their primaries.
-PrimaryChoice as_carried_out(PrimaryChoice last, const RecoveryPlan& shown) {
-  const PrimaryChoice* planned = shown.choice_for(last.shard);
-  if (planned != nullptr && planned->action != ShardAction::blocked && last.action == ShardAction::keep) {
-    last.action = planned->action;
-    last.risk = planned->risk;
-    last.last_event = planned->last_event;
-  }
-  if (shown.rebuilds_keepers) last.risk = std::max(last.risk, WriteRisk::unknown);
-  return last;
-}
-
 }  // namespace
 
 void print_recovery_plan(const RecoveryPlan& plan, std::FILE* stream) {
@@ -109,6 +99,9 @@ void print_recovery_plan(const RecoveryPlan& plan, std::FILE* stream) {
   if (!plan.rebuilds_keepers) return;
   say("It is unknown whether acknowledged writes are lost. The survivors cannot tell whether " + lost +
       " went on serving without them. Any writes and topology changes from such a time are lost.");
+  if (plan.has_users)
+    say("That includes changes to users and tokens, so a revoked token may work again. Afterwards, check "
+        "distrikv user list.");
   if (std::ranges::any_of(plan.primaries, [](const PrimaryChoice& choice) {
         return choice.action == ShardAction::force && !choice.last_event;
       }))
@@ -129,13 +122,22 @@ std::string describe_next_steps(const std::vector<NextStep>& steps, const Global
   return text;
 }
 
-Json recovery_json(const RecoveryPlan& shown, const RecoveryPlan& last) {
+void print_losses(const LossAccount& account, const GlobalOptions& options) {
+  std::fflush(stdout);
+  print_escaped("\nWhat may be lost:" + describe_next_steps(steps_for_losses(account), options), stderr);
+}
+
+void add_losses_json(const LossAccount& account, const GlobalOptions& options, Json& result) {
+  result["writes_at_risk"] = name_of(account.writes);
+  result["users_at_risk"] = name_of(account.users);
+  result["settings_at_risk"] = name_of(account.settings);
+  result["losses"] = next_steps_json(steps_for_losses(account), options);
+}
+
+Json recovery_json(const RecoveryPlan& shown, const RecoveryPlan& last, const LossAccount& account) {
   const Topology& topology = *last.topology;
   Json shards = Json::array();
-  WriteRisk worst = WriteRisk::no;
-  for (const PrimaryChoice& now : last.primaries) {
-    const PrimaryChoice choice = as_carried_out(now, shown);
-    worst = std::max(worst, choice.risk);
+  for (const PrimaryChoice& choice : account.shards) {
     Json shard{{"name", topology.find_shard(choice.shard)->name},
                {"action", kShardActionNames[static_cast<std::size_t>(choice.action)]}};
     if (choice.action == ShardAction::blocked) {
@@ -153,7 +155,6 @@ Json recovery_json(const RecoveryPlan& shown, const RecoveryPlan& last) {
           {"lost", node_names_of(*shown.topology, shown.lost)},
           {"replaced", node_names_of(*shown.topology, shown.replaced)},
           {"rebuilds_keepers", shown.rebuilds_keepers},
-          {"writes_at_risk", name_of(worst)},
           {"keepers", node_names_of(topology, last.replacements.keepers)},
           {"shards", std::move(shards)},
           {"removes", node_names_of(*shown.topology, shown.replacements.removals)},

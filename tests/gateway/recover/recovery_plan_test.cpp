@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <gtest/gtest.h>
 
+#include "gateway/recover/loss_account.hpp"
+#include "gateway/recover/surviving_history.hpp"
 #include "messages/compat.hpp"
 #include "topology/lineage.hpp"
 #include "topology/stand_ins.hpp"
@@ -551,6 +553,81 @@ TEST_F(PlanRecovery, StopsIfTheKeepersNeedARebuildThatWasNotShown) {
   EXPECT_FALSE(try_plan("c", false, &confirmed));
   EXPECT_EQ(plan().voteless_keepers, std::vector<std::string>{"b"});
   EXPECT_FALSE(check_no_greater_loss(plan(&confirmed), confirmed));
+}
+
+TEST_F(PlanRecovery, ALaterRunNeverSaysThatNothingIsLost) {
+  cluster("abcd", "abc", {"ad", "bc"});
+  ShardInfo& forced = topology_.shards[0];
+  forced.cut = forced.epoch;
+  forced.in_sync.clear();
+  forced.folders.resize(1);
+  const auto expect_unknown = [&](const std::string& lost) {
+    const RecoveryPlan later = try_plan(lost).value();
+    const LossAccount account = account_of_recovery(later, later);
+    EXPECT_EQ(account.shards[0].risk, WriteRisk::unknown);
+    EXPECT_EQ(account.shards[1].risk, WriteRisk::no);
+    EXPECT_EQ(account.settings, WriteRisk::no) << "the keepers were not rebuilt";
+  };
+  look("d");
+  expect_unknown("d");
+  forced.replicas.clear();  // the earlier run has removed the copy, and then the node
+  look("d");
+  expect_unknown("d");
+  topology_.nodes.pop_back();
+  topology_.removed_nodes = {id('d')};
+  look("");
+  expect_unknown("d");
+}
+
+TEST_F(PlanRecovery, ARecoveryFromBeforeTheLossDoesNotCount) {
+  cluster("abcd", "abc", {"abc", "ab"});
+  topology_.is_rebuilt = true;
+  for (ShardInfo& shard : topology_.shards) shard.cut = Epoch{4};
+  look("c");
+  const LossAccount account = account_of_recovery(plan(), plan());
+  EXPECT_EQ(account.writes, WriteRisk::no);
+  EXPECT_EQ(account.settings, WriteRisk::no);
+}
+
+TEST_F(PlanRecovery, TheAccountNamesWhereAStaleCopyEnded) {
+  cluster("abcd", "abc", {"da"});
+  fall_behind("a");
+  look("d");
+  const std::string text = steps_for_losses(account_of_recovery(plan(), plan())).at(0).text;
+  EXPECT_NE(text.find("shard s1 (after event 100) was in sync"), std::string::npos) << text;
+}
+
+TEST_F(PlanRecovery, OnlyWritesBeyondTheSurvivingCopyAreLost) {
+  cluster("a", "a", {"a"});
+  ShardInfo& shard = topology_.shards[0];
+  shard.gained = Epoch{5};
+  shard.cut = shard.epoch = Epoch{500};
+  EpochList epochs;
+  epochs.add({Epoch{2}, 1, {}});
+  epochs.add({Epoch{5}, 2, {Epoch{2}, Seq{10}}});
+  epochs.add({Epoch{500}, 3, {Epoch{5}, Seq{100}}, true});
+  const auto history_with = [&](const EpochList& list) {
+    return SurvivingHistory(std::make_shared<const Topology>(topology_), {{shard.id, list}});
+  };
+  const SurvivingHistory history = history_with(epochs);
+  EXPECT_TRUE(history.unsure_shards().empty());
+  EXPECT_FALSE(history.lacks("key", {Epoch{2}, Seq{900}})) << "it has migrated here";
+  EXPECT_FALSE(history.lacks("key", {Epoch{5}, Seq{100}}));
+  EXPECT_TRUE(history.lacks("key", {Epoch{5}, Seq{101}}));
+  EXPECT_TRUE(history.lacks("key", {Epoch{7}, Seq{120}}));
+  EXPECT_FALSE(history.lacks("key", {Epoch{500}, Seq{102}}));
+  EXPECT_FALSE(history.is_newer("key", {Epoch{5}, Seq{90}}, {Epoch{5}, Seq{101}}));
+  EXPECT_TRUE(history.is_newer("key", {Epoch{500}, Seq{102}}, {Epoch{900}, Seq{101}}));
+
+  const auto expect_unsure = [](const SurvivingHistory& unsure) {
+    EXPECT_EQ(unsure.unsure_shards(), std::vector<std::string>{"s1"});
+    EXPECT_TRUE(unsure.lacks("key", {Epoch{5}, Seq{100}}));
+  };
+  expect_unsure(history_with({}));
+  for (const Epoch gained : {Epoch{7}, Epoch{501}}) {  // in the lost part, and after the recovery
+    shard.gained = gained;
+    expect_unsure(history_with(epochs));
+  }
 }
 
 }  // namespace
