@@ -136,6 +136,39 @@ class RecoverVariants(RecoverTest):
         self.succeeds(cluster.cli("backup", str(cluster.folder / "later")))
         self.fails(cluster.cli("restore-lost", "--from", str(cluster.folder / "later"), "--yes"), 2, "no restore point from before")
 
+    def test_a_stale_copy_under_sound_keepers_loses_only_writes_and_migrated_keys_stay_deleted(self):
+        cluster = self.filled(self.cluster({"s1": ["a"]}))
+        for node in "de":
+            cluster.join(node, "a")
+        cluster.wait_ready("d", "e")
+        self.succeeds(cluster.cli("shard", "add", "s2", "d", "e"))
+        self.succeeds(cluster.cli("shard", "remove", "s1"))
+        cluster.wait_healthy()
+        cluster.kill("e")
+        self.succeeds(cluster.cli("set", "key0", "lost", "--timeout", "30"))
+        cluster.kill("d")
+        cluster.start("e")
+        first = self.fails(cluster.cli("recover", "--lost", "d", "--yes"), 0, "Writes: probably some", "Settings: none")
+        self.assertRegex(first.stdout, "any writes after event")
+        self.fails(cluster.cli("recover", "--lost", "d"), 0, "Writes: unknown", "Settings: none")
+        self.succeeds(cluster.cli("del-all", "key"))
+        result = self.restore_lost(cluster, "--data", cluster.data("d"))
+        self.assertEqual((self.records(cluster), result["warnings"]), ({"key0": "lost"}, []))
+
+    def test_without_lists_of_epochs_the_restore_warns_that_deleted_keys_return(self):
+        cluster = self.upgrade_from("04e6016", self.cluster({"s1": ["b", "c", "a"]}, start=False))
+        for key in "kept", "deleted", "changed":
+            self.succeeds(cluster.cli("set", key, "old", "--timeout", "30"))
+        eventually(lambda: len(self.topology(cluster)["shards"][0]["in_sync"]) == 2, "all copies are in sync")
+        self.lose_all_but_a_stale_node(cluster, "set kept lost", "set changed lost")
+        self.succeeds(cluster.cli("recover", "--lost", "b,c", "--fewer-copies", "--yes"))
+        self.fails(cluster.cli("recover", "--lost", "b,c", "--fewer-copies"), 0, "Writes: unknown")
+        for words in "del deleted", "set changed newer":
+            self.succeeds(cluster.cli(*words.split()))
+        result = self.restore_lost(cluster, "--data", cluster.data("b"))
+        self.assertEqual([warning["code"] for warning in result["warnings"]], ["deleted_keys_return"])
+        self.assertEqual(self.records(cluster), {"kept": "lost", "deleted": "old", "changed": "newer"})
+
     def test_a_rebuild_of_empty_keepers_ends_with_steps_that_restore_the_writes(self):
         cluster = self.filled(self.cluster({"s1": ["b", "c", "a"]}))
         self.lose_all_but_a_stale_node(cluster, "set key0 lost", f"backup {cluster.folder / 'backup'}")
