@@ -36,6 +36,7 @@ struct RegisterRules {
   SafetyRule heal_obeys{};      // H7: healing keeps to an operator's pause, drain and choice of primary
   SafetyRule heal_yields{};     // H8: a stand-in moves or goes before its disk fills
   SafetyRule heal_rejudges{};   // H9: a stand-in becomes permanent only if there is no better place
+  SafetyRule heal_keeps{};      // H10: healing deletes no current copy that its shard needs
 };
 
 }  // namespace dkv

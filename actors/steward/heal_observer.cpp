@@ -173,6 +173,7 @@ std::optional<HealFacts> HealObserver::facts(TimePoint now) const {
   for (const NodeInfo& node : topology_->nodes) {
     if (auto known = facts_of(node.id, now)) all.nodes[node.id] = std::move(*known);
   }
+  all.keeps_copies = rules_.heal_keeps;
   if (rules_.heal_holds) all.silent_nodes = count_silent_nodes(*topology_, all.nodes);
   for (const auto& [id, shard] : shards_) {
     if (topology_->find_shard(id)->primary != self_ || now >= shard.serves_until) continue;

@@ -3,7 +3,7 @@ add_library(dkv_sim_base STATIC world/disk.cpp world/safety_rule.cpp)
 target_link_libraries(dkv_sim_base PUBLIC dkv_options dkv_actors)
 dkv_cold(dkv_sim_base -O1)
 
-add_library(dkv_sim STATIC runs/failover_cluster.cpp runs/final_checks.cpp runs/random_run.cpp scenarios/failover_scenarios.cpp faults/folder_faults.cpp scenarios/folder_scenarios.cpp checks/kept_copies.cpp faults/layout_faults.cpp runs/life.cpp scenarios/move_scenarios.cpp mutations.cpp mutation_search.cpp
+add_library(dkv_sim STATIC runs/failover_cluster.cpp runs/final_checks.cpp runs/random_run.cpp scenarios/failover_scenarios.cpp faults/folder_faults.cpp scenarios/folder_scenarios.cpp checks/heal_check.cpp checks/kept_copies.cpp faults/layout_faults.cpp runs/life.cpp scenarios/move_scenarios.cpp mutations.cpp mutation_search.cpp
   checks/prefix_check.cpp checks/register_check.cpp runs/register_run.cpp clients/repeaters.cpp clients/replica_reads.cpp clients/scanners.cpp scenarios/scenario_steps.cpp world/sim_world.cpp clients/traffic.cpp clients/watchers.cpp scenarios/command_scenarios.cpp clients/backups.cpp scenarios/backup_scenarios.cpp checks/write_copies.cpp scenarios/slow_read_scenarios.cpp scenarios/outcome_scenarios.cpp
   runs/presets.cpp runs/everything.cpp runs/topologies.cpp faults/history_faults.cpp checks/unique_writes.cpp checks/migrated_slots.cpp scenarios/sick_scenarios.cpp scenarios/link_scenarios.cpp clients/steady_writer.cpp scenarios/full_disk_scenarios.cpp
   faults/damage_faults.cpp scenarios/damage_scenarios.cpp checks/repair_check.cpp world/sim_repairs.cpp clients/transaction_client.cpp scenarios/transaction_scenarios.cpp clients/transactors.cpp

@@ -727,6 +727,8 @@ const std::vector<Mutation>& mutations() {
        "stand-in-leaves-a-filling-disk"},
       {"H9 judge-again", "a removal keeps a stand-in although an empty node is better",
        without<&RegisterRules::heal_rejudges>, 0, "removal-prefers-a-better-place"},
+      {"H10 keep-copies", "a stand-in that its shard needs makes way for another shard",
+       without<&RegisterRules::heal_keeps>, 0, "three-copies-outgrow-their-disks"},
   };
   return kAll;
 }

@@ -6,6 +6,8 @@
 #include "topology/check.hpp"
 #include "topology/codec.hpp"
 #include "topology/min_in_sync.hpp"
+#include "topology/plan/copy_edits.hpp"
+#include "topology/plan/heal_step.hpp"
 #include "topology/plan/plan.hpp"
 #include "topology/toml.hpp"
 #include "topology/zones.hpp"
@@ -490,6 +492,91 @@ TEST_F(Healing, AStandInGoesWithoutASuccessorOnlyToKeepADiskFromFilling) {
   nodes_[id('d')].copy_bytes["s"] = 100;  // its report is from before that
   EXPECT_TRUE(plan().changes.empty());
   EXPECT_EQ(members(1), "abcD");
+}
+
+/// The copies on b and c are lost. Both shards have their only other current copy on d, whose disk is full.
+class HealingOfNeededCopies : public Healing {
+ protected:
+  HealingOfNeededCopies() {
+    now_.drained = {id('e'), id('f')};
+    kill(id('c'));
+    heal_all();
+    kill(id('b'));
+    nodes_[id('d')].free_bytes = 0;
+    nodes_[id('d')].is_full = true;
+  }
+};
+
+TEST_F(HealingOfNeededCopies, TheSecondCurrentCopyStaysOnAFullDisk) {
+  heal_all();
+  EXPECT_EQ(members(0) + " " + members(1), "abcD abcD");
+}
+
+TEST_F(HealingOfNeededCopies, AsManyStayAsMinInSyncAsksFor) {
+  start(id('b'));
+  now_.min_in_sync = 3;
+  heal_all();
+  EXPECT_EQ(members(0) + " " + members(1), "abcD abcD");
+  now_.min_in_sync = 2;
+  EXPECT_EQ(heal(), "shard s drops its copy on d, which is short of space");
+}
+
+TEST_F(HealingOfNeededCopies, ItStaysWhileItsNodeRestarts) {
+  for (ShardInfo& shard : now_.shards) {
+    shard.in_sync.clear();
+    shard.new_copies.clear();
+  }
+  EXPECT_TRUE(plan().changes.empty());
+}
+
+TEST_F(HealingOfNeededCopies, ItGoesOnceASpareNodeHasItsData) {
+  now_.drained.clear();
+  heal_all();
+  for (const ShardInfo& shard : now_.shards) {
+    EXPECT_FALSE(is_member(shard, id('d')));
+    EXPECT_EQ(copies_in_sync(shard), 3U);
+  }
+}
+
+TEST_F(HealingOfNeededCopies, TheGuardRefusesItsDeletionButNotThatOfAStaleCopy) {
+  const auto is_refused = [&](char node) {
+    return deletes_needed_copy(now_, {}, {0, {without_copy(now_.shards[0], id(node))}});
+  };
+  EXPECT_TRUE(is_refused('d'));
+  EXPECT_FALSE(is_refused('b'));
+  start(id('b'));
+  catch_up();
+  EXPECT_FALSE(is_refused('d'));
+}
+
+TEST_F(Healing, AStandInStaysBesideItsSuccessorWhileBothAreNeeded) {
+  kill(id('c'));
+  heal_all();
+  nodes_[id('d')].free_bytes = 199;
+  heal();
+  catch_up();
+  lead(now_.shards[0].id, id('f'));
+  now_.drained = {id('e')};
+  for (const char name : {'a', 'b'}) kill(id(name));
+  const HealPlan next = plan(id('f'));
+  EXPECT_TRUE(next.changes.empty());
+  EXPECT_EQ(std::ranges::count(next.tasks, "it stays while another copy is out of sync", &HealTask::reason),
+            1);
+}
+
+TEST_F(Healing, AFullStandInThatLeadsHandsOverToAnotherStandIn) {
+  now_.shards.pop_back();
+  now_.slots.fill(now_.shards[0].id);
+  for (const char name : {'c', 'b'}) {
+    kill(id(name));
+    heal_all();
+  }
+  lead(now_.shards[0].id, id('d'));
+  kill(id('a'));
+  heal_all();
+  nodes_[id('d')].free_bytes = 49;
+  EXPECT_EQ(heal(id('d')), "handover to e");
+  EXPECT_EQ(heal(id('e')), "shard s drops its copy on d, which is short of space");
 }
 
 TEST_F(Healing, ALastCopyIsHealedDuringAnOutage) {

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <set>
 
+#include "topology/min_in_sync.hpp"
 #include "topology/plan/heal_step.hpp"
 #include "topology/plan/plan_step.hpp"
+#include "topology/spare_copy.hpp"
 #include "topology/stand_ins.hpp"
 #include "topology/zones.hpp"
 
@@ -138,6 +140,18 @@ std::optional<HealProgress> held_by_outage(const Topology& topology, const HealF
   return HealProgress{HealState::blocked, "more than a third of the nodes do not answer"};
 }
 
+std::size_t copies_to_keep(const Topology& topology, const HealFacts& facts, const ShardInfo& shard) {
+  return facts.keeps_copies ? std::min(wanted_copies(shard), copies_to_remain(topology)) : 1;
+}
+
+bool deletes_needed_copy(const Topology& topology, const HealFacts& facts, const TopologyChange& change) {
+  return std::ranges::any_of(change.shards, [&](const ShardEdit& edit) {
+    const ShardInfo& shard = *topology.find_shard(edit.next.id);
+    return copies_in_sync(edit.next) <
+           std::min(copies_in_sync(shard), copies_to_keep(topology, facts, shard));
+  });
+}
+
 bool is_heal_target(const Topology& topology, const HealFacts& facts, NodeId node) {
   const auto known = facts.nodes.find(node);
   return known != facts.nodes.end() && known->second.is_fit() && !is_drained(topology, node) &&
@@ -178,6 +192,8 @@ HealPlan heal_plan(const Topology& topology, const HealFacts& facts) {
     plan_primary(topology, facts, *shard, plan);
   }
   plan_keepers(topology, facts, plan);
+  std::erase_if(plan.changes,
+                [&](const HealChange& step) { return deletes_needed_copy(topology, facts, step.change); });
   return plan;
 }
 

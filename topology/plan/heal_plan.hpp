@@ -1,5 +1,5 @@
 // What one node does next to heal the cluster: a pure function of the topology and of what that node has
-// observed. The rules H1 to H8 are in actors/safety-rules.md, and the design in actors/steward/README.md.
+// observed. The rules H1 to H10 are in actors/safety-rules.md, and the design in actors/steward/README.md.
 #pragma once
 
 #include <chrono>
@@ -39,6 +39,7 @@ struct HealFacts {
   std::map<ShardId, ShardFacts> shards{};
   std::map<NodeId, Attendance> keepers{};  // all of them if the observer is one, else none
   std::size_t silent_nodes = 0;            // see count_silent_nodes()
+  bool keeps_copies = true;                // false only in the mutation of H10
 };
 
 /// The changes of one plan exclude each other (R12).

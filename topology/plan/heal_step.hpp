@@ -24,6 +24,11 @@ std::optional<HealProgress> held_by_operator(const Topology& topology);
 /// H6: set while so many nodes are silent that the network is the likelier cause.
 std::optional<HealProgress> held_by_outage(const Topology& topology, const HealFacts& facts);
 
+/// H10: how many current copies of the shard must remain when healing deletes one.
+std::size_t copies_to_keep(const Topology& topology, const HealFacts& facts, const ShardInfo& shard);
+/// H10, for a change of any rule: heal_plan() returns no change for which this holds.
+bool deletes_needed_copy(const Topology& topology, const HealFacts& facts, const TopologyChange& change);
+
 /// It answers, is healthy, and is neither drained nor being removed.
 bool is_heal_target(const Topology& topology, const HealFacts& facts, NodeId node);
 /// It has a current copy, and may be made the primary.

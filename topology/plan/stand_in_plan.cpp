@@ -63,7 +63,8 @@ class StandInPlanner {
   HealProgress tend(const StandIn& pair) {
     const bool is_filled = has_current_copy(shard_, pair.node);
     const std::vector<NodeId> all = stand_ins_of(shard_, pair.original);
-    if (!is_filled && is_low(pair.node) && !held_by_operator(topology_)) return drop(pair.node, true);
+    if (!is_filled && is_low(pair.node) && !is_missed(pair.node) && !held_by_operator(topology_))
+      return drop(pair.node, true);
     if (is_filled && must_make_way(pair.node))
       return give_up(pair.node, all.size() > 1 ? all.back() : pair.original);
     if (all.size() > 1)
@@ -83,9 +84,12 @@ class StandInPlanner {
   HealProgress cover(const StandIn& pair) {
     if (!topology_.format_9 || !may_go(pair.node) || blocker({}, true) || is_source_busy())
       return {HealState::covered};
-    if (full_.stop_writes() && !full_.has_space(pair.node)) return relieve(pair, full_.next_place().node);
-    if (!is_short(pair.node, kPartsToMove) || held_by_outage(topology_, facts_)) return {HealState::covered};
-    return relieve(pair, successor_for(pair.original));
+    const bool stops_writes = full_.stop_writes() && !full_.has_space(pair.node);
+    NodeId successor = stops_writes ? full_.next_place().node : NodeId{};
+    const bool should_move = is_short(pair.node, kPartsToMove) && !held_by_outage(topology_, facts_);
+    // Even if one move does not let this shard write, it frees space for the next.
+    if (successor == NodeId{} && should_move) successor = successor_for(pair.original);
+    return stops_writes || should_move ? relieve(pair, successor) : HealProgress{HealState::covered};
   }
 
   HealProgress relieve(const StandIn& pair, NodeId successor) {
@@ -104,9 +108,14 @@ class StandInPlanner {
   }
 
   HealProgress tend_outgoing(const StandIn& pair, NodeId successor) {
-    if (!has_current_copy(shard_, pair.node)) return await_or_abandon(pair.node);
-    if (has_current_copy(shard_, successor) && may_go(pair.node)) return give_up(pair.node, successor);
-    return {HealState::covered, "it is short of space, and moves to " + node_name(successor)};
+    const HealProgress moving{HealState::covered,
+                              "it is short of space, and moves to " + node_name(successor)};
+    if (!has_current_copy(shard_, pair.node))
+      return is_missed(pair.node) ? HealProgress{HealState::retiring, moving.reason}
+                                  : await_or_abandon(pair.node);
+    if (!has_current_copy(shard_, successor) || !may_go(pair.node)) return moving;
+    if (!has_surplus()) return {HealState::covered, "it stays while another copy is out of sync"};
+    return give_up(pair.node, successor);
   }
 
   HealProgress tend_successor(const StandIn& pair) {
@@ -135,13 +144,18 @@ class StandInPlanner {
     return {HealState::retiring, "it is short of space"};
   }
 
-  /// H8: its disk is about to refuse writes. It stays if its own shard needs it, and no other would suffer.
+  /// H8: its disk is about to refuse writes, and its shard can do without it.
   bool must_make_way(NodeId node) const {
-    if (!is_short(node, is_full(node) ? kPartsOfFullDisk : kPartsToDrop) || !may_go(node) ||
-        shard_.in_sync.empty())
-      return false;
-    return copies_in_sync(shard_) > copies_for_write(topology_, shard_) ||
-           capacity_.copies_on(node, shard_.store) > 1;
+    return is_short(node, is_full(node) ? kPartsOfFullDisk : kPartsToDrop) && may_go(node) && has_surplus();
+  }
+
+  /// H10: a current copy may be deleted.
+  bool has_surplus() const { return copies_in_sync(shard_) > copies_to_keep(topology_, facts_, shard_); }
+
+  /// H10: the copy is no longer in sync, and too few others are. It may only be restarting.
+  bool is_missed(NodeId node) const {
+    return !is_new_copy(topology_, shard_, node) &&
+           copies_in_sync(shard_) < copies_to_keep(topology_, facts_, shard_);
   }
 
   /// H7
@@ -181,11 +195,19 @@ class StandInPlanner {
     successors.insert(successors.end(), shard_.in_sync.begin(), shard_.in_sync.end());
     for (const NodeId to : successors) {
       if (!is_heal_successor(topology_, facts_, shard_, to)) continue;
-      if (to != heir && to != shard_.home && pair_of(shard_, to) != nullptr) continue;  // it may go too
+      if (to != heir && to != shard_.home && may_go_soon(to)) continue;
       plan_.handovers.push_back({shard_.id, to});
       return {};
     }
     return {HealState::waiting, "no other copy may become the primary"};
+  }
+
+  /// False for a stand-in that has free space and is still needed.
+  bool may_go_soon(NodeId node) const {
+    const StandIn* pair = pair_of(shard_, node);
+    if (pair == nullptr) return false;
+    return pair->is_move || is_back(pair->original) || stand_ins_of(shard_, pair->original).back() != node ||
+           is_short(node, kPartsToMove);
   }
 
   HealProgress drop(NodeId node, bool has_failed) {

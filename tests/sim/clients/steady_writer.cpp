@@ -40,6 +40,16 @@ Errc SteadyWriter::write(ShardId shard, AckMode ack) {
   return code;
 }
 
+Errc SteadyWriter::remove_one(ShardId shard) {
+  const auto found = std::ranges::find_if(acknowledged_, [&](const std::string& key) {
+    return cluster_.world().topology().owner_of(key) == shard;
+  });
+  if (found == acknowledged_.end()) return Errc::not_found;
+  const std::string key = *found;
+  acknowledged_.erase(found);
+  return ask(OpCode::remove, key, AckMode::committed);
+}
+
 SteadyWriter::Progress SteadyWriter::write_for(Duration time) {
   SimWorld& world = cluster_.world();
   Progress progress;

@@ -27,6 +27,8 @@ class SteadyWriter {
   Progress write_for(Duration time);
   /// One attempt, at the registered primary.
   Errc write(ShardId shard, AckMode ack = AckMode::committed);
+  /// One attempt to delete an acknowledged key of the shard.
+  Errc remove_one(ShardId shard);
   /// Reports a violation unless every acknowledged key can be read.
   void expect_no_loss();
 

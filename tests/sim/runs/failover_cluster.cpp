@@ -68,6 +68,7 @@ void FailoverCluster::run_until(const std::string& what, Duration most, const st
 
 void FailoverCluster::watch(const Envelope& envelope) {
   if (auto problem = repairs_.observe(envelope); !problem.empty()) violated(std::move(problem));
+  if (auto problem = healing_.observe(envelope); !problem.empty()) violated(std::move(problem));
   if (const auto* append = std::get_if<AppendFrame>(&envelope.message)) {
     if (auto problem = prefixes_.appended(envelope.to.shard, append->bytes); !problem.empty())
       violated(std::move(problem));

@@ -13,6 +13,7 @@
 
 #include "gateway/backup/rules.hpp"
 #include "tests/linearizability/history.hpp"
+#include "tests/sim/checks/heal_check.hpp"
 #include "tests/sim/checks/kept_copies.hpp"
 #include "tests/sim/checks/lease_history.hpp"
 #include "tests/sim/checks/prefix_check.hpp"
@@ -218,6 +219,7 @@ class FailoverCluster {
   PrefixCheck prefixes_;
   KeptCopies kept_;
   RepairCheck repairs_{world_};
+  HealCheck healing_;
   std::unique_ptr<Watchers> watchers_;
   std::unique_ptr<Repeaters> repeaters_;
   std::unique_ptr<Scanners> scanners_;

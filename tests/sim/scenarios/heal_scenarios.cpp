@@ -1,6 +1,7 @@
 // Scripted runs of a cluster that heals itself. A, B and C hold the shards, and the other nodes start empty.
 #include <algorithm>
 #include <map>
+#include <span>
 
 #include "actors/store/disk_level.hpp"
 #include "messages/compat.hpp"
@@ -477,6 +478,49 @@ void primary_with_a_blocked_log_gets_a_stand_in(FailoverCluster& cluster) {
   healing.recover();
 }
 
+/// Two shards outgrow their nodes, and then two larger spare nodes. The last two nodes have ample space, but
+/// are drained at first. Which copies are left depends on the seed.
+void shards_outgrow_their_disks(FailoverCluster& cluster) {
+  constexpr std::uint64_t kSmallDiskBytes = 2 << 20;
+  SimWorld& world = cluster.world();
+  world.never_cut_checkpoints();  // or a stand-in may stall, and count as failed
+  const std::vector<NodeInfo> nodes = world.topology().nodes;
+  const std::vector<ShardInfo> shards = world.topology().shards;
+  const std::span spares = std::span(nodes).last(4).first(2);
+  const std::span ample = std::span(nodes).last(2);
+  for (const NodeId node : members_of(shards.front())) world.mount(node, kSmallDiskBytes);
+  for (const NodeInfo& node : spares)
+    world.mount(node.id, 2 * kSmallDiskBytes + cluster.random().below(1 << 19));
+  for (const NodeInfo& node : ample) world.mount(node.id, kHealVolumeBytes);
+  HealingCluster healing(cluster);
+  for (const NodeInfo& node : ample) healing.order(rpc::ControlAction::drain_node, node.name);
+  SteadyWriter& writer = healing.writer();
+  writer.set_value_bytes(8'000);
+  for (int round = 0; round < 20 && writer.write_for(5 * kHealAfter).writes > 0;) ++round;
+  healing.expect(writer.write(kShard) == Errc::disk_full, "puts are refused");
+
+  const auto expect_two_copies_and_deletes = [&] {
+    for (const ShardInfo& shard : shards) {
+      healing.await("two copies are current, and deletes work", 2 * kHealAfter, [&] {
+        return copies_in_sync(cluster.newest_of(shard.id)) >= 2 && writer.remove_one(shard.id) == Errc::ok;
+      });
+    }
+  };
+  expect_two_copies_and_deletes();
+  for (const NodeInfo& node : spares) {
+    cluster.crash(node.id);
+    cluster.run_for(cluster.random().between(100ms, kHealAfter / 2));
+    world.start(node.id);
+    cluster.run_for(kHealAfter);
+    expect_two_copies_and_deletes();
+  }
+  for (const NodeInfo& node : ample) healing.order(rpc::ControlAction::undrain_node, node.name);
+  cluster.run_for(4 * kHealAfter);
+  for (const ShardInfo& shard : shards)
+    healing.await("puts resume", 2 * kHealAfter, [&] { return writer.write(shard.id) == Errc::ok; });
+  healing.recover();
+}
+
 /// Five nodes unless the keepers reach further.
 Scenario healing_scenario(const char* name, void (*script)(FailoverCluster&), std::size_t shards = 1,
                           std::size_t first_keeper = 1, std::size_t keepers = 5) {
@@ -492,9 +536,10 @@ Scenario healing_scenario(const char* name, void (*script)(FailoverCluster&), st
           .spreads_primaries = true};
 }
 
-/// On four nodes.
-Scenario with_two_copies(const char* name, void (*script)(FailoverCluster&), std::size_t shards = 1) {
-  Scenario scenario = healing_scenario(name, script, shards, 2, 3);
+/// On four nodes, unless the three keepers begin later.
+Scenario with_two_copies(const char* name, void (*script)(FailoverCluster&), std::size_t shards = 1,
+                         std::size_t first_keeper = 2) {
+  Scenario scenario = healing_scenario(name, script, shards, first_keeper, 3);
   scenario.members = 2;
   return scenario;
 }
@@ -525,6 +570,8 @@ const std::vector<Scenario>& heal_scenarios() {
       with_two_copies("stand-in-for-a-full-copy-moves-on", stand_in_for_a_full_copy_moves_on),
       with_two_copies("primary-with-a-blocked-log-gets-a-stand-in",
                       primary_with_a_blocked_log_gets_a_stand_in),
+      with_two_copies("two-copies-outgrow-their-disks", shards_outgrow_their_disks, 2, 4),
+      healing_scenario("three-copies-outgrow-their-disks", shards_outgrow_their_disks, 2, 3),
   };
   return kAll;
 }

@@ -1,0 +1,81 @@
+"""Two shards outgrow their nodes, and then two larger spare nodes. Healing keeps two current copies of each."""
+
+import distrikv
+from nodes import PATIENCE_S, eventually
+from redundancy import in_sync
+from test_full_disk import MIB, VALUE, SmallDiskTest
+from test_healing import HealingTest
+
+VALUE_BYTES = MIB // 8
+TWO_COPIES = {"s1": "ab", "s2": "ba"}
+THREE_COPIES = {"s1": "abc", "s2": "bca"}
+
+
+class OutgrownDisksTest(HealingTest, SmallDiskTest):
+    def outgrow(self, shards):
+        self.nodes = self.cluster(shards, "abc", start=False)
+        for node in "abc":
+            self.mount(self.nodes.data(node).parent, "tmpfs", 40 * MIB)
+        self.nodes.start(*"abc")
+        self.await_text("All is well")
+        if "c" not in shards["s1"]:
+            self.order("node drain c")
+        for node in "de":
+            self.mount(self.nodes.data(node).parent, "tmpfs", 72 * MIB)
+            self.nodes.join(node, "a")
+            self.nodes.wait_ready(node)
+        self.order("heal after 2s")
+
+        def is_outgrown():
+            return self.puts() == {507} and all(in_sync(shard) == set("de") for shard in self.shards())
+
+        eventually(is_outgrown, "only the spare nodes are in sync, and they are full", 4 * PATIENCE_S)
+        self.await_text("no other node can take the stand-in", "heal")
+
+    def puts(self):
+        return {self.put(self.nodes, VALUE_BYTES, timeout_s=5) for _ in range(16)}
+
+    def check_deletes(self):
+        self.until(lambda: all(len(in_sync(shard)) >= 2 for shard in self.shards()), "each shard has two current copies")
+        for key in list(self.sizes)[:8]:
+            eventually(lambda key=key: self.nodes.http("a", "DELETE", f"/v1/kv/{key}").status in (204, 404), f"{key} is deleted")
+            del self.sizes[key]
+
+    def check_values(self, without):
+        seeds = [self.nodes.rpc(node) for node in self.nodes.running()]
+        with distrikv.Client(seeds, timeout=PATIENCE_S) as client:
+            lost = [key for key, size in self.sizes.items() if client.get(key) != VALUE[:size]]
+        self.assertEqual(lost, [], f"acknowledged writes are lost without {without}")
+
+
+class AFurtherSpare(OutgrownDisksTest):
+    def check(self, shards):
+        self.outgrow(shards)
+        self.check_deletes()
+        self.nodes.join("f", "a")
+        self.until(lambda: self.puts() == {201}, "puts resume")
+        self.nodes.kill("f")
+        self.check_values(without="f")
+
+    def test_it_lets_puts_resume_with_three_copies(self):
+        self.check(THREE_COPIES)
+
+    def test_it_lets_puts_resume_with_two_copies(self):
+        self.check(TWO_COPIES)
+
+
+class LostNode(OutgrownDisksTest):
+    def check(self, shards):
+        self.outgrow(shards)
+        for node in "deabc":
+            self.check_deletes()
+            self.nodes.kill(node)
+            self.check_values(without=node)
+            self.nodes.start(node)
+        self.check_deletes()
+
+    def test_no_write_is_lost_with_three_copies(self):
+        self.check(THREE_COPIES)
+
+    def test_no_write_is_lost_with_two_copies(self):
+        self.check(TWO_COPIES)
