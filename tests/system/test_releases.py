@@ -1,7 +1,8 @@
-"""Backup folders, undo files and secure clusters of released versions. tests/e2e/released_test.cpp has their open data folders."""
+"""Backup folders, undo files, watch tokens and secure clusters of released versions. tests/e2e/released_test.cpp has their open data folders."""
 
 import base64
 import hashlib
+import itertools
 import json
 import os
 import pathlib
@@ -134,6 +135,25 @@ class ReleasedBackupWithAnUndoFile(ReleasedBackup):
         self.assertEqual(records_of(cluster, "node-1"), self.expected)
 
 
+class ReleasedBackupWithAWatchToken(ReleasedBackup):
+    commit, older_point, newer_point = "7706ab1", "2027-01-04T12:53:12.531Z", "2027-01-04T12:53:30.339Z"
+
+    def test_a_watch_resumes_from_the_released_token(self) -> None:
+        if "DISTRIKV_OWN_NETWORK" not in os.environ:
+            return self.rerun_in_own_network()
+        cluster = self.released_cluster()
+        token = (DATA / self.commit / "watch-token.txt").read_text().strip()
+        expected = {key: digest for key, digest in self.expected.items() if base64.b64decode(key).startswith(b"watched/")}
+        self.assertEqual(len(expected), 30)
+        with distrikv.Client([cluster.rpc("node-1")], timeout=PATIENCE_S) as client:
+            events = client.watch("watched/", after=token)
+            self.assertEqual(next(events).kind, "open")
+            puts = list(itertools.islice(itertools.takewhile(lambda event: event.kind == "put", events), 30))
+            self.assertEqual({base64.b64encode(put.key).decode(): hashlib.sha256(put.value).hexdigest()[:16] for put in puts}, expected)
+            client.put("watched/new", "")
+            self.assertEqual(next(events).key, b"watched/new")
+
+
 class ReleasedBackupTool(SystemTest):
     def test_it_works_until_transactions_are_enabled_and_is_refused_afterwards(self) -> None:
         release = self.release("1bbb26c")
@@ -222,3 +242,7 @@ class ReleasedSecureClusterWithNamedEpochs(ReleasedSecureCluster):
 
 class ReleasedSecureClusterWithConditions(ReleasedSecureCluster):
     commit = "52aa5cb"
+
+
+class ReleasedSecureClusterWithMarkedTokens(ReleasedSecureCluster):
+    commit = "7706ab1"

@@ -18,6 +18,7 @@ PREFIX = "w/"
 KEYS = [f"{PREFIX}{number}" for number in range(40)]
 FOREIGN_PATIENCE_S = 10  # after this, a node gives up a position that it does not know
 PORT_SILENCE_S = 1.5  # the port sends its counts a second after a gap
+WITHOUT_MARKS = "52aa5cb"  # the last release whose tokens name neither a pending gap nor their cluster
 
 
 class GapTest(SystemTest):
@@ -86,7 +87,7 @@ class AfterAMigration(GapTest):
         self.assertEqual([kind for kind in watch.kinds if kind != "open"], ["gap", "gap"])
 
         with self.subTest("a released node reports the gap that is still pending"):
-            self.restart(self.nodes, self.release(RELEASES[-1]), "c")
+            self.restart(self.nodes, self.release(WITHOUT_MARKS), "c")
             watch.token, watch.kinds = first_gap, []
             self.follow(watch, self.nodes.hosts["c"], "gap")
             self.writer.put(KEYS[0], "new")
@@ -158,7 +159,7 @@ class OfAnotherCluster(GapTest):
         self.assertEqual(self.news(cluster, gap["id"])["event"], "put")
 
     def test_tokens_pass_between_this_release_and_older_ones(self) -> None:
-        for release in RELEASES[-2:]:
+        for release in RELEASES[RELEASES.index(WITHOUT_MARKS) - 1:]:
             for is_restored in False, True:
                 with self.subTest(release, is_restored=is_restored):
                     self.pass_tokens(release, is_restored)
