@@ -2,6 +2,8 @@
 
 import concurrent.futures
 import contextlib
+import http.client
+import itertools
 import json
 import pathlib
 import tempfile
@@ -9,7 +11,7 @@ import time
 
 import distrikv
 from named_machines import NamedMachines, isolate, system
-from nodes import PATIENCE_S, Cluster, eventually
+from nodes import PATIENCE_S, Cluster, connect, eventually
 from rereader import HttpRereader, PortRereader, Records
 from system_test import RELEASES, SystemTest
 from test_damaged_files import SMALL_LIMITS
@@ -18,7 +20,18 @@ PREFIX = "w/"
 KEYS = [f"{PREFIX}{number}" for number in range(40)]
 FOREIGN_PATIENCE_S = 10  # after this, a node gives up a position that it does not know
 PORT_SILENCE_S = 1.5  # the port sends its counts a second after a gap
+MAX_LINES = 300  # of a stream; heartbeats fill them in over a minute
 WITHOUT_MARKS = "52aa5cb"  # the last release whose tokens name neither a pending gap nor their cluster
+
+
+def kinds_until(last: str, stream: http.client.HTTPResponse) -> list[str]:
+    kinds = []
+    for line in itertools.islice(stream, MAX_LINES):
+        if line.startswith(b"event: "):
+            kinds.append(line.decode().split()[1])
+            if kinds[-1] == last:
+                break
+    return kinds
 
 
 class GapTest(SystemTest):
@@ -157,6 +170,44 @@ class OfAnotherCluster(GapTest):
         self.assertEqual([next(events).kind for _ in range(33)], ["open", "reset", *["put"] * 30, "synced"])
         self.fill(cluster, KEYS[:1])
         self.assertEqual(self.news(cluster, gap["id"])["event"], "put")
+
+    def test_a_node_that_does_not_know_its_cluster_yet_trusts_no_token(self) -> None:
+        cluster = self.cluster({"s1": ["b"]}, ["b"], start=False)
+        cluster.topology_file.write_text(cluster.topology_file.read_text() + f'[[node]]\nname = "a"\nhost = "{cluster.new_host("a")}"\n')
+
+        def start_empty(keys: list[str]) -> None:
+            cluster.start("a", "b")
+            cluster.wait_ready("a", "b")
+            self.fill(cluster, keys)
+
+        start_empty(KEYS[:10])
+        foreign = next(self.watch(cluster))["id"]
+        cluster.kill("a", "b")
+        cluster.wipe("a")
+        cluster.wipe("b")
+        start_empty(KEYS[10:])
+        own = next(self.watch(cluster))["id"]
+        self.fill(cluster, KEYS[:1])
+
+        cluster.kill("a")
+        cluster.wipe("a")
+        cluster.freeze("b")
+        cluster.start("a")
+        queries = [f"after={foreign}&initial=true", f"after={foreign}", f"after={own}&initial=true", f"after={own}"]
+        copy, plain, own_copy, own_plain = (eventually(lambda: self.open_stream(cluster, query), "a takes a watch") for query in queries)
+        cluster.thaw("b")
+        self.assertEqual(kinds_until("synced", copy), ["open", "reset", *["put"] * 31, "synced"])
+        self.assertEqual(kinds_until("put", own_copy), ["open", "synced", "put"])
+        self.assertEqual(kinds_until("put", own_plain), ["open", "put"])
+        self.fill(cluster, KEYS[:1])
+        self.assertIn("gap", kinds_until("put", plain))
+
+    def open_stream(self, cluster: Cluster, query: str) -> http.client.HTTPResponse | None:
+        """Returns once the stream has begun."""
+        connection = self.enterContext(contextlib.closing(connect(f"{cluster.hosts['a']}:8080", PATIENCE_S)))
+        connection.request("GET", f"/v1/watch?prefix={PREFIX}&{query}")
+        response = self.enterContext(connection.getresponse())
+        return response if response.status == 200 and response.peek(1) else None
 
     def test_tokens_pass_between_this_release_and_older_ones(self) -> None:
         for release in RELEASES[RELEASES.index(WITHOUT_MARKS) - 1:]:

@@ -46,6 +46,12 @@ Position& place(ShardPositions& positions, ShardId shard) {
   return positions.insert(found, {shard, {}})->second;
 }
 
+/// Whether the token has a mark that the node can neither trust nor call foreign.
+bool needs_founders(const ShardPositions& token, const ClusterIdentity& own) {
+  const auto names_cluster = [](const auto& one) { return one.first == kTokenMarkShard && one.second != Position{}; };
+  return own.founders.empty() && std::ranges::any_of(token, names_cluster);
+}
+
 void watch_fd(int epoll, int operation, int fd, std::uint32_t events, std::uint64_t id) {
   epoll_event event{};
   event.events = events;
@@ -120,10 +126,7 @@ void Streams::add(ConnectionPtr connection) {
   if (stream.slot.is_revoked()) interrupt();
   stream.arrival = number;
   stream.unread = Reservation(unread_, asked->sender);
-  const bool is_foreign = keep_only_foreign_mark(stream.at, identity_());
-  const bool scans = asked->initial && (stream.at.empty() || is_foreign);
-  if (asked->initial) append_event(stream.output, empty_event(asked->opening), scans ? kResetToken : "");
-  OpenWatch watch = scans ? begin_scan(stream) : OpenWatch{0, asked->prefixes, stream.at};
+  OpenWatch watch = first_watch(stream, identity_());
   watch.watch = number;
   tell_watcher_(std::move(watch));
   epoll_event event{};
@@ -133,6 +136,24 @@ void Streams::add(ConnectionPtr connection) {
   if (::epoll_ctl(epoll_, EPOLL_CTL_ADD, fd, &event) != 0) return end(streams_.find(number));
   end_if_forbidden(streams_.find(number));  // the users may have changed since the request was admitted
   if (const auto added = streams_.find(number); added != streams_.end()) send(added);
+}
+
+/// Until the node can judge the token, this is a probe, for its heartbeats.
+OpenWatch Streams::first_watch(Stream& stream, const ClusterIdentity& own) {
+  const WatchAsked& asked = *stream.connection->watch();
+  stream.phase = needs_founders(stream.at, own) ? Phase::identifying : Phase::opening;
+  if (stream.phase == Phase::identifying) return {0, asked.prefixes, {}, {}, true};
+  const bool is_foreign = keep_only_foreign_mark(stream.at, own);
+  const bool scans = asked.initial && (stream.at.empty() || is_foreign);
+  if (asked.initial) append_event(stream.output, empty_event(asked.opening), scans ? kResetToken : "");
+  return scans ? begin_scan(stream) : OpenWatch{0, asked.prefixes, stream.at};
+}
+
+/// For news of that probe.
+void Streams::identify(Map::iterator stream, const WatchNews& news) {
+  const ClusterIdentity own = identity_();
+  if (!needs_founders(stream->second.at, own)) return send(replace_watch(stream, first_watch(stream->second, own)));
+  if (news.kind == WatchNews::Kind::progress) send_heartbeat(stream, news.shard_name);
 }
 
 /// Checks all streams again if the users have changed.
@@ -290,6 +311,7 @@ void Streams::tell(const WatchNews& news) {
   const auto found = streams_.find(news.watch);
   if (found == streams_.end()) return;
   Stream& stream = found->second;
+  if (stream.phase == Phase::identifying) return identify(found, news);
   if (stream.phase == Phase::probing && news.kind == WatchNews::Kind::opened) {
     stream.phase = Phase::scanning;
     return send(found);
@@ -333,7 +355,7 @@ void Streams::send_heartbeat(Map::iterator found, std::string_view unreachable) 
   Stream& stream = found->second;
   const bool is_isolated = unreachable.starts_with(kUnreachableKeepers);
   const bool is_cut_off = is_isolated && unreachable != kUnreachableKeepers;
-  const bool ends = is_cut_off && stream.had_keepers && stream.phase != Phase::opening;
+  const bool ends = is_cut_off && stream.had_keepers && !stream.is_starting();
   stream.had_keepers = stream.had_keepers || !is_isolated;
   if (unreachable.empty() && stream.scan_fails) unreachable = kUnreachableRecords;
   append(stream, unreachable.empty() ? ":\n" : ":\nunreachable: " + std::string(unreachable) + "\n");
@@ -405,7 +427,7 @@ void Streams::send_announcement() {
 /// An event, or a comment, with the place after it. Before the watch has begun everywhere it has none.
 void Streams::append(Stream& stream, std::string_view lines) {
   if (stream.phase != Phase::opened)
-    return append_event(stream.output, lines, stream.phase == Phase::opening ? "" : kResetToken);
+    return append_event(stream.output, lines, stream.is_starting() ? "" : kResetToken);
   if (mark_.empty()) {
     if (const auto mark = token_mark(identity_())) mark_ = ',' + to_string(ShardPositions{{kTokenMarkShard, *mark}});
   }

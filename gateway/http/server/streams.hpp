@@ -7,6 +7,7 @@
 // A second thread reads the present records for streams that begin with them, and senders take turns. A
 // stream gets its next page when its client has taken the last. It begins once a probe has shown that its
 // shards answer, so that it does not hold that thread while one is down.
+// A stream whose token names a cluster gets only heartbeats until the node knows its own.
 #pragma once
 
 #include <condition_variable>
@@ -61,6 +62,7 @@ class Streams {
 
  private:
   enum class Phase : std::uint8_t {
+    identifying,  // the node cannot tell yet whether the token is its cluster's
     opening,      // the watch has not begun in every shard
     probing,      // the present records wait for their shards
     scanning,     // the present records are read
@@ -85,6 +87,8 @@ class Streams {
     bool is_scan_due = false;   // it is in due_scans_
     bool scan_fails = false;    // its last page could not be read
     bool had_keepers = false;   // a heartbeat has shown that the node was not isolated
+
+    bool is_starting() const { return phase == Phase::identifying || phase == Phase::opening; }
   };
   using Map = std::unordered_map<std::uint64_t, Stream>;
   using Text = std::shared_ptr<EventText>;
@@ -94,6 +98,8 @@ class Streams {
   void end_revoked();
   void send_announcement();
   void run_scans();
+  OpenWatch first_watch(Stream& stream, const ClusterIdentity& own);
+  void identify(Map::iterator stream, const WatchNews& news);
   OpenWatch begin_scan(Stream& stream);
   void probe_again(std::uint64_t failed, bool includes_others);
   void take_page(std::uint64_t number, std::unique_ptr<InitialScan> scan, const std::string& events);
