@@ -7,6 +7,7 @@
 #include "actors/runtime/zmq/rpc/return_address.hpp"
 #include "messages/authorizer.hpp"
 #include "messages/no_reply.hpp"
+#include "messages/restore_marker_key.hpp"
 #include "messages/value_buffers.hpp"
 #include "topology/access/access_control.hpp"
 #include "topology/access/keys.hpp"
@@ -30,6 +31,14 @@ std::pair<std::string_view, std::shared_ptr<const void>> retain(zmq::message_t& 
   kept->copy(body);  // shares the bytes
   const std::string_view bytes = kept->to_string_view();
   return {bytes, std::move(kept)};
+}
+
+/// `distrikv status` looks for an unfinished restore, and cannot know whether its user may read that key.
+bool is_monitors_look_at_marker(const rpc::Request& request) {
+  if (request.type != rpc::Type::operations || request.operations.size() != 1) return false;
+  const Operation& operation = request.operations.front();
+  return operation.code == OpCode::get && !operation.is_prefix && operation.key == kRestoreMarkerKey &&
+         authorize(request.caller, UserRole::monitor).has_value();
 }
 
 }  // namespace
@@ -161,7 +170,8 @@ Result<void> RpcDoor::identify(std::string_view routing_id, const zmq::message_t
   }
   if (const auto allowed = authorize(request.caller, request); !allowed) {
     const std::string command = request.control ? ": " + command_line_of(*request.control) : "";
-    access.log_refusal("rpc", peer_address_of(body), allowed.error().message + command);
+    if (!is_monitors_look_at_marker(request))
+      access.log_refusal("rpc", peer_address_of(body), allowed.error().message + command);
     if (!access.is_current())
       return Error{Errc::unavailable, allowed.error().message + ", but this node's users may be out of date"};
   } else if (request.type == rpc::Type::control) {
