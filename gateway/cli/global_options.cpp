@@ -119,6 +119,7 @@ Result<ClientOptions> client_options(const GlobalOptions& options,
   ClientOptions made;
   made.deadline = options.timeout.value_or(default_timeout);
   made.waits_for_transfers = true;
+  made.asks_all_seeds = true;
   made.credentials = options.credentials;
   made.allow_open = options.allow_open;
   if (!options.nodes.empty()) {

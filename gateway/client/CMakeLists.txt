@@ -2,7 +2,7 @@ dkv_library(dkv_client
   SOURCES connections/transport.cpp # first: see the includes of watches/http_connection.cpp
           connections/awaiting.cpp requests/batch.cpp requests/batch_table.cpp client.cpp routing/cluster.cpp connections/credentials_source.cpp connections/dialer.cpp requests/dispatcher.cpp routing/first_contact.cpp requests/flight_table.cpp
           requests/guard_queue.cpp watches/http_connection.cpp watches/http_reply.cpp watches/http_requester.cpp requests/pending_batches.cpp requests/questions.cpp requests/recovery.cpp requests/reply_handler.cpp requests/retry_queue.cpp
-          routing/route_table.cpp requests/scan_round.cpp requests/sender.cpp routing/topology_source.cpp transaction.cpp watch.cpp watches/watch_nodes.cpp
+          routing/route_table.cpp requests/scan_round.cpp routing/seed_survey.cpp requests/sender.cpp routing/topology_source.cpp transaction.cpp watch.cpp watches/watch_nodes.cpp
           lease.cpp leases/lease_state.cpp leases/renewer.cpp wait.cpp watches/waiting_node.cpp
   LINKS dkv_topology
   USES PkgConfig::zmq PkgConfig::openssl nlohmann_json::nlohmann_json)

@@ -53,6 +53,10 @@ struct ClientOptions {
   std::function<void(const Error&)> on_no_cluster{};
   /// The deadline limits only silence: a call goes on while its request or reply is crossing a slow link.
   bool waits_for_transfers = false;
+  /// Asks all seeds for the first topology, and takes the newest. Otherwise it takes the first answer, which
+  /// may come from a node that is cut off from its peers. A silent seed delays the first call by 20 ms if
+  /// most seeds answer, by about 50 ms if half do, and otherwise by about 150 ms.
+  bool asks_all_seeds = false;
 };
 
 /// Names a batch that submit() started.

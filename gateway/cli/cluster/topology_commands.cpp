@@ -5,8 +5,8 @@
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/cli/global_options.hpp"
 #include "gateway/client/client.hpp"
-#include "gateway/diagnosis/cluster_view.hpp"
 #include "gateway/json/json.hpp"
 #include "topology/generate.hpp"
 #include "topology/lineage.hpp"
@@ -19,13 +19,16 @@ namespace {
 
 /// Zones and min_in_sync are only in the whole topology, which needs the role monitor and a recent release.
 TopologyPtr whole_or_known(const ClientOptions& options, const TopologyPtr& known) {
-  const Observer observer(options);
-  for (const std::string& endpoint : options.seeds) {
-    auto whole = observer.any_topology_of(endpoint);
-    if (!whole && whole.error().code == Errc::forbidden) break;
-    if (whole && whole->version >= known->version &&
-        membership_of(lineage_of(*whole), lineage_of(*known)) != Membership::foreign)
-      return std::make_shared<const Topology>(std::move(*whole));
+  // The short first round passes over a silent seed.
+  for (const std::chrono::milliseconds patience : {std::chrono::milliseconds(50), std::chrono::milliseconds(1000)}) {
+    Client client(with_deadline(options, patience));
+    for (const std::string& endpoint : options.seeds) {
+      auto whole = client.whole_topology_of(endpoint);
+      if (!whole && whole.error().code == Errc::forbidden) return known;
+      if (whole && whole->version >= known->version &&
+          membership_of(lineage_of(*whole), lineage_of(*known)) != Membership::foreign)
+        return std::make_shared<const Topology>(std::move(*whole));
+    }
   }
   return known;
 }

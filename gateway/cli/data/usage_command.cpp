@@ -17,11 +17,14 @@ namespace {
 /// Bounds the memory of the table.
 constexpr std::int64_t kMaxUsageRows = 100'000;
 
-/// It asks primaries, which have just answered the scan.
-std::vector<QuotaStatus> readable_quotas(Client& client) {
+/// It asks primaries. That of `prefix` comes first, because the scan of a tag has needed no other.
+std::vector<QuotaStatus> readable_quotas(Client& client, std::string_view prefix) {
   const auto topology = client.topology();
   if (!topology) return {};
-  for (const ShardInfo& shard : (*topology)->shards) {
+  std::vector<ShardInfo> shards = (*topology)->shards;
+  const ShardId owner = (*topology)->owner_of(prefix);
+  std::ranges::stable_partition(shards, [&](const ShardInfo& shard) { return shard.id == owner; });
+  for (const ShardInfo& shard : shards) {
     const auto status = client.quotas({&(*topology)->find_node(shard.primary)->rpc, 1}).front();
     if (status) return status->quotas;
     if (status.error().code != Errc::unavailable) break;
@@ -98,7 +101,7 @@ class UsageCommand final : public Command {
         progress.set_done(usage.total().keys);
       }
       progress.clear();
-      const auto quotas = http::quotas_touching(readable_quotas(client), query_.prefix);
+      const auto quotas = http::quotas_touching(readable_quotas(client, query_.prefix), query_.prefix);
       if (options.json) {
         print(http::usage_json(usage, quotas));
       } else {

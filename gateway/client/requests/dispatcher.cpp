@@ -164,12 +164,18 @@ void Dispatcher::turn(Time until) {
 
   // Somebody may be waiting for just what a deadline has ended.
   if (batches_.completed() != completed) until = now;
-  const Time wake = std::min({until, next_expiry(), retries_.next_due(), sender_.next_due(),
+  const Time wake = std::min({until, next_expiry(), retries_.next_due(), sender_.next_due(), survey_.due_at(),
                               cluster_.topology().next_ask(flights_.doubt_at()), Awaiting::report(now)});
   Transport& transport = cluster_.transport();
   receive(wake, questions_.is_waiting() ? std::nullopt : flights_.only_peer());
   for (const Peer peer : transport.take_refusing()) on_refused_handshake(peer);
   for (const Peer peer : transport.take_unreachable()) on_unreachable(peer);
+  if (survey_.is_open()) close_survey_if_due();
+}
+
+void Dispatcher::close_survey_if_due() {
+  if (Clock::now() < survey_.due_at()) return;
+  for (const auto& [seed, reply] : survey_.close()) cluster_.transport().identify(seed, on_topology(reply, seed));
 }
 
 Time Dispatcher::next_expiry() const {
@@ -244,8 +250,10 @@ void Dispatcher::on_message(Peer peer, Received message) {
   if (!*reply) return replies_.on_error(*flight, reply->error());
   recovery_.note_refusal(peer, reply->value());
   const auto* topology = std::get_if<rpc::TopologyReply>(&reply->value().body);
-  if (topology != nullptr && flight->type == rpc::Type::topology)
+  if (topology != nullptr && flight->type == rpc::Type::topology) {
+    if (survey_.is_open()) return survey_.add(peer, *topology, Clock::now());
     return cluster_.transport().identify(peer, on_topology(*topology, peer));
+  }
   replies_.on_reply(*flight, reply->value());
 }
 
@@ -307,6 +315,12 @@ void Dispatcher::ask_for_topology(Time now) {
   // Without any topology there is nothing else to do than to go on asking.
   if (!source.routes() && !source.is_wanted() && sender_.unrouted() > 0) source.want();
 
+  const std::set<Peer> seeds = source.routes() ? std::set<Peer>{} : survey_.begin();
+  for (const Peer seed : seeds) send_topology_request(seed);
+  if (seeds.empty()) send_topology_request(peer);
+}
+
+void Dispatcher::send_topology_request(Peer peer) {
   const rpc::Request request = rpc::topology_request(cluster_.next_request_id());
   if (cluster_.send(peer, request)) flights_.add(request.request_id, {request.type, peer});
 }

@@ -19,6 +19,7 @@
 #include "gateway/client/requests/recovery.hpp"
 #include "gateway/client/requests/reply_handler.hpp"
 #include "gateway/client/requests/sender.hpp"
+#include "gateway/client/routing/seed_survey.hpp"
 
 namespace dkv::client {
 
@@ -85,6 +86,8 @@ class Dispatcher {
   Time next_expiry() const;
   void check_first_waits(Time now);
   void ask_for_topology(Time now);
+  void send_topology_request(Peer peer);
+  void close_survey_if_due();
   void take_what_came(Time now);
   bool receive(Time until, std::optional<Peer> only = std::nullopt);
   void on_message(Peer peer, Received message);
@@ -107,6 +110,7 @@ class Dispatcher {
   Recovery recovery_{cluster_, batches_, flights_, retries_};
   Questions questions_{cluster_};
   FirstContact first_contact_{options_};
+  SeedSurvey survey_{options_, cluster_.topology().seeds(), cluster_.transport()};
 };
 
 }  // namespace dkv::client
