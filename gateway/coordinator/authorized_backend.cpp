@@ -5,6 +5,7 @@
 
 #include "actors/runtime/traffic_sampler.hpp"
 #include "gateway/client/requests/remove_all.hpp"
+#include "gateway/coordinator/shard_outages.hpp"
 #include "messages/authorizer.hpp"
 #include "messages/no_reply.hpp"
 #include "messages/own_bytes.hpp"
@@ -84,6 +85,7 @@ Result<RemovedKeys> AuthorizedBackend::delete_range(const RemoveOptions& range, 
                                                     std::uint64_t sender) const {
   if (const auto allowed = audited(authorize(caller_, whole_range(range), Access::write)); !allowed)
     return allowed.error();
+  ShardOutages* const outages = backend_.outages();
   bool is_first = true;
   return remove_all(
       range, std::chrono::steady_clock::now() + timeout / 2,
@@ -91,6 +93,9 @@ Result<RemovedKeys> AuthorizedBackend::delete_range(const RemoveOptions& range, 
         page.sender = sender;
         page.fails_fast = std::exchange(is_first, false);
         auto found = backend_.scan(page);
+        if (found && page.fails_fast && outages != nullptr) {
+          if (const auto writable = outages->check_writes(found->items, ack); !writable) found = writable.error();
+        }
         // An attempt that is repeated has deleted nothing, and would fill the audit log.
         if (access_ != nullptr && page.fails_fast && (found || found.error().code != Errc::repeat))
           access_->log_range_delete(caller_, address_, whole_range(range));
@@ -108,7 +113,9 @@ Result<RemovedKeys> AuthorizedBackend::delete_range(const RemoveOptions& range, 
         if (TrafficSampler* sampler = backend_.sampler(); sampler != nullptr && sampler->is_on())
           SampledRequest(*sampler, caller_, address_, deletes).finish(reply);
         if (session && reply.session) session->take(*reply.session);
-        return results_of(std::move(reply.body), deletes.size());
+        auto results = results_of(std::move(reply.body), deletes.size());
+        if (outages != nullptr) outages->note_writes(deletes, results, ack);
+        return results;
       });
 }
 

@@ -17,6 +17,7 @@
 
 namespace dkv {
 
+class ShardOutages;
 class TrafficSampler;
 
 /// Who may execute a request.
@@ -79,6 +80,8 @@ class Backend {
   virtual Result<std::string> top(std::size_t limit, bool with_keys) = 0;
   /// Where the API counts its operations for top(). Null: nowhere. It never changes.
   virtual TrafficSampler* sampler() { return nullptr; }
+  /// The shards that range deletes must not wait for. Null: none are known. It never changes.
+  virtual ShardOutages* outages() { return nullptr; }
   /// Whether a request thread has stopped serving. Never waits.
   virtual bool has_hung_thread() { return false; }
   /// See ZmqWorld::explain_slow_links().

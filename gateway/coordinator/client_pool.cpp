@@ -1,6 +1,7 @@
 #include "gateway/coordinator/client_pool.hpp"
 
 #include "gateway/coordinator/errors.hpp"
+#include "gateway/coordinator/shard_outages.hpp"
 
 namespace dkv {
 
@@ -21,7 +22,14 @@ auto ClientPool::with_client(const Call& call, std::uint64_t sender) -> decltype
 }
 
 Result<ScanResult> ClientPool::scan(const ScanOptions& options) {
-  return with_client([&](Client& client) { return client.scan(options); }, options.sender);
+  const auto read_page = [&](Client& client) -> Result<ScanResult> {
+    auto topology = client.topology();
+    // An idle client has missed failovers, and would wait for a former primary.
+    if (topology && router_.outages && (*topology)->version < router_.outages->topology_version())
+      topology = client.topology_of(options_.seeds.front());
+    return topology ? client.scan(options) : topology.error();
+  };
+  return with_client(read_page, options.sender);
 }
 
 Result<std::string> ClientPool::hand_over(const rpc::Control& command) {

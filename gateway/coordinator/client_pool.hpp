@@ -1,4 +1,4 @@
-// Clients of the node's own cluster, for scans and handovers, which block their callers. As many as
+// Clients of the node's own cluster, for scans or an admin's requests, which block their callers. As many as
 // are used at the same time, up to a limit. Who finds none free waits. The HTTP server runs no more
 // scans than there are clients, so few do.
 #pragma once

@@ -4,6 +4,7 @@
 
 #include "actors/runtime/zmq_world.hpp"
 #include "gateway/coordinator/errors.hpp"
+#include "gateway/coordinator/shard_outages.hpp"
 #include "messages/no_reply.hpp"
 
 namespace dkv {
@@ -39,6 +40,11 @@ RequestLoop::Options loop_options(ZmqWorld& world, const Coordinator::Options& n
   return {.client = client, .router = router};
 }
 
+RouterLink::Options with_outages(RouterLink::Options router, std::shared_ptr<ShardOutages> outages) {
+  router.outages = std::move(outages);
+  return router;
+}
+
 template <class Value>
 Result<Value> blaming_node_key(Result<Value> result) {
   if (result) return result;
@@ -56,8 +62,10 @@ Coordinator::Coordinator(ZmqWorld& world, const Options& options, const RequestL
     : world_(world),
       options_(options),
       client_options_(loop.client),
-      clients_(loop.client, loop.router,
-               std::clamp(options.memory_budget / kBudgetPerClient, kMinClients, kMaxClients)),
+      outages_(std::make_shared<ShardOutages>(*this)),
+      scan_clients_(loop.client, with_outages(loop.router, outages_),
+                    std::clamp(options.memory_budget / kBudgetPerClient, kMinClients, kMaxClients)),
+      admin_clients_(loop.client, loop.router, kMaxClients),
       reads_({loop.client, loop.router, options.budgets[MemoryUse::cluster_reads]}),
       writes_({.client = loop.client,
                .router = loop.router,
@@ -70,6 +78,7 @@ void Coordinator::learn(const Topology& topology, NodeId self) {
   reads_.learn(topology, self);
   writes_.learn(topology, self);
   waits_.learn(topology, self);
+  outages_->learn(topology);
 }
 
 rpc::Reply Coordinator::call(rpc::Request request, std::chrono::milliseconds timeout, Scope scope) {
@@ -79,7 +88,7 @@ rpc::Reply Coordinator::call(rpc::Request request, std::chrono::milliseconds tim
     return reply;
   }
   DKV_ASSERT(request.type == rpc::Type::control);
-  auto done = clients_.hand_over(*request.control);
+  auto done = admin_clients_.hand_over(*request.control);
   if (!done) return {request.request_id, done.error()};
   return {request.request_id, rpc::ControlReply{std::move(*done)}};
 }
@@ -102,15 +111,15 @@ void Coordinator::submit_to_cluster(std::vector<ClusterRequest> requests) {
 }
 
 Result<ScanResult> Coordinator::scan(const ScanOptions& options) {
-  return blaming_node_key(clients_.scan(options));
+  return blaming_node_key(scan_clients_.scan(options));
 }
 
 Result<LeasePage> Coordinator::list_leases(const LeaseListing& listing) {
-  return blaming_node_key(clients_.list_leases(listing));
+  return blaming_node_key(admin_clients_.list_leases(listing));
 }
 
 Result<lease_admin::Entry> Coordinator::revoke_lease(const LeaseId& lease, bool ends_now) {
-  return blaming_node_key(clients_.revoke_lease(lease, ends_now));
+  return blaming_node_key(admin_clients_.revoke_lease(lease, ends_now));
 }
 
 bool Coordinator::has_hung_thread() { return world_.has_hung_thread(kHungTurn); }
@@ -119,6 +128,11 @@ std::string Coordinator::explain_slow_links() { return world_.explain_slow_links
 
 void Coordinator::tell_watcher(WatchCommand command) {
   std::visit([&](auto& one) { world_.tell_watcher(std::move(one)); }, command);
+}
+
+void Coordinator::begin_stop() {
+  scan_clients_.stop();
+  admin_clients_.stop();
 }
 
 void Coordinator::finish_stop() {

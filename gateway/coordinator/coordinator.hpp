@@ -49,21 +49,23 @@ class Coordinator final : public Backend {
     return options_.top(limit, with_keys);
   }
   TrafficSampler* sampler() override { return options_.sampler; }
+  ShardOutages* outages() override { return outages_.get(); }
   bool has_hung_thread() override;
   std::string explain_slow_links() override;
   void tell_watcher(WatchCommand command) override;
 
-  /// Tells which keys are local, so that their batches go straight to the router. Any thread.
+  /// Tells which keys are local, so that their batches go straight to the router, and which shards have a new
+  /// primary. Any thread.
   void learn(const Topology& topology, NodeId self);
 
   /// For another client that reaches the cluster as this node does.
   const ClientOptions& node_client_options() const { return client_options_; }
 
   /// So many scans can run at once.
-  std::size_t max_scans() const { return clients_.max_clients(); }
+  std::size_t max_scans() const { return scan_clients_.max_clients(); }
 
   /// Refuses scans that have not started. Call it before the HTTP server is destroyed.
-  void begin_stop() { clients_.stop(); }
+  void begin_stop();
   /// Ends the requests to the cluster. Call it after the HTTP server has stopped, and before it is destroyed.
   void finish_stop();
 
@@ -73,7 +75,9 @@ class Coordinator final : public Backend {
   ZmqWorld& world_;
   const Options options_;
   const ClientOptions client_options_;
-  ClientPool clients_;
+  const std::shared_ptr<ShardOutages> outages_;
+  ClientPool scan_clients_;
+  ClientPool admin_clients_;  // handovers and leases: these may wait for a shard for seconds
   // Writes have their own connections: a node discards replies while a connection has large ones unread, and
   // only a read can always be repeated.
   RequestLoop reads_;

@@ -5,6 +5,7 @@
 #include <sys/eventfd.h>
 #include <system_error>
 
+#include "gateway/coordinator/shard_outages.hpp"
 #include "messages/codec/little_endian.hpp"
 #include "messages/own_bytes.hpp"
 
@@ -74,6 +75,14 @@ std::optional<rpc::Reply> RouterLink::receive() {
   replies_->answered.pop_front();
   replies_->update_event();
   return reply;
+}
+
+void RouterLink::note_outage(ShardId shard, ReadMode read, const std::string& problem) {
+  if (options_.outages) options_.outages->note(shard, ShardOutages::use_of(read), problem);
+}
+
+Result<void> RouterLink::check_outage(ShardId shard, ReadMode read) {
+  return options_.outages ? options_.outages->check(shard, ShardOutages::use_of(read)) : Result<void>();
 }
 
 void RouterLink::abandon() { *std::exchange(abandoned_, std::make_shared<std::atomic<bool>>(false)) = true; }

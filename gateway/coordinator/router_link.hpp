@@ -16,6 +16,8 @@
 
 namespace dkv {
 
+class ShardOutages;
+
 /// Only wake() is for other threads than the client's.
 class RouterLink final : public client::LocalNode {
  public:
@@ -26,6 +28,7 @@ class RouterLink final : public client::LocalNode {
     /// Values that shards have read and the client has not received. Copies of the options share the total.
     BudgetPtr read_values = make_budget(kMaxReplyValueBytes);
     int max_queued_replies = 2;
+    std::shared_ptr<ShardOutages> outages{};  // optional
 
     /// Counts the values that the request will read in `read_values`, until its charge is destroyed.
     void charge(Call& call) const;
@@ -44,6 +47,8 @@ class RouterLink final : public client::LocalNode {
   void flush() override;
   int descriptor() const override { return replies_->event.get(); }
   std::optional<rpc::Reply> receive() override;
+  void note_outage(ShardId shard, ReadMode read, const std::string& problem) override;
+  Result<void> check_outage(ShardId shard, ReadMode read) override;
 
   /// The Origin::sender of the next requests.
   void set_sender(std::uint64_t sender) { sender_ = sender; }

@@ -26,6 +26,11 @@ class LocalNode {
   virtual int descriptor() const = 0;
   /// Removes the oldest reply, if there is one.
   virtual std::optional<rpc::Reply> receive() = 0;
+
+  /// A scan has waited for the shard in vain. All clients of the node learn of it.
+  virtual void note_outage(ShardId shard, ReadMode read, const std::string& problem) = 0;
+  /// Errors: repeat if the shard has not answered since.
+  virtual Result<void> check_outage(ShardId shard, ReadMode read) = 0;
 };
 
 }  // namespace dkv::client

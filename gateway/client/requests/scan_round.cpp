@@ -17,6 +17,8 @@ constexpr std::chrono::milliseconds kScanTry{1'000};
 /// TCP may stall for longer than a try while it repairs a loss.
 constexpr std::chrono::milliseconds kScanStall{3'000};
 constexpr std::chrono::milliseconds kScanPause{25};
+/// A try that fails sooner, as at a closed port, has kept no other scan waiting.
+constexpr std::chrono::milliseconds kCostlyScanTry{100};
 
 bool is_worth_another_try(Errc code) {
   return code == Errc::unavailable || code == Errc::overloaded || code == Errc::unauthenticated;
@@ -31,6 +33,7 @@ bool has_same_slots(ShardId shard, const Topology& a, const Topology& b) {
 
 Result<std::vector<rpc::ScanReply>> ScanRound::run(Session& session) {
   std::vector<ShardId> missing = missing_shards();
+  if (const auto usable = check_outages(missing); !usable) return usable.error();
   const Awaiting awaiting(
       [&] { return missing.empty() ? "" : dispatcher_.cluster().name_shard(missing.front()); });
   LoginGrace grace;
@@ -49,7 +52,9 @@ Result<std::vector<rpc::ScanReply>> ScanRound::run(Session& session) {
     }
     if (dispatcher_.topology() == before) {
       dispatcher_.want_topology();
-      if (!asked && fails_fast(asked.error())) {
+      const bool is_unavailable = !asked && asked.error().code == Errc::unavailable;
+      if (is_unavailable && Clock::now() >= began + kCostlyScanTry) note_outages(asked.error());
+      if (is_unavailable && fails_fast()) {
         dispatcher_.turn(Clock::now());  // asks for the topology, which the next scan finds
         return Error{Errc::repeat, asked.error().message};
       }
@@ -77,8 +82,21 @@ Result<std::vector<rpc::ScanReply>> ScanRound::run(Session& session) {
 }
 
 /// A later round waits, because an error would cut the page short.
-bool ScanRound::fails_fast(const Error& error) const {
-  return options_.fails_fast && error.code == Errc::unavailable && range_ == range_of(options_);
+bool ScanRound::fails_fast() const { return options_.fails_fast && range_ == range_of(options_); }
+
+Result<void> ScanRound::check_outages(const std::vector<ShardId>& shards) {
+  LocalNode* const node = dispatcher_.cluster().local_node();
+  if (node == nullptr || !fails_fast()) return {};
+  for (const ShardId shard : shards) {
+    if (auto usable = node->check_outage(shard, options_.read); !usable) return usable;
+  }
+  return {};
+}
+
+void ScanRound::note_outages(const Error& error) {
+  LocalNode* const node = dispatcher_.cluster().local_node();
+  if (node == nullptr) return;
+  for (const ShardId shard : missing_shards()) node->note_outage(shard, options_.read, error.message);
 }
 
 ShardPositions ScanRound::place(Session session) const {

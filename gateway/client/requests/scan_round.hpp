@@ -41,7 +41,9 @@ class ScanRound {
     bool lacks_types = false;  // they were wanted, but the node was asked in an older form
   };
 
-  bool fails_fast(const Error& error) const;
+  bool fails_fast() const;
+  Result<void> check_outages(const std::vector<ShardId>& shards);
+  void note_outages(const Error& error);
   std::vector<ShardId> missing_shards();
   bool drop_deferring_page();
   Result<void> ask(const std::vector<ShardId>& shards, std::size_t attempt);

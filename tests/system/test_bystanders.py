@@ -1,0 +1,97 @@
+"""One bad shard or node does not delay or fail the work of the others."""
+
+import contextlib
+import json
+import pathlib
+import select
+import tempfile
+
+from named_machines import NamedMachines, isolate, system
+from nodes import PATIENCE_S, connect, eventually
+from system_test import SystemTest
+
+CROWD = 24  # more than a node scans at once
+ROUNDS = 12  # of two commands: those that trust one of three seeds pass once in 17,000 runs
+
+
+class BesideABadShard(SystemTest):
+    """Node a serves the shard "good" and all requests. A node with this little memory runs three scans at once."""
+
+    def start(self, copies):
+        self.nodes = self.cluster({"good": ["a"], "bad": copies}, ["a"], start=False)
+        self.nodes.options = ["--memory", "256MiB"]
+        self.nodes.start(*self.nodes.first_nodes)
+        self.nodes.wait_ready(*self.nodes.first_nodes)
+        self.tags = {}
+        for number in range(20):
+            tag = f"%7B{number}%7D"
+            self.tags[self.nodes.http("a", "PUT", f"/v1/kv/{tag}", b"v").headers["X-Shard"]] = tag
+
+    def send(self, count, method, target):
+        connections = [self.enterContext(contextlib.closing(connect(f"{self.nodes.hosts['a']}:8080", PATIENCE_S))) for _ in range(count)]
+        for connection in connections:
+            connection.request(method, target)
+        return connections
+
+    def assert_scans_overtake(self, waiting):
+        for _ in range(5):
+            self.assertEqual(len(self.nodes.http("a", "GET", f"/v1/kv?prefix={self.tags['good']}").json()["items"]), 1)
+        self.assertEqual(select.select([connection.sock for connection in waiting], [], [], 0)[0], [])
+
+    def test_scans_of_a_frozen_shard_wait_without_a_permit(self):
+        self.start(["b"])
+        self.nodes.freeze("b")
+        bad = f"prefix={self.tags['bad']}"
+        requests = [("GET", f"/v1/kv?{bad}"), ("GET", f"/v1/kv?{bad}&read=replica"), ("GET", "/v1/kv?count=true"),
+                    ("GET", f"/v1/usage?{bad}"), ("DELETE", f"/v1/kv?{bad}none")]
+        waiting = [connection for request in requests for connection in self.send(CROWD // 4, *request)]
+        self.assert_scans_overtake(waiting)
+        self.nodes.thaw("b")
+        self.assertEqual({connection.getresponse().status for connection in waiting}, {200})
+
+    def test_range_deletes_in_a_shard_that_refuses_writes_wait_without_a_permit(self):
+        self.start(["b", "c", "d"])
+        self.nodes.wait_healthy()
+        self.nodes.kill("c", "d")
+        key, target = f"/v1/kv/{self.tags['bad']}", f"/v1/kv?prefix={self.tags['bad']}"
+        eventually(lambda: b"writes are refused" in self.nodes.http("a", "PUT", key, b"v").body, "the shard refuses writes")
+        self.assertEqual(self.nodes.http("a", "DELETE", target).status, 503)
+        waiting = self.send(CROWD, "DELETE", target)
+        self.assert_scans_overtake(waiting)
+        self.assertEqual({connection.getresponse().status for connection in waiting}, {503})
+        self.nodes.start("c")
+        eventually(lambda: self.nodes.http("a", "PUT", key, b"v").status < 300, "the shard takes writes")
+        self.assertEqual(self.nodes.http("a", "DELETE", target).json(), {"deleted": 1})
+
+    def test_lease_listings_take_no_client_from_scans(self):
+        self.start(["b"])
+        self.nodes.freeze("b")
+        self.assert_scans_overtake(self.send(4, "GET", "/v1/leases"))
+
+
+class BesideACutOffPrimary(SystemTest):
+    def test_commands_use_the_newest_topology_of_their_seeds(self):
+        isolate()
+        folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        cluster = NamedMachines(folder, {"s1": ["a", "b", "c"]}, "abc", named=False, secure=True)
+        self.addCleanup(self.print_logs, cluster)
+        self.addCleanup(cluster.close)
+        cluster.start(*"abc")
+        cluster.wait_healthy()
+        self.assertEqual(cluster.primary("s1"), "a")
+        user = folder / "app.json"
+        self.succeeds(cluster.cli("user", "add", "app", "--write=app/", f"--out={user}"))
+        for peer in "bc":
+            system("ip -n a route add blackhole", cluster.hosts[peer])
+        eventually(lambda: all(cluster.http(node, "GET", "/v1/topology").json()["shards"][0]["primary"] != "a" for node in "bc"),
+                   "another node leads")
+        eventually(lambda: cluster.cli("set", "app/k", "v", through="b").returncode == 0, "it takes writes")
+
+        for _ in range(ROUNDS):
+            self.succeeds(cluster.cli("set", "app/k", "v", credentials=user))
+            shown = json.loads(self.succeeds(cluster.cli("topology", "show", "--json")))
+            self.assertNotEqual(shown["shards"][0]["primary"], "a")
+        self.assertEqual(cluster.metric("b", "distrikv_access_refusals_total"), 0)
+
+        cluster.freeze("a")
+        self.assertEqual(self.succeeds(cluster.cli("get", "app/k", through="ab", credentials=user)), "v")
