@@ -44,6 +44,7 @@ void add_top_command(Commands& commands);
 
 // recover/
 void add_recover_command(Commands& commands);
+void add_restore_lost_command(Commands& commands);
 
 // restore/
 void add_restore_command(Commands& commands);

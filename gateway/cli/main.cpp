@@ -29,6 +29,7 @@ int main(int argc, char** argv) {
   add_primary_commands(commands);
   add_rebuild_keepers_command(commands);
   add_recover_command(commands);
+  add_restore_lost_command(commands);
   add_set_aside_command(commands);
   add_heal_command(commands);
   add_compression_command(commands);
