@@ -15,6 +15,7 @@
 
 #include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/failed_reads.hpp"
+#include "actors/runtime/inodes.hpp"
 #include "actors/runtime/new_name.hpp"
 
 namespace dkv {
@@ -208,9 +209,7 @@ Result<std::string> PosixFile::read(std::uint64_t offset, std::size_t count) con
 
 Error system_error(int code, const std::string& what, const std::string& path) {
   const bool full = code == ENOSPC || code == EDQUOT;
-  // std::generic_category, not strerror: it is safe in threads.
-  return {full ? Errc::disk_full : Errc::io_error,
-          what + " " + path + ": " + std::generic_category().message(code)};
+  return {full ? Errc::disk_full : Errc::io_error, what + " " + path + ": " + file_failure_text(code, path)};
 }
 
 Result<void> sync_folder(const std::string& folder) {

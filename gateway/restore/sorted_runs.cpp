@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "actors/runtime/inodes.hpp"
 #include "actors/store/lmdb/commit.hpp"
 #include "messages/reserved/keys.hpp"
 
@@ -95,8 +96,9 @@ Result<void> SortedRuns::merge(const backup::Scratch::Visitor& visit) {
 
 Result<void> SortedRuns::outcome(int code) const {
   if (code == 0) return {};
-  return Error{Errc::io_error, "cannot use a temporary file in " + folder_.string() + ": " +
-                                   mdb_strerror(code) + ". Choose another folder with --scratch"};
+  const std::string why = code == ENOSPC ? file_failure_text(code, folder_) : mdb_strerror(code);
+  return Error{Errc::io_error, "cannot use a temporary file in " + folder_.string() + ": " + why +
+                                   ". Choose another folder with --scratch"};
 }
 
 MDB_val SortedRuns::stored_key(std::uint32_t run, std::string_view key) {

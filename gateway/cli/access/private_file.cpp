@@ -8,6 +8,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "actors/runtime/inodes.hpp"
 #include "actors/runtime/posix_disk.hpp"
 #include "topology/access/credentials.hpp"
 
@@ -62,13 +63,14 @@ Result<void> create_private_folder(const Path& folder) {
   std::error_code failure;
   if (std::filesystem::is_directory(named, failure)) return {};
   std::filesystem::create_directories(folder_of(named), failure);
-  if (::mkdir(named.c_str(), 0700) != 0) return file_error(named, std::strerror(errno));
+  if (failure) return file_error(named, file_failure_text(failure.value(), named));
+  if (::mkdir(named.c_str(), 0700) != 0) return file_error(named, file_failure_text(errno, named));
   return sync_name(named);
 }
 
 Result<void> create_private_file(const Path& path, const std::string& text) {
   const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-  if (file < 0) return file_error(path, std::strerror(errno));
+  if (file < 0) return file_error(path, file_failure_text(errno, path));
   errno = ENOSPC;  // a short write sets none
   const bool is_durable =
       ::write(file, text.data(), text.size()) == static_cast<ssize_t>(text.size()) && ::fsync(file) == 0;

@@ -6,6 +6,7 @@
 #include <random>
 #include <utility>
 
+#include "actors/runtime/inodes.hpp"
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/wait.hpp"
@@ -84,11 +85,14 @@ Result<void> BackupRun::run() {
 
 /// Otherwise a full disk would stay full, because points expire only when one is added.
 Error BackupRun::make_room(Error full) {
+  const bool needs_inodes = lacks_inodes(settings_.folder);
   const auto has_freed = writer_.abandon_and_expire(backup_time_ms(), link_.read_clocks());
   if (has_freed && *has_freed) {
     full.message += ". Expired restore points were deleted; run the backup again";
   } else {
-    full.message += ". Free some space, or move the folder to a larger disk";
+    full.message += needs_inodes ? ". Delete other files, or move the folder to a disk with more inodes. "
+                                   "Each restore point takes one"
+                                 : ". Free some space, or move the folder to a larger disk";
     if (has_freed) full.message += ". A shorter --keep helps only if the folder holds an older base";
   }
   return full;

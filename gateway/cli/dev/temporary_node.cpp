@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <sys/wait.h>
 
+#include "actors/runtime/inodes.hpp"
 #include "gateway/cli/child_command.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/global_options.hpp"
@@ -39,7 +40,10 @@ Result<void> TemporaryNode::start() {
   const char* const named = std::getenv("TMPDIR");
   const std::string base = named != nullptr && *named != '\0' ? named : "/tmp";
   folder_ = base + "/distrikv-dev-XXXXXX";
-  if (::mkdtemp(folder_.data()) == nullptr) return node_start_error("create a folder in " + base);
+  if (::mkdtemp(folder_.data()) == nullptr) {
+    const std::string why = file_failure_text(errno, folder_);
+    return Error{Errc::io_error, "cannot create a folder in " + base + ": " + why};
+  }
   const pid_t parent = ::getpid();
   // Before the fork, so that the guard misses no SIGTERM even if this process ignores it.
   sigset_t all;
