@@ -8,6 +8,8 @@ namespace dkv {
 namespace {
 // A pull that brought nothing is not repeated sooner.
 constexpr Duration kPullPause = 50ms;
+// Enough for a subscription that loses two SYNs. Longer polling would hide a closed port behind slow writes.
+constexpr Duration kLongestPolling = 5s;
 }  // namespace
 
 void LogFollower::follow(NodeId primary, Epoch epoch, TimePoint now, Effects& out) {
@@ -29,6 +31,7 @@ void LogFollower::on_frame(EventFrame message, TimePoint now, Effects& out) {
   if (!frame || frame->shard != core_.state.self.shard) return;  // garbage: a loss like any other
   if (frame->epoch < core_.upstream.highest_epoch) return;       // R4
   core_.upstream.heard_at = now;
+  live_epoch_ = frame->epoch;
   core_.upstream.head = std::max(core_.upstream.head, frame->last().seq);
   if (frame->epoch > core_.upstream.highest_epoch) core_.raise_epoch(frame->epoch, now);
   if (!core_.state.options.rules.align_first) core_.upstream.aligned_epoch = frame->epoch;
@@ -94,7 +97,10 @@ void LogFollower::take_pulled(const peer::PullReply& message, TimePoint now, Eff
   core_.state.phase = ReplicaPhase::following;
   core_.state.is_foreign = false;
   core_.state.problem.clear();
-  if (std::exchange(core_.upstream.aligned_epoch, message.epoch) != message.epoch) core_.log.limit_commit();
+  if (std::exchange(core_.upstream.aligned_epoch, message.epoch) != message.epoch) {
+    core_.log.limit_commit();
+    polls_until_ = now + kLongestPolling;
+  }
   core_.acknowledger.want();
   core_.log.raise_commit(message.commit);
   core_.upstream.head = std::max(core_.upstream.head, message.head.seq);
@@ -105,7 +111,10 @@ void LogFollower::take_pulled(const peer::PullReply& message, TimePoint now, Eff
   core_.upstream.was_reached = core_.upstream.was_reached || core_.log.head().seq >= message.head.seq;
   core_.state.is_known = core_.state.is_known || core_.upstream.was_reached;
   const bool is_outdated = std::exchange(announced_, {}) > core_.log.head();
-  core_.puller.want(core_.log.head().seq < message.head.seq || !core_.stash.empty() || is_outdated);
+  // Commits may already wait for this replica, and until its subscription delivers, nothing announces them.
+  const bool must_poll = live_epoch_ != message.epoch && now < polls_until_;
+  core_.puller.want(core_.log.head().seq < message.head.seq || !core_.stash.empty() || is_outdated ||
+                    must_poll);
   if (!message.frames.empty()) core_.puller.schedule(now);
 }
 

@@ -43,6 +43,8 @@ class LogFollower {
   Aligner& aligner_;
   SnapshotFetcher& snapshots_;
   Position announced_;  // by a heartbeat since the last reply to a pull
+  Epoch live_epoch_;    // of the last frame or heartbeat that the subscription has delivered
+  TimePoint polls_until_{};
   std::uint64_t gaps_repaired_ = 0;
 };
 

@@ -36,8 +36,12 @@ class Replica : public testing::Test {
     return {kShard, request.process, request.request, peer::PullOutcome::ok, epoch, head, commit, frames};
   }
 
-  /// Aligned in epoch 1 with nothing in the log yet.
-  void align() { world_.tell(answer_to(start(), Epoch{1}, {}, Seq{})); }
+  /// Subscribed, and aligned in epoch 1 with nothing in the log yet.
+  void align() {
+    const auto pull = start();
+    world_.deliver(EventFrame{frame_of(Epoch{1}, {}, Seq{}, {})});
+    world_.tell(answer_to(pull, Epoch{1}, {}, Seq{}));
+  }
 
   Errc read(const std::string& key) {
     rpc::Request request = get(key);
@@ -54,6 +58,21 @@ class Replica : public testing::Test {
 TEST_F(Replica, SubscribesBeforeItAsks) {
   start();
   EXPECT_EQ(world_.subscribed(), std::vector<NodeId>{kPrimaryNode});
+}
+
+TEST_F(Replica, PollsInEachEpochUntilItsSubscriptionDelivers) {
+  auto pull = start();
+  for (const Epoch epoch : {Epoch{1}, Epoch{2}}) {
+    for (int poll = 0; poll < 3; ++poll) {
+      world_.tell(answer_to(pull, epoch, {}, Seq{}));
+      world_.pass(50ms);
+      pull = world_.said<peer::PullRequest>();
+    }
+    world_.tell(EventFrame{frame_of(epoch, {}, Seq{}, {})});
+  }
+  world_.tell(answer_to(pull, Epoch{2}, {}, Seq{}));
+  world_.pass(1s);
+  EXPECT_FALSE(world_.has_said<peer::PullRequest>());
 }
 
 TEST_F(Replica, AppendsNothingBeforeItIsAligned) {  // R3

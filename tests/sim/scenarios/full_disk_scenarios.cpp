@@ -239,7 +239,6 @@ void nodes_restart_on_full_disks(FailoverCluster& cluster) {
     if (node == kC) cluster.run_for(25s);  // until F7 no longer holds the log
     cluster.world().start(node);
     stage.await_in_sync();
-    stage.await_in_sync();  // it may be admitted before its subscription connects, and then G3 drops it once
     stage.check_service();
   }
 }

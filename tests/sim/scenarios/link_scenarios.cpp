@@ -245,6 +245,43 @@ void rpc_port_is_closed(Trio& trio) {
   trio.expect(trio.cluster.newest()->version == version, "nothing moves");
 }
 
+/// TCP repeats a lost SYN after a second.
+constexpr Sickness kLostSyn{.subscribe_time = 1s};
+
+void expect_no_stall(Trio& trio) {
+  trio.expect_at_most(trio.writer.write_for(2s).longest_stall, 240ms);
+  trio.expect(trio.every_shard([](const ShardInfo& shard) { return shard.in_sync.size() == 2; }),
+              "all copies are in sync");
+}
+
+void restart_c_with(Trio& trio, const Sickness& sickness) {
+  trio.stop(kC);
+  trio.writer.write_for(1s);
+  trio.world.set_sickness(kC, sickness);
+  trio.world.start(kC);
+}
+
+void restarted_replica_subscribes_late(Trio& trio) {
+  restart_c_with(trio, kLostSyn);
+  trio.await_all_in_sync();
+  expect_no_stall(trio);
+}
+
+void replica_subscribes_late_to_a_new_primary(Trio& trio) {
+  trio.world.set_sickness(kC, kLostSyn);
+  trio.cluster.hand_over(kShard, kA, kB);
+  wait_for_leader(trio.cluster, kB);
+  expect_no_stall(trio);
+}
+
+void replica_never_subscribes(Trio& trio) {
+  restart_c_with(trio, {.subscribe_time = 1h});
+  trio.writer.write_for(8s);
+  trio.expect_full_speed();
+  trio.expect_out(kC);
+  trio.cluster.crash(kC);
+}
+
 /// L6. B returns while its drop is undecided. A can commit again, but still refuses renewals.
 void lease_outlasts_the_drop_of_the_last_replica(Trio& trio) {
   trio.enable_probes();
@@ -304,6 +341,9 @@ const std::vector<Scenario>& link_scenarios() {
       with_large_values(on_trio<thin_primary_beside_a_restart>("thin-primary-beside-a-restart")),
       on_trio<mtu_breaks_on_busy_machines>("mtu-breaks-on-busy-machines"),
       on_trio<rpc_port_is_closed>("rpc-port-is-closed"),
+      on_trio<restarted_replica_subscribes_late>("restarted-replica-subscribes-late"),
+      on_trio<replica_subscribes_late_to_a_new_primary>("replica-subscribes-late-to-a-new-primary"),
+      on_trio<replica_never_subscribes>("replica-never-subscribes"),
       on_trio<lease_outlasts_the_drop_of_the_last_replica>("lease-outlasts-the-drop-of-the-last-replica", 0),
   };
   return kAll;

@@ -16,6 +16,7 @@ struct Sickness {
   std::uint64_t fast_syncs_per_million = 0;  // these are spared sync_time
   std::uint64_t lost_per_million = 0;        // of the packets that it sends. TCP repeats them
   bool has_closed_rpc = false;               // to the other nodes
+  Duration subscribe_time{};                 // added to each new subscription of its replicas
 };
 
 }  // namespace dkv::sim

@@ -613,7 +613,8 @@ void SimWorld::receive(const Address& from, const Address& to, peer::Body receiv
 void SimWorld::connect_subscription(const std::pair<Address, NodeId>& key, Subscription& subscription) {
   subscription.publisher_generation = nodes_.at(key.second).generation;
   // A slow joiner: what is published before is not sent.
-  subscription.connected_at = now_ + random_.between(Duration{1ms}, Duration{300ms});
+  subscription.connected_at = now_ + random_.between(Duration{1ms}, Duration{300ms}) +
+                              nodes_.at(key.first.node).sickness.subscribe_time;
 }
 
 void SimWorld::send_frame(const Address& from, const Address& to, const Subscription& subscription,
