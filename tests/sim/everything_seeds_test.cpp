@@ -32,51 +32,6 @@ TEST(EverythingSeeds, AllChecksHold) {
   EXPECT_GT(total.take_overs, 0U);
 }
 
-TEST(EverythingSeeds, AForcedPrimaryInheritsNoCommitPositionBeyondItsLog) {
-  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'100'936}).plan).violations), "");
-}
-
-TEST(EverythingSeeds, OrdinaryFaultsBesideAMigrationSetNothingAside) {
-  for (const std::uint64_t seed : {9'101'454U, 9'101'487U})
-    EXPECT_EQ(all_of(run_plan(draw_everything({.seed = seed}).plan).violations), "") << seed;
-}
-
-TEST(EverythingSeeds, AnOvertakenWaiterKeepsItsPosition) {
-  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'100'923}).plan).violations), "");
-}
-
-TEST(EverythingSeeds, ANodeSurvivesARebuildDuringItsFirstRound) {
-  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'301'518}).plan).violations), "");
-}
-
-TEST(EverythingSeeds, APromotionEndsARollbackToARemovedPrimary) {
-  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'400'207}).plan).violations), "");
-}
-
-TEST(EverythingSeeds, AMigratedOutcomeDoesNotConfirmAWriteOnOneDisk) {
-  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'501'486}).plan).violations), "");
-}
-
-TEST(EverythingSeeds, AStaleTopologyKeepsNoRemovedCopy) {
-  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'600'083}).plan).violations), "");
-}
-
-TEST(EverythingSeeds, ATimedOutPutIsNoWaiter) {
-  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'501'933}).plan).violations), "");
-}
-
-TEST(EverythingSeeds, APromotionEndsARollbackToAPartialSnapshot) {
-  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'900'040}).plan).violations), "");
-}
-
-TEST(EverythingSeeds, AForgottenMigrationEmptiesNoReplica) {
-  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 9'601'905}).plan).violations), "");
-}
-
-TEST(EverythingSeeds, APrimaryWithABlockedLogGivesWayDuringASnapshot) {
-  EXPECT_EQ(all_of(run_plan(draw_everything({.seed = 11'300'179}).plan).violations), "");
-}
-
 TEST(EverythingSeeds, DrawEveryFaultMostlyAtTheNewestFormat) {
   std::set<Fault> faults;
   std::uint64_t newest = 0;

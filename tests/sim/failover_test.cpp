@@ -88,23 +88,6 @@ INSTANTIATE_TEST_SUITE_P(Transactions, FailoverScenario, testing::ValuesIn(trans
 INSTANTIATE_TEST_SUITE_P(Leases, FailoverScenario, testing::ValuesIn(lease_scenarios()),
                          [](const auto& one) { return test_name_of(one.param.name); });
 
-TEST(Failover, ScenariosHoldWithSeedsThatOnceFailed) {
-  const std::vector<std::pair<std::string, std::uint64_t>> cases = {
-      {"replica-has-the-smaller-disk", 7'000'003},
-      {"starved-nodes-get-no-verdict", 7'000'000},
-      {"lone-copy-serves-without-checkpoints", 7'000'001},
-      {"scan-meets-two-younger-batches", 7'000'000},
-      {"primary-loses-large-packets", 7'000'004},
-      {"raised-volumes-overrule-a-rebuild", 40},
-  };
-  for (const auto& [name, seed] : cases) {
-    Scenario scenario = *find_scenario(name);
-    scenario.seed = seed;
-    EXPECT_EQ(all_of(run_scenario(scenario).violations), "")
-        << "distrikv-sim --scenario " << name << " --seed " << seed;
-  }
-}
-
 TEST(Failover, WithoutReadersASlowDiskStopsTheNode) {
   const FailoverResult result = run_scenario(*find_scenario("slow-disk-delays-only-cold-reads"),
                                              [](NodeOptions& options) { options.copy.has_readers = false; });

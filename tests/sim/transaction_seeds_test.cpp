@@ -34,10 +34,6 @@ TEST(TransactionSeeds, SurviveCommandsDamageAndLostFolders) {
   }
 }
 
-TEST(TransactionSeeds, AReplicaScanOfALockedColdKeyBlocksNoMainThread) {
-  EXPECT_EQ(all_of(run_transactions({.seed = 1100, .slow_reads = true}).violations), "");
-}
-
 TEST(TransactionSeeds, RepeatExactly) {
   const FailoverOptions options{.seed = 3, .length = 30s};
   EXPECT_EQ(run_transactions(options).trace_hash, run_transactions(options).trace_hash);

@@ -85,6 +85,21 @@ TEST_F(Registrar, SaysNothingBeforeAFullRoundOfItsOwn) {
   EXPECT_EQ(registrar_.known().topology->version, 9U);
 }
 
+TEST_F(Registrar, IsNotReadyIfALaterHistoryAppearsDuringItsFirstRound) {  // N4
+  const Ballot own = begun();
+  promise(1, own, ballot(1, 1), version(4));
+  promise(3, own, ballot(1, 1), version(4));
+  ASSERT_EQ(proposed().version, 4U);
+  Topology rebuilt = *version(4 + kRestartStep);
+  rebuilt.transactions = rebuilt.resilience = rebuilt.format_8 = rebuilt.format_9 = rebuilt.is_rebuilt = true;
+  rebuilt.history = rebuilt.version;
+  talk_.tell(peer::RegisterState{99, 0, folder(2), ballot(9, 1), encode(rebuilt)}, keeper(2));
+  accepted(1, own);
+  accepted(3, own);
+  EXPECT_FALSE(registrar_.is_ready());
+  EXPECT_FALSE(talk_.has_said<TopologyChanged>());
+}
+
 TEST_F(Registrar, ProposesAgainWhatTheNewestPromiseHolds) {
   const Ballot ballot = begun();
   promise(1, ballot, test::ballot(1, 1), version(4));

@@ -58,6 +58,16 @@ TEST_F(Verdicts, AStarvedNodeNeedsALargerShare) {
   }
 }
 
+TEST_F(Verdicts, ALateTimerIsRememberedAsLongAsTheWaitsThatItExplains) {
+  verdicts_.note_late_timer(100ms, now_);
+  for (int second = 1; second < 15; ++second) {
+    wait_for(2, Wait::copy, 1, 300ms, 700ms);
+    ASSERT_EQ(found(), Found{}) << second;
+  }
+  wait_for(2, Wait::copy, 2, 300ms, 700ms);
+  EXPECT_EQ(found(), (Found{{2, Ailment::slow}}));
+}
+
 TEST_F(Verdicts, LateProbesCountOnlyIfPacketsAreLost) {
   probe_unevenly(false);
   EXPECT_EQ(found(), Found{});

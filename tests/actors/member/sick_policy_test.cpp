@@ -142,6 +142,16 @@ TEST_F(ThreeCopies, ReplicasWhoseDisksHangAreDropped) {
   EXPECT_TRUE(shard().in_sync.empty());
 }
 
+// Gamma may be taking a snapshot, which waits for the blocked frame.
+TEST_F(ThreeCopies, APrimaryWithABlockedLogGivesWayWhileAReplicaIsOutOfSync) {
+  restart_gamma();
+  world_.tell(ClientRequest{{0, "writer"}, put("k", "value")});
+  world_.said<AppendFrame>();
+  world_.tell(LogBlocked{Error{Errc::disk_full, "the disk is full"}});
+  run_for(2s);
+  EXPECT_EQ(world_.logged().back(), "shard city: this node's log has no space left: pausing heartbeats");
+}
+
 TEST_F(ThreeCopies, AFullReplicaReturnsOnlyIfTheOtherOneIsLost) {
   restart_gamma();
   replicas_.at(kGamma) = {.condition = {.is_low = true, .is_full = true}};

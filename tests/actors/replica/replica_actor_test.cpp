@@ -105,6 +105,14 @@ TEST_F(Replica, ForgetsCommitsBeyondItsLogInANewEpoch) {  // R17, after a forced
   EXPECT_EQ(read("k"), Errc::not_found);
 }
 
+TEST_F(Replica, HandsOverNoCommitPositionBeyondItsLog) {  // for a forced promotion
+  world_.tell(
+      answer_to(start(), Epoch{1}, {Epoch{1}, Seq{9}}, Seq{9}, *frame_of(Epoch{1}, {}, Seq{}, {{"k", "v"}})));
+  ASSERT_EQ(replica_.commit(), Seq{9});
+  Effects said;
+  EXPECT_EQ(replica_.hand_over(said).commit, Seq{1});
+}
+
 /// Slots that have moved: a replica's log and its topology may each be behind the other.
 class ReplicaOfMovedSlots : public Replica {
  protected:
@@ -151,6 +159,32 @@ TEST_F(ReplicaOfMovedSlots, DoesNotMissWhatOnlyItsTopologyDoesNotKnowToBeElsewhe
   EXPECT_EQ(read_in_the_end("k"), Errc::moved);
   learn([](Topology&) {});
   EXPECT_EQ(read("k"), Errc::not_found);
+}
+
+/// It may hold records of other shards, and has just won an epoch long after its own.
+class ElectedReplica : public ReplicaOfMovedSlots {
+ protected:
+  ElectedReplica() {
+    EpochList epochs;
+    epochs.add({Epoch{1}, 11, {}});
+    commit({EventType::put, kEpochsKey, epochs.encode()});
+    learn([](Topology& next) {
+      next.format_8 = next.format_9 = true;
+      next.version = 20;
+      next.shards[0].epoch = Epoch{20};
+    });
+  }
+};
+
+TEST_F(ElectedReplica, SetsNothingAsideForMissedEpochs) {  // N8
+  EXPECT_TRUE(replica_.prepare_to_lead(world_.now()));
+}
+
+TEST_F(ElectedReplica, SetsRecordsAsideAfterACutOnlyIfTheRegisterWasRebuilt) {  // N8
+  learn([](Topology& next) { next.shards[0].cut = Epoch{10}; });
+  EXPECT_TRUE(replica_.prepare_to_lead(world_.now()));
+  learn([](Topology& next) { next.is_rebuilt = true; });
+  EXPECT_FALSE(replica_.prepare_to_lead(world_.now()));
 }
 
 // The next process may begin with the topology of before, and finds no removal in the log.

@@ -108,6 +108,15 @@ TEST_F(ReplicaWithoutRoom, NeverPausesWhileInSync) {
   EXPECT_EQ(replica_.head(), event(2));
 }
 
+TEST_F(ReplicaWithoutRoom, RepeatsThatItIsFullWithEachAcknowledgement) {
+  start({kReplicaNode});
+  answer_pull({kPut}, peer::PullOutcome::ok, Seq{1});
+  world_.forget();  // the primary has missed the report
+  world_.tell(Durable{event(2)});
+  EXPECT_EQ(world_.said<peer::ReplicaAck>().durable, event(2));
+  EXPECT_EQ(world_.said<peer::ReplicaRoom>().headroom.now, 0U);
+}
+
 TEST_F(ReplicaWithoutRoom, TakesDeletes) {
   start();
   answer_pull({kDelete});

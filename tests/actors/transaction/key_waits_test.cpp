@@ -311,5 +311,20 @@ TEST_F(KeyWait, ATransactionThatIsOvertakenLeavesNoOutcome) {
   EXPECT_EQ(code(again), Errc::ok);
 }
 
+TEST_F(KeyWait, APutWhoseTransactionIsOvertakenKeepsItsPosition) {  // K3
+  const LeaseId lease = grant(kB, "b");
+  primary(kB).set_handing_over(true);
+  settle();
+  const auto overtaken = acquire(1, {60'000}, lease);
+  write(put_of("a"));
+  const auto later = acquire(2);
+  primary(kB).set_handing_over(false);
+  pass(100ms);
+  ASSERT_EQ(code(overtaken), Errc::repeat);
+  release();
+  ASSERT_FALSE(is_answered(later));
+  EXPECT_EQ(code(acquire(1, {60'000}, lease)), Errc::ok);
+}
+
 }  // namespace
 }  // namespace dkv::test

@@ -609,6 +609,21 @@ TEST_F(Transaction, PrepareAndCommitWaitForTheDiskWithoutBlockingTheShard) {
   EXPECT_EQ(code(id), Errc::ok);
 }
 
+TEST_F(Transaction, AReplicaScanLoadsALockedKeyBeforeItLooksAtItsExpiry) {
+  delay(Kind::commit, kB);
+  ask(kA, batch({writing("a", "1"), writing("b2", "1")}));
+  rpc::Request scan;
+  scan.type = rpc::Type::scan;
+  scan.read = ReadMode::replica;
+  scan.scan = std::make_shared<rpc::Scan>(rpc::Scan{ShardId{2}, "", "c", false});
+  nodes_[kB].store->is_cold = true;
+  const auto id = ask(kB, scan);
+  EXPECT_FALSE(is_answered(id));
+  nodes_[kB].store->is_cold = false;
+  settle();
+  EXPECT_TRUE(is_answered(id));
+}
+
 // ---- records and payloads
 
 TEST(TransactionRecords, AreFoundInTheStoreAndFollowTheLog) {

@@ -270,6 +270,26 @@ Scenario on_three_nodes(const char* name, void (*script)(FailoverCluster&), bool
           .set_limits = skips_versions ? nullptr : skip_no_versions};
 }
 
+/// The snapshot has A as the only copy in sync. A has since been removed, so only a promotion helps.
+void rollback_returns_to_a_removed_primary(FailoverCluster& cluster) {
+  Fork fork(cluster);
+  cluster.crash(kB);
+  fork.await("B is dropped", [&] { return !in_sync(cluster, kB); });
+  cluster.run_for(1s);
+  fork.snapshot();
+  fork.world.start(kB);
+  fork.hand_over(kB);
+  fork.await("A is removed", [&] {
+    fork.command(kB, {rpc::ControlAction::remove_node, "", "node-1"});
+    return fork.world.is_removed(kA);
+  });
+  fork.crash_all();
+  fork.roll_back({kB, kC, kFourth, NodeId{5}});
+  cluster.run_for(10s);
+  fork.require(cluster.leader(kShard) == NodeId{}, "a copy that was out of sync leads by itself");
+  fork.reunite();
+}
+
 }  // namespace
 
 const std::vector<Scenario>& history_scenarios() {
@@ -291,6 +311,7 @@ const std::vector<Scenario>& history_scenarios() {
        .script = missing_nodes_are_given_up_after_a_seat_has_moved,
        .members = 4,
        .first_keeper = 1},
+      {"rollback-returns-to-a-removed-primary", rollback_returns_to_a_removed_primary},
       on_two_shards("only-the-new-copy-is-rolled-back", only_the_new_copy_is_rolled_back, 1),
       {.name = "removed-copy-is-kept-without-proof",
        .script = removed_copy_is_kept_without_proof,

@@ -396,6 +396,17 @@ void older_waiter_returns_last(LeaseStage& stage) {
   stage.cluster.run_for(1s);
 }
 
+/// A put can succeed after it has timed out and left the queue. If its success counted as proof of a position
+/// until then, LeaseHistory would report the waiters that have rightly passed it.
+void success_proves_no_position_after_the_timeout(LeaseStage& stage) {
+  constexpr Duration kWait = 100ms;
+  const auto one = stage.waiter(kLongTtl, kWait);
+  stage.await_lock(one, kMoment);
+  const LeaseHistory::Put& put = stage.cluster.leases().puts.back();
+  if (put.queued.at(0).until > put.invoked + kWait)
+    stage.cluster.violated("a put counts as queued after its timeout");
+}
+
 /// The oldest waiter cannot check its lease. Its retry waits until that attempt fails, and then queues again.
 void retry_waits_for_a_failing_attempt(LeaseStage& stage) {
   const auto holder = stage.holder(kLongTtl);
@@ -481,6 +492,8 @@ const std::vector<Scenario>& lease_scenarios() {
       staged<waiter_gives_up_too_late, LeaseStage>("waiter-gives-up-too-late"),
       staged<lock_is_free_between_two_repeats, LeaseStage>("lock-is-free-between-two-repeats"),
       staged<older_waiter_returns_last, LeaseStage>("older-waiter-returns-last"),
+      staged<success_proves_no_position_after_the_timeout, LeaseStage>(
+          "success-proves-no-position-after-the-timeout"),
       staged<retry_waits_for_a_failing_attempt, LeaseStage>("retry-waits-for-a-failing-attempt"),
       staged<key_changes_before_a_wait, LeaseStage>("key-changes-before-a-wait"),
       staged<lease_ends_during_a_wait, LeaseStage>("lease-ends-during-a-wait"),

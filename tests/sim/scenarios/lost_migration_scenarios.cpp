@@ -283,6 +283,24 @@ void earlier_cut_keeps_no_removed_copy(FailoverCluster& cluster) {
     fork.require(fork.world.old_folders(node, kShard).contents.empty(), "a removed copy is kept");
 }
 
+/// The source loses the writes since the snapshot. The destination has them, but its migration was
+/// unfinished, so it may discard them.
+void source_is_rolled_back_during_a_migration(FailoverCluster& cluster) {
+  Fork fork(cluster);
+  fork.snapshot();
+  fork.write(10);
+  fork.world.intercept([](const Address&, const peer::Body& body, const auto& deliver) {
+    const auto* request = std::get_if<peer::SlotsRequest>(&body);
+    if (request == nullptr || request->wanted != peer::SlotsWanted::rest) deliver();
+  });
+  cluster.move_all(kShard, ShardId{2});
+  cluster.run_for(3s);
+  fork.require(cluster.newest()->slots != cluster.newest()->goal, "the migration is already over");
+  fork.crash_all();
+  fork.roll_back({kA, kB});
+  fork.reunite();
+}
+
 }  // namespace
 
 const std::vector<Scenario>& lost_migration_scenarios() {
@@ -312,6 +330,7 @@ const std::vector<Scenario>& lost_migration_scenarios() {
                     idle_source_and_destination_are_rolled_back),
       on_two_shards("replica-that-missed-the-migration-applies-it",
                     replica_that_missed_the_migration_applies_it),
+      on_two_shards("source-is-rolled-back-during-a-migration", source_is_rolled_back_during_a_migration),
       on_two_shards("only-the-destination-is-rolled-back", only_the_destination_is_rolled_back),
       {.name = "second-forced-primary-saves-its-records",
        .script = second_forced_primary_saves_its_records,
