@@ -1,5 +1,6 @@
 #include "tests/sim/checks/leftovers.hpp"
 
+#include <algorithm>
 #include <string>
 
 #include "actors/log/set_aside_file.hpp"
@@ -22,7 +23,11 @@ void expect_no_leftovers(FailoverCluster& cluster, bool allows_precautions) {
       if (old.unproven != 0) report("a removed copy", !old.has_other_history);
       if (old.kept == 0 || old.has_damage) continue;
       const TopologyPtr newest = cluster.newest();
-      if (const ShardInfo* now = newest->find_shard(shard.id); now != nullptr && now->cut != Epoch{}) {
+      const ShardInfo* now = newest->find_shard(shard.id);
+      // Only a restart can make the copies compare their logs.
+      const auto has_restarted = [&](const NodeInfo& one) { return world.has_restarted(one.id); };
+      if (now != nullptr && now->cut != Epoch{} &&
+          std::ranges::any_of(world.topology().nodes, has_restarted)) {
         cluster.result().exceptions.insert("an outdated copy is kept after its shard compared all logs (D5)");
       } else {
         report("a replaced copy", true);

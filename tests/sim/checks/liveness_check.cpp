@@ -125,12 +125,14 @@ bool LivenessCheck::can_heal_full_primary(const ShardInfo& shard) {
   });
 }
 
-/// It waits for the absent copies, and the register does not show that it is recent.
+/// It has restarted, and the register does not show that it is recent. The outage must also be the expected
+/// one: it waits for the absent copies.
 bool LivenessCheck::has_missed_epoch(const ShardInfo& shard, NodeId node) {
   const auto head_of_copy = [&](NodeId one) {
     MemberActor* member = absent_.contains(one) ? nullptr : cluster_.member(one, shard.id);
     return member != nullptr && member->replica() != nullptr ? member->replica()->head() : Position{};
   };
+  if (!world_.has_restarted(node)) return false;
   MemberActor* member = cluster_.member(node, shard.id);
   if (member == nullptr || member->replica() == nullptr || head_of_copy(node).epoch >= shard.epoch ||
       compat::state_of(status_of(*member, world_.now_at(node))) != compat::State::comparing)
@@ -150,11 +152,10 @@ const char* LivenessCheck::exception_for(const ShardInfo& shard) {
                          shard.store != StoreKind::memory;
   if (is_primary_full && !may_spare && cluster_.leader(shard.id) == shard.primary)
     return "a full primary has no two sound copies to give way to, and healing can add none (G4)";
-  // No other copy answers its probes, so it cannot learn that its own link is sound.
-  MemberActor* primary = absent_.contains(shard.primary) ? nullptr : cluster_.member(shard.primary, shard.id);
-  if (primary != nullptr && present == 1 &&
-      status_of(*primary, world_.now_at(shard.primary)).problem.starts_with("it cannot send large packets"))
-    return "a primary has lost large packets to two nodes, and waits for its last in-sync replica (G10)";
+  // Either end may have lost the probes. No other copy answers a new one, so the primary cannot find out.
+  if (present == 1 && !absent_.contains(shard.primary) && shard.in_sync.size() == 1 &&
+      world_.links_without_large_probes(shard.primary) >= 2)
+    return "large probes to two nodes were lost, and the primary waits for its last in-sync replica (G10)";
   const auto waits = [&](NodeId node) { return absent_.contains(node) || has_missed_epoch(shard, node); };
   if (std::ranges::all_of(sound_in_sync_copies(shard), waits))
     return "a restarted copy has no event of the last epoch (R22)";

@@ -77,6 +77,8 @@ void FailoverCluster::watch(const Envelope& envelope) {
   } else if (const auto* report = std::get_if<ControlReport>(&envelope.message)) {
     report_ = *report;
     if (report->code == Errc::ok && report->text.starts_with("handed over")) ++result_.hand_overs;
+  } else if (std::holds_alternative<ForcePromotion>(envelope.message)) {
+    was_forced_ = true;
   } else if (std::holds_alternative<BeginImport>(envelope.message)) {
     ++result_.copies;
   } else if (const auto* proposal = std::get_if<ProposeChange>(&envelope.message)) {

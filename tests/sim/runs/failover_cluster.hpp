@@ -233,6 +233,7 @@ class FailoverCluster {
       over_by_;                      // when no value of a key that lived for a while may be read any more
   bool has_types_ = false;
   bool is_checking_ = true;
+  bool was_forced_ = false;
   SlotMap owners_;                   // all clients' guess: where slots are
   std::map<ShardId, NodeId> guess_;  // and where the shard's primary is
   std::map<std::uint64_t, TopologyPtr> topologies_;  // that the register has chosen, by version

@@ -20,28 +20,36 @@ bool is_of_contest(const std::string& alarm) {
          alarm.find("comparing all replicas") != std::string::npos;
 }
 
-/// Of the warnings and errors that actors log, those that faults explain.
-bool is_expected(const std::string& alarm) {
-  constexpr const char* kExpected[] = {
-      "the disk is full",                  // limit_disks
-      "taking over",                       // crashes, freezes, cuts
-      "pausing heartbeats",                //
-      "stepping down",                     //
-      "in-sync set",                       //
-      "has lost its folder",               // wipes
-      "restarting it empty",               // crashes of all members of a volatile shard
-      "forced promotion",                  // asked for
-      "discarding its history",            // after either
-      "keepers have lost their",           // all of them, or most
-      "another replica has a longer log",  // its last one was not level when the others were lost
-      "ends with invalid data",            // a crash while a log writes
-      "the simulated disk",                // interrupt_disk, break_log_sector
-      "recovered from the other",          // a crash while a keeper writes
-      "repair was cancelled",              // a failover during verify --repair
-      "ignored a damaged message"          // corruption
+/// The kinds of faults that a run has injected.
+struct Injected {
+  bool restart = false;
+  bool lost_folder = false;
+  bool forced_promotion = false;
+};
+
+/// Of the warnings and errors that actors log, those that faults explain. One that reports lost folders or
+/// a discarded history needs the fault that causes it.
+bool is_expected(const std::string& alarm, const Injected& injected) {
+  const std::pair<const char*, bool> expected[] = {
+      {"the disk is full", true},  // also a checkpoint that the world cuts short
+      {"taking over", true},
+      {"pausing heartbeats", true},
+      {"stepping down", true},
+      {"in-sync set", true},
+      {"the simulated disk", true},    // the world's own text
+      {"repair was cancelled", true},  // a failover during verify --repair
+      {"ignored a damaged message", true},
+      {"ends with invalid data", true},  // also when a former primary opens its log again
+      {"has lost its folder", injected.lost_folder},
+      {"keepers have lost their", injected.lost_folder},
+      {"forced promotion", injected.forced_promotion},
+      {"discarding its history", injected.forced_promotion || injected.restart},
+      {"restarting it empty", injected.restart},               // of all members of a volatile shard
+      {"another replica has a longer log", injected.restart},  // before it was level
+      {"recovered from the other", injected.restart},          // while a keeper writes
   };
-  return std::any_of(std::begin(kExpected), std::end(kExpected),
-                     [&](const char* part) { return alarm.find(part) != std::string::npos; });
+  return std::ranges::any_of(
+      expected, [&](const auto& one) { return one.second && alarm.find(one.first) != std::string::npos; });
 }
 }  // namespace
 
@@ -213,10 +221,15 @@ std::string FailoverCluster::say_status(NodeId node, Actor& member) {
 }
 
 void FailoverCluster::check_alarms() {
+  const auto has_restarted = [&](const NodeInfo& node) { return world_.has_restarted(node.id); };
+  const Injected injected{.restart = std::ranges::any_of(world_.topology().nodes, has_restarted),
+                          .lost_folder = world_.has_lost_folders(),
+                          .forced_promotion = was_forced_};
   for (const std::string& alarm : world_.alarms()) {
     if (result_.damaged > 0 && alarm.find("damaged") != std::string::npos) continue;
     if (result_.damaged > 0 && alarm.find(": log: log-") != std::string::npos) continue;
-    if (!is_expected(alarm) && (lossy_.empty() || !is_of_contest(alarm))) violated("alarm: " + alarm);
+    if (!is_expected(alarm, injected) && (lossy_.empty() || !is_of_contest(alarm)))
+      violated("alarm: " + alarm);
   }
 }
 

@@ -156,6 +156,25 @@ void last_replica_of_a_wrong_mtu_stays_down(Trio& trio) {
   trio.writer.expect_no_loss();
 }
 
+/// A known limit. A's own link is sound, but B and C lose its large probes and then go down.
+void sound_primary_waits_for_its_last_replica(Trio& trio) {
+  trio.enable_probes();
+  trio.cluster.run_for(3s);
+  trio.world.set_sickness(kB, kWrongMtu);
+  trio.world.set_sickness(kC, kWrongMtu);
+  trio.cluster.run_until("both probes are lost", 5s,
+                         [&] { return trio.world.links_without_large_probes(kA) == 2; });
+  trio.stop(kB);
+  trio.cluster.crash(kC);
+  trio.writer.write_for(20s);
+  trio.expect(in_sync(trio.cluster, kC) && trio.cluster.leader(kShard) == NodeId{}, "A waits for C");
+  trio.world.set_sickness(kB, {});
+  trio.world.start(kB);
+  trio.writer.write_for(15s);
+  trio.expect_full_speed();
+  trio.writer.expect_no_loss();
+}
+
 /// Until C returns, nothing shows which end of the link is at fault.
 template <std::uint32_t kNode>
 void mtu_breaks_while_a_node_is_down(Trio& trio) {
@@ -335,6 +354,7 @@ const std::vector<Scenario>& link_scenarios() {
       on_trio<wrong_mtu_gets_the_shard_back>("wrong-mtu-gets-the-shard-back"),
       on_trio<last_replica_of_a_wrong_mtu_restarts>("last-replica-of-a-wrong-mtu-restarts"),
       on_trio<last_replica_of_a_wrong_mtu_stays_down>("last-replica-of-a-wrong-mtu-stays-down"),
+      on_trio<sound_primary_waits_for_its_last_replica>("sound-primary-waits-for-its-last-replica", 0),
       on_trio<mtu_breaks_while_a_node_is_down<1>>("primary-mtu-breaks-beside-a-dead-node"),
       on_trio<mtu_breaks_while_a_node_is_down<2>>("replica-mtu-breaks-beside-a-dead-node"),
       on_trio<any_restarts_beside_a_wrong_mtu>("any-restarts-beside-a-wrong-mtu"),

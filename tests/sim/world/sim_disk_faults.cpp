@@ -18,6 +18,7 @@ bool can_read_in(const Folder& folder, const FailedRead& read) {
 }  // namespace
 
 void SimWorld::interrupt_disk(NodeId id, Duration time, bool syncs_too) {
+  nodes_.at(id).had_io_errors = true;
   for (auto& [shard, folder] : nodes_.at(id).folders) {
     if (std::exchange(folder.platter.reads_fail, true)) continue;
     folder.platter.sync_fails = syncs_too;
@@ -36,8 +37,10 @@ bool SimWorld::break_log_sector(NodeId id, ShardId shard, std::string_view text)
   for (auto& [name, file] : nodes_.at(id).folders[shard].platter.files) {
     if (name.starts_with("log-") && file.durable.find(text) != std::string::npos) last = &file;
   }
-  if (last != nullptr) last->bad_sector = last->durable.rfind(text);
-  return last != nullptr;
+  if (last == nullptr) return false;
+  last->bad_sector = last->durable.rfind(text);
+  nodes_.at(id).had_io_errors = true;
+  return true;
 }
 
 bool SimWorld::has_bad_log_sector(NodeId id, ShardId shard) {

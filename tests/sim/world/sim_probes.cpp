@@ -1,4 +1,6 @@
 // What the threads of gateway/node/probes do. On healthy nodes it draws no random numbers.
+#include <utility>
+
 #include "actors/member/link_probe.hpp"
 #include "tests/sim/world/sim_world.hpp"
 
@@ -47,15 +49,16 @@ std::vector<peer::CopySize> SimWorld::copy_sizes(NodeId id) {
 }
 
 void SimWorld::send_probe(NodeId from, NodeId to, const std::shared_ptr<LinkProbe>& probe) {
-  const Node& sender = nodes_.at(from);
+  Node& sender = nodes_.at(from);
   const Node& receiver = nodes_.at(to);
-  const std::size_t bytes = probe->begin(local_time(sender)) ? rpc::kProbeBytes : kSmallProbeBytes;
+  const bool is_large = probe->begin(local_time(sender));
+  const std::size_t bytes = is_large ? rpc::kProbeBytes : kSmallProbeBytes;
   const bool is_connected =
       receiver.up && !receiver.sickness.has_closed_rpc && !is_link_cut(from, to) && !is_link_cut(to, from);
   Duration resent = retransmission_time(from);
   resent += retransmission_time(to);
   Duration takes = kProbeRoundTrip + resent + std::max(receiver.frozen_until - now_, Duration{});
-  for (const Node* end : {&sender, &receiver}) {
+  for (const Node* end : {&std::as_const(sender), &receiver}) {
     takes += 2 * static_cast<Duration::rep>(bytes) * end->sickness.time_per_byte;
     if (!is_connected || bytes > end->sickness.largest_message) takes += LinkProbe::kTimeout;
   }
@@ -65,6 +68,8 @@ void SimWorld::send_probe(NodeId from, NodeId to, const std::shared_ptr<LinkProb
     });
   };
   while_running(now_ + std::min(takes, LinkProbe::kTimeout), [=, this, &sender] {
+    if (is_large && takes < LinkProbe::kTimeout) sender.lost_probes_to.clear();
+    if (is_large && takes >= LinkProbe::kTimeout && is_connected) sender.lost_probes_to.insert(to);
     takes < LinkProbe::kTimeout ? probe->on_answer(resent != Duration{}, local_time(sender))
                                 : probe->on_timeout(is_connected, local_time(sender));
     while_running(true_time(sender, probe->due_at()), [=, this] { send_probe(from, to, probe); });

@@ -77,7 +77,7 @@ void SimWorld::rebuild(NodeId id, ShardId shard, const CopyHealth::State& state)
   Node& node = nodes_.at(id);
   if (on_rebuild_) on_rebuild_(id, shard);
   OldFolders& old = node.old_folders[shard];
-  old.has_damage = old.has_damage || !state.damage.empty();
+  old.has_damage = old.has_damage || (!state.damage.empty() && (is_damaged(id, shard) || node.had_io_errors));
   if (!state.discards_old_files)
     old.contents.insert(state.keeps_files ? old.contents.begin() : old.contents.end(), node.folders[shard]);
   retire_copy(id, shard);

@@ -155,6 +155,7 @@ void SimWorld::crash(NodeId id) {
   node.waiting.clear();
   node.healths.clear();
   node.disk_faults.clear();
+  node.lost_probes_to.clear();
   for (auto& [shard, folder] : node.folders) folder.platter.lose_power(now_, random_);
   std::erase_if(subscriptions_, [&](const auto& entry) { return entry.first.first.node == id; });
   mix(id.value);
@@ -201,6 +202,7 @@ void SimWorld::wipe(NodeId id) {
 void SimWorld::wipe_members(NodeId id) {
   Node& node = nodes_.at(id);
   DKV_ASSERT(!node.up);
+  has_lost_folders_ = true;
   std::erase_if(node.folders, [](const auto& folder) { return folder.first != ShardId{}; });
   node.kept_times.clear();
 }
@@ -218,6 +220,7 @@ Folders SimWorld::copy_of_folders(NodeId id) {
 void SimWorld::put_back(NodeId id, ShardId shard, const Folders& copy) {
   Node& node = nodes_.at(id);
   DKV_ASSERT(!node.up);
+  has_lost_folders_ = true;
   node.folders.erase(shard);
   const auto kept = copy.find(shard);
   if (kept == copy.end()) return;
@@ -242,6 +245,7 @@ void SimWorld::roll_back(NodeId id, const MachineImage& image) {
 void SimWorld::lose_log(NodeId id, ShardId shard) {
   Node& node = nodes_.at(id);
   DKV_ASSERT(!node.up);
+  has_lost_folders_ = true;
   Folder& folder = node.folders[shard];
   if (!folder.platter.files.empty()) folder.store.reset();  // of no use without it
   folder.platter = {};
@@ -250,6 +254,7 @@ void SimWorld::lose_log(NodeId id, ShardId shard) {
 void SimWorld::lose_store(NodeId id, ShardId shard) {
   Node& node = nodes_.at(id);
   DKV_ASSERT(!node.up);
+  has_lost_folders_ = true;
   node.folders[shard].store.reset();
 }
 

@@ -67,7 +67,7 @@ struct OldFolders {
   std::uint64_t kept = 0;  // for an operator
   std::uint64_t unproven = 0;  // removed copies that stay (C6, N7)
   bool has_other_history = false;  // `status` reports one of those as a problem
-  bool has_damage = false;         // in one that was replaced
+  bool has_damage = false;         // injected, in one that was replaced
   std::map<std::string, FileState> set_aside{};  // the files of abandoned writes that they held
   std::vector<Folder> contents{};                // of those that are kept, and then of those that wait
 };
@@ -181,6 +181,15 @@ class SimWorld {
   void heal(std::map<NodeId, Absence> absent = {});
   bool is_absent(NodeId node) const { return absent_.contains(node); }
 
+  // What the injected faults have done. A check excuses only what these explain.
+
+  /// Its process has ended before, or I/O errors have closed one of its copies.
+  bool has_restarted(NodeId node) const { return generation(node) > 1 || reopenings(node) > 0; }
+  /// A folder of any node was emptied or replaced.
+  bool has_lost_folders() const { return has_lost_folders_; }
+  /// To how many nodes its process has lost a large probe, since the last one that got through.
+  std::size_t links_without_large_probes(NodeId node) const { return nodes_.at(node).lost_probes_to.size(); }
+
   bool is_up(NodeId node) const { return nodes_.at(node).up; }
   /// Whether the cluster has removed it: then it is not started any more.
   bool is_removed(NodeId node) const;
@@ -263,6 +272,7 @@ class SimWorld {
     TimePoint paused_until{};  // of some thread
     Sickness sickness;
     std::map<NodeId, std::uint64_t> probed_in;  // the generation that has begun to probe each link
+    std::set<NodeId> lost_probes_to;
     TimePoint sends_from{};  // when its link has passed on what is queued
     TimePoint receives_from{};
     TimePoint uninformed_until{};
@@ -290,6 +300,7 @@ class SimWorld {
     std::string obstacle;
     std::map<ShardId, std::shared_ptr<DiskFaults>> disk_faults;
     std::uint64_t reopenings = 0;
+    bool had_io_errors = false;
   };
   /// A member's subscription to a publisher: effective once connected, anew after the publisher restarts.
   struct Subscription {
@@ -396,6 +407,7 @@ class SimWorld {
   std::uint64_t trace_hash_ = 0;
   std::deque<std::string> alarms_;
   bool prints_log_ = false;
+  bool has_lost_folders_ = false;
   Observer observer_;
   Interceptor interceptor_;
   std::vector<Published> on_publish_;
