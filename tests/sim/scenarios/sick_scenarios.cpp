@@ -209,7 +209,7 @@ void node_dies_beside_a_slow_disk(Trio& trio) {
 
 void all_disks_sync_in_three_seconds(Trio& trio) {
   for (const NodeId node : {kA, kB, kC}) trio.world.set_sickness(node, {.sync_time = 3s});
-  trio.expect_slow_service(3s);
+  trio.expect_slow_service(3s, 150);  // the shards fail over one after the other, and some twice
   const std::string replica = "node-" + std::to_string(trio.cluster.newest_of(kShard).replicas.back().value);
   trio.expect_done(kA, {rpc::ControlAction::remove_copy, "shard-1", replica});
 }

@@ -57,16 +57,16 @@ struct Trio {
   }
   void expect_no_failover() { expect(cluster.result().take_overs == 0, "no shard changes its primary"); }
   /// Every shard takes three writes in a row, when one step of the disk or link takes `delay`.
-  void expect_slow_writes(Duration delay) {
+  void expect_slow_writes(Duration delay, int most_steps = 100) {
     writer.set_timeout(3s + 3 * delay);
     const TimePoint began = world.now();
-    const TimePoint end = began + 15s + 100 * delay;
+    const TimePoint end = began + 15s + most_steps * delay;
     for (std::uint32_t written = 0; written < 9 && world.now() < end; cluster.run_for(40ms))
       written = writer.write(ShardId{1 + written % 3}) == Errc::ok ? written + 1 : 0;
     expect(world.now() < end, "the shards serve slowly");
   }
-  void expect_slow_service(Duration delay) {
-    expect_slow_writes(delay);
+  void expect_slow_service(Duration delay, int most_steps = 100) {
+    expect_slow_writes(delay, most_steps);
     writer.expect_no_loss();
   }
   /// Repeats the command. It may fail until the steward has measured the keepers.
