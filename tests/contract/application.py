@@ -5,9 +5,18 @@ import itertools
 import json
 import subprocess
 import threading
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 
 from nodes import PATIENCE_S, Command, report_crash
+
+
+@dataclasses.dataclass(frozen=True)
+class FurtherClient:
+    """One more client in a program of Go or TypeScript. It connects at its first call."""
+
+    urls: Sequence[str]
+    max_calls: int = 0  # zero: the library's default
+    skips_check: bool = False  # it does not read the topology. 0.5.0 has no such option
 
 
 @dataclasses.dataclass
@@ -18,6 +27,7 @@ class Call:
     token: str = ""  # empty: the client's
     data: str = "1"  # what a put writes
     lease: str = ""  # of a put
+    client: int = 0  # from 1: one of the further clients
     value: str = ""
     error: str | None = None
     ended: threading.Event = dataclasses.field(default_factory=threading.Event, repr=False)
@@ -57,7 +67,7 @@ class Application:
         numbered = dict(zip(self._ids, calls))
         self._open.update(numbered)
         line = [{"id": number, "verb": call.verb, "key": call.key, "deadline_ms": call.deadline_ms, "token": call.token,
-                 "data": call.data, "lease": call.lease} for number, call in numbered.items()]
+                 "data": call.data, "lease": call.lease, "client": call.client} for number, call in numbered.items()]
         self.process.stdin.write(f"{json.dumps(line)}\n".encode())
         self.process.stdin.flush()
         return list(numbered.values())

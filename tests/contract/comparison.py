@@ -1,55 +1,24 @@
-"""An upgrade of a client breaks nothing: under each fault, it must do as well as the better of two releases, in each count.
+"""The comparison under faults: each scenario adds one to the same mix of calls."""
 
-The three clients run at the same time on one cluster. So they meet the same fault, and the same load on the machine.
-"""
-
-import collections
 import dataclasses
-import os
-import random
 import signal
-import sys
-import time
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 
-from application import Call
 from contender import Contender, routes_of
-from contract_test import ContractTest
-from libraries import checkout_of, has_commit
-from nodes import PATIENCE_S, eventually, freeze, poll
-from score import Score, table
-from workload import FIRST_WAITERS_STEP, LOCKS_FREED_STEP, RARE_STEPS, SECOND_WAITERS_STEP, STEP_S, STEPS, WRITES, Neighbours, Request, Workload
+from contest import FIRST_PROXY_PORT, Contest, on_schedule
+from nodes import eventually, freeze
+from workload import FIRST_WAITERS_STEP, LOCKS_FREED_STEP, RARE_STEPS, SECOND_WAITERS_STEP, STEPS, WRITES, Neighbours, Workload
 
-RELEASES = {"0.5.0": "5a38a0e", "0.6.0": "52aa5cb"}
-CANDIDATE = "candidate"
-SEED = int(os.environ.get("DISTRIKV_SEED", 1))
-MIN_ROUNDS = int(os.environ.get("DISTRIKV_ROUNDS", 1))
-MAX_ROUNDS = max(MIN_ROUNDS, 4)
 TAGS_PER_SHARD = 16
 FAULT_STEP = 5
 BACKLOG_STEPS, BACKLOG_PER_STEP = 15, 10
-CROWDED_MS = 1500  # the deadline where many calls start at once. With a short one, the three programs would race for the processors
+CROWDED_MS = 1500  # the deadline where many calls start at once. With a short one, the programs would race for the processors
 BURST_PARTS = 10  # the clients take turns, or the first would have the cluster to itself
 LAST_CALLS = 20
-RELEASES_GRACE_S = 3
-WARM_UP_ROUNDS = 20
 EXIT_PATIENCE_ROUNDS = 12  # a node holds a request to a dead shard for longer
-FIRST_PROXY_PORT = 8010
 OPEN_PROXY = "location / { proxy_pass NODE; }"
 READ_ONLY_PROXY = "location /v1/kv/ { limit_except GET { deny all; } proxy_pass NODE; } location / { deny all; }"
 BATCH_ROUTE = "location = /v1/batch { proxy_pass NODE; }"
-
-# The libraries, scenarios and counts in which the releases contradict each other. README.md has the reasons.
-CONTRADICTIONS = {("go", scenario, "connections") for scenario in ("refused writes", "dead shard", "frozen node")}
-# The faults of 0.6.0 that the comparison must find, by library and scenario.
-KNOWN_FAULTS = {
-    ("go", "refused writes"): "rare get on s2",
-    ("go", "dead shard"): "rare put on s1",
-    ("go", "restrictive proxy"): "get on s1",
-    ("ts-node", "failover"): "late overwrites",
-    ("ts-node", "stall"): "locks in order",
-    ("ts-node", "frozen node"): "exits",
-}
 
 
 @dataclasses.dataclass(frozen=True)
@@ -63,45 +32,12 @@ class Scenario:
     impatient_ms: int = 300  # over 100 ms, so that a node can tell the close from a half-close
     proxy: str = ""  # the locations of an nginx between each client and node a
     neighbours: Neighbours | None = None  # they run after the mix, while its patient calls time out
+    repair: Callable[[], None] = lambda: None  # lets the test read the keys of a dead shard
 
 
-def on_schedule(steps: int) -> Iterator[int]:
-    began = time.monotonic()
-    for step in range(steps):
-        time.sleep(max(0, began + step * STEP_S - time.monotonic()))
-        yield step
-
-
-class Comparison(ContractTest):
+class Comparison(Contest):
     def compare(self, scenario: Scenario) -> None:
-        """Judges the sums of all rounds. A further round evens out noise, but cannot hide a client that is always worse."""
-        if not all(map(has_commit, RELEASES.values())):
-            self.skipTest("needs the git history")
-        totals: dict[str, Score] = collections.defaultdict(Score)
-        for rounds in range(1, MAX_ROUNDS + 1):
-            self.play_round(scenario, SEED + rounds - 1)
-            for contender in self.contenders:
-                totals[contender.name].add_all(contender.score)
-            problems = self.problems(scenario.name, totals)
-            if rounds == MAX_ROUNDS or (rounds >= MIN_ROUNDS and not problems):
-                break
-            self.doCleanups()
-        report = "\n".join(["", f"rounds: {rounds}, from seed {SEED}", table(totals), *problems])
-        if problems:
-            self.fail(report)
-        print(report, file=sys.stderr)
-
-    def problems(self, scenario: str, totals: Mapping[str, Score]) -> list[str]:
-        def is_worse(client: str, count: str) -> bool:
-            return totals[client].is_worse(count, [totals[name] for name in RELEASES], (self.library.name, scenario, count) in CONTRADICTIONS)
-
-        counts = sorted({count for score in totals.values() for count in score.chances})
-        problems = [f"worse than a release: {count}" for count in counts if is_worse(CANDIDATE, count)]
-        if (known := KNOWN_FAULTS.get((self.library.name, scenario))) and not is_worse("0.6.0", known):
-            problems.append(f"the known fault of 0.6.0 was not found: {known}")
-        if not max(score.counts["get on s1"] for score in totals.values()):
-            problems.append("no client has read anything")
-        return problems
+        self.judge(scenario.name, lambda seed: self.play_round(scenario, seed))
 
     def play_round(self, scenario: Scenario, seed: int) -> None:
         self.prepare(scenario, seed)
@@ -121,6 +57,7 @@ class Comparison(ContractTest):
                 self.start_everywhere(self.workload.rare_step(step, scenario.neighbours))
         self.await_calls()
         exited = self.end_programs()
+        scenario.repair()
         for contender in self.contenders:
             contender.finish(list(map(self.value, contender.replaced)), len(locks), contender in exited)
         if scenario.proxy == OPEN_PROXY:  # behind the other, a refusal hides the requests that would follow it
@@ -137,29 +74,7 @@ class Comparison(ContractTest):
         self.assertEqual(lease.status, 201, lease.body)
         divisor = 3 if self.library.name == "ts" else 1  # fetch needs that much more processor time
         self.workload = Workload(seed, tags, lease.body.decode().strip(), scenario.impatient_ms, divisor)
-        checkouts = {name: checkout_of(commit) for name, commit in RELEASES.items()} | {CANDIDATE: self.checkout}
-        self.order = random.Random(seed)
-        self.contenders: list[Contender] = []
-        for port, (name, checkout) in enumerate(checkouts.items(), FIRST_PROXY_PORT):
-            url = self.start_nginx(scenario.proxy, port) if scenario.proxy else ""
-            self.contenders.append(Contender(name, self.application(url=url, checkout=checkout)))
-        for _ in range(WARM_UP_ROUNDS):  # Node is several times slower at first
-            calls = [call for one in self.contenders for call in one.application.start_all(Call("get", self.key) for _ in range(4))]
-            self.assertTrue(all(call.succeeds() for call in calls))
-
-    def start_everywhere(self, requests: Sequence[Request]) -> None:
-        for contender in self.order.sample(self.contenders, len(self.contenders)):
-            contender.add(requests)
-            contender.advance()
-
-    def await_calls(self) -> None:
-        """Some calls of the released Python clients last for minutes. Those count as failed."""
-        def running() -> dict[str, list[Call]]:
-            return {contender.name: contender.advance() for contender in self.contenders}
-
-        poll(lambda: not running()[CANDIDATE], PATIENCE_S, STEP_S)
-        self.assertEqual(running()[CANDIDATE][:3], [], "calls that do not end")
-        poll(lambda: not any(running().values()), PATIENCE_S if self.library.uses_http else RELEASES_GRACE_S, STEP_S)
+        self.start_contenders(seed, proxy=scenario.proxy)
 
     def end_programs(self) -> list[Contender]:
         """Returns those that exit while the fault lasts."""
@@ -173,23 +88,24 @@ class Comparison(ContractTest):
         self.rounds(EXIT_PATIENCE_ROUNDS, until=lambda: exited() == self.contenders)
         return exited()
 
-    def outage(self, name: str, s2: str, fault: Callable[[], None], neighbours: Neighbours | None = None) -> Scenario:
+    def outage(self, name: str, s2: str, fault: Callable[[], None], neighbours: Neighbours | None = None,
+               repair: Callable[[], None] = lambda: None) -> Scenario:
         """It lasts until the end. A backlog of writes stands for those that would gather during a longer test."""
         backlog = dict.fromkeys(range(FAULT_STEP + 1, FAULT_STEP + 1 + BACKLOG_STEPS),
                                 lambda: self.start_everywhere(self.workload.mixed(BACKLOG_PER_STEP, WRITES, is_patient=True)))
-        return Scenario(name, s2, {FAULT_STEP: fault, **backlog}, lock_shards=["s1"], neighbours=neighbours)
+        return Scenario(name, s2, {FAULT_STEP: fault, **backlog}, lock_shards=["s1"], neighbours=neighbours, repair=repair)
 
     def test_refused_writes(self) -> None:
         self.compare(self.outage("refused writes", "abc", lambda: (self.nodes.stop("b"), self.nodes.stop("c")), Neighbours("s2", "put", "get")))
 
     def test_the_dead_shard_of_a_lease(self) -> None:
-        self.compare(self.outage("dead shard", "c", lambda: self.nodes.kill("c"), Neighbours("s1", "leased put", "put")))
+        self.compare(self.outage("dead shard", "c", lambda: self.nodes.kill("c"), Neighbours("s1", "leased put", "put"), lambda: self.nodes.start("c")))
 
     def test_a_failover(self) -> None:
         self.compare(Scenario("failover", "bc", {FAULT_STEP: lambda: self.nodes.kill("b")}))
 
     def test_a_frozen_node(self) -> None:
-        self.compare(self.outage("frozen node", "c", lambda: self.nodes.freeze("c")))
+        self.compare(self.outage("frozen node", "c", lambda: self.nodes.freeze("c"), repair=lambda: self.nodes.thaw("c")))
 
     def test_a_stalled_program(self) -> None:
         def stall() -> None:

@@ -11,6 +11,7 @@ from score import Score
 from workload import Request
 
 LOCK_DEADLINE_MS = 30_000
+READS = "get", "get_many"  # all contenders read the same keys
 # Each release sends these when it connects, or suspects a node.
 PROBES = {"GET /healthz", "GET /v1/topology"}
 
@@ -36,8 +37,8 @@ class Contender:
 
     def add(self, requests: Iterable[Request]) -> None:
         for request in requests:
-            key = request.key if request.verb == "get" else self.key(request.key)
-            call = Call(request.verb, key, request.deadline_ms, data="first", lease=request.lease)
+            key = request.key if request.verb in READS else self.key(request.key)
+            call = Call(request.verb, key, request.deadline_ms, data="first", lease=request.lease, client=request.client)
             self._add(request.kind, call, self._replace if request.has_successor else self._check_value)
 
     def add_waiters(self, keys: Iterable[str], number: int) -> None:
@@ -68,8 +69,10 @@ class Contender:
         self.score.add("locks in order", sum(holders == [0, 1] for holders in self._holders.values()), locks)
         assert set(values) <= {"first", "second"}, f"{self.name} has lost an acknowledged put: {values}"
         self.score.add("late overwrites", values.count("first"), len(values))
-        self.score.add("connections", len(self._sockets), 1)
         self.score.add("exits", has_exited, 1)
+
+    def count_connections(self) -> None:
+        self.score.add("connections", len(self._sockets), 1)
 
     def _add(self, kind: str, call: Call, then: Callable[[Call], None] = lambda _: None) -> None:
         def count(call: Call) -> None:
@@ -81,7 +84,7 @@ class Contender:
         self._running.append((call, count))
 
     def _check_value(self, call: Call) -> None:
-        assert call.verb != "get" or call.error or call.value == "1", f"{self.name} has read a wrong value: {call}"
+        assert call.verb not in READS or call.error or call.value == "1" * len(call.key.split()), f"{self.name} has read a wrong value: {call}"
 
     def _replace(self, first: Call) -> None:
         def after_second(second: Call) -> None:

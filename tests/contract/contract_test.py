@@ -1,5 +1,6 @@
 """What the scenarios share: a cluster of three nodes, and applications that use one library."""
 
+import dataclasses
 import itertools
 import json
 import os
@@ -11,7 +12,7 @@ import uuid
 from collections.abc import Callable, Mapping, Sequence
 
 import distrikv
-from application import Application, Call
+from application import Application, Call, FurtherClient
 from libraries import Library
 from nodes import eventually, launch, request
 from relay import Relay
@@ -23,6 +24,7 @@ NGINX = """daemon off; master_process off; pid nginx.pid; error_log stderr; even
 http {
     client_body_temp_path temp; proxy_temp_path temp; fastcgi_temp_path temp; uwsgi_temp_path temp; scgi_temp_path temp;
     log_format requests '$request_method $request_uri';
+    upstream nodes { %s }
     server { %s; access_log requests.log requests; %s }
 }"""
 
@@ -57,13 +59,14 @@ class ContractTest(SystemTest):
                 self.nodes.manage_credentials("issue", "--node", node, f"--host={host}", *(f"--host={one.host}" for one in self.relays.values()))
 
     def start_nginx(self, locations: str = "location /kv/ { proxy_pass NODE/; }", port: int = 8004) -> str:
-        """Returns its URL. NODE stands for node a. The default is the manual's example."""
+        """Returns its URL. NODE stands for node a, and the upstream `nodes` has all. The default is the manual's example."""
         if not (program := shutil.which("nginx", path=f"{os.environ['PATH']}:/usr/sbin")):
             self.skipTest("needs nginx")
         folder, host, own = self.nodes.folder / f"nginx-{port}", self.nodes.hosts["a"], self.nodes.node_credentials("a")
         tls = f" ssl; ssl_certificate {own}/cert.pem; ssl_certificate_key {own}/key.pem; proxy_ssl_protocols TLSv1.3" if self.secure else ""
         folder.mkdir()
-        (folder / "nginx.conf").write_text(NGINX % (f"listen {host}:{port}{tls}", locations.replace("NODE", self._url(f"{host}:8080"))))
+        servers = " ".join(f"server {one}:8080;" for one in self.nodes.hosts.values())
+        (folder / "nginx.conf").write_text(NGINX % (servers, f"listen {host}:{port}{tls}", locations.replace("NODE", self._url(f"{host}:8080"))))
         process = self.enterContext(launch([program, "-e", "stderr", "-p", folder, "-c", "nginx.conf"], folder / "nginx.log"))
         self.addCleanup(process.kill)
         eventually(lambda: request(f"{host}:{port}", "GET", "/healthz", credentials=self.nodes.credentials), "nginx serves")
@@ -77,13 +80,14 @@ class ContractTest(SystemTest):
         return f"{'https' if self.secure else 'http'}://{address}"
 
     def application(self, nodes: str = NODES, timeout_ms: int = 0, ttl_ms: int = 15_000, url: str = "",
-                    checkout: pathlib.Path | None = None) -> Application:
+                    checkout: pathlib.Path | None = None, further: Sequence[FurtherClient] = ()) -> Application:
         """Its client has reached the cluster. A timeout of zero is the library's default."""
         hosts = [self.relays[node].host if self.relays else self.nodes.hosts[node] for node in nodes]
         http, credentials = [f"{host}:8080" for host in hosts], self.nodes.credentials
         settings = {"rpc": [f"{host}:7001" for host in hosts], "http": http, "urls": [url] if url else list(map(self._url, http)),
                     "timeout_ms": timeout_ms, "ttl_ms": ttl_ms, "backlog": self.library.backlog, "credentials": str(credentials or ""),
-                    "token": json.loads(credentials.read_text())["token"] if credentials else ""}
+                    "token": json.loads(credentials.read_text())["token"] if credentials else "",
+                    "further": list(map(dataclasses.asdict, further))}
         trust = dict.fromkeys(("SSL_CERT_FILE", "NODE_EXTRA_CA_CERTS") if self.secure else (), str(self.nodes.credentials_folder / "ca.pem"))
         application = Application([*self.library.command(checkout or self.checkout), json.dumps(settings)], os.environ | trust)
         self.addCleanup(application.close)

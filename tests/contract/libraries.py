@@ -45,7 +45,8 @@ def python(mode: str, checkout: pathlib.Path) -> Command:
 
 def typescript(name: str, checkout: pathlib.Path) -> Command:
     package = typescript_door.compiled(checkout)
-    return ["node", "--no-warnings", DRIVERS / "driver.mjs", package / typescript_door.MODULES[name]]
+    # V8 would collect garbage 8 s after the start, so each version in a comparison would pause at another step.
+    return ["node", "--no-warnings", "--no-memory-reducer", DRIVERS / "driver.mjs", package / typescript_door.MODULES[name]]
 
 
 @functools.cache

@@ -15,7 +15,9 @@ sys.path[1:1] = [str(ROOT / folder) for folder in ("tests/system", "tests/confor
 
 import scenarios  # noqa: E402
 from comparison import Comparison, ComparisonOverHttp  # noqa: E402
+from contest import Contest  # noqa: E402
 from libraries import LIBRARIES, Library, checkout_of  # noqa: E402
+from traffic import SlowTraffic, Traffic  # noqa: E402
 
 MODES = "plain", "secure"
 IN_CI = {"plain": "dead_shard|flood|balancer|do_not_queue|deadline|ts_node.*forwarding", "secure": "silent_node|dials|proxy|interrupted|token"}
@@ -28,6 +30,8 @@ def tests_of(library: Library, mode: str, checkout: pathlib.Path) -> Iterator[un
     bases = {mode: base}
     if mode == "plain" and library.name != "cpp":  # a release's C++ client takes minutes to build
         bases["comparison"] = ComparisonOverHttp if library.uses_http else Comparison
+    if mode == "plain" and library.uses_http:
+        bases |= {"traffic": Traffic, "slow_traffic": SlowTraffic}
     attributes = {"__module__": library.name.replace("-", "_"), "library": library, "checkout": checkout, "secure": mode == "secure"}
     for name, base in bases.items():
         case = unittest.skipIf(library.absence, library.absence)(type(name, (base,), attributes))
@@ -35,18 +39,18 @@ def tests_of(library: Library, mode: str, checkout: pathlib.Path) -> Iterator[un
 
 
 def part_of(test: unittest.TestCase, mode: str) -> str:
-    if isinstance(test, Comparison):
-        return "comparison"
+    if isinstance(test, Contest):
+        return type(test).__name__
     return "ci" if re.search(IN_CI[mode], test.id()) else "rest"
 
 
 def main() -> bool:
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("scenario", nargs="?", default="", help="a regular expression for the names in scenarios.py and comparison.py")
+    parser.add_argument("scenario", nargs="?", default="", help="a regular expression for the names in scenarios.py, comparison.py and traffic.py")
     parser.add_argument("--client", action="append", choices=[library.name for library in LIBRARIES], help="may be repeated")
     parser.add_argument("--mode", choices=MODES)
-    parser.add_argument("--part", choices=("ci", "comparison", "rest"),
-                        help="the scenarios that CI runs, the comparison with released clients, or the others")
+    parser.add_argument("--part", choices=("ci", "rest", "comparison", "traffic", "slow_traffic"),
+                        help="the scenarios that CI runs, the others, or a part of the comparison with released clients")
     parser.add_argument("--commit", help="take the clients from this commit, such as a release")
     parser.add_argument("-k", action="append", metavar="PATTERN", help="a pattern with * for a test's whole name, as in unittest; may be repeated")
     options = parser.parse_args()

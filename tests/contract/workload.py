@@ -26,6 +26,7 @@ class Request:
     deadline_ms: int = 0
     lease: str = ""
     has_successor: bool = False  # once this put has ended, the program writes another value
+    client: int = 0  # see Call
 
 
 @dataclasses.dataclass(frozen=True)

@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"os"
+	"reflect"
+	"strings"
 	"sync"
 	"time"
 
@@ -12,13 +14,20 @@ import (
 )
 
 type call struct {
-	ID                     int
+	ID, Client             int
 	Verb, Key, Data, Lease string
 	DeadlineMs             time.Duration `json:"deadline_ms"`
 }
 
+type clientSettings struct {
+	URLs       []string
+	MaxCalls   int  `json:"max_calls"`
+	SkipsCheck bool `json:"skips_check"`
+}
+
 var settings struct {
-	URLs      []string
+	clientSettings
+	Further   []clientSettings
 	Token     string
 	TimeoutMs time.Duration `json:"timeout_ms"`
 	TTLMs     time.Duration `json:"ttl_ms"`
@@ -32,15 +41,27 @@ func check(err error) {
 	}
 }
 
+func (s clientSettings) newClient() *distrikv.Client {
+	config := distrikv.Config{Nodes: s.URLs, Token: settings.Token, Timeout: settings.TimeoutMs * time.Millisecond, MaxCalls: s.MaxCalls}
+	if field := reflect.ValueOf(&config).Elem().FieldByName("SkipClusterCheck"); field.IsValid() { // 0.5.0 lacks it
+		field.SetBool(s.SkipsCheck)
+	}
+	client, err := distrikv.New(config)
+	check(err)
+	return client
+}
+
 func main() {
 	check(json.Unmarshal([]byte(os.Args[1]), &settings))
-	client, err := distrikv.New(distrikv.Config{Nodes: settings.URLs, Token: settings.Token, Timeout: settings.TimeoutMs * time.Millisecond})
-	check(err)
+	clients := []*distrikv.Client{settings.newClient()}
+	for _, further := range settings.Further {
+		clients = append(clients, further.newClient())
+	}
 	for input := json.NewDecoder(os.Stdin); input.More(); {
 		var calls []call
 		check(input.Decode(&calls))
 		for _, c := range calls {
-			go c.report(client)
+			go c.report(clients[c.Client])
 		}
 	}
 }
@@ -68,6 +89,12 @@ func (c call) run(ctx context.Context, client *distrikv.Client) (entry distrikv.
 		return client.Get(ctx, c.Key)
 	case "get_replica":
 		return client.Get(ctx, c.Key, distrikv.FromReplica())
+	case "get_many":
+		var entries map[string]distrikv.Entry
+		entries, err = client.GetMany(ctx, strings.Fields(c.Key))
+		for _, key := range strings.Fields(c.Key) {
+			entry.Value = append(entry.Value, entries[key].Value...)
+		}
 	case "put":
 		var options []distrikv.Option
 		if c.Lease != "" {

@@ -5,32 +5,45 @@ import { createInterface } from "node:readline";
 const kv = await import(process.argv[2]);
 const settings = JSON.parse(process.argv[3]);
 const tokens = new AsyncLocalStorage();
-const client = new kv.Client({
-  nodes: settings.urls,
-  timeoutMs: settings.timeout_ms || undefined,
-  token: settings.token ? () => tokens.getStore() || settings.token : undefined,
-});
+
+function newClient(own) {
+  try {
+    return new kv.Client({
+      nodes: own.urls,
+      ...(own.max_calls && { maxConnections: own.max_calls }),
+      ...(own.skips_check && { checkCluster: false }),
+      timeoutMs: settings.timeout_ms || undefined,
+      token: settings.token ? () => tokens.getStore() || settings.token : undefined,
+    });
+  } catch (error) {
+    if (!error.message.startsWith('unknown option "checkCluster"')) throw error;
+    return newClient({ ...own, skips_check: false }); // 0.5.0 has no check
+  }
+}
+
+const clients = [settings, ...settings.further].map(newClient);
 const locks = new Map();
 
 const VERBS = {
   ping: () => "",
-  get: (key, signal) => client.get(key, { signal }),
-  get_replica: (key, signal) => client.get(key, { signal, fromReplica: true }),
-  put: (key, signal, { data, lease }) => client.put(key, data, { signal, lease: lease || undefined }),
-  increment: (key, signal) => client.increment(key, 1, { signal }),
-  wait: async (key, signal) => (await client.wait(key, undefined, { signal })).value,
-  async watch(key, signal) {
+  get: (client, key, signal) => client.get(key, { signal }),
+  get_replica: (client, key, signal) => client.get(key, { signal, fromReplica: true }),
+  get_many: async (client, keys, signal) => (await client.getMany(keys.split(" "), { signal })).map((entry) => entry?.value).join(""),
+  put: (client, key, signal, { data, lease }) => client.put(key, data, { signal, lease: lease || undefined }),
+  increment: (client, key, signal) => client.increment(key, 1, { signal }),
+  wait: async (client, key, signal) => (await client.wait(key, undefined, { signal })).value,
+  async watch(client, key, signal) {
     for await (const event of client.watch(key, { signal, initial: true })) if (event.kind === "put") return event.value;
   },
-  lock: async (key, signal) => locks.set(key, await client.lock(key, { signal, ttlMs: settings.ttl_ms })),
-  held: (key) => locks.get(key).held() && "held",
-  release: (key) => locks.get(key).release(),
+  lock: async (client, key, signal) => locks.set(key, await client.lock(key, { signal, ttlMs: settings.ttl_ms })),
+  held: (_, key) => locks.get(key).held() && "held",
+  release: (_, key) => locks.get(key).release(),
 };
 
-async function run({ id, verb, key, deadline_ms: deadlineMs, ...rest }) {
+async function run({ id, client, verb, key, deadline_ms: deadlineMs, ...rest }) {
   const signal = deadlineMs ? AbortSignal.timeout(deadlineMs) : undefined;
   try {
-    const value = await VERBS[verb](key, signal, rest);
+    const value = await VERBS[verb](clients[client], key, signal, rest);
     console.log(JSON.stringify({ id, value: typeof value === "string" ? value : "" }));
   } catch (error) {
     if (!(error instanceof kv.DistriKVError) && error !== signal?.reason) throw error;
