@@ -94,7 +94,8 @@ Result<RemovedKeys> AuthorizedBackend::delete_range(const RemoveOptions& range, 
         page.fails_fast = std::exchange(is_first, false);
         auto found = backend_.scan(page);
         if (found && page.fails_fast && outages != nullptr) {
-          if (const auto writable = outages->check_writes(found->items, ack); !writable) found = writable.error();
+          if (const auto writable = outages->check_writes(found->items, ack); !writable)
+            found = writable.error();
         }
         // An attempt that is repeated has deleted nothing, and would fill the audit log.
         if (access_ != nullptr && page.fails_fast && (found || found.error().code != Errc::repeat))
