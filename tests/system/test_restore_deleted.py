@@ -166,6 +166,7 @@ class Deleted(safety.RestoreTest):
         self.assertEqual([re.findall(r"--point (\d+)", command) for command in self.advice("--prefix", "k/")], [["1"], ["2"]])
         self.delete_all()
         self.point()
+        self.assertEqual([re.findall(r"--point (\d+)", command) for command in self.advice("--prefix", "k/")], [["2"], ["1"]])
         self.assertEqual(list(self.deleted()["warnings"]), ["log_gap"])
         self.assertEqual(self.contents(), {key.encode(): b"new" for key in keys})
 

@@ -106,7 +106,10 @@ class HistoryCommand final : public Command {
               " to " + time_of(job->end),
           *job);
     }
-    if (const auto gap = summary_->last_gap(); gap && (!job || gap->first >= job->end))
+    const auto gap = summary_->last_gap();
+    if (gap && job && gap->end == job->first)
+      add("If that began in the gap after " + time_of(gap->first), {gap->first, job->end});
+    if (gap && (!job || gap->first >= job->end))
       add("If the keys were deleted in the gap after " + time_of(gap->first), *gap);
     const std::size_t last = points_.size() - 1;
     if (has_stopped() || (reaches_end_ && (!job || summary_->is_routine())))
