@@ -16,6 +16,7 @@ from collections import Counter
 from functools import partial
 from pathlib import Path
 
+from backup_deleted import deleted_table, measure_deleted
 from backup_reads import ROWS, measure_reads, reads_table
 from backup_scratch import measure_scratch, scratch_table
 from idle import undisturbed
@@ -169,6 +170,7 @@ def measure_round(folder: Path, keys: int, options: argparse.Namespace) -> Figur
 def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
     reads = [measure_reads(run_dir / FOLDER, keys, options) for keys in options.keys if set(ROWS) & set(options.only)]
     scratch = [measure_scratch(run_dir / FOLDER, keys, options) for keys in options.keys if "scratch" in options.only]
+    deleted = [measure_deleted(run_dir / FOLDER, keys, options) for keys in options.keys if "deleted" in options.only]
     sizes = []
     for keys in options.keys if "cluster" in options.only else ():
         rounds = []
@@ -182,7 +184,8 @@ def measure(options: argparse.Namespace, run_dir: Path) -> Figures:
         clients = summarize_clients([window for one in rounds for window in one["clients"]])
         sizes.append({"keys": keys, **speeds, "clients": clients})
     return {"bench": "backup", "quick": options.quick, "rounds": options.rounds, "seconds": options.seconds,
-            "baseline": bool(options.baseline), "machine": machine(), "sizes": sizes, "reads": reads, "scratch": scratch}
+            "baseline": bool(options.baseline), "machine": machine(), "sizes": sizes, "reads": reads, "scratch": scratch,
+            "deleted": deleted}
 
 
 def table(report: Figures) -> str:
@@ -201,7 +204,8 @@ def table(report: Figures) -> str:
             rate, p99 = ("" if mode == "alone" else ratio_text(one[name]) for name in ("ratio", "p99_ratio"))
             clients.append((f"  {mode}", spread_text(one), rate, spread_text(one, "p99_ms"), p99))
     cluster = [*aligned(speeds), "", *aligned(clients), ""] if report["sizes"] else []
-    return "\n".join([*cluster, *(reads_table(report["reads"]) if report["reads"] else []), *scratch_table(report["scratch"]), SPREAD_NOTE])
+    return "\n".join([*cluster, *(reads_table(report["reads"]) if report["reads"] else []), *scratch_table(report["scratch"]),
+                      *deleted_table(report["deleted"]), SPREAD_NOTE])
 
 
 def key_counts(text: str) -> list[int]:
@@ -211,7 +215,7 @@ def key_counts(text: str) -> list[int]:
 def main(arguments: list[str]) -> int:
     parser = parser_of("scripts/bench backup", arguments, rounds=(1, 1), seconds=(1, 0.3))
     add_baseline(parser)
-    add_only(parser, ["cluster", *ROWS, "scratch"], ["cluster", *ROWS, "scratch"])
+    add_only(parser, ["cluster", *ROWS, "scratch", "deleted"], ["cluster", *ROWS, "scratch"])
     parser.add_argument("--points", type=positive(int), default=200 if is_quick(arguments) else 86_400, help="number of restore points")
     parser.add_argument("--keys", type=key_counts, default=QUICK_SIZES if is_quick(arguments) else SIZES, help="numbers of keys")
     options = parser.parse_args(arguments)
