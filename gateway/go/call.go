@@ -333,8 +333,9 @@ func (c *call) receive(ctx context.Context, a *attempt, read func(*reply) error)
 }
 
 // hasStoredResult reports whether the call's other attempts can write nothing, because they would get this one's result.
+// With LocalAck, a failover can lose that result.
 func (c *call) hasStoredResult(a *attempt, err error) bool {
-	return c.header.Get("Idempotency-Key") != "" && (err == nil || isOutcome(err)) && !a.isPartial
+	return c.header.Get("Idempotency-Key") != "" && (err == nil || isOutcome(err)) && !a.isPartial && !c.client.config.LocalAck
 }
 
 // mayLinger is false for a large request, which would take the link from others.

@@ -152,8 +152,9 @@ func TestAnAttemptOutlivesItsWriteOnlyIfItCanChangeNothing(t *testing.T) {
 		"refusal":            {put(0), refuse(507, "disk_full"), distrikv.ErrUnknownOutcome, true},
 		"refusal in a batch": {batch, answer(200, `{"results":[{"status":507,"error":{"code":"disk_full"}}]}`), distrikv.ErrUnknownOutcome, true},
 		"no idempotency key": {deleteAll, answer(200, `{"deleted":0}`), nil, true},
+		"LocalAck":           {put(0), answer(200, ""), nil, true},
 	} {
-		test := test
+		config, test := distrikv.Config{Timeout: 10 * time.Second, LocalAck: name == "LocalAck"}, test
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			ended := make(chan error, 1)
@@ -163,7 +164,7 @@ func TestAnAttemptOutlivesItsWriteOnlyIfItCanChangeNothing(t *testing.T) {
 				defer conn.Close()
 				ended <- errorOf(conn.Read(make([]byte, 1)))
 			}, test.second)
-			is(t, test.write(newClient(t, distrikv.Config{Timeout: 10 * time.Second}, node.URL)), test.want)
+			is(t, test.write(newClient(t, config, node.URL)), test.want)
 			equal(t, errors.Is(<-ended, syscall.ECONNRESET), test.isReset) // one that has lingered in vain gets a plain close
 		})
 	}
