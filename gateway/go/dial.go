@@ -42,12 +42,12 @@ func (c *Client) dial(ofRequest context.Context, p pool, address string) (net.Co
 
 // redial replaces a connection that a write has reset. Otherwise, on a slow link, the next write would lose its time to
 // a dial, and reset that connection too. net/http dials only for a request, so this one ends as its dial begins.
-// If a connection is idle, the request is sent there.
+// If a connection is idle, the request is sent there. A proxy may hang up at its path, so it tries no second one.
 func (c *Client) redial(n *node) {
 	ctx, cancel := context.WithTimeout(c.lifetime, c.nodes.probeTimeout)
 	defer cancel()
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{ConnectStart: func(_, _ string) { cancel() }})
-	sendOnce(ctx, c.transports[callPool], n, &request{method: http.MethodGet, path: healthPath, pool: urgentPool}, "")
+	sendOnce(ctx, c.transports[callPool], n, &request{method: http.MethodGet, path: healthPath, pool: urgentPool, isNeverResent: true}, "")
 }
 
 // connect checks the node before any request can use the connection, because another cluster may have taken over the

@@ -204,3 +204,33 @@ func TestACancelledWriteLeavesAConnectionForTheNext(t *testing.T) {
 	findsConnection() // that of the first get
 	eventually(t, "a write needs no dial", findsConnection)
 }
+
+func TestACancelledWriteSparesIdleConnectionsIfAProxyHangsUpAtProbes(t *testing.T) {
+	t.Parallel()
+	const connections = 10
+	var gets sync.WaitGroup
+	var hangUps atomic.Int32
+	gets.Add(connections)
+	cancelled, cancel := context.WithCancel(ctx)
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/healthz":
+			hangUps.Add(1)
+			panic(http.ErrAbortHandler)
+		case r.Method == http.MethodPut:
+			cancel()
+			hang(w, r)
+		default:
+			gets.Done()
+			gets.Wait()
+			answer(200, "")(w, r)
+		}
+	}))
+	t.Cleanup(proxy.Close)
+	c := newClient(t, distrikv.Config{SkipClusterCheck: true, Timeout: 5 * time.Minute}, proxy.URL)
+	together(connections, func(int) { must(c.Get(ctx, "k")) })
+	is(t, errorOf(c.Put(cancelled, "k", nil)), context.Canceled)
+	eventually(t, "the probe and the replacement arrive", func() bool { return hangUps.Load() >= 2 })
+	time.Sleep(500 * time.Millisecond)
+	equal(t, hangUps.Load(), 2)
+}

@@ -36,6 +36,7 @@ type request struct {
 	lane           lane
 	key            string // one of those that it needs, if any
 	isStream       bool   // the body of a success is left unread
+	isNeverResent  bool   // by net/http, which resends a GET on each idle connection that hangs up
 
 	waits  bool // the node may hold the request for wait; the timeout starts afterwards
 	wait   time.Duration
@@ -111,6 +112,8 @@ func (r *request) toHTTP(n *node, token string, elapsed time.Duration) http.Requ
 		out.ContentLength = int64(len(body))
 		out.Body = io.NopCloser(strings.NewReader(body))
 		out.GetBody = func() (io.ReadCloser, error) { return io.NopCloser(strings.NewReader(body)), nil }
+	} else if r.isNeverResent {
+		out.Body = io.NopCloser(strings.NewReader("")) // without GetBody
 	}
 	return out
 }
