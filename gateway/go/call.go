@@ -89,8 +89,9 @@ func (c *call) runInTurn(ctx context.Context, read func(*reply) error, bytes int
 		queued, err = c.awaitTurn(ctx, &c.turn, c.startedAt.Add(c.timeout-c.minReplyTime()))
 		c.startedAt = c.startedAt.Add(queued)
 	}
-	// A late first attempt is held back only behind failures. Behind successes, the node will answer it at once.
-	if (err != nil || c.turn.followsFailures()) && c.isTooLate(ctx) {
+	// A late first attempt is held back only behind a failure. One is enough: in a lasting overload, each write would
+	// otherwise be sent just before its deadline, and none in time.
+	if (err != nil || c.turn.sawFailure()) && c.isTooLate(ctx) {
 		err = notSent()
 		c.turn.end(err)
 		await(ctx, c.client.lifetime, nil, c.timeout) // callers expect the context's error

@@ -31,7 +31,8 @@ type permit struct {
 	weight          int
 	since           time.Time
 	admitted        chan struct{}
-	followsFailures bool // the calls ahead have only failed
+	sawFailure      bool // a call ahead has failed during its wait
+	followsFailures bool // and none has succeeded
 }
 
 func newCallQueue(capacity int, mayGrow func(l lane, held, free int) bool) *callQueue {
@@ -66,7 +67,8 @@ func (q *callQueue) enter(ctx context.Context, c *call, l lane, weight int, goes
 		await(ctx, c.client.lifetime, p.admitted, pause)
 		q.mu.Lock()
 	}
-	p.followsFailures = s.failedAt.After(p.since) && s.answeredAt.Before(p.since)
+	p.sawFailure = s.failedAt.After(p.since)
+	p.followsFailures = p.sawFailure && s.answeredAt.Before(p.since)
 	return *p, nil
 }
 

@@ -158,16 +158,26 @@ func TestNoWriteIsRepeatedTooLateToBeWithdrawn(t *testing.T) {
 	is(t, errorOf(c.Get(&nearlyOver{Context: ctx, isOver: &isOver}, "{a}")), nil)
 }
 
-func TestAQueuedWriteIsSentLateUnlessThoseAheadHaveFailed(t *testing.T) {
+func TestAQueuedWriteIsSentLateUnlessOneAheadHasFailed(t *testing.T) {
 	t.Parallel()
+	success, failure := answer(200, ""), refuse(500, "io_error")
 	for _, test := range []struct {
-		ahead http.HandlerFunc
+		ahead []http.HandlerFunc
 		want  error
-	}{{answer(200, ""), nil}, {refuse(500, "io_error"), context.DeadlineExceeded}} {
+	}{
+		{[]http.HandlerFunc{success, success}, nil},
+		{[]http.HandlerFunc{failure}, context.DeadlineExceeded},
+		{[]http.HandlerFunc{success, failure}, context.DeadlineExceeded}, // as when an overload begins
+	} {
 		test, isQueued := test, make(chan struct{})
-		c, ahead := twoShards(t, distrikv.Config{MaxCalls: 1}, "ahead", func(w http.ResponseWriter, r *http.Request) { <-isQueued; test.ahead(w, r) })
-		go c.Put(ctx, "{a}ahead", nil)
+		var answered atomic.Int32
+		c, ahead := twoShards(t, distrikv.Config{MaxCalls: 1}, "ahead", func(w http.ResponseWriter, r *http.Request) {
+			<-isQueued
+			test.ahead[answered.Add(1)-1](w, r)
+		})
+		go together(len(test.ahead), func(int) { _, _ = c.Put(ctx, "{a}ahead", nil) })
 		eventually(t, "the first write is sent", func() bool { return ahead.Load() > 0 })
+		time.Sleep(200 * time.Millisecond) // for the second one to queue
 		var isOver atomic.Bool
 		time.AfterFunc(time.Second, func() { isOver.Store(true); close(isQueued) })
 		is(t, errorOf(c.Put(&nearlyOver{Context: within(t, patience/10), isOver: &isOver}, "{a}", nil)), test.want)

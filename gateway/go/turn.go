@@ -23,9 +23,9 @@ func (t *turn) end(outcome error) {
 	}
 }
 
-// followsFailures reports whether the call has waited in a queue, and the calls ahead of it have only failed.
-func (t *turn) followsFailures() bool {
-	return t.transfer.followsFailures || t.call.followsFailures || t.request.followsFailures
+// sawFailure reports whether a call ahead has failed while this one waited in a queue.
+func (t *turn) sawFailure() bool {
+	return t.transfer.sawFailure || t.call.sawFailure || t.request.sawFailure
 }
 
 // withReserve opens the last part of a queue only to lanes that hold less than half of what is free, so some of it remains.
