@@ -171,7 +171,8 @@ class Traffic(PlannedContest):
 
 class SlowTraffic(PlannedContest):
     def test_deadlines_of_gets(self) -> None:
-        self.compare_deadlines("deadlines of gets", "get", time_limits_ms(self.library.name), longest_ms=2000)
+        verb = "get_many" if self.library.name == "ts-node" else "get"  # it would join a queue of gets into one request
+        self.compare_deadlines("deadlines of gets", verb, time_limits_ms(self.library.name), longest_ms=2000)
 
     def test_deadlines_of_long_queues(self) -> None:
         self.compare_deadlines("long queues", "put", [ms for ms in time_limits_ms(self.library.name) if 2000 < ms <= 30_000], longest_ms=30_000)

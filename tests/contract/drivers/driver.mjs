@@ -17,7 +17,7 @@ function newClient(own) {
     });
   } catch (error) {
     if (!error.message.startsWith('unknown option "checkCluster"')) throw error;
-    return newClient({ ...own, skips_check: false }); // 0.5.0 has no check
+    return newClient({ ...own, skips_check: false }); // 0.5.0 lacks it
   }
 }
 
