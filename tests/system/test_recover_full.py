@@ -3,6 +3,7 @@
 import json
 import subprocess
 
+from confirmation import confirm_after
 from nodes import eventually
 from system_test import RELEASES
 from test_recover import FIVE_NODES, RECORDS, THREE_COPIES, RecoverTest, wait_for_saved_topology
@@ -154,6 +155,15 @@ class RecoverVariants(RecoverTest):
         self.succeeds(cluster.cli("del-all", "key"))
         result = self.restore_lost(cluster, "--data", cluster.data("d"))
         self.assertEqual((self.records(cluster), result["warnings"]), ({"key0": "lost"}, []))
+
+    def test_a_key_that_the_preview_keeps_does_not_return_if_it_is_then_deleted(self):
+        cluster = self.filled(self.cluster({"s1": ["b", "c", "a"]}))
+        self.lose_all_but_a_stale_node(cluster, "set key0 lost", "set late lost")
+        self.succeeds(cluster.cli("recover", "--lost", "b,c", "--fewer-copies", "--yes"))
+        self.succeeds(cluster.cli("set", "late", "newer"))
+        command = cluster.command("restore-lost", "--data", str(cluster.data("b")))
+        self.fails(confirm_after(command, lambda: self.succeeds(cluster.cli("del", "late"))), 0, "and kept: late")
+        self.assertEqual(self.records(cluster), RECORDS | {"key0": "lost"})
 
     def test_without_lists_of_epochs_the_restore_warns_that_deleted_keys_return(self):
         cluster = self.upgrade_from("04e6016", self.cluster({"s1": ["b", "c", "a"]}, start=False))

@@ -11,6 +11,7 @@ import unittest.mock
 import distrikv
 import test_restore_safety as safety
 import wrong_cleanup
+from confirmation import confirm_after
 from nodes import PATIENCE_S, eventually
 
 
@@ -133,6 +134,15 @@ class Deleted(safety.RestoreTest):
         result = self.restore("--everything", "--point", "1", "--deleted", "--until", until)
         self.assertEqual((sorted(self.contents()), self.client.get("k/written again")), (sorted(expected), b"new"))
         self.assertEqual(list(result["warnings"]), ["leases_left_out"])
+
+    def test_a_key_that_is_deleted_after_the_preview_stays_deleted(self):
+        self.start()
+        self.client.put_many({"k/lost": "1", "k/logout": "1"})
+        self.point()
+        self.client.delete("k/lost")
+        command = self.nodes.command("restore", self.backup, "--prefix", "k/", "--deleted")
+        self.succeeds(confirm_after(command, lambda: self.client.delete("k/logout")))
+        self.assertEqual(self.contents(), {b"k/lost": b"1"})
 
     def test_each_ttl_runs_from_its_own_point(self):
         def in_hours(hours):

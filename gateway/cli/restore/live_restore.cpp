@@ -168,7 +168,7 @@ Result<void> LiveRestore::choose_write(ComparedKey key, std::vector<Operation>& 
   const Operation& put = key.put;
   if (key.state == State::leased_at_point || key.state == State::leased_now) tally_.leased.add(put.key);
   if (key.state == State::changed) keep(put.key);
-  if (settings_.is_exact && (needs_write(key.state) || key.state == State::leased_now)) {
+  if (settings_.follows_preview() && (needs_write(key.state) || key.state == State::leased_now)) {
     DKV_TRY(const bool is_planned, plan_.has_put(put));
     if (!is_planned) {
       if (!has_just_expired(key)) keep(put.key);

@@ -33,6 +33,7 @@ struct RestoreSettings : PointChoice {
   bool overwrites = false;
   bool is_exact = false;  // implies `overwrites`
   bool restores_deleted = false;
+  bool restores_lost = false;
   std::optional<RestoreTime> until;  // with `restores_deleted`
   bool is_confirmed = false;
   bool is_dry_run = false;
@@ -44,6 +45,8 @@ struct RestoreSettings : PointChoice {
   void declare_writing(Usage& usage);
   bool is_narrowed() const { return !after.empty() || !before.empty() || !shard.empty(); }
   bool covers_all_keys() const { return (!prefix || prefix->empty()) && !is_narrowed(); }
+  /// Whether a key is kept if a client changes or deletes it after the preview.
+  bool follows_preview() const { return is_exact || restores_deleted || restores_lost; }
   /// Whether `after`, `before` and `shard` admit the key.
   bool selects(const Topology& target, std::string_view key) const;
   /// How the point was asked for. It is the same when the command is repeated.
