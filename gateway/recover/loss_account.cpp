@@ -33,6 +33,7 @@ PrimaryChoice as_carried_out(PrimaryChoice last, const RecoveryPlan& shown) {
     last.action = planned->action;
     last.risk = planned->risk;
     last.last_event = planned->last_event;
+    last.has_other_cut = planned->has_other_cut;
   }
   if (shown.rebuilds_keepers) last.risk = std::max(last.risk, WriteRisk::unknown);
   return last;
@@ -54,9 +55,21 @@ std::string describe_lost_writes(const LossAccount& account) {
   return text;
 }
 
+/// Empty if there are none.
+std::string describe_other_cuts(const LossAccount& account) {
+  std::vector<std::string> names;
+  for (const PrimaryChoice& choice : account.shards) {
+    if (choice.has_other_cut) names.push_back(account.topology->find_shard(choice.shard)->name);
+  }
+  if (names.empty()) return {};
+  return "Writes: none in this run. An earlier command has forced " + name_shards(names) +
+         ". If that was part of this recovery, distrikv restore-lost brings back the lost writes.";
+}
+
 void add_steps_for_writes(const LossAccount& account, std::vector<NextStep>& steps) {
   if (account.writes == WriteRisk::no) {
-    steps.push_back({"Writes: none."});
+    const std::string other_cuts = describe_other_cuts(account);
+    steps.push_back({other_cuts.empty() ? "Writes: none." : other_cuts});
     return;
   }
   steps.push_back({describe_lost_writes(account) +
@@ -97,6 +110,13 @@ bool may_follow_rebuild(const Topology& topology, const NamedNodes& named) {
   };
   return has_register_restarted(topology) &&
          (has_removed_or_replaced(named) || !std::ranges::all_of(named.lost, is_known_since));
+}
+
+bool is_cut_unrelated(const Topology& topology, const ShardInfo& shard, const NamedNodes& named) {
+  const auto is_unrelated = [&](NodeId node) {
+    return has_outlived(topology, node, is_member(shard, node) ? last_cut_of(topology, shard) : Epoch{});
+  };
+  return !has_removed_or_replaced(named) && std::ranges::all_of(named.lost, is_unrelated);
 }
 
 bool has_users(const ClusterView& view) {

@@ -22,6 +22,9 @@ Epoch last_cut_of(const Topology& topology);
 bool may_follow_cut(const Topology& topology, const ShardInfo& shard, const NamedNodes& named);
 /// The same for the last rebuild of the keepers.
 bool may_follow_rebuild(const Topology& topology, const NamedNodes& named);
+/// Whether nothing links the shard's cut to these nodes: they are not its members, and have other copies or
+/// seats. A first run usually finds that, but so does one that follows a half-finished replacement.
+bool is_cut_unrelated(const Topology& topology, const ShardInfo& shard, const NamedNodes& named);
 
 /// Whether the nodes check tokens.
 bool has_users(const ClusterView& view);

@@ -36,7 +36,8 @@ struct PrimaryChoice {
   std::optional<Seq> last_event{};      // of that copy; unknown until it has read its log
   /// The surviving copies that were in sync, and their last events. A rebuild of the keepers forgets them.
   std::map<NodeId, Seq> in_sync{};
-  bool follows_cut = false;  // an earlier run may have forced it, so `risk` is at least unknown
+  bool follows_cut = false;    // an earlier run may have forced it, so `risk` is at least unknown
+  bool has_other_cut = false;  // it was forced, but probably in another recovery. Only the account says so
 };
 
 struct ChoiceContext {

@@ -109,7 +109,10 @@ Result<RecoveryPlan> plan_recovery(const ClusterView& view, const RecoveryReques
     const PrimaryChoice* earlier = confirmed != nullptr ? confirmed->choice_for(shard.id) : nullptr;
     PrimaryChoice& choice = plan.primaries.emplace_back(choose_primary(view, shard, context, earlier));
     ++context.promotions[choice.primary];
-    choice.follows_cut = may_follow_cut(topology, shard, named);
+    if (may_follow_cut(topology, shard, named)) {
+      choice.has_other_cut = is_cut_unrelated(topology, shard, named);
+      choice.follows_cut = !choice.has_other_cut;
+    }
     if (choice.follows_cut) choice.risk = std::max(choice.risk, WriteRisk::unknown);
   }
   plan.follows_rebuild = may_follow_rebuild(topology, named);

@@ -589,6 +589,16 @@ TEST_F(PlanRecovery, ARecoveryFromBeforeTheLossDoesNotCount) {
   EXPECT_EQ(account.settings, WriteRisk::no);
 }
 
+TEST_F(PlanRecovery, TheCutOfAShardWithoutTheLostNodeIsOnlyMentioned) {
+  cluster("abcde", "abc", {"ab", "cd"});
+  topology_.shards[0].cut = Epoch{4};
+  look("d");
+  const LossAccount account = account_of_recovery(plan(), plan());
+  EXPECT_EQ(account.writes, WriteRisk::no);
+  const std::string text = steps_for_losses(account).at(0).text;
+  EXPECT_NE(text.find("has forced shard s1"), std::string::npos) << text;
+}
+
 TEST_F(PlanRecovery, TheAccountNamesWhereAStaleCopyEnded) {
   cluster("abcd", "abc", {"da"});
   fall_behind("a");
