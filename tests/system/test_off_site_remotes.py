@@ -109,6 +109,7 @@ class RemoteTest(base.OffSiteTest):
         return wire.tripped.is_set()
 
     def assert_restores_and_continues(self) -> None:
+        self.succeeds(self.shell("rm -rf whole; rclone copy offsite:shop whole"))  # as the manual of 0.7.0 has it
         self.assertIn(self.restore_from_the_bucket(is_whole=True), self.points[1:], "the copy has no point as new as before")
         self.succeeds(self.copy())
         self.assertEqual(self.copied_files(), {"FORMAT", *self.local_files()})
@@ -175,6 +176,29 @@ class WebDav(RemoteTest):
         self.assertLess(before, self.copied_files(), "nothing is deleted")
         self.succeeds(self.copy())
         self.assertEqual(self.restore_from_the_bucket(is_whole=True), self.points[-1])
+
+
+class Rights(base.OffSiteTest):
+    def setUp(self) -> None:
+        self.start({"s": ["a"]}, ["a"])
+        self.succeeds(self.nodes.cli("backup", str(self.folder)))
+
+    def test_a_partial_file_of_an_earlier_release_is_deleted(self) -> None:
+        [name] = self.local_files("bases/*")
+        self.succeeds(self.shell(f"echo cut off | rclone rcat offsite:shop/unfinished/{name}"))
+        self.succeeds(self.shell(base.unit_command("distrikv-copy-backup.service"), XDG_CACHE_HOME="/dev/null"))
+        self.assertEqual(self.copied_files(), {"FORMAT", *self.local_files()})
+
+    def test_a_remote_that_only_adds_files_gets_them_in_place(self) -> None:
+        """Only the copy's own folder is writable."""
+        [shop, staging] = self.succeeds(self.shell("rclone backend encode offsite: shop shop/unfinished/upload")).split()
+        (self.home / "bucket/backups" / staging).mkdir(parents=True)
+        self.addCleanup(self.shell, "chattr -R -ai bucket")
+        if self.shell(f"chattr +i bucket/backups; chattr -R +a bucket/backups/{shop}").returncode != 0:
+            self.skipTest("needs root, and a file system with append-only folders")
+        self.succeeds(done := self.copy())
+        self.assertIn("does not allow deleting files", done.stderr)
+        self.succeeds(self.shell("rclone copy offsite:shop shop; distrikv backup verify shop"))
 
 
 class Secrets(base.OffSiteTest):
