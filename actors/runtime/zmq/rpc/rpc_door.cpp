@@ -41,6 +41,11 @@ bool is_monitors_look_at_marker(const rpc::Request& request) {
          authorize(request.caller, UserRole::monitor).has_value();
 }
 
+/// `distrikv topology show` asks for the details that need a role, and does without them if it is refused.
+bool is_look_at_whole_topology(const rpc::Request& request) {
+  return request.type == rpc::Type::topology && request.whole && !request.with_founders;
+}
+
 }  // namespace
 
 RpcDoor::RpcDoor(Shared& shared, std::size_t thread, RpcPort& port)
@@ -170,7 +175,7 @@ Result<void> RpcDoor::identify(std::string_view routing_id, const zmq::message_t
   }
   if (const auto allowed = authorize(request.caller, request); !allowed) {
     const std::string command = request.control ? ": " + command_line_of(*request.control) : "";
-    if (!is_monitors_look_at_marker(request))
+    if (!is_monitors_look_at_marker(request) && !is_look_at_whole_topology(request))
       access.log_refusal("rpc", peer_address_of(body), allowed.error().message + command);
     if (!access.is_current())
       return Error{Errc::unavailable, allowed.error().message + ", but this node's users may be out of date"};
