@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <functional>
 
+#include "topology/codec.hpp"
+#include "topology/lineage.hpp"
+
 namespace dkv::client {
 
 namespace {
@@ -52,7 +55,21 @@ std::vector<SeedSurvey::Answer> SeedSurvey::close() {
   state_ = State::closed;
   std::vector<Answer> answers(answers_.begin(), answers_.end());
   answers_.clear();
-  std::ranges::stable_sort(answers, std::greater{}, [](const Answer& one) { return one.second.version; });
+  std::map<Peer, Lineage> lineages;
+  for (const auto& [seed, reply] : answers) {
+    if (const auto topology = decode_topology(reply.encoded, reply.site))
+      lineages[seed] = lineage_of(*topology);
+  }
+  // The versions of two clusters, or of a cluster and its copy, cannot be compared.
+  std::map<Peer, std::size_t> cluster_sizes;
+  for (const auto& [seed, own] : lineages) {
+    for (const auto& other : lineages) {
+      if (membership_of(other.second, own) != Membership::foreign) ++cluster_sizes[seed];
+    }
+  }
+  std::ranges::stable_sort(answers, std::greater{}, [&](const Answer& one) {
+    return std::pair(cluster_sizes[one.first], one.second.version);
+  });
   return answers;
 }
 

@@ -29,7 +29,7 @@ class SeedSurvey {
   void add(Peer seed, const rpc::TopologyReply& reply, Time now);
   /// When to call close(). Never before the first answer.
   Time due_at() const;
-  /// Returns the answers, newest first.
+  /// Returns the answers: first those of the cluster that has the most, and among them the newest.
   std::vector<Answer> close();
 
  private:
