@@ -93,9 +93,11 @@ Result<RemovedKeys> AuthorizedBackend::delete_range(const RemoveOptions& range, 
         page.sender = sender;
         page.fails_fast = std::exchange(is_first, false);
         auto found = backend_.scan(page);
-        if (found && page.fails_fast && outages != nullptr) {
-          if (const auto writable = outages->check_writes(found->items, ack); !writable)
-            found = writable.error();
+        if (found && outages != nullptr) {
+          if (const auto writable = outages->erase_unwritable(found->items, ack); !writable) {
+            found->cursor = page.cursor;  // the page is not done
+            if (found->items.empty()) found = writable.error();
+          }
         }
         // An attempt that is repeated has deleted nothing, and would fill the audit log.
         if (access_ != nullptr && page.fails_fast && (found || found.error().code != Errc::repeat))

@@ -1,7 +1,6 @@
 #include "gateway/coordinator/shard_outages.hpp"
 
 #include <set>
-#include <tuple>
 
 namespace dkv {
 
@@ -9,6 +8,8 @@ namespace {
 
 /// As long as a request waits, so that a shard that is only slow answers it.
 constexpr std::chrono::seconds kOutageProbeTime{5};
+/// A shard may have recovered while nobody asked. So requests wait this long for a new probe.
+constexpr std::chrono::milliseconds kOutageProbeGrace{100};
 /// This finds a shard with a single slot, except once in nine million times.
 constexpr std::size_t kMaxProbeKeyTries = 16 * kSlotCount;
 
@@ -66,7 +67,7 @@ void ShardOutages::note(ShardId shard, Use use, const std::string& problem) {
     if (!topology_ || topology_->find_shard(shard) == nullptr) return;
     outages_[{shard, use}].problem = problem;
   }
-  std::ignore = check(shard, use);  // starts the probe
+  probe_if_due({shard, use});
 }
 
 void ShardOutages::note_writes(std::span<const Operation> writes, std::span<const OperationResult> results,
@@ -81,32 +82,40 @@ void ShardOutages::note_writes(std::span<const Operation> writes, std::span<cons
 }
 
 Result<void> ShardOutages::check(ShardId shard, Use use) {
+  const Subject subject{shard, use};
+  probe_if_due(subject);
   std::unique_lock lock(mutex_);
-  const auto found = outages_.find({shard, use});
+  const auto found = outages_.find(subject);
   if (found == outages_.end()) return {};
   Error error{Errc::repeat, found->second.problem};
-  const Clock::time_point now = Clock::now();
-  if (now < found->second.probed_until) return error;
-  found->second.probed_until = now + kOutageProbeTime;
-  const TopologyPtr known = topology_;
-  lock.unlock();  // the probe may be answered on this thread
-  probe({shard, use}, *known, now + kOutageProbeTime);
+  const Clock::time_point until = found->second.probed_until - kOutageProbeTime + kOutageProbeGrace;
+  if (has_ended_.wait_until(lock, until, [&] { return !outages_.contains(subject); })) return {};
   return error;
 }
 
-Result<void> ShardOutages::check_writes(std::span<const rpc::ScanItem> keys, AckMode ack) {
+Result<void> ShardOutages::erase_unwritable(std::vector<rpc::ScanItem>& keys, AckMode ack) {
   const TopologyPtr known = topology();
   if (!known) return {};
   std::set<ShardId> shards;
   for (const rpc::ScanItem& item : keys) shards.insert(known->owner_of(item.key));
+  Result<void> outcome;
   for (const ShardId shard : shards) {
-    if (auto usable = check(shard, use_of(ack)); !usable) return usable;
+    auto usable = check(shard, use_of(ack));
+    if (usable) continue;
+    std::erase_if(keys, [&](const rpc::ScanItem& item) { return known->owner_of(item.key) == shard; });
+    outcome = std::move(usable);
   }
-  return {};
+  return outcome;
 }
 
-void ShardOutages::probe(const Subject& subject, const Topology& topology, Clock::time_point deadline) {
-  auto key = probe_key_in(subject.first, topology);
+void ShardOutages::probe_if_due(const Subject& subject) {
+  std::unique_lock lock(mutex_);
+  const auto found = outages_.find(subject);
+  if (found == outages_.end() || Clock::now() < found->second.probed_until) return;
+  const Clock::time_point deadline = found->second.probed_until = Clock::now() + kOutageProbeTime;
+  const TopologyPtr known = topology_;
+  lock.unlock();  // the probe may be answered on this thread
+  auto key = probe_key_in(subject.first, *known);
   if (!key) return take_probe_result(subject, Errc::ok);
   const auto on_reply = [self = shared_from_this(), subject](CallPtr call) {
     self->take_probe_result(subject, results_of(std::move(call->reply.body), 1).front().code);
@@ -125,6 +134,7 @@ void ShardOutages::take_probe_result(const Subject& subject, Errc code) {
     found->second.probed_until = {};
   } else {
     outages_.erase(found);
+    has_ended_.notify_all();
   }
 }
 

@@ -2,13 +2,14 @@
 //
 // Those requests hold a permit, a thread and a client while they wait, so a few of them for one bad shard
 // would delay all others. Instead they fail at once with Errc::repeat, and the HTTP server repeats them. A
-// probe, which holds none of these, waits for the shard. An outage ends when the probe is answered, or when
-// the shard begins a new epoch.
+// range delete first deletes the keys of other shards. A probe, which holds none of these, waits for the
+// shard. An outage ends when the probe is answered, or when the shard begins a new epoch.
 //
 // Thread-safe. Limits: one probe at a time for each shard and use, and only while requests ask for it.
 #pragma once
 
 #include <chrono>
+#include <condition_variable>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -16,6 +17,7 @@
 #include <span>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "gateway/coordinator/backend.hpp"
 #include "topology/topology.hpp"
@@ -43,9 +45,10 @@ class ShardOutages : public std::enable_shared_from_this<ShardOutages> {
   /// Begins one for the shard of each write that has timed out. There is one result for each.
   void note_writes(std::span<const Operation> writes, std::span<const OperationResult> results, AckMode ack);
 
-  /// Errors of both: repeat during an outage.
+  /// Errors: repeat during an outage. Waits briefly for a probe that has only just begun.
   Result<void> check(ShardId shard, Use use);
-  Result<void> check_writes(std::span<const rpc::ScanItem> keys, AckMode ack);
+  /// Erases the keys whose shards fail that check. Errors: repeat if there were any.
+  Result<void> erase_unwritable(std::vector<rpc::ScanItem>& keys, AckMode ack);
 
  private:
   using Clock = std::chrono::steady_clock;
@@ -56,10 +59,11 @@ class ShardOutages : public std::enable_shared_from_this<ShardOutages> {
   };
 
   TopologyPtr topology() const;
-  void probe(const Subject& subject, const Topology& topology, Clock::time_point deadline);
+  void probe_if_due(const Subject& subject);
   void take_probe_result(const Subject& subject, Errc code);
 
   Backend& backend_;
+  std::condition_variable has_ended_;
   mutable std::mutex mutex_;  // guards the rest
   TopologyPtr topology_;
   std::map<Subject, Outage> outages_;  // only of shards in topology_

@@ -1,31 +1,38 @@
 """One bad shard or node does not delay or fail the work of the others."""
 
 import contextlib
+import itertools
 import json
 import pathlib
 import select
 import tempfile
+import time
 
 from named_machines import NamedMachines, isolate, system
 from nodes import PATIENCE_S, connect, eventually
+from slow_link import RPC_PORT, SlowLink
 from system_test import SystemTest
 
 CROWD = 24  # more than a node scans at once
+PROBE_S = 5  # after this, a node asks a bad shard again only for a request
 ROUNDS = 12  # of two commands: those that trust one of three seeds pass once in 17,000 runs
 
 
 class BesideABadShard(SystemTest):
     """Node a serves the shard "good" and all requests. A node with this little memory runs three scans at once."""
 
-    def start(self, copies):
+    def start(self, copies, link=None):
         self.nodes = self.cluster({"good": ["a"], "bad": copies}, ["a"], start=False)
         self.nodes.options = ["--memory", "256MiB"]
-        self.nodes.start(*self.nodes.first_nodes)
+        if link:
+            link.start_nodes(self.nodes, *copies, ports=[RPC_PORT])
+        self.nodes.start(*(["a"] if link else self.nodes.first_nodes))
         self.nodes.wait_ready(*self.nodes.first_nodes)
-        self.tags = {}
+        self.tags, self.shards = {}, []
         for number in range(20):
             tag = f"%7B{number}%7D"
-            self.tags[self.nodes.http("a", "PUT", f"/v1/kv/{tag}", b"v").headers["X-Shard"]] = tag
+            self.shards.append(self.nodes.http("a", "PUT", f"/v1/kv/{tag}", b"v").headers["X-Shard"])
+            self.tags[self.shards[-1]] = tag
 
     def send(self, count, method, target):
         connections = [self.enterContext(contextlib.closing(connect(f"{self.nodes.hosts['a']}:8080", PATIENCE_S))) for _ in range(count)]
@@ -58,10 +65,30 @@ class BesideABadShard(SystemTest):
         self.assertEqual(self.nodes.http("a", "DELETE", target).status, 503)
         waiting = self.send(CROWD, "DELETE", target)
         self.assert_scans_overtake(waiting)
+        partial = self.nodes.http("a", "DELETE", "/v1/kv?prefix=%7B").json()
+        self.assertEqual(partial.get("deleted"), self.shards.count("good"))
         self.assertEqual({connection.getresponse().status for connection in waiting}, {503})
+
+        time.sleep(PROBE_S)
         self.nodes.start("c")
         eventually(lambda: self.nodes.http("a", "PUT", key, b"v").status < 300, "the shard takes writes")
-        self.assertEqual(self.nodes.http("a", "DELETE", target).json(), {"deleted": 1})
+        self.nodes.http("a", "PUT", f"/v1/kv/{self.tags['good']}", b"v")
+        rest = self.nodes.http("a", "DELETE", f"/v1/kv?prefix=%7B&cursor={partial['cursor']}")
+        self.assertEqual(rest.json(), {"deleted": self.shards.count("bad") + 1})
+
+    def test_a_watch_gets_the_present_records_of_a_shard_that_is_only_slow(self):
+        link = self.enterContext(SlowLink())
+        self.start(["b"], link)
+        self.assertEqual(self.nodes.http("a", "GET", "/v1/kv?count=true").status, 200)
+        link.round_trip_s = 1.3  # more than one attempt of a scan
+        [connection] = self.send(1, "GET", "/v1/watch?initial=true")
+        events = []
+        for line in itertools.islice(connection.getresponse(), 300):
+            self.assertNotIn(b"unavailable", line)
+            events += [line.split()[1]] if line.startswith(b"event:") else []
+            if b"synced" in events:
+                break
+        self.assertEqual(events.count(b"put"), len(self.shards))
 
     def test_lease_listings_take_no_client_from_scans(self):
         self.start(["b"])
@@ -95,3 +122,21 @@ class BesideACutOffPrimary(SystemTest):
 
         cluster.freeze("a")
         self.assertEqual(self.succeeds(cluster.cli("get", "app/k", through="ab", credentials=user)), "v")
+
+
+class BesideAnotherCluster(SystemTest):
+    def test_a_seed_of_another_cluster_does_not_win_by_its_version(self):
+        cluster = self.cluster({"s1": ["a", "b"]}, ["a"], secure=True)
+        former = self.cluster({"s1": ["x"]}, ["x"], start=False)
+        former.credentials_folder, former.credentials = cluster.credentials_folder, cluster.credentials
+        former.manage_credentials("issue", "--node=x", f"--host={former.hosts['x']}")
+        former.start("x")
+        former.wait_ready("x")
+        cluster.wait_healthy()
+        self.succeeds(cluster.cli("set", "k", "present"))
+        self.succeeds(former.cli("set", "k", "former"))
+        for number in range(cluster.http("a", "GET", "/v1/topology").json()["version"] + 5):
+            self.succeeds(former.cli("user", "add", f"user{number}", "--read=k", f"--out={former.folder / str(number)}"))
+
+        values = [self.succeeds(cluster.cli(f"--node={former.rpc('x')}", "get", "k")) for _ in range(5)]
+        self.assertGreaterEqual(values.count("present"), 4)  # on a busy machine, a seed may answer too late

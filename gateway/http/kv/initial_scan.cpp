@@ -30,11 +30,9 @@ std::string InitialScan::read_page(const Scan& scan) {
   options.limit = kMaxScanItems;
   options.session = std::make_shared<Session>();
   options.session_is_place = needs_all_shards();
-  options.fails_fast = true;  // all initial scans share one thread
   auto page = scan_without_throwing(scan, options);
   if (!page) {
-    const Errc code = page.error().code == Errc::repeat ? Errc::unavailable : page.error().code;
-    const std::string problem = error_json(name_of(code), page.error().message);
+    const std::string problem = error_json(name_of(page.error().code), page.error().message);
     return std::exchange(problem_, problem) == problem ? "" : ": " + problem + "\n";
   }
   problem_.clear();
