@@ -40,10 +40,12 @@ KNOWN_FAULTS = {
     ("ts-node", "failover"): ("0.6.0", "late overwrites"),
     ("ts-node", "stall"): ("0.6.0", "locks in order"),
     ("ts-node", "frozen node"): ("0.6.0", "exits"),
+    ("go", "wide batches"): ("0.7.0", "rare batch"),
     ("go", "cold start"): ("0.7.0", within("put over 200 ms", 550)),
     ("go", "deadlines"): ("0.7.0", within("put near 250 ms", 225)),
     ("ts-node", "quiet service"): ("0.7.0", within("healthy get every 3 s", 200)),
     ("go", "slow puts"): ("0.7.0", "connections"),
+    **{(library, "unknown shards"): ("0.7.0", "rare put") for library in ("ts", "ts-node")},
     **{(library, "short proxy timeout"): ("0.7.0", "get beside waiters") for library in ("ts", "ts-node")},
 }
 # A fault of short deadlines shows only on a machine that can meet them: some version must succeed in this share of the calls.

@@ -19,7 +19,7 @@ from score import within
 from workload import STEP_S, Request
 
 SHARDS = {"s1": "a", "s2": "c", "s3": "a", "s4": "b"}
-DEAD = "s2"
+DEAD, HEALTHY = "s2", ("s1", "s3", "s4")
 KEYS_PER_SHARD = 8
 FIRST_LINK_PORT = 8100
 TMPFS = "/dev/shm"  # a busy disk would take longer than the short deadlines
@@ -138,6 +138,24 @@ class PlannedContest(Contest):
 
 
 class Traffic(PlannedContest):
+    def test_wide_batches(self) -> None:
+        def fill(plan: Plan) -> None:
+            def batches(shards: Iterable[str]) -> list[str]:
+                return [" ".join(keys) for keys in zip(*(self.tagged[shard] for shard in shards))]
+
+            plan.add(every(1 / 25, 0, 13), "failing batch", "get_many", batches(SHARDS), 1000)
+            plan.add(every(2, 3, 13), "rare batch", "get_many", batches(HEALTHY), 700)
+
+        self.compare("wide batches", fill, SHARDS, dead_node="c")
+
+    def test_unknown_shards(self) -> None:
+        def fill(plan: Plan) -> None:
+            client = plan.add_client(FurtherClient(self.direct_urls(), skips_check=True))
+            plan.add(every(1 / 40, 0, 9), "failing put", "put", self.tagged[DEAD], 500, client)
+            plan.add(every(1, 2, 9), "rare put", "put", self.tagged["s1"], 500, client)
+
+        self.compare("unknown shards", fill, SHARDS, dead_node="c")
+
     def test_a_cold_start_on_a_slow_link(self) -> None:
         def fill(plan: Plan) -> None:
             # A first call needs up to three round trips. A deadline of a whole number of them would end with the answer.
