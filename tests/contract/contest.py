@@ -31,6 +31,8 @@ FIRST_PROXY_PORT = 8010
 # The releases that contradict each other, by library, scenario and count. README.md has the reasons.
 CONTRADICTIONS = {
     **{("go", scenario, "connections"): ("0.5.0", "0.6.0") for scenario in ("refused writes", "dead shard", "frozen node")},
+    ("go", "wide batches", "connections"): ("0.6.0", "0.7.0"),
+    **{(library, "unknown shards", "connections"): ("0.5.0", "0.6.0", "0.7.0") for library in ("ts", "ts-node")},
 }
 # The faults that the comparison must find, by library and scenario: a release, and the count in which it is worse than an earlier one.
 KNOWN_FAULTS = {
