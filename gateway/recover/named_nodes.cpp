@@ -121,14 +121,22 @@ Result<void> check_who_answers(const ClusterView& view, const std::vector<NodeId
   return {};
 }
 
+/// A node without the keepers refuses a token as unavailable, so only its message tells that it runs.
+Error explain_silence(const ClusterView& view, const std::vector<NodeId>& lost) {
+  std::string text = "no node answers at its registered address";
+  const auto is_survivor = [&](const Answer& answer) { return !contains(lost, answer.node->id); };
+  if (const auto survivor = std::ranges::find_if(view.answers, is_survivor); survivor != view.answers.end())
+    text += " with its status (" + survivor->node->name + ": " + survivor->status.error().message + ")";
+  return Error{Errc::unavailable, text};
+}
+
 }  // namespace
 
 Result<NamedNodes> check_named_nodes(const ClusterView& view, const std::vector<std::string>& names,
                                      const std::vector<NodeId>* agreed) {
   auto named = find_named_nodes(*view.topology, names);
   if (!named) return named;
-  if (view.silent_nodes().size() == view.answers.size())
-    return Error{Errc::unavailable, "no node answers at its registered address"};
+  if (view.silent_nodes().size() == view.answers.size()) return explain_silence(view, named->lost);
   named->replaced = find_replaced_nodes(view, *named, agreed);
   std::erase_if(named->lost, [&](NodeId node) { return contains(named->replaced, node); });
   if (const auto checked = check_who_answers(view, named->lost); !checked) return checked.error();

@@ -100,6 +100,17 @@ class RecoverVariants(RecoverTest):
             [line] = [line for line in run.stderr.splitlines() if "distrikv user list" in line]
             self.assertIn("former", self.succeeds(self.run_advice(cluster, line)))
 
+    def test_a_token_with_too_few_rights_is_named_although_the_keepers_are_lost(self):
+        cluster = self.cluster({"s1": ["b", "c", "a"]}, secure=True)
+        for user, rights in ("reader", ["--read-all"]), ("watcher", ["--role", "monitor"]):
+            self.succeeds(cluster.cli("user", "add", user, *rights, "--out", str(cluster.folder / user)))
+        wait_for_saved_topology(cluster, "a")
+        self.lose_all_but_a_stale_node(cluster)
+        eventually(lambda: "recover --lost" in cluster.cli("status", credentials=cluster.node_credentials("a")).stdout, "a answers")
+        for user in "reader", "watcher":
+            run = cluster.cli("recover", "--lost", "b,c", "--yes", "--timeout", "5", credentials=cluster.folder / user)
+            self.fails(run, 3, f"user {user}")
+
     def test_nodes_that_return_between_two_runs_stay_and_their_writes_are_restored(self):
         cluster = self.filled(self.cluster({"s1": ["b", "c", "a"]}))
         self.lose_all_but_a_stale_node(cluster, "set late write", "set key0 lost", "set key1 lost")

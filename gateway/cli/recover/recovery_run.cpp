@@ -192,18 +192,20 @@ Result<std::string> RecoveryRun::send(const NodeInfo& node, const rpc::Control& 
 Result<void> RecoveryRun::rebuild_keepers(Review now) {
   print_escaped("rebuilding the keepers", stderr);
   std::chrono::steady_clock::time_point asks_at;
+  std::string reason = "see distrikv status";
   for (const Wait wait("the keepers", client_.deadline); wait.has_time(); wait.pause(kRecoveryPause)) {
     const auto request = keeper_rebuild_request(now.view);
     if (request && std::chrono::steady_clock::now() >= asks_at) {
       const auto begun = send(*now.plan.topology->find_node(request->node), *request);
       if (!begun && !is_transient(begun.error())) return begun.error();
+      reason = begun ? "see distrikv status" : begun.error().message;
       asks_at = std::chrono::steady_clock::now() + kRebuildRequestInterval;
     }
     DKV_TRY(auto next, review(false));
     if (!next.plan.rebuilds_keepers) return {};
     now = std::move(next);
   }
-  return Error{Errc::unavailable, "the keepers are not rebuilt yet: see distrikv status"};
+  return Error{Errc::unavailable, "the keepers are not rebuilt yet: " + reason};
 }
 
 /// Stops when the review is too old to rely on.
