@@ -96,7 +96,7 @@ class Recover(RecoverTest):
     def test_a_later_run_admits_the_loss_and_the_backup_has_the_writes(self):
         cluster = self.filled(self.cluster({"s1": ["b", "c", "a"], "s2": ["c", "b", "a"]}))
         backup = cluster.folder / "backup"
-        self.lose_all_but_a_stale_node(cluster, "set late write", "set key0 lost", "set key1 lost", f"backup {backup}")
+        self.lose_all_but_a_stale_node(cluster, "set late write", f"backup {backup}", "set key0 lost", "set key1 lost", f"backup {backup}")
         self.fails(cluster.cli("recover", "--lost", "b,c", "--yes"), 3, "Add 2 nodes", "Writes: unknown", "restore-lost --from BACKUP")
         for node in "de":
             cluster.join(node, "a")
@@ -107,7 +107,10 @@ class Recover(RecoverTest):
         self.assertEqual([shard["may_lose_writes"] for shard in last["shards"]], [True, True])
         for words in "set key1 newer", "del key2", f"backup {backup}":
             self.succeeds(cluster.cli(*words.split()))
-        self.fails(cluster.cli("restore-lost", "--from", str(backup)), 2, "not confirmed", "and kept: key1")
+        self.fails(cluster.cli("restore-lost", "--from", str(backup)), 2, "not confirmed", "and kept: key1", "an earlier restore-lost")
+        for point, codes in (1, ["wrong_point"]), (2, []), (3, ["wrong_point"]):
+            preview = self.restore_lost(cluster, "--from", backup, "--point", point, "--dry-run")
+            self.assertEqual([warning["code"] for warning in preview["warnings"]], codes)
         result = self.restore_lost(cluster, "--from", backup)
         self.assertEqual([result[name] for name in ("missing", "differing", "restored", "kept")], [1, 1, 2, 1])
         expected = RECORDS | {"late": "write", "key0": "lost", "key1": "newer"}

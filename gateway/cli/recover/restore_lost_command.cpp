@@ -107,12 +107,33 @@ class LostWritesRestore final : EarlierState {
                            "the backup may be from another cluster with the same topology file");
     point_ = restore_point_json(point.info());
     print_escaped("Reading " + describe_point(point.info()) + " (--point " +
-                      std::to_string(point.info().number) + "). The backup lacks any later writes.",
+                      std::to_string(point.info().number) + ")." +
+                      (settings.is_newest() ? " The backup lacks any later writes." : ""),
                   stderr);
+    if (!settings.is_newest()) check_chosen_point(point);
     const auto source = [&](const backup::VisitRecord& visit) -> Result<void> {
       return read_point_records(point, {}, settings.scratch_folder, visit);
     };
     return lost_.add(source, age_ms_of(point.info()));
+  }
+
+  /// A point from before an earlier recovery is what the options are for.
+  void check_chosen_point(backup::StoredPoint& point) {
+    const Epoch cut = last_cut_of(*point.point().topology);
+    if (cut == last_cut_of(target_)) {
+      restore_.check().add("wrong_point",
+                           "this point is from after the recovery, so it has none of the lost writes. Leave "
+                           "out --at and --point");
+      return;
+    }
+    const auto last = open_point_before_cut(job_.settings.folder, target_);
+    if (!last || (*last)->info().number == point.info().number ||
+        last_cut_of(*(*last)->point().topology) != cut)
+      return;
+    restore_.check().add("wrong_point",
+                         "point " + std::to_string((*last)->info().number) +
+                             " is the last one before the recovery, and may have newer lost writes. Leave "
+                             "out --at and --point: a second command would keep the older values");
   }
 
   /// A node that was started again has moved its lost writes to `set-aside`, and may be running.
@@ -146,6 +167,8 @@ class LostWritesRestore final : EarlierState {
                       "\n  written since the recovery: " + std::to_string(tally.changed.count) + ", kept" +
                       tally.changed.examples,
                   stderr);
+    if (tally.changed.count != 0)
+      print_escaped("The writes of an earlier restore-lost or undo count as later writes too.", stderr);
     if (tally.leased.count != 0)
       restore_.check().add("leases_left_out", describe_skipped_leases(tally.leased));
     if (const auto unsure = history_.unsure_shards(); !unsure.empty() && tally.missing.count != 0) {

@@ -75,7 +75,8 @@ void RestoreCheck::check_for_mistake(backup::PointInfo point, const RestoreForec
     add("needs_overwrite",
         "no key is missing, but " + std::to_string(forecast.differing) + " keys differ. " +
             (settings_.restores_deleted ? "Use --overwrite instead of --deleted" : "Add --overwrite") +
-            " to bring back their old values");
+            " to bring back their old values" +
+            (settings_.restores_deleted ? ", but only if their later changes are a mistake too" : ""));
   if (point.number == 1) return;  // there is no earlier one to suggest
   const bool is_useless = forecast.keys == 0 || !forecast.changes_keys;
   if (!is_useless && !(settings_.is_newest() && forecast.is_source)) return;
