@@ -52,6 +52,7 @@ std::string describe_lost_writes(const LossAccount& account) {
   if (!stale.empty()) append_sentence(text, "No surviving copy of " + name_shards(stale) + " was in sync.");
   if (!unproven.empty())
     append_sentence(text, "Acknowledged writes to " + name_shards(unproven) + " may be missing.");
+  append_sentence(text, "Keys may have older values, and deleted ones may be back.");
   return text;
 }
 

@@ -92,7 +92,8 @@ class LostWritesRestore final : EarlierState {
 
   Result<void> check_cluster(const Topology& saved, const std::string& path) const {
     if (saved.id == target_.id) return {};
-    return Error{Errc::bad_request, path + " is from another cluster, named " + printable(saved.name)};
+    const char* named = saved.name == target_.name ? "also named " : "named ";
+    return Error{Errc::bad_request, path + " is from another cluster, " + named + printable(saved.name)};
   }
 
   Result<void> add_backup() {
