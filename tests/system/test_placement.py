@@ -15,7 +15,7 @@ class SmallSpareNode(SmallDiskTest):
         self.nodes = self.cluster(shards, ["a", "b", "c"], start=False)
         self.disk = self.nodes.data("c").parent
         self.mount(self.disk, "tmpfs", SMALL_DISK_BYTES)
-        self.nodes.start("a", "b", "c")
+        self.nodes.start(*self.nodes.first_nodes)
         self.nodes.wait_healthy()
         while len(self.sizes) < 4 * data_mib:
             eventually(lambda: self.put(self.nodes, MIB // 4) == 201, "a value is stored")
@@ -33,11 +33,11 @@ class SmallSpareNode(SmallDiskTest):
 
         eventually(holds, f"the running copies are on {nodes}", interval_s=0.3)
 
-    def heal_onto_c(self):
-        self.start({"s1": "ab"}, 4)
+    def heal_onto_c(self, survivors="a"):
+        self.start({"s1": survivors + "b"}, 4)
         self.succeeds(self.nodes.cli("heal", "after", "2s", "--timeout=60"))
         self.nodes.kill("b")
-        self.await_copies("ac")
+        self.await_copies(survivors + "c")
 
     def test_a_stand_in_moves_off_a_disk_that_runs_short(self):
         self.heal_onto_c()
@@ -47,9 +47,20 @@ class SmallSpareNode(SmallDiskTest):
         self.assertEqual(self.put(self.nodes, MIB), 201)
 
     def test_a_stand_in_goes_when_its_disk_reaches_the_reserve(self):
-        self.heal_onto_c()
-        self.await_copies("a", free=SMALL_DISK_BYTES // 18)  # the reserve is a sixteenth
+        self.heal_onto_c("ad")
+        self.await_copies("ad", free=SMALL_DISK_BYTES // 18)  # the reserve is a sixteenth
         self.assertEqual(self.put(self.nodes, MIB), 201)
+
+    def test_it_stays_there_if_it_is_the_second_current_copy(self):
+        self.heal_onto_c()
+
+        def is_refused():
+            self.leave_free(SMALL_DISK_BYTES // 18)
+            return self.put(self.nodes, 1) == 507 and "no other node can take the stand-in" in self.nodes.cli("heal", "--timeout=2").stdout
+
+        eventually(is_refused, "puts are refused, and healing says why", interval_s=0.3)
+        self.assertEqual(self.nodes.http("a", "DELETE", f"/v1/kv/{next(iter(self.sizes))}").status, 204)
+        self.assertEqual(in_sync(newest_topology(self.nodes)["shards"][0]), set("ac"))
 
     def test_rebalance_refuses_a_copy_that_does_not_fit(self):
         self.start({"s1": "ab", "s2": "ba"}, 16)
