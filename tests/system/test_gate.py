@@ -23,7 +23,7 @@ class Planted(SystemTest):
         self.run_number = RUNS.read_text().split().count(self.id())
 '''
 PASSES = "pass"
-FAILS_ONCE = 'eventually(lambda: self.run_number > 1, "the node is ready", timeout_s=0)'
+FAILS_ONCE = 'eventually(lambda: self.run_number - 1, "the node is ready", timeout_s=0)'
 ALWAYS_FAILS = 'eventually(lambda: False, "the node is ready", timeout_s=0)'
 LOSES_A_WRITE_ONCE = '''
 cluster = self.cluster({"s1": ["a"]}, ["a"])
@@ -187,7 +187,7 @@ class Reruns(PlantedTest):
             self.assertEqual(self.ran().count("rare.0"), 1, options)
 
     def test_every_rerun_must_pass(self):
-        for module, body in ("fails", FAILS_ONCE.replace("> 1", "in (2, 3)")), ("skips", f"{FAILS_ONCE}\nself.skipTest('no root')"):
+        for module, body in ("fails", FAILS_ONCE.replace("- 1", "% 3 - 1")), ("skips", f"{FAILS_ONCE}\nself.skipTest('no root')"):
             self.plant(module, "1", body)
             self.assertIn("It failed again", self.expect(1, ".ci/run", "--match", module))
 
