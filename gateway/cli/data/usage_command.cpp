@@ -23,7 +23,8 @@ std::vector<QuotaStatus> readable_quotas(Client& client, std::string_view prefix
   if (!topology) return {};
   std::vector<ShardInfo> shards = (*topology)->shards;
   const ShardId owner = (*topology)->owner_of(prefix);
-  std::ranges::stable_partition(shards, [&](const ShardInfo& shard) { return shard.id == owner; });
+  std::stable_partition(shards.begin(), shards.end(),
+                        [&](const ShardInfo& shard) { return shard.id == owner; });
   for (const ShardInfo& shard : shards) {
     const auto status = client.quotas({&(*topology)->find_node(shard.primary)->rpc, 1}).front();
     if (status) return status->quotas;
