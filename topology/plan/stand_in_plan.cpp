@@ -108,8 +108,7 @@ class StandInPlanner {
   }
 
   HealProgress tend_outgoing(const StandIn& pair, NodeId successor) {
-    const HealProgress moving{HealState::covered,
-                              "it is short of space, and moves to " + node_name(successor)};
+    HealProgress moving{HealState::covered, "it is short of space, and moves to " + node_name(successor)};
     if (!has_current_copy(shard_, pair.node))
       return is_missed(pair.node) ? HealProgress{HealState::retiring, moving.reason}
                                   : await_or_abandon(pair.node);

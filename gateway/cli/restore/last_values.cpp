@@ -72,7 +72,7 @@ Result<void> LastValues::read_logs() {
   ProgressMeter meter("Reading the later writes", ProgressMeter::Unit::points);
   meter.set_total(points_.size());
   for (std::size_t point = 1; point < points_.size() && !later_damage_; meter.set_done(++point)) {
-    const auto read = point <= end_ ? read_interval(reader, point) : read_later_interval(reader, point);
+    auto read = point <= end_ ? read_interval(reader, point) : read_later_interval(reader, point);
     if (read) continue;
     if (read.error().code != Errc::corrupt) return read;
     if (point <= end_) {
