@@ -16,7 +16,8 @@ constexpr std::pair<const char*, const char*> kHelpSections[] = {
      "status slow top topology node shard rebalance heal failover min-in-sync quota compact compression "
      "enable dev"},
     {"Security commands", "credentials user"},
-    {"Backup and recovery commands", "backup restore restore-lost undo history verify check export-set-aside"},
+    {"Backup and recovery commands",
+     "backup restore restore-lost undo history verify check export-set-aside"},
     {"Dangerous commands", "recover salvage promote rebuild-keepers"},
 };
 
