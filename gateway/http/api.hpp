@@ -1,8 +1,6 @@
 // The HTTP API without sockets. Every request passes the access checks here before its handler runs.
 #pragma once
 
-#include <atomic>
-
 #include "gateway/http/access/authenticator.hpp"
 #include "gateway/http/context.hpp"
 #include "gateway/http/kv/batch_request.hpp"
@@ -35,8 +33,6 @@ class Api {
 
   /// The first half of a request for one job. finish() is its second.
   KeyApi::Begun begin_job(const Request& request, const Target& target);
-  /// Job queues need transactions. Until this is called, they count as enabled.
-  void learn(const Topology& topology) { lacks_transactions_ = !topology.transactions; }
 
   /// The first half of a batch, or its refusal.
   std::variant<std::unique_ptr<BatchRequest>, Answer> begin_batch(const Request& request,
@@ -63,7 +59,6 @@ class Api {
   Gate& answers_;
   const Pages pages_;
   KeyApi keys_;
-  std::atomic<bool> lacks_transactions_ = false;
 };
 
 }  // namespace dkv::http

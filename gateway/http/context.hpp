@@ -24,6 +24,7 @@ struct ApiOptions {
   std::string own_host{};
   std::function<bool(const std::string&)> is_foreign{};
   AccessControl* access = nullptr;
+  std::function<bool()> lacks_transactions = [] { return false; };
 };
 
 /// Of one request.

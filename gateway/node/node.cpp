@@ -153,6 +153,7 @@ class RunningNode final : public Node {
           self_.id, [this] { return layout_.known(); }, identity_, setup_.log);
     HttpServerOptions http = http_options(self_, setup_, memory_.budgets(), foreign_);
     http.identity = [this] { return identity_.get(); };
+    http.lacks_transactions = [this] { return !layout_.known()->transactions; };
     http.loops = options_.threads;
     http.cores = static_cast<std::size_t>(cores_.usable());
     http.run_loop = [this](std::size_t thread, HostedLoop* loop) { world_.host(thread, loop); };
@@ -164,8 +165,6 @@ class RunningNode final : public Node {
     budget_monitor_.add_outcomes(options_.primary.outcome_budgets.senders);
     auto started = http_->start();
     serves_http_ = started.has_value();
-    // learn() has skipped what came earlier. If it runs meanwhile, the newest topology must still come last.
-    for (TopologyPtr told; started && told != layout_.newest();) announce(*(told = layout_.newest()));
     if (const auto& use = http_->io_uring_use(); started)
       setup_.log(LogLevel::info, use ? "HTTP uses io_uring" : "HTTP does not use io_uring: " + use.error().message);
     return started;
@@ -356,12 +355,10 @@ class RunningNode final : public Node {
     if (is_first) check_new_hosts(topology);
     monitor_.observe(topology);
     coordinator_.learn(*topology, self_.id);
-    if (serves_http_) announce(*topology);
-  }
-
-  void announce(Topology topology) {
-    topology.site = identity_.get().lineage.site;
-    http_->announce(topology);
+    if (!serves_http_) return;
+    Topology announced = *topology;
+    announced.site = identity_.get().lineage.site;
+    http_->announce(announced);
   }
 
   void take_identity(const ClusterIdentity& identity) {

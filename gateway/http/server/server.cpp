@@ -87,7 +87,8 @@ class HttpServer::Impl {
                                 [this] { report_stall(); })},
         api_({options_.node_name, options_.max_value_bytes, options_.call_timeout,
               options_.forwards,
-              options_.allowed_origins, options_.own_host, options_.is_foreign, options_.access.get()},
+              options_.allowed_origins, options_.own_host, options_.is_foreign, options_.access.get(),
+              options_.lacks_transactions},
              backend, shared_.answers) {
     DKV_ASSERT(options_.loops >= 1 && options_.loops <= kMaxRequestThreads);
     shared_.access = options_.access.get();
@@ -242,7 +243,6 @@ void HttpServer::tell(const WatchNews& news) {
 }
 
 void HttpServer::announce(const Topology& topology) {
-  impl_->api_.learn(topology);
   if (impl_->streams_) impl_->streams_->announce(topology);
 }
 
