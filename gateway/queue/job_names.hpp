@@ -16,6 +16,9 @@ namespace dkv::jobs {
 /// With it, the longest key of a queue has 456 bytes.
 inline constexpr std::size_t kMaxQueueNameBytes = 400;
 inline constexpr std::size_t kMaxJobBytes = std::size_t{1} << 20;
+inline constexpr std::chrono::milliseconds kMinJobHold{100};
+inline constexpr std::chrono::milliseconds kMaxJobHold = std::chrono::hours(24);
+inline constexpr std::uint32_t kMaxJobTries = 1'000'000;
 
 enum class Folder : std::uint8_t { ready, later, holds, tries, dead, ids };
 

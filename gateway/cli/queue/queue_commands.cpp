@@ -22,9 +22,7 @@ constexpr CommandGroup kQueueGroup{"queue", "Add jobs to a queue, or run a comma
 constexpr const char* kQueueExitCodes =
     "0 success, 2 usage error, access denied or nodes before 0.8.0, 3 cluster unavailable";
 
-constexpr std::int64_t kMostJobTries = 1'000'000;
-constexpr DurationRange kJobHoldRange{std::chrono::milliseconds(100), std::chrono::days(1),
-                                      "from 100ms to 24h"};
+constexpr DurationRange kJobHoldRange{jobs::kMinJobHold, jobs::kMaxJobHold, "from 100ms to 24h"};
 /// An add is safe to resend, so it leaves a node that waits for a frozen primary within the default timeout.
 constexpr std::chrono::milliseconds kAddPatience{2'000};
 /// A large job also gets the time that it needs on a link of 16 kB/s.
@@ -234,7 +232,7 @@ class QueueWorkCommand final : public Command {
     usage.duration("--hold", settings_.hold, kJobHoldRange,
                    "How long a job stays with a worker that has crashed: 100ms to 24h (default: 30s)");
     usage.option("--tries", "N", settings_.tries, "Set a job aside after this many tries (default: 5)")
-        .range(1, kMostJobTries);
+        .range(1, jobs::kMaxJobTries);
     usage.duration("--pause", settings_.first_pause, kWaitRange,
                    "Time before a failed job's second try; it then doubles, up to 10m (default: 1s)");
     usage.flag("--until-empty", settings_.ends_when_empty, "Exit when no job is ready, held or delayed");

@@ -12,15 +12,12 @@ namespace {
 using JobRequestResult = Result<std::unique_ptr<KeyRequest>>;
 
 constexpr std::chrono::milliseconds kDefaultJobHold = std::chrono::seconds(30);
-constexpr std::chrono::milliseconds kMinJobHold{100};
-constexpr std::chrono::milliseconds kMaxJobHold = std::chrono::hours(24);
 constexpr std::uint64_t kDefaultJobTries = 5;
-constexpr std::uint64_t kMaxJobTries = 1'000'000;
 
 Result<std::chrono::milliseconds> read_job_hold(const Parameters& parameters) {
   const std::string* text = parameters.find("hold");
   const auto hold = text != nullptr ? jobs::parse_time_span(*text) : kDefaultJobHold;
-  if (hold && *hold >= kMinJobHold && *hold <= kMaxJobHold) return *hold;
+  if (hold && *hold >= jobs::kMinJobHold && *hold <= jobs::kMaxJobHold) return *hold;
   return Error{Errc::bad_request, "'hold' must be a duration with a unit, from 100ms to 24h, such as 30s"};
 }
 
@@ -56,7 +53,8 @@ JobRequestResult read_take_request(const AuthorizedBackend& backend, const Reque
   if (request.fields.idempotency_key)
     return Error{Errc::bad_request, "a take cannot be repeated, so it does not accept Idempotency-Key"};
   DKV_TRY(const auto hold, read_job_hold(parameters));
-  DKV_TRY(const std::uint64_t tries, read_positive(parameters, "tries", kMaxJobTries, kDefaultJobTries));
+  DKV_TRY(const std::uint64_t tries,
+          read_positive(parameters, "tries", jobs::kMaxJobTries, kDefaultJobTries));
   DKV_TRY(auto waiting, read_waiting(parameters, request));
   OnceId none;
   if (const auto allowed = admit_to_queue(backend, queue, none); !allowed) return allowed.error();
@@ -107,7 +105,7 @@ JobRequestResult read_job_request(const AuthorizedBackend& backend, const Reques
   if (target.path.starts_with(kQueuePrefix))
     return read_add_request(backend, request, target, lacks_transactions);
   if (!request.body.empty())
-    return Error{Errc::bad_request, "this request must not have a body; put its parameters into the URL"};
+    return Error{Errc::bad_request, no_body_expected().message + "; put its parameters into the URL"};
   if (target.path.starts_with(kTakePrefix))
     return read_take_request(backend, request, target, lacks_transactions);
   return read_receipt_request(backend, request, target);
