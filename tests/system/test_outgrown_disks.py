@@ -25,12 +25,20 @@ class OutgrownDisksTest(HealingTest, SmallDiskTest):
             self.nodes.join(node, "a")
             self.nodes.wait_ready(node)
         self.order("heal after 2s")
+        self.grow_evenly(42 * MIB)
 
         def is_outgrown():
             return self.puts() == {507} and all(in_sync(shard) == set("de") for shard in self.shards())
 
         eventually(is_outgrown, "only the spare nodes are in sync, and they are full", 4 * PATIENCE_S)
         self.await_text("no other node can take the stand-in", "heal")
+
+    def grow_evenly(self, size):
+        """Repeats a refused put. Otherwise one shard could fill the spare disks before the other has left its full ones."""
+        for number in range(size // VALUE_BYTES):
+            key = f"even{number}"
+            eventually(lambda key=key: self.nodes.http("a", "PUT", f"/v1/kv/{key}", VALUE[:VALUE_BYTES]).status in (201, 204), f"{key} is stored")
+            self.sizes[key] = VALUE_BYTES
 
     def puts(self):
         return {self.put(self.nodes, VALUE_BYTES, timeout_s=5) for _ in range(16)}
