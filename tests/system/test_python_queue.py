@@ -267,6 +267,21 @@ class OneNode(QueueTest):
         self.assertEqual((worker.communicate("\n", PATIENCE_S)[0], worker.returncode), ("child 1\ninterrupted\n", 0))
         self.assertEqual(((job := queue.take()).value, job.try_number, queue.take()), (b"second", 1, None))
 
+    def test_a_stop_runs_the_job_of_a_take_that_was_just_sent(self):
+        self.enterContext(mock.patch.object(queue_requests, "_WITHDRAWAL_GRACE", PATIENCE_S, create=True))
+        self.enterContext(mock.patch.object(job_queue, "_SLICE", PATIENCE_S))
+        stop, got = threading.Event(), []
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            work = pool.submit(self.queue.work, lambda job: got.append(job.value), stop=stop)
+            try:
+                eventually(lambda: waiting_takes(self.nodes) == 1, "the take waits")
+            finally:
+                stop.set()
+            concurrent.futures.wait([work], 0.3)  # the worker notices the stop
+            self.queue.add("job")
+            work.result(PATIENCE_S)
+        self.assertEqual((got, self.queue.counts()), ([b"job"], EMPTY))
+
     def test_close_ends_the_worker(self):
         with self.assertRaises(distrikv.ClientClosed), self.working(self.queue, print, concurrency=2) as work:
             eventually(lambda: waiting_takes(self.nodes) == 2, "two takes wait")
