@@ -36,7 +36,7 @@ class Package(unittest.TestCase):
         self.assertEqual([name for name in names.split() if not hasattr(distrikv.client, name)], [])
 
     def test_a_star_import_keeps_the_standard_queue(self) -> None:
-        program = "from queue import Queue; from distrikv import *; import distrikv; Queue(1).put(distrikv.Queue)"
+        program = "from queue import Queue; from distrikv import *; from distrikv.client import *; import distrikv; Queue(1).put(distrikv.Queue)"
         subprocess.run([sys.executable, "-c", program], check=True)
 
 
