@@ -94,6 +94,15 @@ describe("queues", { concurrency: true }, () => {
     assert.equal(await client.get(key), undefined);
   });
 
+  test("an add obeys the options that it inherits", async () => {
+    const [queue, aborted] = [newQueue(), Object.create({ signal: AbortSignal.abort() })];
+    await assert.rejects(queue.add("job", aborted), { name: "AbortError" });
+    await assert.rejects(client.execute([op.addJob(queue, "job")], aborted), { name: "AbortError" });
+    const once = Object.create({ idempotencyKey: randomUUID() });
+    assert.equal(await queue.add("job", once), await queue.add("job", once));
+    assert.equal((await queue.status()).ready, 1);
+  });
+
   test("a batch that is resent with its idempotency key adds each job once", async () => {
     for (const method of ["execute", "executeAtomically"]) {
       const queue = newQueue();
