@@ -54,5 +54,6 @@ export function checkedOptions<T extends object>(call: keyof typeof OF_CALL, giv
 
 /** Checks the options of a client's write, and returns those that belong to its operation. */
 export function operationOptions<T extends object>(call: WriteName, given: T): T {
-  return Object.fromEntries(Object.entries(checkedOptions(call, given, WRITE)).filter(([name]) => !WRITE.includes(name))) as T;
+  checkedOptions(call, given, WRITE);
+  return Object.fromEntries(OF_OPERATION[call].map((name) => [name, given[name as keyof T]])) as T; // also inherited ones
 }

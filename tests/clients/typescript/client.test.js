@@ -134,6 +134,13 @@ test("every call refuses an option that it does not take, by name", async () => 
   }
 });
 
+test("a write obeys a condition that its options inherit", async () => {
+  await client.put("inherits", "first");
+  const options = Object.create({ condition: kv.ifMissing() });
+  await assert.rejects(client.put("inherits", "second", options), { name: "ConditionFailed" });
+  assert.equal(await client.get("inherits"), "first");
+});
+
 test("a copy of an entry has its key and value", async () => {
   const bytes = Uint8Array.of(255);
   await client.execute([op.put("copied", "text"), op.put(bytes, bytes)]);
