@@ -545,6 +545,17 @@ TEST_F(HealingOfNeededCopies, ItGetsASuccessorAtOnceIfItHasFallenBehind) {
   EXPECT_EQ(members(0), "abcE");
 }
 
+TEST_F(HealingOfNeededCopies, ItsSuccessorMayBeOnANodeWhoseStandInHasFailed) {
+  for (ShardInfo& shard : now_.shards) {
+    shard.in_sync.clear();
+    shard.new_copies.clear();
+  }
+  now_.drained = {id('f')};
+  nodes_.at(id('e')).failed_stand_ins = 1;
+  age_ = std::chrono::seconds(1);
+  EXPECT_EQ(heal(), "shard s gets a stand-in on e for its copy on c, because d is short of space");
+}
+
 TEST_F(HealingOfNeededCopies, ItGoesOnceASpareNodeHasItsData) {
   now_.drained.clear();
   heal_all();

@@ -75,8 +75,9 @@ class StandInPlanner {
     if (is_filled) return cover(pair);
     // It has stayed for H10, but may lack the space to catch up.
     if (is_low(pair.node) && may_move(pair.node)) {
-      if (const NodeId successor = successor_for(pair.original); successor != NodeId{})
-        return {HealState::retiring, relieve(pair, successor).reason};
+      // The shard lacks a copy, so as in replace(), a node whose stand-in has failed is better than none.
+      if (const auto place = choose_place(capacity_, stand_in_for(pair.original)))
+        return {HealState::retiring, relieve(pair, place->node).reason};
     }
     if (is_fill_paused(topology_, shard_, pair.node))
       return held_by_operator(topology_).value_or(HealProgress{});
