@@ -46,7 +46,8 @@ export async function executeWithJobs(nodes: Nodes, operations: readonly Operati
   if (!hasJobs(operations)) return execute(nodes, operations, options);
   if (operations.some(({ finishes }) => finishes)) throw new TypeError("op.finishJob() needs executeAtomically() or transact()");
   const { signal, timeoutMs, session, fromReplica, idempotencyKey } = options; // a spread would drop inherited ones
-  return execute(nodes, await withJobKeys(nodes, operations, options), { signal, timeoutMs, session, fromReplica, idempotencyKey: idempotencyKey ?? ownKey });
+  const keyed = { signal, timeoutMs, session, fromReplica, idempotencyKey: idempotencyKey ?? ownKey };
+  return execute(nodes, await withJobKeys(nodes, operations, options), keyed);
 }
 
 /** The finishes go before the other writes, which may need the space that they free in a full quota. */

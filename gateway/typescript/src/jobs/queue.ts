@@ -55,7 +55,8 @@ export class JobQueue {
   /** Returns the job's id. A job has at most 1 MiB. */
   async add(job: Bytes, options: JobOptions & WriteOptions = {}): Promise<string> {
     const { delayMs, contentType } = checkedOptions("add", options);
-    const [outcome] = (await executeWithJobs(this.#nodes, [op.addJob(this, job, { delayMs, contentType })], options, randomKey())) as [Outcome<string>];
+    const add = op.addJob(this, job, { delayMs, contentType });
+    const [outcome] = (await executeWithJobs(this.#nodes, [add], options, randomKey())) as [Outcome<string>];
     if (!outcome.ok) throw outcome.error;
     return outcome.value;
   }
