@@ -81,6 +81,9 @@ std::uint64_t DiskBudget::ever_claimed() const {
 
 void DiskBudget::raise_claim(std::uint64_t store_bytes) {
   uncommitted_.add(unclaimed_bytes_);
+  // A checkpoint of this turn has moved the difference into the store. It stays claimed until it is measured.
+  if (measures_at_ == TimePoint{})
+    unmeasured_log_bytes_ += bytes_beyond(store_bytes_ + unclaimed_bytes_, store_bytes);
   claim_at_least(store_bytes);
 }
 

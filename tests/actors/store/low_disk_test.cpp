@@ -172,6 +172,20 @@ TEST_F(LowDisk, CopiesOnTwoThreadsDoNotBothGetTheLastRoom) {
   EXPECT_FALSE(second.refusal(kValueBytes));
 }
 
+TEST_F(LowDisk, AWriteInTheTurnOfACheckpointDoesNotReuseItsClaim) {
+  constexpr std::uint64_t kValueBytes = std::uint64_t{4} << 20;
+  free_mib = kReserveMib + 40;
+  DiskBudget budget(*store_, std::make_shared<DiskLedger>(), {});
+  budget.tick({.store_bytes = 2 * kValueBytes}, {});
+  const std::uint64_t before = budget.headroom().now;
+  budget.on_checkpoint();
+  for (const std::uint64_t writes : {1U, 2U}) {
+    ASSERT_TRUE(budget.add_event(kValueBytes));
+    budget.raise_claim(writes * kValueBytes);
+    EXPECT_EQ(budget.headroom().now, before - writes * 2 * kValueBytes);
+  }
+}
+
 TEST_F(LowDisk, AShortWriteMeansAFullDiskWhateverTheFreeSpace) {
   const auto written = [&] {
     const test::FileSizeLimit limit(1 << 20);

@@ -283,6 +283,7 @@ void held_log_yields_to_deletes(FailoverCluster& cluster) {
   cluster.crash(kB);
   cluster.run_for(2s);
   stage.fill();
+  stage.check_no_write_failed();
   stage.volume(1).leave_free(0);
   cluster.run_for(2s);
   stage.write(kLargestFillBytes);
