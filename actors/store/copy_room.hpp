@@ -59,6 +59,8 @@ class CopyRoom {
   void add_event(std::uint64_t bytes) {
     if (disk_.add_event(bytes)) disk_.raise_claim(store_growth() + bytes);
   }
+  /// Call it once the memtables have dropped what a checkpoint has written.
+  void on_checkpoint() { disk_.on_checkpoint(store_growth()); }
   /// Call it each turn.
   void tick(TimePoint now);
   /// A checkpoint would free space that is needed.

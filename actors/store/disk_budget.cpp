@@ -62,9 +62,8 @@ DiskBudget::DiskBudget(const Store& store, std::shared_ptr<DiskLedger> ledger, D
 
 void DiskBudget::claim_at_least(std::uint64_t store_bytes) {
   store_bytes_ = store_bytes;
-  unmeasured_log_bytes_ =
-      std::max(unmeasured_log_bytes_ + std::exchange(unclaimed_bytes_, 0), in_flight_bytes_);
-  claimed_bytes_ = std::max(claimed_bytes_, store_bytes + unmeasured_log_bytes_);
+  unmeasured_bytes_ = std::max(unmeasured_bytes_ + std::exchange(unclaimed_bytes_, 0), in_flight_bytes_);
+  claimed_bytes_ = std::max(claimed_bytes_, store_bytes + unmeasured_bytes_);
   claim_.set(claimed_bytes_);
   if (promise_.amount() != 0) promise(0);
 }
@@ -81,10 +80,13 @@ std::uint64_t DiskBudget::ever_claimed() const {
 
 void DiskBudget::raise_claim(std::uint64_t store_bytes) {
   uncommitted_.add(unclaimed_bytes_);
-  // A checkpoint of this turn has moved the difference into the store. It stays claimed until it is measured.
-  if (measures_at_ == TimePoint{})
-    unmeasured_log_bytes_ += bytes_beyond(store_bytes_ + unclaimed_bytes_, store_bytes);
   claim_at_least(store_bytes);
+}
+
+void DiskBudget::on_checkpoint(std::uint64_t store_bytes) {
+  unmeasured_bytes_ += bytes_beyond(store_bytes_ + unclaimed_bytes_, store_bytes);
+  store_bytes_ = store_bytes;
+  measures_at_ = {};
 }
 
 void DiskBudget::set_unapplied(std::uint64_t bytes) {
@@ -106,8 +108,8 @@ void DiskBudget::measure(const Pending& pending, TimePoint now) {
   settled_at_measure_ = ledger_->settled_bytes;  // first: the level may lack what others settle from now on
   level_ = store_->disk_level();
   if (was_ample && level_.room < kScarceRoomBytes) extend_until(ledger_->reclaims_until, now + kReclaimTime);
-  unmeasured_log_bytes_ = in_flight_bytes_;
-  const std::uint64_t before = std::exchange(claimed_bytes_, pending.store_bytes + unmeasured_log_bytes_);
+  unmeasured_bytes_ = in_flight_bytes_;
+  const std::uint64_t before = std::exchange(claimed_bytes_, pending.store_bytes + unmeasured_bytes_);
   ledger_->settled_bytes += before - claimed_bytes_;
   settled_at_measure_ += before - claimed_bytes_;
   claim_.set(claimed_bytes_);

@@ -70,7 +70,9 @@ class DiskBudget {
   /// Call it each turn. It measures the disk when that is due.
   void tick(const Pending& pending, TimePoint now);
   void on_freeze(std::uint64_t log_bytes, TimePoint now);
-  void on_checkpoint() { measures_at_ = {}; }
+  /// `store_bytes` is what remains pending. What the checkpoint has written stays claimed until it is
+  /// measured.
+  void on_checkpoint(std::uint64_t store_bytes);
 
   /// Store::room(), as last measured.
   std::uint64_t room() const { return level_.room; }
@@ -118,7 +120,7 @@ class DiskBudget {
   std::uint64_t claimed_bytes_ = 0;
   std::uint64_t store_bytes_ = 0;  // of claimed_bytes_
   std::uint64_t unclaimed_bytes_ = 0;
-  std::uint64_t unmeasured_log_bytes_ = 0;  // that level_ may not include
+  std::uint64_t unmeasured_bytes_ = 0;  // of the log and the store, that level_ may not include
   std::uint64_t in_flight_bytes_ = 0;
   DiskLevel level_;
   std::uint64_t settled_at_measure_ = 0;

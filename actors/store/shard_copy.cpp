@@ -189,11 +189,11 @@ TimePoint ShardCopy::wake_at() const {
 
 void ShardCopy::handle(const CheckpointWritten& message, Effects& out) {
   if (checkpoints_->is_suspended()) return;  // of what has been dropped since
-  room_->disk().on_checkpoint();
   // A snapshot from before the checkpoint must not answer for what only the frozen memtable had.
   store_->end_batch();
   measure_store();
   checkpoints_->on_written(message.applied, out);
+  room_->on_checkpoint();
 }
 
 void ShardCopy::handle(const CheckpointFailed& message, TimePoint now) {

@@ -178,7 +178,7 @@ TEST_F(LowDisk, AWriteInTheTurnOfACheckpointDoesNotReuseItsClaim) {
   DiskBudget budget(*store_, std::make_shared<DiskLedger>(), {});
   budget.tick({.store_bytes = 2 * kValueBytes}, {});
   const std::uint64_t before = budget.headroom().now;
-  budget.on_checkpoint();
+  budget.on_checkpoint(0);
   for (const std::uint64_t writes : {1U, 2U}) {
     ASSERT_TRUE(budget.add_event(kValueBytes));
     budget.raise_claim(writes * kValueBytes);
