@@ -1,5 +1,5 @@
 cmake_minimum_required(VERSION 3.25)
-project(distrikv VERSION 0.8.0 LANGUAGES CXX
+project(distrikv VERSION 0.9.0 LANGUAGES CXX
         DESCRIPTION "A distributed key-value store: actors over ZeroMQ, LMDB on disk, HTTP at the door")
 
 set(CMAKE_CXX_STANDARD 20)

@@ -85,6 +85,7 @@ def with_modules(folder: str, names: str, since: str = OLDEST) -> Callable[[type
 
 @with_modules("system", """abandoned_writes content_types eviction files gzip lease_api local_copy openapi quotas reordered_retries
                            requests transactions wait watches""")
+@with_modules("system", "queue_api", since="7fdb8f0")
 class Api(ReleaseTest):
     def test_the_changelog_has_each_intended_difference(self) -> None:
         sections = (ROOT / "CHANGELOG.md").read_text(encoding="utf-8").split("\n## ")[1:]  # the unreleased one, then one per release
@@ -95,6 +96,7 @@ class Api(ReleaseTest):
 @with_modules("gateway/cli", "cli import keys users")
 @with_modules("system", "command_conventions leased_keys lock_command node_options quota_admin restore restore_safety undo")
 @with_modules("system", "admin dev status_wait undo_command", since="52aa5cb")
+@with_modules("system", "queue_command restore_deleted", since="7fdb8f0")
 class Commands(ReleaseTest):
     pass
 
@@ -102,6 +104,7 @@ class Commands(ReleaseTest):
 @with_modules("system", "client_locks django python_calls secure_clients transact")
 @with_modules("system", "from_redis python_signals", since="52aa5cb")
 @with_modules("clients", "runners", since="52aa5cb")
+@with_modules("system", "python_queue", since="7fdb8f0")
 class Libraries(ReleaseTest):
     def healthy_cluster(self) -> Cluster:
         cluster: Cluster = self.cluster({"s1": "ab", "s2": "bc", "s3": "ca", "s4": "ac"})

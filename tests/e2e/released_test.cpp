@@ -17,7 +17,7 @@ namespace fs = std::filesystem;
 
 const std::vector<std::string> kReleasedNodes = {"node-1", "node-2", "node-3"};
 const std::vector<std::string> kReleases = {"b7c07b5", "670e94f", "1bbb26c", "2bd0112", "04e6016",
-                                            "5e72d85", "5a38a0e", "52aa5cb", "7706ab1"};
+                                            "5e72d85", "5a38a0e", "52aa5cb", "7706ab1", "7fdb8f0"};
 // Their data.tar.xz records no addresses.
 const std::vector<std::string> kRelocatableReleases = {"b7c07b5", "670e94f"};
 const fs::path kReleasedData = test::source_folder() + "/tests/e2e/released";
@@ -190,6 +190,10 @@ TEST(ReleasedData, OpensWholeAfterAnExactRestore) {
 
 TEST(ReleasedData, OpensWholeAfterAMarkedWatch) {
   in_own_network([] { ReleasedCluster("7706ab1", "data.tar.xz", recorded_layout()).expect_opens_whole(); });
+}
+
+TEST(ReleasedData, OpensWholeWithAQueue) {
+  in_own_network([] { ReleasedCluster("7fdb8f0", "data.tar.xz", recorded_layout()).expect_opens_whole(); });
 }
 
 TEST_F(Released, TheLayoutChangesOnceEveryNodeKnowsHow) {

@@ -15,7 +15,7 @@ from collections.abc import Iterator
 from nodes import PATIENCE_S, ROOT, Cluster, eventually
 
 RING = {"s1": ["a", "b"], "s2": ["b", "c"], "s3": ["c", "a"]}
-RELEASES = ("b7c07b5", "670e94f", "1bbb26c", "2bd0112", "04e6016", "5e72d85", "5a38a0e", "52aa5cb", "7706ab1")
+RELEASES = ("b7c07b5", "670e94f", "1bbb26c", "2bd0112", "04e6016", "5e72d85", "5a38a0e", "52aa5cb", "7706ab1", "7fdb8f0")
 
 
 def release_folder(commit: str) -> pathlib.Path | None:
