@@ -27,7 +27,7 @@ PARSER = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
 PARSER.add_argument("--release", choices=RELEASES[RELEASES.index(OLDEST):], default=RELEASES[-1])
 OPTIONS, UNITTEST_ARGUMENTS = PARSER.parse_known_args()
 RELEASE: str = OPTIONS.release
-DIFFERENCES = {kind: [edit for edit in edits if edit["release"] == RELEASE]
+DIFFERENCES = {kind: [edit for edit in edits if RELEASE in edit["releases"]]
                for kind, edits in tomllib.loads((HERE / "differences.toml").read_text(encoding="utf-8")).items()}
 checkout = pathlib.Path()  # of the release, with today's libraries
 unchanged = pathlib.Path()  # with its own libraries
