@@ -154,6 +154,23 @@ class ReleasedBackupWithAWatchToken(ReleasedBackup):
             self.assertEqual(next(events).key, b"watched/new")
 
 
+class ReleasedBackupWithAQueue(ReleasedBackup):
+    commit, older_point, newer_point = "7fdb8f0", "2027-01-05T03:44:15.501Z", "2027-01-05T03:44:17.063Z"
+
+    def test_the_released_jobs_keep_their_order_and_tries(self) -> None:
+        if "DISTRIKV_OWN_NETWORK" not in os.environ:
+            return self.rerun_in_own_network()
+        cluster = self.released_cluster()
+        with distrikv.Client([cluster.rpc("node-1")], timeout=PATIENCE_S) as client:
+            queue = client.queue("shop/mail")
+            counts = queue.counts()
+            self.assertEqual((counts.ready + counts.delayed, counts.held), (23, 0))
+            self.assertEqual([job.value for job in queue.dead()], [b"dead 1", b"dead 2", b"dead 3"])
+            jobs = [queue.take(wait=PATIENCE_S, hold=3600) for _ in range(21)]
+            self.assertEqual([job.try_number for job in jobs], [2] + [1] * 20)
+            self.assertEqual([job.value for job in jobs[1:]], [b"ready %d" % number for number in range(1, 21)])
+
+
 class ReleasedBackupTool(SystemTest):
     def test_it_works_until_transactions_are_enabled_and_is_refused_afterwards(self) -> None:
         release = self.release("1bbb26c")
@@ -246,3 +263,7 @@ class ReleasedSecureClusterWithConditions(ReleasedSecureCluster):
 
 class ReleasedSecureClusterWithMarkedTokens(ReleasedSecureCluster):
     commit = "7706ab1"
+
+
+class ReleasedSecureClusterWithQueues(ReleasedSecureCluster):
+    commit = "7fdb8f0"
