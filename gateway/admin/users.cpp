@@ -11,13 +11,21 @@ namespace dkv::admin {
 
 namespace {
 
-/// A misspelt prefix or role would leave the access in place.
+constexpr const char* kNoSuchGrant = "no_such_grant";
+
+bool keeps_a_grant(const User& before, const User& revoked) {
+  return std::ranges::any_of(before.grants, [&](const Grant& held) {
+    return std::ranges::none_of(revoked.grants,
+                                [&](const Grant& one) { return held.prefix.starts_with(one.prefix); });
+  });
+}
+
 void warn_of_idle_revocation(const User& before, const User& revoked, Warnings& warnings) {
   for (const Grant& grant : revoked.grants) {
     const auto is_removed = [&](const Grant& one) { return one.prefix.starts_with(grant.prefix); };
     if (grant.prefix.empty() || std::ranges::any_of(before.grants, is_removed)) continue;
-    warnings.push_back({"no_such_grant", "user " + before.name + " had no grant that starts with " +
-                                             quota_subject(grant.prefix)});
+    warnings.push_back({kNoSuchGrant, "user " + before.name + " had no grant that starts with " +
+                                          quota_subject(grant.prefix)});
   }
   if (revoked.role > before.role) {
     warnings.push_back({"no_such_role", "user " + before.name + " did not have the role " +
@@ -76,10 +84,22 @@ Warnings confirm_user_change(UserChannel& channel, const rpc::Control& command) 
   return warnings;
 }
 
-Result<Outcome> change_user(UserChannel& channel, const rpc::Control& command) {
+Result<Outcome> change_user(UserChannel& channel, const rpc::Control& command, bool if_exists) {
   auto answer = send_user_change(channel, command);
   if (!answer) return answer.error();
-  return Outcome{std::move(*answer), confirm_user_change(channel, command)};
+  Warnings warnings = confirm_user_change(channel, command);
+  // A misspelled prefix leaves the access in place. The other rights are revoked first, because that may be
+  // urgent.
+  const auto idle =
+      std::ranges::find_if(warnings, [](const Warning& one) { return one.code == kNoSuchGrant; });
+  if (idle != warnings.end() && !if_exists &&
+      keeps_a_grant(*find_user(channel.users(), command.user.name), command.user)) {
+    return Error{Errc::not_found,
+                 idle->message +
+                     ", and keeps the grants that were not named. Correct the prefix, or use "
+                     "--if-exists (over HTTP, if-exists=true)"};
+  }
+  return Outcome{std::move(*answer), std::move(warnings)};
 }
 
 }  // namespace dkv::admin

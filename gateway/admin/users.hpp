@@ -34,7 +34,8 @@ Result<std::string> send_user_change(UserChannel& channel, const rpc::Control& c
 /// The second half of change_user(), for a caller that must store a new token in between.
 Warnings confirm_user_change(UserChannel& channel, const rpc::Control& command);
 
-/// Errors: as send_user_change().
-Result<Outcome> change_user(UserChannel& channel, const rpc::Control& command);
+/// Errors: as send_user_change(). Unless `if_exists`, also not_found after a revocation that names a prefix
+/// without a grant, and leaves the user another grant.
+Result<Outcome> change_user(UserChannel& channel, const rpc::Control& command, bool if_exists);
 
 }  // namespace dkv::admin

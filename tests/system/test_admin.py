@@ -30,8 +30,8 @@ USERS = [
     of_user("--read a/", "grant ada --write b/", "POST /v1/users/ada/grant?write=b/"),
     of_user("--role admin", "grant ada --role monitor", "POST /v1/users/ada/grant?role=monitor", "still_admin"),
     of_user("--write a/", "grant ada --read a/b/", "POST /v1/users/ada/grant?read=a/b/", "read_grant_is_writable"),
-    of_user("--read a/", "revoke ada --prefix b/ --role admin", "POST /v1/users/ada/revoke?prefix=b/&role=admin",
-            "no_such_grant", "no_such_role"),
+    of_user("--read a/", "revoke ada --prefix b/ --role admin --if-exists",
+            "POST /v1/users/ada/revoke?prefix=b/&role=admin&if-exists=true", "no_such_grant", "no_such_role"),
     of_user("--role monitor", "revoke ada --all-prefixes", "POST /v1/users/ada/revoke?all-prefixes=true"),
     Change("user remove ada", "DELETE /v1/users/ada", [], ("user add ada",)),
 ]
@@ -95,6 +95,16 @@ class SameWarnings(SystemTest):
         self.nodes.kill("c")
         eventually(lambda: not self.nodes.http("a", "GET", "/v1/cluster").json()["nodes"][2]["reachable"], "a misses c")
         self.compare([Change("user grant admin --role admin", "POST /v1/users/admin/grant?role=admin", ["unconfirmed"])])
+
+    def test_a_misspelled_revocation_fails_after_it_has_revoked_the_rest(self):
+        self.run_commands(["user add ada --read a/ --read b/ --read cart/"])
+        done = self.nodes.cli("user", "revoke", "ada", "--prefix=a/", "--prefix=crat/", "--timeout=60")
+        self.assertEqual(done.returncode, 2)
+        self.assertRegex(done.stderr, 'no grant that starts with "crat/".*--if-exists')
+        answer = self.nodes.http("a", "POST", "/v1/users/ada/revoke?prefix=b/&prefix=crat/")
+        self.assertEqual(answer.status, 404, answer.body)
+        self.assertEqual([grant["prefix"] for grant in self.nodes.http("a", "GET", "/v1/users/ada").json()["grants"]], ["cart/"])
+        self.run_commands(["user revoke ada --prefix=cart/"] * 2)
 
     def test_quotas(self):
         self.compare(QUOTAS)

@@ -47,6 +47,7 @@ struct UserInput {
   bool write_all = false;
   std::vector<std::string> revoked;
   bool revokes_all = false;
+  bool if_exists = false;
   std::string out;
   std::optional<std::uint64_t> expires_at_s;  // 0: never
 };
@@ -83,6 +84,7 @@ void declare_revocation(Usage& usage, UserInput& input) {
   usage.option("--prefix", "PREFIX", input.revoked,
                "Remove all grants that start with this prefix (repeatable)");
   usage.flag("--all-prefixes", input.revokes_all, "Remove all grants");
+  usage.flag("--if-exists", input.if_exists, "Succeed even if a prefix matches no grant");
   declare_role(usage, input, "Remove this role");
 }
 
@@ -99,7 +101,7 @@ Result<void> complete_grants(UserInput& input) {
 Result<int> change_user(const GlobalOptions& options, const UserInput& input, const std::string& message) {
   auto registry = UserRegistry::open(options);
   if (!registry) return registry.error();
-  auto outcome = registry->change(input.command);
+  auto outcome = registry->change(input.command, input.if_exists);
   if (!outcome) return outcome.error();
   outcome->message = message;
   return print_outcome(*outcome, options.json);

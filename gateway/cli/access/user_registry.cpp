@@ -99,8 +99,8 @@ Result<void> UserRegistry::rehearse(rpc::Control command) {
   return sent.error();
 }
 
-Result<admin::Outcome> UserRegistry::change(const rpc::Control& command) {
-  return with_usage_error(admin::change_user(*this, command));
+Result<admin::Outcome> UserRegistry::change(const rpc::Control& command, bool if_exists) {
+  return with_usage_error(admin::change_user(*this, command, if_exists));
 }
 
 /// User commands are idempotent, so each node is tried in turn.

@@ -29,8 +29,8 @@ class UserRegistry final : public admin::UserChannel {
   /// Waits briefly until the reachable nodes know of the command, so that the next one sees it at any node.
   std::vector<std::string> unconfirmed_nodes(const rpc::Control& command) override;
 
-  /// admin::change_user(). Errors: the same, with bad_request for a missing user.
-  Result<admin::Outcome> change(const rpc::Control& command);
+  /// admin::change_user(). Errors: the same, with bad_request for a missing user or grant.
+  Result<admin::Outcome> change(const rpc::Control& command, bool if_exists = false);
 
  private:
   explicit UserRegistry(const ClientOptions& options);

@@ -6,6 +6,7 @@
 #include "gateway/http/kv/scan.hpp"
 #include "gateway/json/json.hpp"
 #include "gateway/text/expiry_text.hpp"
+#include "messages/try.hpp"
 #include "topology/access/token_expiry.hpp"
 
 namespace dkv::http {
@@ -16,7 +17,8 @@ using rpc::ControlAction;
 
 struct UserCommand {
   rpc::Control control;
-  std::string token;  // of a new or rotated user
+  std::string token;       // of a new or rotated user
+  bool if_exists = false;  // of a revocation
 };
 
 Result<ControlAction> user_action(std::string_view method, std::string_view suffix) {
@@ -72,15 +74,16 @@ Result<void> read_token_expiry(std::string_view query, Parameters& parameters, r
 }
 
 /// Unlike in other queries, the parameters that give rights may repeat.
-Result<void> read_rights(std::string_view query, rpc::Control& command) {
+Result<void> read_rights(std::string_view query, Parameters& single, rpc::Control& command) {
   User& user = command.user;
-  Parameters single;
+  const bool revokes = command.action == ControlAction::revoke;
   while (!query.empty()) {
     const std::string_view parameter = query.substr(0, query.find('&'));
     query.remove_prefix(std::min(parameter.size() + 1, query.size()));
     auto read = command.action == ControlAction::add_user && has_parameter(parameter, "expires")
                     ? read_token_expiry(parameter, single, command)
-                    : read_right(parameter, command.action == ControlAction::revoke, user);
+                : revokes && has_parameter(parameter, "if-exists") ? single.add(parameter, {"if-exists"})
+                                                                   : read_right(parameter, revokes, user);
     if (!read) return read;
     if (user.grants.size() > kMaxGrants)
       return Error{Errc::bad_request, "a user can have at most " + std::to_string(kMaxGrants) + " grants"};
@@ -117,8 +120,9 @@ Result<UserCommand> read_user_command(const Request& request, const Target& targ
   const auto read = *action == ControlAction::remove_user ? expect_no_parameters(target)
                     : *action == ControlAction::rotate_token
                         ? read_token_expiry(target.query, parameters, command.control)
-                        : read_rights(target.query, command.control);
+                        : read_rights(target.query, parameters, command.control);
   if (!read) return read.error();
+  DKV_TRY(command.if_exists, read_confirmation(parameters, "if-exists"));
   if (*action != ControlAction::add_user && *action != ControlAction::rotate_token) {
     if (!request.body.empty()) return no_body_expected();
     return command;
@@ -157,7 +161,7 @@ Answer handle_change_user(const Context& context, const Request& request, const 
   auto users = context.backend.users();
   if (!users) return answer_to(users.error());
   NodeChannel channel(context, std::move(*users));
-  const auto outcome = admin::change_user(channel, command->control);
+  const auto outcome = admin::change_user(channel, command->control, command->if_exists);
   if (!outcome) return user_failure(*command, outcome.error());
   if (command->token.empty()) return outcome_answer(outcome);
   std::vector<std::string> messages;
