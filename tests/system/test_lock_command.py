@@ -112,10 +112,20 @@ class LockCommand(unittest.TestCase):
         self.assertEqual(self.record()["value"], "another")
 
     def test_a_conflict_can_be_quiet_and_have_any_exit_code(self) -> None:
-        self.nodes.cli("set", self.key, "another")
+        self.nodes.cli("set", self.key, "another", "--ttl", "1h")
         for code in 0, 75:
             done = self.lock("echo ran", "--wait", "0", "--quiet", "--conflict-exit-code", str(code))
             self.assertEqual((done.returncode, done.stdout, done.stderr), (code, "", ""))
+
+    def test_a_permanent_key_is_never_a_quiet_conflict(self) -> None:
+        cron = ("echo ran", "--wait", "0", "--quiet", "--conflict-exit-code", "0")
+        self.nodes.cli("set", self.key, "holder", "--lease", self.nodes.cli("lease", "create", "1h").stdout.strip())
+        done = self.lock(*cron)
+        self.assertEqual((done.returncode, done.stdout, done.stderr), (0, "", ""))
+        self.nodes.cli("set", self.key, "data")
+        done = self.lock(*cron)
+        self.assertEqual((done.returncode, done.stdout), (TIMED_OUT, ""))
+        self.assertIn("no lease or TTL", done.stderr)
 
     def test_a_command_that_cannot_run_frees_the_lock(self):
         for command, code in (("no-such-command", 127), ("/dev/null", 126)):

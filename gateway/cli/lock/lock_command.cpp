@@ -95,7 +95,9 @@ class LockCommand final : public Command {
         "How long the lock outlives a crash: 2s to 24h (default: 15s, or five times a longer --grace)");
     usage.duration("--wait", lock_.timeout, kWaitRange,
                    "Give up after this time; 0 tries once (default: no limit)");
-    usage.option("--conflict-exit-code", "N", conflict_code_, "Exit code if --wait runs out (default: 124)")
+    usage
+        .option("--conflict-exit-code", "N", conflict_code_,
+                "Exit code if --wait runs out while the lock has a holder (default: 124)")
         .range(0, 255);
     usage.duration("--grace", grace_, kGraceRange,
                    "Time from SIGTERM to SIGKILL: at most a fifth of the TTL (default: a tenth)");
@@ -135,13 +137,7 @@ class LockCommand final : public Command {
       if (lock) std::ignore = lock->release();
       return signals.exit_by(interruption);
     }
-    if (!lock && lock.error().code == Errc::condition_failed) {
-      const Error conflict{
-          Errc::condition_failed,
-          "the lock's key exists, so the command was not run; see its holder with: distrikv get NAME"};
-      if (!is_quiet_) report(conflict, options.json);
-      return static_cast<int>(conflict_code_);
-    }
+    if (!lock && lock.error().code == Errc::condition_failed) return report_conflict(client, options.json);
     if (!lock && lock.error().code == Errc::unknown_outcome)  // a key that it has created ends with its lease
       return Error{Errc::unavailable, "the lock's shard did not answer, so the command was not run"};
     if (!lock) return lock.error();
@@ -149,6 +145,23 @@ class LockCommand final : public Command {
   }
 
  private:
+  /// A permanent key is not a holder. As a quiet conflict, it would skip every run of a scheduled job.
+  int report_conflict(Client& client, bool json) const {
+    if (const auto key = client.get_record(key_); key && key->ttl_ms == 0 && !key->lease) {
+      report(
+          {Errc::condition_failed,
+           "the lock's key has no lease or TTL, so it will never be released, and the command was not run. "
+           "Choose another NAME, or delete the key"},
+          json);
+      return kLockTimedOut;
+    }
+    const Error conflict{
+        Errc::condition_failed,
+        "the lock's key exists, so the command was not run; see its holder with: distrikv get NAME"};
+    if (!is_quiet_) report(conflict, json);
+    return static_cast<int>(conflict_code_);
+  }
+
   int finish(const GuardOutcome& outcome, Lock& lock, const CommandSignals& signals) const {
     const auto released = lock.release();
     const auto lost = [](const std::string& why) {
