@@ -8,9 +8,10 @@
 
 namespace dkv {
 
-/// Removes the leading zeros of a number.
+/// Removes the leading zeros of a number. Refuses an empty value, which CLI11 would read as 0.
 inline CLI::Validator decimal_option() {
   const auto convert = [](std::string& text) {
+    if (text.empty()) return std::string("the value is empty");
     const std::size_t first = std::min(text.find_first_not_of(" \t+-"), text.size());
     std::size_t end = first;
     while (end + 1 < text.size() && text[end] == '0' &&

@@ -35,6 +35,13 @@ class KeysTest(OneNodeTest):
             self.assertEqual(self.distrikv("incr", "--", "counter", amount).stdout, total, amount)
         self.assertEqual(self.stored(), {"counter": "24"})
 
+    def test_an_empty_number_is_not_zero(self):
+        for words in [""], ["--min", ""], ["--max", ""]:
+            refused = self.distrikv("incr", "counter", *words)
+            self.assertEqual(refused.returncode, 2, words)
+            self.assertIn(b"the value is empty", refused.stderr)
+        self.assertEqual(self.stored(), {})
+
     def test_counts_lists_and_deletes_what_is_under_a_prefix(self):
         for key in ("d/a", "d/a/1", "d/a/2", "d/b\n/1", "e", "f"):
             self.distrikv("set", key, "v")
