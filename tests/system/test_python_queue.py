@@ -268,7 +268,7 @@ class OneNode(QueueTest):
         self.assertEqual(((job := queue.take()).value, job.try_number, queue.take()), (b"second", 1, None))
 
     def test_a_stop_runs_the_job_of_a_take_that_was_just_sent(self):
-        self.enterContext(mock.patch.object(queue_requests, "_WITHDRAWAL_GRACE", PATIENCE_S, create=True))
+        self.enterContext(mock.patch.object(queue_requests, "_WITHDRAWAL_GRACE", PATIENCE_S))
         self.enterContext(mock.patch.object(job_queue, "_SLICE", PATIENCE_S))
         stop, got = threading.Event(), []
         with concurrent.futures.ThreadPoolExecutor() as pool:
