@@ -84,8 +84,8 @@ class DebianDjango(WebServerTest):
 
     def test_the_site_of_the_manual_keeps_every_login_and_count(self) -> None:
         folder = self.nodes.folder
-        settings, views, session_settings, *_ = Page(ROOT / "gateway/docs/frameworks.md").blocks("python")
-        (folder / "page_settings.py").write_text((settings + session_settings).replace("127.0.0.", self.nodes.network))
+        settings, views, *_ = Page(ROOT / "gateway/docs/frameworks.md").blocks("python")
+        (folder / "page_settings.py").write_text(settings.replace("127.0.0.", self.nodes.network))
         (folder / "page_views.py").write_text(views)
         site = shutil.copy(APPLICATIONS / "django_site.py", folder)
         visitor, *_ = self.check_logins(lambda: self.serve([self.python, site, self.address], folder, PYTHONPATH=installed))

@@ -18,7 +18,7 @@ from django.conf import settings
 from django.contrib.sessions.backends.base import UpdateError
 from django.contrib.sessions.backends.cache import SessionStore as DjangoStore
 from django.contrib.sessions.middleware import SessionMiddleware
-from django.core.cache import CacheKeyWarning, cache
+from django.core.cache import CacheKeyWarning, cache, caches
 from django.core.exceptions import ImproperlyConfigured
 from django.core.handlers.exception import convert_exception_to_response
 from django.http import HttpResponse
@@ -231,6 +231,29 @@ class Sessions(Case):
         other["user"] += " lovelace"
         other.save()
         self.assertEqual(SessionStore(self.key)["user"], "ada lovelace")
+
+    def test_clear_deletes_all_but_the_sessions(self) -> None:
+        entries = ["a", "django.contrib.sessions.cach", "django.contrib.sessions.cached_db" + self.key, "django.contrib.sessions.cacho", "z"]
+        own_keys = {**BACKEND, "KEY_FUNCTION": lambda key, prefix, version: f"{prefix}/{key}@{version}"}
+        for alias, backends in (("default", {"default": BACKEND}), ("default", {"default": own_keys}),
+                                ("sessions", {"default": {**BACKEND, "VERSION": 2}, "sessions": BACKEND})):
+            client.delete_all(everything=True)
+            with override_settings(CACHES=backends, SESSION_CACHE_ALIAS=alias):
+                session = SessionStore()
+                session["user"] = "ada"
+                session.save()
+                for version in 1, 2:
+                    cache.set_many(dict.fromkeys(entries, 1), version=version)
+                cache.clear()
+                self.assertEqual((client.count(), SessionStore(session.session_key).get("user")), (1, "ada"))
+
+    def test_clearing_their_own_cache_deletes_the_sessions(self) -> None:
+        own = {**BACKEND, "KEY_PREFIX": "sessions"}
+        with override_settings(CACHES={"default": BACKEND, "sessions": own}, SESSION_CACHE_ALIAS="sessions"):
+            session = SessionStore()
+            session.create()
+            caches["sessions"].clear()
+            self.assertFalse(session.exists(session.session_key))
 
     def test_a_save_sets_the_expiry(self) -> None:
         self.assertEqual(hours_left(self.session.cache_key), 14 * 24)
