@@ -2,6 +2,8 @@
 import { type SessionData, Store } from "express-session";
 import type { Client } from "./client.js";
 import type { Entry } from "./entry.js";
+import type { DistriKVError } from "./errors.js";
+import { ifExists } from "./operations.js";
 import { checkedOptions } from "./options.js";
 import { checkedMs } from "./time.js";
 
@@ -40,6 +42,8 @@ export class SessionStore extends Store {
   readonly #prefix: string;
   readonly #ttlMs: number;
   readonly #disableTouch: boolean;
+  /** The id under which each session object was loaded or saved. Saving it there again must not undo a logout. */
+  readonly #storedAs = new WeakMap<SessionData, string>();
 
   constructor(client: Client, options: SessionStoreOptions = {}) {
     super();
@@ -55,13 +59,28 @@ export class SessionStore extends Store {
   get(id: string, callback: Callback<SessionData | null>): void {
     report(callback, async () => {
       const entry = await this.#client.getEntry(this.#prefix + id);
-      return entry ? sessionOf(entry) : null;
+      return entry ? this.#remember(id, sessionOf(entry)) : null;
     });
   }
 
+  /** @internal express-session copies the result of get() into the object that it later saves. */
+  override createSession(request: unknown, loaded: SessionData): SessionData {
+    const session = super.createSession(request, loaded);
+    const id = this.#storedAs.get(loaded);
+    return id === undefined ? session : this.#remember(id, session);
+  }
+
+  /** A session that has expired or was destroyed since it was loaded stays missing. That is no error: the save could have come first. */
   set(id: string, session: SessionData, callback?: Callback): void {
-    report(callback, () =>
-      this.#write(id, session, (key, ttlMs) => this.#client.put(key, JSON.stringify(session), { ttlMs, contentType: "application/json" })));
+    report(callback, async () => {
+      const options = { contentType: "application/json", condition: this.#storedAs.get(session) === id ? ifExists() : undefined };
+      try {
+        await this.#write(id, session, (key, ttlMs) => this.#client.put(key, JSON.stringify(session), { ...options, ttlMs }));
+      } catch (error) {
+        if ((error as Partial<DistriKVError>).code !== "condition_failed") throw error; // the client may be of the package's other build
+      }
+      if ((session as { id?: unknown }).id === id) this.#remember(id, session); // a request may save its new session twice
+    });
   }
 
   /** Changes only the expiry. A session that has expired or was destroyed stays missing. */
@@ -79,7 +98,10 @@ export class SessionStore extends Store {
   all(callback: Callback<(SessionData & { id: string })[]>): void {
     report(callback, async () => {
       const sessions = [];
-      for await (const entry of this.#client.scan(this.#prefix)) sessions.push({ ...sessionOf(entry), id: entry.key.slice(this.#prefix.length) });
+      for await (const entry of this.#client.scan(this.#prefix)) {
+        const id = entry.key.slice(this.#prefix.length);
+        sessions.push(this.#remember(id, { ...sessionOf(entry), id }));
+      }
       return sessions;
     });
   }
@@ -90,6 +112,11 @@ export class SessionStore extends Store {
 
   clear(callback?: Callback): void {
     report(callback, async () => { await this.#client.deleteAll(this.#prefix); });
+  }
+
+  #remember<T extends SessionData>(id: string, session: T): T {
+    this.#storedAs.set(session, id);
+    return session;
   }
 
   /** Calls `keep` with the time that the session has left, or deletes it if there is none. */

@@ -46,5 +46,6 @@ declare module "express-session" {
 
   export abstract class Store {
     abstract destroy(id: string): void;
+    createSession(request: unknown, session: SessionData): SessionData;
   }
 }

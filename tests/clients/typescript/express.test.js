@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { fork } from "node:child_process";
 import { once } from "node:events";
+import http from "node:http";
 import { test } from "node:test";
 import { promisify } from "node:util";
 import { SessionStore } from "distrikv/express-session";
@@ -42,6 +43,19 @@ test("touch changes only the expiry, and never revives a session", async () => {
   assert.equal(await store.length(), 0);
 });
 
+test("a session that was loaded or saved is not saved again after its end, but a copy is", async () => {
+  const store = storeOf({ prefix: "ended/" });
+  const saved = { ...sessionFor(HOUR_MS), id: "a" };
+  await store.set("a", saved);
+  const stale = [saved, await store.get("a"), ...await store.all()];
+  await store.destroy("a");
+  for (const session of stale) await store.set("a", session);
+  assert.equal(await store.length(), 0);
+  await store.set("a", { ...saved });
+  await store.set("b", saved);
+  assert.equal(await store.length(), 2);
+});
+
 test("with disableTouch, a session ends with its first cookie", async () => {
   const store = storeOf({ prefix: "untouched/", disableTouch: true });
   await store.set("a", sessionFor(HOUR_MS));
@@ -78,8 +92,28 @@ async function startApplication(t) {
     assert.equal(response.status, 200, text);
     return { text, cookie: response.headers.get("Set-Cookie")?.split(";")[0] };
   }
-  return { child, visit };
+  /** Returns a function that lets the request end. */
+  async function beginSlowVisit(cookie) {
+    const request = http.request(`http://127.0.0.1:${port}/slow`, { method: "POST", headers: { cookie } });
+    request.flushHeaders();
+    const [response] = await once(request, "response");
+    return () => once(request.end() && response.resume(), "end");
+  }
+  return { child, visit, beginSlowVisit };
 }
+
+test("a slow request that changes its session does not undo a logout or a new login", async (t) => {
+  const app = await startApplication(t);
+  for (const [method, path, user] of [["POST", "/logout", "nobody"], ["POST", "/login/bob", "nobody"], ["GET", "/me", "ada"]]) {
+    await storeOf().clear();
+    const { cookie } = await app.visit("POST", "/login/ada");
+    const finish = await app.beginSlowVisit(cookie);
+    await app.visit(method, path, cookie);
+    await finish();
+    assert.equal((await app.visit("GET", "/me", cookie)).text, user);
+    assert.equal((await storeOf().all()).some(({ visits }) => visits), user === "ada");
+  }
+});
 
 test("every login outlives kill -9 of a node and of the application", async (t) => {
   let app = await startApplication(t);

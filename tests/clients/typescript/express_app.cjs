@@ -12,6 +12,12 @@ app.post("/login/:user", (request, response, next) => request.session.regenerate
   request.session.user = request.params.user;
   response.send("welcome");
 }));
+// It changes its session and sends the headers, and ends with the request's body.
+app.post("/slow", (request, response) => {
+  request.session.visits = 1;
+  response.flushHeaders();
+  request.on("end", () => response.end()).resume();
+});
 app.get("/me", (request, response) => response.send(request.session.user ?? "nobody"));
 app.post("/logout", (request, response, next) => request.session.destroy((error) => (error ? next(error) : response.send("bye"))));
 
