@@ -53,7 +53,13 @@ func (c *Client) WithLock(ctx context.Context, key string, fn func(context.Conte
 	guarded, cancel := withEither(ctx, lock.ctx)
 	defer cancel()
 	err = fn(guarded, lock)
-	switch loss := lock.Err(); {
+	loss := lock.Err()
+	if loss == nil { // only the release finds a change of the key that is not yet reported
+		if released := lock.Unlock(ctx); isAny(released, ErrLockLost) {
+			loss = released
+		}
+	}
+	switch {
 	case loss == nil || loss == errReleased:
 		return err
 	case err == nil:

@@ -63,7 +63,7 @@ class Program:
 
     def lock(self) -> None:
         key = f"{LOCK}/{self._choice.randrange(20)}"
-        with contextlib.suppress(distrikv.LockTimeout, distrikv.LeaseEnded), self._client.locking(key, ttl=LOCK_TTL_S, timeout=1):
+        with contextlib.suppress(distrikv.LockTimeout, distrikv.LeaseEnded, distrikv.LockLost), self._client.locking(key, ttl=LOCK_TTL_S, timeout=1):
             self.read()
 
     def holds_no_lock(self) -> bool:

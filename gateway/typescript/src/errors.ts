@@ -39,6 +39,8 @@ export class Unauthenticated extends DistriKVError { override readonly code = "u
 export class Forbidden extends DistriKVError { override readonly code = "forbidden"; }
 /** The lease has expired or was revoked. Nothing was written. */
 export class LeaseEnded extends DistriKVError { override readonly code = "lease_ended"; }
+/** The body of withLock() has run to its end, but lost the lock meanwhile. Another holder may have worked beside it. */
+export class LockLost extends DistriKVError { override readonly code = "lock_lost"; }
 
 /** A condition does not hold, or a sum is out of bounds. Nothing was written. */
 export class ConditionFailed extends DistriKVError {

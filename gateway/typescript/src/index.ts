@@ -6,7 +6,7 @@ export { Client } from "./client.js";
 export { Entry, Group, type Listing } from "./entry.js";
 export {
   BadRequest, ConditionFailed, Conflict, Corrupt, DiskFull, DistriKVError, Forbidden, InternalError, IoError, JobLost, LeaseEnded,
-  LockTimeout, NotACounter, Overloaded, Reused, TooLarge, Unauthenticated, Unavailable, UnknownOutcome,
+  LockLost, LockTimeout, NotACounter, Overloaded, Reused, TooLarge, Unauthenticated, Unavailable, UnknownOutcome,
 } from "./errors.js";
 export type { Job, StoredJob } from "./jobs/job.js";
 export type { TakeOptions, WorkOptions } from "./jobs/job_options.js";

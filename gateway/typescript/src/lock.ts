@@ -3,7 +3,9 @@ import { batchRequest, executeOne, failureOf, putRequest, resultsOf } from "./ba
 import type { Bytes } from "./bytes.js";
 import { Call, type CallOptions, randomKey } from "./call.js";
 import type { Entry } from "./entry.js";
-import { ConditionFailed, DistriKVError, Forbidden, InternalError, LeaseEnded, LockTimeout, Unavailable, UnknownOutcome } from "./errors.js";
+import {
+  ConditionFailed, DistriKVError, Forbidden, InternalError, LeaseEnded, LockLost, LockTimeout, Unavailable, UnknownOutcome,
+} from "./errors.js";
 import { Lease } from "./lease.js";
 import type { Nodes } from "./nodes.js";
 import { type Fields, ifMissing, ifVersion, op, type Operation, type PutResult, type ResultJson } from "./operations.js";
@@ -30,6 +32,8 @@ const POLL_MS = 100;
 const READ_INTERVAL_MS = 2000;
 /** An aborted lock() waits this long for its revocation, in case the process exits next. The rest runs in the background. */
 const REVOCATION_GRACE_MS = 100;
+
+const keyChanged = (): ConditionFailed => new ConditionFailed("the lock's key has changed");
 
 /** Returns the version. Whatever the client's ack mode is, a failover must not undo the put. */
 async function committedPut(call: Call, nodes: Nodes, path: string | undefined, put: Operation<PutResult>): Promise<Version> {
@@ -99,6 +103,8 @@ export class Lock {
   /** Those that are running, or have an unknown outcome. A read can see them before their answer. */
   #openUpdates = 0;
   #released: Promise<boolean> | undefined;
+  /** To the application. */
+  #isLossReported = false;
 
   /** `token` grows with each holder, and update() leaves it alone. Send it with writes to other systems, which must refuse an older one. */
   private constructor(nodes: Nodes, readonly key: Bytes, readonly token: Version, lease: Lease) {
@@ -153,8 +159,31 @@ export class Lock {
     }
   }
 
+  /** @internal See Client.withLock(). */
+  async runAndRelease<T>(body: (lock: Lock) => T | Promise<T>): Promise<T> {
+    this.#isLossReported = false; // the client has read the signal
+    let result: T;
+    let loss: unknown;
+    try {
+      result = await body(this);
+    } finally {
+      loss = await this.#leave();
+    }
+    if (loss) throw new LockLost("the lock was lost before the function returned", { cause: loss });
+    return result;
+  }
+
+  /** Returns a loss that the application does not know. If the release finds the key unchanged, a late renewal has done no harm. */
+  async #leave(): Promise<unknown> {
+    const isReported = this.#isLossReported || this.#released !== undefined;
+    const loss: unknown = this.held() ? undefined : this.signal.reason;
+    const wasOwn = await this.release().catch(() => !loss);
+    return isReported || wasOwn ? undefined : loss ?? keyChanged();
+  }
+
   /** Aborted with the cause when held() turns false. Pass it to the work that the lock guards. */
   get signal(): AbortSignal {
+    this.#isLossReported ||= this.#loss.signal.aborted;
     return this.#loss.signal;
   }
 
@@ -189,7 +218,10 @@ export class Lock {
         return;
       } catch (error) {
         options.signal?.throwIfAborted();
-        if (error instanceof LeaseEnded || error instanceof Forbidden) this.#lose(error);
+        if (error instanceof LeaseEnded || error instanceof Forbidden) {
+          this.#lose(error);
+          this.#isLossReported = true;
+        }
         if (!(error instanceof ConditionFailed)) throw error;
       }
       // Another update may have come first.
@@ -245,11 +277,11 @@ export class Lock {
     if (entry?.version === known) return;
     const mayBeOwn = entry?.lease === this.#lease.id && compareVersions(entry.version, known) > 0;
     if (mayBeOwn && (this.#openUpdates > 0 || compareVersions(entry.version, this.#version) <= 0)) this.#advance(entry.version);
-    else this.#lose(new ConditionFailed("the lock's key has changed"));
+    else this.#lose(keyChanged());
   }
 
   async #followKey(): Promise<void> {
-    const { signal } = this;
+    const { signal } = this.#loss;
     let refusals = new Refusals();
     while (!signal.aborted) {
       const known = this.#version;
