@@ -1,11 +1,12 @@
 package distrikv
 
 // A lane holds the calls that need the same shards in the same way, and so succeed or fail together.
-// Each limit of the client leaves capacity for other lanes. The zero lane is that of scans.
+// Each limit of the client leaves capacity for other lanes. The zero lane is that of scans without a tag.
 type lane struct {
 	shards      [2]shardID // a leased write also needs the lease's
 	isWrite     bool       // a shard may refuse writes, and still serve reads
 	fromReplica bool
+	isScan      bool // of one tag; it may take much longer than the other calls of its shard
 	isRepeat    bool // only in the queue of requests, where a call must not wait for its own first attempt
 }
 
@@ -20,5 +21,5 @@ func (l *lane) add(s shardID) {
 	l.shards = [2]shardID{manyShards, manyShards}
 }
 
-// isMixed reports whether the lane's calls need different shards, so that the failure of one says nothing about the next.
-func (l lane) isMixed() bool { return l.shards[0] == 0 || l.shards[0] == manyShards }
+// isMixed reports whether the lane's calls need different shards or times, so that the failure of one says nothing about the next.
+func (l lane) isMixed() bool { return l.shards[0] == 0 || l.shards[0] == manyShards || l.isScan }

@@ -15,22 +15,31 @@ const (
 	// Without a topology, this many slots stand for a shard, because shards mostly own long ranges.
 	guessedSlots = slotCount / 8
 	manyShards   = shardID(slotCount + 1)
+	allShards    = shardID(2 * slotCount)
 )
 
-// A shardID is a shard's position in the topology, from 1. Those above manyShards are guesses.
+// A shardID is a shard's position in the topology, from 1. Those between manyShards and allShards are guesses.
 type shardID uint16
 
 // A shardMap finds the lane of a call. It only decides which calls wait for each other, so it may be stale or empty.
 type shardMap struct {
 	owners     atomic.Pointer[[slotCount]shardID]
-	hasSeveral atomic.Bool
+	count      atomic.Int32 // zero without a topology
 	freshUntil atomic.Pointer[time.Time]
+}
+
+// tagOf returns the part of a key that decides its slot, or "" if the whole key does.
+func tagOf(key string) string {
+	_, rest, _ := strings.Cut(key, "{")
+	if tag, _, isClosed := strings.Cut(rest, "}"); isClosed {
+		return tag
+	}
+	return ""
 }
 
 // slotOf follows topology/slot_vectors.json. It takes a key that is not empty.
 func slotOf(key string) int {
-	_, rest, _ := strings.Cut(key, "{")
-	if tag, _, isClosed := strings.Cut(rest, "}"); isClosed && tag != "" {
+	if tag := tagOf(key); tag != "" {
 		key = tag
 	}
 	return int(xxh3(key[:smaller(len(key), maxHashedBytes)]) % slotCount)
@@ -57,7 +66,28 @@ func (m *shardMap) laneOf(ops ...Op) (l lane, key string) {
 		}
 		l.isWrite = l.isWrite || op.typ.isWrite
 	}
+	if l.shards[0] == manyShards && m.needsAll(ops) {
+		l.shards = [2]shardID{allShards, allShards}
+	}
 	return l, key
+}
+
+// needsAll reports whether each shard has one of the keys. Unlike other wide batches, such ones fail together.
+func (m *shardMap) needsAll(ops []Op) bool {
+	count, needed := int(m.count.Load()), map[shardID]bool{}
+	for i := 0; len(needed) < count && i < len(ops); i++ {
+		if op := &ops[i]; !op.isPrefix && op.key != "" {
+			needed[m.owner(slotOf(op.key))] = true
+		}
+	}
+	return count > 0 && len(needed) == count
+}
+
+func (m *shardMap) laneOfScan(prefix string) lane {
+	if tagOf(prefix) == "" {
+		return lane{}
+	}
+	return lane{shards: [2]shardID{m.owner(slotOf(prefix))}, isScan: true}
 }
 
 // learn takes the body of /v1/topology, and ignores any other.
@@ -75,7 +105,7 @@ func (m *shardMap) learn(content []byte) {
 		}
 	}
 	m.owners.Store(owners)
-	m.hasSeveral.Store(len(topology.Shards) > 1)
+	m.count.Store(int32(len(topology.Shards)))
 	m.freshUntil.Store(&until)
 }
 

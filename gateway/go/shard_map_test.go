@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"os"
+	"strconv"
 	"testing"
 )
 
@@ -22,6 +23,24 @@ func TestSlotsMatchTheVectors(t *testing.T) {
 		if key, _ := hex.DecodeString(vector.Key); slotOf(string(key)) != vector.Slot {
 			t.Errorf("%q has the slot %d, want %d", key, slotOf(string(key)), vector.Slot)
 		}
+	}
+}
+
+func TestOnlyWideBatchesThatNeedEveryShardFailTogether(t *testing.T) {
+	var m shardMap
+	m.learn([]byte(`{"shards":[{"slots":[[0,4095]]},{"slots":[[4096,8191]]},{"slots":[[8192,12287]]},{"slots":[[12288,16383]]}]}`))
+	var all, three []Op
+	for i := 0; i < 100; i++ {
+		op := OpGet(strconv.Itoa(i))
+		if all = append(all, op); m.owner(slotOf(op.key)) != 1 {
+			three = append(three, op)
+		}
+	}
+	ofAll, _ := m.laneOf(all...)
+	ofThree, _ := m.laneOf(three...)
+	guessed, _ := new(shardMap).laneOf(all...)
+	if ofAll.isMixed() || !ofThree.isMixed() || !guessed.isMixed() {
+		t.Fatal("got the lanes", ofAll, ofThree, guessed)
 	}
 }
 

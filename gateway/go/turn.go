@@ -79,7 +79,7 @@ func (c *call) enterQueues(ctx context.Context, t *turn) (err error) {
 	}
 	ofRequest, ofShard := c.lane, lane{}
 	ofRequest.isRepeat = c.attempts > 0 // it has queued once, and its timeout runs
-	if c.client.shards.hasSeveral.Load() && c.lane.shards[0] < manyShards && !c.lane.fromReplica {
+	if c.client.shards.count.Load() > 1 && c.lane.shards[0] < manyShards && !c.lane.fromReplica {
 		ofShard = c.lane
 	}
 	enter(&t.transfer, c.client.transfers, ofShard, c.weight, ofRequest.isRepeat)
