@@ -164,6 +164,15 @@ func TestALostLockCancelsTheWork(t *testing.T) {
 	}
 }
 
+func TestALossThatOnlyTheReleaseFindsFailsTheWork(t *testing.T) {
+	key := ownPrefix(t)
+	for i := 0; i < 20; i++ { // the holder's wait for its key often reports the loss first
+		is(t, client.WithLock(within(t, patience), key, func(context.Context, *distrikv.Lock) error {
+			return errorOf(client.Delete(ctx, key))
+		}), distrikv.ErrLockLost)
+	}
+}
+
 func TestALockOutlivesItsContextAndIsReleasedWithIt(t *testing.T) {
 	key := ownPrefix(t)
 	short, cancel := context.WithCancel(ctx)

@@ -168,13 +168,11 @@ export class Client {
     }
   }
 
-  /** Runs `body` with the lock, and releases it. A failed release is ignored, because the lock then expires. */
+  /**
+   * Runs `body` with the lock, and releases it. A failed release is ignored, because the lock then expires.
+   * Throws LockLost if the lock was lost meanwhile, unless `body` has thrown, or has learned that from the lock.
+   */
   async withLock<T>(key: Bytes, body: (lock: Lock) => T | Promise<T>, options: LockOptions = {}): Promise<T> {
-    const lock = await this.lock(key, options);
-    try {
-      return await body(lock);
-    } finally {
-      await lock.release().catch(() => undefined);
-    }
+    return (await this.lock(key, options)).runAndRelease(body);
   }
 }

@@ -500,6 +500,26 @@ test("K1: a holder that has lost its lock learns it, and can neither write nor r
   assert.deepEqual([await first.release(), await client.get("fenced"), await second.release()], [false, "second", true]);
 });
 
+test("withLock() throws if its lock was lost, unless the body has seen that", async () => {
+  const losing = (then) => client.withLock("lost", async (lock) => then(lock, await client.delete("lost")), { ttlMs: 60_000 });
+  await assert.rejects(losing(() => "done"), (error) => error instanceof kv.LockLost && error.cause instanceof kv.ConditionFailed);
+  await assert.rejects(losing(() => { throw new RangeError(); }), RangeError);
+  await losing((lock) => eventually(() => !lock.held()));
+  await losing((lock) => eventually(() => lock.signal.aborted));
+  await losing((lock) => assert.rejects(lock.update("late"), kv.ConditionFailed));
+  assert.equal(await losing((lock) => lock.release()), false);
+});
+
+test("withLock() throws if its renewals have failed until another client had the lock", async () => {
+  const cutOff = connect({ fetch: (url, init) => (init.method === "POST" && url.includes("/leases/") ? silence : fetch)(url, init) });
+  const overtaken = async () => (await client.lock("overtaken")).release();
+  await assert.rejects(cutOff.withLock("overtaken", overtaken, { ttlMs: 3000 }), { name: "LockLost", code: "lock_lost" });
+});
+
+test("withLock() succeeds after a late renewal if its key is unchanged", async (t) => {
+  assert.equal(await client.withLock("late", () => { skipTime(t, 500_000); return "done"; }, { ttlMs: 600_000 }), "done");
+});
+
 test("L3: a lock's signal is aborted when its renewals fail", async () => {
   let isCut = false;
   const cutOff = connect({ fetch: (url, init) => (isCut && init.method === "POST" && url.includes("/leases/") ? silence : fetch)(url, init) });
