@@ -77,7 +77,7 @@ func (c *Client) DeleteAll(ctx context.Context, prefix string, opts ...Option) (
 
 func (c *Client) newScanner(ctx context.Context, call, prefix string, allowed optionKind, opts []Option) *Scanner {
 	o, err := parseOptions(call, allowed|rangeKinds, opts)
-	r := request{method: http.MethodGet, path: "/v1/kv", query: o.query}
+	r := request{method: http.MethodGet, path: "/v1/kv", query: o.query, lane: c.shards.laneOfScan(prefix)}
 	o.applyTo(&r)
 	r.query.addIfSet("prefix", prefix)
 	r.query.addIfSet("read", o.read)
