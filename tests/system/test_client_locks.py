@@ -2,6 +2,8 @@
 
 import contextlib
 import multiprocessing.pool
+import signal
+import subprocess
 import sys
 import time
 
@@ -14,6 +16,20 @@ import doors  # noqa: E402
 
 KINDS = (doors.Python, doors.Asyncio, lambda node: doors.Cpp(node, str(PROGRAMS / "conformance_driver")))
 TTL = 8
+HOLDER = """
+import asyncio, sys, distrikv
+node, kind = sys.argv[1:]
+
+async def hold():
+    async with distrikv.AsyncClient(node, 60) as client, client.lock(kind, ttl=3):
+        await asyncio.to_thread(input, "held\\n")
+
+if kind == "asyncio":
+    asyncio.run(hold())
+else:
+    with distrikv.Client(node, 60) as client, getattr(client, kind)(kind, ttl=3):
+        input("held\\n")
+"""
 
 
 class ClientLocksTest(SystemTest):
@@ -53,6 +69,20 @@ class ClientLocksTest(SystemTest):
         self.client.delete(key)
         tokens = [turn.get(PATIENCE_S) for turn in turns]
         self.assertEqual(tokens, sorted(set(tokens)))
+
+    def test_a_block_that_was_paused_until_another_had_its_lock_fails(self):
+        holders = {}
+        for kind in "lock", "locking", "asyncio":
+            holder = holders[kind] = self.enterContext(subprocess.Popen(
+                [sys.executable, "-B", "-c", HOLDER, self.nodes.rpc("b"), kind], env={"PYTHONPATH": str(ROOT / "gateway/python")},
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
+            self.addCleanup(holder.kill)
+            self.assertEqual(holder.stdout.readline(), "held\n")
+            holder.send_signal(signal.SIGSTOP)
+        for kind, holder in holders.items():
+            self.assertTrue(self.client.lock(kind, ttl=600, timeout=PATIENCE_S).release())
+            holder.send_signal(signal.SIGCONT)
+            self.assertRegex(holder.communicate("\n", PATIENCE_S)[1], r"LockLost: the lock .* was lost")
 
     def test_holders_and_waiters_survive_a_failover_and_a_migration(self):
         awaited, *keys = self.keys_of_first_shard(1 + len(KINDS))

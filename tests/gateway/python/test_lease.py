@@ -214,6 +214,52 @@ class LeaseTest(LeaseNodeTest):
         self.assertEqual(self.fake.requests, 0)
 
 
+class LostBlockTest(LeaseNodeTest, unittest.IsolatedAsyncioTestCase):
+    def setUp(self) -> None:
+        super().setUp()
+        self.answers[REMOVE] = lambda _: distrikv.ConditionFailed.code
+
+    @staticmethod
+    def end_trust(lock: distrikv.Lock) -> None:
+        lock._holding.state.shared.renewed_at -= LONG
+
+    async def test_a_loss_that_only_the_release_finds_is_raised(self) -> None:
+        with self.assertRaises(distrikv.LockLost) as caught, self.client(self.fake).lock("k", ttl=LONG) as lock:
+            self.assertTrue(lock.held())
+        self.assertIsInstance(caught.exception.__cause__, distrikv.ConditionFailed)
+        async with distrikv.AsyncClient(self.fake.endpoint, 20) as client:
+            with self.assertRaises(distrikv.LockLost):
+                async with client.lock("k", ttl=LONG):
+                    pass
+
+    async def test_the_blocks_own_exception_goes_first(self) -> None:
+        with self.assertRaises(KeyError), self.client(self.fake).locking("k", ttl=LONG):
+            raise KeyError
+        async with distrikv.AsyncClient(self.fake.endpoint, 20) as client:
+            with self.assertRaises(KeyError):
+                async with client.lock("k", ttl=LONG):
+                    raise KeyError
+
+    def test_a_loss_that_the_block_has_seen_is_not_raised(self) -> None:
+        client, told = self.client(self.fake), threading.Event()
+        for sees in (lambda lock: not lock.held(), lambda lock: lock.loss, lambda lock: not lock.release(),
+                     lambda lock: lock.on_lost(told.set) or told.wait(60),
+                     lambda lock: self.assertRaises(distrikv.LeaseEnded, lock.update, "v") is None):
+            with client.lock("k", ttl=LONG) as lock:
+                self.end_trust(lock)
+                self.assertTrue(sees(lock))
+
+    def test_a_late_renewal_is_raised_unless_the_release_finds_the_key_unchanged(self) -> None:
+        client = self.client(self.fake)
+        self.answers[REMOVE] = lambda nth: distrikv.DiskFull.code if nth else OK
+        with client.lock("k", ttl=LONG) as lock:
+            self.end_trust(lock)
+        with client.lock("k", ttl=LONG):  # a failed release alone is no loss
+            pass
+        with self.assertRaisesRegex(distrikv.LockLost, "not renewed in time"), client.lock("k", ttl=LONG) as lock:
+            self.end_trust(lock)
+
+
 class AsyncLeaseTest(LeaseNodeTest, unittest.IsolatedAsyncioTestCase):
     async def asyncSetUp(self):
         asyncio.get_running_loop().set_debug(False)
