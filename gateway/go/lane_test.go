@@ -29,7 +29,7 @@ func twoShards(t *testing.T, config distrikv.Config, text string, fail http.Hand
 			return
 		}
 		_, _ = io.Copy(io.Discard, r.Body)
-		answer(200, `{"shards":[{"name":"lower","slots":[[0,8191]]},{"name":"upper","slots":[[8192,16383]]}]}`)(w, r)
+		answer(200, `{"shards":[{"name":"lower","slots":[[0,8191]]},{"name":"upper","slots":[[8192,16383]]}],"count":0}`)(w, r)
 	}))
 	t.Cleanup(node.Close)
 	config.Timeout = 5 * time.Minute // no request is overdue during a test
@@ -51,7 +51,9 @@ func TestStuckCallsDelayNoOtherLane(t *testing.T) {
 			return errorOf(c.Put(ctx, tag+key, make([]byte, bytes), opts...))
 		}
 	}
-	scan := func(ctx context.Context, c *distrikv.Client, key string) error { return errorOf(c.Count(ctx, key)) }
+	scan := func(tag string) call {
+		return func(ctx context.Context, c *distrikv.Client, key string) error { return errorOf(c.Count(ctx, tag+key)) }
+	}
 	for name, test := range map[string]struct {
 		config       distrikv.Config
 		text         string
@@ -63,7 +65,9 @@ func TestStuckCallsDelayNoOtherLane(t *testing.T) {
 		"leased writes": {distrikv.Config{}, "lease", put("{a}", 0, distrikv.WithLease(upperLease)), put("{a}", 0), 256},
 		"large writes":  {distrikv.Config{}, "{c}", put("{c}", 64<<10), put("{a}", 64<<10), 32},
 		"replica reads": {distrikv.Config{}, "{c}", get("{c}", distrikv.FromReplica()), get("{a}", distrikv.FromReplica()), 256},
-		"scans":         {distrikv.Config{}, "prefix", scan, get("{a}"), 256},
+		"scans":         {distrikv.Config{}, "prefix", scan(""), get("{a}"), 256},
+		"slow tags":     {distrikv.Config{}, "prefix", scan("{a}"), get("{a}"), 256},
+		"other tags":    {distrikv.Config{}, "dead", scan("{c}dead"), scan("{a}"), 256},
 		"no topology":   {distrikv.Config{SkipClusterCheck: true}, "{c}", get("{c}"), get("{a}"), 256},
 	} {
 		test := test
