@@ -19,7 +19,7 @@ from nodes import PATIENCE_S, poll
 from score import WITH_DEADLINE, Score, in_order, table, within
 from workload import STEP_S, Request
 
-RELEASES = {"0.5.0": "5a38a0e", "0.6.0": "52aa5cb", "0.7.0": "7706ab1"}
+RELEASES = {"0.5.0": "5a38a0e", "0.6.0": "52aa5cb", "0.7.0": "7706ab1", "0.8.0": "7fdb8f0"}
 CANDIDATE = "candidate"
 SEED = int(os.environ.get("DISTRIKV_SEED", 1))
 MIN_ROUNDS = int(os.environ.get("DISTRIKV_ROUNDS", 1))
@@ -31,7 +31,6 @@ FIRST_PROXY_PORT = 8010
 # The releases that contradict each other, by library, scenario and count. README.md has the reasons.
 CONTRADICTIONS = {
     **{("go", scenario, "connections"): ("0.5.0", "0.6.0") for scenario in ("refused writes", "dead shard", "frozen node")},
-    ("go", "wide batches", "connections"): ("0.6.0", "0.7.0"),
     **{(library, "unknown shards", "connections"): ("0.5.0", "0.6.0", "0.7.0") for library in ("ts", "ts-node")},
 }
 # The faults that the comparison must find, by library and scenario: a release, and the count in which it is worse than an earlier one.
