@@ -20,6 +20,13 @@ start_missing() {
   fi
 }
 
+# allow_new_cluster: lets the nodes form a cluster, unless one of them has run. A node reports an unusable folder itself.
+allow_new_cluster() {
+  local node used
+  for used in "$run_dir"/*/data/node.json; do [[ ! -f $used ]] || return 0; done
+  for node in "${names[@]}"; do "$bin/distrikvd" --data "$run_dir/$node/data" --init &>/dev/null || true; done
+}
+
 # next_after_start LINE...: next_lines, after the load test. The portable tarball lacks that.
 next_after_start() {
   if [[ -e $here/load-test ]]; then
@@ -91,6 +98,7 @@ start_node() {
     done
     cd /
     unset DISTRIKV_CREDENTIALS
+    if [[ -n $namespaces ]]; then export DISTRIKVD_INSECURE=true; fi  # their network has no way out
     exec "${within[@]}" setsid "$bin/distrikvd" "${joining[@]}" --node "$node" --data "$folder/data" "${security[@]}" "${node_options[@]}"
   ) </dev/null >>"$folder/log" 2>&1 &
   started[$node]=$!

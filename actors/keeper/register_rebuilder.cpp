@@ -225,8 +225,9 @@ std::optional<NodeCondition> RegisterRebuilder::problem(TimePoint now) const {
     return NodeCondition{
         .code = kNodeProblemCode,
         .text =
-            "no data folder holds the cluster, and --existing-cluster forbids forming one. Check that the "
-            "volumes are mounted. To form a new cluster, restart the nodes without that option"};
+            "no data folder holds the cluster. If it exists, check that the volumes are mounted, and "
+            "start its other nodes. To form a new cluster, unless --existing-cluster forbids that, run for "
+            "each node: distrikvd --data DIR --init"};
   }
   const std::vector<NodeId> lost = lost_majority(now);
   if (lost.empty()) return std::nullopt;

@@ -19,6 +19,7 @@
 #include "actors/runtime/posix_disk.hpp"
 #include "gateway/folder/ballast.hpp"
 #include "gateway/folder/delete_copy.hpp"
+#include "gateway/folder/founding_mark.hpp"
 #include "gateway/folder/small_file.hpp"
 
 namespace dkv {
@@ -49,7 +50,7 @@ Result<bool> is_somebody_elses(const std::string& path) {
     if (name == identity) return false;
     const bool is_of_first_start = name == kLockFile || name == new_name(identity) ||
                                    name == copy_name(identity) || name == new_name(copy_name(identity)) ||
-                                   name == DataFolder::kSeenClusterFile ||
+                                   name == kFoundingMarkFile || name == DataFolder::kSeenClusterFile ||
                                    name == new_name(DataFolder::kSeenClusterFile);
     foreign = foreign || (!is_of_first_start && name != kLostAndFound);
   }

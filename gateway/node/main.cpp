@@ -18,8 +18,10 @@
 #include "actors/runtime/descriptor.hpp"
 #include "actors/runtime/timespec.hpp"
 #include "actors/runtime/zmq/shared.hpp"
+#include "gateway/node/bootstrap/exposure.hpp"
 #include "gateway/node/bootstrap/first_topology.hpp"
 #include "gateway/node/bootstrap/forgotten_node.hpp"
+#include "gateway/node/bootstrap/founding.hpp"
 #include "gateway/node/bootstrap/one_node_store.hpp"
 #include "gateway/node/bootstrap/own_host.hpp"
 #include "gateway/node/bootstrap/zone_announcer.hpp"
@@ -153,6 +155,7 @@ std::optional<int> wait_for_end(Node& node, const sigset_t& taken) {
                  "the node key that this node listens with was dropped; restarting with the new one");
         return std::nullopt;
       case Node::State::moved:
+      case Node::State::marked:
         return std::nullopt;
       case Node::State::outdated:
         log_line(LogLevel::warning,
@@ -185,7 +188,8 @@ Result<FirstTopology> find_topology(const DaemonOptions& options, const NodeSecu
                           .options = options,
                           .say = [](const std::string& text) { log_line(LogLevel::info, text); },
                           .discovered = discovered,
-                          .listen = {options.listen, options.host, log_warning, options.initial.has_value()}};
+                          .listen = {options.listen, options.host, log_warning, options.initial.has_value(),
+                                     is_confined_to_loopback(options)}};
   return interruptibly([&]() -> Result<FirstTopology> {
     auto first = first_topology(sources);
     if (!first || !first->is_removed) return first;
@@ -242,6 +246,16 @@ void announce_probe() {
       "--io-uring=false");
 }
 
+int init_data_folder(const DaemonOptions& options) {
+  const auto done = allow_founding(options);
+  if (!done) {
+    std::fprintf(stderr, "distrikvd: %s\n", done.error().message.c_str());
+    return kNotOurs;
+  }
+  std::puts(done->c_str());
+  return kClean;
+}
+
 int run(DaemonOptions& options) {
   configure_allocator(options.memory.budget);
   const sigset_t taken = block_signals();
@@ -251,6 +265,7 @@ int run(DaemonOptions& options) {
   start_log_thread();
   for (const std::string& warning : options.warnings) log_line(LogLevel::warning, warning);
   replace_unreadable_files(options.data, log_warning);
+  if (auto meant = check_credentials_variable(options); !meant) return fail(meant.error(), kUsage);
   if (auto named = choose_node_name(options); !named)
     return fail(named.error(), named.error().code == Errc::bad_request ? kUsage : kNotOurs);
   // Before --join can add the node to a cluster.
@@ -298,7 +313,7 @@ int main(int argc, char** argv) {
   if (const auto outcome = dkv::read_options(argc, argv, options); outcome != dkv::OptionsOutcome::run)
     return outcome == dkv::OptionsOutcome::answered ? dkv::kClean : dkv::kUsage;
   try {
-    return dkv::run(options);
+    return options.init ? dkv::init_data_folder(options) : dkv::run(options);
   } catch (const std::exception& error) {
     std::fprintf(stderr, "distrikvd failed: %s\n", error.what());
     return dkv::kInternalFailure;

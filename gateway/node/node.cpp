@@ -7,6 +7,7 @@
 #include <iterator>
 #include <optional>
 #include <thread>
+#include <utility>
 
 #include "actors/assembly.hpp"
 #include "actors/runtime/posix_disk.hpp"
@@ -18,7 +19,9 @@
 #include "gateway/diagnosis/cluster_monitor.hpp"
 #include "gateway/http/server/server.hpp"
 #include "gateway/node/bootstrap/addresses.hpp"
+#include "gateway/node/bootstrap/exposure.hpp"
 #include "gateway/node/bootstrap/foreign_nodes.hpp"
+#include "gateway/node/bootstrap/founding.hpp"
 #include "gateway/node/bootstrap/new_clients.hpp"
 #include "gateway/node/bootstrap/registered_host.hpp"
 #include "gateway/node/conditions/own_conditions.hpp"
@@ -28,6 +31,7 @@
 #include "gateway/folder/data_folder.hpp"
 #include "gateway/folder/files_in_use.hpp"
 #include "gateway/folder/folder_files.hpp"
+#include "gateway/folder/founding_mark.hpp"
 #include "gateway/folder/history_files.hpp"
 #include "gateway/folder/known_identity.hpp"
 #include "gateway/folder/saved_state.hpp"
@@ -138,6 +142,13 @@ class RunningNode final : public Node {
                      *aside);
     }
     if (auto recorded = setup_.security.record_in(data_.path()); !recorded) return recorded;
+    if (auto recorded = record_exposure(data_.path(), setup_.security.is_exposed_at(setup_.first.address)); !recorded)
+      setup_.log(LogLevel::warning, "cannot record whether this node is open: " + recorded.error().message);
+    if (needs_init_ && setup_.first.topology->change == 0) {
+      setup_.log(LogLevel::info,
+                 "the data folder is empty, so this node waits for its cluster. To form a new cluster instead, "
+                 "run: " + init_command(setup_.options));
+    }
     save_identity();
     layout_.save(*setup_.first.topology);
     if (auto saved = save_addresses(data_.path(), *setup_.first.topology); !saved)
@@ -202,6 +213,7 @@ class RunningNode final : public Node {
     world_.stop();
     save_identity();
     if (const TopologyPtr newest = layout_.newest()) layout_.save(*newest);
+    end_founding();
     clocks_.keep_all();
     histories_.save_all();
     backup_times_.save_all();
@@ -216,6 +228,11 @@ class RunningNode final : public Node {
     if (const auto newer = review_.check_introductions()) return restart_from(*newer);
     if (!setup_.security.reload()) return State::rekeyed;
     if (has_lost_new_hosts_ || has_own_name_moved()) return State::moved;
+    end_founding();
+    if (needs_init_ && !layout_.newest() && has_founding_mark(data_.path())) {
+      setup_.log(LogLevel::info, "--init has marked the data folder; restarting to form the cluster");
+      return State::marked;
+    }
     new_clients_.tend(*this, layout_.newest());
     data_.tend_ballast();
     const NodeResources resources = resources_of(data_);
@@ -258,6 +275,11 @@ class RunningNode final : public Node {
   State restart_from(const ReportedTopology& newer) {
     discovered_ = newer;
     return State::outdated;
+  }
+
+  /// The mark of --init lasts until the cluster has formed.
+  void end_founding() {
+    if (layout_.newest() && !std::exchange(has_formed_, true)) remove_founding_mark(data_.path());
   }
 
   void start_probers() {
@@ -506,6 +528,7 @@ class RunningNode final : public Node {
     options.rounds = std::make_shared<std::vector<CommitRound>>(options.threads);
     options.copy.has_readers = true;
     options.starts_with_transactions = true;
+    options.expects_cluster = options.expects_cluster || needs_init_;
     options.user_policy = setup_.security.user_policy();
     options.track_health = [this](const ShardInfo& shard) {
       auto health = repairs_.track(shard);
@@ -601,6 +624,8 @@ class RunningNode final : public Node {
       std::chrono::duration<double>(std::chrono::system_clock::now().time_since_epoch()).count();
   std::chrono::steady_clock::time_point started_ = std::chrono::steady_clock::now();
   std::chrono::steady_clock::time_point resolves_own_name_at_ = started_ + kOwnNameInterval;
+  const bool needs_init_ = needs_init(setup_.options);  // at the start
+  bool has_formed_ = false;
   bool lasts_ = false;
   bool failed_ = false;
   bool has_unsaved_identity_ = false;

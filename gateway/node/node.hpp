@@ -47,6 +47,7 @@ class Node {
     outdated,  ///< it cannot reach its cluster as it is, and must restart from discovered()
     rekeyed,   ///< its ports have a node key that was dropped, so it must restart
     moved,     ///< it must restart with other addresses, and has logged why
+    marked,    ///< it must restart to form the cluster that --init has allowed, and has logged that
   };
   /// To be asked every second or so: this is when the node follows changes of the layout.
   virtual State tend() = 0;

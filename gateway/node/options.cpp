@@ -209,7 +209,7 @@ void add_initial_options(CLI::App& app, DaemonOptions& options, InitialInput& in
   const std::string group = "A cluster whose nodes all have the same options";
   auto* const hosts =
       app.add_option("--initial-hosts", input.hosts,
-                     "Comma-separated hosts that form the cluster at their first start. Other nodes join it")
+                     "Comma-separated hosts that form the cluster after --init. Other nodes join it")
           ->option_text("HOST")
           ->delimiter(',')
           ->excludes("--topology")
@@ -281,7 +281,7 @@ void add_options(CLI::App& app, DaemonOptions& options) {
   app.add_option("--clients", options.clients, "Host at which clients reach a new node (default: --host)")
       ->option_text("HOST");
   app.add_flag("--existing-cluster", options.limits.expects_cluster,
-               "Never form a new cluster, even if all data folders are empty. Set it once the cluster runs");
+               "Never form a new cluster, even after --init");
   add_address_options(app, options);
   app.add_option("--zone", options.zone,
                  "This node's rack or availability zone. Replicas and keepers are placed in different ones")
@@ -311,6 +311,9 @@ void add_options(CLI::App& app, DaemonOptions& options) {
       ->check(CLI::IsMember({"allow", "prefer", "require"}))
       ->option_text("MODE")
       ->needs(credentials);
+  app.add_flag("--insecure", options.insecure,
+               "Serve beyond loopback without --credentials. Anybody who reaches the node can then read and "
+               "delete all data");
   app.add_flag("--forward", options.forwards,
                "Forward HTTP requests for other nodes' keys instead of redirecting, for example behind a "
                "load balancer");
@@ -356,6 +359,9 @@ void add_options(CLI::App& app, DaemonOptions& options) {
 OptionsOutcome read_options(int argc, char** argv, DaemonOptions& options) {
   CLI::App app("Run one node of a distri-kv cluster", "distrikvd");
   add_options(app, options);
+  app.add_flag("--init", options.init,
+               "Let the data folder form a new cluster, and exit. Run it once for each first node. Without "
+               "it, an empty node only joins, unless it is a one-node store on loopback");
   InitialInput initial;
   add_initial_options(app, options, initial);
   add_port_options(app, options.ports);

@@ -28,6 +28,8 @@ struct DaemonOptions {
   std::string data;
   std::string credentials;
   std::string security = "require";
+  bool insecure = false;
+  bool init = false;  // only mark the data folder
   std::string log_level = "info";
   std::string log_format = "text";
   std::string threads;              // as given; limits.threads has the number

@@ -92,6 +92,10 @@ ClientOptions NodeSecurity::client_options(std::vector<std::string> seeds,
       .seeds = std::move(seeds), .deadline = deadline, .credentials = folder_, .allow_open = allows_open()};
 }
 
+bool NodeSecurity::is_exposed_at(const std::string& address) const {
+  return !status().open_ports.empty() && !is_loopback_host(address);
+}
+
 UserPolicy NodeSecurity::user_policy() const {
   if (!access_) return {};
   return {access_->credentials()->first_admin, access_->mode() == SecurityMode::allow};
@@ -103,7 +107,7 @@ Result<void> NodeSecurity::prepare(const Topology& topology, const NodeInfo& sel
   if (!access_ && !topology.users.empty()) return needs_credentials("this cluster has users");
   if (!access_ && std::filesystem::exists(data + kSecuredFile, ignored))
     return needs_credentials("this node has run with secure ports, as " + data + kSecuredFile + " records");
-  if (!status().open_ports.empty() && !is_loopback_host(address)) {
+  if (is_exposed_at(address)) {
     log_(LogLevel::warning,
          std::string("this node's ports are open: anybody who reaches them can read and delete all data. ") +
              (access_ ? "Continue with --security prefer"

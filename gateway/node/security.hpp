@@ -31,6 +31,8 @@ class NodeSecurity {
   bool allows_open() const { return access_ && access_->mode() != SecurityMode::require; }
   /// Whether its own ports need credentials.
   bool has_secure_ports() const { return access_ && access_->mode() != SecurityMode::allow; }
+  /// Whether other machines could use the node without credentials, if it listens on `address`.
+  bool is_exposed_at(const std::string& address) const;
 
   /// For a client that acts as this node. It ignores the environment.
   ClientOptions client_options(std::vector<std::string> seeds, std::chrono::milliseconds deadline) const;

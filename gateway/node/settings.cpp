@@ -28,7 +28,7 @@ constexpr std::size_t kMaxConfigBytes = 16 << 10;
 CLI::Option* find_setting(CLI::App& app, std::string_view spelling) {
   std::string name = "--";
   for (const char c : CLI::detail::to_lower(std::string(spelling))) name += c == '_' ? '-' : c;
-  if (name == "--config" || name == "--help" || name == "--version") return nullptr;
+  if (name == "--config" || name == "--init" || name == "--help" || name == "--version") return nullptr;
   return app.get_option_no_throw(name);
 }
 

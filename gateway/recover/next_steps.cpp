@@ -6,6 +6,7 @@
 #include "gateway/diagnosis/findings/outage_findings.hpp"
 #include "gateway/diagnosis/measures/histories.hpp"
 #include "messages/list_text.hpp"
+#include "topology/endpoint.hpp"
 #include "topology/lineage.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/zones.hpp"
@@ -69,7 +70,11 @@ void advise_joining(const ClusterView& view, std::size_t count, NextStep& step) 
       " Add " + counted(count, "node, with", "nodes, each with") + " a new name and an empty data folder.";
   step.join_command = "distrikvd --join " + seed.node->rpc + " --node NAME --host HOST --data DIR";
   if (has_zones(*view.topology)) step.join_command += " --zone ZONE";
-  if (!seed.status->security || seed.status->security->certificate_expires == 0) return;
+  if (!seed.status->security || seed.status->security->certificate_expires == 0) {
+    const auto endpoint = parse_endpoint(seed.node->rpc);
+    if (!endpoint || !is_loopback_host(endpoint->host)) step.join_command += " --insecure";
+    return;
+  }
   step.text += " Make its CREDENTIALS folder with distrikv credentials issue.";
   step.join_command += " --credentials CREDENTIALS";
 }

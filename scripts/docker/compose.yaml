@@ -1,4 +1,6 @@
-# Three open nodes on one machine: docker compose --file scripts/docker/compose.yaml up --build --wait
+# Three open nodes on one machine:
+#   docker compose --file scripts/docker/compose.yaml run --build --rm kv-1 --init    # only for a new cluster
+#   docker compose --file scripts/docker/compose.yaml up --build --wait
 name: distrikv
 
 x-node: &node
@@ -7,6 +9,8 @@ x-node: &node
     dockerfile: scripts/docker/Dockerfile
   environment:
     DISTRIKVD_TOPOLOGY: /etc/distrikv/topology.toml
+    # Every container on their network can read and delete all keys.
+    DISTRIKVD_INSECURE: "true"
     # A redirect would name a host that only the containers know.
     DISTRIKVD_FORWARD: "true"
   configs:

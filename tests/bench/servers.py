@@ -22,7 +22,7 @@ from typing import Callable, Self, Sequence
 sys.path.append(str(Path(__file__).resolve().parents[1] / "system"))
 
 from idle import watch_others
-from nodes import launch, poll, reserve_network
+from nodes import init_folder, launch, poll, reserve_network
 
 READY_SECONDS = 60
 STOP_SECONDS = 60
@@ -284,6 +284,12 @@ class Node(Server):
     def command(self):
         (self.folder / "topology.toml").write_text(self.topology())
         return [str(self.programs / "distrikvd"), "--topology", "topology.toml", "--node", self.name, "--data", "data"]
+
+    def launch(self):
+        words = self.command()
+        if "--topology" in words and not (self.folder / "data").exists():
+            init_folder(words[words.index("--topology") - 1], self.folder / "data")
+        super().launch()
 
     def ask(self, path: str) -> bytes:
         """What it answers over HTTP. OSError: nothing, or no success."""

@@ -56,6 +56,7 @@ def setUpModule() -> None:
         text = file.read_text(encoding="utf-8")
         assert edit["old"] in text, f"differences.toml: {edit['file']} of release {RELEASE} does not contain {edit['old']!r}"
         file.write_text(text.replace(edit["old"], edit["new"]), encoding="utf-8")
+    shutil.copy(checkout / "tests/system/nodes.py", unchanged / "tests/system")  # it starts today's nodes
 
 
 class ReleaseTest(SystemTest):

@@ -237,7 +237,7 @@ TEST_F(Bench, CitiesComparesWithTheNodesOfAnotherBuild) {
   // A baseline that counts its starts.
   const auto node = folder_.path() / "distrikvd";
   const auto starts = folder_.path() / "starts";
-  std::ofstream(node) << "#!/bin/sh\necho >>" << starts << "\nexec '" << test::programs_folder()
+  std::ofstream(node) << "#!/bin/sh\n[ $1 != --topology ] || echo >>" << starts << "\nexec '" << test::programs_folder()
                       << "/distrikvd' \"$@\"\n";
   std::filesystem::permissions(node, std::filesystem::perms::owner_all);
   const Finished done = quick({"bench", "cities", "--baseline", folder_.path().string()});

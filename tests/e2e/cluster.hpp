@@ -62,7 +62,7 @@ class Cluster {
   /// In the topology file, before anything is started: `key = "value"` for a shard.
   void set_shard_key(const std::string& shard, const std::string& line);
 
-  /// Starts nodes without waiting.
+  /// Starts nodes without waiting. Runs --init before the first start of a node of the topology file.
   void start(const std::vector<std::string>& nodes);
   /// Waits until /readyz answers 200 on all of them. False after kReadyTimeout, or when one has ended.
   bool wait_until_ready(const std::vector<std::string>& nodes);

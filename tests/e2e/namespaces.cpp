@@ -87,7 +87,7 @@ NamespaceCluster::NamespaceCluster(const std::filesystem::path& topology)
 NamespaceCluster::~NamespaceCluster() { end_all(); }
 
 std::vector<std::string> NamespaceCluster::launcher(const std::string& node) const {
-  return {"ip", "netns", "exec", network_.namespace_of(node)};
+  return {"ip", "netns", "exec", network_.namespace_of(node), "env", "DISTRIKVD_INSECURE=true"};
 }
 
 }  // namespace dkv::e2e

@@ -21,7 +21,8 @@ TEST_F(VolatileShard, SaysThatItIsOneAndLeavesNothingInTheDataFolder) {
       const std::string name = entry.path().filename();
       // Of the node, and what it remembers of the register.
       const bool is_the_nodes = name == "lock" || name == "host" || name.starts_with("node.json") ||
-                                name.starts_with("founders") || name == "starts" || name == "clock";
+                                name.starts_with("founders") || name == "starts" || name == "clock" ||
+ name == "exposure" || name == "may-form-cluster";
       EXPECT_TRUE(is_the_nodes || name.starts_with("keeper")) << entry.path();
     }
   }

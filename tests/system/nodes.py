@@ -74,6 +74,18 @@ def launch(command: Command, log: pathlib.Path, **options: Any) -> subprocess.Po
         return subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=output, **options)
 
 
+@functools.cache
+def knows_init(program: str) -> bool:
+    """Releases before 0.9.0 have neither --init nor --insecure, and need neither."""
+    return "--insecure" in subprocess.run([program, "--help"], capture_output=True, text=True, check=False).stdout
+
+
+def init_folder(program: str | pathlib.Path, data: str | pathlib.Path) -> None:
+    """Lets a data folder form a cluster. A folder that is unusable is left for the node's start to report."""
+    if knows_init(str(program)):
+        subprocess.run([program, "--data", data, "--init"], capture_output=True, check=False)
+
+
 def report_crash(program: str, exit_code: int | None) -> None:
     """The gate must not rerun a test that had a crash: see tests/tiers/failures.py. A launcher adds 128 to the signal."""
     for number in CRASH_SIGNALS:
@@ -183,6 +195,7 @@ class Cluster:
         os.environ["XDG_STATE_HOME"] = str(folder.absolute() / "state")  # keeps undo files out of the real home folder
         self.programs = PROGRAMS
         self.options: list[str] = []  # for every node that starts from now on
+        self.prepares_starts = True  # see launch()
         self.credentials: pathlib.Path | None = None  # the admin's file, which http() and cli() use
         self.credentials_folder = folder / "credentials"
         self.hosts: dict[str, str] = {}
@@ -192,6 +205,7 @@ class Cluster:
         self._hosts_used = 1
         self._all_hosts: dict[str, list[str]] = {}
         self._sources: dict[str, Sequence[str]] = {}
+        self._launched: set[str] = set()
         self.first_nodes = sorted({*keepers, *(node for nodes in shards.values() for node in nodes)})
         text = f'[cluster]\nname = "{name}"\nkeepers = {json.dumps(list(keepers))}\n'
         for node in self.first_nodes:
@@ -262,11 +276,38 @@ class Cluster:
             self.launch(node, self.command_line(node, arguments))
 
     def launch(self, node: str, command: Command, **options: Any) -> subprocess.Popen[bytes]:
-        """Starts a node with a command line of the test's own. `options` are those of Popen."""
+        """Starts a node with a command line of the test's own. `options` are those of Popen.
+
+        If `prepares_starts`, and the command has the path of a distrikvd, this does what an operator would: it adds
+        --insecure unless there are credentials, and runs --init before the first start of a node that does not only join."""
+        if self.prepares_starts:
+            command = self._prepared(node, list(map(str, command)), pathlib.Path(options.get("cwd", "")))
+        self._launched.add(node)
         if node in self.processes:
             report_crash(f"node {node}", self.processes[node].poll())
         self.processes[node] = launch(command, self.folder / f"{node}.log", **options)
         return self.processes[node]
+
+    def _prepared(self, node: str, words: list[str], cwd: pathlib.Path) -> list[str]:
+        program = next((word for word in words if re.fullmatch(r"/\S*/distrikvd", word)), None)
+        if program is None or not knows_init(program):
+            return words
+        is_founder = node not in self._launched and ("--join" not in words or "--initial-hosts" in words)
+        if is_founder and "--data" in words:
+            init_folder(program, cwd / words[words.index("--data") + 1])
+        after = words.index(program) + 1
+        return words if "--credentials" in words else [*words[:after], "--insecure", *words[after:]]
+
+    def init(self, *nodes: str) -> None:
+        """Lets these nodes form a new cluster, as after wipe()."""
+        for node in nodes:
+            init_folder(self.programs / "distrikvd", self.data(node))
+
+    def init_in_mounts(self, node: str) -> None:
+        """For a running node whose launcher mounts a file system over its data folder."""
+        data = pathlib.Path(f"/proc/{self.processes[node].pid}/root{self.data(node)}")
+        eventually((data / "node.json").exists, f"{node} has taken its folder")
+        init_folder(self.programs / "distrikvd", data)
 
     def join(self, node: str, *through: str) -> None:
         """Starts a new node that adds itself. Does not wait. Later starts leave `--host` out."""

@@ -126,6 +126,7 @@ class ClientsTest(SystemTest):
         self.assertIn("open", watch.stdout.readline())
         cluster.kill("a")
         cluster.wipe("a")
+        cluster.init("a")
         cluster.start("a")
         cluster.wait_ready("a")
         with self.assertRaisesRegex(distrikv.Unavailable, "another cluster"):

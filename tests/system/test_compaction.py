@@ -120,6 +120,7 @@ class Compaction(SystemTest):
         setattr(cluster, "launcher", lambda node: [*SMALL_DISK, str(cluster.data(node).parent)])
         cluster.options = ["--memtable", "1MiB", "--log-segment", "1MiB", "--log-retain", "0"]
         cluster.start("a")
+        cluster.init_in_mounts("a")
         cluster.wait_ready("a")
         self.put(cluster, "k/", 200)
         error = self.compact(cluster, 3)["copies"][0]["error"]

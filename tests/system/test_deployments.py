@@ -3,6 +3,7 @@
 import json
 import os
 import pathlib
+import re
 import shlex
 import shutil
 import subprocess
@@ -11,7 +12,7 @@ import tempfile
 import yaml
 from manual import Page
 from named_machines import NETWORK, NamedMachines, isolate
-from nodes import PROGRAMS, ROOT, eventually
+from nodes import PATIENCE_S, PROGRAMS, ROOT, eventually
 from system_test import SystemTest
 
 DOCKER = ROOT / "scripts/docker"
@@ -38,8 +39,8 @@ class Deployments(SystemTest):
         eventually(lambda: "ready: http://127.0.0.1:8080" in cluster.log("node-1"), "the store listens")
         eventually(lambda: self.on(cluster, "node-1", "distrikv", "set", "city", "Delhi").returncode == 0, "the store serves")
 
-    def start_container(self, cluster: NamedMachines, name: str, compose: dict) -> None:
-        """Runs the image's entry point with the service's command, environment, volume and configs."""
+    def start_container(self, cluster: NamedMachines, name: str, compose: dict, *command: str) -> None:
+        """Runs the image's entry point with the service's environment, volume and configs, and by default its command."""
         image = dict(line.split(" ", 1) for line in (DOCKER / "Dockerfile").read_text().splitlines() if line[:1].isupper())
         service, root = compose["services"][name], cluster.folder / name
         [volume] = service["volumes"]
@@ -51,7 +52,8 @@ class Deployments(SystemTest):
             shutil.copy(DOCKER / compose["configs"][config["source"]]["file"], target)
         shutil.copy(cluster.folder / "hosts", root / "etc")
         mounts = f'mount -n --bind {name}/var/lib /var/lib; mount -n --bind {name}/etc /etc; exec "$@"'
-        self.start(cluster, name, ["unshare", "--mount", "sh", "-ec", mounts, "sh", *json.loads(image["ENTRYPOINT"]), *service["command"]],
+        self.start(cluster, name, ["unshare", "--mount", "sh", "-ec", mounts, "sh", *json.loads(image["ENTRYPOINT"]),
+                                   *(command or service["command"])],
                    **dict(word.split("=") for word in shlex.split(image["ENV"])) | service["environment"])
 
     def test_the_compose_nodes_serve_and_return_on_other_addresses(self) -> None:
@@ -67,6 +69,10 @@ class Deployments(SystemTest):
                 eventually(lambda: self.on(cluster, name, *service["healthcheck"]["test"][1:]).returncode == 0, f"{name} is healthy")
             eventually(lambda: "All is well" in self.on(cluster, "kv-1", "distrikv", "status").stdout, "all is well")
 
+        [steps] = (block for block in Page(ROOT / "gateway/docs/install.md").blocks("sh") if "docker compose" in block)
+        first, *command = steps.splitlines()[0].partition("#")[0].partition("--rm")[2].split()
+        self.start_container(cluster, first, compose, *command)
+        self.assertEqual(cluster.processes[first].wait(PATIENCE_S), 0)
         up()
         eventually(lambda: cluster.http("kv-1", "PUT", "/v1/kv/city", b"Delhi").status < 300, "the key is stored")
         cluster.kill(*services)
@@ -80,11 +86,55 @@ class Deployments(SystemTest):
         cluster = self.machines("node-1", named=True)
         self.start_store(cluster)
         self.succeeds(self.on(cluster, "node-1", "distrikv", "shard", "add", "second", "node-1"))
-        for variables in ({"DISTRIKVD_NEW_HOSTS": "node-1=node-1.test"}, {}):
+        for variables in ({"DISTRIKVD_NEW_HOSTS": "node-1=node-1.test", "DISTRIKVD_INSECURE": "true"}, {}):
             self.assertEqual(cluster.stop("node-1"), 0)
             self.start(cluster, "node-1", ["distrikvd", "--data", "node-1"], **variables)
             cluster.wait_healthy()
             self.assertEqual(self.succeeds(cluster.cli("get", "city")), "Delhi")
+
+    def assert_refuses_to_be_open(self, cluster: NamedMachines, node: str, *options: str) -> None:
+        self.start(cluster, node, ["distrikvd", "--data", node, *options])
+        self.assertEqual(cluster.processes[node].wait(PATIENCE_S), 2)
+        self.assertRegex(cluster.log(node).splitlines()[-1], "--credentials .*--insecure")
+
+    def test_a_node_is_open_to_the_network_only_on_request(self) -> None:
+        cluster = self.machines("node-1", "node-2", named=False)
+        host, other = cluster.hosts.values()
+        cluster.topology_file.write_text(self.succeeds(cluster.cli("topology", "new", "--hosts", host)))
+        for options in (["--host", host], ["--listen", "0.0.0.0"], ["--initial-hosts", f"{host},{other}"],
+                        ["--topology", str(cluster.topology_file), "--node", "node-" + host.replace(".", "-")]):
+            self.assert_refuses_to_be_open(cluster, "node-1", *options)
+            self.assertFalse((cluster.folder / "node-1").exists())
+
+        self.start_store(cluster)
+        cluster.stop("node-1")
+        self.assert_refuses_to_be_open(cluster, "node-1", "--host", host)
+        for options in ["--insecure"], []:
+            self.start(cluster, "node-1", ["distrikvd", "--data", "node-1", "--host", host, *options])
+            eventually(lambda: cluster.http("node-1", "GET", "/v1/kv/city").body == b"Delhi", "the store is open")
+            self.assert_refuses_to_be_open(cluster, "node-2", "--node", "node-2", "--host", other, "--join", cluster.rpc("node-1"))
+            self.assertEqual(len(cluster.http("node-1", "GET", "/v1/topology").json()["nodes"]), 1)
+            cluster.stop("node-1")
+
+    def test_an_empty_store_beyond_loopback_serves_only_after_init(self) -> None:
+        cluster = self.machines("node-1", named=False)
+        self.start(cluster, "node-1", ["distrikvd", "--data", "node-1", "--host", cluster.hosts["node-1"], "--insecure"])
+        advice = eventually(lambda: re.search(r"run: (distrikvd --data /.* --init)", cluster.log("node-1")), "the log has the command")
+        eventually(lambda: "--init" in cluster.cli("status", "--timeout", "2").stdout, "status names the option")
+        self.assertEqual(cluster.cli("get", "city", "--timeout", "1").returncode, 3)
+        self.succeeds(self.on(cluster, "node-1", "sh", "-c", advice[1]))
+        cluster.wait_ready("node-1")
+        self.succeeds(cluster.cli("set", "city", "Delhi"))
+
+    def test_an_open_store_of_a_release_starts_after_an_upgrade_and_a_downgrade(self) -> None:
+        released = self.release("7fdb8f0")
+        cluster = self.machines("node-1", named=False)
+        for number, programs in enumerate([released, PROGRAMS, PROGRAMS, released], 1):
+            self.start(cluster, "node-1", ["distrikvd", "--data", "node-1", "--listen", "0.0.0.0"], PATH=f"{programs}:{PATH}",
+                       DISTRIKVD_CREDENTIALS="")
+            cluster.wait_ready("node-1")
+            self.assertEqual(self.succeeds(self.on(cluster, "node-1", "distrikv", "incr", "starts")).strip(), str(number))
+            self.assertEqual(cluster.stop("node-1"), 0)
 
     def test_a_one_node_store_grows_by_the_steps_of_the_manual(self) -> None:
         cluster = self.machines("node-1", "node-2", "node-3", named=False)

@@ -13,11 +13,12 @@ from collections.abc import Sequence
 from typing import Any
 
 from nodes import PATIENCE_S, PROGRAMS, eventually, request
+from sickness import killed_by_system_call
 from system_test import SystemTest
 
 INCREMENT = "distrikv incr n --timeout 1m"
 # A test run may inherit an ignored SIGINT.
-DISTRIKV = ("env", "--default-signal", "distrikv")
+DISTRIKV = ("/usr/bin/env", "--default-signal", "distrikv")
 
 
 class Dev(SystemTest):
@@ -119,6 +120,10 @@ class Dev(SystemTest):
             os.kill(node, signal.SIGKILL)
             self.assertTrue(any("the temporary node has exited" in line for line in run.stderr))
             self.finish(run, code)
+
+    def test_it_prints_nothing_under_a_seccomp_filter(self) -> None:
+        no_such_call = 1000
+        self.assertEqual(self.finish(self.start("--", "true", program=[*killed_by_system_call(no_such_call), *DISTRIKV]), 0), "")
 
     def test_the_command_is_not_run_unless_the_node_serves(self) -> None:
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))

@@ -31,6 +31,7 @@ self.succeeds(cluster.cli("set", "city", "Delhi"))
 if self.run_number == 1:
     cluster.kill("a")
     cluster.wipe("a")
+    cluster.init("a")
     cluster.start("a")
     cluster.wait_ready("a")
 answer = cluster.cli("get", "city")

@@ -3,6 +3,7 @@
 import json
 import pathlib
 import re
+import shlex
 import socket
 import subprocess
 import tempfile
@@ -12,6 +13,7 @@ from nodes import PATIENCE_S, eventually, request
 from system_test import SystemTest
 
 FORMS = "forming the cluster"
+MARK = "may-form-cluster"
 
 
 class Pods(NamedMachines):
@@ -55,6 +57,54 @@ class InitialHostsTest(SystemTest):
         cluster.start(*nodes)
         cluster.wait_ready(*nodes)
 
+    def init(self, cluster, node, exit_code=0):
+        done = subprocess.run([cluster.programs / "distrikvd", "--data", cluster.data(node), "--init"], capture_output=True, text=True,
+                              timeout=PATIENCE_S, check=False)
+        self.assertEqual(done.returncode, exit_code, done.stderr)
+        return done.stdout + done.stderr
+
+    def wait_for_advice(self, cluster, node):
+        eventually(lambda: "--init" in (status := cluster.cli("status", "--timeout", "2", through=[node])).stdout + status.stderr,
+                   "status names the command")
+
+    def test_emptied_nodes_form_no_second_cluster_and_return_to_the_first(self):
+        for cluster in self.listed(), self.cluster({"s": list("abc")}, start=False):
+            self.form(cluster, *"abc")
+            cluster.join("d", "a")
+            cluster.wait_ready("d")
+            founders = self.founders(cluster, "d")
+            cluster.kill(*"abcd")
+            for node in "abc":
+                cluster.wipe(node)
+            cluster.start(*"abc")
+            self.wait_for_advice(cluster, "a")
+            self.assertEqual(cluster.cli("set", "city", "Pune", "--timeout", "2").returncode, 3)
+            cluster.start("d")
+            self.assertEqual(self.founders(cluster, "a"), founders)
+            cluster.kill(*"abcd")
+
+    def test_waiting_nodes_form_their_cluster_after_the_command_that_they_log(self):
+        for cluster in self.listed("ab"), self.cluster({"s": list("ab")}, "a", start=False):
+            cluster.prepares_starts = False
+            cluster.start(*"ab")
+            self.wait_for_advice(cluster, "b")
+            for node in "ab":
+                command = eventually(lambda: re.search(r"distrikvd (--data /\S+ --init)", cluster.log(node)), "the log has the command")
+                subprocess.run([cluster.programs / "distrikvd", *shlex.split(command[1])], capture_output=True, check=True)
+            cluster.wait_ready(*"ab")
+            self.succeeds(cluster.cli("set", "city", "Delhi"))
+            for node in "ab":
+                self.assertEqual(cluster.stop(node), 0)
+                self.assertIn("already belongs to a cluster", self.init(cluster, node))
+                self.assertFalse((cluster.data(node) / MARK).exists())
+
+    def test_init_refuses_a_folder_with_other_files(self):
+        cluster = self.listed("a")
+        cluster.data("a").mkdir(parents=True)
+        (cluster.data("a") / "notes.txt").touch()
+        self.assertIn("not a data folder", self.init(cluster, "a", exit_code=3))
+        self.assertFalse((cluster.data("a") / MARK).exists())
+
     def test_equal_pods_form_grow_and_survive_late_dns_a_lost_volume_and_new_addresses(self):
         isolate()
         cluster = Pods(pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())), {"s": "abc"}, "a", secure=True)
@@ -66,7 +116,7 @@ class InitialHostsTest(SystemTest):
         cluster.start(*"abcd")
         self.wait_for_line(cluster, "a", "waiting for c.kv.test")
         self.wait_for_line(cluster, "d", "waiting until one of --initial-hosts, or d.kv.test,")
-        self.assertFalse(cluster.data("a").exists())
+        self.assertEqual([path.name for path in cluster.data("a").iterdir()], [MARK])
         cluster.set_names({**late, "service.test": [cluster.addresses["b"]]})
         cluster.wait_ready(*"abcd")
         self.succeeds(cluster.cli("set", "city", "Delhi"))
@@ -113,7 +163,7 @@ class InitialHostsTest(SystemTest):
             self.wait_for_line(cluster, "a", f"{cluster.hosts['b']} has {option} {there}, but this node has {here}")
             self.assertEqual(cluster.stop("b"), 0)
         self.assertIn("waiting to form its cluster", cluster.cli("topology", "show", "--timeout", "1").stderr)
-        self.assertFalse(cluster.data("a").exists())
+        self.assertEqual([path.name for path in cluster.data("a").iterdir()], [MARK])
         self.options.clear()
         cluster.start("b")
         cluster.wait_ready("a", "b")
@@ -126,6 +176,7 @@ class InitialHostsTest(SystemTest):
         for self.options["a"] in [], ["--join", cluster.rpc("d")]:
             cluster.kill("a")
             cluster.wipe("a")
+            cluster.init("a")
             cluster.start("a")
             self.assertEqual(self.founders(cluster, "a"), founders)
         self.assert_logged_times(cluster, "a", FORMS, 1)
@@ -140,10 +191,12 @@ class InitialHostsTest(SystemTest):
             self.assertEqual(cluster.processes["b"].wait(PATIENCE_S), 3)
         cluster.kill("a")
         cluster.wipe("a")
+        cluster.init("a")
+        self.assertIn("has seen a running cluster", self.init(cluster, "b", exit_code=3))
         cluster.start("a", "b")
         self.wait_for_line(cluster, "b", "it never forms another")
         self.wait_for_line(cluster, "a", "is waiting for a cluster that it saw earlier")
-        self.assertFalse(cluster.data("a").exists())
+        self.assertEqual([path.name for path in cluster.data("a").iterdir()], [MARK])
 
     def test_a_removed_node_adds_itself_again_only_with_an_empty_folder(self):
         cluster = self.listed("a")

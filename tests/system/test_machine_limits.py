@@ -78,6 +78,7 @@ class MachineLimitsTest(SystemTest):
         setattr(cluster, "launcher", lambda node: launcher)
         cluster.options = ["--idle-after", "0.1"]
         cluster.start("a")
+        cluster.init_in_mounts("a")
         cluster.wait_ready("a")
         self.assertEqual(cluster.http("a", "PUT", "/v1/kv/k", b"v").status, 201)
         eventually(lambda: cluster.metric("a", "distrikv_checkpoints_total"), "the store has the key")
@@ -100,6 +101,7 @@ class MachineLimitsTest(SystemTest):
             self.skipTest("mounting needs root")
         setattr(cluster, "launcher", lambda node: launcher)
         cluster.start("a")
+        cluster.init_in_mounts("a")
         cluster.wait_ready("a")
         self.assertEqual(cluster.http("a", "PUT", "/v1/kv/k", b"v").status, 201)
         self.succeeds(cluster.cli("compact"))

@@ -12,6 +12,7 @@ from system_test import SystemTest
 class NodeOptions(SystemTest):
     def setUp(self) -> None:
         self.machine = self.cluster({}, [], start=False)
+        self.machine.prepares_starts = False
         self.folder, self.network = self.machine.folder, self.machine.network
         self.config = self.folder / "node.toml"
         self.log = self.folder / "node.log"
@@ -81,6 +82,22 @@ class NodeOptions(SystemTest):
             self.config.write_bytes(content)
             self.assertIn(message, self.refusal("--config", "node.toml"))
         self.assertEqual(self.start("--version", DISTRIKVD_CONFIG="node.toml").wait(PATIENCE_S), 0)
+
+    def test_a_new_node_refuses_an_empty_or_misspelt_credentials_variable(self) -> None:
+        mistakes = {"DISTRIKVD_CREDENTIALS": "", "DISTRIKVD_CREDENTIAL": "dir", "DISTRIKVD_CERDENTIALS": "dir",
+                    "DISTRIKVD_CREDENTIALS_DIR": "dir", "DISTRIKD_CREDENTIALS": "dir"}
+        for name, value in mistakes.items():
+            self.assertRegex(self.refusal("--data", "data", **{name: value}), f"error the environment variable {name} .*--insecure")
+        self.assertFalse((self.folder / "data").exists())
+        harmless = {"DISTRIKVD_ZONE": "", "DISTRIKVD_PORT": "tcp://10.0.0.1:8080", "DISTRIKV_CREDENTIALS": "admin.json"}
+        for folder, variables in ("data", harmless), ("data", mistakes), ("other", mistakes | {"DISTRIKVD_INSECURE": "true"}):
+            self.start("--data", folder, "--host", self.network + "1", **variables)
+            self.wait_for_line(self.machine, "node", "ready:")
+            self.machine.stop("node")
+
+    def test_init_is_only_for_the_command_line(self) -> None:
+        self.config.write_text('data = "data"\ninit = true\n')
+        self.assertIn("init: unknown key", self.refusal("--config", "node.toml"))
 
     def test_json_logs_keep_any_text_inside_the_message(self) -> None:
         name = 'x","level":"info"}\n{\\ é %v {}'

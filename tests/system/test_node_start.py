@@ -34,10 +34,11 @@ class NodeStart(SystemTest):
         self.wait_for_key(cluster, "a")
         cluster.wait_healthy()
 
-        # While its cluster is down it cannot know better. It has no keys, so it gives way when the cluster returns.
+        # While its cluster is down, an operator forms another. It has no keys, so it gives way when the cluster returns.
         cluster.stop("a")
         cluster.kill("b", "c")
         cluster.wipe("a")
+        cluster.init("a")
         cluster.start("a")
         cluster.wait_ready("a")
         cluster.start("b", "c")
@@ -54,6 +55,7 @@ class NodeStart(SystemTest):
         cluster.stop("a")
         cluster.kill("b")
         cluster.wipe("a")
+        cluster.init("a")
         cluster.start("a")
         cluster.wait_ready("a")
         self.assertEqual(cluster.http("a", "PUT", "/v1/kv/key", b"newer").status, 201)
@@ -75,6 +77,7 @@ class NodeStart(SystemTest):
         cluster.kill("a", "b", "c")
         for node in "ab":
             cluster.wipe(node)
+        cluster.init("a", "b")
         cluster.start("a", "b")
         cluster.wait_healthy()
         self.succeeds(cluster.cli("set", "key", "kept"))

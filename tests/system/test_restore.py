@@ -38,6 +38,7 @@ class RebuildTest(SystemTest):
         cluster.kill(*cluster.first_nodes)
         for node in cluster.first_nodes:
             cluster.wipe(node)
+        cluster.init(*cluster.first_nodes)
         cluster.start(*cluster.first_nodes)
         cluster.wait_ready(*cluster.first_nodes)
 

@@ -71,12 +71,12 @@ class SiteLoss(base.OffSiteTest):
         return safe
 
     def start_new_cluster(self) -> None:
-        command = self.step("distrikvd").strip()
+        init, command = self.step("distrikvd").strip().splitlines()
         for node in NODES:
             machine = self.new_site.folder / node
             shutil.copytree(self.home / "credentials/nodes/shared", machine / "shared")
             # On a machine of its own, a node would find its host in the list.
-            self.new_site.launch(node, ["bash", "-ec", f"exec {command}"], cwd=machine,
+            self.new_site.launch(node, ["bash", "-ec", f"{init}\nexec {command}"], cwd=machine,
                                  env={"PATH": self.environment["PATH"], "DISTRIKVD_HOST": self.new_site.hosts[node]})
         exports, status = self.step("distrikv status").splitlines()
         self.environment |= json.loads(self.succeeds(self.shell(f"{exports}\npython3 -c 'import json, os; print(json.dumps(dict(os.environ)))'")))

@@ -212,6 +212,7 @@ class StaleNodes(SystemTest):
             self.write_keys(cluster)
             cluster.options = ["--existing-cluster"]
             self.unmount(cluster, "abc")
+            cluster.init(*"abc")
             self.assertEqual(self.status_with(cluster, "--existing-cluster forbids").returncode, 3)
             self.assertEqual(cluster.cli("set", "key-1", "other", "--timeout", "2").returncode, 3)
             self.mount(cluster, "abc")

@@ -152,6 +152,7 @@ class Strangers(SystemTest):
         second.kill("b")
         for node in ("a", "b"):
             second.wipe(node)
+        second.init("a", "b")
         second.start("b")
         eventually(lambda: second.http("b", "GET", "/healthz").status == 200, "b runs")
         second.start("a")

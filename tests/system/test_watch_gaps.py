@@ -48,6 +48,7 @@ class GapTest(SystemTest):
         cluster.stop(node)
         if wipe:
             cluster.wipe(node)
+            cluster.init(node)
         current, cluster.programs = cluster.programs, programs
         cluster.start(node)
         cluster.programs = current
@@ -185,6 +186,7 @@ class OfAnotherCluster(GapTest):
         cluster.kill("a", "b")
         cluster.wipe("a")
         cluster.wipe("b")
+        cluster.init("a", "b")
         start_empty(KEYS[10:])
         own = next(self.watch(cluster))["id"]
         self.fill(cluster, KEYS[:1])

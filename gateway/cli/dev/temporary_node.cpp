@@ -103,7 +103,9 @@ Result<void> TemporaryNode::reserve_port(const std::string& name) {
 }
 
 std::vector<std::string> TemporaryNode::command_line() const {
-  std::vector<std::string> words{node_program(), "--data=" + folder_, "--log-level=error"};
+  // Under a seccomp filter, the test for io_uring prints a line at every log level, and may be fatal.
+  std::vector<std::string> words{node_program(), "--data=" + folder_, "--log-level=error",
+                                 "--io-uring=false"};
   for (const auto& [name, port] : ports_) words.insert(words.end(), {"--" + name + "-port", port});
   return words;
 }

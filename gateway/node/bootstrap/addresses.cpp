@@ -66,6 +66,14 @@ bool has_other_machines(const Topology& topology, const std::string& host) {
   });
 }
 
+Result<std::string> unless_confined(Result<std::string> address, const ListenOptions& options) {
+  if (!address || !options.is_confined || is_loopback_host(*address)) return address;
+  return Error{Errc::bad_request,
+               "this node has no credentials, so anybody who reaches it on " + *address +
+                   " could read and delete all data. Start it with --credentials DIR (see distrikv "
+                   "credentials --help), or, on a network that you trust, with --insecure"};
+}
+
 }  // namespace
 
 Result<std::string> parse_listen_host(std::string_view text) {
@@ -99,7 +107,7 @@ Result<std::string> listen_address(const Topology& topology, const NodeInfo& sel
         "--node " +
         to_string(Endpoint{*fallback, parse_endpoint(self.rpc)->port}) + " node move " + self.name +
         " --host " + *fallback);
-    return own_address_of(*fallback, kOwnNameTimeout, options);
+    return unless_confined(own_address_of(*fallback, kOwnNameTimeout, options), options);
   }
   // Listening on all addresses instead could expose an open node on a public network.
   if (address && *address == kDebianOwnAddress && *address != host && options.host.empty() &&
@@ -109,7 +117,7 @@ Result<std::string> listen_address(const Topology& topology, const NodeInfo& sel
                      " here, which other machines cannot reach. Specify --listen with this "
                      "machine's address or 0.0.0.0, or correct /etc/hosts"};
   }
-  return address;
+  return unless_confined(std::move(address), options);
 }
 
 bool leads_here(const std::string& host) {

@@ -21,6 +21,8 @@ struct ListenOptions {
   std::function<void(const std::string&)> warn{};
   /// Waits a day for the host name instead of 30 s.
   bool is_patient = false;
+  /// Refuses every address beyond loopback: see exposure.hpp.
+  bool is_confined = false;
 };
 
 /// The numeric address for `self`, which need not be in `topology` yet. Waits up to 30 s for a host name to

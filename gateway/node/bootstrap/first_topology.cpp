@@ -7,6 +7,7 @@
 #include "gateway/folder/data_folder.hpp"
 #include "gateway/folder/saved_state.hpp"
 #include "gateway/node/bootstrap/discovery.hpp"
+#include "gateway/node/bootstrap/founding.hpp"
 #include "gateway/node/bootstrap/initial_hosts.hpp"
 #include "gateway/node/bootstrap/new_clients.hpp"
 #include "gateway/node/bootstrap/one_node_store.hpp"
@@ -224,7 +225,8 @@ void warn_of_ignored_options(const Topology& topology, const NodeInfo& self, con
         registered_host_of(self) +
         ". Other nodes can join it only at that address. To form a new cluster, stop this node, save its "
         "keys with `distrikv export --data " +
-        quoted_for_shell(sources.options.data) + "`, and empty the folder");
+        quoted_for_shell(sources.options.data) +
+        "`, empty the folder, and run: " + init_command(sources.options));
   }
 }
 

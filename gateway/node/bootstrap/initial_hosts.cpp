@@ -11,6 +11,7 @@
 
 #include "gateway/folder/data_folder.hpp"
 #include "gateway/node/bootstrap/discovery.hpp"
+#include "gateway/node/bootstrap/founding.hpp"
 #include "gateway/node/bootstrap/one_node_store.hpp"
 #include "gateway/node/bootstrap/waiting_ports.hpp"
 #include "gateway/text/escaping.hpp"
@@ -98,6 +99,7 @@ class ClusterSearch {
   Result<ReportedTopology> run() {
     for (;; std::this_thread::sleep_for(kFormingPause)) {
       std::vector<TopologyAnswer> answers = survey();
+      needs_init_ = is_listed() && needs_init(options_);
       auto found = std::ranges::any_of(answers, shows_cluster) ? join(std::move(answers)) : form(answers);
       if (!found || found->topology) return found;
       if (auto opened = open_ports(); !opened) return opened.error();
@@ -115,11 +117,19 @@ class ClusterSearch {
   std::string obstacle() const {
     const std::string node = "node " + options_.node;
     if (has_seen_cluster_) return node + " is waiting for a cluster that it saw earlier; see its log";
+    if (needs_init_) {
+      return node +
+             " has an empty data folder and finds no cluster. If the cluster exists, check that the volumes "
+             "are mounted, and start its other nodes. To form a new cluster, run on each of "
+             "--initial-hosts: " +
+             init_command(options_);
+    }
     if (!options_.limits.expects_cluster) return {};
     return node +
            " has an empty data folder and finds no cluster, and --existing-cluster forbids forming one. "
-           "Check "
-           "that the volumes are mounted. To form a new cluster, restart the nodes without that option";
+           "Check that the volumes are mounted. To form a new cluster, restart the nodes without that "
+           "option, and run on each of --initial-hosts: " +
+           init_command(options_);
   }
 
   /// The answers of `others_` come first, in their order.
@@ -190,10 +200,10 @@ class ClusterSearch {
       return wait(
           "waiting for the cluster that this node saw earlier; it never forms another. If that cluster "
           "is gone for good, empty " +
-              options_.data + " and restart the node",
+              options_.data + ", restart the node, and run: " + init_command(options_),
           true);
     }
-    if (options_.limits.expects_cluster) return wait(obstacle(), true);
+    if (options_.limits.expects_cluster || needs_init_) return wait(obstacle(), true);
     bool are_all_empty = true;
     for (std::size_t i = 0; i < others_.size(); ++i) {
       if (answers[i].reported) continue;
@@ -283,6 +293,7 @@ class ClusterSearch {
   std::vector<GenerateHost*> others_;  // in `wanted_`: all hosts but this node's
   bool is_taken_ = DataFolder::is_taken(options_.data);
   bool has_seen_cluster_ = DataFolder::has_seen_cluster(options_.data);
+  bool needs_init_ = false;  // in this round
   std::unique_ptr<WaitingPorts> ports_;
   std::uint64_t offered_id_ = 0;
   bool offers_to_form_ = false;

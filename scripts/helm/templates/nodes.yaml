@@ -5,7 +5,7 @@
 {{- if and .Values.replicas (lt (int .Values.replicas) (int .Values.initialNodes)) }}
 {{- fail (printf "replicas must be at least initialNodes (%v), or 0 to stop the cluster" .Values.initialNodes) }}
 {{- end }}
-{{- range list "data" "node" "host" "initial-hosts" "credentials" "topology" "join" "zone" "cluster-name" "http-port" "rpc-port" "events-port" "peer-port" "watch-port" }}
+{{- range list "data" "node" "host" "init" "initial-hosts" "credentials" "topology" "join" "zone" "cluster-name" "http-port" "rpc-port" "events-port" "peer-port" "watch-port" }}
 {{- if hasKey $.Values.options . }}
 {{- fail (printf "options.%s is not allowed: the chart decides it" .) }}
 {{- end }}
@@ -70,6 +70,7 @@ spec:
             - -c
             - |
               if [ -n "$FORM_UNTIL" ] && [ "$(date +%s)" -gt "$FORM_UNTIL" ]; then export DISTRIKVD_EXISTING_CLUSTER=true; fi
+              [ "$DISTRIKVD_EXISTING_CLUSTER" = true ] || distrikvd --data=/var/lib/distrikv/data --init >/dev/null
               exec distrikvd "$@"
             - distrikvd
           args:
@@ -99,6 +100,10 @@ spec:
             # The node then starts before its name resolves. options.listen takes precedence.
             - name: DISTRIKVD_LISTEN
               value: 0.0.0.0
+            {{- if not .Values.security.enabled }}
+            - name: DISTRIKVD_INSECURE
+              value: "true"
+            {{- end }}
             - name: DISTRIKVD_EXISTING_CLUSTER
               valueFrom: {configMapKeyRef: {name: {{ .Release.Name }}-state, key: existing-cluster}}
             - name: FORM_UNTIL
