@@ -91,7 +91,7 @@ class Backup(SystemTest):
         self.restart(cluster, replace)
 
     def assert_holds_the_cluster(self, cluster: Cluster) -> None:
-        found = json.loads(self.succeeds(cluster.cli("restore", str(self.folder), "--prefix", "", "--dry-run", "--json")))
+        found = json.loads(self.succeeds(cluster.cli("restore", str(self.folder), "--everything", "--dry-run", "--json")))
         self.assertEqual([found["missing"], found["differing"], found["equal"]], [0, 0, 20])
 
     def test_data_that_was_put_back_is_never_mixed_with_the_abandoned_history(self) -> None:

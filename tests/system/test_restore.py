@@ -343,8 +343,8 @@ class Restore(RebuildTest):
         client.put(MARKER, marker)
         half = str(target.folder / "half")
         self.assertIn("will lack keys", target.cli("backup", half).stderr)
-        self.assertIn("during an incomplete restore", target.cli("restore", half, "--prefix", "", "--dry-run").stderr)
-        self.succeeds(target.cli("restore", folder, "--prefix", "", "--yes"))
+        self.assertIn("during an incomplete restore", target.cli("restore", half, "--everything", "--dry-run").stderr)
+        self.succeeds(target.cli("restore", folder, "--everything", "--yes"))
         self.assertIsNone(client.get(MARKER))
 
     def test_an_unfinished_restore_is_named_and_continues_only_with_its_own_point(self) -> None:
@@ -367,9 +367,9 @@ class Restore(RebuildTest):
         self.fill(source, {"k0000": "newer"})
         self.back_up(source)
         for arguments in ([folder], [folder, "--at", "0.001s ago"], [folder, "--point", "1"], [other_folder, "--at", "0s ago"],
-                          [folder, "--prefix", "", "--yes"], [folder, "--prefix", "k", "--yes"]):
+                          [folder, "--everything", "--yes"], [folder, "--prefix", "k", "--yes"]):
             self.assertIn("--point 2", self.refused(target, 2, *arguments), arguments)
-        for arguments in (["--at", "0s ago"], ["--point", "2"], ["--at", "0s ago", "--prefix", "", "--yes"]):
+        for arguments in (["--at", "0s ago"], ["--point", "2"], ["--at", "0s ago", "--everything", "--yes"]):
             client.put(MARKER, marker)
             self.assertEqual(self.restored(target, folder, *arguments)["point"]["number"], 2)
             self.assertEqual(self.contents(target), records)
@@ -394,17 +394,6 @@ class Restore(RebuildTest):
         self.assertEqual((result["restored"], result["resumed_after"]), (400, 300))
         self.assertEqual(self.contents(target), records | changes)
 
-    def test_an_empty_prefix_selects_all_keys_with_a_warning(self) -> None:
-        cluster = self.cluster(ONE_NODE, ["a"])
-        self.fill(cluster, {"changed": "old", "deleted": "old"})
-        folder, client = self.back_up(cluster), self.client(cluster)
-        client.execute([distrikv.put("changed", "new"), distrikv.delete("deleted")])
-        self.assertIn("--prefix is empty", self.refused(cluster, 0, folder, "--prefix", "", "--yes"))
-        self.assertEqual(self.contents(cluster), {"changed": "new", "deleted": "old"})
-        for confirmation in ["--everything", "--yes"], ["--prefix", "", "--yes"], ["--prefix", ""]:
-            client.put("changed", "new")
-            self.assertEqual(self.restored(cluster, folder, "--overwrite", *confirmation, text="test\n")["restored"], 1)
-
     def test_a_prefix_overwrites_nothing_unless_told(self) -> None:
         cluster = self.cluster({"s1": ["a"], "s2": ["a"]}, ["a"])
         client = self.client(cluster)
@@ -417,7 +406,7 @@ class Restore(RebuildTest):
 
         self.assertRegex(self.refused(cluster, 2, folder, "--prefix", "u/"), r"(?s)missing: 1,.*differing: 2,.*equal: 1.*not confirmed")
         self.assertIn("needs --prefix", self.refused(cluster, 2, folder, "--overwrite"))
-        preview = self.restored(cluster, folder, "--prefix", "", "--overwrite", "--dry-run")
+        preview = self.restored(cluster, folder, "--everything", "--overwrite", "--dry-run")
         self.assertEqual([preview[field] for field in ("missing", "differing", "equal", "restored")], [2, 2, 1, 0])
         self.assertEqual(self.contents(cluster), damaged)
         self.assertEqual(self.restored(cluster, folder, "--prefix", "u/", text="test\n")["restored"], 1)
