@@ -15,7 +15,7 @@ from typing import Any
 import isolation
 from compression_load import ORDERS, intact_serial
 from history import LINEAR, Call
-from killed_rollback import KilledRollback, has_undo_files
+from killed_rollback import KilledRollback, restore_options
 from load import Load, has_command
 from machines import Machines
 from nodes import PROGRAMS, Cluster, eventually
@@ -114,7 +114,7 @@ class Backups:
                 self._check_past(target, folder, points, choice)
             if folder == self.repeated and has_command("undo"):
                 UndoneRollback(target, folder, functools.partial(self._succeed, target)).check(choice, self.journal)
-            if folder == self.followed and has_undo_files():
+            if folder == self.followed and restore_options("--undo"):
                 KilledRollback(target, folder, functools.partial(self._succeed, target)).check(choice, self.journal)
             if self.load.transactions:
                 self._check_point(target, folder, choice.choice(under_faults), "--prefix", isolation.KEYS, "--yes")
@@ -149,7 +149,7 @@ class Backups:
                 if [one for one in map(json.loads, read("history", key.decode()).splitlines()) if "version" in one] != listed.by_key[key]:
                     problems.append(f"the history of {key!r} differs from that of its prefix")
             self._succeed(target, "restore", str(folder), "--at", point["time"], "--prefix", prefix, "--exact", "--yes")
-            if linear_values(self._succeed(target, "export", prefix, "--consistent")) != values:
+            if linear_values(self._succeed(target, "export", prefix)) != values:
                 problems.append(f"a rollback to {point['time']} left other keys than that point has")
             self.journal.count("rollbacks")
         for problem in problems:
@@ -166,7 +166,7 @@ class Backups:
     def _check_point(self, target: Cluster, folder: pathlib.Path, point: dict[str, Any], *only_transactions: str) -> None:
         self._succeed(target, "del-all", "--everything")
         began = time.monotonic()
-        self._succeed(target, "restore", str(folder), "--at", point["time"], *only_transactions)
+        self._succeed(target, "restore", str(folder), "--at", point["time"], *only_transactions, *restore_options("--resume-ttls"))
         records = {one["key"].encode(): one for one in map(json.loads, self._succeed(target, "export").splitlines())}
         aged_s, taken_at = time.monotonic() - began, self._time_bounds(point)[1]
         values = {key: record["value"].encode() for key, record in records.items() if key.startswith(LINEAR)}

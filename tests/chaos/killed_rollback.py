@@ -14,9 +14,14 @@ EXTRA_KEYS = 1500  # more than one batch of deletes
 CONTENT_TYPE = "text/x-mistake"
 
 
-def has_undo_files() -> bool:
-    """The programs of an older release write none."""
-    return "--undo" in subprocess.run([PROGRAMS / "distrikv", "restore", "--help"], capture_output=True, text=True, check=False).stdout
+def restore_options(*wanted: str) -> list[str]:
+    """Those that `restore` has. The programs of an older release lack some."""
+    text = subprocess.run([PROGRAMS / "distrikv", "restore", "--help"], capture_output=True, text=True, check=False).stdout
+    return [option for option in wanted if option in text]
+
+
+def whole_rollback() -> list[str]:
+    return restore_options("--everything", "--exact", "--with-queues", "--resume-ttls")
 
 
 def kill_after_saving(target: Cluster, arguments: list[str], undo: pathlib.Path, lines: int, delay_s: float = 0) -> None:
@@ -41,7 +46,7 @@ class KilledRollback:
 
     def check(self, choice: random.Random, journal: Journal) -> None:
         mistakes = self._write_mistakes()
-        kill_after_saving(self._target, ["restore", str(self._backup), "--everything", "--exact"], self._undo,
+        kill_after_saving(self._target, ["restore", str(self._backup), *whole_rollback()], self._undo,
                           choice.randint(EXTRA_KEYS, (len(mistakes) + EXTRA_KEYS) // 2))
         replaced = self._lacking(mistakes)
         journal.note(f"the killed rollback had replaced {len(replaced)} of {len(mistakes)} records")
