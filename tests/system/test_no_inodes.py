@@ -20,7 +20,7 @@ class NoInodes(test_full_disk.SmallDiskTest):
         with contextlib.suppress(OSError):
             for number in range(100):
                 (disk / str(number)).touch()
-        for command in (("backup", f"{disk}/backup"), ("backup", f"{disk}/new/backup"), ("export", "--consistent", "--scratch", str(disk)),
+        for command in (("backup", f"{disk}/backup"), ("backup", f"{disk}/new/backup"), ("export", "--from", f"{disk}/backup", "--scratch", str(disk)),
                         ("restore", f"{disk}/backup", "--everything", "--overwrite", "--yes", "--undo", f"{disk}/undo"),
                         ("restore", f"{disk}/backup", "--everything", "--dry-run", "--scratch", str(disk))):
             self.assert_names_inodes(cluster.cli(*command))

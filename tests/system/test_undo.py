@@ -258,7 +258,7 @@ class UnderLoad(UndoTest):
             try:
                 for _ in range(3):
                     middle = json.loads(follower.stdout.readline())["point"]["time"]
-                    for done in self.nodes.cli("export", "--consistent"), self.read("export"):
+                    for done in self.nodes.cli("export"), self.read("export"):
                         values = [json.loads(line)["value"] for line in self.succeeds(done).splitlines()]
                         self.assertEqual(values, values[:1] * 6)
                         self.assertTrue(values)
@@ -270,30 +270,6 @@ class UnderLoad(UndoTest):
         self.assertEqual(follower.wait(), 0)
         changes = self.history("n/0", "--until", middle) + self.history("n/0", "--since", middle)
         self.assertEqual([int(value) for _, value, _ in changes], list(range(last + 1)))
-
-
-class ConsistentExport(UndoTest):
-    def test_a_prefix_is_whole_and_leaves_no_trace(self):
-        self.start({"s1": ["a"]}, secure=True)
-        self.client.put_many({f"{group}/{number}": "v" * 100_000 for group in "amz" for number in range(14)})
-        self.client.put("m/typed", "1", content_type="a/b")
-        self.attach("m/leased")
-        scratch = self.nodes.folder / "scratch"
-        command = ["export", "m/", "--consistent", "--scratch", str(scratch)]
-        self.fails(self.nodes.cli(*command), 3, "--scratch")
-        scratch.mkdir()
-        self.assertTrue(self.succeeds(self.nodes.cli(*command)) == self.succeeds(self.nodes.cli("export", "m/")))
-        self.assertNotRegex(self.nodes.http("a", "GET", "/metrics").body, rb"\ndistrikv_backup_age_seconds\S* \d")
-        login = self.nodes.folder / "app.json"
-        self.succeeds(self.nodes.cli("user", "add", "app", "--write-all", f"--out={login}"))
-        self.fails(self.nodes.cli(*command, credentials=login), 2, "needs the role admin")
-
-        self.nodes.freeze("a")
-        process = self.spawn(self.nodes.command(*command))
-        eventually(lambda: os.listdir(scratch), "the backup has begun")
-        process.send_signal(signal.SIGTERM)
-        self.nodes.thaw("a")
-        self.assertEqual((process.communicate()[0], process.returncode != 0, os.listdir(scratch)), ("", True, []))
 
 
 class Rollback(UndoTest):
