@@ -46,9 +46,9 @@ Result<std::unique_ptr<backup::StoredPoint>> TemporaryBackup::take(const GlobalO
   }
   if (done) return backup::open_point(folder_, std::nullopt);
   const Errc code = done.error().code;
-  if (code == Errc::forbidden) return Error{code, "export --consistent needs the role admin"};
+  if (code == Errc::forbidden) return Error{code, "a temporary backup needs the role admin"};
   const bool is_local = folder_.empty() || code == Errc::disk_full;
-  return Error{code, "the temporary backup for --consistent failed: " + done.error().message +
+  return Error{code, "a temporary backup has failed: " + done.error().message +
                          (is_local ? ". Choose another folder with --scratch" : "")};
 }
 

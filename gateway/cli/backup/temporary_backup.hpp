@@ -1,4 +1,4 @@
-// The backup behind `export --consistent`. Its folder holds users' data, so the signals that would end the
+// The backup behind an export of busy keys. Its folder holds users' data, so the signals that would end the
 // process take effect only once the destructor has deleted it.
 #pragma once
 

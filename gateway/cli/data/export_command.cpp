@@ -12,6 +12,7 @@
 #include "gateway/cli/data/folder_export.hpp"
 #include "gateway/cli/data/key_range.hpp"
 #include "gateway/cli/data/leased_keys.hpp"
+#include "gateway/cli/data/range_snapshot.hpp"
 #include "gateway/cli/data/record_format.hpp"
 #include "gateway/cli/data/record_reader.hpp"
 #include "gateway/cli/long_task.hpp"
@@ -29,20 +30,21 @@ class ExportCommand final : public Command {
         .name = "export",
         .summary = "Write records to stdout in a format that import reads",
         .details =
-            "A plain export is not one moment of the cluster: it may have a part of a transaction that runs "
-            "meanwhile. With --consistent or --from it is one moment. Both sort the records in a temporary "
-            "file first.\n\nKeys that have a lease are skipped, because a copy would outlive their owner. "
-            "With "
+            "The records are of one moment, so each transaction is in them whole or not at all. The command "
+            "reads them all before it prints, so a large export of changing keys needs temporary space. Over "
+            "1,000 keys of several shards that keep changing also need an admin, for a temporary backup; "
+            "--timeout then defaults to 60s.\n\nKeys that have a lease are skipped, because a copy would "
+            "outlive their owner. With "
             "--data, it needs no cluster, and prints what those files hold, which may be out of date.",
         .examples =
             "distrikv export user/ >users.jsonl\n"
-            "distrikv export --consistent --format msgpack >all.msgpack\n"
+            "distrikv export --format msgpack >all.msgpack\n"
             "distrikv export user/ --from /backups/shop --at '1h ago' >users.jsonl\n"
             "distrikv export --data /var/lib/distrikv/kept-main-1 >old.jsonl\n",
         .exit_codes =
             "0 success, 1 the files of --data are damaged and the output is incomplete, 2 usage error, "
             "access "
-            "denied or no such restore point, 3 cluster unavailable or backup damaged"};
+            "denied or no such restore point, 3 cluster unavailable, no temporary space or backup damaged"};
   }
 
   void declare(Usage& usage) override {
@@ -50,9 +52,10 @@ class ExportCommand final : public Command {
     usage.choice("--format", format_, {{"json", Format::json}, {"msgpack", Format::msgpack}},
                  "JSON Lines (the default), or msgpack, which is smaller and faster");
     Option::exclusive(
-        {usage.flag("--consistent", is_consistent_,
-                    "Export one moment of the cluster, through a temporary backup. It needs an admin and all "
-                    "shards, and --timeout defaults to 60s"),
+        {usage.flag(
+             "--consistent", [] {}, "Export one moment of the cluster (the default)"),
+         usage.flag("--live", is_live_,
+                    "Print the records while scanning them. The result may have a part of a transaction"),
          source_.declare_source(usage),
          usage.option("--data", "DIR", data_, "Read the data folder of a stopped node, or one copy's folder")
              .not_empty()});
@@ -63,17 +66,51 @@ class ExportCommand final : public Command {
     if (const auto checked = source_.check_source(); !checked) return checked.error();
     if (is_terminal_ && format_ == Format::msgpack)
       return Error{Errc::bad_request, "msgpack is binary; redirect stdout to a file or a pipe"};
-    const bool reads_point = is_consistent_ || !source_.folder.empty();
-    auto result = reads_point     ? export_point(options)
-                  : data_.empty() ? export_cluster(options)
-                                  : export_data();
+    auto result = !source_.folder.empty() ? export_point(options)
+                  : !data_.empty()        ? export_data()
+                  : is_live_              ? export_live(options)
+                                          : export_moment(options);
     warn_of_skipped_leases(leased_);
     if (std::ferror(stdout) != 0) return kUnavailable;
     return result;
   }
 
  private:
-  Result<int> export_cluster(const GlobalOptions& options) {
+  Result<int> export_moment(const GlobalOptions& options) {
+    configure_allocator_for_streams();
+    CallSettings settings;
+    settings.mark_as_bulk();
+    auto result = settings.with_client(options, [&](Client& client, const CallOptions&) -> Result<int> {
+      RangeSnapshot snapshot(client, options, range_, scratch_,
+                             [&](std::string& out, const rpc::ScanItem& item) { append(out, item); });
+      auto done = snapshot.take();
+      if (!done && done.error().code == Errc::aborted) {
+        needs_backup_because_ = done.error().message;
+        return kOk;
+      }
+      if (done) done = print_snapshot(snapshot);
+      if (done || std::ferror(stdout) != 0) return kOk;  // run() checks stdout
+      const Error& error = done.error();
+      return error.code == Errc::aborted || error.code == Errc::disk_full ? refusal(error) : error;
+    });
+    return needs_backup_because_.empty() ? result : export_point(options);
+  }
+
+  static Error refusal(const Error& why) {
+    return {why.code, "cannot export one moment: " + why.message +
+                          ". With --live, the export may have a part of a transaction instead"};
+  }
+
+  Result<void> print_snapshot(RangeSnapshot& snapshot) {
+    ProgressMeter progress("Exporting", ProgressMeter::Unit::records);
+    return snapshot.for_each(leased_, [&](std::string_view key, std::string_view output) {
+      if (key != kRestoreMarkerKey) return write(output, 1, progress);
+      warn("a restore into this cluster is incomplete, so the export lacks keys");
+      return Result<void>();
+    });
+  }
+
+  Result<int> export_live(const GlobalOptions& options) {
     range_.limit = kMaxScanItems;
     CallSettings settings;
     settings.mark_as_bulk();
@@ -118,7 +155,11 @@ class ExportCommand final : public Command {
   Result<int> export_point(const GlobalOptions& options) {
     configure_allocator_for_streams();
     const auto sorted = sort_point(options);
-    if (!sorted) return sorted.error();
+    if (!sorted) {
+      const Error& error = sorted.error();
+      if (!source_.folder.empty()) return error;
+      return refusal({error.code, needs_backup_because_ + ", and " + error.message});
+    }
     ProgressMeter progress("Exporting", ProgressMeter::Unit::records);
     progress.set_total(sorted_records_);
     const auto done = (*sorted)->for_each(
@@ -127,9 +168,9 @@ class ExportCommand final : public Command {
   }
 
   Result<std::unique_ptr<backup::Scratch>> sort_point(const GlobalOptions& options) {
-    const auto temporary = is_consistent_ ? std::make_unique<TemporaryBackup>() : nullptr;
+    const auto temporary = source_.folder.empty() ? std::make_unique<TemporaryBackup>() : nullptr;
     const auto point =
-        temporary ? temporary->take(options, range_.prefix, scratch_) : open_source_point(source_);
+        temporary ? temporary->take(options, shared_prefix_of(range_), scratch_) : open_source_point(source_);
     if (!point) return point.error();
     const auto format = [&](std::string& out, const backup::RestoredRecord& record) -> Result<void> {
       if (temporary && temporary->is_interrupted()) return Error{Errc::unavailable, "interrupted"};
@@ -157,12 +198,13 @@ class ExportCommand final : public Command {
 
   ScanOptions range_;
   Format format_ = Format::json;
-  bool is_consistent_ = false;
+  bool is_live_ = false;
   PointChoice source_;
   std::string data_;
   std::string scratch_;
   bool is_terminal_ = isatty(STDOUT_FILENO) != 0;
   KeyGroup leased_;
+  std::string needs_backup_because_;  // empty: a RangeSnapshot has not given up
   std::uint64_t sorted_records_ = 0;
 };
 
