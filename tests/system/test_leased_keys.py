@@ -64,7 +64,7 @@ class LeasedKeys(SystemTest):
         self.succeeds(source.cli("backup", folder))
         exported, old = self.succeeds(source.cli("export")), self.fencing_token(source)
         for target, command in ((standby, ["import"]), (None, ["import"]), (None, ["restore", folder]),
-                                (None, ["restore", folder, "--prefix", "", "--yes"])):
+                                (None, ["restore", folder, "--everything", "--yes"])):
             with self.subTest(command=command, is_standby=target is not None):
                 target = target or self.cluster(ONE_NODE, ["a"])
                 self.succeeds(target.cli(*command, text=exported))

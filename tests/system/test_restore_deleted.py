@@ -72,7 +72,7 @@ class Deleted(safety.RestoreTest):
             self.assertEqual(done.returncode, code, done.stderr)
         self.assertTrue(self.contents() == expected)
         self.assertEqual([self.client.get_record(key).content_type for key in ("k/changed", "k/untyped")], ["c/d", None])
-        self.assertEqual(self.restore("--prefix", "", "--point", "1", "--deleted")["restored"], 1)
+        self.assertEqual(self.restore("--everything", "--point", "1", "--deleted")["restored"], 1)
         self.assertTrue(self.contents() == expected | {b"other": b"1"})
 
     def test_the_window_starts_at_the_point_and_ends_at_until(self):
@@ -158,11 +158,11 @@ class Deleted(safety.RestoreTest):
         self.delete_all()
         with in_hours(1):
             self.point()
-            result = self.deleted("--original-expiry")
+            result = self.deleted()
             self.assertEqual((result["restored"], result["expired"]), (1, 1))
         self.assertTrue(1_500_000 < self.ttl_ms("k/late") < 1_800_000)
         with in_hours(1):
-            self.assertRegex(self.deleted()["warnings"]["expired_keys_return"], "^1 keys .*: k/early$")
+            self.assertRegex(self.deleted("--resume-ttls")["warnings"]["expired_keys_return"], "^1 keys .*: k/early$")
         self.assertTrue(1_500_000 < self.ttl_ms("k/early") <= 1_800_000)
 
     def test_a_gap_is_named_and_the_values_after_it_count(self):

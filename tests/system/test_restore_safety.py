@@ -78,7 +78,7 @@ class UndoFile(RestoreTest):
         self.assertEqual(self.contents(), before)
         self.assertEqual((self.client.get_record("typed").content_type, 0 < self.ttl_ms("typed") <= 3_600_000), ("a/b", True))
 
-    def test_a_chosen_place_must_work_and_the_default_need_not(self) -> None:
+    def test_the_place_must_work_unless_keys_are_only_added(self) -> None:
         before = self.make_mistake()
         file = self.nodes.folder / "it's mine"
         self.paste(self.restore("--everything", "--overwrite", "--undo", str(file))["undo"]["command"])
@@ -88,11 +88,22 @@ class UndoFile(RestoreTest):
             self.assertEqual((done.returncode, self.contents(), file.read_bytes()), (2, before, saved), done.stderr)
         self.assertEqual((self.restore(*EXACT, "--no-undo")["undo"], self.state.exists()), (None, False))
 
-        for state, home, is_saved in (str(file), "", False), ("", "", False), ("", str(self.nodes.folder), True):
-            self.client.put("extra", "new")
-            with unittest.mock.patch.dict(os.environ, XDG_STATE_HOME=state, HOME=home):
-                result = self.restore(*EXACT)
-            self.assertEqual((result["deleted"], "no_undo_file" in result["warnings"]), (1, not is_saved))
+        self.client.put_many(before)
+        for state in str(file), "":
+            with unittest.mock.patch.dict(os.environ, XDG_STATE_HOME=state, HOME=""):
+                for mode in "--exact", "--overwrite":
+                    done = self.attempt("--everything", mode)
+                    self.assertEqual((done.returncode, self.contents()), (2, before), done.stderr)
+                    self.assertRegex(done.stderr, "--undo FILE.*--no-undo; nothing was written")
+                self.assertIn("no_undo_file", self.restore(*EXACT, "--dry-run")["warnings"])
+                self.client.delete("same")
+                result = self.restore("--everything")
+                self.assertEqual((result["restored"], "no_undo_file" in result["warnings"]), (1, True))
+        with unittest.mock.patch.dict(os.environ, XDG_STATE_HOME="", HOME=str(self.nodes.folder)):
+            result = self.restore(*EXACT)
+        with unittest.mock.patch.dict(os.environ, XDG_STATE_HOME="", HOME=""):
+            done = self.nodes.cli("undo", result["undo"]["path"], "--yes")
+        self.assertEqual((done.returncode, "--no-undo" in done.stderr, self.contents()), (2, True, {b"changed": b"old", b"same": b"old"}))
         self.assertEqual(pathlib.Path(result["undo"]["path"]).parent, self.nodes.folder / ".local/state/distrikv")
 
     def test_the_preview_notices_a_small_disk(self) -> None:
@@ -103,8 +114,9 @@ class UndoFile(RestoreTest):
             self.skipTest("mounting a small disk needs root")
         done = self.attempt(*EXACT, "--undo", str(self.state / "file"), launcher=small)
         self.assertEqual((done.returncode, self.contents() == before), (2, True), done.stderr)
-        result = self.restore(*EXACT, launcher=small)
-        self.assertIn("free space", result["warnings"]["no_undo_file"])
+        done = self.attempt(*EXACT, launcher=small)
+        self.assertEqual((done.returncode, "free space" in done.stderr, self.contents() == before), (2, True, True), done.stderr)
+        result = self.restore(*EXACT, "--no-undo", launcher=small)
         self.assertEqual((result["restored"], result["deleted"], result["undo"]), (1, 1, None))
 
     def test_nothing_is_replaced_until_it_is_synced(self) -> None:
@@ -216,7 +228,7 @@ class Warnings(RestoreTest):
 
 
 class LiveState(RestoreTest):
-    def test_original_expiry_keeps_deadlines(self) -> None:
+    def test_keys_keep_their_deadlines(self) -> None:
         self.start()
         self.client.put("long", "old", ttl=3600)
         self.client.put_many({"token": "old", "renewed": "old"}, ttl=10)
@@ -225,17 +237,18 @@ class LiveState(RestoreTest):
         self.client.delete("long")
         eventually(lambda: self.client.get("token") is None, "the token expires")
         eventually(lambda: self.restore(*EXACT, "--dry-run")["expired"] == 2, "this machine's clock agrees")
-        self.assertRegex(self.restore(*EXACT, "--dry-run")["warnings"]["expired_keys_return"], "--original-expiry.*token")
-        for restored in 1, 0:
-            result = self.restore(*EXACT, "--original-expiry")
+        self.assertRegex(self.restore(*EXACT, "--dry-run")["warnings"]["expired_left_out"], "--resume-ttls.*token")
+        for restored, options in (1, []), (0, ["--original-expiry"]):
+            result = self.restore(*EXACT, *options)
             self.assertEqual((result["restored"], result["expired"], "expired_left_out" in result["warnings"]), (restored, 2, True))
         self.assertEqual(self.contents(), {b"long": b"old", b"renewed": b"new"})
         self.assertTrue(0 < self.ttl_ms("long") <= 3_590_000)
-        self.assertEqual(self.restore("--everything")["restored"], 1, "without the option, the token returns")
+        self.assertEqual(self.restore("--everything", "--resume-ttls")["restored"], 1, "the token returns")
 
         self.succeeds(self.nodes.cli("del-all", "--everything"))
-        self.assertIn("expired_keys_return", self.restore("--dry-run")["warnings"])
-        self.assertEqual((self.restore("--original-expiry")["restored"], self.contents()), (1, {b"long": b"old"}))
+        self.assertIn("expired_keys_return", self.restore("--dry-run", "--resume-ttls")["warnings"])
+        self.assertRegex(self.succeeds(self.nodes.cli("restore", self.backup)), "^Restored 1 keys .*; skipped 2 keys that had expired")
+        self.assertEqual(self.contents(), {b"long": b"old"})
         self.assertTrue(0 < self.ttl_ms("long") <= 3_590_000)
 
     def terraform(self, method: str, target: str, lock: str = "") -> int:
@@ -279,3 +292,82 @@ class LiveState(RestoreTest):
         self.succeeds(self.nodes.cli("quota", "set", "q/", "1MiB"))
         result = self.restore("--prefix", "q/", "--exact")
         self.assertEqual((result["restored"], result["undo"]["records"], self.contents() == good), (200, 200, True))
+
+    def test_queues_are_left_alone_unless_they_are_named(self) -> None:
+        def add(queue: str, job: bytes) -> None:
+            self.assertEqual(self.nodes.http("a", "POST", f"/v1/queues/{queue}", job).status, 201)
+
+        def drain(queue: str) -> list[bytes]:
+            jobs = []
+            while (reply := self.nodes.http("a", "POST", f"/v1/take/{queue}")).status == 200:
+                jobs.append(reply.body)
+                self.assertEqual(self.nodes.http("a", "DELETE", f"/v1/receipts/{reply.headers['X-Receipt']}").status, 204)
+            return jobs
+
+        self.start()
+        ordinary = dict.fromkeys([b"shop/order", b"shop/{mail}/from", b"shop/{mail}.queue", b"shop/a{mail}.queue/1"], b"old")
+        self.client.put_many(ordinary)
+        for queue in "shop/mail", "top":
+            add(queue, b"early")
+        self.back_up()
+        self.assertEqual((drain("shop/mail"), drain("top")), ([b"early"], [b"early"]))
+        add("shop/mail", b"finished")
+        drain("shop/mail")
+        self.back_up()
+        for selection in ["--prefix", "shop/"], ["--prefix", "shop/{mail}"], ["--everything"]:
+            for mode in ["--overwrite"], ["--deleted"], ["--exact"]:
+                add("shop/mail", b"late")
+                self.client.execute([distrikv.delete(key) for key in ordinary if key.startswith(selection[-1].encode())])
+                result = self.restore("--point", "1", *selection, *mode)
+                self.assertEqual((drain("shop/mail"), drain("top"), self.contents()), ([b"late"], [], ordinary), (selection, mode))
+                self.assertRegex(result["warnings"]["queues_left_out"], "shop/mail.*--with-queues")
+
+        add("shop/mail", b"late")
+        result = self.restore("--point", "1", "--prefix", "shop/", "--exact")
+        self.assertEqual(result["queue_keys"], 2)
+        self.paste(result["warnings"]["queues_left_out"].split("run: ")[1] + " --yes")
+        self.assertEqual((drain("shop/mail"), drain("top")), ([b"early"], []))
+        result = self.restore("--point", "1", "--everything", "--with-queues")
+        self.assertEqual((result["restored"], "queues_left_out" in result["warnings"]), (2, False))
+        self.assertEqual(drain("top"), [b"early"])
+        self.paste(result["undo"]["undo_command"] + " --yes")
+        self.assertEqual(self.contents(), ordinary)
+
+
+class Refusals(RestoreTest):
+    def test_an_empty_parameter_selects_nothing(self) -> None:
+        self.start()
+        self.client.put("k", "old")
+        self.back_up()
+        self.client.delete("k")
+        for option in "--prefix", "--after", "--before", "--shard", "--at", "--point", "--until":
+            others = [] if option == "--prefix" else ["--everything", "--deleted"]
+            for empty in [option, ""], [f"{option}="]:
+                for words in [*others, "--yes", *empty], [*empty, "--yes", *others]:
+                    done = self.nodes.cli("restore", self.backup, *words)
+                    self.assertEqual((done.returncode, self.contents()), (2, {}), (words, done.stderr))
+        self.assertIn("--everything", self.attempt("--prefix", "").stderr)
+        for option in "--from", "--data", "--at", "--point":
+            source = [] if option == "--from" else ["--from", self.backup]
+            self.assertEqual(self.nodes.cli("restore-lost", "--yes", *source, option, "").returncode, 2, option)
+
+    def test_users_that_were_revoked_after_the_point_stay_out(self) -> None:
+        self.start(secure=True)
+        changes = {"removed": ["remove"], "rotated": ["rotate"], "narrowed": ["revoke", "--prefix", "app/"], "widened": ["grant", "--write-all"]}
+        for name in *changes, "same":
+            self.succeeds(self.nodes.cli("user", "add", name, "--read", "app/"))
+        self.back_up()
+        for name, (command, *options) in changes.items():
+            self.succeeds(self.nodes.cli("user", command, name, *options))
+        self.back_up()
+        self.back_up()
+        max(pathlib.Path(self.backup).glob("points/*/*")).write_bytes(b"damaged")
+
+        def users() -> set[str]:
+            return {user["name"] for user in json.loads(self.succeeds(self.nodes.cli("user", "list", "--json")))["users"]}
+
+        self.start(secure=True)
+        self.assertRegex(self.restore("--point", "1")["warnings"]["revoked_users_left_out"], "narrowed.*removed.*rotated.*--with-revoked-users")
+        self.assertEqual(users(), {"admin", "same", "widened"})
+        self.assertNotIn("revoked_users_left_out", self.restore("--point", "1", "--with-revoked-users")["warnings"])
+        self.assertEqual(users(), {"admin", "same", *changes})

@@ -226,7 +226,7 @@ class Salvage(test_damaged_files.DamageTest):
         self.store(cluster, RECORDS)
         self.succeeds(cluster.cli("backup", str(cluster.folder / "backup")))
         self.succeeds(cluster.cli("del-all", "it"))
-        restore = ("restore", str(cluster.folder / "backup"), "--prefix", "", "--yes", "--shard")
+        restore = ("restore", str(cluster.folder / "backup"), "--everything", "--yes", "--shard")
         self.assertEqual(cluster.cli(*restore, "s3").returncode, 2)
         self.succeeds(cluster.cli(*restore, "s1"))
         counts = [shard["keys"] for shard in json.loads(self.succeeds(cluster.cli("verify", "--json")))["shards"]]

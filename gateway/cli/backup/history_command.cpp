@@ -140,7 +140,6 @@ class HistoryCommand final : public Command {
     // The time of a misdated point would be refused.
     if (last.time_ms <= unix_time_ms() + backup::kClockToleranceMs)
       words += " --until " + backup::utc_text(last.time_ms);
-    words += " --original-expiry";
     if (!scratch_.empty()) words += " --scratch " + quoted_for_shell(scratch_);
     // This command has no cluster of its own, so it does not name the default one.
     const bool names_cluster = !options.nodes.empty() || !options.topology_file.empty();

@@ -57,7 +57,8 @@ std::string utc_now() { return backup::utc_text(unix_time_ms()); }
 class SalvageReport {
  public:
   explicit SalvageReport(const std::string& shard)
-      : shard_(shard), restore_("distrikv restore BACKUP_DIR --at " + utc_now() + " --shard " + shard) {}
+      : shard_(shard),
+        restore_("distrikv restore BACKUP_DIR --with-queues --at " + utc_now() + " --shard " + shard) {}
 
   std::string text(const Salvaged& result) const {
     std::string text = "shard " + shard_ + ": salvaged " + std::to_string(result.records) +

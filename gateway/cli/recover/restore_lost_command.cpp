@@ -250,7 +250,7 @@ class RestoreLostCommand final : public Command {
     if (const auto checked = settings_.check_source(); !checked) return checked.error();
     if (settings_.folder.empty() && data_paths_.empty())
       return Error{Errc::bad_request, "name a backup with --from, or a lost node's data folder with --data"};
-    settings_.restores_lost = settings_.overwrites = settings_.keeps_deadlines = true;
+    settings_.restores_lost = settings_.overwrites = settings_.includes_queues = true;
     return run_restore_job(settings_, options, [&](const RestoreJob& job) -> Result<int> {
       for (const Wait wait("the primaries", job.patience);;) {
         Observer observer(with_deadline(job.connection, kHistoryLookTime));

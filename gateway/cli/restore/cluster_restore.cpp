@@ -14,6 +14,7 @@
 #include "gateway/cli/restore/record_writer.hpp"
 #include "gateway/cli/restore/restore_check.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
+#include "gateway/cli/shell_command.hpp"
 #include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "gateway/restore/restore_marker.hpp"
@@ -52,6 +53,29 @@ void drop_existing_keys(Client& client, RecordBatch& batch) {
   }
   batch.puts = std::move(others);
   if (batch.puts.empty()) batch.skipped_bytes = batch.bytes.size();
+}
+
+/// Whether the user's token still has all its rights in `later`.
+bool is_unrevoked(const User& user, const Topology& later) {
+  const auto now = std::ranges::find(later.users, user.name, &User::name);
+  if (now == later.users.end() || now->token_hash != user.token_hash || now->role < user.role) return false;
+  if (now->expires_at_s != 0 && (user.expires_at_s == 0 || now->expires_at_s < user.expires_at_s))
+    return false;
+  return now->role == UserRole::admin || std::ranges::all_of(user.grants, [&](const Grant& old) {
+           return std::ranges::any_of(now->grants, [&](const Grant& grant) {
+             return old.prefix.starts_with(grant.prefix) && grant.access >= old.access;
+           });
+         });
+}
+
+/// That of the newest point that opens. Damage to a later point must not prevent the restore of `chosen`.
+TopologyPtr newest_topology(const std::string& folder, const backup::StoredPoint& chosen) {
+  const auto points = backup::list_points(folder);
+  for (std::size_t i = points ? points->size() : 0; i > 0 && (*points)[i - 1] != chosen.info(); --i) {
+    if (const auto later = backup::open_known_point(folder, (*points)[i - 1]))
+      return (*later)->point().topology;
+  }
+  return chosen.point().topology;
 }
 
 class ClusterRestore {
@@ -169,7 +193,22 @@ class ClusterRestore {
   void choose_users() {
     const std::vector<User>& users = point_->point().topology->users;
     if (users.empty() || job_.settings.skips_users || is_source_) return;
-    if (!credentials_path(job_.options).empty()) users_ = users;
+    if (credentials_path(job_.options).empty()) return;
+    const TopologyPtr newest = newest_topology(job_.settings.folder, *point_);
+    std::vector<std::string> revoked;
+    for (const User& user : users) {
+      if (job_.settings.includes_revoked_users || is_unrevoked(user, *newest)) {
+        users_.push_back(user);
+      } else {
+        revoked.push_back(user.name);
+      }
+    }
+    if (revoked.empty()) return;
+    check_.add(
+        "revoked_users_left_out",
+        "these users are not restored, because their tokens or rights were revoked after this point: " +
+            list(revoked) + ". Add them again with " + cluster_command("user add", job_.options) +
+            ", or restore with --with-revoked-users");
   }
 
   Result<void> begin() {
@@ -232,7 +271,7 @@ class ClusterRestore {
     return Error{Errc::bad_request,
                  "the key " + std::string(kRestoreMarkerKey) +
                      " was deleted during the restore, and other keys may be missing too. Run the command "
-                     "with --everything to compare and complete them"};
+                     "with --everything --with-queues to compare and complete them"};
   }
 
   /// After the keys, which may exceed a quota. Existing quotas stay as they are, and the backup's own cluster
@@ -318,7 +357,8 @@ class ClusterRestore {
       text += (users_added_ != 0 ? ", " : " and ") + std::to_string(quotas_added_) + " quotas";
     if (users_added_ != 0) text += " and " + std::to_string(users_added_) + " users";
     const auto elapsed = std::chrono::duration_cast<std::chrono::milliseconds>(Steady::now() - started_);
-    text += " from " + describe_point(point_->info()) + " in " + format_duration(elapsed);
+    text += " from " + describe_point(point_->info()) + " in " + format_duration(elapsed) +
+            describe_expired(expired_);
     if (!users_kept_.empty())
       text += "\nThese users exist already, and keep their tokens and rights: " + list(users_kept_);
     return print_answer(job_.options.json, result, text);
@@ -338,7 +378,7 @@ class ClusterRestore {
   bool has_lost_marker_ = false;
   std::uint64_t earlier_ = 0;  // records that earlier runs are known to have written
   std::uint64_t records_ = 0;  // of the point, as far as this run has come
-  std::uint64_t expired_ = 0;  // of those, skipped by --original-expiry
+  std::uint64_t expired_ = 0;  // of those, skipped because of their deadline
   WriteCounts counts_;
   std::size_t quotas_added_ = 0;
   std::size_t users_added_ = 0;

@@ -127,7 +127,14 @@ Result<void> compare_batch(const RestoreJob& job, const Topology& target, backup
   const auto is_left_out = [&](const Operation& put) { return !job.settings.selects(target, put.key); };
   std::erase_if(batch.puts, is_left_out);
   std::erase_if(batch.leased, is_left_out);
-  const std::vector<Operation> puts = std::exchange(batch.puts, {});
+  std::vector<Operation> puts;
+  for (const Operation& put : std::exchange(batch.puts, {})) {
+    if (!job.settings.spares_queue_of(put.key)) {
+      puts.push_back(put);
+    } else if (auto taken = take({ComparedKey::State::of_queue, put}); !taken) {
+      return taken;
+    }
+  }
   for (const Operation& put : std::exchange(batch.leased, {})) {
     if (auto taken = take({ComparedKey::State::leased_at_point, put}); !taken) return taken;
   }

@@ -17,7 +17,8 @@ struct ComparedKey {
     leased_at_point,
     leased_now,
     file_lock,
-    expired,  // only with --original-expiry
+    of_queue,
+    expired,  // never with --resume-ttls
     // Only of an undo:
     extra,    // the key is to be deleted, and `put` does that
     changed,  // since the restore

@@ -161,8 +161,7 @@ void LastValues::add_warnings(RestoreCheck& check) const {
   if (unmarked_deletes_ != 0) {
     check.add("expiries_look_like_deletes",
               "the backup's cluster had not enabled transactions, so its log does not tell expiries from "
-              "deletes. Expired keys may return" +
-                  std::string(settings_.keeps_deadlines ? "" : "; add --original-expiry"));
+              "deletes. Expired keys may return");
   }
   if (later_damage_) {
     check.add(

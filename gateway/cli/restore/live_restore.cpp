@@ -55,6 +55,8 @@ void LiveRestore::count_key(const ComparedKey& key) {
       return forecast_.leased.add(name);
     case State::file_lock:
       return forecast_.file_locks.add(name);
+    case State::of_queue:
+      return forecast_.queues.add(name);
     case State::expired:
       return;
   }
@@ -81,7 +83,7 @@ Result<void> LiveRestore::plan_key(ComparedKey key) {
 }
 
 Result<void> LiveRestore::find_extra_keys(const Topology& target) {
-  tally_.extra = plan_.find_extra_keys(target, tally_.extra_leased, forecast_.file_locks);
+  tally_.extra = plan_.find_extra_keys(target, tally_.extra_leased, forecast_.file_locks, forecast_.queues);
   if (!settings_.is_exact) return {};
   if (!tally_.extra) return tally_.extra.error();
   forecast_.replaced += tally_.extra->count;
@@ -96,7 +98,16 @@ Result<void> LiveRestore::prepare_undo(bool has_work) {
     const std::string& why = prepared.error().message;
     if (is_required)
       return Error{Errc::bad_request, "cannot write the undo file: " + why + "; nothing was written"};
-    check_.add("no_undo_file", "there will be no undo file: " + why + ". Choose a place with --undo FILE");
+    // A key that changes after the preview may be overwritten too.
+    const bool may_lose_records =
+        forecast_.replaced != 0 ||
+        (forecast_.changes_keys && settings_.overwrites && !settings_.follows_preview());
+    const std::string text = (may_lose_records ? "records cannot be replaced without an undo file: "
+                                               : "there will be no undo file: ") +
+                             why + ". Choose a place with --undo FILE, or pass --no-undo";
+    if (may_lose_records && !settings_.is_dry_run)
+      return Error{Errc::bad_request, text + "; nothing was written"};
+    check_.add("no_undo_file", text);
   } else if (forecast_.changes_keys) {
     print_escaped("Undo file: " + undo_.describe(), stderr);
   } else if (is_required) {

@@ -52,7 +52,8 @@ class LiveRestore {
   Result<void> compare_keys(std::uint64_t expected_keys);
   /// Optional. Errors: those of a scan, but only with --exact.
   Result<void> find_extra_keys(const Topology& target);
-  /// Chooses the place of the undo file. Errors: bad_request if the user has chosen it.
+  /// Chooses the place of the undo file. Errors: bad_request if the user has chosen it, or records could be
+  /// lost.
   Result<void> prepare_undo(bool has_work);
   /// Asks the user, unless --yes is given. Errors: bad_request.
   Result<void> confirm(const Topology& target) const;

@@ -21,7 +21,9 @@ namespace {
 class PrefixRestore final : EarlierState {
  public:
   explicit PrefixRestore(const RestoreJob& job)
-      : job_(job), settings_(job.settings), prefix_(job.settings.prefix.value_or("")) {}
+      : settings_(job.settings),
+        job_{settings_, job.options, job.connection, job.client, job.patience},
+        prefix_(job.settings.prefix.value_or("")) {}
 
   Result<int> run() {
     if (auto compared = preview(); !compared) return compared.error();
@@ -67,6 +69,8 @@ class PrefixRestore final : EarlierState {
     if (!found && found.error().code != Errc::not_found && settings_.covers_all_keys()) return found.error();
     const auto marker = found ? RestoreMarker::decode(found->value) : found.error();
     if (!marker) return {};
+    // This run completes the full restore, which includes them.
+    if (settings_.covers_all_keys()) settings_.includes_queues = true;
     auto same = continue_restore(settings_, *marker, point_);
     if (same || !settings_.is_dry_run) return same;
     check_.add("unfinished_restore", same.error().message);
@@ -175,15 +179,18 @@ class PrefixRestore final : EarlierState {
                 {"deleted", tally_.written.deleted},
                 {"expired", forecast_.expired.count},
                 {"locks", forecast_.file_locks.count},
+                {"queue_keys", forecast_.queues.count},
                 {"undo", restore_.undo_json()},
                 {"warnings", check_.warnings()}};
     if (window_) window_->add_fields(result);
-    print_answer(job_.options.json, result, restore_.describe_result());
+    print_answer(job_.options.json, result,
+                 restore_.describe_result() +
+                     describe_expired(settings_.keeps_deadlines ? forecast_.expired.count : 0));
     return settings_.is_exact && tally_.kept.count != 0 ? kProblems : kOk;
   }
 
-  const RestoreJob& job_;
-  const RestoreSettings& settings_;
+  RestoreSettings settings_;
+  const RestoreJob job_;
   std::string prefix_;
   std::unique_ptr<backup::StoredPoint> point_;
   std::optional<LastValues> window_;  // with --deleted

@@ -45,6 +45,7 @@ void RestoreCheck::run(const backup::StoredPoint& point, const RestoreForecast& 
   check_for_mistake(point.info(), forecast);
   check_time(point.info(), forecast);
   check_keys(forecast);
+  check_queues(point.info(), forecast.queues);
   check_users(*point.point().topology, forecast.is_source);
   check_quotas(*point.point().topology, forecast.is_source);
   check_cluster(forecast, point.point().topology.get());
@@ -120,13 +121,35 @@ void RestoreCheck::check_keys(const RestoreForecast& forecast) {
   if (forecast.is_incomplete) add("incomplete_point", kPointOfIncompleteRestore);
   if (settings_.keeps_deadlines) {
     warn_of("expired_left_out", forecast.expired,
-            " keys are past their original deadline, and are left alone");
+            " keys have expired since this point, and are left alone unless you add --resume-ttls");
   } else {
     warn_of("expired_keys_return", forecast.expired,
-            " keys have expired since this point, and will be valid again unless you add --original-expiry");
+            " keys have expired since this point, and will be valid again");
   }
   if (forecast.leased.count != 0) add("leases_left_out", describe_skipped_leases(forecast.leased));
   warn_of("locks_left_out", forecast.file_locks, " lock records of /v1/files are left alone");
+}
+
+void RestoreCheck::check_queues(backup::PointInfo point, const QueueKeys& queues) {
+  if (queues.count == 0) return;
+  std::string names;
+  for (std::string name : queues.bases) {
+    name.resize(name.rfind('}'));
+    std::erase(name, '{');
+    names += (names.empty() ? "" : ", ") + printable(name);
+  }
+  const std::string& folder = settings_.folder;
+  std::string words = "restore " + quoted_for_shell(folder.starts_with('-') ? "./" + folder : folder) +
+                      " --prefix=" + quoted_for_shell(queues.bases.front()) + " --point " +
+                      std::to_string(point.number);
+  if (settings_.restores_deleted) words += " --deleted";
+  if (settings_.until) words += " --until " + backup::utc_text(settings_.until->unix_ms);
+  if (settings_.overwrites) words += settings_.is_exact ? " --exact" : " --overwrite";
+  add("queues_left_out", std::to_string(queues.count) +
+                             " keys of job queues are left alone, because finished jobs would run again: " +
+                             names + (queues.has_more_queues ? ", ..." : "") +
+                             ". To restore all, add --with-queues. For the first alone, run: " +
+                             cluster_command(words, job_.options));
 }
 
 void RestoreCheck::check_users(const Topology& saved, bool is_source) {

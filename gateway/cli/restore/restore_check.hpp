@@ -6,6 +6,7 @@
 #include <string>
 
 #include "gateway/cli/data/key_group.hpp"
+#include "gateway/cli/restore/queue_keys.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/diagnosis/cluster_view.hpp"
 #include "gateway/restore/space_forecast.hpp"
@@ -20,9 +21,10 @@ struct RestoreForecast {
   bool changes_keys = false;
   bool is_source = false;      // the backup is of this cluster
   bool is_incomplete = false;  // the point was taken during a restore
-  KeyGroup expired;            // past their deadline: written again, or left out with --original-expiry
+  KeyGroup expired;            // past their deadline: left out, or written again with --resume-ttls
   KeyGroup leased;             // left out
   KeyGroup file_locks;         // left out
+  QueueKeys queues;            // left out
   SpaceForecast space;
 };
 
@@ -42,6 +44,7 @@ class RestoreCheck {
   void check_for_mistake(backup::PointInfo point, const RestoreForecast& forecast);
   void check_time(backup::PointInfo point, const RestoreForecast& forecast);
   void check_keys(const RestoreForecast& forecast);
+  void check_queues(backup::PointInfo point, const QueueKeys& queues);
   void check_users(const Topology& saved, bool is_source);
   void check_quotas(const Topology& saved, bool is_source);
   /// Checks its settings and disks. `saved` is the backup's topology, or null for an undo. It needs the role

@@ -15,11 +15,11 @@ class RestoreCommand final : public Command {
         .details =
             "Verifies the backup's files, then writes its keys with their TTLs and content types, and adds "
             "its quotas and users. The cluster may have any shape. Run the command again to resume an "
-            "interrupted restore.\n\nWith --prefix the cluster may be serving. The command compares the "
-            "keys, shows a "
+            "interrupted restore. Keys keep their deadlines, so those that have expired since the point stay "
+            "gone.\n\nWith --prefix the cluster may be serving. The command compares the keys, shows a "
             "preview and asks for confirmation. It skips keys that have a lease, in the backup or in the "
-            "cluster, and the locks of /v1/files. To undo a mistake, give --at a time before it: the newest "
-            "point may include it."
+            "cluster, the locks of /v1/files, and job queues that the prefix does not name. To undo a "
+            "mistake, give --at a time before it: the newest point may include it."
             "\n\n--deleted also brings back the keys that were written after the point, each with its last "
             "value in the backup. Expired keys stay gone, but keys that were deleted on purpose return too. "
             "distrikv history --summary prints the whole command."
@@ -31,9 +31,9 @@ class RestoreCommand final : public Command {
         .examples =
             "distrikv restore /backups/kv\n"
             "distrikv restore /backups/kv --at '2026-03-01 14:30:00'\n"
-            "distrikv restore /backups/kv --at '10m ago' --prefix users/ --original-expiry\n"
-            "distrikv restore /backups/kv --point 812 --prefix users/ --deleted --original-expiry\n"
-            "distrikv restore /backups/kv --at '10m ago' --prefix shop/ --exact --original-expiry\n",
+            "distrikv restore /backups/kv --at '10m ago' --prefix users/\n"
+            "distrikv restore /backups/kv --point 812 --prefix users/ --deleted\n"
+            "distrikv restore /backups/kv --at '10m ago' --prefix shop/ --exact\n",
         .exit_codes =
             "0 success, 1 no such restore point, damaged backup, or --exact has kept a changed key, 2 usage "
             "error, access denied, cluster not empty or not confirmed, 3 cluster unavailable"};
@@ -61,10 +61,18 @@ class RestoreCommand final : public Command {
     usage.flag("--overwrite", settings_.overwrites, "With --prefix, also replace the keys that differ");
     usage.flag("--exact", settings_.is_exact,
                "Like --overwrite, but also delete the keys that the backup lacks");
-    usage.flag(
-        "--original-expiry", settings_.keeps_deadlines,
-        "Keep each key's deadline, and skip keys that are past it (default: TTLs resume from the point)");
-    usage.flag("--skip-users", settings_.skips_users, "Do not add the backup's users");
+    usage.flag("--with-queues", settings_.includes_queues,
+               "With --prefix, also restore job queues. Jobs that were finished since the point run again");
+    Option::exclusive(
+        {usage.flag(
+             "--original-expiry", [] {},
+             "Keep each key's deadline, and skip keys that are past it (the default)"),
+         usage.flag(
+             "--resume-ttls", [this] { settings_.keeps_deadlines = false; },
+             "Give each key the TTL that it had left at the point. Expired keys become valid again")});
+    Option::exclusive({usage.flag("--skip-users", settings_.skips_users, "Do not add the backup's users"),
+                       usage.flag("--with-revoked-users", settings_.includes_revoked_users,
+                                  "Also add users whose tokens or rights were revoked after the point")});
     usage.flag("--compression", settings_.turns_on_compression,
                "Turn on the cluster's compression first (needs an admin)");
     settings_.declare_writing(usage);
@@ -78,23 +86,23 @@ class RestoreCommand final : public Command {
   }
 
  private:
-  /// An empty prefix selects all keys, as in 0.1.2. It may be an unset shell variable, hence the warning.
   Result<void> choose_keys() {
+    // It may be an unset shell variable.
+    if (!selects_all_ && settings_.prefix && settings_.prefix->empty())
+      return Error{Errc::bad_request, "--prefix is empty; to select all keys, use --everything"};
     if (selects_all_ && !settings_.prefix) settings_.prefix.emplace();
     if (auto checked = check_deleted(); !checked) return checked;
-    if (settings_.is_exact && !selects_all_ && settings_.prefix.value_or("").empty())
-      return Error{Errc::bad_request, "--exact needs a --prefix that is not empty, or --everything"};
+    if (settings_.is_exact && !settings_.prefix)
+      return Error{Errc::bad_request, "--exact needs --prefix or --everything"};
     settings_.overwrites = settings_.overwrites || settings_.is_exact;
     if (!settings_.prefix) {
       if (settings_.overwrites) return Error{Errc::bad_request, "--overwrite needs --prefix or --everything"};
       if (!settings_.undo_path.empty())
         return Error{Errc::bad_request,
                      "--undo needs --prefix or --everything; a full restore replaces nothing"};
-      if (!settings_.is_narrowed()) return {};
-      return Error{Errc::bad_request, "--after, --before and --shard need --prefix or --everything"};
+      if (settings_.is_narrowed())
+        return Error{Errc::bad_request, "--after, --before and --shard need --prefix or --everything"};
     }
-    if (selects_all_ || !settings_.prefix->empty()) return {};
-    warn("--prefix is empty, so keys of every prefix are selected; write --everything if that is intended");
     return {};
   }
 

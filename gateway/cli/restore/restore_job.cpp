@@ -6,6 +6,7 @@
 #include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/allocator.hpp"
 #include "gateway/cli/cluster/layout_change.hpp"
+#include "gateway/cli/restore/queue_keys.hpp"
 #include "gateway/cli/wall_clock.hpp"
 #include "gateway/restore/lmdb_scratch.hpp"
 #include "messages/retry.hpp"
@@ -17,8 +18,8 @@ namespace dkv::cli {
 void RestoreSettings::declare_writing(Usage& usage) {
   Option::exclusive({usage
                          .option("--undo", "FILE", undo_path,
-                                 "Save the changes to this new undo file, or stop (default: a file in "
-                                 "$XDG_STATE_HOME/distrikv, if possible)")
+                                 "Save the changes to this new undo file (default: a file in "
+                                 "$XDG_STATE_HOME/distrikv)")
                          .not_empty(),
                      usage.flag("--no-undo", skips_undo, "Do not write an undo file")});
   usage.flag("--yes", is_confirmed, "Do not ask for confirmation");
@@ -38,6 +39,11 @@ std::string RestoreSettings::choice() const {
 bool RestoreSettings::selects(const Topology& target, std::string_view key) const {
   return key > after && (before.empty() || key < before) &&
          (shard.empty() || target.find_shard(target.owner_of(key))->name == shard);
+}
+
+bool RestoreSettings::spares_queue_of(std::string_view key) const {
+  // A prefix names the queue even without its last slash.
+  return !includes_queues && queue_base_of(key).size() > (prefix ? prefix->size() : 0) + 1;
 }
 
 Result<int> run_restore_job(const RestoreSettings& settings, const GlobalOptions& options,
@@ -141,6 +147,10 @@ bool is_past_deadline(const Operation& put, std::uint64_t age_ms) {
 
 void keep_deadline(Operation& put, std::uint64_t age_ms) {
   if (put.ttl.ms != 0) put.ttl.ms -= age_ms;
+}
+
+std::string describe_expired(std::uint64_t keys) {
+  return keys == 0 ? "" : "; skipped " + std::to_string(keys) + " keys that had expired";
 }
 
 std::string describe_point(const backup::PointInfo& point) {

@@ -29,7 +29,8 @@ struct RestoreSettings : PointChoice {
   std::string scratch_folder;
   std::string undo_path;  // empty: the default
   bool skips_undo = false;
-  bool keeps_deadlines = false;  // --original-expiry
+  bool keeps_deadlines = true;  // false: --resume-ttls
+  bool includes_queues = false;
   bool overwrites = false;
   bool is_exact = false;  // implies `overwrites`
   bool restores_deleted = false;
@@ -38,6 +39,7 @@ struct RestoreSettings : PointChoice {
   bool is_confirmed = false;
   bool is_dry_run = false;
   bool skips_users = false;
+  bool includes_revoked_users = false;
   bool turns_on_compression = false;
   RateLimit rate;
 
@@ -49,6 +51,8 @@ struct RestoreSettings : PointChoice {
   bool follows_preview() const { return is_exact || restores_deleted || restores_lost; }
   /// Whether `after`, `before` and `shard` admit the key.
   bool selects(const Topology& target, std::string_view key) const;
+  /// Whether the key belongs to a job queue that the restore does not touch.
+  bool spares_queue_of(std::string_view key) const;
   /// How the point was asked for. It is the same when the command is repeated.
   std::string choice() const;
 };
@@ -94,6 +98,8 @@ bool is_past_deadline(const Operation& put, std::uint64_t age_ms);
 /// Takes the point's age off the TTL, if there is one. Requires that the deadline has not passed.
 void keep_deadline(Operation& put, std::uint64_t age_ms);
 
+/// The end of a restore's summary. Empty for no keys.
+std::string describe_expired(std::uint64_t keys);
 /// "restore point 2026-03-01T09:00:00.250Z".
 std::string describe_point(const backup::PointInfo& point);
 /// Its number and time.

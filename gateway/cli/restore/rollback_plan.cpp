@@ -40,8 +40,8 @@ Result<void> RollbackPlan::add_put(const Operation& put, WritePass pass) {
   return backed_up_->put(put.key, static_cast<char>(pass) + to_string(put.condition.version));
 }
 
-Result<KeyGroup> RollbackPlan::find_extra_keys(const Topology& target, KeyGroup& leased,
-                                               KeyGroup& file_locks) {
+Result<KeyGroup> RollbackPlan::find_extra_keys(const Topology& target, KeyGroup& leased, KeyGroup& file_locks,
+                                               QueueKeys& queues) {
   const RestoreSettings& settings = job_.settings;
   ScanOptions range;
   range.prefix = *settings.prefix;
@@ -58,8 +58,12 @@ Result<KeyGroup> RollbackPlan::find_extra_keys(const Topology& target, KeyGroup&
     std::vector<rpc::ScanItem> items;
     for (rpc::ScanItem& item : page.items) {
       DKV_TRY(const auto known, backed_up_->get(item.key));
-      if (!known && item.key != kRestoreMarkerKey && settings.selects(target, item.key))
+      if (known || item.key == kRestoreMarkerKey || !settings.selects(target, item.key)) continue;
+      if (!settings.spares_queue_of(item.key)) {
         items.push_back(std::move(item));
+      } else if (settings.is_exact) {
+        queues.add(item.key);
+      }
     }
     if (auto read = drop_leased_items(job_.client, items, job_.patience, leased); !read) return read.error();
     if (auto read = inspect_extra_keys(items, file_locks); !read) return read.error();

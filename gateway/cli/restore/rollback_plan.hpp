@@ -9,6 +9,7 @@
 
 #include "gateway/backup/scratch.hpp"
 #include "gateway/cli/data/key_group.hpp"
+#include "gateway/cli/restore/queue_keys.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/cli/restore/undo_file.hpp"
 #include "gateway/restore/space_forecast.hpp"
@@ -35,8 +36,9 @@ class RollbackPlan {
   Result<void> add_put(const Operation& put, WritePass pass);
 
   /// Scans the cluster for the other selected keys, and tells the undo file what to expect. Live state goes
-  /// to `leased` and `file_locks` instead. Errors: those of a scan.
-  Result<KeyGroup> find_extra_keys(const Topology& target, KeyGroup& leased, KeyGroup& file_locks);
+  /// to `leased`, `file_locks` and `queues` instead. Errors: those of a scan.
+  Result<KeyGroup> find_extra_keys(const Topology& target, KeyGroup& leased, KeyGroup& file_locks,
+                                   QueueKeys& queues);
 
   /// Saves them first. Returns how many are gone. Those that have changed go to `kept`. Errors: those of a
   /// delete, and of the undo file.

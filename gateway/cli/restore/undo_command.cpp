@@ -166,7 +166,7 @@ class UndoCommand final : public Command {
   }
 
   Result<int> run(const GlobalOptions& options) override {
-    settings_.overwrites = settings_.keeps_deadlines = true;
+    settings_.overwrites = true;
     return run_restore_job(settings_, options, [&](const RestoreJob& job) { return Undo(job, path_).run(); });
   }
 
