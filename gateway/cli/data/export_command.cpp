@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include "gateway/cli/allocator.hpp"
+#include "gateway/cli/backup/backup_run.hpp"
 #include "gateway/cli/backup/point_choice.hpp"
 #include "gateway/cli/backup/point_reads.hpp"
 #include "gateway/cli/backup/temporary_backup.hpp"
@@ -52,8 +53,7 @@ class ExportCommand final : public Command {
     usage.choice("--format", format_, {{"json", Format::json}, {"msgpack", Format::msgpack}},
                  "JSON Lines (the default), or msgpack, which is smaller and faster");
     Option::exclusive(
-        {usage.flag(
-             "--consistent", [] {}, "Export one moment of the cluster (the default)"),
+        {usage.flag("--consistent", is_patient_, "Like the default, but --timeout always defaults to 60s"),
          usage.flag("--live", is_live_,
                     "Print the records while scanning them. The result may have a part of a transaction"),
          source_.declare_source(usage),
@@ -76,7 +76,8 @@ class ExportCommand final : public Command {
   }
 
  private:
-  Result<int> export_moment(const GlobalOptions& options) {
+  Result<int> export_moment(GlobalOptions options) {
+    if (is_patient_ && !options.timeout) options.timeout = kBackupPatience;
     configure_allocator_for_streams();
     CallSettings settings;
     settings.mark_as_bulk();
@@ -198,6 +199,7 @@ class ExportCommand final : public Command {
 
   ScanOptions range_;
   Format format_ = Format::json;
+  bool is_patient_ = false;
   bool is_live_ = false;
   PointChoice source_;
   std::string data_;
