@@ -154,9 +154,10 @@ class RequestThreads(SystemTest):
             return [re.search(rf"^{name}:\s+(\w+)", files[thread].read_text(), re.MULTILINE)[1] for thread in THREADS]
 
         def sleeps():
-            """A thread that spins never wakes up either, so the state counts too. A member and the registrar have timers."""
+            """A thread that spins never wakes up either, so the state counts too. A member and the registrar have timers,
+            and each HTTP loop reads the clock ten times a second."""
             before = field("voluntary_ctxt_switches")
             time.sleep(1)
             wakeups = [int(now) - int(old) for old, now in zip(before, field("voluntary_ctxt_switches"))]
-            return min(wakeups) == 0 and sum(wakeups) < 50 and set(field("State")) == {"S"}
+            return min(wakeups) <= 11 and sum(wakeups) < 80 and set(field("State")) == {"S"}
         eventually(sleeps, "the threads sleep")
