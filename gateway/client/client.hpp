@@ -142,8 +142,8 @@ class Client {
 
   /// Any number of operations on any keys, together; one result each, in their order. Each is answered
   /// for itself: some may fail where others succeed. Those of one shard run in their order as long as none
-  /// has to be sent again; where an order matters, wait for the first answer. A failed check does not stop
-  /// the others: to fence writes, use execute_atomically().
+  /// has to be sent again; where an order matters, wait for the first answer. If there are both a check and a
+  /// write, nothing runs, and every result is bad_request: use execute_atomically().
   std::vector<OperationResult> execute(std::span<const Operation> operations, CallOptions options = {});
 
   /// The same as one step: all of them are done, or none; each sees what those before it did, and nothing of

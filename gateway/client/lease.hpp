@@ -85,9 +85,8 @@ class Lock {
   Position token() const;
   /// The key's version: token(), until update() changes it.
   Position version() const;
-  /// For an atomic batch, which then fails unless the key is still this holder's. In any other batch it
-  /// protects nothing: the other operations run although it fails. It refers to this lock's memory. An
-  /// update() makes the checks from before it fail.
+  /// For an atomic batch, which then fails unless the key is still this holder's. It refers to this lock's
+  /// memory. An update() makes the checks from before it fail.
   Operation check() const;
   /// False for good once the key has changed, a node has refused the holder, or no renewal has succeeded for
   /// 60% of the TTL. Release a lost lock too: it may still keep others waiting.

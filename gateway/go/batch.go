@@ -10,9 +10,13 @@ import (
 const keysPerRequest = 1000
 
 // Batch runs operations that succeed or fail independently. It always returns one result for each, and also the first
-// failure among them. It takes [FromReplica], [InSession] and [IdempotencyKey].
+// failure among them. It takes [FromReplica], [InSession] and [IdempotencyKey]. A check beside a write needs [Client.Atomic]:
+// here nothing runs, and the error is [ErrBadRequest].
 func (c *Client) Batch(ctx context.Context, ops []Op, opts ...Option) ([]Result, error) {
 	o, err := parseOptions("Batch", readKinds|writeKinds, opts)
+	if err == nil && contains(ops, checkOp) && hasWrite(ops) {
+		err = newError(ErrBadRequest, "a check stops the writes beside it only in an atomic batch; use Atomic, or send the check separately")
+	}
 	if err != nil || len(ops) == 0 {
 		return newBatchProgress(ops).finish(false, err), err
 	}
@@ -23,6 +27,15 @@ func (c *Client) Batch(ctx context.Context, ops []Op, opts ...Option) ([]Result,
 		}
 	}
 	return results, nil
+}
+
+func hasWrite(ops []Op) bool {
+	for i := range ops {
+		if ops[i].typ != nil && ops[i].typ.isWrite {
+			return true
+		}
+	}
+	return false
 }
 
 // Atomic runs all operations or none, on any keys. If one fails, [Error.Index] names it. It takes the options of

@@ -54,6 +54,9 @@ func TestAnInvalidCallWritesNothing(t *testing.T) {
 	is(t, errorOf(client.Atomic(ctx, []distrikv.Op{put}, distrikv.IfExists())), distrikv.ErrBadRequest)
 	is(t, errorOf(client.DeleteAll(ctx, "", distrikv.Start(""))), distrikv.ErrBadRequest)
 	is(t, errorOf(client.DeleteAll(ctx, "", distrikv.Start("a"), distrikv.End(""))), distrikv.ErrBadRequest)
+	is(t, errorOf(client.DeleteAll(ctx, "", distrikv.End(key))), distrikv.ErrBadRequest)
+	is(t, errorOf(client.DeleteAll(ctx, key, distrikv.End(""))), distrikv.ErrBadRequest)
+	is(t, errorOf(client.Batch(ctx, []distrikv.Op{distrikv.OpCheck(key, distrikv.IfExists()), put})), distrikv.ErrBadRequest)
 	for _, size := range []int{16<<20 + 1, 17 << 20, 18 << 20} {
 		is(t, errorOf(client.Put(ctx, key, make([]byte, size))), distrikv.ErrTooLarge)
 	}

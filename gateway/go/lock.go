@@ -47,7 +47,7 @@ func newLock(key string, token Version, lease *Lease) *Lock {
 func (l *Lock) Token() Version { return l.token }
 
 // Check returns an operation that fails an atomic batch or a transaction unless the key is still this holder's.
-// The error is ErrConditionFailed, and also ErrLockLost if the lock is lost. In [Client.Batch] it protects nothing.
+// The error is ErrConditionFailed, and also ErrLockLost if the lock is lost.
 // After [Lock.Update], earlier checks fail.
 func (l *Lock) Check() Op {
 	op := OpCheck(l.key, IfVersion(l.currentVersion()))

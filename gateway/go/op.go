@@ -73,7 +73,7 @@ func OpIncrement(key string, by int64, opts ...Option) Op {
 // OpTouch is the operation of [Client.Touch].
 func OpTouch(key string, opts ...Option) Op { return Op{typ: touchOp, key: key}.with(opts, 0) }
 
-// OpCheck tests a condition, and writes nothing. Its failure stops the other operations only in an atomic batch.
+// OpCheck tests a condition, and writes nothing. Beside a write, it needs an atomic batch.
 func OpCheck(key string, condition Option) Op {
 	return Op{typ: checkOp, key: key}.with([]Option{condition}, 0)
 }

@@ -68,6 +68,7 @@ type options struct {
 	read, idempotencyKey    string
 	session                 *Session
 	query                   query // of a scan or a watch
+	hasEmptyBound           bool
 	after, lockValue        string
 	duration                time.Duration // of TTL, RetryFor or Delay
 	ofJobs                  []func(*jobOptions)

@@ -8,10 +8,17 @@ import (
 )
 
 // Start limits a range to this key and later ones.
-func Start(key string) Option { return queryOption("Start", kindStart, "start", key) }
+func Start(key string) Option { return boundOption("Start", kindStart, "start", key) }
 
 // End limits a range to the keys before this one.
-func End(key string) Option { return queryOption("End", kindEnd, "end", key) }
+func End(key string) Option { return boundOption("End", kindEnd, "end", key) }
+
+func boundOption(name string, kind optionKind, parameter, key string) Option {
+	return newOption(name, kind, func(o *options) {
+		o.query.add(parameter, key)
+		o.hasEmptyBound = o.hasEmptyBound || key == ""
+	})
+}
 
 // Reverse makes a scan descend.
 func Reverse() Option { return queryOption("Reverse", kindReverse, "reverse", "true") }
@@ -29,7 +36,7 @@ func Delimiter(delimiter string) Option {
 	return queryOption("Delimiter", kindDelimiter, "delimiter", delimiter)
 }
 
-// Everything allows [Client.DeleteAll] to delete every key.
+// Everything allows [Client.DeleteAll] an empty [Start] or [End], and an empty prefix without both of them.
 func Everything() Option { return queryOption("Everything", kindEverything, "all", "true") }
 
 // A Scanner reads a range page by page. It needs no closing, and is not safe for concurrent use.
@@ -66,10 +73,12 @@ func (c *Client) Count(ctx context.Context, prefix string, opts ...Option) (int6
 // DeleteAll deletes the keys with a prefix, and returns their number, which omits deletes whose reply was lost.
 // It is not atomic: after any error some keys may be gone, so call it again. It takes [Start], [End] and [Everything].
 func (c *Client) DeleteAll(ctx context.Context, prefix string, opts ...Option) (int64, error) {
-	s := c.newScanner(ctx, "DeleteAll", prefix, kindEverything, opts)
-	if s.err == nil && s.request.query == "" {
-		return 0, newError(ErrBadRequest, "this would delete every key; confirm it with the option Everything")
+	o, err := parseOptions("DeleteAll", rangeKinds|kindEverything, opts)
+	isBounded := prefix != "" || o.has(kindStart) && o.has(kindEnd)
+	if err == nil && (!isBounded || o.hasEmptyBound) && !o.has(kindEverything) {
+		return 0, newError(ErrBadRequest, "an empty prefix, start or end does not limit the delete; give it a value, or confirm with the option Everything")
 	}
+	s := c.newScanner(ctx, "DeleteAll", prefix, kindEverything, opts)
 	s.request.method, s.request.effect, s.request.lane.isWrite = http.MethodDelete, idempotent, true
 	s.request.query.addIfSet("ack", c.ack(&noOptions))
 	return s.total()

@@ -19,7 +19,7 @@ class Api {
         backend_(backend),
         sampler_(backend.sampler()),
         answers_(answers),
-        pages_(options_.allowed_origins, options_.own_host),
+        pages_(options_.allowed_origins, options_.own_host, options_.is_local),
         keys_(options_, backend) {}
 
   /// Sets the request's caller and checks its route's rule, or returns the refusal. With `awaits_body`, also

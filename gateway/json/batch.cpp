@@ -58,6 +58,7 @@ class Reader {
   }
 
   std::shared_ptr<const void> owner() const { return kept_; }
+  bool has_check() const { return has_check_; }
 
  private:
   static std::optional<OpCode> code_of(std::string_view name) {
@@ -170,6 +171,7 @@ class Reader {
     if (!if_value) return if_value.error();
     const int given = (*if_match ? 1 : 0) + (*if_none_match ? 1 : 0) + (*if_value ? 1 : 0);
     if (given == 0 && operation.code != OpCode::check) return {};
+    has_check_ = has_check_ || operation.code == OpCode::check;
     if (given > 1) return bad("give only one of 'if_match', 'if_none_match' and 'if_value'");
     // A JSON string needs no further quotes, and the command line prints versions without them.
     const auto version = *if_match ? parse_position(**if_match) : std::nullopt;
@@ -198,6 +200,7 @@ class Reader {
 
   std::shared_ptr<BatchJobs>* const jobs_;
   JsonFields fields_;
+  bool has_check_ = false;
   std::shared_ptr<std::string> kept_ = std::make_shared<std::string>();
 };
 
@@ -251,6 +254,12 @@ Result<rpc::Request> read_batch_with(simdjson::dom::parser& parser, std::string_
       read = bad("'prefix' needs an atomic batch; set 'atomic' to true, or use a scan");
     if (!read) return in_operation(index, read.error());
     ++index;
+  }
+  const auto is_write = [](const Operation& operation) { return writes(operation); };
+  if (reader.has_check() && !request.atomic && std::ranges::any_of(request.operations, is_write)) {
+    return bad(
+        "a check stops the writes beside it only in an atomic batch; set 'atomic' to true, or send the check "
+        "separately");
   }
   request.owner = reader.owner();
   if (jobs == nullptr || !*jobs) return request;

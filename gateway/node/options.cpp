@@ -315,8 +315,8 @@ void add_options(CLI::App& app, DaemonOptions& options) {
                "Serve beyond loopback without --credentials. Anybody who reaches the node can then read and "
                "delete all data");
   app.add_flag("--forward", options.forwards,
-               "Forward HTTP requests for other nodes' keys instead of redirecting, for example behind a "
-               "load balancer");
+               "Forward /set, /get and /delete for other nodes' keys instead of redirecting, for example "
+               "behind a load balancer");
   app.add_option("--allow-origin", options.allowed_origins,
                  "Allow browser requests (CORS) from these comma-separated origins, such as "
                  "https://app.example.org; * allows all")

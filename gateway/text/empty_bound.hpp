@@ -1,5 +1,5 @@
 // An unset shell variable must not widen a range delete. The CLI and the HTTP API can tell an empty value
-// from a missing one; in the client libraries, empty is the default.
+// from a missing one; in RemoveOptions, empty is the default.
 #pragma once
 
 #include <string>
@@ -16,17 +16,18 @@ struct GivenBounds {
   std::string end;
 };
 
-/// Errors: bad_request if an empty value leaves the range unbounded on one side, and `everything` does not
-/// confirm that. remove_all() refuses a range without any bound.
+/// Errors: bad_request if a part was given but is empty, and `everything` does not confirm that. remove_all()
+/// refuses a range without any bound.
 inline Result<void> check_empty_bounds(const RemoveOptions& range, const GivenBounds& given) {
-  if (range.everything || !range.prefix.empty() || range.start.empty() == range.end.empty()) return {};
-  const bool lacks_end = range.end.empty();
-  const std::string& bound = lacks_end ? given.end : given.start;
-  const std::string& culprit = bound.empty() ? given.prefix : bound;
-  if (culprit.empty()) return {};
-  return Error{Errc::bad_request, culprit + " is empty, so this would delete every key " +
-                                      (lacks_end ? "from the start on" : "before the end") +
-                                      "; give it a value, or omit it if that is intended"};
+  if (range.everything || (range.prefix.empty() && range.start.empty() && range.end.empty())) return {};
+  const auto refuse = [](const std::string& culprit, const char* keys) {
+    return Error{Errc::bad_request, culprit + " is empty, so this would delete " + keys +
+                                        "; give it a value, or omit it if that is intended"};
+  };
+  if (range.end.empty() && !given.end.empty()) return refuse(given.end, "up to the last key");
+  if (range.start.empty() && !given.start.empty()) return refuse(given.start, "from the first key on");
+  if (range.prefix.empty() && !given.prefix.empty()) return refuse(given.prefix, "keys of every prefix");
+  return {};
 }
 
 }  // namespace dkv

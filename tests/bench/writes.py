@@ -79,7 +79,7 @@ def replica_read_ms(store: Store, seconds: float) -> float:
         while not times or time.monotonic() < end:
             session = session_after(primary, "PUT", "forward=true", "new")
             begin = time.monotonic()
-            session_after(replica, "GET", "read=replica", session)
+            session_after(replica, "GET", "read=replica&forward=false", session)
             times.append(time.monotonic() - begin)
     return 1e3 * statistics.median(times)
 

@@ -192,7 +192,7 @@ class OnACluster(unittest.TestCase):
         number = 0
         while len(found) < len(RING):
             path = "/v1/kv/" + quote(f"{prefix}{number}")
-            asked.request("HEAD", path)
+            asked.request("HEAD", f"{path}?forward=false")
             with asked.getresponse() as answer:
                 found.setdefault(answer.headers["X-Shard"], path)
             number += 1
@@ -355,6 +355,11 @@ class Forwarding(OnACluster):
                     self.cluster.start(name)
                     self.cluster.wait_ready(name)
                     self.cluster.wait_healthy()
+
+    def test_a_browser_reads_through_the_proxies_under_any_name(self) -> None:
+        headers = {"Host": "kv.example", "User-Agent": "Mozilla/5.0"}
+        addresses = HAPROXY, NGINX, f"{self.cluster.hosts[NAMES[0]]}:8080"
+        self.assertEqual([nodes.request(address, "GET", "/v1/kv", headers=headers).status for address in addresses], [200, 200, 403])
 
     def test_the_proxies_avoid_a_killed_node(self) -> None:
         self.addCleanup(self.cluster.wait_healthy)

@@ -165,6 +165,8 @@ class Http(Door):
     def _ask(self, method: str, target: str, body: Optional[bytes] = None,
              headers: Optional[Dict[str, str]] = None) -> http.client.HTTPResponse:
         endpoint = self.endpoint
+        if target.startswith("/v1/kv/") and not os.environ.get("DISTRIKV_CREDENTIALS"):  # a redirect would lose the token
+            target += ("&" if "?" in target else "?") + "forward=false"
         for _ in range(5):
             response = self._ask_once(endpoint, method, target, body, headers)
             if response.status != 307:
@@ -246,8 +248,6 @@ class Forward(Http):
 
     def _ask(self, method: str, target: str, body: Optional[bytes] = None,
              headers: Optional[Dict[str, str]] = None) -> http.client.HTTPResponse:
-        if target.startswith("/v1/kv/"):
-            target += ("&" if "?" in target else "?") + "forward=true"
         response = self._ask_once(self.endpoint, method, target, body, headers)
         assert response.status != 307, response.headers["Location"]
         return response

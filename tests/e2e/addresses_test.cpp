@@ -23,11 +23,12 @@ TEST(Addresses, ClientsAreToldTheirsAndNodesUseTheirOwn) {
   const std::string there = cluster.wait_for_primary("shard-2");
   const std::string other = there == "node-1" ? "node-2" : "node-1";
 
-  const HttpResponse told = HttpClient().once(cluster.http(other), "PUT", "/v1/kv/" + key, "value");
+  const std::string redirected = "/v1/kv/" + key + "?forward=false";
+  const HttpResponse told = HttpClient().once(cluster.http(other), "PUT", redirected, "value");
   EXPECT_EQ(told.status, 307) << told.body;
-  EXPECT_EQ(told.headers.at("location"), "http://" + there + ".invalid:8080/v1/kv/" + key);
+  EXPECT_EQ(told.headers.at("location"), "http://" + there + ".invalid:8080" + redirected);
 
-  const std::string passed_on = "/v1/kv/" + key + "?forward=true";
+  const std::string passed_on = "/v1/kv/" + key;
   EXPECT_EQ(HttpClient().once(cluster.http(other), "PUT", passed_on, "value").status, 201);
   EXPECT_EQ(HttpClient().once(cluster.http(other), "GET", passed_on).body, "value");
 }

@@ -113,7 +113,7 @@ void expect_everywhere(const Cluster& cluster, const Expectation& expected) {
     HttpResponse copy;
     EXPECT_TRUE(eventually(10s,
                            [&] {
-                             copy = client.once(cluster.http(member), "GET", target + "?read=replica");
+                             copy = client.once(cluster.http(member), "GET", target + "?read=replica&forward=false");
                              return copy.status == primary.status && copy.body == primary.body;
                            }))
         << expected.key << " on " << member << ": " << copy.status << " " << copy.body;

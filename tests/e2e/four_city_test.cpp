@@ -48,7 +48,7 @@ TEST_F(FourCityCluster, ARedirectNamesTheShardAndGoesStraightToItsPrimary) {
   for (const std::string& node : all_nodes()) {
     int redirected = 0;
     for (int i = 0; i < 40; ++i) {
-      const std::string target = kv_path("away-" + std::to_string(i)) + "?ack=committed";
+      const std::string target = kv_path("away-" + std::to_string(i)) + "?forward=false";
       const HttpResponse first = client_.once(cluster_.http(node), "PUT", target, "value");
       if (first.status != 307) {
         ASSERT_TRUE(first.status == 200 || first.status == 201) << node << ": " << first.status << first.body;
@@ -301,14 +301,14 @@ TEST_F(FourCityCluster, AReplicaAnswersReadsOfItsOwnShardAndRedirectsTheRest) {
   }
   HttpResponse local;
   EXPECT_TRUE(eventually(10s, [&] {
-    local = client_.once(replica, "GET", kv_path(own) + "?read=replica");
+    local = client_.once(replica, "GET", kv_path(own) + "?read=replica&forward=false");
     return local.status == 200;
   })) << local.status;
   EXPECT_EQ(local.body, "copied");
-  EXPECT_EQ(client_.once(replica, "GET", kv_path(own)).status, 307)
+  EXPECT_EQ(client_.once(replica, "GET", kv_path(own) + "?forward=false").status, 307)
       << "only ?read=replica may be a little old";
-  EXPECT_EQ(client_.once(replica, "PUT", kv_path(own), "x").status, 307);
-  const HttpResponse away = client_.once(replica, "GET", kv_path(other) + "?read=replica");
+  EXPECT_EQ(client_.once(replica, "PUT", kv_path(own) + "?forward=false", "x").status, 307);
+  const HttpResponse away = client_.once(replica, "GET", kv_path(other) + "?read=replica&forward=false");
   EXPECT_EQ(away.status, 307);
   EXPECT_EQ(away.headers.at("x-shard"), "mumbai");
 }

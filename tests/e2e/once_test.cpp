@@ -106,7 +106,7 @@ TEST_F(Once, ASessionSeesAtTheReplicaWhatItWrote) {
   for (int i = 0; i < 100; ++i) {
     const int status = ask(lead, "PUT", kv_path("s"), std::to_string(i)).status;
     ASSERT_TRUE(status == 200 || status == 201) << status;
-    HttpResponse read = ask(follower, "GET", kv_path("s") + "?read=replica");
+    HttpResponse read = ask(follower, "GET", kv_path("s") + "?read=replica&forward=false");
     // What a replica does not come to in time it leaves to the primary.
     at_the_replica += read.status == 200;
     if (read.status == 307) read = ask(lead, "GET", kv_path("s") + "?read=replica");
@@ -115,7 +115,7 @@ TEST_F(Once, ASessionSeesAtTheReplicaWhatItWrote) {
   EXPECT_GT(at_the_replica, 50);
   // Nobody has come there yet.
   session = "1;1:999999999999-1";
-  const HttpResponse ahead = ask(follower, "GET", kv_path("s") + "?read=replica");
+  const HttpResponse ahead = ask(follower, "GET", kv_path("s") + "?read=replica&forward=false");
   EXPECT_EQ(ahead.status, 307);
   EXPECT_EQ(split_url(ahead.headers.at("location")).first, cluster_.http(lead));
 }

@@ -77,7 +77,7 @@ TEST_F(Operator, GoesOnWithACopyThatWasNotInSyncOnlyWhenTold) {
   const Finished unforced = distrikv({"promote", "delhi", "--to", left});
   EXPECT_EQ(unforced.code, 2) << unforced.out << unforced.err;
   EXPECT_EQ(distrikv({"promote", "delhi", "--to", left, "--force"}, "mumbai\n").code, 2) << "not confirmed";
-  EXPECT_NE(HttpClient(20s).once(cluster_.http(left), "GET", kv_path(keys_[0])).status, 200);
+  EXPECT_NE(HttpClient(20s).once(cluster_.http(left), "GET", kv_path(keys_[0]) + "?forward=false").status, 200);
 
   const Finished forced = distrikv({"promote", "delhi", "--to", left, "--force"}, "delhi\n");
   ASSERT_EQ(forced.code, 0) << forced.out << forced.err;

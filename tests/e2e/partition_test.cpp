@@ -43,7 +43,7 @@ class Partition : public ShardTest {
   /// A linearizable read of exactly that node, as somebody beside it gets it.
   HttpResponse ask_from_inside(const std::string& node, const std::string& key) {
     return cluster_->from_inside(
-        node, [&] { return HttpClient(20s).once(cluster_->http(node), "GET", kv_path(key)); });
+        node, [&] { return HttpClient(20s).once(cluster_->http(node), "GET", kv_path(key) + "?forward=false"); });
   }
 
   // A client that knows the topology, and has a connection to the primary when it has asked it something.
@@ -102,7 +102,7 @@ TEST_F(Partition, APrimaryCutOffFromTheOtherKeepersServesWithItsReplica) {
   // The way to it is through the client's own network, which is whole; the door's is not.
   for (const std::string& key : keys_) {
     const int status =
-        HttpClient(20s).once(cluster_->http(leader), "PUT", kv_path(key), "alone " + key).status;
+        HttpClient(20s).once(cluster_->http(leader), "PUT", kv_path(key) + "?forward=false", "alone " + key).status;
     ASSERT_EQ(status, 200) << key;
   }
   cluster_->heal_all();
@@ -117,7 +117,7 @@ TEST_F(Partition, AFrozenPrimaryIsReplacedAndAnswersNothingOldWhenItGoesOn) {
   ASSERT_EQ(primary(), heir);
   write_all("while frozen ");
   cluster_->thaw(frozen);
-  const HttpResponse got = HttpClient(20s).once(cluster_->http(frozen), "GET", kv_path(keys_[0]));
+  const HttpResponse got = HttpClient(20s).once(cluster_->http(frozen), "GET", kv_path(keys_[0]) + "?forward=false");
   EXPECT_TRUE(got.status == 307 || got.status == 503) << got.status << got.body;
   expect_on_both("while frozen ");
   EXPECT_EQ(primary(), heir);

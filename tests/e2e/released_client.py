@@ -41,7 +41,7 @@ def copies_of(keys: List[bytes], node: distrikv.protocol.Node) -> Dict[bytes, st
     connection = http.client.HTTPConnection(node.http, timeout=10)
     copies = {}
     for key in keys:
-        connection.request("GET", f"/v1/kv/{quote(key, safe='')}?read=replica")
+        connection.request("GET", f"/get?key={quote(key, safe='')}&read=replica")
         answer = connection.getresponse()
         value = answer.read()
         if answer.status == 200:

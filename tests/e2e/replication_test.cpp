@@ -94,7 +94,7 @@ TEST_F(Replication, WithoutAMajorityOfTheKeepersAReplicaDoesNotTakeOver) {
   cluster_.kill(primary());
   EXPECT_EQ(read(alone, keys_[0]).body, "there " + keys_[0]) << "it answers for its own copy";
   EXPECT_TRUE(eventually(kReadyTimeout, [&] { return cluster_.member_status(alone).at("ready") == false; }));
-  EXPECT_EQ(HttpClient(20s).once(cluster_.http(alone), "PUT", kv_path(keys_[0]), "x").status / 100, 3)
+  EXPECT_EQ(HttpClient(20s).once(cluster_.http(alone), "PUT", kv_path(keys_[0]) + "?forward=false", "x").status / 100, 3)
       << "it knows of no other primary than the dead one";
   EXPECT_NE(cluster_.member_status(alone).at("role"), "primary");
 }

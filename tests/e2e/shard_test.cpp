@@ -51,7 +51,7 @@ HttpResponse ShardTest::get(const std::string& key) {
 }
 
 HttpResponse ShardTest::read(const std::string& node, const std::string& key) {
-  return HttpClient(20s).once(cluster().http(node), "GET", kv_path(key) + "?read=replica");
+  return HttpClient(20s).once(cluster().http(node), "GET", kv_path(key) + "?read=replica&forward=false");
 }
 
 void ShardTest::write_all(const std::string& prefix) {

@@ -1,9 +1,12 @@
-"""A write whose client hangs up while it waits must not replace that client's next write."""
+"""A write whose client hangs up while it waits, or while its node is frozen, must not replace that client's next write."""
 
 import contextlib
 import http.client
 import itertools
 import select
+import socket
+import struct
+import time
 from collections.abc import Iterator
 
 from nodes import PATIENCE_S, Cluster, connect, eventually
@@ -11,6 +14,13 @@ from system_test import SystemTest
 
 LIMIT = 200_000
 OLD = b"o" * 10_000  # more than a node may add while a shard has not counted its keys
+CLIENT_TIMEOUT_S = 0.5
+RESET_ON_CLOSE = struct.pack("ii", 1, 0)
+PUT_IN_BATCH = b'{"operations": [{"op": "put", "key": "batch", "value": "cancelled"}]}'
+CANCELLED = {"closed": ("PUT", "/v1/kv/closed", b"cancelled"), "reset": ("PUT", "/v1/kv/reset", b"cancelled"),
+             "large": ("PUT", "/v1/files/large", 10 * OLD), "deleted": ("DELETE", "/v1/kv/deleted", b""),
+             "short": ("GET", "/set?key=short&value=cancelled&forward=true", b""),
+             "batch": ("POST", "/v1/batch", PUT_IN_BATCH), "range": ("DELETE", "/v1/kv?prefix=range", b"")}
 
 
 @contextlib.contextmanager
@@ -20,12 +30,28 @@ def putting(cluster: Cluster, node: str, target: str, body: bytes = b"") -> Iter
         yield client
 
 
+def freeze_and_cancel_writes(cluster: Cluster, node: str) -> None:
+    """Every other connection is new, unless it needs a handshake."""
+    clients = [connect(f"{cluster.hosts[node]}:8080", PATIENCE_S, cluster.credentials) for _ in CANCELLED]
+    for client in clients[::1 if cluster.credentials else 2]:
+        client.request("GET", "/healthz")
+        client.getresponse().read()
+    cluster.freeze(node)
+    for client, (key, request) in zip(clients, CANCELLED.items()):
+        client.request(*request)
+        if key == "reset":
+            client.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET_ON_CLOSE)
+    time.sleep(CLIENT_TIMEOUT_S)
+    for client in clients:
+        client.close()
+
+
 def new_keys_of(cluster: Cluster, node: str) -> Iterator[str]:
     for number in itertools.count():
-        with putting(cluster, node, f"/v1/kv/app/{number}", b"first") as client:
+        with putting(cluster, node, f"/v1/kv/app/{number}?forward=false", b"first") as client:
             is_local = client.getresponse().status == 201
         if is_local:
-            yield f"/v1/kv/app/{number}?forward=true"
+            yield f"/v1/kv/app/{number}"
 
 
 class AbandonedWrites(SystemTest):
@@ -46,3 +72,53 @@ class AbandonedWrites(SystemTest):
         with putting(cluster, "a", f"/v1/quotas/app/?size={1000 * LIMIT}B"):
             eventually(lambda: cluster.http("b", "PUT", other, 2 * OLD).status == 200, "writes run again")
         self.assertEqual([cluster.http("a", "GET", target).body[:9] for target in (direct, forwarded)], [b"new", b"new"])
+
+
+class FrozenNode(SystemTest):
+    def put_all(self, cluster: Cluster, node: str) -> None:
+        for key in CANCELLED:
+            eventually(lambda: cluster.http(node, "PUT", f"/v1/kv/{key}", b"acknowledged").status < 300, f"{key} is stored")
+
+    def thaw_and_expect_no_change(self, cluster: Cluster, node: str) -> None:
+        cluster.thaw(node)
+        for _ in range(20):  # the cancelled writes would have run by then
+            eventually(lambda: cluster.http(node, "PUT", "/v1/kv/later", b"v").status < 300, "the node serves")
+        values = {key: cluster.http(node, "GET", f"/v1/kv/{key}").body[:20] for key in CANCELLED}
+        self.assertEqual(values, dict.fromkeys(CANCELLED, b"acknowledged"))
+
+    def test_a_lone_node_starts_no_cancelled_write(self) -> None:
+        for secure, options in (False, []), (False, ["--io-uring=false", "--threads=3"]), (True, []):
+            with self.subTest(secure=secure, options=options):
+                cluster = self.cluster({"s": ["a"]}, ["a"], start=False, secure=secure)
+                cluster.options = options
+                cluster.start("a")
+                self.put_all(cluster, "a")
+                freeze_and_cancel_writes(cluster, "a")
+                self.thaw_and_expect_no_change(cluster, "a")
+
+    def test_neither_does_a_forwarder_or_a_former_primary(self) -> None:
+        cluster = self.cluster({"s": ["a", "b"]})
+        for is_primary in False, True:
+            cluster.wait_for_successors("a", "b", "c")
+            node, other = (cluster.primary("s"), "c") if is_primary else ("c", "a")
+            freeze_and_cancel_writes(cluster, node)
+            self.put_all(cluster, other)
+            self.thaw_and_expect_no_change(cluster, node)
+
+    def test_only_a_write_with_a_half_close_is_refused_and_only_after_a_stall(self) -> None:
+        cluster = self.cluster({"s": ["a"]}, ["a"])
+
+        def send(method: str, half_closes: bool) -> http.client.HTTPConnection:
+            client = self.enterContext(contextlib.closing(connect(f"{cluster.hosts['a']}:8080", PATIENCE_S)))
+            client.request(method, "/v1/kv/k")
+            if half_closes:
+                client.sock.shutdown(socket.SHUT_WR)
+            return client
+
+        cluster.http("a", "PUT", "/v1/kv/k")
+        cluster.freeze("a")
+        clients = [send("PUT", half_closes=True), send("GET", half_closes=True), send("PUT", half_closes=False)]
+        time.sleep(CLIENT_TIMEOUT_S)
+        cluster.thaw("a")
+        self.assertEqual([client.getresponse().status for client in clients], [503, 200, 200])
+        eventually(lambda: send("PUT", half_closes=True).getresponse().status == 200, "silence is no stall", interval_s=1)

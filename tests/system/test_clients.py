@@ -107,15 +107,15 @@ class ClientsTest(SystemTest):
         other.start("b")
         other.wait_ready("b")
         self.assertGreaterEqual(cluster.http("a", "PUT", "/v1/kv/k?forward=true", b"v").status, 500)
-        eventually(lambda: cluster.http("a", "GET", "/v1/kv/k").status == 503, "node a stops redirecting")
-        for method, target in (("PUT", "/v1/kv/k"), ("GET", "/set?key=k&value=v")):
+        eventually(lambda: cluster.http("a", "GET", "/get?key=k").status == 503, "node a stops redirecting")
+        for method, target in (("PUT", "/v1/kv/k?forward=false"), ("GET", "/set?key=k&value=v")):
             refusal = cluster.http("a", method, target)
             self.assertEqual(refusal.status, 503)
             self.assertIn(b"belongs to another cluster", refusal.body)
         self.assertEqual(other.http("b", "GET", "/v1/kv/k").status, 404)
         other.kill("b")
         cluster.start("b")
-        eventually(lambda: cluster.http("a", "GET", "/v1/kv/k").body == b"v", "node a redirects again")
+        eventually(lambda: cluster.http("a", "GET", "/get?key=k").body == b"v", "node a redirects again")
 
     def test_clients_and_watches_refuse_a_new_cluster_from_the_same_file(self):
         cluster = self.cluster({"s1": ["a"]}, ["a"])

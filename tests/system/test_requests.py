@@ -10,7 +10,7 @@ import re
 import socket
 from unittest import mock
 
-from nodes import PATIENCE_S, connect
+from nodes import PATIENCE_S, connect, eventually
 from system_test import SystemTest
 
 
@@ -127,10 +127,44 @@ class RequestsTest(SystemTest):
                                              ("/" + "x" * 20_000, "", "", 414), ("/nothing", "", "", 404)):
             self.assertEqual(self.raw(f"HEAD {target}", fields, body), (status, b""))
 
+    def test_a_client_that_follows_no_redirect_loses_no_write(self) -> None:
+        self.nodes = self.cluster({"s": ["b"]}, keepers=["a"])  # node a owns no key
+        for line, status in (("PUT /v1/kv/k", 201), ("POST /v1/kv/k/incr", 200), ("POST /v1/kv/k/touch?ttl=1h", 204),
+                             ("PUT /v1/kv/gone", 201), ("DELETE /v1/kv/gone", 204), ("GET /v1/kv/gone", 404),
+                             ("DELETE /v1/kv/k?forward=false", 307), ("GET /delete?key=k", 307), ("GET /get?key=k", 307),
+                             ("GET /set?key=k&value=0", 307)):
+            body = "1" if line.startswith("PUT") else ""
+            self.assertEqual(self.raw(line, f"Content-Length: {len(body)}\r\n", body)[0], status, line)
+        self.nodes.stop("a")
+        self.nodes.options = ["--forward"]
+        self.nodes.start("a")
+        self.nodes.wait_ready("a", "b")
+        eventually(lambda: self.raw("GET /get?key=k") == (200, b"2"), "the short form is forwarded")
+        self.assertEqual([self.raw(f"GET {target}forward=false")[0] for target in ("/v1/kv/k?", "/get?key=k&")], [307, 307])
+
+    def test_a_page_cannot_read_a_local_node_under_its_own_name(self) -> None:
+        self.nodes = self.cluster({"s": ["a"]}, keepers=["a"], start=False)
+        self.nodes.options = ["--allow-origin", "http://allowed.example:3000"]
+        self.nodes.start("a")
+        self.nodes.wait_ready("a")
+        self.put()
+        browser = "User-Agent: Mozilla/5.0\r\n"
+        for target in "/v1/kv/k", "/get?key=k", "/v1/kv", "/v1/kv?wait=0s", "/v1/files/k", "/v1/watch", "/v1/dead/q", "/v1/top":
+            for fields in browser, "User-Agent: other\r\nAccept-Language: en\r\n", browser + "X-Forwarded-For: 127.0.0.1\r\n":
+                status, body = self.raw(f"GET {target}", fields, host="shop.example:8080")
+                self.assertEqual(status, 403, (target, fields))
+                self.assertIn(b"--allow-origin http://shop.example:8080", body)
+        for host in "localhost:8080", "app.localhost", "127.0.0.1:8080", "[::1]", "upstream", "allowed.example:8080", "localhost.", "h.internal":
+            self.assertEqual(self.raw("GET /v1/kv/k", browser, host=host), (200, b"1"), host)
+        self.assertEqual(self.raw("GET /healthz", browser, host="shop.example")[0], 200)
+        for fields in "User-Agent: curl/7.88.1\r\n", browser + "Via: 1.1 proxy\r\n", browser + "Sec-Fetch-Site: none\r\n":
+            self.assertEqual(self.raw("GET /v1/kv/k", fields, host="shop.example"), (200, b"1"), fields)
+
     def test_an_empty_value_confirms_nothing(self) -> None:
         self.start()
         self.put()
-        for line in ("DELETE /v1/kv?prefix=&all=", "DELETE /v1/nodes/a?fewer-copies=", "POST /v1/rebalance?stop=",
+        for line in ("DELETE /v1/kv?prefix=&all=", "DELETE /v1/kv?prefix=k&end=", "DELETE /v1/kv?prefix=k&start=",
+                     "DELETE /v1/nodes/a?fewer-copies=", "POST /v1/rebalance?stop=",
                      f"PUT /v1/nodes/a?move=&host={self.nodes.hosts['a']}"):
             status, body = self.raw(line)
             self.assertEqual(status, 400, line)

@@ -127,7 +127,7 @@ class Strangers(SystemTest):
         second.options = ["--new-hosts", f"b={first.hosts['b']}"]
         second.start("b")
         second.wait_ready("b")
-        eventually(lambda: first.http("a", "GET", "/v1/kv/k").status == 503, "node a stops redirecting")
+        eventually(lambda: first.http("a", "GET", "/get?key=k").status == 503, "node a stops redirecting")
         self.assertGreaterEqual(first.http("a", "PUT", "/v1/kv/k?forward=true", b"v").status, 500)
         self.assertEqual(second.http("b", "GET", "/v1/kv/k").status, 404)
         self.assertIn(b"a node of another cluster answers", first.http("a", "GET", "/v1/cluster").body)

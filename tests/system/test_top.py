@@ -27,7 +27,7 @@ class Top(SystemTest):
             cluster.http("a", "GET", "/v1/top")
             cluster.http("b", "PUT", f"/v1/kv/{prefix}local", b"v")
             cluster.http("a", "PUT", f"/v1/kv/{prefix}forwarded?forward=true", b"v")
-            cluster.http("a", "PUT", f"/v1/kv/{prefix}redirected", b"v")
+            cluster.http("a", "PUT", f"/v1/kv/{prefix}redirected?forward=false", b"v")
             cluster.http("b", "POST", "/v1/batch", put_in_batch(prefix + "local-batch"))
             cluster.http("a", "POST", "/v1/batch", put_in_batch(prefix + "forwarded-batch"))
             cluster.cli("set", prefix + "rpc", "v")

@@ -93,9 +93,10 @@ class Api(TransactionTest):
         self.assertEqual(self.nodes.http("a", "GET", f"/v1/kv/{z}").headers["ETag"], tag)
 
     def rule_checks_and_values_work_in_an_ordinary_batch(self, x, y, z):
-        results = self.expect(200, put(x, "1"), check(x, if_value="1"), check(y, if_match="*"), put(x, "2", if_value="1"),
-                              {"op": "delete", "key": x, "if_value": "1"}, add(z, 5, max=4), atomic=False)
-        self.assertEqual([result["status"] for result in results], [201, 200, 412, 200, 412, 412])
+        results = self.expect(200, put(x, "1"), put(x, "2", if_value="1"), {"op": "delete", "key": x, "if_value": "1"},
+                              add(z, 5, max=4), atomic=False)
+        results += self.expect(200, check(x, if_value="2"), check(y, if_match="*"), atomic=False)
+        self.assertEqual([result["status"] for result in results], [201, 200, 412, 412, 200, 412])
 
     def rule_a_repeat_gets_the_first_outcome(self, x, y, z):
         transfer = [check(z, if_none_match="*"), add(x, -10), add(y, 10)]
@@ -162,6 +163,15 @@ class Api(TransactionTest):
         self.expect(200, put(x, "1"), put(y, "1"), once=x)
         results = self.expect(422, put(x, "2"), put(y, "2"), once=x)
         self.assertEqual([one["error"]["code"] for one in results], ["reused", "reused"])
+
+    def rule_a_check_beside_a_write_needs_an_atomic_batch(self, x, y, _):
+        fence = check(x, if_match="*")
+        for write in put(y, "1"), add(y, 1), {"op": "add_job", "queue": "fenced", "value": "1"}:
+            reply = self.send(fence, write, atomic=False)
+            self.assertEqual((reply.status, b"set 'atomic' to true" in reply.body), (400, True), reply.body)
+        run = self.nodes.cli("batch", text=body_of([put(y, "1"), fence], atomic=False))
+        self.assertEqual((run.returncode, "set 'atomic' to true" in run.stderr), (2, True), run.stderr)
+        self.assertEqual([one["status"] for one in self.expect(200, fence, get(y), atomic=False)], [412, 404])
 
     def rule_a_repeated_field_is_refused(self, x, y, _):
         guard, write = json.dumps(check(x, if_match="*")), json.dumps(put(y, "1"))

@@ -18,4 +18,4 @@ class Tunnel(SystemTest):
             result = subprocess.run([cluster.programs / "distrikv", f"--node={tunnel}:7001", "--timeout=2s", *command],
                                     capture_output=True, text=True, timeout=PATIENCE_S, check=False)
             self.assertEqual(result.returncode, 3)
-            self.assertRegex(result.stderr, f"no connection to {cluster.network}[23]:7001; only {tunnel}:7001 .*forward=true")
+            self.assertRegex(result.stderr, f"no connection to {cluster.network}[23]:7001; only {tunnel}:7001 .*use HTTP")

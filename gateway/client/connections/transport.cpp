@@ -273,7 +273,7 @@ struct Transport::State {
     if (seed == connections.end() || std::ranges::any_of(connections, is_reached)) return {};
     return "; only " + seed->endpoint +
            " has answered. This client must reach each node at the address that the cluster advertises. "
-           "Run it inside the cluster's network, or use HTTP with forward=true through a tunnel";
+           "Run it inside the cluster's network, or use HTTP through a tunnel";
   }
 
   void note_refusal(Peer peer) {

@@ -25,6 +25,12 @@ void copy_into_storage(Batch& batch) {
   own_bytes(batch.order.size(), operation_at, batch.storage);
 }
 
+bool has_check_and_write(std::span<const Operation> operations) {
+  return operations.size() > 1 &&
+         std::ranges::find(operations, OpCode::check, &Operation::code) != operations.end() &&
+         std::ranges::any_of(operations, [](const Operation& operation) { return writes(operation); });
+}
+
 /// Two clients draw the same id with a chance of 1 in 2^63.
 OnceId first_once() {
   std::random_device random;
@@ -54,7 +60,7 @@ Batch& PendingBatches::open(std::span<const Operation> operations, CallOptions h
   batch.reserve_value = std::move(how.reserve_value);
   number_writes(batch, how);
   const auto refuse = [&](const char* why) {
-    for (std::uint32_t place = 0; place < operations.size(); ++place)
+    for (std::uint32_t place = 0; place < batch.operations.size(); ++place)
       batch.finish(place, OperationResult::failed(Errc::bad_request, why));
   };
   if (batch.once && batch.once.number > UINT64_MAX - operations.size()) {
@@ -67,6 +73,10 @@ Batch& PendingBatches::open(std::span<const Operation> operations, CallOptions h
     auto refused = refuse_batch(operations, kMaxValueBytes, static_cast<bool>(batch.once));
     for (std::uint32_t place = 0; place < refused.size(); ++place)
       batch.finish(place, std::move(refused[place]));
+  } else if (has_check_and_write(operations)) {
+    refuse(
+        "a check stops the writes beside it only in an atomic batch; use execute_atomically(), or send the "
+        "check separately");
   }
   for (std::uint32_t place = 0; place < batch.operations.size(); ++place) {
     if (batch.finished[place]) continue;

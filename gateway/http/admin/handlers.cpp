@@ -16,20 +16,20 @@ constexpr std::string_view kIndex = R"(distri-kv: a sharded, replicated key-valu
 
 Dashboard: open HOST/ui/ in a browser.
 
-Keys (percent-encoded). -L follows the redirect to the owner; or add ?forward=true.
-  curl -L -X PUT --data-binary 'Ada' HOST/v1/kv/name     store a value
-  curl -L HOST/v1/kv/name                                read it
-  curl -L 'HOST/v1/kv/name?read=replica'                 read from a replica, which may be stale
-  curl -L -X DELETE HOST/v1/kv/name                      delete it
-  curl -L -X POST 'HOST/v1/kv/visits/incr?by=1'          increment a counter
-  curl -L -X PUT -d 'data' 'HOST/v1/kv/session?ttl=30m'  store a value that expires
-  curl -L -X POST 'HOST/v1/kv/session/touch?ttl=30m'     set a new time to live
-  curl -L -X PUT -H 'If-None-Match: *' ...               write only if the key is missing
-  curl -L -X PUT -H 'If-Match: "7-1042"' ...             write only if the record has this ETag
-  curl -L -X POST -H 'Idempotency-Key: order-17' ...     make a write safe to retry
-  curl -L -H 'X-Session: new' ...                        start a read-your-writes session
+Keys (percent-encoded)
+  curl -X PUT --data-binary 'Ada' HOST/v1/kv/name        store a value
+  curl HOST/v1/kv/name                                   read it
+  curl 'HOST/v1/kv/name?read=replica'                    read from a replica, which may be stale
+  curl -X DELETE HOST/v1/kv/name                         delete it
+  curl -X POST 'HOST/v1/kv/visits/incr?by=1'             increment a counter
+  curl -X PUT -d 'data' 'HOST/v1/kv/session?ttl=30m'     store a value that expires
+  curl -X POST 'HOST/v1/kv/session/touch?ttl=30m'        set a new time to live
+  curl -X PUT -H 'If-None-Match: *' ...                  write only if the key is missing
+  curl -X PUT -H 'If-Match: "7-1042"' ...                write only if the record has this ETag
+  curl -X POST -H 'Idempotency-Key: order-17' ...        make a write safe to retry
+  curl -H 'X-Session: new' ...                           start a read-your-writes session
 
-Short form
+Short form. -L follows the redirect to the key's owner.
   curl -L 'HOST/set?key=name&value=Ada'
   curl -L 'HOST/get?key=name'
   curl -L 'HOST/delete?key=name'

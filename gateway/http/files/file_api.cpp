@@ -111,7 +111,6 @@ void challenge_for_file(const Request& request, Answer& refusal) {
   if (!begun.question) return begun;
   KeyRequest& asked = *begun.question;
   asked.origin = target.origin;
-  asked.forward = true;
   if (request.terraform == TerraformAction::read_for_apply) {
     // A refusal of the save would come after the resources were created.
     OnceId none{};

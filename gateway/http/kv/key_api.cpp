@@ -80,7 +80,7 @@ void describe_value(const OperationResult& result, Answer& answer) {
 KeyApi::Begun KeyApi::begin(const AuthorizedBackend& backend, const Request& request, const Target& target,
                             bool may_wait, std::unique_ptr<KeyRequest> spare) {
   auto asked = spare ? std::move(spare) : std::make_unique<KeyRequest>();
-  if (const auto read = read_key_request(*asked, request, target); !read)
+  if (const auto read = read_key_request(*asked, request, target, options_.forwards); !read)
     return Begun::refused(answer_to(read.error()));
   if (asked->code == OpCode::lease_grant && asked->owned->key.empty()) {
     auto key = shard_names_.key_for_lease(may_wait);
@@ -99,14 +99,14 @@ KeyApi::Begun KeyApi::begin(const AuthorizedBackend& backend, const Request& req
     if (may_wait) shard_names_.refresh_if_old();
     return Begun::refused(failure(OperationResult::failed(fits.error().code, fits.error().message), *asked));
   }
-  asked->forward = asked->forward || options_.forwards || request.fields.is_stream;
+  if (request.fields.is_stream) asked->forward = true;
   return {.question = std::move(asked)};
 }
 
 std::optional<Answer> KeyApi::redirect_without_body(const Request& request, const Target& target) {
   // A form may hold the key: then there is no telling yet, and this is an error.
   KeyRequest asked;
-  if (!read_key_request(asked, request, target) || asked.forward || options_.forwards) return std::nullopt;
+  if (!read_key_request(asked, request, target, options_.forwards) || asked.forward) return std::nullopt;
   if (request.method == "GET" || !kind_of(asked.code).takes_value) return std::nullopt;
   const auto fits = check({asked.code, asked.owned->key, ""}, options_.max_value_bytes);
   if (!fits) return std::nullopt;
@@ -174,7 +174,7 @@ Answer KeyApi::redirect(const Moved& moved, const KeyRequest& asked) {
       (asked.is_tls ? "https://" : "http://") + moved.http_endpoint + std::string(asked.origin);
   auto answer = error_answer(307, "moved",
                              "the key belongs to shard " + moved.shard_name + ", on node " + moved.node_name +
-                                 ": follow Location (curl -L), or add forward=true");
+                                 ": follow Location (curl -L), or set forward=true");
   answer.headers.add("Location", location);
   answer.headers.add("X-Shard", moved.shard_name);
   return answer;

@@ -270,7 +270,6 @@ Result<void> read_new_lease(KeyRequest& asked, const Target& target) {
 
 [[gnu::noinline]] Result<void> read_lease_request(KeyRequest& asked, const Request& request,
                                                   const Target& target) {
-  asked.forward = true;
   if (!request.body.empty()) return no_body_expected();
   if (target.path == kLeasesPath) return read_new_lease(asked, target);
   if (const auto none = expect_no_parameters(target); !none) return none.error();
@@ -339,13 +338,15 @@ Result<void> read_body_as_value(KeyRequest& asked, const Request& request) {
   return {};
 }
 
-Result<void> read_key_request(KeyRequest& asked, const Request& request, const Target& target) {
+Result<void> read_key_request(KeyRequest& asked, const Request& request, const Target& target,
+                              bool node_forwards) {
   asked.origin = target.origin;
   asked.is_head = request.method == "HEAD";
   asked.is_tls = request.is_tls;
-  asked.forward = request.caller != nullptr;  // clients drop Authorization on a redirect
+  asked.forward = true;  // many clients take a 307 for a success
   if (target.path.starts_with(kKeyPrefix)) return read_full(asked, request, target);
   if (target.path.starts_with(kLeasesPath)) return read_lease_request(asked, request, target);
+  asked.forward = node_forwards || request.caller != nullptr;  // clients drop Authorization on a redirect
   return read_simple(asked, request, target);
 }
 

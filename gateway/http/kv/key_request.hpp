@@ -85,8 +85,10 @@ struct KeyRequest {
   void describe(Operation& made) const;
 };
 
-/// Fills in a new `asked`. Errors: bad_request.
-Result<void> read_key_request(KeyRequest& asked, const Request& request, const Target& target);
+/// Fills in a new `asked`. With `node_forwards`, /get, /set and /delete forward by default, as the others do.
+/// Errors: bad_request.
+Result<void> read_key_request(KeyRequest& asked, const Request& request, const Target& target,
+                              bool node_forwards = false);
 /// Takes the value and its content type as a PUT does. Errors: bad_request.
 Result<void> read_body_as_value(KeyRequest& asked, const Request& request);
 

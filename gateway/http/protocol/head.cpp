@@ -201,6 +201,7 @@ std::optional<Refusal> HeadParser::known_header(std::string_view name, std::stri
     if (!is_host_field(value)) return bad_head("the Host header must be HOST or HOST:PORT");
     has_host_ = true;
     head_.fields.host = value;
+    head_.fields.has_lowercase_host = name.front() == 'h';
   } else if (same_name(name, "Content-Type")) {
     if (has_type_) return bad_head("there are two Content-Type headers");
     has_type_ = true;
@@ -240,6 +241,8 @@ std::optional<Refusal> HeadParser::known_header(std::string_view name, std::stri
     head_.fields.if_range = head_.fields.if_range ? "" : value;
   } else if (same_name(name, "Accept-Encoding")) {
     head_.fields.accept_encoding = value;
+  } else if (same_name(name, "Accept-Language")) {
+    head_.fields.has_accept_language = true;
   } else {
     access_header(name, value);
   }

@@ -56,6 +56,8 @@ struct Fields {
   std::optional<std::string_view> host;
   std::optional<std::string_view> fetch_site;  // Sec-Fetch-Site
   std::optional<std::string_view> user_agent;
+  bool has_accept_language = false;
+  bool has_lowercase_host = false;  // the header's name, as HAProxy and Envoy write it and no browser does
   bool is_preflight = false;  // it has Access-Control-Request-Method
   bool claims_same_origin = false;  // it has X-Same-Origin
   bool is_proxied = false;          // it is HTTP/1.0 or has Via. Browsers send neither, and scripts cannot

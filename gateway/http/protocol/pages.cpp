@@ -45,6 +45,30 @@ std::string_view name_in(std::string_view host) {
                       "cross-site write refused; to allow this origin, start the node with --allow-origin");
 }
 
+[[gnu::noinline]] Answer foreign_host(std::string_view host) {
+  return error_answer(
+      403, "cross_site",
+      "a browser may not use this node under a foreign host name; use localhost or an address, "
+      "or start the node with --allow-origin http://" +
+          std::string(host));
+}
+
+bool has_browser_agent(const Fields& fields) {
+  return fields.user_agent && fields.user_agent->starts_with("Mozilla/");
+}
+
+/// Monitors often pose as browsers, and these paths show no data.
+bool is_probe(const Target& target) { return target.path == "/healthz" || target.path == "/readyz"; }
+
+/// Not without a dot, as an upstream of nginx, and not below a reserved top-level name.
+bool could_site_own(std::string_view name) {
+  if (name.ends_with('.')) name.remove_suffix(1);
+  const std::size_t dot = name.rfind('.');
+  if (dot == std::string_view::npos) return false;
+  const std::string_view top = name.substr(dot);
+  return !same_name(top, ".localhost") && !same_name(top, ".localdomain") && !same_name(top, ".internal");
+}
+
 /// So that who typed the address can do it.
 [[gnu::noinline]] Answer ask_with_button(const Target& target) {
   const bool says_forward = target.query.find("forward") != std::string_view::npos;
@@ -60,11 +84,15 @@ std::string_view name_in(std::string_view host) {
 
 }  // namespace
 
-Pages::Pages(std::vector<std::string> allowed, std::string own)
-    : allowed_(std::move(allowed)), own_(std::move(own)) {}
+Pages::Pages(std::vector<std::string> allowed, std::string own, bool is_local)
+    : allowed_(std::move(allowed)), own_(std::move(own)), is_local_(is_local) {}
 
 std::optional<Answer> Pages::refusal(const Request& request, const Target& target) const {
   const Fields& fields = request.fields;
+  // In some browsers a script can replace User-Agent, but it cannot remove Accept-Language.
+  if ((has_browser_agent(fields) || fields.has_accept_language) && !is_probe(target) &&
+      may_be_rebound(request))
+    return foreign_host(*fields.host);
   const bool is_read = request.is_read() || request.method == "OPTIONS";
   const bool writes_by_get = request.method == "GET" && (target.path == "/set" || target.path == "/delete");
   if (is_read && !writes_by_get) return std::nullopt;
@@ -77,12 +105,26 @@ std::optional<Answer> Pages::refusal(const Request& request, const Target& targe
   const std::string_view site = fields.fetch_site.value_or("");
   if (site == "cross-site" || site == "same-site") return another_site();
   // Over plain HTTP a browser says nothing more of a GET, and an image in any page sends one.
-  if (site.empty() && fields.user_agent.value_or("").starts_with("Mozilla/")) return ask_with_button(target);
+  if (site.empty() && has_browser_agent(fields)) return ask_with_button(target);
   return std::nullopt;
 }
 
 std::string_view Pages::reader(const Fields& fields) const {
   return fields.origin && is_allowed(*fields.origin) ? *fields.origin : std::string_view();
+}
+
+/// DNS rebinding: a site points its own name at loopback, and its page can then read the answers, because
+/// they have its origin. Beyond loopback, a node cannot know all the names that its users have for it.
+[[gnu::noinline]] bool Pages::may_be_rebound(const Request& request) const {
+  const Fields& fields = request.fields;
+  if (!is_local_ || request.is_tls || !reader(fields).empty()) return false;
+  // Sec-Fetch-Site with a foreign name has come through a proxy for HTTPS.
+  if (fields.is_proxied || fields.has_lowercase_host || fields.fetch_site) return false;
+  const std::string_view name = name_in(fields.host.value_or(""));
+  if (!could_site_own(name) || parse_address(name) || same_name(name, own_)) return false;
+  return std::ranges::none_of(allowed_, [&](const std::string& origin) {
+    return origin == "*" || same_name(name_in(without_scheme(origin)), name);
+  });
 }
 
 bool Pages::is_allowed(std::string_view origin) const {

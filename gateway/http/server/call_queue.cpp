@@ -30,12 +30,12 @@ CallPtr call_of(const Held& held) {
   return call;
 }
 
-/// Then nothing has run.
-bool is_overloaded(const rpc::Reply& reply) {
+/// Of a reply for one key.
+Errc code_of_reply(const rpc::Reply& reply) {
   if (const auto* results = std::get_if<std::vector<OperationResult>>(&reply.body))
-    return !results->empty() && results->front().code == Errc::overloaded;
+    return results->empty() ? Errc::ok : results->front().code;
   const auto* error = std::get_if<Error>(&reply.body);
-  return error != nullptr && error->code == Errc::overloaded;
+  return error != nullptr ? error->code : Errc::ok;
 }
 
 /// Replaces the reply of an abandoned request that would need another call.
@@ -96,14 +96,17 @@ bool CallQueue::continues(Held& held) {
   KeyRequest& asked = *held.exchange().key;
   rpc::Reply& reply = held.exchange().reply();
   if (asked.session && reply.session) asked.session->take(*reply.session);
-  // The node has said that it has executed nothing, so the request runs at most once.
-  if (held.may_forward && KeyApi::must_forward(asked, reply)) {
-    if (ends_abandoned(held)) return false;
-    ask_cluster(held, slice_.now());
-    return true;
-  }
   const bool was_optional = asked.is_call_optional;
-  if (is_overloaded(reply) && !asked.waiting && !was_optional && pauses(held)) return true;
+  if (const Errc code = code_of_reply(reply); code != Errc::ok) {
+    // In both cases the node has executed nothing, so the request runs at most once.
+    if (held.may_forward && KeyApi::must_forward(asked, reply)) {
+      if (ends_abandoned(held)) return false;
+      held.exchange().running.release();  // or writes for a dead shard would hold up those of all others
+      ask_cluster(held, slice_.now());
+      return true;
+    }
+    if (code == Errc::overloaded && !asked.waiting && !was_optional && pauses(held)) return true;
+  }
   asked.has_client_left = held.connection->has_ended();
   if (asked.prepare_next_attempt(reply) && !ends_abandoned(held)) {
     was_optional || asked.is_call_optional ? ask_cluster(held, slice_.now()) : ask_again(held);

@@ -309,8 +309,12 @@ bool Connection::has_upload_room(Responder& responder, Upload& upload) {
     end_request();
     return true;
   }
+  // A client that is still there has not cancelled this request, and its next ones are fresh.
+  if (exchange_.may_be_cancelled) exchange_.may_be_cancelled = transport_.has_peer_ended();
   auto outcome = responder.respond(head, exchange_, connection_header(), writer_.text());
-  if (outcome.needs_reply) {
+  if (outcome.needs_reply && exchange_.may_be_cancelled && exchange_.drop_write()) [[unlikely]] {
+    responder.refuse_cancelled(connection_header(), writer_.text());
+  } else if (outcome.needs_reply) {
     exchange_.body_bytes = head.body.size();
     exchange_.caller = std::move(head.caller);
     state_ = State::reply;

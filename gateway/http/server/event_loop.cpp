@@ -118,7 +118,7 @@ std::chrono::nanoseconds EventLoop::patience() {
     return 0ns;
   }
   if (!mailbox_.may_sleep()) return 0ns;
-  return until == Clock::time_point::max() ? -1ns : std::min<std::chrono::nanoseconds>(until - now, 1min);
+  return std::min<std::chrono::nanoseconds>(until - now, Slice::kLongestSleep);
 }
 
 void EventLoop::before_turn(bool is_readable) {
@@ -134,6 +134,7 @@ void EventLoop::before_turn(bool is_readable) {
 void EventLoop::after_turn() {
   slice_.begin();
   read_mail();
+  if (slice_.has_stalled()) read_events();  // a reply may lead to another call, whose client has left
   answer_replies();
   expire();
   send_batch();
@@ -177,8 +178,23 @@ void EventLoop::read_events() {
     if (event.data.fd == listener_.descriptor()) has_connections = true;
   }
   if (connections_.due_count() != 0) busy_poll_.received(slice_.now());
-  if (batch_ && count > 0) read_ahead(std::span(events).first(static_cast<std::size_t>(count)));
+  const auto reported = std::span(events).first(static_cast<std::size_t>(std::max(count, 0)));
+  const bool is_late = slice_.has_stalled();
+  if (batch_ && count > 0) read_ahead(reported);
   if (has_connections) listener_.accept(kAcceptsPerTurn);
+  if (is_late) catch_up(reported, count < 0 || reported.size() == events.size() || has_connections);
+}
+
+/// Marks the connections whose input may have arrived during a stall. The stall is over when epoll and the
+/// listener have nothing more, or when every connection could have been reported.
+[[gnu::noinline]] void EventLoop::catch_up(std::span<const epoll_event> events, bool has_more) {
+  for (const epoll_event& event : events) {
+    const Held* held = connections_.find(event.data.fd);
+    if (held != nullptr && (event.events & EPOLLIN) != 0) held->exchange().may_be_cancelled = true;
+  }
+  if (has_more && ++rounds_since_stall_ <= options_.max_connections / kAcceptsPerTurn) return;
+  rounds_since_stall_ = 0;
+  slice_.forget_stall();
 }
 
 /// Reads the requests of idle connections in batches. They are served in the usual order. Only those that are
@@ -286,6 +302,7 @@ void EventLoop::begin_stop() {
 /// Returns false if other loops must make room before the next one.
 bool EventLoop::admit(int fd) {
   auto connection = std::make_unique<Connection>(fd, shared_);
+  connection->exchange().may_be_cancelled = slice_.has_stalled();
   if (shared_.open > shared_.allowed_connections()) {
     make_room(std::move(connection), false);
     return shared_.open <= shared_.allowed_connections() + options_.max_connections / kExcessShare ||
@@ -369,7 +386,7 @@ void EventLoop::displace(Held& held, ConnectionSlot* heir) {
   // wait for would spin.
   if (events == EPOLLOUT && held.awaits == Wait::For::input) return;
   const bool has_ended = (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
-  if (has_ended && held.call_id != 0) on_hang_up(held, events);
+  if (has_ended) on_hang_up(held, events);
   if ((events & ~std::uint32_t{EPOLLOUT}) != 0) held.connection->expect_input(has_ended);
   const bool is_only_input = (events & (EPOLLOUT | EPOLLHUP | EPOLLERR)) == 0;
   if (is_only_input && held.awaits == Wait::For::output) return;
@@ -379,6 +396,9 @@ void EventLoop::displace(Held& held, ConnectionSlot* heir) {
 /// Drops a request that has not begun, if its client has gone.
 [[gnu::noinline]] void EventLoop::on_hang_up(Held& held, std::uint32_t events) {
   const bool is_reset = (events & (EPOLLHUP | EPOLLERR)) != 0;
+  slice_.read_clock();  // a stall may have begun just before epoll was read
+  if (is_reset) held.exchange().may_be_cancelled = true;
+  if (held.call_id == 0) return;
   if (held.ticket) held.ticket->has_ended = true;
   if (!is_reset && (held.connection->has_ended() || slice_.now() < held.exchange().asked_at + kHalfCloseTime))
     return;

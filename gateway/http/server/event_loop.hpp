@@ -70,6 +70,7 @@ class EventLoop final : private HostedLoop {
   void read_mail();
   void take_mail(Mailbox::Mail& mail);
   void read_events();
+  void catch_up(std::span<const epoll_event> events, bool has_more);
   void read_ahead(std::span<const epoll_event> events);
   void receive_batch();
   void serve_due();
@@ -120,6 +121,7 @@ class EventLoop final : private HostedLoop {
   Slice slice_;
   bool defers_answers_ = false;  // the slice is over
   bool has_asked_for_names_ = false;
+  std::size_t rounds_since_stall_ = 0;  // of catch_up()
   std::size_t last_dealt_ = 0;          // the loop
   std::unique_ptr<SocketBatch> batch_;  // may be null
   std::vector<int> unsent_;             // the connections that wait for it; empty between turns

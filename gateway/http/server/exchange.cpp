@@ -19,10 +19,21 @@ void Exchange::sign(Call& call) {
   if (call.origin.abandoned != abandoned_) call.origin.abandoned = abandoned_;
 }
 
+/// Nobody else would clean up what such a request leaves.
+bool Exchange::outlives_client() const {
+  return !batch && (key->outlives_client || key->code == OpCode::lease_revoke);
+}
+
+[[gnu::noinline]] bool Exchange::drop_write() {
+  if (!has_writes() || outlives_client()) return false;
+  batch.reset();
+  key.reset();
+  return true;
+}
+
 [[gnu::noinline]] bool Exchange::abandon() {
-  // Nobody else would clean up what these leave. A request that waits is cancelled by Waits.
-  if (waiting() != nullptr || (!batch && (key->outlives_client || key->code == OpCode::lease_revoke)))
-    return false;
+  // A request that waits is cancelled by Waits.
+  if (waiting() != nullptr || outlives_client()) return false;
   *std::exchange(abandoned_, std::make_shared<std::atomic<bool>>(false)) = true;
   is_abandoned_ = true;
   return true;

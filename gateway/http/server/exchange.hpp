@@ -29,7 +29,10 @@ class Exchange {
   void sign(Call& call);
   /// Lets the backend drop the calls so far, unless they have begun. Returns false if the request must go on.
   bool abandon();
-  /// Then it must make no further call: that could overtake a newer write of its client.
+  /// In place of its first call: forgets the request if it writes, unless it must go on. Returns whether it
+  /// did.
+  bool drop_write();
+  /// After abandon(), it must make no further call: that could overtake a newer write of its client.
   bool is_abandoned() const { return is_abandoned_; }
   /// Takes a call back with its reply.
   void take(CallPtr call) {
@@ -61,6 +64,9 @@ class Exchange {
   Reservation running;       // of Shared::running
   std::uint64_t sender = 0;  // see Origin::sender
   std::optional<std::chrono::steady_clock::time_point> repeats_until;  // of a scan that has paused
+  /// The connection was reset, or its input has waited through a stall of the loop. A close is then not taken
+  /// for a half-close: the client may have given up, and written the key again.
+  bool may_be_cancelled = false;
   /// See ClusterRequest. Null until the connection has forwarded a request.
   std::shared_ptr<std::atomic<std::chrono::steady_clock::time_point>> extended_until;
   // For the slow-request log:
@@ -70,6 +76,7 @@ class Exchange {
   bool is_forwarded = false;                       // the reply comes through a client, without a trace
 
  private:
+  bool outlives_client() const;
   bool resume_wait();
   std::size_t missing_value_room(const Gate& answers, const OperationResult& found);
   void clear_key();

@@ -58,6 +58,11 @@ Responder::Outcome Responder::respond(Request& request, Exchange& exchange, std:
     return begin_key(request, *target, exchange, connection, output);
   if (route->kind == Route::Kind::batch) return begin_batch(request, *target, exchange, connection, output);
   if (route->kind == Route::Kind::job) return begin_job(request, *target, exchange, connection, output);
+  if (exchange.may_be_cancelled && !request.is_read()) {
+    exchange.repeats_until.reset();
+    refuse_cancelled(connection, output);
+    return {};
+  }
   request.sender = exchange.sender;
   if (route->kind == Route::Kind::stream) return open_stream(*route, request, connection, output);
   return run_httplib(request, exchange, connection, output);
@@ -177,6 +182,13 @@ void Responder::refuse(const Refusal& refusal, bool is_head, std::string& output
   auto answer = error_answer(refusal.status, refusal.code, refusal.message);
   if (refusal.status == 429) answer.headers.add("Retry-After", "1");
   append_answer(answer, is_head, kClose, date_.now(), output);
+}
+
+[[gnu::noinline]] void Responder::refuse_cancelled(std::string_view connection, std::string& output) {
+  const Error why{
+      Errc::unavailable,
+      "the write was not run, because the node has stalled and the client has closed its connection"};
+  append_answer(answer_to(why), false, connection, date_.now(), output);
 }
 
 bool Responder::redirect(const Request& request, std::string& output) {

@@ -38,6 +38,8 @@ class Responder {
                                             std::string& output);
   /// Appends an answer that closes.
   void refuse(const Refusal& refusal, bool is_head, std::string& output);
+  /// The 503 for a write that has not run. See Exchange::may_be_cancelled.
+  void refuse_cancelled(std::string_view connection, std::string& output);
 
   bool may_wait() const { return thread_ != ThreadKind::event_loop; }
   /// Appends a redirect, one that closes, if the request goes elsewhere whatever its body, which has not

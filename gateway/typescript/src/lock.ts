@@ -202,8 +202,8 @@ export class Lock {
   }
 
   /**
-   * Fails an atomic batch or a transaction unless the key is still this holder's (rule K1). In execute() it protects nothing:
-   * the other operations run although it fails. An update() makes the checks from before it fail.
+   * Fails an atomic batch or a transaction unless the key is still this holder's (rule K1).
+   * An update() makes the checks from before it fail.
    */
   check(): Operation<undefined> {
     return op.check(this.key, ifVersion(this.#version));

@@ -151,7 +151,7 @@ export const op = {
     return { fields, read: (json) => (isFound(json) ? fromEtag(json.etag) : undefined) };
   },
 
-  /** Tests the condition and writes nothing. If it fails, it stops the writes only in an atomic batch. */
+  /** Tests the condition and writes nothing. Beside a write, it needs an atomic batch. */
   check(key: Bytes, condition: Condition): Operation<undefined> {
     return { fields: { op: "check", key: checkedBytes("key", key), ...checkedCondition(condition) }, read: () => undefined };
   },

@@ -21,7 +21,7 @@ export interface ScanOptions extends Range, ReadOptions {
 }
 
 export interface DeleteAllOptions extends Range, Omit<CallOptions, "session"> {
-  /** Required to delete every key. */
+  /** Required to delete every key, for an empty `start` or `end`, and for an empty prefix unless both are given. */
   everything?: boolean | undefined;
 }
 
@@ -68,7 +68,10 @@ export async function total(nodes: Nodes, field: "count" | "deleted", prefix: By
 }
 
 export function deleteAll(nodes: Nodes, prefix: Bytes, options: DeleteAllOptions): Promise<number> {
-  const isBounded = [checkedBytes("prefix", prefix), options.start, options.end].some((bound) => bound !== undefined && bound.length !== 0);
-  if (!isBounded && !options.everything) throw new BadRequest("this would delete every key; confirm with { everything: true }");
+  const { start, end } = options;
+  const isBounded = checkedBytes("prefix", prefix).length > 0 || (start !== undefined && end !== undefined);
+  if ((!isBounded || start?.length === 0 || end?.length === 0) && !options.everything) {
+    throw new BadRequest("an empty prefix, start or end does not limit the delete; give it a value, or confirm with { everything: true }");
+  }
   return total(nodes, "deleted", prefix, { all: options.everything, ack: nodes.ack }, options);
 }

@@ -93,6 +93,9 @@ test("bad input is refused with its cause, before anything is sent", async () =>
   await assert.rejects(offline.put("k", 5), /value must be a string or a Uint8Array/);
   await assert.rejects(offline.put("\ud800", "v"), /unpaired surrogate/);
   await assert.rejects(offline.deleteAll(""), /everything: true/);
+  await assert.rejects(offline.deleteAll("", { end: "k" }), /everything: true/);
+  await assert.rejects(offline.deleteAll("log/", { end: "" }), /everything: true/);
+  await assert.rejects(offline.execute([kv.op.check("k", kv.ifExists()), kv.op.put("k", "v")]), /only in an atomic batch/);
   await assert.rejects(offline.touch("k", {}), /needs ttlMs or lease/);
   await assert.rejects(offline.increment("k", 1, { idempotencyKey: "日" }), /idempotencyKey must be printable ASCII/);
   assert.throws(() => new kv.Client(), /options must be an object.*nodes/);

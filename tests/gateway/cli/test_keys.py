@@ -65,13 +65,14 @@ class KeysTest(OneNodeTest):
         for key in ("a", "m/1", "z"):
             self.distrikv("set", key, "v")
         for words in (["--start", "m", "--end", ""], ["--start", "", "--end", "n"], ["", "--end", "n"], ["", "--start", "m"],
+                      ["m/", "--end", ""], ["m/", "--start", ""], ["", "--start", "a", "--end", "n"],
                       ["--start", "--end", "m"], ["--start", "--json"], ["--start", "-h"], ["--start", "--dry-run"]):
             refused = self.distrikv("del-all", *words)
             self.assertEqual(refused.returncode, 2, words)
             self.assertRegex(refused.stderr, b"is empty|is missing")
         self.assertIn(b"is empty", self.distrikv("failover", "s", "--to", "").stderr)
         self.assertEqual(self.distrikv("count", "--start=--end", "--end", "").stdout, b"3\n")
-        for words in (["m/", "--end", ""], ["--start", "n"], ["--start", "", "--end", "b", "--everything"]):
+        for words in (["m/"], ["--start", "n"], ["--start", "", "--end", "b", "--everything"]):
             self.assertEqual(self.distrikv("del-all", *words).stdout, b"deleted 1 keys\n", words)
 
     def test_lines_for_people_cannot_be_forged(self):

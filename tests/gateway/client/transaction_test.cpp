@@ -95,6 +95,18 @@ TEST_F(ClientTransaction, ABatchGoesWholeToItsFirstWriteOrElseToItsFirstKey) {
   EXPECT_EQ(sent(), (std::vector<Sent>{{'b', "check put put", {}}, {'a', "check get", {}}}));
 }
 
+TEST_F(ClientTransaction, ACheckBesideAWriteNeedsAnAtomicBatch) {
+  for (const OnceId once : {OnceId{}, OnceId::of("order-17")}) {
+    CallOptions options;
+    options.once = once;
+    const auto results = client_.execute(std::vector{check_a_, put_b_}, options);
+    ASSERT_EQ(results.size(), 2U);
+    for (const OperationResult& result : results) EXPECT_EQ(result.code, Errc::bad_request);
+  }
+  client_.execute(std::vector<Operation>{check_a_, {OpCode::get, key_a_, {}}});
+  EXPECT_EQ(sent(), (std::vector<Sent>{{'a', "check get", {}}}));
+}
+
 TEST_F(ClientTransaction, AVolatileShardIsTheHomeOnlyOfVolatileWrites) {
   Topology topology = topology_of({&a_, &b_});
   topology.shards[0].store = StoreKind::memory;

@@ -238,8 +238,8 @@ TEST_F(HttpAccess, ForwardsUnlessTheClientAsksForARedirect) {
 
 TEST_F(HttpAccess, ModeAllowServesBothSchemesAndChecksOnlyTokens) {
   secure(SecurityMode::allow);
-  EXPECT_TRUE(ask("GET", remote).header("location").starts_with("http://"));
-  EXPECT_TRUE(https("GET", remote).header("location").starts_with("https://"));
+  EXPECT_TRUE(ask("GET", remote + "?forward=false").header("location").starts_with("http://"));
+  EXPECT_TRUE(https("GET", remote + "?forward=false").header("location").starts_with("https://"));
   EXPECT_EQ(https("PUT", remote, bearer("writer")).status, 201);
   EXPECT_EQ(https("PUT", remote, bearer("reader")).status, 403);
   EXPECT_EQ(ask("GET", remote, "", bearer("wrong")).status, 401);

@@ -89,7 +89,7 @@ TEST_F(AnswerBytes, AreTheSameForEachKindOfRequest) {
   any.if_none_match = "*";
   const std::string touch = path + "/touch?ttl=30s";
   const std::string count = path + "/incr";
-  const std::string passed_on = elsewhere + "?forward=true";
+  const std::string redirected = elsewhere + "?forward=false";
   for (const Request& request : {Request{"GET", path, "", ""},
                                  {"PUT", path, "", "value"},
                                  {"PUT", path, "", ""},
@@ -100,8 +100,8 @@ TEST_F(AnswerBytes, AreTheSameForEachKindOfRequest) {
                                  {"POST", count, "", ""},
                                  {"POST", touch, "", ""},
                                  {"DELETE", path, "", ""},
-                                 {"GET", elsewhere, "", ""},
-                                 {"PUT", passed_on, "", "value"},
+                                 {"GET", redirected, "", ""},
+                                 {"PUT", elsewhere, "", "value"},
                                  {"GET", "/set?value=1&key=a", "", ""},
                                  {"GET", "/get?key=a", "", ""},
                                  {"GET", "/get", "", ""},

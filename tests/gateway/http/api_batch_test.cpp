@@ -119,14 +119,13 @@ TEST_F(Api, DeletesEveryKeyOnlyWhenThatIsSaid) {
 }
 
 TEST_F(Api, AnEmptyValueDoesNotWidenARangeDelete) {
-  for (const auto* query :
-       {"start=x&end=", "start=x&end", "start=&end=x", "prefix=&end=x", "prefix=&start=x"}) {
+  for (const auto* query : {"start=x&end=", "start=x&end", "start=&end=x", "prefix=&end=x", "prefix=&start=x",
+                            "prefix=a/&end=", "prefix=a/&start=", "prefix=&start=a&end=b"}) {
     const auto refused = ask("DELETE", "/v1/kv?"s + query);
     EXPECT_EQ(refused.status, 400) << query;
     EXPECT_NE(refused.body.find("is empty"), std::string::npos) << query;
   }
-  for (const auto* query : {"start=x", "end=x", "prefix=a/&end=", "prefix=a/&start=&end=",
-                            "prefix=&start=a&end=b", "start=x&end=&all=true"})
+  for (const auto* query : {"start=x", "end=x", "prefix=a/", "start=x&end=&all=true"})
     EXPECT_EQ(ask("DELETE", "/v1/kv?"s + query).status, 200) << query;
 }
 

@@ -12,6 +12,7 @@ class Api : public ServerTest {
   const std::string key = key_of_shard("delhi");
   const std::string path = "/v1/kv/" + key;
   const std::string foreign = key_of_shard("mumbai");
+  const std::string redirected = "/v1/kv/" + foreign + "?forward=false";
 
   static std::string code_of(const Response& response) {
     return nlohmann::json::parse(response.body).at("error").at("code");

@@ -9,21 +9,21 @@ namespace {
 
 TEST_F(Api, RedirectsToTheOwnerWithTheTargetByteForByte) {
   for (const auto& target :
-       {"/v1/kv/" + foreign + "?read=linearizable", "/get?key=%6B" + foreign.substr(1)}) {
+       {"/v1/kv/" + foreign + "?read=linearizable&forward=false", "/get?key=%6B" + foreign.substr(1)}) {
     const auto moved = ask("GET", target);
     EXPECT_EQ(moved.status, 307);
     EXPECT_EQ(moved.header("location"), "http://127.0.0.3:8080" + target);
     EXPECT_EQ(moved.header("x-shard"), "mumbai");
     EXPECT_EQ(code_of(moved), "moved");
   }
-  const auto proxied = ask("GET", "http://here:1/v1/kv/" + foreign);
-  EXPECT_EQ(proxied.header("location"), "http://127.0.0.3:8080/v1/kv/" + foreign);
-  EXPECT_EQ(ask("HEAD", "/v1/kv/" + foreign).status, 307);
+  const auto proxied = ask("GET", "http://here:1/get?key=" + foreign);
+  EXPECT_EQ(proxied.header("location"), "http://127.0.0.3:8080/get?key=" + foreign);
+  EXPECT_EQ(ask("HEAD", redirected).status, 307);
 }
 
 TEST_F(Api, ConsumesTheBodyOfARedirectedPut) {
   auto client = connect();
-  client.send(request("PUT", "/v1/kv/" + foreign, std::string(300'000, 'x')) + request("GET", "/healthz"));
+  client.send(request("PUT", redirected, std::string(300'000, 'x')) + request("GET", "/healthz"));
   EXPECT_EQ(client.receive().status, 307);
   EXPECT_EQ(client.receive().body, "ok\n");
 }
@@ -32,7 +32,7 @@ TEST_F(Api, RedirectsAWriteBeforeItsBodyWhenTheClientHoldsItBack) {
   const std::string held_back = "Expect: 100-continue\r\nContent-Length: 1000000\r\n";
   const std::string type = "Content-Type: application/octet-stream\r\n";
   for (const auto& [method, target, headers] :
-       {std::tuple{"PUT", "/v1/kv/" + foreign + "?ack=local", held_back},
+       {std::tuple{"PUT", redirected + "&ack=local", held_back},
         std::tuple{"POST", "/set?key=" + foreign, held_back + type}}) {
     auto client = connect();
     client.send(request(method, target, "", headers));
@@ -48,7 +48,7 @@ TEST_F(Api, RedirectsAWriteBeforeItsBodyWhenTheClientHoldsItBack) {
 TEST_F(Api, DropsTheBodyThatAClientSendsDespiteTheRedirect) {
   auto client = connect();
   client.send(
-      request("PUT", "/v1/kv/" + foreign, "", "Expect: 100-continue\r\nContent-Length: 16000000\r\n"));
+      request("PUT", redirected, "", "Expect: 100-continue\r\nContent-Length: 16000000\r\n"));
   EXPECT_EQ(client.line(), "HTTP/1.1 307 Temporary Redirect");
   EXPECT_TRUE(client.send(std::string(16'000'000, 'x')));
 }
@@ -61,24 +61,24 @@ TEST_F(Api, AsksForTheBodyUnlessItIsSureToBelongElsewhere) {
     return client.receives_continue();
   };
   EXPECT_TRUE(asks_for_body("PUT", path, ""));
-  EXPECT_TRUE(asks_for_body("PUT", "/v1/kv/" + foreign + "?ack=never", "")) << "an error, not a redirect";
+  EXPECT_TRUE(asks_for_body("PUT", redirected + "&ack=never", "")) << "an error, not a redirect";
   EXPECT_TRUE(asks_for_body("POST", "/set", "Content-Type: application/x-www-form-urlencoded\r\n"));
-  EXPECT_TRUE(asks_for_body("PUT", "/v1/kv/" + std::string(481, 'k'), ""));
+  EXPECT_TRUE(asks_for_body("PUT", "/v1/kv/" + std::string(481, 'k') + "?forward=false", ""));
 }
 
-TEST_F(Api, PassesARequestOnWhenAskedTo) {
+TEST_F(Api, PassesARequestOnUnlessAskedNotTo) {
   const std::string elsewhere = "/v1/kv/" + foreign;
-  const auto created = ask("PUT", elsewhere + "?forward=true", "Ada");
+  const auto created = ask("PUT", elsewhere, "Ada");
   EXPECT_EQ(created.status, 201);
   EXPECT_EQ(created.header("etag"), "\"4-1\"");
   EXPECT_EQ(created.header("x-shard"), "mumbai");
-  const auto read = ask("GET", elsewhere + "?forward=true&read=replica");
+  const auto read = ask("GET", elsewhere + "?read=replica");
   EXPECT_EQ(read.body, "Ada");
   EXPECT_EQ(read.header("etag"), "\"4-1\"");
   EXPECT_EQ(backend.last().read, ReadMode::replica);
   EXPECT_EQ(ask("GET", "/get?forward&key=" + foreign).body, "Ada");
   EXPECT_EQ(ask("GET", "/set?forward=true&value=Bob&key=" + foreign).body, "OK");
-  EXPECT_EQ(ask("DELETE", elsewhere + "?forward=true").status, 204);
+  EXPECT_EQ(ask("DELETE", elsewhere).status, 204);
   EXPECT_EQ(ask("GET", elsewhere + "?forward=true").status, 404);
   EXPECT_EQ(ask("GET", elsewhere + "?forward=false").status, 307);
   EXPECT_EQ(ask("GET", elsewhere + "?forward=maybe").status, 400);
@@ -88,7 +88,8 @@ TEST_F(Api, PassesEveryRequestOnWhereTheNodeIsToldTo) {
   options.forwards = true;
   const std::string elsewhere = "/v1/kv/" + foreign;
   EXPECT_EQ(ask("PUT", elsewhere, "Ada").status, 201);
-  EXPECT_EQ(ask("GET", elsewhere + "?forward=false").body, "Ada");
+  EXPECT_EQ(ask("GET", "/get?key=" + foreign).body, "Ada");
+  EXPECT_EQ(ask("GET", redirected).status, 307);
   auto client = connect();
   client.send(request("PUT", elsewhere, "", "Expect: 100-continue\r\nContent-Length: 5\r\n"));
   EXPECT_TRUE(client.receives_continue());
@@ -96,13 +97,12 @@ TEST_F(Api, PassesEveryRequestOnWhereTheNodeIsToldTo) {
 
 // Most clients cannot send it again after a redirect, and some then send nothing in its place.
 TEST_F(Api, PassesOnABodyWithoutALength) {
-  const std::string elsewhere = "/v1/kv/" + foreign;
   const std::string chunked = "Transfer-Encoding: chunked\r\n";
   auto client = connect();
-  client.send(request("PUT", elsewhere, "", chunked) + "3\r\nAda\r\n0\r\n\r\n");
+  client.send(request("PUT", redirected, "", chunked) + "3\r\nAda\r\n0\r\n\r\n");
   EXPECT_EQ(client.receive().status, 201);
-  EXPECT_EQ(ask("GET", elsewhere + "?forward=true").body, "Ada");
-  client.send(request("PUT", elsewhere, "", chunked + "Expect: 100-continue\r\n"));
+  EXPECT_EQ(ask("GET", "/v1/kv/" + foreign).body, "Ada");
+  client.send(request("PUT", redirected, "", chunked + "Expect: 100-continue\r\n"));
   EXPECT_EQ(client.receive().status, 307) << "it has not been sent yet";
 }
 
@@ -138,28 +138,28 @@ TEST_F(Api, AsksForTheBodyOfWhatItPassesOn) {
 }
 
 TEST_F(Api, NeverRedirectsABodyByATopologyThatTheNodeHasNoMore) {
-  EXPECT_EQ(ask("PUT", "/v1/kv/" + foreign, "v").status, 307) << "and it keeps the topology for a while";
+  EXPECT_EQ(ask("PUT", redirected, "v").status, 307) << "and it keeps the topology for a while";
   backend.topology.version = 4;
   backend.topology.shards[1].primary = NodeId{1};  // the node itself has taken the shard over
   auto client = connect();
-  client.send(request("PUT", "/v1/kv/" + foreign, "", "Expect: 100-continue\r\nContent-Length: 5\r\n"));
+  client.send(request("PUT", redirected, "", "Expect: 100-continue\r\nContent-Length: 5\r\n"));
   EXPECT_TRUE(client.receives_continue());
 }
 
 TEST_F(Api, TakesTheBodyWhileNoTopologyIsKnown) {
   backend.refuses_all = Error{Errc::unavailable, "no answer in time"};
   auto client = connect();
-  client.send(request("PUT", "/v1/kv/" + foreign, "", "Expect: 100-continue\r\nContent-Length: 5\r\n"));
+  client.send(request("PUT", redirected, "", "Expect: 100-continue\r\nContent-Length: 5\r\n"));
   EXPECT_TRUE(client.receives_continue());
   backend.throws = true;
   auto second = connect();
-  second.send(request("PUT", "/v1/kv/" + foreign, "", "Expect: 100-continue\r\nContent-Length: 5\r\n"));
+  second.send(request("PUT", redirected, "", "Expect: 100-continue\r\nContent-Length: 5\r\n"));
   EXPECT_TRUE(second.receives_continue());
 }
 
 TEST_F(Api, NeverRedirectsToItself) {
   backend.moves_to_node = "delhi";
-  const auto response = ask("GET", "/v1/kv/" + foreign);
+  const auto response = ask("GET", redirected);
   EXPECT_EQ(response.status, 503);
   EXPECT_EQ(response.header("location"), "");
   EXPECT_EQ(response.header("retry-after"), "1");

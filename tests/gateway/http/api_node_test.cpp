@@ -37,7 +37,7 @@ TEST_F(Api, PassesOnRefusalsOfTheWholeRequest) {
   backend.refuses_all = Error{Errc::unknown_outcome, "no answer in time"};
   EXPECT_EQ(ask("PUT", path, "v").status, 504);
   backend.refuses_all = Error{Errc::unavailable, "no answer in time"};
-  EXPECT_EQ(ask("GET", path).status, 503);
+  EXPECT_EQ(ask("GET", path + "?forward=false").status, 503);
   EXPECT_EQ(ask("GET", "/v1/status").status, 503);
   EXPECT_EQ(ask("GET", "/v1/topology").status, 503);
   EXPECT_EQ(ask("GET", "/readyz").status, 503);
@@ -203,18 +203,18 @@ TEST_F(Api, ListsItselfAtTheRoot) {
   const auto index = ask("GET", "/");
   EXPECT_EQ(index.status, 200);
   EXPECT_EQ(index.header("content-type"), "text/plain");
-  EXPECT_NE(index.body.find("curl -L HOST/v1/kv/name"), std::string::npos);
+  EXPECT_NE(index.body.find("curl HOST/v1/kv/name"), std::string::npos);
 }
 
-TEST_F(Api, FollowsRedirectsInEachExampleAboutAKey) {
+TEST_F(Api, FollowsRedirectsInEachExampleOfTheShortForm) {
   std::istringstream lines(ask("GET", "/").body);
   int examples = 0;
   for (std::string line; std::getline(lines, line);) {
-    if (line.find("name") == line.npos || line.find("curl") == line.npos) continue;
+    if (line.find("?key=") == line.npos || line.find("curl") == line.npos) continue;
     ++examples;
     EXPECT_NE(line.find("curl -L "), line.npos) << line;
   }
-  EXPECT_EQ(examples, 7);
+  EXPECT_EQ(examples, 3);
 }
 
 }  // namespace

@@ -156,7 +156,7 @@ TEST_F(Api, CarriesASessionFromAnswerToRequest) {
   EXPECT_EQ(begun.header("x-session"), "3;1:7-42");
   EXPECT_EQ(*backend.last().session, Session{});
   backend.refuses_all = Error{Errc::unavailable, "starting"};
-  EXPECT_EQ(ask("PUT", path, "v", "X-Session: new\r\n").header("x-session"), "new");  // still
+  EXPECT_EQ(ask("PUT", path + "?forward=false", "v", "X-Session: new\r\n").header("x-session"), "new");
   backend.refuses_all.reset();
   const std::string field = "X-Session: 4;1:7-50,2:1-9\r\n";
   const Session seen{4, {{ShardId{1}, {Epoch{7}, Seq{50}}}, {ShardId{2}, {Epoch{1}, Seq{9}}}}};

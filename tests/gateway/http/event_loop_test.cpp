@@ -173,7 +173,7 @@ TEST_F(EventLoop, ARequestInheritsNothingFromTheLastOneOfItsConnection) {
   const Operation& put = last.operations.front();
   EXPECT_TRUE(put.value.empty() && put.content_type.empty() && put.number == 0);
   EXPECT_TRUE(put.ttl == Ttl{} && put.condition == Condition{});
-  client.send(request("GET", "/v1/kv/" + key_of_shard("mumbai")) + request("GET", path));
+  client.send(request("GET", "/get?key=" + key_of_shard("mumbai")) + request("GET", path));
   EXPECT_EQ(client.receive().status, 307);
   EXPECT_EQ(client.receive().status, 200);
 }

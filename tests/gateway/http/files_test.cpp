@@ -46,7 +46,7 @@ TEST_F(Files, AreForwardedTakePostAndIgnoreUnknownParameters) {
   EXPECT_EQ(ask("POST", "/v1/files/a%20b/incr", "1").status, 201);
   EXPECT_EQ(ask("GET", "/v1/files/a%20b/incr?service=git-upload-pack").body, "1");
   EXPECT_EQ(backend.records().at("a b/incr"), "1");
-  EXPECT_EQ(ask("GET", "/v1/kv/" + remote).status, 307);
+  EXPECT_EQ(ask("GET", "/get?key=" + remote).status, 307);
   EXPECT_EQ(ask("GET", "/v1/kv/" + key + "?slug=a").status, 400);
 }
 

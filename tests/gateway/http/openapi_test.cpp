@@ -234,6 +234,8 @@ class OpenApi : public SecureServerTest {
     if (path == "/v1/kv" && status == "204") return end_slice(asked);
     if (path == "/v1/kv" && (status == "304" || status == "413")) add_wait(asked, "0s");
     if (status == "304") asked.fields = "If-None-Match: " + ask(asked).header("etag") + "\r\n";
+    if (status == "307" && path.starts_with("/v1/kv/"))
+      asked.target += separator(asked.target) + "forward=false";
     if (status == "403") asked.fields = "Origin: https://elsewhere.example\r\n";
     if (status == "400") asked.target += separator(asked.target) + "nonsense=1";
     if (path == "/v1/files/{key}") adapt_to_files(asked, status);

@@ -370,6 +370,20 @@ TEST_F(Room, ALargeWriteWaitsForTheRunningOnesAndASmallOneDoesNot) {
   EXPECT_EQ(ask("PUT", other_path, value).status, 200);
 }
 
+TEST_F(Room, AForwardedWriteHoldsUpNoOther) {
+  limit(MemoryUse::http_running, value.size());
+  options.call_timeout = 10s;
+  backend.hold();
+  auto forwarded = connect();
+  forwarded.send(request("PUT", "/v1/kv/" + key_of_shard("mumbai"), value));
+  backend.await_held(1);
+  backend.release(true);  // the router answers, and the owner does not
+  backend.await_held(1);
+  EXPECT_EQ(options.budgets[MemoryUse::http_running]->used(), 0U);
+  backend.release();
+  EXPECT_EQ(forwarded.receive().status, 201);
+}
+
 TEST_F(Room, ATransactionWaitsForTheRunningOnesAndABatchOfOneSlotDoesNot) {
   const auto atomic_puts = [](const std::string& tag) {
     return R"({"atomic":true,"operations":[{"op":"put","key":")" + tag +

@@ -631,6 +631,9 @@ class ClientTest(FakeNodeTest):
         for nothing in ((), ("",), (b"",)):
             with self.assertRaisesRegex(ValueError, "everything"):
                 client.delete_all(*nothing)
+        for empty in {"prefix": "a", "end": ""}, {"prefix": "a", "start": b""}, {"prefix": "", "end": "b"}:
+            with self.assertRaisesRegex(ValueError, "is empty"):
+                client.delete_all(**empty)
         self.assertEqual(client.count(), 1)
         self.assertEqual(client.delete_all(everything=True), 1)
 

@@ -48,6 +48,14 @@ class TransactionTest(FakeNodeTest):
         client.execute_atomically([check, distrikv.get(KEY_B)])
         self.assertEqual(self.sent, ["b: check put put", "a: check get"])
 
+    def test_a_check_beside_a_write_needs_an_atomic_batch(self):
+        client, check = self.client(self.a), distrikv.check(KEY_A, distrikv.if_exists())
+        for call in client.execute, client.submit:
+            with self.assertRaisesRegex(ValueError, "execute_atomically"):
+                call([check, distrikv.put(KEY_B, "v")])
+        client.execute([check, distrikv.get(KEY_A)])
+        self.assertEqual(self.sent, ["a: check get"])
+
     def test_a_volatile_shard_is_the_home_only_of_volatile_writes(self):
         topology = msgpack.unpackb(self.a.topology)
         topology[6][0][6] = 1  # the first shard's store

@@ -43,6 +43,9 @@ const hasJobs = (operations: readonly Operation[]): boolean => operations.some((
 /** `ownKey` is an idempotency key that no other call has. It applies if the caller has given none. */
 export async function executeWithJobs(nodes: Nodes, operations: readonly Operation[], options: BatchOptions,
   ownKey?: string): Promise<Outcome<unknown>[]> {
+  if (operations.some(({ fields }) => fields.op === "check") && operations.some(isWrite)) {
+    throw new TypeError("a check stops the writes beside it only in an atomic batch; use executeAtomically(), or send the check separately");
+  }
   if (!hasJobs(operations)) return execute(nodes, operations, options);
   if (operations.some(({ finishes }) => finishes)) throw new TypeError("op.finishJob() needs executeAtomically() or transact()");
   const { signal, timeoutMs, session, fromReplica, idempotencyKey } = options; // a spread would drop inherited ones
