@@ -38,6 +38,10 @@ class Importer {
         prepare_(std::move(prepare)) {}
 
   Result<void> add(Record record) {
+    if (record.is_leased) {
+      leased_in_source_.add(record.key);
+      return {};
+    }
     bytes_ += record.key.size() + record.value.size();
     records_.push_back(std::move(record));
     if (records_.size() < kTogether && bytes_ < kTogetherBytes) return {};
@@ -94,6 +98,8 @@ class Importer {
   const KeyGroup& differing() const { return differing_; }
   /// The keys that were skipped because they have a lease.
   const KeyGroup& leased() const { return leased_; }
+  /// The records that were skipped because they had a lease in their source.
+  const KeyGroup& leased_in_source() const { return leased_in_source_; }
 
  private:
   static constexpr std::size_t kTogether = 1000;
@@ -130,6 +136,7 @@ class Importer {
   std::uint64_t existing_ = 0;
   KeyGroup differing_;
   KeyGroup leased_;
+  KeyGroup leased_in_source_;
 };
 
 /// B9: an empty cluster may replace one that was lost, and must not repeat its versions. Only `is_required`
@@ -163,7 +170,8 @@ int report_stopped(Error error, std::uint64_t stored, bool only_missing, bool js
 }
 
 int report_imported(const Importer& importer, bool may_be_empty, bool json) {
-  if (!may_be_empty && importer.done() + importer.existing() + importer.leased().count == 0)
+  const std::uint64_t leased = importer.leased().count + importer.leased_in_source().count;
+  if (!may_be_empty && importer.done() + importer.existing() + leased == 0)
     warn("the input has no records; check the program that wrote it");
   Json result = {{"imported", importer.done()}};
   std::string text = "imported " + std::to_string(importer.done()) + " records";
@@ -180,31 +188,32 @@ int report_imported(const Importer& importer, bool may_be_empty, bool json) {
     result["repeated"] = importer.repeated();
     text += "; " + std::to_string(importer.repeated()) + " more had a repeated key";
   }
-  if (importer.leased().count > 0) result["leased"] = importer.leased().count;
+  if (leased > 0) result["leased"] = leased;
   return print_answer(json, result, text);
 }
 
 class ImportCommand final : public Command {
  public:
   Help help() const override {
-    return {.name = "import",
-            .summary = "Load records from JSON, CSV, msgpack, Consul or etcd",
-            .details =
-                "JSON input is lines or an array of objects with key and value (key_b64 and value_b64 for "
-                "binary data). CSV input needs a header with key and value. Both accept content_type, and "
-                "ttl or ttl_ms. The input may be compressed with gzip. If a key is repeated, its last record "
-                "is stored. Keys that have a lease in the cluster are skipped.\n\nAfter an error, fix the "
-                "input and import all of it again.\n\nAn empty cluster first raises its epochs, so that it "
-                "repeats "
-                "no ETag of a cluster that it replaces.",
-            .examples =
-                "distrikv import all.jsonl\n"
-                "python3 -m distrikv.from_redis redis://localhost | distrikv import\n"
-                "consul kv export | distrikv import\n"
-                "etcdctl get --prefix '' -w json | distrikv import\n",
-            .exit_codes =
-                "0 success, 2 usage error or invalid input (nothing stored), 3 cluster unavailable, 4 "
-                "invalid input after some records were stored"};
+    return {
+        .name = "import",
+        .summary = "Load records from JSON, CSV, msgpack, Consul or etcd",
+        .details =
+            "JSON input is lines or an array of objects with key and value (key_b64 and value_b64 for "
+            "binary data). CSV input needs a header with key and value. Both accept content_type, and "
+            "ttl or ttl_ms. The input may be compressed with gzip. If a key is repeated, its last record "
+            "is stored. Keys that have a lease, in the input or in the cluster, are skipped.\n\nA file is "
+            "checked before anything is stored, but a pipe is stored as it is read. After an error, fix "
+            "the input and import all of it again.\n\nAn empty cluster first raises its epochs, so that "
+            "it repeats no ETag of a cluster that it replaces.",
+        .examples =
+            "distrikv import all.jsonl\n"
+            "python3 -m distrikv.from_redis redis://localhost | distrikv import\n"
+            "consul kv export | distrikv import\n"
+            "etcdctl get --prefix '' -w json | distrikv import\n",
+        .exit_codes =
+            "0 success, 2 usage error or invalid input (nothing stored), 3 cluster unavailable, 4 "
+            "invalid input after some records were stored"};
   }
 
   void declare(Usage& usage) override {
@@ -222,6 +231,12 @@ class ImportCommand final : public Command {
                  "Text encoding, such as windows-1252 (default: UTF-8, UTF-16 or UTF-32)");
     usage.flag("--if-missing", source_.only_missing,
                "Skip keys that exist; of a repeated key, store the first record");
+    Allowances& allows = source_.allows;
+    usage.flag("--ignore-unknown-fields", allows.unknown_fields, "Drop JSON fields that cannot be stored");
+    usage.flag("--allow-partial", allows.partial_export, "Accept an etcd export that lacks some of its keys");
+    usage.flag("--allow-empty-values", allows.no_values, "Accept an etcd export that has no values");
+    usage.flag("--include-leased", allows.leased_records,
+               "Store records that had a lease in their source, without the lease");
     usage.flag("--new-versions", new_versions_,
                "Raise the epochs even if the cluster has keys; each shard pauses briefly (needs an admin)");
     settings_.declare_ack(usage);
@@ -238,16 +253,19 @@ class ImportCommand final : public Command {
     settings_.make_writes_idempotent();
     settings_.mark_as_bulk();
     return settings_.with_client(options, [&](Client& client, const CallOptions&) -> Result<int> {
+      auto read = check_input();
       ProgressMeter progress("Importing", ProgressMeter::Unit::records);
       Importer importer(client, source_.only_missing, options.timeout.value_or(kDefaultTimeout), progress,
                         [&] { return start_new_versions(client, options, new_versions_); });
-      auto read = read_records(source_, [&](Record record) { return importer.add(std::move(record)); });
+      if (read) read = read_records(source_, [&](Record record) { return importer.add(std::move(record)); });
       if (!read && read.error().code == Errc::bad_request && path_.ends_with(kSetAsideSuffix))
         read = Error{Errc::bad_request,
                      read.error().message + "; convert this file with distrikv export-set-aside"};
       const Result<void> done = read ? importer.flush() : read.error();
       progress.clear();
       warn_of_skipped_leases(importer.leased());
+      if (const KeyGroup& leased = importer.leased_in_source(); leased.count != 0)
+        warn(describe_skipped_leases(leased) + ". To store them without their lease, add --include-leased");
       if (!done) return report_stopped(done.error(), importer.done(), source_.only_missing, options.json);
       std::error_code code;
       const bool is_device =
@@ -257,6 +275,16 @@ class ImportCommand final : public Command {
   }
 
  private:
+  Result<void> check_input() const {
+    constexpr std::uint64_t kRecordsPerUpdate = 1000;
+    ProgressMeter progress("Checking", ProgressMeter::Unit::records);
+    std::uint64_t count = 0;
+    return check_records(source_, [&](const Record&) {
+      if (++count % kRecordsPerUpdate == 0) progress.set_done(count);
+      return Result<void>();
+    });
+  }
+
   std::string path_;
   Source source_;
   bool new_versions_ = false;

@@ -4,6 +4,7 @@
 #include <nlohmann/json.hpp>
 #include <stdexcept>
 
+#include "gateway/cli/data/etcd_values.hpp"
 #include "gateway/cli/data/record_sink.hpp"
 #include "gateway/text/json_bytes.hpp"
 #include "messages/limits.hpp"
@@ -12,13 +13,14 @@ namespace dkv::cli {
 
 namespace {
 
-/// Converts the objects of one JSON document. Removes each field that it uses, and warns about the rest.
+/// Converts the objects of one JSON document. Removes each field that it uses, and refuses the rest.
 class JsonConverter {
  public:
   using Value = nlohmann::json;
   enum class Container { none, array, kvs };
 
-  JsonConverter(Format format, RecordSink& sink) : format_(format), sink_(sink) {}
+  JsonConverter(Format format, RecordSink& sink, EtcdValues& etcd)
+      : format_(format), sink_(sink), etcd_(etcd) {}
 
   static bool has_etcd_header(const Value& document) {
     return document.contains("header") && document["header"].contains("cluster_id");
@@ -31,23 +33,28 @@ class JsonConverter {
     if (records_++ > 0 && *format != previous_)
       return sink_.error("only some records appear to be base64; specify --format json, consul or etcd");
     previous_ = *format;
-    if (*format == Format::etcd) from_etcd(object);
-    if (*format == Format::consul) from_consul(object);
+    const bool is_leased = *format == Format::etcd     ? from_etcd(object)
+                           : *format == Format::consul ? from_consul(object)
+                                                       : from_own_output(object);
     auto record = convert(object);
     if (!record) return sink_.error(record.error().message);
-    has_values_ = has_values_ || !record->value.empty();
-    warn_unused(object, {"version", "etag"});  // a write always gets a new version
+    record->is_leased = is_leased && !sink_.allows().leased_records;
+    // A write always gets a new version.
+    if (auto used = check_unused(object, {"version", "etag"}); !used && !record->is_leased) return used;
+    if (*format == Format::etcd) return etcd_.take(std::move(*record));
+    if (auto complete = etcd_.finish(); !complete) return complete;
     return sink_.take(std::move(*record));
   }
 
   /// Checks the object around "kvs".
-  void finish(Value& document) {
+  Result<void> finish(Value& document) {
+    if (auto complete = etcd_.finish(); !complete) return complete;
     const Value count = remove(document, "count");
-    if (remove(document, "more") == true || (count.is_number() && count > records_))
-      sink_.warn("this etcd export is partial: etcd has more keys; export them without --limit");
-    if (previous_ == Format::etcd && !has_values_)
-      sink_.warn("all values of this etcd export are empty, as with --keys-only");
-    warn_unused(document, {"header", "kvs"});
+    const bool is_partial = remove(document, "more") == true || (count.is_number() && count > records_);
+    if (is_partial && !sink_.allows().partial_export)
+      return invalid("the etcd export is partial: etcd has more keys than its " + std::to_string(records_) +
+                     ". Export them without --limit. To store only these, add --allow-partial");
+    return check_unused(document, {"header", "kvs"});
   }
 
  private:
@@ -56,7 +63,7 @@ class JsonConverter {
   static Error invalid(std::string message) { return {Errc::bad_request, std::move(message)}; }
   static Error ambiguous(const std::string& origin) {
     return invalid("the input may come from " + origin + ", whose values are base64: --format " + origin +
-                   " decodes them, --format json stores them unchanged");
+                   " decodes them, --format json --ignore-unknown-fields stores them unchanged");
   }
 
   /// Null if the field is missing.
@@ -83,29 +90,57 @@ class JsonConverter {
                            object.size() == 3 + object.count("namespace") + object.count("partition");
     if (!is_export) return ambiguous("consul");
     sink_.warn(
-        "this is a Consul export: values are decoded from base64 (--format json stores them unchanged)");
+        "this is a Consul export: values are decoded from base64 (--format json --ignore-unknown-fields "
+        "stores them unchanged)");
     return Format::consul;
   }
 
-  void from_etcd(Value& object) {
+  // These three return whether the record has a lease.
+
+  /// Removes what `get`, `history`, `watch` and the HTTP API print beside a record. All of them give its
+  /// version.
+  static bool from_own_output(Value& object) {
+    const auto has_version = [&](const char* name) {
+      if (!object.contains(name) || !object[name].is_string()) return false;
+      std::string text = object[name];
+      std::erase(text, '"');  // of an ETag
+      return parse_position(text).has_value();
+    };
+    if (!has_version("version") && !has_version("etag")) return false;
+    for (const char* name : {"found", "event", "after", "point", "place", "more"}) object.erase(name);
+    const bool has_lease = !remove(object, "lease").is_null();
+    return remove(object, "leased") == true || has_lease;
+  }
+
+  static bool from_etcd(Value& object) {
     rename(object, "key", "key_b64");
     rename(object, "value", "value_b64");
     object.emplace("value_b64", "");  // etcd omits an empty value
     object.erase("create_revision");
     object.erase("mod_revision");
-    if (const Value lease = remove(object, "lease"); !lease.is_null() && lease != 0)
-      sink_.warn("etcd leases are not imported: records with a lease will not expire");
+    const Value lease = remove(object, "lease");
+    return !lease.is_null() && lease != 0 && lease != "0";  // etcd's HTTP API writes numbers as strings
   }
 
   /// `consul kv export` writes the names in lower case, and Consul's HTTP API with capitals.
-  static void from_consul(Value& object) {
+  static bool from_consul(Value& object) {
     rename(object, "Key", "key");
     rename(object, "Flags", "flags");
     rename(object, "Value", "value");
     rename(object, "value", "value_b64");
     if (object.contains("value_b64") && object["value_b64"].is_null()) object["value_b64"] = "";
-    if (object.contains("flags") && object["flags"] == 0) object.erase("flags");
+    // An export omits sessions, but Consul's clients mark their locks and semaphores with these flags.
+    constexpr std::uint64_t kLockFlags = 0x2ddccbc058a50c18;
+    constexpr std::uint64_t kSemaphoreFlags = 0xe0f69a2baa414de0;
+    const Value flags = object.value("flags", Value());
+    const bool is_lock = flags == kLockFlags || flags == kSemaphoreFlags;
+    if (flags == 0 || is_lock) object.erase("flags");
     for (const char* name : {"CreateIndex", "ModifyIndex", "LockIndex"}) object.erase(name);
+    for (const char* name : {"namespace", "partition", "Namespace", "Partition"}) {
+      if (object.value(name, Value()) == "default") object.erase(name);
+    }
+    const Value session = remove(object, "Session");
+    return is_lock || (!session.is_null() && session != "");
   }
 
   static Result<Ttl> take_ttl(Value& object) {
@@ -134,18 +169,24 @@ class JsonConverter {
         std::move(**key), std::move(**value), *ttl, type.is_null() ? "" : type.get<std::string>(), {}};
   }
 
-  void warn_unused(const Value& object, Names expected) {
+  Result<void> check_unused(const Value& object, Names expected) {
     for (const auto& field : object.items()) {
-      if (std::find(expected.begin(), expected.end(), field.key()) == expected.end())
-        sink_.warn("the field " + quoted_name(field.key()) + " is ignored");
+      if (std::find(expected.begin(), expected.end(), field.key()) != expected.end()) continue;
+      const std::string name = "the field " + quoted_name(field.key());
+      if (!sink_.allows().unknown_fields)
+        return sink_.error(name +
+                           " cannot be stored: a record has key, value and optionally ttl or ttl_ms, and "
+                           "content_type. To drop other fields, add --ignore-unknown-fields");
+      sink_.warn(name + " is ignored");
     }
+    return {};
   }
 
   const Format format_;
   RecordSink& sink_;
+  EtcdValues& etcd_;
   Format previous_ = Format::detect;
   std::uint64_t records_ = 0;
-  bool has_values_ = false;
 };
 
 /// The text as the JSON library gets it. The library buffers tokens and white space without a limit, and
@@ -191,8 +232,8 @@ class BoundedJson final : public std::streambuf {
 /// only the last of two fields with the same name.
 class JsonDocument final : public nlohmann::json::json_sax_t {
  public:
-  JsonDocument(BoundedJson& text, Format format, RecordSink& sink)
-      : text_(text), converter_(format, sink), sink_(sink) {}
+  JsonDocument(BoundedJson& text, Format format, RecordSink& sink, EtcdValues& etcd)
+      : text_(text), converter_(format, sink, etcd), sink_(sink) {}
 
   const Result<void>& result() const { return result_; }
   bool is_undo_header() const { return is_undo_header_; }
@@ -291,7 +332,7 @@ class JsonDocument final : public nlohmann::json::json_sax_t {
     } else if (!levels_.empty()) {
       result_ = converter_.take(value, levels_.back().container, levels_.front().value);
     } else if (!has_key(value) && (has_kvs || JsonConverter::has_etcd_header(value))) {
-      converter_.finish(value);
+      result_ = converter_.finish(value);
     } else {
       result_ = converter_.take(value, Container::none, value);
     }
@@ -321,11 +362,12 @@ bool ends_within_line(TextInput& text, std::uint64_t line) {
 Result<void> read_json_records(TextInput& text, Format format, RecordSink& sink) {
   BoundedJson bounded(text);
   std::istream in(&bounded);
+  EtcdValues etcd(sink);
   bool is_undo_file = false;
   try {
     for (text.skip_space(); text.sgetc() != TextInput::traits_type::eof(); text.skip_space()) {
       bounded.begin_record();
-      JsonDocument document(bounded, format, sink);
+      JsonDocument document(bounded, format, sink, etcd);
       const std::uint64_t line = text.line();
       if (nlohmann::json::sax_parse(in, &document, nlohmann::json::input_format_t::json, /*strict=*/false)) {
         is_undo_file = is_undo_file || document.is_undo_header();
@@ -345,7 +387,7 @@ Result<void> read_json_records(TextInput& text, Format format, RecordSink& sink)
   } catch (const std::length_error& error) {
     return sink.error(error.what());
   }
-  return {};
+  return etcd.finish();
 }
 
 }  // namespace dkv::cli

@@ -2,6 +2,7 @@
 
 #include <new>
 #include <string_view>
+#include <sys/stat.h>
 
 #include "gateway/cli/data/foreign_formats.hpp"
 #include "gateway/cli/data/record_sink.hpp"
@@ -38,11 +39,9 @@ Result<void> read_text_records(TextInput& text, Format format, RecordSink& sink)
   return is_table ? read_table_records(text, format, sink) : read_json_records(text, format, sink);
 }
 
-}  // namespace
-
-Result<void> read_records(const Source& source, const TakeRecord& take) {
+Result<void> read_source(const Source& source, const TakeRecord& take, RecordSink::Pass pass) {
   TextInput text(source.file);
-  RecordSink sink(text, take, source.only_missing);
+  RecordSink sink(text, take, source, pass);
   const auto foreign = describe_foreign_format(text.beginning());
   // A record in msgpack is an array of five or six. No text begins like that.
   const bool looks_packed = text.beginning().starts_with('\x95') || text.beginning().starts_with('\x96');
@@ -62,6 +61,21 @@ Result<void> read_records(const Source& source, const TakeRecord& take) {
   // Only now, since a valid record may contain another format's signature.
   if (!done && sink.count() == 0 && foreign) return Error{Errc::bad_request, *foreign};
   return done;
+}
+
+}  // namespace
+
+Result<void> read_records(const Source& source, const TakeRecord& take) {
+  return read_source(source, take, RecordSink::Pass::store);
+}
+
+Result<void> check_records(const Source& source, const TakeRecord& take) {
+  struct stat status {};
+  const off_t start = ftello(source.file);
+  if (start < 0 || fstat(fileno(source.file), &status) != 0 || !S_ISREG(status.st_mode)) return {};
+  if (auto valid = read_source(source, take, RecordSink::Pass::check); !valid) return valid;
+  if (fseeko(source.file, start, SEEK_SET) == 0) return {};
+  return Error{Errc::bad_request, "cannot read the input a second time; pipe it through `cat`"};
 }
 
 }  // namespace dkv::cli

@@ -28,9 +28,18 @@ struct Record {
   std::string content_type;  // empty: none
   std::string place;         // "line 7, record 6", for whoever looks for a mistake
   bool is_repeat = false;    // an earlier record has the same key
+  bool is_leased = false;    // in its source, so it is not to be stored
 
   /// The write that stores it, with views into this record.
   Operation put() const { return {OpCode::put, key, value, false, {}, 0, ttl, 0, content_type}; }
+};
+
+/// Input that is refused or skipped by default, because a part of it would be lost or wrong.
+struct Allowances {
+  bool unknown_fields = false;
+  bool partial_export = false;  // of etcd
+  bool no_values = false;       // likewise
+  bool leased_records = false;  // they are stored without their lease
 };
 
 struct Source {
@@ -38,6 +47,7 @@ struct Source {
   Format format = Format::detect;
   std::string encoding;       // of text, as iconv calls it; empty: by the first bytes
   bool only_missing = false;  // existing keys are skipped, so the first record of a key counts
+  Allowances allows;
 };
 
 using TakeRecord = std::function<Result<void>(Record)>;
@@ -45,5 +55,9 @@ using TakeRecord = std::function<Result<void>(Record)>;
 /// Calls `take` with each valid record, as it is read, until that fails. Warns on stderr about input that it
 /// ignores or reinterprets. Errors: bad_request with the place of the mistake; what `take` returns.
 Result<void> read_records(const Source& source, const TakeRecord& take);
+
+/// If the source is a regular file, reads it like read_records() but without warnings, and returns to where
+/// it began. Does nothing with a pipe, which can be read only once.
+Result<void> check_records(const Source& source, const TakeRecord& take);
 
 }  // namespace dkv::cli

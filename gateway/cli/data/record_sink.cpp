@@ -10,15 +10,25 @@
 namespace dkv::cli {
 
 Result<void> RecordSink::take(Record record) {
+  if (auto valid = hold(std::move(record)); !valid) return valid;
+  for (Record& held : held_) {
+    if (auto taken = take_(std::move(held)); !taken) return taken;
+  }
+  held_.clear();
+  return {};
+}
+
+Result<void> RecordSink::hold(Record record) {
   if (auto valid = check(record.put(), kMaxValueBytes); !valid) return error(valid.error().message);
   record.place = place();
-  record.is_repeat = is_repeated(record.key);
+  record.is_repeat = pass_ == Pass::store && !record.is_leased && is_repeated(record.key);
   if (record.is_repeat && !std::exchange(has_repeats_, true))
     warn("the key " + quoted_name(record.key) + " is repeated; the " + kept_record_ +
          " record of each key is stored");
   ++count_;
   line_ = 0;
-  return take_(std::move(record));
+  held_.push_back(std::move(record));
+  return {};
 }
 
 bool RecordSink::is_repeated(const std::string& key) {
@@ -38,7 +48,7 @@ Error RecordSink::error(const std::string& message) { return {Errc::bad_request,
 
 void RecordSink::warn(const std::string& message) {
   constexpr std::size_t kMaxWarnings = 100;  // every record may have another unknown field
-  if (warnings_.size() == kMaxWarnings || !warnings_.insert(message).second) return;
+  if (pass_ == Pass::check || warnings_.size() == kMaxWarnings || !warnings_.insert(message).second) return;
   std::fprintf(stderr, "distrikv: warning: %s: %s\n", place().c_str(), message.c_str());
   if (warnings_.size() == kMaxWarnings) std::fputs("distrikv: further warnings are not shown\n", stderr);
 }

@@ -6,6 +6,7 @@
 #include <set>
 #include <string>
 #include <unordered_set>
+#include <vector>
 
 #include "gateway/cli/data/record_reader.hpp"
 #include "gateway/cli/data/text_input.hpp"
@@ -17,16 +18,27 @@ class RecordSink {
   /// How messages name a position.
   enum class Numbering { lines, records, both };
 
-  /// `text` and `take` must outlive it.
-  RecordSink(TextInput& text, const TakeRecord& take, bool keeps_first)
-      : text_(text), take_(take), kept_record_(keeps_first ? "first" : "last") {}
+  /// A check neither warns nor looks for repeated keys.
+  enum class Pass : std::uint8_t { check, store };
 
+  /// `text` and `take` must outlive it.
+  RecordSink(TextInput& text, const TakeRecord& take, const Source& source, Pass pass)
+      : text_(text),
+        take_(take),
+        allows_(source.allows),
+        pass_(pass),
+        kept_record_(source.only_missing ? "first" : "last") {}
+
+  const Allowances& allows() const { return allows_; }
   void number_by(Numbering numbering) { numbering_ = numbering; }
   /// A record begins at the next character.
   void begin() { line_ = text_.line(); }
   /// Passes a record on. Errors: bad_request if no node would store it; what the callback returns.
   Result<void> take(Record record);
-  /// How many records were passed on.
+  /// Like take(), but passes the record on only with the next one that is taken. The caller bounds held().
+  Result<void> hold(Record record);
+  std::size_t held() const { return held_.size(); }
+  /// How many records were taken or held.
   std::uint64_t count() const { return count_; }
 
   /// A bad_request that names the current position.
@@ -40,10 +52,13 @@ class RecordSink {
 
   TextInput& text_;
   const TakeRecord& take_;
+  const Allowances allows_;
+  const Pass pass_;
   std::string kept_record_;  // of a repeated key
   Numbering numbering_ = Numbering::lines;
   std::uint64_t line_ = 0;   // where the current record begins; 0 between records
   std::uint64_t count_ = 0;  // records taken
+  std::vector<Record> held_;
   std::set<std::string> warnings_;
   std::pmr::monotonic_buffer_resource hash_memory_;
   std::pmr::unordered_set<std::size_t> key_hashes_{&hash_memory_};

@@ -213,54 +213,52 @@ class TableReader {
       cell += static_cast<char>(text_.sbumpc());  // even a tab or a line break
     }
     if (is_padded_) cell.resize(trim(cell).size());
-    warn_about_spelling(cell);
+    if (has_mark(cell)) sink_.warn("a cell contains a byte-order mark, which is kept");
+    if (format_ != Format::detect) return cell;
+    if (const std::string doubt = doubt_about(cell); !doubt.empty()) return sink_.error(doubt);
     return cell;
   }
 
-  /// Of an unquoted cell that may mean something else than its bytes.
-  void warn_about_spelling(const std::string& cell) {
-    if (has_mark(cell)) sink_.warn("a cell contains a byte-order mark, which is kept");
-    if (format_ == Format::escaped_tsv) return;
-    const bool is_tsv = separator_ == '\t' && format_ != Format::csv;
-    if (is_tsv && cell.starts_with("$'") && cell.ends_with('\'')) {
-      sink_.warn("$'...' is stored unchanged; to copy records exactly, use `distrikv export`, not `scan`");
-    } else if (is_tsv && has_tsv_escape(cell)) {
-      sink_.warn(
-          "backslashes are stored unchanged; if they are escapes, as from PostgreSQL's COPY or jq's @tsv, "
-          "import again with --format escaped-tsv");
-    } else if (const std::string& sign = text_.false_backslash();
-               is_tsv && !sign.empty() && cell.find(sign) != cell.npos) {
-      sink_.warn(sign +
-                 " is stored, although its byte may be a backslash; if it begins escapes, import again with "
-                 "--format escaped-tsv");
-    } else if (cell == kTsvNull) {
-      sink_.warn("\\N is stored unchanged, although some databases write it for NULL");
+  /// Why an unquoted cell may mean something else than its bytes, and what to do. Empty if it cannot.
+  std::string doubt_about(const std::string& cell) const {
+    if (separator_ != '\t')
+      return cell == kTsvNull ? "\\N may mean NULL: omit or fill such cells. --format csv stores it unchanged"
+                              : "";
+    const std::string& sign = text_.false_backslash();
+    std::string doubt;
+    if (cell.starts_with("$'") && cell.ends_with('\'')) {
+      doubt = "$'...' may be the quoting of `distrikv scan`: to copy records exactly, use `distrikv export`";
+    } else if (has_tsv_escape(cell)) {
+      doubt =
+          "a backslash may begin an escape, as from PostgreSQL's COPY or jq's @tsv: --format escaped-tsv "
+          "decodes it";
+    } else if (!sign.empty() && cell.find(sign) != cell.npos) {
+      doubt = sign + " may be a backslash that begins an escape: --format escaped-tsv decodes it";
+    } else {
+      return doubt;
     }
+    return doubt + (may_be_tsv_ ? "; --format tsv" : "; --format csv") + " stores it unchanged";
   }
 
   Result<std::string> quoted_cell() {
+    if (may_be_tsv_)
+      return sink_.error(
+          "a cell begins with a quote: --format csv removes quotes, as spreadsheets expect; --format tsv "
+          "keeps them");
     std::string cell;
     text_.sbumpc();
     for (int next = text_.sbumpc(); next != '"' || text_.sgetc() == '"'; next = text_.sbumpc()) {
-      if (next == kEnd) return quote_error("a closing quote is missing");
+      if (next == kEnd) return sink_.error("a closing quote is missing");
       if (cell.size() > kMaxValueBytes)
-        return quote_error("a cell is over 16 MiB: a closing quote may be missing");
+        return sink_.error("a cell is over 16 MiB: a closing quote may be missing");
       cell += static_cast<char>(next == '"' ? text_.sbumpc() : next);
     }
     skip_padding();
     if (text_.skip_mark())
       return sink_.error(std::string("unexpected text after a closing quote") + kJoinedHint);
     if (!at_end_of_cell())
-      return quote_error("unexpected text after a closing quote; write \"\" for a quote inside a cell");
-    if (!may_be_tsv_) return cell;
-    if (cell.find('\t') != cell.npos && cell.find_first_of("\r\n") != cell.npos)
-      return quote_error("quotes enclose what may be several rows: --format csv reads them as one cell");
-    sink_.warn("quotes around cells are removed, as in CSV; --format tsv keeps them");
+      return sink_.error("unexpected text after a closing quote; write \"\" for a quote inside a cell");
     return cell;
-  }
-
-  Error quote_error(const std::string& message) {
-    return sink_.error(message + (may_be_tsv_ ? "; --format tsv reads quotes as ordinary characters" : ""));
   }
 
   TextInput& text_;

@@ -30,6 +30,16 @@ ERROR, UNKNOWN_OUTCOME = 0, 8
 MIB = 1 << 20
 
 
+def etcd_export(records, **fields):
+    """As `etcdctl get -w json` writes it, which omits empty values."""
+    def encoded(text):
+        return base64.b64encode(text.encode()).decode()
+
+    kvs = [{"key": encoded(key), "create_revision": 2, "mod_revision": 2, "version": 1, **({"value": encoded(value)} if value else {})}
+           for key, value in records.items()]
+    return json.dumps({"header": {"cluster_id": 1}, "kvs": kvs, "count": len(kvs), **fields}).encode()
+
+
 class ImportTest(OneNodeTest):
     def taken(self, text, *options):
         """What is stored after the import of `text`, and nothing else was before."""
@@ -44,9 +54,9 @@ class ImportTest(OneNodeTest):
         self.assertEqual(len(self.stored()), stored)
         return finished.stderr.decode()
 
-    def warned(self, text, records):
+    def warned(self, text, records, *options):
         """The warnings of an import that must store exactly `records`."""
-        finished = self.distrikv("import", text=text)
+        finished = self.distrikv("import", *options, text=text)
         self.assertEqual((finished.returncode, self.stored()), (0, records), finished.stderr)
         return finished.stderr.decode()
 
@@ -115,7 +125,7 @@ class ImportTest(OneNodeTest):
         consul = b'{"key":"c","flags":0,"value":"NQ=="}\n'
         self.assertIn("--format consul", self.refused(consul))
         self.assertEqual(self.taken(consul, "--format", "consul"), {"c": "5"})
-        self.assertEqual(self.taken(consul, "--format", "json"), {"c": "NQ=="})
+        self.assertEqual(self.taken(consul, "--format", "json", "--ignore-unknown-fields"), {"c": "NQ=="})
         self.assertIn("--format json", self.distrikv("import", text=b"[" + consul + b"]").stderr.decode())
         self.assertEqual(self.stored(), {"c": "5"})
         etcd = b'{"key":"Yw==","create_revision":2,"mod_revision":2,"version":1,"value":"NQ=="}\n'
@@ -153,13 +163,17 @@ class ImportTest(OneNodeTest):
             first = "key,value\nяю,я".encode("windows-1251").ljust(size, b"\n")
             self.assertEqual(self.taken(first + joined, "--encoding", "windows-1251"), dict.fromkeys(["яю", *"012345"], "я"))
 
-    def test_tsv_escapes_are_decoded_or_reported(self):
+    def test_tsv_escapes_are_decoded_or_refused(self):
         text = b"key\tvalue\tttl\na\tx\\ny\\t\\\\N\\101\\x42\\0\\\n\\\t\\q\t\\N\n\\.\n"
         self.assertEqual(self.taken(text, "--format", "escaped-tsv"), {"a": "x\ny\t\\NAB\0\n\tq"})
         self.assertIn("line 3: the value is NULL", self.refused(b"key\tvalue\na\t1\nb\t\\N\n", "--format", "escaped-tsv"))
         for cell, advice in ((r"x\ny", "escaped-tsv"), (r"\N", "escaped-tsv"), (r"$'x\ny'", "export")):
-            self.assertRegex(self.warned(f"key\tvalue\na\t{cell}\n".encode(), {"a": cell}), f"line 2: .*{advice}")
-        self.assertIn("NULL", self.warned(b"key,value\na,\\N\n", {"a": r"\N"}))
+            text = f"key\tvalue\na\t{cell}\n".encode()
+            self.assertRegex(self.refused(text), f"line 2: .*{advice}.*--format tsv")
+            self.assertEqual(self.warned(text, {"a": cell}, "--format", "tsv"), "")
+        self.assertRegex(self.refused(b"key,value\na,\\N\n"), "NULL.*--format csv")
+        self.assertEqual(self.taken(b"key,value\na,\\N\n", "--format", "csv"), {"a": r"\N"})
+        self.assertEqual(self.warned(b'key\tvalue\na\tC:\\Users "x"\n', {"a": r'C:\Users "x"'}), "")
         self.assertEqual(self.warned(b"key,value\na,C:\\new\n", {"a": r"C:\new"}), "")
 
     def test_nul_before_a_digit_is_refused_with_a_working_way_out(self):
@@ -180,8 +194,8 @@ class ImportTest(OneNodeTest):
         late = table.replace(b"\na", b"\n" * 70_000 + b"a")
         self.assertIn("line 70001", self.refused(late, "--format", "escaped-tsv", "--encoding", "shift_jis"))
         self.assertEqual(self.taken(lines.replace(b"\\n", b"\\100"), "--encoding", "shift_jis"), {"a": "表¥100"})
-        self.assertIn(b"escaped-tsv", self.distrikv("import", "--encoding", "shift_jis", text=table).stderr)
-        self.assertEqual(self.stored(), {"a": "表¥n"})
+        self.assertIn("escaped-tsv", self.refused(table, "--encoding", "shift_jis"))
+        self.assertEqual(self.taken(table, "--encoding", "shift_jis", "--format", "tsv"), {"a": "表¥n"})
 
     def test_a_repeated_key_is_reported_and_counted_once(self):
         finished = self.distrikv("import", text=b"key,value\na,1\nb,2\na,3\n")
@@ -276,10 +290,15 @@ class ImportTest(OneNodeTest):
         for wrong in (b'"ttl":30', b'"ttl_ms":1.5', b'"ttl_ms":-1', b'"ttl_ms":"30.000"', b'"ttl":"1s","ttl_ms":5'):
             self.assertIn("ttl", self.refused(line % wrong))
 
-    def test_drops_no_field_silently(self):
-        self.assertEqual(self.warned(b'{"key":"a","value":"b","expires":[5]}' * 2, {"a": "b"}).count('"expires"'), 1)
+    def test_drops_a_field_only_on_request(self):
+        for text, name, records in ((b'{"key":"a","value":"b","tll":"30s"}' * 2, '"tll"', {"a": "b"}),
+                                    (b'{"key":"a","value":"b","version":"1.2","lease":"office"}', '"lease"', {"a": "b"}),
+                                    (b'{"key":"a","value":"b","kvs":[]}', '"kvs"', {"a": "b"}),
+                                    (b'[{"key":"c","flags":7,"value":"NQ=="}]', '"flags"', {"c": "5"}),
+                                    (b'[{"key":"c","flags":0,"value":"NQ==","namespace":"x"}]', '"namespace"', {"c": "5"})):
+            self.assertRegex(self.refused(text), f"{name}.*--ignore-unknown-fields")
+            self.assertEqual(self.warned(text, records, "--ignore-unknown-fields").count(name), 1)
         self.assertEqual(self.warned(b'{"key":"a","value":"b","version":"1-2"}', {"a": "b"}), "")
-        self.assertIn('"flags"', self.warned(b'[{"key":"c","flags":7,"value":"NQ=="}]', {"c": "5"}))
         self.assertIn("twice", self.refused(b'{"key":"a","value":"b","value":"c"}'))
         self.assertIn("'op'", self.refused(b'{"op":"delete","key":"a","value":"b"}'))
 
@@ -287,14 +306,45 @@ class ImportTest(OneNodeTest):
         for text in (b'{"kvs":[{"key":"name","value":"true"}]}', b'[{"key":"name","value":"true","flags":"x"}]',
                      b'[{"key":"name","value":"x"},{"key":"name","value":"true","flags":0}]'):
             self.assertIn("--format json", self.refused(text))
-            self.assertEqual(self.taken(text, "--format", "json"), {"name": "true"})
-        self.assertIn('"kvs"', self.warned(b'{"key":"a","value":"b","kvs":[]}', {"a": "b"}))
+            self.assertEqual(self.taken(text, "--format", "json", "--ignore-unknown-fields"), {"name": "true"})
 
-    def test_says_what_an_etcd_export_lacks(self):
-        whole = (SAMPLES / "etcd.json").read_bytes()
-        self.assertEqual(self.warned(whole, RECORDS), "")
-        self.assertIn("partial", self.warned(whole.replace(b'"count"', b'"more":true,"count"'), RECORDS))
-        self.assertIn("lease", self.warned(whole.replace(b'"version"', b'"lease":7,"version"'), RECORDS))
+    def test_takes_what_get_prints(self):
+        self.distrikv("set", "a", "b", "--ttl", "1h").check_returncode()
+        printed = self.distrikv("get", "a", "--json").stdout
+        self.stored()
+        self.assertEqual(self.warned(printed, {"a": "b"}), "")
+
+    def test_an_etcd_export_without_values_empties_no_key(self):
+        keys = [f"k{number}" for number in range(2500)]  # more than one batch
+        self.distrikv("set", "k0", "kept").check_returncode()
+        finished = self.distrikv("import", text=etcd_export(dict.fromkeys(keys, "")))
+        self.assertEqual((finished.returncode, self.stored()), (2, {"k0": "kept"}))
+        self.assertRegex(finished.stderr.decode(), "--keys-only.*--allow-empty-values")
+        self.assertIn("--keys-only", self.refused(etcd_export({"a": "1"}) + etcd_export({"b": ""})))
+        self.assertEqual(self.taken(etcd_export({"a": ""}), "--allow-empty-values"), {"a": ""})
+        self.assertEqual(self.taken(etcd_export({"lock": ""}).replace(b'"version"', b'"lease": 7, "version"')), {})
+        late_value = {**dict.fromkeys(keys, ""), "last": "1"}
+        self.assertEqual(self.warned(etcd_export(late_value), late_value), "")
+
+    def test_a_partial_etcd_export_fails(self):
+        records = {f"k{number}": "v" for number in range(1500)}
+        file = self.folder / "partial.json"
+        for fields in ({"more": True}, {"count": 2000}):
+            file.write_bytes(etcd_export(records, **fields))
+            self.assertRegex(self.refused(b"", file), "--allow-partial; nothing was stored")
+            self.assertRegex(self.refused(file.read_bytes(), stored=1000), "--allow-partial; 1000 records were stored")
+            self.assertEqual(self.taken(b"", file, "--allow-partial"), records)
+
+    def test_a_lock_of_another_store_becomes_permanent_only_on_request(self):
+        etcd = etcd_export({"lock": "5", "a": "5"}).replace(b'"version"', b'"lease": 7, "version"', 1)
+        consul = [{"key": "lock", "flags": 0x2ddccbc058a50c18, "value": "NQ=="}, {"key": "a", "flags": 0, "value": "NQ=="}]
+        consul_api = [{"Key": key, "Flags": 0, "Value": "NQ==", "ModifyIndex": 5, **fields}
+                      for key, fields in (("lock", {"Session": "adf4238a"}), ("a", {}))]
+        for text in (etcd, json.dumps(consul).encode(), json.dumps(consul_api).encode()):
+            finished = self.distrikv("import", "--json", text=text)
+            self.assertEqual((json.loads(finished.stdout), self.stored()), ({"imported": 1, "leased": 1}, {"a": "5"}))
+            self.assertRegex(finished.stderr.decode(), "lease: lock.*--include-leased")
+            self.assertEqual(self.taken(text, "--include-leased"), {"lock": "5", "a": "5"})
 
     def test_takes_the_output_of_the_consul_api(self):
         entries = [{"LockIndex": 0, "Key": key, "Flags": 0, "Value": value, "CreateIndex": 5, "ModifyIndex": 5}
@@ -306,7 +356,8 @@ class ImportTest(OneNodeTest):
         self.assertIn("--format tsv", self.refused(text))
         self.assertEqual(self.taken(text, "--format", "tsv"), {"a": '"', "b": "x", "c": '"'})
         self.assertEqual(self.taken(text, "--format", "csv"), {"a": "\nb\tx\nc\t"})
-        self.assertIn("--format tsv", self.warned(b'key\tvalue\na\t"x\ny"\n', {"a": "x\ny"}))
+        self.assertRegex(self.refused(b'key\tvalue\na\t"x"\n'), "line 2: .*--format csv.*--format tsv")
+        self.assertEqual(self.warned(b'"key"\t"value"\na\t"x"\n', {"a": "x"}), "")
 
     def test_takes_concatenated_files(self):
         for form in FORMS:
@@ -355,6 +406,21 @@ class ImportTest(OneNodeTest):
                     self.assertIn(word, told)
         told = self.refused("\n".join([*lines[:999], json.dumps({"key": "k" * 481, "value": ""})]).encode())
         self.assertIn("line 1000", told)
+
+    def test_a_file_with_a_late_mistake_stores_nothing(self):
+        table = b"key\tvalue\n" + b"".join(b"k%d\tv\n" % number for number in range(3000))
+        file = self.folder / "late"
+        for text in (table + b"a\tx\\ny\n", gzip.compress(table)[:-1], msgpack.packb([b"a", b"1", 1, 1, 0]) * 3000 + b"\x95"):
+            file.write_bytes(text)
+            self.assertIn("nothing was stored", self.refused(b"", file))
+
+    def test_a_redirected_file_is_read_from_its_position(self):
+        file = self.folder / "titled.csv"
+        file.write_text("title\nkey,value\na,1\n")
+        with file.open("rb", buffering=0) as opened:
+            opened.readline()
+            subprocess.run(self.cluster.command("import"), stdin=opened, capture_output=True, timeout=60, check=True)
+        self.assertEqual(self.stored(), {"a": "1"})
 
     def test_if_missing_changes_no_existing_key(self):
         self.distrikv("set", "old", "newer")
