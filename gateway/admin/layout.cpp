@@ -6,16 +6,47 @@
 
 #include "gateway/admin/layout_warnings.hpp"
 #include "messages/compat.hpp"
+#include "topology/min_in_sync.hpp"
+#include "topology/zones.hpp"
 
 namespace dkv::admin {
 
-Result<Outcome> change_layout(LayoutChannel& channel, const rpc::Control& command) {
+namespace {
+
+/// A new shard takes slots from every shard with its kind of store. Without named nodes it gets enough
+/// copies.
+Result<void> check_copies_of_new_shard(const Topology& topology, const rpc::Control& command) {
+  const std::size_t copies = command.names.size();
+  // The node refuses fewer than min_in_sync, and no option overrides that.
+  if (command.action != rpc::ControlAction::add_shard || copies == 0 || copies < topology.min_in_sync ||
+      topology.find_shard(command.shard) != nullptr)
+    return {};
+  const bool is_volatile = compat::store_name(command) == name_of(StoreKind::memory);
+  std::size_t most = 0;
+  for (const ShardInfo& shard : topology.shards) {
+    if ((shard.store == StoreKind::memory) == is_volatile)
+      most = std::max(most, staying_copies(topology, shard).size());
+  }
+  if (copies >= most) return {};
+  return Error{Errc::bad_request,
+               "the new shard would have " + counted_copies(copies) + ", but keys that move to it have " +
+                   std::to_string(most) + " now. Name " + std::to_string(most) +
+                   " nodes, or let the cluster choose them. To accept fewer copies, add --fewer-copies "
+                   "(over HTTP, fewer-copies=true)"};
+}
+
+}  // namespace
+
+Result<Outcome> change_layout(LayoutChannel& channel, const rpc::Control& command, bool allows_fewer_copies) {
   std::optional<Outcome> outcome;  // judged by the topology before the first attempt
   std::uint64_t first_version = 0;
   const auto attempt = [&](const rpc::Control& sent) -> Result<std::string> {
     if (!outcome) {
       const auto topology = channel.topology(sent);
       if (!topology) return topology.error();
+      if (!allows_fewer_copies) {
+        if (auto enough = check_copies_of_new_shard(*topology, sent); !enough) return enough.error();
+      }
       outcome = foresee_outcome(channel, *topology, sent);
       first_version = topology->version;
     }

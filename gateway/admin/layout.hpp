@@ -33,8 +33,10 @@ class LayoutChannel {
 };
 
 /// Repeats the command until it is complete, or the channel gives up. Errors: the last one of the channel;
-/// unknown_outcome if an earlier attempt may still take effect.
-Result<Outcome> change_layout(LayoutChannel& channel, const rpc::Control& command);
+/// unknown_outcome if an earlier attempt may still take effect; bad_request if a new shard would have fewer
+/// copies than the keys that move to it have now, unless `allows_fewer_copies`.
+Result<Outcome> change_layout(LayoutChannel& channel, const rpc::Control& command,
+                              bool allows_fewer_copies = false);
 
 struct RebalanceOptions {
   bool pauses = false;

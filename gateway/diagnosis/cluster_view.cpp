@@ -5,6 +5,7 @@
 #include <set>
 #include <utility>
 
+#include "gateway/diagnosis/measures/split.hpp"
 #include "messages/compat.hpp"
 #include "topology/inner.hpp"
 #include "topology/members.hpp"
@@ -346,9 +347,14 @@ Result<ClusterView> look_at_cluster(Observer& client, StatusDetail detail) {
     known = std::move(newest);
     if (!are_its_nodes) continue;  // a command has changed them: who is new is to be asked, too
     ClusterView view{*known, {}};
-    for (std::size_t i = 0; i < endpoints.size(); ++i)
+    for (std::size_t i = 0; i < endpoints.size(); ++i) {
       view.answers.push_back({&view.topology->nodes[i], std::move(statuses[i]),
                               endpoints[i] == nodes[i].rpc ? "" : endpoints[i]});
+      Answer& answer = view.answers.back();
+      if (answer.status || answer.status.error().code != Errc::in_use) continue;
+      const auto other = client.any_topology_of(endpoints[i]);
+      answer.is_split = other && is_split_at(answer.node->name, *view.topology, *other);
+    }
     return view;
   }
 }

@@ -49,6 +49,7 @@ struct Answer {
   Result<NodeStatus> status;
   std::string detour{};  // where it answered, if not at its rpc address
   bool holds_connections = false;  // although it is silent; only probe_silent_nodes() sets it
+  bool is_split = false;           // it answers for another cluster: see measures/split.hpp
 };
 
 /// `joining`: the primary waits for the replica, which is not registered as in sync yet.

@@ -22,6 +22,7 @@ constexpr FindingKind kFindingKinds[] = {
     {FindingCode::no_keeper_majority, "no_keeper_majority", Severity::critical, "DistrikvNoKeeperMajority",
      kIfItLasts},
     {FindingCode::keepers_lost, "keepers_lost", Severity::critical, "DistrikvKeepersLost", kAtOnce},
+    {FindingCode::cluster_split, "cluster_split", Severity::critical, "DistrikvClusterSplit", kAtOnce},
     {FindingCode::node_unreachable, "node_unreachable", Severity::problem, "DistrikvNodeDown"},
     {FindingCode::address_in_use, "address_in_use", Severity::problem},
     {FindingCode::credentials_refused, "credentials_refused", Severity::problem},

@@ -26,6 +26,7 @@ enum class FindingCode : std::uint8_t {
   no_sound_copy,
   no_keeper_majority,
   keepers_lost,
+  cluster_split,
   node_unreachable,
   address_in_use,
   credentials_refused,

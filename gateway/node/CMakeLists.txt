@@ -5,7 +5,7 @@ dkv_library(dkv_node
           repair/disk_recovery.cpp
           bootstrap/forgotten_node.cpp bootstrap/new_clients.cpp bootstrap/own_addresses.cpp bootstrap/registered_host.cpp set_aside_folder.cpp former_copies.cpp log_writer.cpp
           memory/cgroups.cpp threads/machine_cores.cpp threads/thread_advisor.cpp threads/thread_count.cpp memory/budget_monitor.cpp
-          conditions/condition_log.cpp conditions/own_conditions.cpp
+          conditions/condition_log.cpp conditions/own_conditions.cpp conditions/split_watch.cpp
   LINKS dkv_diagnosis dkv_folder dkv_topology dkv_runtime dkv_clock
   USES dkv_actors dkv_client dkv_coordinator dkv_http dkv_text nlohmann_json::nlohmann_json PkgConfig::xxhash)
 

@@ -25,6 +25,7 @@
 #include "gateway/node/bootstrap/new_clients.hpp"
 #include "gateway/node/bootstrap/registered_host.hpp"
 #include "gateway/node/conditions/own_conditions.hpp"
+#include "gateway/node/conditions/split_watch.hpp"
 #include "gateway/node/copy_placement.hpp"
 #include "gateway/folder/backup_time_files.hpp"
 #include "gateway/folder/clock_files.hpp"
@@ -102,7 +103,10 @@ class RunningNode final : public Node {
              .measures = options_.measures,
              .on_topology = [this](const TopologyPtr& topology) { learn(topology); },
              .on_introduction =
-                 [this](const ReportedTopology& reported) { review_.take_introduction(reported); },
+                 [this](const ReportedTopology& reported) {
+                   review_.take_introduction(reported);
+                   split_.take_introduction(reported);
+                 },
              .on_silent_nodes = [this](std::vector<NodeId> nodes) { review_.set_silent(std::move(nodes)); },
              .accepted = setup.first.accepted,
              .access = setup.security.access(),
@@ -234,6 +238,7 @@ class RunningNode final : public Node {
       return State::marked;
     }
     new_clients_.tend(*this, layout_.newest());
+    split_.tend();
     data_.tend_ballast();
     const NodeResources resources = resources_of(data_);
     options_.verdicts->note_space(resources.disk_bytes, resources.disk_free_bytes);
@@ -550,6 +555,7 @@ class RunningNode final : public Node {
     options.problems = [this] {
       std::vector<NodeCondition> problems = set_aside_.problems();
       for (NodeCondition& problem : budget_monitor_.problems()) problems.push_back(std::move(problem));
+      if (auto split = split_.problem()) problems.push_back(std::move(*split));
       return problems;
     };
     options.crash_loop = data_.crashes() >= kCrashLoop;
@@ -601,6 +607,7 @@ class RunningNode final : public Node {
   Repairs repairs_;
   DiskRecovery recovery_{data_, setup_.log};
   TopologyReview review_{setup_, self_, layout_, identity_, [this] { return status(true); }};
+  SplitWatch split_{setup_, layout_, identity_};
   ReportedTopology discovered_;
   NewClients new_clients_{setup_};
   const bool has_new_clients_ = new_clients_.is_pending();  // for any thread

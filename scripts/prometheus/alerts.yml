@@ -70,6 +70,14 @@ groups:
           summary: "Most keepers have started with empty or other data folders. Check their volumes."
           runbook: findings.md#distrikvkeeperslost
 
+      - alert: DistrikvClusterSplit
+        expr: sum by (job) (distrikv_condition{code="cluster_split"}) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "The cluster has formed a second time, and each part lacks the keys of the other. Run distrikv status."
+          runbook: findings.md#distrikvclustersplit
+
       - alert: DistrikvTooFewCopies
         expr: max by (job, shard) (distrikv_below_min_in_sync) == 1
         for: 1m

@@ -461,6 +461,17 @@ tests:
         exp_samples:
           - {labels: '{alertname="DistrikvKeepersLost"}', value: 1}
 
+  - name: a split is one alert, which ends with it
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_condition{job="distrikv", instance="a", code="cluster_split"}', values: 1x10 0x10}
+      - {series: 'distrikv_condition{job="distrikv", instance="b", code="cluster_split"}', values: 1x10 0x10}
+    promql_expr_test:
+      - expr: count(ALERTS{alertname="DistrikvClusterSplit", alertstate="firing"})
+        eval_time: 5m
+        exp_samples: [{labels: '{}', value: 1}]
+      - {expr: 'ALERTS{alertname="DistrikvClusterSplit"}', eval_time: 15m, exp_samples: []}
+
   - name: a shard whose copies are all damaged is one alert
     interval: 1m
     input_series:

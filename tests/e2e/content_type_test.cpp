@@ -72,8 +72,8 @@ TEST_F(ContentTypes, OutliveNodesCopiesAndShards) {
   expect_types("after a failover");
   ASSERT_TRUE(cluster_.start_and_wait({dead}));
 
-  const Finished added = run({program("distrikv"), "shard", "add", "pune", "witness", "--node",
-                              cluster_.rpc("witness"), "--timeout", "100"},
+  const Finished added = run({program("distrikv"), "shard", "add", "pune", "witness", "--fewer-copies",
+                              "--node", cluster_.rpc("witness"), "--timeout", "100"},
                              {.input = "", .environment = {}, .timeout = 120s});
   ASSERT_EQ(added.code, 0) << added.out << added.err;
   expect_types("after half of the slots have moved");

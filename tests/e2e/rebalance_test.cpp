@@ -242,7 +242,7 @@ TEST(ChangingCluster, FinishesACommandWhenTheNodeThatWasAskedDies) {
   ASSERT_NO_FATAL_FAILURE(cluster.write_records(100));
   ASSERT_NO_FATAL_FAILURE(cluster.change({"rebalance", "--pause"}));
   const std::filesystem::path said = cluster.folder() / "said";
-  Process command(cluster.distrikv({"shard", "add", "pune", "witness"}), said);
+  Process command(cluster.distrikv({"shard", "add", "pune", "witness", "--fewer-copies"}), said);
   ASSERT_TRUE(eventually(kReadyTimeout, [&] { return !cluster.topology("delhi").at("moves").empty(); }));
   for (const std::string& node : kCity) cluster.kill(node);
   ASSERT_TRUE(cluster.start_and_wait(kCity));

@@ -132,7 +132,7 @@ class Convergence(CopyTest):
             writes = pool.submit(write)
             try:
                 staying, moving = begin("a"), begin("c", "b")
-                self.succeeds(cluster.cli("shard", "add", "s3", "b"))
+                self.succeeds(cluster.cli("shard", "add", "s3", "b", "--fewer-copies"))
                 self.succeeds(cluster.cli("failover", "s1"))
                 cluster.kill("c")
                 for seen, events in staying, moving:

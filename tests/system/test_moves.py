@@ -40,7 +40,7 @@ class Moves(SystemTest):
         self.succeeds(cluster.cli("shard", "add-copy", "s1", "b"))
         self.put(cluster, ["first"])
         cluster.kill("c")
-        adding = self.enterContext(subprocess.Popen(cluster.command("shard", "add", "s2", "c")))
+        adding = self.enterContext(subprocess.Popen(cluster.command("shard", "add", "s2", "c", "--fewer-copies")))
         self.addCleanup(adding.kill)
         eventually(lambda: b'"s2"' in cluster.http("a", "GET", "/v1/topology").body, "s2 is added")
         events = self.watch(cluster)

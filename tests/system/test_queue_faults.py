@@ -128,7 +128,7 @@ class LostNodes(QueueFaultTest):
 
     def test_takers_wait_and_holds_stay_through_a_migration(self) -> None:
         def migrate() -> None:
-            self.command("shard", "add", "s2", "b", "c")
+            self.command("shard", "add", "s2", "b", "c", "--fewer-copies")
             self.command("shard", "remove", "s1")
         self.nodes = self.cluster({"s1": ["a", "b"]})
         self.check_takers_wait_and_holds_stay(migrate)

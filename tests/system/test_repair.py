@@ -220,7 +220,7 @@ class Repair(SystemTest):
             damage_record(cluster, "a", key(number))
         cluster.start("a")
         self.restart_damaged(cluster, "a")
-        self.succeeds(cluster.cli("shard", "add", "t", "c", "--timeout", str(PATIENCE_S)))
+        self.succeeds(cluster.cli("shard", "add", "t", "c", "--fewer-copies", "--timeout", str(PATIENCE_S)))
         self.await_repair(cluster, "a")
 
     def test_a_backup_from_a_damaged_primary_has_every_key(self) -> None:

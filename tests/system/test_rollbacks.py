@@ -203,7 +203,7 @@ class Rollbacks(RollbackTest):
         self.succeeds(cluster.cli("heal", "off"))
         keys = self.write_to_all_copies(cluster, "first/", 30)
         self.snapshot(cluster)
-        self.succeeds(cluster.cli("shard", "add", "t", "c", "--timeout", "1m"))
+        self.succeeds(cluster.cli("shard", "add", "t", "c", "--fewer-copies", "--timeout", "1m"))
         self.write_to_all_copies(cluster, "unneeded/", 10)
         self.roll_back(cluster, "c")
 

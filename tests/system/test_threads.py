@@ -139,7 +139,7 @@ class Threads(SanitizedTest):
             running.callback(users.stop.set)
             loops = [threads.submit(users.repeat, step) for step in users.steps]
             self.await_progress(users, loops)
-            self.succeeds(cluster.cli("--timeout=100", "shard", "add", "s3", "c", "b"))
+            self.succeeds(cluster.cli("--timeout=100", "shard", "add", "s3", "c", "b", "--fewer-copies"))
             self.await_progress(users, loops)
             cluster.wait_for_successors(*"abc")
             cluster.kill("a")

@@ -178,7 +178,7 @@ class Verify(SystemTest):
         cluster.kill("c")
         self.succeeds(cluster.cli("set", "missed", "by c", "--timeout", str(PATIENCE_S)))
         cluster.start("c")
-        moving = self.enterContext(subprocess.Popen(cluster.command("shard", "add", "t", "c", "a", "--timeout", str(PATIENCE_S))))
+        moving = self.enterContext(subprocess.Popen(cluster.command("shard", "add", "t", "c", "a", "--fewer-copies", f"--timeout={PATIENCE_S}")))
         self.addCleanup(moving.kill)
         while moving.poll() is None:
             self.verify(cluster, 0)

@@ -87,7 +87,7 @@ class Wait(TransactionTest):
 
         self.nodes.start(killed)
         self.nodes.wait_healthy()
-        self.succeeds(self.nodes.cli("shard", "add", "s2", "a"))
+        self.succeeds(self.nodes.cli("shard", "add", "s2", "a", "--fewer-copies"))
         self.succeeds(self.nodes.cli("shard", "remove", "s1"))
         self.await_parked("a", 3)
         self.hand_over("{x}lock", second, "second")

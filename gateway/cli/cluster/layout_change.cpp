@@ -262,10 +262,11 @@ class ClusterLayoutChannel final : public admin::LayoutChannel {
 
 }  // namespace
 
-Result<admin::Outcome> change_layout(const GlobalOptions& options, const rpc::Control& command) {
+Result<admin::Outcome> change_layout(const GlobalOptions& options, const rpc::Control& command,
+                                     bool allows_fewer_copies) {
   DKV_TRY(const ClientOptions connection, client_options(options));
   ClusterLayoutChannel channel(connection, options.timeout.value_or(kDefaultTimeout));
-  auto outcome = admin::change_layout(channel, command);
+  auto outcome = admin::change_layout(channel, command, allows_fewer_copies);
   if (const auto release = release_enabled_by(command.action);
       outcome && release && channel.are_all_nodes_older()) {
     outcome->warnings.push_back({"nodes_outdated", "every node runs a release before " + to_string(*release) +

@@ -36,6 +36,7 @@ struct LayoutInput {
   std::uint64_t copies = 0;
   admin::RebalanceOptions rebalance;
   bool waits = false;
+  bool allows_fewer_copies = false;  // of a new shard
   std::chrono::milliseconds duration{};
 };
 
@@ -93,6 +94,7 @@ void declare_shard_add(Usage& usage, LayoutInput& input) {
   usage.flag(
       "--volatile", [&input] { compat::set_store_name(input.request, name_of(StoreKind::memory)); },
       "Keep data only in memory; takes slots only from volatile shards");
+  usage.flag("--fewer-copies", input.allows_fewer_copies, "Accept fewer NODES than other shards have");
 }
 
 void declare_shard_weigh(Usage& usage, LayoutInput& input) {
@@ -266,7 +268,7 @@ class LayoutCommand final : public Command {
   Result<int> run(const GlobalOptions& options) override {
     if (const auto completed = complete_request(input_); !completed) return completed.error();
     const rpc::Control& request = input_.request;
-    auto outcome = change_layout(options, request);
+    auto outcome = change_layout(options, request, input_.allows_fewer_copies);
     if (!outcome) return outcome.error();
     if (request.action == rpc::ControlAction::compression_off) {
       if (const auto warning = check_space_for_plain_values(options))

@@ -128,10 +128,25 @@ Finding silence_symptom(const ClusterView& view, const Answer& answer) {
   return finding;
 }
 
+Finding split_symptom(const ClusterView& view, const NodeInfo& node) {
+  const auto member =
+      std::ranges::find_if(view.answers, [](const Answer& one) { return one.status.has_value(); });
+  const std::string seed = member == view.answers.end() ? "HOST:PORT" : member->node->rpc;
+  return {
+      .code = FindingCode::cluster_split,
+      .what = "the cluster has split: " + node.name + " answers for another cluster, at " + node.rpc + ".",
+      .impact = {"Each cluster lacks the keys of the other."},
+      .actions = {{"If that cluster has formed on empty data folders by accident, export the keys that you "
+                   "need from it, and stop all its nodes."},
+                  {"Start them with their earlier folders, or with empty ones and --join " + seed + "."},
+                  {"If that is the cluster to keep, stop the nodes of this one."}}};
+}
+
 /// Of a node that has given no status.
 Finding absence_symptom(const ClusterView& view, const Answer& answer) {
   const std::string& name = answer.node->name;
   const Error& error = answer.status.error();
+  if (answer.is_split) return split_symptom(view, *answer.node);
   if (error.code == Errc::in_use) {
     return {.code = FindingCode::address_in_use,
             .what = name + " is down: " + error.message + ".",

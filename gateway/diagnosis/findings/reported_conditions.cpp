@@ -82,7 +82,9 @@ Finding finding_from(const NodeCondition& problem) {
   const FindingCode code = find_finding_kind(problem.code)->code;
   Finding finding =
       finding_from(code, problem.text, code == FindingCode::keepers_lost ? Risk::data_loss : Risk::none);
-  if (code == FindingCode::keepers_lost) finding.impact = std::exchange(finding.details, {});
+  if (code == FindingCode::keepers_lost || code == FindingCode::cluster_split)
+    finding.impact = std::exchange(finding.details, {});
+  if (code == FindingCode::cluster_split) finding.cause = Cause{.node = {}, .shared = problem.code};
   // "Delete the file once you have what you need" must not be a step before the one that reads it.
   auto& actions = finding.actions;
   if ((code == FindingCode::old_files_kept || code == FindingCode::writes_set_aside) && actions.size() == 2) {

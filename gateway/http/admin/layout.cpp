@@ -125,8 +125,9 @@ Result<rpc::Control> read_shard(const Request& request, const Target& target, co
                                 Parameters& parameters) {
   rpc::Control command{rpc::ControlAction::remove_shard, name, "", {}, 0};
   const bool removes = request.method == "DELETE";
-  const auto added = removes ? parameters.add(target.query, {"dry-run"})
-                             : parameters.add(target.query, {"nodes", "auto", "weight", "store", "dry-run"});
+  const auto added =
+      removes ? parameters.add(target.query, {"dry-run"})
+              : parameters.add(target.query, {"nodes", "auto", "weight", "store", "fewer-copies", "dry-run"});
   if (!added) return added.error();
   if (removes) return command;
   const auto weight = read_positive(parameters, "weight", kMaxWeight);
@@ -246,8 +247,10 @@ Answer change_layout(const Context& context, const Request& request, const Targe
   const auto only_tells = read_flag(parameters, "dry-run");
   if (!only_tells) return answer_to(only_tells.error());
   command->only_tells = *only_tells;
+  const auto allows_fewer_copies = read_confirmation(parameters, "fewer-copies");
+  if (!allows_fewer_copies) return answer_to(allows_fewer_copies.error());
   NodeChannel channel(context);
-  return outcome_answer(admin::change_layout(channel, *command));
+  return outcome_answer(admin::change_layout(channel, *command, *allows_fewer_copies));
 }
 
 }  // namespace dkv::http

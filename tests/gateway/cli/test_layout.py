@@ -45,7 +45,7 @@ class LayoutTest(ScriptedTest):
                          [GIVE_KEEPERS, "", "", ["alpha", "beta", "gamma"], 0, False])
 
     def test_shard_commands(self):
-        self.assertEqual(self.asked("shard", "add", "town", "gamma", "beta"),
+        self.assertEqual(self.asked("shard", "add", "town", "gamma", "beta", "--fewer-copies"),
                          [ADD_SHARD, "town", "", ["gamma", "beta"], 0, False])
         self.assertEqual(self.asked("shard", "add", "town", "gamma", "--weight", "3", "--volatile", "--dry-run"),
                          [ADD_SHARD, "town", "memory", ["gamma"], 3, True])
@@ -110,7 +110,7 @@ class LayoutTest(ScriptedTest):
 
     def test_a_refusal_is_shown_and_not_repeated(self):
         self.answer_in_turn((ERROR, [BAD_REQUEST, 'there is no node "pune"']))
-        self.expect(self.distrikv("shard", "add", "town", "pune"), 2, 'there is no node "pune"')
+        self.expect(self.distrikv("shard", "add", "town", "pune", "--fewer-copies"), 2, 'there is no node "pune"')
 
     def test_removing_what_is_not_there_says_so(self):
         self.expect(self.distrikv("shard", "remove", "ctiy"), 0, 'there is no shard "ctiy"')
@@ -121,7 +121,7 @@ class LayoutTest(ScriptedTest):
 
     def test_adding_a_shard_warns_if_it_gets_no_slots(self):
         self.expect(self.distrikv("shard", "add", "town", "gamma", "--volatile"), 0, "town gets no slots")
-        self.assertEqual(self.distrikv("shard", "add", "town", "gamma").stderr, b"")
+        self.assertEqual(self.distrikv("shard", "add", "town", "gamma", "--fewer-copies").stderr, b"")
 
     # ---- waiting
 
@@ -144,7 +144,7 @@ class LayoutTest(ScriptedTest):
     def test_names_the_nodes_that_do_not_answer(self):
         self.cluster.down = {"gamma"}
         self.answer_in_turn(under_way("all copies of shard town are to be in sync"), (CONTROL, ["done"]))
-        self.expect(self.distrikv("shard", "add", "town", "gamma"), 0, "are to be in sync\n", "gamma is unreachable")
+        self.expect(self.distrikv("shard", "add", "town", "gamma", "--fewer-copies"), 0, "are to be in sync\n", "gamma is unreachable")
 
     def test_a_waiting_command_shows_the_problems_of_copies(self):
         self.cluster.said = {"alpha": (True, "serving", "the disk is nearly full")}

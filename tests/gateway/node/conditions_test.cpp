@@ -92,7 +92,8 @@ TEST_F(Conditions, EachCriticalFindingIsLoggedAndExportedFromItsStartToItsEnd) {
       {FindingCode::disk_full, [&] { compat::set_state(primary(), compat::State::read_only); }},
       {FindingCode::no_sound_copy, [&] { primary().damage = "a bad page"; }},
       {FindingCode::no_keeper_majority, [&] { status_.isolated = true; }},
-      {FindingCode::keepers_lost, [&] { status_.conditions->push_back({kKeepersLostCode}); }}};
+      {FindingCode::keepers_lost, [&] { status_.conditions->push_back({kKeepersLostCode}); }},
+      {FindingCode::cluster_split, [&] { status_.conditions->push_back({"cluster_split"}); }}};
   for (const FindingKind& kind : finding_kinds()) {
     if (kind.severity != Severity::critical) continue;
     const std::string name(kind.name);
