@@ -1,5 +1,7 @@
 """Two shards outgrow their nodes, and then two larger spare nodes. Healing keeps two current copies of each."""
 
+import time
+
 import distrikv
 from nodes import PATIENCE_S, eventually
 from redundancy import in_sync
@@ -7,6 +9,7 @@ from test_full_disk import MIB, VALUE, SmallDiskTest
 from test_healing import HealingTest
 
 VALUE_BYTES = MIB // 8
+STALE_FACTS_S = 4  # kFactLifetime and kHealInterval of the steward
 TWO_COPIES = {"s1": "ab", "s2": "ba"}
 THREE_COPIES = {"s1": "abc", "s2": "bca"}
 
@@ -73,8 +76,18 @@ class AFurtherSpare(OutgrownDisksTest):
 
 
 class LostNode(OutgrownDisksTest):
+    def await_healings_verdict(self):
+        """Healing reports the same for a disk that is only filling up, so this first lets its earlier measurements expire."""
+        def kept():
+            tasks = self.report("heal")["tasks"]
+            return {(task["shard"], task["target"]) for task in tasks if task["state"] == "covered"}
+
+        time.sleep(STALE_FACTS_S)
+        self.until(lambda: kept() == {(shard, node) for shard in ("s1", "s2") for node in "de"}, "healing keeps the stand-ins on the full disks")
+
     def check(self, shards):
         self.outgrow(shards)
+        self.await_healings_verdict()
         for node in "deabc":
             self.check_deletes()
             self.nodes.kill(node)
