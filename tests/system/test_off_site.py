@@ -160,6 +160,8 @@ class UnderLoad(OffSiteTest):
 
 
 class Pruning(OffSiteTest):
+    unencrypted_bucket = "is a local folder, so the copy is not encrypted"
+
     def setUp(self) -> None:
         self.start({"s": ["a"]}, ["a"])
         self.back_up()
@@ -266,12 +268,13 @@ class Pruning(OffSiteTest):
         self.assertIn("PASSPHRASE: parameter null or not set", self.shell(f"unset PASSPHRASE; {recipe}").stderr)
         self.assertIn("offsite/shop is a local folder, so the copy is not encrypted", self.shell("distrikv-copy-backup backup offsite/shop").stderr)
         self.succeeds(self.shell("distrikv backup verify offsite/shop"))
-        self.assertIn("may not be encrypted", self.shell("distrikv-copy-backup backup bucket:backups/plain").stderr)
+        self.assertIn(self.unencrypted_bucket, self.shell("distrikv-copy-backup backup bucket:backups/plain").stderr)
         self.assertIn("is the backup folder itself", self.shell("distrikv-copy-backup backup backup/").stderr)
         self.assertIn("File exists", self.shell(f"mkdir shop; set +e; {manual_block('verify shop')}").stderr)
         self.assertEqual(list(self.home.glob("shop/*")), [], "a download never goes into an existing folder")
         self.succeeds(self.shell(recipe.replace("${PASSPHRASE:?}", "")))
-        self.assertIn("starting a new copy", self.copies())
+        self.assertIn(self.unencrypted_bucket, self.copy().stderr)
+        self.succeeds(self.shell("distrikv-copy-backup --allow-unencrypted backup offsite:shop"))
         self.assertIn("FORMAT", self.shell(check).stdout)
 
     def test_the_rsync_line_keeps_the_copy_of_an_emptied_folder(self) -> None:

@@ -53,6 +53,7 @@ class UnderLoad(S3, quick.UnderLoad):
 
 
 class Pruning(S3, quick.Pruning):
+    unencrypted_bucket = "its server (s3) could read every value"
     test_the_rsync_line_keeps_the_copy_of_an_emptied_folder = None  # it uses no bucket
 
     def test_new_bases_end_the_failure_that_a_damaged_file_causes(self) -> None:
@@ -92,7 +93,8 @@ class Pruning(S3, quick.Pruning):
         self.assertEqual(self.restore_from_the_bucket(is_whole=True), {"runs": b"2"})
 
     def test_a_key_that_may_create_the_bucket_still_does(self) -> None:
-        self.succeeds(self.shell("distrikv-copy-backup backup bucket:another/shop; rclone check --one-way bucket:another/shop backup", **AS_ADMIN))
+        self.succeeds(self.shell("distrikv-copy-backup --allow-unencrypted backup bucket:another/shop; rclone check --one-way bucket:another/shop backup",
+                                 **AS_ADMIN))
 
 
 class DebiansRclone(S3, quick.OffSiteTest):

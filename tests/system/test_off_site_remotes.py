@@ -42,30 +42,11 @@ class Tripwire(Direction):
                 raise ConnectionResetError
 
 
-class RemoteTest(base.OffSiteTest):
-    """The folder has moved since the last copy, so all its files have newer times. It has new files too, and others have expired."""
+class ServerTest(base.OffSiteTest):
+    """The remote `bucket` is a server behind `link`."""
 
     protocol = "sftp"
-
-    def setUp(self) -> None:
-        self.link = self.enterContext(SlowLink())
-        self.start({"s": ["a"]}, ["a"])
-        self.points: list[dict[str, bytes]] = []
-        for _ in range(2):
-            self.back_up("--keep", "1ms")
-        self.succeeds(self.copy())
-        self.folder.rename(self.home / "before")
-        self.succeeds(self.shell("cp -r before backup"))
-        self.back_up("--keep", "1ms")  # it stores a new base
-        self.back_up()
-        later = time.time() + 3600  # servers list whole seconds, and reset() uploads again
-        for path in self.folder.rglob("*"):
-            os.utime(path, (later, later))
-
-    def back_up(self, *options: str) -> None:
-        self.points.append({"large": os.urandom(VALUE_BYTES), "runs": b"%d" % len(self.points)})
-        self.client.put_many(self.points[-1])
-        self.succeeds(self.nodes.cli("backup", str(self.folder), *options))
+    link: SlowLink
 
     def configure(self) -> None:
         host = f"{self.nodes.network}101"
@@ -89,10 +70,6 @@ class RemoteTest(base.OffSiteTest):
         found = subprocess.run(["find", self.home / "bucket", "-type", "f", "-print", "-empty", "-print"], capture_output=True, check=False)
         return sorted(found.stdout.splitlines())
 
-    def reset(self) -> None:
-        shutil.rmtree(self.home / ".cache", ignore_errors=True)
-        self.succeeds(self.shell("rclone purge offsite:shop; rclone copy --exclude writer.lock before offsite:shop"))
-
     def interrupt(self, step: int, how: signal.Signals, counts_changes: bool = True) -> bool:
         """Returns false if the copy has fewer steps."""
         self.link.to_nodes = wire = Tripwire(self.server_files, step, counts_changes)
@@ -107,6 +84,34 @@ class RemoteTest(base.OffSiteTest):
             self.link.to_nodes = Direction()
         self.assertEqual(copy.returncode == 0, not wire.tripped.is_set(), (self.home / "copy.log").read_text())
         return wire.tripped.is_set()
+
+
+class RemoteTest(ServerTest):
+    """The folder has moved since the last copy, so all its files have newer times. It has new files too, and others have expired."""
+
+    def setUp(self) -> None:
+        self.link = self.enterContext(SlowLink())
+        self.start({"s": ["a"]}, ["a"])
+        self.points: list[dict[str, bytes]] = []
+        for _ in range(2):
+            self.back_up("--keep", "1ms")
+        self.succeeds(self.copy())
+        self.folder.rename(self.home / "before")
+        self.succeeds(self.shell("cp -r before backup"))
+        self.back_up("--keep", "1ms")  # it stores a new base
+        self.back_up()
+        later = time.time() + 3600  # servers list whole seconds, and reset() uploads again
+        for path in self.folder.rglob("*"):
+            os.utime(path, (later, later))
+
+    def back_up(self, *options: str) -> None:
+        self.points.append({"large": os.urandom(VALUE_BYTES), "runs": b"%d" % len(self.points)})
+        self.client.put_many(self.points[-1])
+        self.succeeds(self.nodes.cli("backup", str(self.folder), *options))
+
+    def reset(self) -> None:
+        shutil.rmtree(self.home / ".cache", ignore_errors=True)
+        self.succeeds(self.shell("rclone purge offsite:shop; rclone copy --exclude writer.lock before offsite:shop"))
 
     def assert_restores_and_continues(self) -> None:
         self.succeeds(self.shell("rm -rf whole; rclone copy offsite:shop whole"))  # as the manual of 0.7.0 has it
@@ -176,6 +181,89 @@ class WebDav(RemoteTest):
         self.assertLess(before, self.copied_files(), "nothing is deleted")
         self.succeeds(self.copy())
         self.assertEqual(self.restore_from_the_bucket(is_whole=True), self.points[-1])
+
+    def test_variables_that_change_the_output_of_rclone_do_not_change_the_result(self) -> None:
+        switches = ("HUMAN_READABLE", "PROGRESS", "USE_JSON_LOG", "ERROR_ON_NO_TRANSFER", "DIRS_ONLY", "NO_MODTIME", "STAT", "SIZE_ONLY")
+        self.environment |= {f"RCLONE_{name}": "true" for name in switches}
+        self.environment |= {"RCLONE_LOG_FILE": "/dev/stdout", "RCLONE_VERBOSE": "2", "RCLONE_MAX_AGE": "1ms", "RCLONE_MAX_DEPTH": "1",
+                             "RCLONE_EXCLUDE": "*.base", "TZ": "Asia/Tokyo"}
+        for _ in range(2):  # the second run compares the new files, whose times WebDAV does not keep
+            self.succeeds(self.copy())
+        self.assertIn("Copied 0 files", self.succeeds(self.copy()))
+        self.environment = {name: value for name, value in self.environment.items() if not name.startswith("RCLONE_")}
+        self.assertEqual(self.copied_files(), {"FORMAT", *self.local_files()})
+
+
+class LargeBases(ServerTest):
+    def test_they_travel_side_by_side_and_interrupted_runs_still_advance(self) -> None:
+        self.link = self.enterContext(SlowLink())
+        self.start({f"s{number}": ["a"] for number in range(4)}, ["a"])
+        for group in range(12):  # 3 MiB for each base
+            self.client.put_many({f"{group}/{number}": os.urandom(8 << 10) for number in range(128)})
+        self.succeeds(self.nodes.cli("backup", str(self.folder)))
+        self.environment["RCLONE_BWLIMIT_FILE"] = "1M"  # so that no base ends while the others still connect
+        steps = (6 << 20) // STEP_BYTES  # enough for one base, which may take half as much again on the link
+        self.assertTrue(self.interrupt(steps, signal.SIGKILL, counts_changes=False))
+        staged = self.succeeds(self.shell("rclone lsf offsite:shop.distrikv-upload/bases")).split()
+        self.assertEqual(len(staged), 4)
+        self.assertTrue(self.interrupt(steps, signal.SIGKILL, counts_changes=False))
+        self.assertEqual(sum(name.startswith("bases/") for name in self.copied_files()), 1)
+        del self.environment["RCLONE_BWLIMIT_FILE"]
+        self.succeeds(self.copy())
+        self.succeeds(self.shell("rclone copy offsite:shop shop; distrikv backup verify shop"))
+
+
+class Encryption(ServerTest):
+    protocol = "webdav"
+
+    def setUp(self) -> None:
+        self.link = self.enterContext(SlowLink())
+        self.start({"s": ["a"]}, ["a"])
+        self.succeeds(self.nodes.cli("backup", str(self.folder)))
+        self.secret = self.succeeds(self.shell(f"rclone obscure {PASSWORD}")).strip()
+        self.empty = self.succeeds(self.shell("rclone obscure ''")).strip()
+        self.url = f"http://{self.nodes.network}101:2000"
+        self.server = f":webdav,url='{self.url}',user=backup,pass={self.secret}:"
+        remotes = {"to-plain": f"alias\nremote = {self.server}", "to-crypt": "alias\nremote = offsite:", "disk": "local",
+                   "chunks": "chunker\nremote = to-crypt:chunks", "names": f"crypt\nremote = bucket:\npassword = {self.secret}\nno_data_encryption = true",
+                   "both": 'combine\nupstreams = "safe=offsite:a b" open=bucket:', "mirror": "union\nupstreams = offsite: bucket:",
+                   "no passphrase": f"crypt\nremote = bucket:\npassword = {self.empty}\npassword2 = {self.secret}"}
+        with (self.home / ".config/rclone/rclone.conf").open("a") as file:
+            file.writelines(f"[{name}]\ntype = {settings}\n" for name, settings in remotes.items())
+
+    def copy_to(self, remote: str, **environment: str) -> subprocess.CompletedProcess[str]:
+        done = self.shell(f"IFS=; {base.unit_command('distrikv-copy-backup.service')}", BACKUP_REMOTE=remote, **environment)  # systemd keeps ${} one word
+        self.assertNotIn(self.secret, done.stdout + done.stderr)
+        return done
+
+    def test_a_new_copy_that_the_server_could_read_is_refused(self) -> None:
+        defined = {f"RCLONE_CONFIG_DEFINED_{key}": value for key, value in (("TYPE", "webdav"), ("URL", self.url), ("USER", "backup"), ("PASS", self.secret))}
+        for remote, environment in (("bucket:shop", {}), (f"{self.server}shop", {}), ("defined:shop", defined), ("to-plain:shop", {}), ("names:shop", {}),
+                                    ("offsite,no_data_encryption:shop", {}), ("chunks:shop", {"RCLONE_CRYPT_NO_DATA_ENCRYPTION": "true"}),
+                                    ("to-crypt:shop", {"RCLONE_CONFIG_OFFSITE_NO_DATA_ENCRYPTION": "1"}), ("chunks,remote='bucket:':shop", {}),
+                                    ("mirror:shop", {}), ("both:open/shop", {}), ("no passphrase:shop", {}),
+                                    ("offsite:shop", {"RCLONE_CRYPT_PASSWORD": self.empty})):
+            with self.subTest(remote=remote):
+                done = self.copy_to(remote, **environment)
+                self.assertEqual((done.returncode, "(webdav)" in done.stderr, "--allow-unencrypted" in done.stderr), (1, True, True), done.stderr)
+                self.assertEqual(list((self.home / "bucket").iterdir()), [])
+
+    def test_a_new_copy_is_made_if_it_is_encrypted_or_local(self) -> None:
+        self.environment |= {"RCLONE_CONFIG_MY-OWN_TYPE": "alias", "RCLONE_CONFIG_MY-OWN_REMOTE": "offsite:own"}
+        for remote in ("chunks:shop", "both:safe/shop", "names,no_data_encryption=false:shop", "my-own:shop", "no passphrase,remote='offsite:inner':shop",
+                       f':crypt,remote="{self.server}own",password={self.secret}:'):
+            with self.subTest(remote=remote):
+                self.succeeds(self.copy_to(remote))
+        self.assertEqual(self.shell("grep -r -l 'distri-kv backup' bucket").stdout, "")
+        self.succeeds(done := self.copy_to("disk:shop"))
+        self.assertIn("is a local folder", done.stderr)
+
+    def test_an_unencrypted_copy_goes_on_once_it_has_begun(self) -> None:
+        self.succeeds(self.copy_to("bucket:allowed", BACKUP_COPY_OPTIONS="--allow-unencrypted"))
+        self.client.put("key", "value")
+        self.succeeds(self.nodes.cli("backup", str(self.folder)))
+        self.assertIn("Copied 1 files", self.succeeds(self.copy_to("bucket:allowed")))
+        self.succeeds(self.shell("distrikv backup verify bucket/allowed"))
 
 
 class Rights(base.OffSiteTest):
