@@ -15,7 +15,7 @@ const (
 	// Without a topology, this many slots stand for a shard, because shards mostly own long ranges.
 	guessedSlots = slotCount / 8
 	manyShards   = shardID(slotCount + 1)
-	allShards    = shardID(2 * slotCount)
+	allShards    = ^shardID(0)
 )
 
 // A shardID is a shard's position in the topology, from 1. Those between manyShards and allShards are guesses.
@@ -83,11 +83,11 @@ func (m *shardMap) needsAll(ops []Op) bool {
 	return count > 0 && len(needed) == count
 }
 
-func (m *shardMap) laneOfScan(prefix string) lane {
-	if tagOf(prefix) == "" {
-		return lane{}
+func (m *shardMap) laneOfScan(prefix string) (l lane) {
+	if l.isScan = tagOf(prefix) != ""; l.isScan {
+		l.add(m.owner(slotOf(prefix)))
 	}
-	return lane{shards: [2]shardID{m.owner(slotOf(prefix))}, isScan: true}
+	return l
 }
 
 // learn takes the body of /v1/topology, and ignores any other.
