@@ -10,6 +10,7 @@
 #include "messages/no_reply.hpp"
 #include "messages/retry.hpp"
 #include "topology/atomic_batch.hpp"
+#include "topology/codec.hpp"
 
 namespace dkv {
 
@@ -115,6 +116,9 @@ void RequestLoop::learn(const Topology& topology, NodeId self) {
     is_all_local = is_all_local && is_local;
   }
   is_all_local_ = is_all_local;
+  rpc::TopologyReply news{topology.version, encode_for_clients(topology)};
+  const std::lock_guard lock(mutex_);
+  incoming_topology_ = std::move(news);
 }
 
 /// The client keeps what needs its state across attempts: transactions, idempotent writes, sessions and
@@ -226,6 +230,7 @@ bool RequestLoop::take_incoming() {
   std::unique_lock lock(mutex_);
   std::vector<Pending> incoming = std::exchange(incoming_, {});
   cancelled_waits_ = std::exchange(incoming_cancels_, {});
+  new_topology_ = std::exchange(incoming_topology_, {});
   const bool is_running = !is_stopped_;
   lock.unlock();
   const auto now = std::chrono::steady_clock::now();
@@ -299,6 +304,11 @@ void RequestLoop::start_all(client::Dispatcher& client) {
 
 void RequestLoop::turn(client::Dispatcher& client) {
   using Clock = std::chrono::steady_clock;
+  // An idle client would send a write to a silent former primary, and its outcome would be unknown.
+  if (new_topology_ && client.topology()) {
+    new_topology_->site = client.topology()->site;
+    client.on_topology(*new_topology_);
+  }
   start_all(client);
   for (const std::uint64_t id : cancelled_waits_) {
     if (const auto wait = waits_.find(id); wait != waits_.end()) client.cancel(wait->second);

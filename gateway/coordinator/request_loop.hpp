@@ -10,6 +10,7 @@
 #include <functional>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 #include <unordered_map>
@@ -53,7 +54,7 @@ class RequestLoop {
 
   /// See Backend::submit_to_cluster(). Any thread.
   void submit(std::vector<ClusterRequest> requests);
-  /// Tells which keys are local. It is only a hint: the router decides. Any thread.
+  /// Tells which keys are local, and where the others are. It is only a hint: the routers decide. Any thread.
   void learn(const Topology& topology, NodeId self);
   /// See Backend::cancel_waits(). Any thread.
   void cancel(const std::vector<std::uint64_t>& request_ids);
@@ -103,6 +104,7 @@ class RequestLoop {
   std::mutex mutex_;
   std::vector<Pending> incoming_;
   std::vector<std::uint64_t> incoming_cancels_;
+  std::optional<rpc::TopologyReply> incoming_topology_;
   // Every request thread submits, so a local batch reads these without the mutex.
   std::atomic<bool> is_stopped_ = false;                       // changes under the mutex
   std::array<std::atomic<bool>, kSlotCount> is_local_slot_{};  // its primary is this node
@@ -120,6 +122,7 @@ class RequestLoop {
   std::unordered_map<std::uint64_t, PendingMap::iterator> by_ticket_;
   std::unordered_map<std::uint64_t, Ticket> waits_;  // by request id
   std::vector<std::uint64_t> cancelled_waits_;
+  std::optional<rpc::TopologyReply> new_topology_;
   std::vector<Ticket> to_cancel_;
   std::thread thread_;
 };

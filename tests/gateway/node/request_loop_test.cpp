@@ -101,6 +101,24 @@ TEST_F(RequestLoopTest, SendsLocalKeysToTheRouterAndOthersToTheirOwner) {
   EXPECT_EQ(other_.requests(), 1);
 }
 
+TEST_F(RequestLoopTest, SendsNoWriteToAPrimaryThatTheNodeKnowsToBeReplaced) {
+  submit(1, {remote_put_});
+  ASSERT_EQ(results(1).at(0).code, Errc::ok);
+  silence_other_node();
+  Topology later = topology_;
+  ++later.version;
+  later.shards[1].replicas = {later.shards[1].primary};
+  later.shards[1].primary = later.shards[0].primary;
+  loop_->learn(later, later.shards[0].primary);
+  rpc::Request idempotent;  // a plain one would bypass the client
+  idempotent.request_id = 2;
+  idempotent.client_id = 7;
+  idempotent.operations = {remote_put_};
+  submit(idempotent);
+  EXPECT_EQ(results(2).at(0).code, Errc::ok);
+  EXPECT_EQ(other_.requests(), 1);
+}
+
 TEST_F(RequestLoopTest, EndsEachRequestAtItsOwnDeadline) {
   silence_other_node();
   submit(1, {remote_put_});
