@@ -251,6 +251,15 @@ class LiveState(RestoreTest):
         self.assertEqual(self.contents(), {b"long": b"old"})
         self.assertTrue(0 < self.ttl_ms("long") <= 3_590_000)
 
+    def test_a_rollback_deletes_a_key_that_has_lost_its_deadline(self) -> None:
+        self.start()
+        self.client.put("token", "old", ttl=3)
+        self.back_up()
+        self.client.put("token", "permanent")
+        eventually(lambda: self.restore(*EXACT, "--dry-run")["expired"] == 1, "the deadline passes")
+        self.assertEqual((self.restore("--everything")["deleted"], self.contents()), (0, {b"token": b"permanent"}))
+        self.assertEqual((self.restore(*EXACT)["deleted"], self.contents()), (1, {}))
+
     def terraform(self, method: str, target: str, lock: str = "") -> int:
         """Sends the description of a lock, or else a state."""
         fields = {"ID": lock, **dict.fromkeys(["Operation", "Info", "Who", "Version", "Created", "Path"], "")}

@@ -33,7 +33,7 @@ class ExportCommand final : public Command {
         .details =
             "The records are of one moment, so each transaction is in them whole or not at all. The command "
             "reads them all before it prints, so a large export of changing keys needs temporary space. Over "
-            "1,000 keys of several shards that keep changing also need an admin, for a temporary backup; "
+            "1,000 keys that keep changing may also need an admin, for a temporary backup; "
             "--timeout then defaults to 60s.\n\nKeys that have a lease are skipped, because a copy would "
             "outlive their owner. With "
             "--data, it needs no cluster, and prints what those files hold, which may be out of date.",

@@ -208,7 +208,7 @@ class ClusterRestore {
         "revoked_users_left_out",
         "these users are not restored, because their tokens or rights were revoked after this point: " +
             list(revoked) + ". Add them again with " + cluster_command("user add", job_.options) +
-            ", or restore with --with-revoked-users");
+            ", or restore into an empty cluster with --with-revoked-users");
   }
 
   Result<void> begin() {

@@ -43,7 +43,7 @@ ComparedKey compare_key(const RestoreSettings& settings, std::uint64_t age_ms, O
     return {State::file_lock, put};
   const bool is_overdue = is_past_deadline(put, age_ms);
   if (settings.keeps_deadlines) {
-    if (is_overdue) return {State::expired, put, {}, is_overdue};
+    if (is_overdue) return {State::expired, put, std::move(found), is_overdue};
     keep_deadline(put, age_ms);
   }
   if (!found.lease().empty()) {

@@ -66,6 +66,8 @@ Result<void> LiveRestore::plan_key(ComparedKey key) {
   const Operation& put = key.put;
   count_key(key);
   if (key.state == State::leased_now) return plan_.add_put(put, WritePass::others);
+  // It has expired since the point, and was then stored without a TTL. So it is no renewal, but an extra key.
+  if (key.state == State::expired && key.found.code == Errc::ok && key.found.ttl_ms == 0) return {};
   if (!needs_write(key.state)) return plan_.add_key(put.key);
   WritePass pass = WritePass::others;
   if (key.state != State::missing) {

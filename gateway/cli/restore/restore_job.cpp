@@ -124,7 +124,7 @@ void note_later_keys(const RestoreSettings& settings, backup::PointInfo point) {
   if (is_newest) {
     text += ", because the backup ends there";
   } else if (!settings.prefix) {
-    text += ". To get them too, run the command again with --everything --deleted";
+    text += ". To get them too, run the command again with --everything --with-queues --deleted";
   } else if (settings.overwrites) {
     text += ". To get them too, use --deleted instead of ";
     text += settings.is_exact ? "--exact" : "--overwrite";
