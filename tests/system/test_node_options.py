@@ -89,7 +89,8 @@ class NodeOptions(SystemTest):
         for name, value in mistakes.items():
             self.assertRegex(self.refusal("--data", "data", **{name: value}), f"error the environment variable {name} .*--insecure")
         self.assertFalse((self.folder / "data").exists())
-        harmless = {"DISTRIKVD_ZONE": "", "DISTRIKVD_PORT": "tcp://10.0.0.1:8080", "DISTRIKV_CREDENTIALS": "admin.json"}
+        harmless = {"DISTRIKVD_ZONE": "", "DISTRIKVD_PORT": "tcp://10.0.0.1:8080", "DISTRIKV_CREDENTIALS": "admin.json",
+                    "DISTRIBUTION_CREDENTIALS": "other"}
         for folder, variables in ("data", harmless), ("data", mistakes), ("other", mistakes | {"DISTRIKVD_INSECURE": "true"}):
             self.start("--data", folder, "--host", self.network + "1", **variables)
             self.wait_for_line(self.machine, "node", "ready:")

@@ -7,6 +7,7 @@
 
 #include "gateway/folder/data_folder.hpp"
 #include "gateway/folder/small_file.hpp"
+#include "gateway/text/edit_distance.hpp"
 
 namespace dkv {
 
@@ -21,12 +22,13 @@ bool lacks_security_choice(const DaemonOptions& options) {
   return options.credentials.empty() && !options.insecure;
 }
 
-/// One typing error leaves one half of the word intact. The DISTRIKV_ variables belong to the clients.
+/// Up to two typing errors, or more of them after the right prefix. The DISTRIKV_ variables belong to the
+/// clients.
 bool resembles_credentials_variable(std::string name) {
   std::ranges::transform(name, name.begin(),
                          [](unsigned char c) { return static_cast<char>(std::toupper(c)); });
-  return name.starts_with("DISTRI") && !name.starts_with("DISTRIKV_") &&
-         (name.find("CRED") != std::string::npos || name.find("ENTIAL") != std::string::npos);
+  return name.starts_with("DISTRIKVD_CRED") ||
+         (!name.starts_with("DISTRIKV_") && edit_distance(name, kNodeCredentialsVariable) <= 2);
 }
 
 }  // namespace

@@ -264,6 +264,7 @@ Result<FirstTopology> first_topology(const TopologySources& sources) {
   warn_of_ignored_host(*self, sources);
   warn_of_ignored_options(topology, *self, sources);
   const auto address = await_listen_address(sources, topology);
+  if (!address && sources.listen.is_confined) return address.error();  // it has no other machines
   if (!address) return with_advice_on_move(address.error(), *self, *saved, sources.options);
   if (auto alone = check_no_twin(sources, topology, *address, first.identity); !alone) return alone.error();
   // A copy would lead HTTP clients to every node that --new-hosts leaves out. Without a new site, it would
