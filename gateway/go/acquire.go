@@ -54,10 +54,8 @@ func (c *Client) WithLock(ctx context.Context, key string, fn func(context.Conte
 	defer cancel()
 	err = fn(guarded, lock)
 	loss := lock.Err()
-	if loss == nil { // only the release finds a change of the key that is not yet reported
-		if released := lock.Unlock(ctx); isAny(released, ErrLockLost) {
-			loss = released
-		}
+	if loss == nil {
+		loss = lock.releaseAndFindLoss(ctx)
 	}
 	switch {
 	case loss == nil || loss == errReleased:

@@ -167,6 +167,17 @@ func TestALostLockCancelsTheWork(t *testing.T) {
 	}
 }
 
+func TestAnUnfinishedUpdateIsNoLoss(t *testing.T) {
+	key := ownPrefix(t)
+	for i := 0; i < 50; i++ {
+		is(t, client.WithLock(within(t, patience), key, func(_ context.Context, lock *distrikv.Lock) error {
+			go lock.Update(ctx, []byte("progress"))
+			time.Sleep(time.Duration(i) * 10 * time.Microsecond)
+			return nil
+		}), nil)
+	}
+}
+
 func TestALossThatOnlyTheReleaseFindsFailsTheWork(t *testing.T) {
 	key := ownPrefix(t)
 	for i := 0; i < 20; i++ { // the holder's wait for its key often reports the loss first

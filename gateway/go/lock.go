@@ -119,6 +119,22 @@ func (l *Lock) Unlock(ctx context.Context) error {
 	})
 }
 
+// releaseAndFindLoss finds a change of the key that is not yet reported. The release also fails after an update of this
+// holder, or if it arrives after the lease's end. Those are no losses.
+func (l *Lock) releaseAndFindLoss(ctx context.Context) error {
+	known := l.currentVersion()
+	err := l.Unlock(ctx)
+	if !isAny(err, ErrLockLost) || l.lease.timeUntil(trustPercent) <= 0 {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.openUpdates > 0 || l.version != known {
+		return nil
+	}
+	return err
+}
+
 func (l *Lock) put(ctx context.Context, value []byte) error {
 	l.mu.Lock()
 	l.openUpdates++

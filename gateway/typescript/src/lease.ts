@@ -55,7 +55,12 @@ export class Lease {
 
   /** How long alive() stays true without another renewal. */
   get #trustedMs(): number {
-    return this.signal.aborted ? 0 : TRUST_FOR * this.ttlMs - this.#renewed.elapsedMs;
+    return this.signal.aborted ? 0 : this.renewedForMs;
+  }
+
+  /** @internal The same, but it goes on after stop(). */
+  get renewedForMs(): number {
+    return TRUST_FOR * this.ttlMs - this.#renewed.elapsedMs;
   }
 
   /** Ends the lease, and so deletes its keys. The renewals stop even if this throws. */

@@ -177,8 +177,11 @@ export class Lock {
   async #leave(): Promise<unknown> {
     const isReported = this.#isLossReported || this.#released !== undefined;
     const loss: unknown = this.held() ? undefined : this.signal.reason;
+    const hasUpdates = this.#openUpdates > 0;
     const wasOwn = await this.release().catch(() => !loss);
-    return isReported || wasOwn ? undefined : loss ?? keyChanged();
+    if (isReported || wasOwn) return undefined;
+    // The release also fails after an update of this holder, or an expiry after the body.
+    return loss ?? (hasUpdates || this.#lease.renewedForMs <= 0 ? undefined : keyChanged());
   }
 
   /** Aborted with the cause when held() turns false. Pass it to the work that the lock guards. */
@@ -232,10 +235,10 @@ export class Lock {
   }
 
   async #put(value: Bytes, options: CallOptions): Promise<void> {
-    const path = await pathOf(this.#nodes, this.key, options);
     const put = op.put(this.key, value, { condition: ifVersion(this.#version), lease: this.#lease });
     this.#openUpdates++;
     try {
+      const path = await pathOf(this.#nodes, this.key, options);
       this.#advance(await committedPut(new Call(this.#nodes, "idempotent", options), this.#nodes, path, put));
       this.#openUpdates--;
     } catch (error) {

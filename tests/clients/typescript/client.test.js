@@ -519,6 +519,10 @@ test("withLock() throws if its renewals have failed until another client had the
   await assert.rejects(cutOff.withLock("overtaken", overtaken, { ttlMs: 3000 }), { name: "LockLost", code: "lock_lost" });
 });
 
+test("withLock() takes its own unfinished update for no loss", async () => {
+  for (let i = 0; i < 10; i++) await client.withLock(`updated/${i}`, (lock) => void lock.update("v").catch(() => undefined));
+});
+
 test("withLock() succeeds after a late renewal if its key is unchanged", async (t) => {
   assert.equal(await client.withLock("late", () => { skipTime(t, 500_000); return "done"; }, { ttlMs: 600_000 }), "done");
 });

@@ -232,6 +232,13 @@ class LostBlockTest(LeaseNodeTest, unittest.IsolatedAsyncioTestCase):
                 async with client.lock("k", ttl=LONG):
                     pass
 
+    def test_a_release_that_fails_for_a_reason_after_the_block_is_no_loss(self) -> None:
+        client = self.client(self.fake)
+        with client.lock("k", ttl=LONG) as lock:
+            lock._holding.state.open_updates.add("cancelled, but stored")
+        with client.lock("k", ttl=LONG) as lock:
+            self.answers[REMOVE] = lambda _: self.end_trust(lock) or distrikv.ConditionFailed.code
+
     async def test_the_blocks_own_exception_goes_first(self) -> None:
         with self.assertRaises(KeyError), self.client(self.fake).locking("k", ttl=LONG):
             raise KeyError
