@@ -55,8 +55,8 @@ void Aligner::on_local_epochs(const LogEpochs& message, TimePoint now, Effects& 
   if (core_.state.phase != ReplicaPhase::cutting) return;
   const auto [common, lacks_committed, proof] =
       find_parting(history(message.epochs), core_.log.commit(), std::exchange(primary_epochs_, {}));
-  if (common ? is_too_old_ && common == core_.log.head()
-             : !lacks_committed || !core_.state.options.rules.keep_committed)
+  if ((common ? is_too_old_ && common == core_.log.head() : !lacks_committed) ||
+      (lacks_committed && !core_.state.options.rules.keep_committed))
     return replace_copy(proof, now, out);
   if (lacks_committed) {
     // Only the topology shows whether the primary's epoch began without this folder, and it may arrive after

@@ -38,7 +38,7 @@ TEST(EverythingSeeds, DrawEveryFaultMostlyAtTheNewestFormat) {
   for (std::uint64_t seed = 1; seed <= 200; ++seed) {
     const RunPlan plan = draw_everything({.seed = seed}).plan;
     faults.insert(plan.faults.begin(), plan.faults.end());
-    newest += plan.options.newest_format;
+    newest += !plan.options.upgraded;
   }
   EXPECT_EQ(faults.size(), static_cast<std::size_t>(Fault::forced_promotion) + 1);
   EXPECT_GT(newest, 150U);
@@ -46,10 +46,7 @@ TEST(EverythingSeeds, DrawEveryFaultMostlyAtTheNewestFormat) {
 
 TEST(EverythingSeeds, NoticeAShardThatStaysDownWhileNodesStayAway) {
   const auto violations = [](std::uint64_t seed, SafetyRule quiet) {
-    RunPlan plan{{.seed = seed, .length = 30s, .moves = false, .newest_format = true},
-                 three_copy_topology,
-                 24s,
-                 {Fault::crash}};
+    RunPlan plan{{.seed = seed, .length = 30s, .moves = false}, three_copy_topology, 24s, {Fault::crash}};
     plan.expects_no_operator = true;
     plan.options.breaks = [quiet](NodeOptions& node) {
       node.member_rules.leave_sick_disk = node.member_rules.quiet = quiet;
@@ -61,10 +58,7 @@ TEST(EverythingSeeds, NoticeAShardThatStaysDownWhileNodesStayAway) {
 
 TEST(EverythingSeeds, NoticeWritesThatAForcedPromotionDiscards) {
   const auto violations = [](std::uint64_t seed, SafetyRule keep) {
-    RunPlan plan{{.seed = seed, .moves = false, .newest_format = true},
-                 random_topology,
-                 24s,
-                 {Fault::forced_promotion}};
+    RunPlan plan{{.seed = seed, .moves = false}, random_topology, 24s, {Fault::forced_promotion}};
     plan.options.scans = false;
     plan.options.breaks = [keep](NodeOptions& node) {
       node.replica_rules.set_aside = node.member_rules.keep_after_force = keep;

@@ -19,17 +19,16 @@ std::optional<Noticed> by_seed(const Mutation& mutation, std::uint64_t seed) {
   options.watches = mutation.watches;
   options.backups = mutation.backup_rule != nullptr;
   options.backup_rules = backup_rules_of(mutation);
-  options.upgraded = !mutation.transactions;
   const FailoverResult result = mutation.folders        ? run_folders(options)
                                 : mutation.layout       ? run_layout(options)
                                 : mutation.transactions ? run_transactions(options)
                                                         : run_failover(options);
   if (result.violations.empty()) return std::nullopt;
-  const std::string flags = std::string(mutation.folders  ? "--folders "
-                                        : mutation.layout ? "--layout "
-                                                          : "") +
-                            (mutation.transactions ? "--transactions" : "--upgraded");
-  return Noticed{flags + " seed " + std::to_string(seed), result.violations[0]};
+  const std::string flag = mutation.folders        ? "--folders "
+                           : mutation.layout       ? "--layout "
+                           : mutation.transactions ? "--transactions "
+                                                   : "";
+  return Noticed{flag + "seed " + std::to_string(seed), result.violations[0]};
 }
 
 /// A script aims at a short window, which the threads and delays of some seeds miss.

@@ -40,10 +40,8 @@ class PlanDraw {
   }
 
   void draw_format() {
-    options_.newest_format = !options_.upgraded && pick("newest format", 85);
-    if (options_.newest_format) return;
-    if (!options_.transactions && !options_.leases) options_.upgraded |= pick("oldest format", 30);
-    pick("upgrade", 50, {Fault::upgrade});
+    if (!options_.transactions && !options_.leases) options_.upgraded |= pick("old data", 8);
+    if (options_.upgraded) plan_.faults.push_back(Fault::upgrade);
   }
 
   void draw_forks() {
@@ -51,7 +49,7 @@ class PlanDraw {
     if (options_.watches || options_.backups) return;
     pick("forced promotions", 10, {Fault::forced_promotion});
     // Older formats have no names for epochs.
-    if (!pick("late volumes", 6, {Fault::late_volume, Fault::late_volume}) && options_.newest_format)
+    if (!pick("late volumes", 6, {Fault::late_volume, Fault::late_volume}) && !options_.upgraded)
       pick("rollbacks", 22, {Fault::rollback, Fault::rollback});
   }
 
@@ -77,7 +75,7 @@ class PlanDraw {
     options_.moves = pick("migrations", 50);
     if (pick("commands", 40, {command, command, command, two_commands}) && may_lose)
       pick("losses during commands", 50, {wiped_primary, dead_keeper});
-    plan_.heals = options_.newest_format && pick("healing", 50, {long_outage, long_outage, healing_command});
+    plan_.heals = !options_.upgraded && pick("healing", 50, {long_outage, long_outage, healing_command});
   }
 
   void draw_workloads() {

@@ -6,6 +6,7 @@
 #include "tests/sim/world/small_limits.hpp"
 #include "topology/codec.hpp"
 #include "topology/placement.hpp"
+#include "topology/formats.hpp"
 
 namespace dkv::sim {
 
@@ -48,9 +49,7 @@ TopologyPtr draw_topology(const FailoverOptions& options, Life::MakeTopology mak
   TopologyPtr topology = make(random);
   while (spans_shards(options) && topology->shards.size() == 1) topology = make(random);
   auto changed = std::make_shared<Topology>(*topology);
-  changed->transactions = changed->resilience = !options.upgraded;
-  changed->format_8 = (changed->format_8 || options.newest_format) && !options.upgraded;
-  changed->format_9 = changed->format_8;
+  if (options.upgraded) strip_to_format(*changed, 5);
   return changed;
 }
 

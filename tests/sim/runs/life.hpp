@@ -31,7 +31,6 @@ struct FailoverOptions {
   bool transactions = false;  // with clients who run them, and faults that aim at their messages
   bool upgraded = false;      // from an older release, so transactions are not enabled
   bool leases = false;        // with clients who use leases, locks and waits
-  bool newest_format = false;  // of the topology; otherwise most clusters have format 7
   bool prints_log = false;
 };
 

@@ -73,7 +73,7 @@ class RandomRun {
 
   bool has_kept_all_folders() const {
     const FailoverResult& result = cluster_.result();
-    return plan_.options.newest_format && result.wiped + result.set_back + result.damaged == 0;
+    return !plan_.options.upgraded && result.wiped + result.set_back + result.damaged == 0;
   }
 
   void start_quota_users() {

@@ -44,10 +44,8 @@ TopologyPtr sharded_topology(Random& random) {
 }
 
 TopologyPtr three_copy_topology(Random& random) {
-  auto topology = std::make_shared<Topology>(*small_topology(
-      random, 1, 3, [&](std::size_t nodes) { return nodes > 3 && random.chance(200'000) ? 3U : 2U; }));
-  topology->format_8 = random.chance(750'000);
-  return topology;
+  return small_topology(random, 1, 3,
+                        [&](std::size_t nodes) { return nodes > 3 && random.chance(200'000) ? 3U : 2U; });
 }
 
 TopologyPtr layout_topology(Random& random) {

@@ -207,6 +207,7 @@ void leave_both_behind(FailoverCluster& cluster, NodeId older, NodeId newer) {
 
 void older_copy_is_overwritten_first(FailoverCluster& cluster) {
   store_cold_key(cluster);
+  allow_one_copy(cluster);
   for (const auto& [older, newer] : {std::pair(kB, kC), std::pair(kC, kB)}) {
     leave_both_behind(cluster, older, newer);
     const std::uint64_t snapshots = cluster.result().copies;
@@ -221,6 +222,7 @@ void older_copy_is_overwritten_first(FailoverCluster& cluster) {
 /// C has the longer log, but is down at first, and then fails its scrub.
 void outdated_copy_needs_a_sound_newer_one(FailoverCluster& cluster) {
   store_cold_key(cluster);
+  allow_one_copy(cluster);
   leave_both_behind(cluster, kB, kC);
   const std::uint64_t snapshots = cluster.result().copies;
   expect_b_untouched(cluster, "start its node");

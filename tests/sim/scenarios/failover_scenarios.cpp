@@ -7,6 +7,7 @@
 #include "tests/sim/scenarios/scenario_steps.hpp"
 #include "tests/sim/world/small_limits.hpp"
 #include "topology/codec.hpp"
+#include "topology/formats.hpp"
 
 namespace dkv::sim {
 
@@ -57,6 +58,15 @@ void stalled_disk(FailoverCluster& cluster) {
   cluster.put(kB, "key-0", "second");
   cluster.world().stall_disk(kA, kShard, 0s);
   cluster.run_until("A is in sync again", 30s, [&] { return in_sync(cluster, kA); });
+}
+
+/// The primary waits for a dead replica, and cannot reach the keepers to drop it. The other replica can.
+void stuck_primary_makes_room(FailoverCluster& cluster) {
+  settle(cluster);
+  for (const Keeper& keeper : cluster.world().topology().keepers) cluster.world().cut(kA, keeper.node, true);
+  cluster.crash(kC);
+  cluster.put(kA, "key-0", "stuck");
+  wait_for_leader(cluster, kB, 20s);
 }
 
 /// Both members end at once, while a replica's disk is slow, and the replica begins alone: with all that it
@@ -241,13 +251,14 @@ void deposed_primary_asks_again(FailoverCluster& cluster) {
   cluster.put(kA, "key-0", "first");
   cluster.run_for(200ms);
   cluster.cut_off(kA, true);
+  world.freeze(kA, world.now() + 2500ms);  // or it would suspect its network, and send no heartbeats (G2)
   world.start(kC);
   wait_for_leader(cluster, kB, 2500ms);
   cluster.run_until("C is in sync", 2s, [&] { return in_sync(cluster, kC); });
   cluster.hand_over(kShard, kB, kC);
   wait_for_leader(cluster, kC, 2s);
   cluster.set_cut(kA, kB, true, true, false);
-  for (int i = 0; i < 20; ++i) {
+  for (int i = 0; i < 40; ++i) {
     cluster.put(kC, "key-0", "new-" + std::to_string(i));
     cluster.get(kA, "key-0");
     cluster.run_for(50ms);
@@ -345,10 +356,11 @@ void forced_promotion(FailoverCluster& cluster) {
 /// that counts no more, also where the forced one goes on past it.
 void forced_promotion_during_a_copy(FailoverCluster& cluster) {
   settle(cluster);
+  allow_one_copy(cluster);
   SimWorld& world = cluster.world();
   for (const NodeId node : {kB, kC}) world.crash(node);
   world.wipe_members(kC);
-  cluster.run_until("B and C are dropped", 4s, [&] { return cluster.newest_of(kShard).in_sync.empty(); });
+  cluster.run_until("B and C are dropped", 10s, [&] { return cluster.newest_of(kShard).in_sync.empty(); });
   for (int i = 0; i < 100; ++i) {
     cluster.put(kA, "key-" + std::to_string(i), std::string(200, 'v'));
     cluster.run_for(40ms);
@@ -477,9 +489,10 @@ void pieces_are_lost_and_reordered(FailoverCluster& cluster) {
 
 const std::vector<Scenario>& scenarios() {
   static const std::vector<Scenario> kAll = {
-      {.name = "watches-meet-within-a-batch", .script = watches_meet_within_a_batch, .resilience = true},
+      {"watches-meet-within-a-batch", watches_meet_within_a_batch},
       {"isolated-primary", isolated_primary},
       {"stalled-disk", stalled_disk},
+      {"stuck-primary-makes-room", stuck_primary_makes_room, 3},
       {"both-end-while-a-disk-is-slow", both_end_while_a_disk_is_slow},
       {"crash-loop", crash_loop},
       {"crash-loop-alone", crash_loop_alone},
@@ -546,8 +559,7 @@ FailoverResult run_scenario(const Scenario& scenario, const std::function<void(N
       std::swap(shard.primary, shard.replicas[turn - 1]);
   }
   topology->slots.fill(kShard);
-  topology->resilience = scenario.resilience;
-  if (scenario.format_8) topology->transactions = topology->resilience = topology->format_8 = true;
+  strip_to_format(*topology, scenario.format);
   if (scenario.spreads_slots) place_slots(*topology);
   NodeOptions options = small_limits(1);
   options.copy.has_readers = scenario.has_readers;

@@ -21,11 +21,10 @@ struct Scenario {
   bool has_readers = false;
   bool spreads_slots = false;  // over all shards instead
   bool shares_nodes = false;   // all shards are on the first one's nodes
-  bool resilience = false;
   std::uint64_t seed = 1;
   bool spreads_primaries = false;  // the shared nodes take turns
   void (*set_limits)(NodeOptions& options) = nullptr;
-  bool format_8 = false;  // and no later one
+  std::uint64_t format = 9;  // of the topology; lower only to test old data
   bool prints_log = false;
 };
 

@@ -17,9 +17,7 @@ inline constexpr NodeId kFourth{4};
 /// A new cluster whose history will fork. UniqueWrites replaces the usual checks.
 class Fork {
  public:
-  explicit Fork(FailoverCluster& simulated, bool has_newest_format = true)
-      : cluster(simulated), world(simulated.world()) {
-    world.start_options().starts_with_transactions = has_newest_format;
+  explicit Fork(FailoverCluster& simulated) : cluster(simulated), world(simulated.world()) {
     settle(cluster);
     cluster.end_checks();
     world.at(world.now() + 24h, [writes = writes_] {});  // replies may arrive after the script has ended

@@ -386,7 +386,6 @@ Scenario on_volumes(const char* name, void (*script)(FailoverCluster&), std::siz
           .shards = shards,
           .spreads_slots = true,
           .shares_nodes = true,
-          .resilience = true,
           .spreads_primaries = true,
           .set_limits = scale_limits_to_volume};
 }

@@ -26,7 +26,6 @@ class HealingCluster {
   explicit HealingCluster(FailoverCluster& cluster) : cluster_(cluster), writer_(cluster) {
     settle(cluster);
     copies_ = wanted_copies(shard());
-    order(rpc::ControlAction::enable_all);
     order(rpc::ControlAction::set_healing, "", in_ms(kHealAfter));
     await("all shards are in sync", 10s, [&] { return is_at_rest(); });
     writer_.write_for(200ms);  // more than the log keeps
@@ -532,7 +531,6 @@ Scenario healing_scenario(const char* name, void (*script)(FailoverCluster&), st
           .shards = shards,
           .spreads_slots = true,
           .shares_nodes = true,
-          .resilience = true,
           .spreads_primaries = true};
 }
 

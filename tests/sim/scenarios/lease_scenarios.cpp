@@ -321,13 +321,6 @@ void revocation_by_an_admin_is_lost(LeaseStage& stage) {
   stage.cluster.run_for(2s);
 }
 
-template <auto kScript>
-Scenario with_resilience(const char* name) {
-  Scenario scenario = staged<kScript, LeaseStage>(name);
-  scenario.resilience = true;
-  return scenario;
-}
-
 // ---- K1 and K2: tokens, and lost answers
 
 void paused_holder_returns(LeaseStage& stage) {
@@ -483,10 +476,10 @@ const std::vector<Scenario>& lease_scenarios() {
       staged<holder_dies_before_a_failover, LeaseStage>("holder-dies-before-a-failover"),
       staged<holder_finds_the_new_shard_late, LeaseStage>("holder-finds-the-new-shard-late"),
       staged<slots_arrive_beside_a_dead_holder, LeaseStage>("slots-arrive-beside-a-dead-holder"),
-      with_resilience<revoked_lease_meets<fail_over_lease>>("revoked-lease-fails-over"),
-      with_resilience<revoked_lease_meets<move_lease>>("revoked-lease-moves"),
-      with_resilience<revoked_lease_meets<restart_shard_of_lease>>("revoked-lease-restarts"),
-      with_resilience<revocation_by_an_admin_is_lost>("revocation-by-an-admin-is-lost"),
+      staged<revoked_lease_meets<fail_over_lease>, LeaseStage>("revoked-lease-fails-over"),
+      staged<revoked_lease_meets<move_lease>, LeaseStage>("revoked-lease-moves"),
+      staged<revoked_lease_meets<restart_shard_of_lease>, LeaseStage>("revoked-lease-restarts"),
+      staged<revocation_by_an_admin_is_lost, LeaseStage>("revocation-by-an-admin-is-lost"),
       staged<paused_holder_returns, LeaseStage>("paused-holder-returns"),
       staged<answer_to_a_waiter_is_lost, LeaseStage>("answer-to-a-waiter-is-lost"),
       staged<waiter_gives_up_too_late, LeaseStage>("waiter-gives-up-too-late"),

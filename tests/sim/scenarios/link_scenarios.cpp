@@ -47,7 +47,7 @@ void node_dies_beside_a_slow_link(Trio& trio) {
 template <std::uint32_t kNode>
 void node_loses_packets(Trio& trio) {
   const NodeId node{kNode};
-  trio.enable_probes();
+  trio.cluster.run_for(1s);  // for the first probes
   trio.world.set_sickness(node, kLossyLink);
   trio.writer.write_for(15s);
   trio.expect_full_speed();
@@ -62,14 +62,14 @@ void node_loses_packets(Trio& trio) {
 }
 
 void idle_primary_loses_packets(Trio& trio) {
-  trio.enable_probes();
+  trio.cluster.run_for(1s);  // for the first probes
   trio.world.set_sickness(kA, kLossyLink);
   trio.cluster.run_until("the shards leave the primary", 40s, [&] { return trio.leads_nothing(kA); });
   trio.expect_verdict(kA, kA, Ailment::bad_link);
 }
 
 void all_nodes_lose_packets(Trio& trio) {
-  trio.enable_probes();
+  trio.cluster.run_for(1s);  // for the first probes
   for (const NodeId node : {kA, kB, kC}) trio.world.set_sickness(node, kWrongMtu);
   trio.cluster.run_for(30s);
   const std::uint64_t version = trio.cluster.newest()->version;
@@ -80,7 +80,7 @@ void all_nodes_lose_packets(Trio& trio) {
 /// Nobody writes, so the sick replica stays in sync, and it is the first one.
 template <bool kIsPlanned>
 void primary_ends_beside_a_wrong_mtu(Trio& trio) {
-  trio.enable_probes();
+  trio.cluster.run_for(1s);  // for the first probes
   const NodeId sick = trio.cluster.newest_of(kShard).in_sync.front();
   const NodeId sound = sick == kB ? kC : kB;
   trio.world.set_sickness(sick, kWrongMtu);
@@ -93,7 +93,7 @@ void primary_ends_beside_a_wrong_mtu(Trio& trio) {
 }
 
 void restarts_beside_a_wrong_mtu(Trio& trio) {
-  trio.enable_probes();
+  trio.cluster.run_for(1s);  // for the first probes
   trio.world.set_sickness(kA, kWrongMtu);
   trio.cluster.run_for(15s);
   for (const NodeId node : {kB, kC}) {
@@ -108,7 +108,7 @@ void restarts_beside_a_wrong_mtu(Trio& trio) {
 
 /// An operator insists, until G5 allows no further move.
 void wrong_mtu_gets_the_shard_back(Trio& trio) {
-  trio.enable_probes();
+  trio.cluster.run_for(1s);  // for the first probes
   trio.world.set_sickness(kA, kWrongMtu);
   for (int move = 0; move < 2; ++move) {
     trio.cluster.run_until("the shards leave the primary", 20s, [&] { return trio.leads_nothing(kA); });
@@ -124,7 +124,7 @@ void wrong_mtu_gets_the_shard_back(Trio& trio) {
 
 /// B and C restart in turn, and C does not wait for B. So A leads, and logs a write that it cannot send.
 void strand_a_write_on_a_wrong_mtu(Trio& trio) {
-  trio.enable_probes();
+  trio.cluster.run_for(1s);  // for the first probes
   trio.stop(kB);
   trio.writer.write_for(1s);
   trio.world.set_sickness(kA, kWrongMtu);
@@ -158,7 +158,7 @@ void last_replica_of_a_wrong_mtu_stays_down(Trio& trio) {
 
 /// A known limit. A's own link is sound, but B and C lose its large probes and then go down.
 void sound_primary_waits_for_its_last_replica(Trio& trio) {
-  trio.enable_probes();
+  trio.cluster.run_for(1s);  // for the first probes
   trio.cluster.run_for(3s);
   trio.world.set_sickness(kB, kWrongMtu);
   trio.world.set_sickness(kC, kWrongMtu);
@@ -178,7 +178,7 @@ void sound_primary_waits_for_its_last_replica(Trio& trio) {
 /// Until C returns, nothing shows which end of the link is at fault.
 template <std::uint32_t kNode>
 void mtu_breaks_while_a_node_is_down(Trio& trio) {
-  trio.enable_probes();
+  trio.cluster.run_for(1s);  // for the first probes
   trio.stop(kC);
   trio.writer.write_for(6s);
   trio.world.set_sickness(NodeId{kNode}, kWrongMtu);
@@ -192,7 +192,7 @@ void mtu_breaks_while_a_node_is_down(Trio& trio) {
 }
 
 void any_restarts_beside_a_wrong_mtu(Trio& trio) {
-  trio.enable_probes();
+  trio.cluster.run_for(1s);  // for the first probes
   Random& random = trio.cluster.random();
   trio.world.set_sickness(kA, kWrongMtu);
   trio.cluster.run_for(random.between(Duration{4s}, Duration{15s}));
@@ -212,7 +212,7 @@ void any_restarts_beside_a_wrong_mtu(Trio& trio) {
 
 /// The link carries 2 Mbit/s, and clients write faster than that.
 void thin_primary_beside_a_restart(Trio& trio) {
-  trio.enable_probes();
+  trio.cluster.run_for(1s);  // for the first probes
   Random& random = trio.cluster.random();
   trio.writer.set_value_bytes(100'000);
   trio.writer.set_timeout(200ms);
@@ -237,7 +237,7 @@ void thin_primary_beside_a_restart(Trio& trio) {
 
 /// A replica has just reported a slow sync, which seems to explain why it lags.
 void mtu_breaks_on_busy_machines(Trio& trio) {
-  trio.enable_probes();
+  trio.cluster.run_for(1s);  // for the first probes
   Random& random = trio.cluster.random();
   const std::uint64_t busy = 1 + random.below(3);
   const auto set_disks = [&](Duration sync_time) {
@@ -256,7 +256,7 @@ void mtu_breaks_on_busy_machines(Trio& trio) {
 }
 
 void rpc_port_is_closed(Trio& trio) {
-  trio.enable_probes();
+  trio.cluster.run_for(1s);  // for the first probes
   const std::uint64_t version = trio.cluster.newest()->version;
   trio.world.set_sickness(kA, {.has_closed_rpc = true});
   trio.cluster.run_for(10s);
@@ -303,7 +303,7 @@ void replica_never_subscribes(Trio& trio) {
 
 /// L6. B returns while its drop is undecided. A can commit again, but still refuses renewals.
 void lease_outlasts_the_drop_of_the_last_replica(Trio& trio) {
-  trio.enable_probes();
+  trio.cluster.run_for(1s);  // for the first probes
   trio.stop(kC);
   trio.world.set_sickness(kB, kWrongMtu);
   trio.cluster.run_for(5s);

@@ -245,7 +245,7 @@ void only_the_destination_is_rolled_back(FailoverCluster& cluster) {
 /// The slots leave while B leads without the last writes. Topology format 7 records neither cut nor
 /// migration.
 void second_forced_primary_saves_its_records(FailoverCluster& cluster) {
-  Fork fork(cluster, false);
+  Fork fork(cluster);
   const auto force = [&](NodeId from, NodeId to) {
     cluster.crash(from);
     fork.world.start(to);
@@ -336,7 +336,7 @@ const std::vector<Scenario>& lost_migration_scenarios() {
        .script = second_forced_primary_saves_its_records,
        .keepers = 1,
        .shards = 2,
-       .resilience = true},
+       .format = 7},
       on_two_shards("earlier-cut-keeps-no-removed-copy", earlier_cut_keeps_no_removed_copy),
       on_two_shards("rolled-back-copy-of-a-removed-shard-is-kept", destination_is_rolled_back<true>),
   };

@@ -461,7 +461,6 @@ Scenario with_quotas(const char* name, void (*script)(FailoverCluster&), std::si
           .has_readers = true,
           .spreads_slots = true,
           .shares_nodes = true,
-          .resilience = true,
           .spreads_primaries = true,
           .set_limits = [](NodeOptions& options) {
             options.copy.max_bytes = 4 << 20;  // so that checkpoints hardly slow the writers

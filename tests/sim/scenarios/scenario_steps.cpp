@@ -29,6 +29,10 @@ void run_command(FailoverCluster& cluster, NodeId node, rpc::Control command, Du
   cluster.run_for(time);
 }
 
+void allow_one_copy(FailoverCluster& cluster) {
+  run_command(cluster, kA, {rpc::ControlAction::set_min_in_sync, "", "", {}, 1});
+}
+
 void ask_both(FailoverCluster& cluster, Duration time) {
   const TimePoint end = cluster.world().now() + time;
   for (int i = 0; cluster.world().now() < end; ++i) {

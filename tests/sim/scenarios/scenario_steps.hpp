@@ -18,5 +18,7 @@ void wait_for_leader(FailoverCluster& cluster, NodeId node, Duration most = 6s);
 void run_command(FailoverCluster& cluster, NodeId node, rpc::Control command, Duration time = 2s);
 /// A and B are asked for the same, whoever leads.
 void ask_both(FailoverCluster& cluster, Duration time);
+/// `distrikv min-in-sync 1`: a primary goes on alone, also in a shard with three copies.
+void allow_one_copy(FailoverCluster& cluster);
 
 }  // namespace dkv::sim

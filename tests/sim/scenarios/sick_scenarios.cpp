@@ -338,7 +338,7 @@ void shared_disk_hangs(Trio& trio) {
 
 /// They share too few cores: most of the time, one of them is not running.
 void starved_nodes_get_no_verdict(Trio& trio) {
-  trio.enable_probes();
+  trio.cluster.run_for(1s);  // for the first probes
   Random& random = trio.cluster.random();
   const TimePoint end = trio.world.now() + 60s;
   std::vector<NodeId> waiting;  // a fair scheduler pauses each node once before it pauses any again
@@ -360,7 +360,7 @@ void starved_nodes_get_no_verdict(Trio& trio) {
 
 /// One node has a fault that only slows it. The second fault may stop a node, and may hit the same one.
 void any_two_faults_at_once(Trio& trio) {
-  trio.enable_probes();
+  trio.cluster.run_for(1s);  // for the first probes
   Random& random = trio.cluster.random();
   const NodeId first{static_cast<std::uint32_t>(1 + random.below(3))};
   const NodeId second{static_cast<std::uint32_t>(1 + random.below(3))};

@@ -88,10 +88,6 @@ struct Trio {
     }
     expect(false, "the command is done");
   }
-  void enable_probes() {
-    expect_done(kA, {rpc::ControlAction::enable_all, "", ""});
-    cluster.run_for(1s);
-  }
   bool leads_nothing(NodeId node) {
     return every_shard([&](const ShardInfo& shard) { return shard.primary != node; });
   }
@@ -138,7 +134,6 @@ Scenario on_trio(const char* name, std::size_t first_keeper = 1) {
       .shards = 3,
       .spreads_slots = true,
       .shares_nodes = true,
-      .resilience = true,
       .set_limits = [](NodeOptions& options) { options.log_retain_bytes = NodeOptions().log_retain_bytes; }};
 }
 

@@ -7,16 +7,11 @@ namespace dkv::sim {
 
 namespace {
 
-void settle_at_newest_format(FailoverCluster& cluster) {
-  cluster.world().start_options().starts_with_transactions = true;
-  settle(cluster);
-}
-
 // ---- nodes that stay away
 
 /// C still gets every frame.
 void let_c_follow_out_of_sync(FailoverCluster& cluster) {
-  settle_at_newest_format(cluster);
+  settle(cluster);
   cluster.world().cut(kC, kA, true);
   cluster.run_until("C is dropped", 5s, [&] { return !in_sync(cluster, kC); });
   cluster.run_for(500ms);
@@ -73,7 +68,7 @@ void rolled_back_replica_waits_for_the_primary(FailoverCluster& cluster) {
 /// A's last words are that it is opening its log.
 void copy_dies_during_a_survey(FailoverCluster& cluster) {
   SimWorld& world = cluster.world();
-  settle_at_newest_format(cluster);
+  settle(cluster);
   for (const NodeId node : {kA, kB}) cluster.crash(node);
   world.intercept([&world, has_answered = false](const Address& from, const peer::Body& body,
                                                  const auto& deliver) mutable {
@@ -88,7 +83,7 @@ void copy_dies_during_a_survey(FailoverCluster& cluster) {
 
 /// Another program takes the last free space, so the primary cannot finish its writes for a handover.
 void primary_with_a_blocked_log_gives_way(FailoverCluster& cluster) {
-  settle_at_newest_format(cluster);
+  settle(cluster);
   cluster.world().heal({{kA, Absence::full}});
   cluster.put(kA, "key-1", std::string(10'000, 'v'));
   cluster.run_until("a replica leads", 6s, [&] { return cluster.leader(kShard) > kA; });
@@ -100,7 +95,7 @@ template <bool IsRolledBack>
 void power_fails_as_slots_arrive(FailoverCluster& cluster) {
   constexpr ShardId kDestination{2};
   SimWorld& world = cluster.world();
-  settle_at_newest_format(cluster);
+  settle(cluster);
   for (int i = 0; i < 20; ++i) cluster.put_new_key();
   cluster.run_for(2s);
   const Folders old = world.copy_of_folders(kFourth);
@@ -119,7 +114,7 @@ void power_fails_as_slots_arrive(FailoverCluster& cluster) {
 
 // ---- nothing is left
 
-/// Before format 8, the raised epochs look like a forced promotion. A lone copy cannot rule that out.
+/// The raised epochs must not look like a forced promotion.
 void epochs_are_raised_during_a_migration(FailoverCluster& cluster) {
   settle(cluster);
   for (int i = 0; i < 200; ++i) cluster.put_new_key();
@@ -131,13 +126,11 @@ void epochs_are_raised_during_a_migration(FailoverCluster& cluster) {
   if (cluster.newest()->slots == cluster.newest()->goal) cluster.violated("the migration is already over");
   run_command(cluster, kA, {rpc::ControlAction::raise_epochs, "", "", {}, kFirstRaisedVersion});
   cluster.run_for(10s);
-  const bool is_alone = cluster.newest_of(kShard).replicas.empty();
-  expect_no_leftovers(cluster, is_alone);
-  if (is_alone && cluster.result().exceptions.empty()) cluster.violated("no precaution was taken");
+  expect_no_leftovers(cluster, false);
 }
 
 void replica_misses_more_epochs_than_are_listed(FailoverCluster& cluster) {
-  settle_at_newest_format(cluster);
+  settle(cluster);
   cluster.crash(kC);
   cluster.run_for(3s);
   for (std::size_t i = 0; i < EpochList::kMaxEpochs + 4; ++i) {
@@ -190,7 +183,11 @@ const std::vector<Scenario>& unattended_scenarios() {
       on_two_shards("epochs-of-lone-copies-are-raised-during-a-migration",
                     epochs_are_raised_during_a_migration, 1),
       {"replica-misses-more-epochs-than-are-listed", replica_misses_more_epochs_than_are_listed, 3},
-      on_two_shards("replica-misses-a-removal-after-an-upgrade", replica_misses_a_removal_after_an_upgrade),
+      {.name = "replica-misses-a-removal-after-an-upgrade",
+       .script = replica_misses_a_removal_after_an_upgrade,
+       .keepers = 1,
+       .shards = 2,
+       .format = 6},
   };
   return kAll;
 }

@@ -220,43 +220,30 @@ void copy_from_before_a_cut_is_kept(FailoverCluster& cluster) {
     cluster.violated("a copy with a lost write would be deleted");
 }
 
-/// It has the newest topology format.
-template <void (*Script)(FailoverCluster&)>
-void in_a_new_cluster(FailoverCluster& cluster) {
-  cluster.world().start_options().starts_with_transactions = true;
-  Script(cluster);
-  cluster.run_for(3s);
-  if (!cluster.newest()->resilience) cluster.violated("the resilience rules are off");
-}
-
 }  // namespace
 
 const std::vector<Scenario>& volume_scenarios() {
   static const std::vector<Scenario> kAll = {
-      {"stale-copy-waits-for-the-volumes", in_a_new_cluster<stale_copy_waits_for_the_volumes>, 3,
-       StoreKind::lmdb, 3, 1},
+      {"stale-copy-waits-for-the-volumes", stale_copy_waits_for_the_volumes, 3, StoreKind::lmdb, 3, 1},
       {"primary-serves-while-the-keepers-wait", primary_serves_while_the_keepers_wait},
       {"empty-volumes-form-no-cluster", empty_volumes_form_no_cluster, 3, StoreKind::lmdb, 3, 1},
-      {"late-volumes-keep-their-writes", in_a_new_cluster<late_volumes_keep_their_writes>, 3, StoreKind::lmdb,
-       3, 1},
+      {"late-volumes-keep-their-writes", late_volumes_keep_their_writes, 3, StoreKind::lmdb, 3, 1},
       {"patient-node-rebuilds-the-keepers", patient_node_rebuilds_the_keepers, 3, StoreKind::lmdb, 3, 1},
       {.name = "raised-volumes-overrule-a-rebuild",
        .script = raised_volumes_overrule_a_rebuild,
        .members = 3,
        .first_keeper = 1,
-       .format_8 = true},
-      {"forced-promotion-sets-the-tail-aside", in_a_new_cluster<forced_promotion_sets_the_tail_aside>, 3},
+       .format = 8},
+      {"forced-promotion-sets-the-tail-aside", forced_promotion_sets_the_tail_aside, 3},
       {"trimmed-history-is-set-aside", trimmed_history_is_set_aside, 3},
-      {"overtaken-history-is-set-aside", in_a_new_cluster<overtaken_history_is_set_aside>, 3},
+      {"overtaken-history-is-set-aside", overtaken_history_is_set_aside, 3},
       {.name = "unnamed-overtaken-history-is-set-aside",
        .script = overtaken_history_is_set_aside,
        .members = 3,
-       .format_8 = true},
-      {"copy-from-before-a-promotion-is-kept", in_a_new_cluster<copy_from_before_a_cut_is_kept<false>>, 3},
-      {"copy-from-before-a-rebuild-is-kept", in_a_new_cluster<copy_from_before_a_cut_is_kept<true>>, 3,
-       StoreKind::lmdb, 3, 1},
+       .format = 8},
+      {"copy-from-before-a-promotion-is-kept", copy_from_before_a_cut_is_kept<false>, 3},
+      {"copy-from-before-a-rebuild-is-kept", copy_from_before_a_cut_is_kept<true>, 3, StoreKind::lmdb, 3, 1},
       {"failover-sets-nothing-aside", failover_sets_nothing_aside, 3},
-      {"named-failover-sets-nothing-aside", in_a_new_cluster<failover_sets_nothing_aside>, 3},
   };
   return kAll;
 }
