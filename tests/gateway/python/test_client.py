@@ -44,8 +44,6 @@ class FakeNode:
         self.scan_script = self.serve_scan
         self.scans = []  # what was asked
         self.releases = []  # client id, shard, first and end of each
-        self.knows_releases = True
-        self.knows_groups = True  # else it is of an older release
         self._stop = threading.Event()
         self._context = zmq.Context()
         self._socket = self._context.socket(zmq.ROUTER)
@@ -88,8 +86,7 @@ class FakeNode:
                 replies = self.scan_script(body, request_id)
             elif type_ == protocol.TYPE_RELEASE:
                 self.releases.append((client_id, body[0], number, body[1]))
-                replies = [msgpack.packb([1, type_, request_id, []] if self.knows_releases else
-                                         [1, 0, request_id, [3, "unknown request type"]])]
+                replies = [msgpack.packb([1, type_, request_id, []])]
             else:
                 self.requests += 1
                 self.atomic = body[3:4] == [True]
@@ -110,8 +107,6 @@ class FakeNode:
     def serve_scan(self, scan, request_id):
         """Pages of three items, however many were asked for."""
         _, _, start, end, down, keys_only, limit, *grouping = scan
-        if grouping and not self.knows_groups:
-            return [msgpack.packb([1, 0, request_id, [3, "the rpc request is malformed"]])]
         low, high = (end, start) if down else (start, end)
         group_of = protocol.Scan(0, b"", b"", down, False, 1, *grouping[:2]).group_of
         items, ended, after = [], True, b""
@@ -583,9 +578,15 @@ class ClientTest(FakeNodeTest):
         self.assertEqual(scanned(limit=0), [])
         self.assertEqual({item.value for item in client.scan("k", keys_only=True)}, {b""})
 
-    def test_shows_direct_children_though_a_node_knows_of_no_groups(self):
+    def test_a_refused_scan_is_an_error_and_is_not_repeated_in_another_form(self):
+        node = self.node()
+        node.scan_script = lambda scan, request_id: [msgpack.packb([1, 0, request_id, [3, "the rpc request is malformed"]])]
+        with self.assertRaisesRegex(distrikv.BadRequest, "malformed"):
+            list(self.client(node).scan(delimiter="/"))
+        self.assertEqual({len(scan) for scan in node.scans}, {10})
+
+    def test_shows_direct_children(self):
         nodes = [self.node(), self.node()]
-        nodes[0].knows_groups = False
         for node in nodes:
             node.topology = two_shards(nodes)
         client = self.client(*nodes)

@@ -29,7 +29,6 @@ def ranges(node):
 class ReleaseTest(FakeNodeTest):
     def setUp(self):
         self.set_limit("_MAX_OPEN_TIME", math.inf)
-        self.set_limit("_REFUSAL_PAUSE", 1e6)
         self.fake = self.node()
 
     def set_limit(self, name, value):
@@ -146,13 +145,6 @@ class BlockingReleases(ReleaseTest):
         self.assertNotEqual(child[0], parent[0])
         self.assertEqual(child[2:], (1, 1))
 
-    def test_pauses_after_an_old_nodes_refusal(self):
-        self.fake.knows_releases = False
-        self.write_batches(1)
-        self.assertEqual(self.write_batches(2), [(1, 1)])
-        self.set_limit("_REFUSAL_PAUSE", 0.0)
-        self.assertEqual(self.write_batches(1), [(1, 1), (1, 1537)])
-
 
 class AsyncReleases(ReleaseTest, unittest.IsolatedAsyncioTestCase):
     async def asyncSetUp(self):
@@ -180,11 +172,6 @@ class AsyncReleases(ReleaseTest, unittest.IsolatedAsyncioTestCase):
         task.cancel()
         await asyncio.wait([task])
         self.assertEqual((await self.write_batches(1))[-1], (2, 1026))
-
-    async def test_pauses_after_an_old_nodes_refusal(self):
-        self.fake.knows_releases = False
-        await self.write_batches(1)
-        self.assertEqual(await self.write_batches(2), [(1, 1)])
 
 
 if __name__ == "__main__":
