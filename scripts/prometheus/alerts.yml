@@ -33,12 +33,10 @@ groups:
           runbook: findings.md#distrikvnodedown
 
       # The newest topology names the shards, so one that has lost all its copies counts, and a removed one does not.
-      # Nodes before 0.7.0 name only their own copies, so the last samples of those that are down stand in.
       - alert: DistrikvNoPrimary
         expr: |
           group by (job, shard) (
             distrikv_shard_info and on (job, instance) topk by (job) (1, distrikv_topology_version and on (job, instance) distrikv_shard_info)
-            or on (job) (distrikv_copy_leased or (last_over_time(distrikv_copy_leased[1d]) and on (job, instance) up == 0))
           ) and on (job) up == 1 unless on (job, shard) distrikv_copy_leased == 1
         for: 1m
         labels: {severity: critical}
@@ -247,10 +245,9 @@ groups:
           summary: "The scrub of shard {{ $labels.shard }} on {{ $labels.instance }} is overdue."
           runbook: findings.md#distrikvscruboverdue
 
-      # Older releases report only the expiry.
       - alert: DistrikvCertificateExpires
         expr: |
-          (distrikv_certificate_renewal_timestamp_seconds or distrikv_certificate_expiry_timestamp_seconds - 30 * 86400) < time()
+          distrikv_certificate_renewal_timestamp_seconds < time()
           unless distrikv_certificate_expiry_timestamp_seconds < time()
         labels: {severity: warning}
         annotations:
@@ -280,7 +277,7 @@ groups:
           summary: "backup --follow has stopped storing restore points. Check its process."
           runbook: findings.md#distrikvbackupstalled
 
-      # The lowest age that any copy reports. Nodes before 0.5.0 forget it when they restart, so the last week's samples count too.
+      # The lowest age that any copy reports. The copies that know it may be down or replaced, so the last week's samples count too.
       - alert: DistrikvBackupIsOld
         expr: |
           time() - max by (job, shard) (max_over_time((time() - distrikv_backup_age_seconds)[7d:5m])) > 26 * 3600

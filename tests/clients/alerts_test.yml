@@ -9,6 +9,11 @@ tests:
       - {series: 'up{job="distrikv", instance="a"}', values: 1x2 0x20}
       - {series: 'up{job="distrikv", instance="b"}', values: 1x22}
       - {series: 'up{job="other", instance="c"}', values: 0x22}
+      - {series: 'distrikv_topology_version{job="distrikv", instance="b"}', values: 7x22}
+      - {series: 'distrikv_shard_info{job="distrikv", instance="b", shard="failed-over"}', values: 1x22}
+      - {series: 'distrikv_shard_info{job="distrikv", instance="b", shard="stuck"}', values: 1x22}
+      - {series: 'distrikv_shard_info{job="distrikv", instance="b", shard="lost"}', values: 1x22}
+      - {series: 'distrikv_shard_info{job="distrikv", instance="b", shard="removed"}', values: 1x2 stale}
       - {series: 'distrikv_copy_leased{job="distrikv", instance="a", shard="failed-over"}', values: 1x2 stale}
       - {series: 'distrikv_copy_leased{job="distrikv", instance="b", shard="failed-over"}', values: 0x3 1x20}
       - {series: 'distrikv_copy_leased{job="distrikv", instance="a", shard="stuck"}', values: 1x2 stale}
@@ -160,6 +165,7 @@ tests:
       - {series: 'distrikv_open_ports{job="distrikv", instance="a"}', values: 5x60}
       - {series: 'distrikv_open_ports{job="distrikv", instance="b"}', values: 0x60}
       - {series: 'distrikv_certificate_expiry_timestamp_seconds{job="distrikv", instance="a"}', values: 2592600x60}
+      - {series: 'distrikv_certificate_renewal_timestamp_seconds{job="distrikv", instance="a"}', values: 600x60}
       - {series: 'distrikv_certificate_expiry_timestamp_seconds{job="distrikv", instance="b"}', values: 1000000x60}
       - {series: 'distrikv_certificate_renewal_timestamp_seconds{job="distrikv", instance="b"}', values: 700000x60}
     alert_rule_test:
@@ -367,6 +373,8 @@ tests:
       - {series: 'up{job="distrikv", instance="b"}', values: 1x2 0x20}
       - {series: 'distrikv_copy_leased{job="distrikv", instance="a", shard="s1"}', values: 1x2 stale}
       - {series: 'distrikv_copy_leased{job="distrikv", instance="b", shard="s2"}', values: 1x2 stale}
+      - {series: 'distrikv_topology_version{job="distrikv", instance="a"}', values: 7x2 stale}
+      - {series: 'distrikv_shard_info{job="distrikv", instance="a", shard="s1"}', values: 1x2 stale}
     alert_rule_test:
       - alertname: DistrikvNoNodeScraped
         eval_time: 4m
@@ -385,7 +393,9 @@ tests:
       - {series: 'up{job="distrikv", instance="a"}', values: 1x5 0x20}
       - {series: 'up{job="distrikv", instance="b"}', values: 1x5 0x20}
       - {series: 'distrikv_certificate_expiry_timestamp_seconds{job="distrikv", instance="a"}', values: 290x5 stale}
+      - {series: 'distrikv_certificate_renewal_timestamp_seconds{job="distrikv", instance="a"}', values: 1x5 stale}
       - {series: 'distrikv_certificate_expiry_timestamp_seconds{job="distrikv", instance="b"}', values: 290x5 stale}
+      - {series: 'distrikv_certificate_renewal_timestamp_seconds{job="distrikv", instance="b"}', values: 1x5 stale}
       - {series: 'distrikv_copy_leased{job="distrikv", instance="a", shard="s"}', values: 1x5 stale}
     alert_rule_test:
       - {alertname: DistrikvCertificateExpires, eval_time: 5m, exp_alerts: []}
