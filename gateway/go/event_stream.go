@@ -11,8 +11,8 @@ import (
 
 const (
 	missedHeartbeats = 3
-	// A node before 0.4.0 announces no interval.
-	oldHeartbeatInterval = 10 * time.Second
+	// Unless the response announces it. A proxy may drop that header.
+	defaultHeartbeatInterval = 10 * time.Second
 )
 
 // An eventStream reads the server-sent events of one connection.
@@ -28,7 +28,7 @@ func newEventStream(r *reply) (*eventStream, error) {
 	if r.StatusCode != http.StatusOK || !strings.HasPrefix(r.header("Content-Type"), "text/event-stream") {
 		return nil, r.failure()
 	}
-	interval := oldHeartbeatInterval
+	interval := defaultHeartbeatInterval
 	if ms, err := strconv.Atoi(r.header("X-Heartbeat-Ms")); err == nil && ms > 0 {
 		interval = time.Duration(ms) * time.Millisecond
 	}

@@ -122,7 +122,7 @@ func (j *Job) request(method string) request {
 }
 
 func (j *Job) replyReader() func(*reply) error {
-	return j.client.skippingOldNodes(func(answer *reply) error {
+	return j.client.checkingRoute(func(answer *reply) error {
 		err := answer.expect(http.StatusNoContent)
 		if isAny(err, ErrConditionFailed) {
 			return j.lossError()

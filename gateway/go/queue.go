@@ -133,13 +133,12 @@ func (q *Queue) send(ctx context.Context, r request, read func(*reply) error) er
 	if q.err != nil {
 		return q.err
 	}
-	return q.client.send(ctx, r, q.client.skippingOldNodes(read))
+	return q.client.send(ctx, r, q.client.checkingRoute(read))
 }
 
-// skippingOldNodes makes a call go on to other nodes until all have answered that they do not know its route.
-// That is final only if none has ever served a queue, because one URL may be a load balancer with old and new nodes.
-func (c *Client) skippingOldNodes(read func(*reply) error) func(*reply) error {
-	old := map[*node]bool{}
+// checkingRoute reports a 404 that is not a node's ErrNotFound. It is final only if no queue has ever been served,
+// because some proxies answer so while they have no backend.
+func (c *Client) checkingRoute(read func(*reply) error) func(*reply) error {
 	return func(answer *reply) error {
 		if answer.StatusCode < http.StatusMultipleChoices {
 			c.hasQueues.Store(true)
@@ -148,10 +147,10 @@ func (c *Client) skippingOldNodes(read func(*reply) error) func(*reply) error {
 			return read(answer)
 		}
 		code := ErrUnavailable
-		if old[answer.node] = true; !c.hasQueues.Load() && c.nodes.areAllAmong(old) {
+		if !c.hasQueues.Load() {
 			code = ErrBadRequest
 		}
-		return newError(code, "job queues need distri-kv 0.8.0, and %v does not have them", answer.node.url)
+		return newError(code, "%v does not serve job queues: a proxy blocks their routes, or it runs a release before 0.8.0", answer.node.url)
 	}
 }
 

@@ -253,18 +253,14 @@ func TestAQueueRefusesBadNamesSizesAndOptions(t *testing.T) {
 	is(t, job.Finish(ctx), nil)
 }
 
-func TestAQueuesCallsPassOldNodesOrNameTheRelease(t *testing.T) {
+func TestAQueuesCallsReportMissingRoutes(t *testing.T) {
 	name := ownPrefix(t) + "q"
-	first, second := newFakeNode(t, refuse(404, "unknown_path")), newFakeNode(t, refuse(404, "unknown_path"))
-	old := newClient(t, distrikv.Config{}, first.URL, second.URL).Queue(name)
-	for _, err := range []error{errorOf(old.Take(ctx)), errorOf(old.Status(ctx)), old.Revive(ctx, "id"), old.Work(ctx, succeed)} {
-		is(t, err, distrikv.ErrBadRequest)
-		equal(t, strings.Contains(err.Error(), "need distri-kv 0.8.0"), true)
-	}
-	for i := 0; i < 5; i++ { // each client begins at a random node
-		must(client.Queue(name).Add(ctx, nil))
-		mixed := newClient(t, distrikv.Config{}, first.URL, second.URL, nodeURL)
-		is(t, must(mixed.Queue(name).TryTake(ctx)).Finish(ctx), nil)
+	for _, refusal := range []http.HandlerFunc{http.NotFound, refuse(404, "unknown_path")} {
+		queue := newClient(t, distrikv.Config{}, newFakeNode(t, refusal).URL).Queue(name)
+		for _, err := range []error{errorOf(queue.Take(ctx)), errorOf(queue.Status(ctx)), queue.Revive(ctx, "id"), queue.Work(ctx, succeed)} {
+			is(t, err, distrikv.ErrBadRequest)
+			equal(t, strings.Contains(err.Error(), "does not serve job queues"), true)
+		}
 	}
 }
 

@@ -25,7 +25,7 @@ type worker struct {
 // When ctx ends, Work takes no more jobs, waits for the running handlers, and returns nil. So a handler's context has the
 // values of ctx, but does not end with it. It ends when the job is lost, see [Job.Err], or the client is closed.
 //
-// Work lasts through outages. It returns an error for a bad name or option, missing rights, old nodes or a closed client.
+// Work lasts through outages. It returns an error for a bad name or option, missing rights or routes, or a closed client.
 func (q *Queue) Work(ctx context.Context, handler func(ctx context.Context, job *Job) error, opts ...Option) error {
 	o, err := q.parseOptions("Work", takeKinds|kindConcurrency|kindRetryDelay|kindOnError, opts)
 	if err != nil {

@@ -279,15 +279,15 @@ func TestAStopRunsTheJobOfATakeThatWasJustSent(t *testing.T) {
 	})
 }
 
-func TestAWorkerBehindALoadBalancerOutlastsOldNodes(t *testing.T) {
-	name, old := ownPrefix(t)+"q", refuse(404, "unknown_path")
+func TestAWorkerOutlastsAProxyThatAnswers404WithoutABackend(t *testing.T) {
+	name, down := ownPrefix(t)+"q", http.NotFound
 	must(client.Queue(name).Add(ctx, nil))
-	balancer := newFakeNode(t, old, forward, old, forward, old, old, old, old, old, old, forward) // a take, its finish, and the next take
+	balancer := newFakeNode(t, forward, down, forward, down, down, down, down, down, down, down, forward) // a take, its finish, and the next take
 	var starts atomic.Int32
 	w := startWorker(t, newClient(t, distrikv.Config{}, balancer.URL).Queue(name),
 		func(context.Context, *distrikv.Job) error { starts.Add(1); return nil }, longHold)
-	eventually(t, "the old nodes are passed", func() bool { return balancer.requests.Load() > 10 || len(w.ended) > 0 })
-	equal(t, len(w.stop(t)), 1)
+	eventually(t, "the proxy forwards again", func() bool { return balancer.requests.Load() > 10 || len(w.ended) > 0 })
+	equal(t, len(w.stop(t)), 0)
 	equal(t, starts.Load(), 1)
 	equal(t, counts(client.Queue(name)), distrikv.QueueStatus{})
 }

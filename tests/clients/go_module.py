@@ -257,13 +257,6 @@ class Workers(SystemTest):
         self.assertEqual(cluster.http("a", "POST", "/v1/queues/shop/mail", b"4").status, 201)
         self.check_failure(self.start(cluster, "shop/mail", 0, CA=ca, TOKEN=tokens["reader"]), "no write grant")
 
-    def test_an_old_node_ends_the_worker_with_the_release_that_it_needs(self) -> None:
-        cluster = self.cluster(**ONE_NODE, start=False)
-        cluster.programs = self.release("7706ab1")
-        cluster.start("a")
-        cluster.wait_ready("a")
-        self.check_failure(self.start(cluster, "mail", 1), "job queues need distri-kv 0.8.0")
-
 
 if __name__ == "__main__":
     if len(sys.argv) < 2:

@@ -109,18 +109,12 @@ export async function wait(nodes: Nodes, key: Bytes, version: Version | undefine
 export async function waitPrefix(nodes: Nodes, prefix: Bytes, etag: Version | undefined, options: WaitOptions): Promise<Listing> {
   const { signal } = options;
   checkedBytes("prefix", prefix);
-  let slice = true; // lets the node end a request without reading the prefix
-  const ask = async (ms: number, known: Version | undefined): Promise<Reply> => {
+  /** `slice` lets the node end a request without reading the prefix. */
+  const ask = (ms: number, known: Version | undefined, slice: boolean): Promise<Reply> => {
     const request = { method: "GET", path: "/v1/kv", query: { prefix, slice }, headers: unless(known) } as const;
-    const reply = await new Call(nodes, "harmless", { signal }, { ms })
-      .run(request, (one) => (slice && one.response.status === 400 ? one : one.expect(200, 204, 304)));
-    if (reply.response.status !== 400) return reply;
-    slice = false; // 0.2.0 does not know the parameter
-    return ask(ms, known);
+    return new Call(nodes, "harmless", { signal }, { ms }).run(request, (one) => one.expect(200, 204, 304));
   };
   const listingIn = (reply: Reply): Listing => listingOf((reply.json() as { items?: EntryJson[] }).items ?? [], reply.header("ETag"));
-  const changed = await waitFor(nodes, options, (ms) => ask(ms, etag ?? "0-0"), (one) => one.response.status === 200);
-  if (changed) return listingIn(changed);
-  slice = false; // only a 200 has the records
-  return listingIn(await ask(0, undefined));
+  const changed = await waitFor(nodes, options, (ms) => ask(ms, etag ?? "0-0", true), (one) => one.response.status === 200);
+  return listingIn(changed ?? await ask(0, undefined, false)); // only a 200 has the records
 }

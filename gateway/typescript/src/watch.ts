@@ -50,11 +50,11 @@ export type WatchEvent = Change & {
 
 type MarkedChange = Change & Pick<WatchEvent, "more">;
 
-/** A node before 0.4.0 announces no interval, and sends a heartbeat every ten seconds. */
-const OLD_NODE_SILENCE_MS = 25_000;
+/** Unless the response announces the interval of its heartbeats. A proxy may drop that header. */
+const DEFAULT_SILENCE_MS = 25_000;
 const MISSED_HEARTBEATS = 3;
 const RECONNECT_TIMEOUT_MS = 30_000;
-/** Another node may already know a new user or grant, or be upgraded. */
+/** Another node may already know a new user or grant. */
 const REFUSAL_GRACE_MS = 1000;
 
 interface Stream {
@@ -117,7 +117,7 @@ function changeOf(kind: string | undefined, data = ""): MarkedChange | undefined
 function connect(nodes: Nodes, request: HttpRequest, retryMs: number, signal: AbortSignal | undefined): Promise<Stream> {
   return new Call(nodes, "harmless", { signal }).run(request, (reply) => {
     reply.expect(200);
-    const silenceMs = MISSED_HEARTBEATS * Number(reply.header("X-Heartbeat-Ms")) || OLD_NODE_SILENCE_MS;
+    const silenceMs = MISSED_HEARTBEATS * Number(reply.header("X-Heartbeat-Ms")) || DEFAULT_SILENCE_MS;
     if (reply.header("Content-Type")?.startsWith("text/event-stream")) return { reply, silenceMs };
     reply.attempt.transfer.abort();
     throw reply.error();

@@ -347,3 +347,24 @@ test("a job that outlasts its hold runs once", async (t) => {
   await eventually(() => isEmpty(queue));
   assert.deepEqual([attempts, errors], [[1], []]);
 });
+
+const noRoute = async () => new Response("404 page not found", { status: 404 });
+
+test("a proxy that blocks the routes of queues is named", async () => {
+  const blocking = (url, init) => (/\/v1\/(take|queues|dead)\//.test(url) ? noRoute : fetch)(url, init);
+  const queue = connect({ fetch: blocking }).queue("blocked");
+  const calls = [queue.take(), queue.status(), queue.dead().next(), queue.revive("0".repeat(24)),
+    queue.work(assert.fail, { onError: () => undefined })];
+  await Promise.all(calls.map((call) => assert.rejects(call, { name: "BadRequest", message: /does not serve job queues/ })));
+});
+
+test("a worker outlasts a proxy that answers 404 while it has no backend", async () => {
+  let [takes, seen] = [0, 0];
+  const proxy = (url, init) => (url.includes("/take/") && ++takes > 1 && takes < 12 ? noRoute : fetch)(url, init);
+  const queue = connect({ nodes: urls[0], fetch: proxy }).queue(randomUUID());
+  await queue.add("first");
+  await queue.add("second");
+  const stop = new AbortController();
+  await queue.work(() => ++seen === 2 && stop.abort(), { signal: stop.signal, onError: () => undefined });
+  assert.equal(seen, 2);
+});

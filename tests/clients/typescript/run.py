@@ -183,13 +183,6 @@ class Package(SystemTest):
             self.output("env", f"ENTRY_POINT={entry_point}", f"TOKENS={json.dumps(tokens)}",
                         f"NODE_EXTRA_CA_CERTS={cluster.credentials_folder}/ca.pem", "node", "queue_secure.test.js", cluster=cluster)
 
-    def test_an_old_node_has_no_queues(self) -> None:
-        old = self.cluster({"s": ["a"]}, ["a"], start=False)
-        old.programs = self.release("7706ab1")
-        old.start("a")
-        old.wait_ready("a")
-        self.output("env", f"OLD_NODE=http://{old.hosts['a']}:8080", "node", "queue_old_node.test.js", cluster=self.shared)
-
     def test_keyv(self) -> None:
         # Unpacked by hand: it declares SQLite and 140 other packages that it never loads, and npm 9 cannot override them.
         suite = self.folder / "node_modules/@keyv/test-suite"

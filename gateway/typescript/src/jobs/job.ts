@@ -11,7 +11,7 @@ import { durationText } from "../time.js";
 import { contentTypeOf } from "../wait.js";
 import { executeAtomicallyWithJobs, jobLost } from "./batch.js";
 import { checkedDelay, checkedHold } from "./layout.js";
-import { askNewNode } from "./routes.js";
+import { askQueueRoute } from "./routes.js";
 
 export class StoredJob {
   /** Throws TypeError if the job is not UTF-8. */
@@ -111,7 +111,7 @@ export class Job extends StoredJob {
 
   async #ask(call: Call, method: "POST" | "DELETE", query: Query = {}): Promise<void> {
     try {
-      (await askNewNode(this.#nodes, call, { method, path: `/v1/receipts/${this.receipt}`, query })).expect(204);
+      (await askQueueRoute(this.#nodes, call, { method, path: `/v1/receipts/${this.receipt}`, query })).expect(204);
     } catch (error) {
       throw error instanceof ConditionFailed ? jobLost() : error;
     }

@@ -15,7 +15,7 @@ import { executeWithJobs } from "./batch.js";
 import { Job, StoredJob } from "./job.js";
 import { type Hold, holdOf, type TakeOptions, type WorkOptions, workSettings } from "./job_options.js";
 import { baseOf } from "./layout.js";
-import { askNewNode } from "./routes.js";
+import { askQueueRoute } from "./routes.js";
 import { type Handler, Worker } from "./worker.js";
 
 export interface QueueStatus {
@@ -113,7 +113,7 @@ export class JobQueue {
 
   async #take({ holdMs, tries }: Hold, options: WaitOptions): Promise<Job | undefined> {
     const request = { method: "POST", path: "/v1/take/", query: { hold: durationText(holdMs), tries }, isTake: true } as const;
-    // The first take does not wait, so that the client learns at once that there is a new node.
+    // The first take does not wait, so that the client learns at once that the routes are served.
     const ask = async (ms: number): Promise<Reply> =>
       (await this.#ask(request, { signal: options.signal }, { ms: this.#nodes.hasQueues ? ms : 0 })).expect(200, 204);
     const taken = await waitFor(this.#nodes, options, ask, (reply) => reply.response.status === 200);
@@ -145,7 +145,7 @@ export class JobQueue {
       throw new BadRequest(`a proxy may change the queue's name ${JSON.stringify(this.name)} in a URL; avoid "//", "/./" and "/../" in it`);
     }
     const call = new Call(this.#nodes, wait || request.method === "GET" ? "harmless" : "idempotent", options, wait);
-    return askNewNode(this.#nodes, call, { ...request, path: request.path + this.#encodedName });
+    return askQueueRoute(this.#nodes, call, { ...request, path: request.path + this.#encodedName });
   }
 }
 
