@@ -476,11 +476,13 @@ tests:
     input_series:
       - {series: 'distrikv_condition{job="distrikv", instance="a", code="cluster_split"}', values: 1x10 0x10}
       - {series: 'distrikv_condition{job="distrikv", instance="b", code="cluster_split"}', values: 1x10 0x10}
-    promql_expr_test:
-      - expr: count(ALERTS{alertname="DistrikvClusterSplit", alertstate="firing"})
+    alert_rule_test:
+      - alertname: DistrikvClusterSplit
         eval_time: 5m
-        exp_samples: [{labels: '{}', value: 1}]
-      - {expr: 'ALERTS{alertname="DistrikvClusterSplit"}', eval_time: 15m, exp_samples: []}
+        exp_alerts:
+          - exp_labels: {job: distrikv, severity: critical}
+            exp_annotations: {summary: "The cluster has formed a second time, and each part lacks the keys of the other. Run distrikv status.", runbook: findings.md#distrikvclustersplit}
+      - {alertname: DistrikvClusterSplit, eval_time: 15m, exp_alerts: []}
 
   - name: a shard whose copies are all damaged is one alert
     interval: 1m
