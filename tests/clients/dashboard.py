@@ -472,7 +472,7 @@ class Dashboard(unittest.TestCase):
         nodes.eventually(lambda: self.cluster.http("a", "POST", "/v1/rebalance?limit=1").status == 200, "moves are limited")
 
         def is_moving() -> bool:
-            self.cluster.http("a", "PUT", "/v1/shards/s3?nodes=a&weight=30")
+            self.cluster.http("a", "PUT", "/v1/shards/s3?nodes=a&weight=30&fewer-copies=true")
             return bool(self.cluster.http("a", "GET", "/v1/topology").json()["moves"])
         nodes.eventually(is_moving, "slots move")
         self.page.see("records copied", "[aria-label=Rebalance]")
