@@ -16,7 +16,7 @@ class FurtherClient:
 
     urls: Sequence[str]
     max_calls: int = 0  # zero: the library's default
-    skips_check: bool = False  # it does not read the topology. 0.5.0 has no such option
+    skips_check: bool = False  # it does not read the topology
 
 
 @dataclasses.dataclass

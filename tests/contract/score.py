@@ -1,9 +1,9 @@
-"""The counts of one client in a comparison, and the margins within which it must match the best release."""
+"""The counts of one client in a comparison, and the margins within which it must match the release."""
 
 import collections
 import itertools
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Mapping
 
 FEWER_IS_BETTER = "late overwrites", "connections", "new routes"
 WITH_DEADLINE = re.compile(r"(.+) within (\d+) ms")
@@ -33,7 +33,6 @@ class Score:
     def __init__(self) -> None:
         self.counts: collections.Counter[str] = collections.Counter()
         self.chances: collections.Counter[str] = collections.Counter()  # the calls, locks or rounds behind each count
-        self.further_clients = 0  # each may open a connection for its probes, which 0.5.0 sends less often
 
     def add(self, name: str, count: int, chances: int) -> None:
         self.counts[name] += count
@@ -42,17 +41,11 @@ class Score:
     def add_all(self, other: "Score") -> None:
         self.counts.update(other.counts)
         self.chances.update(other.chances)
-        self.further_clients += other.further_clients
 
-    def is_worse(self, name: str, releases: Mapping[str, "Score"], contradicting: Sequence[str] = ()) -> bool:
-        """Compares with the best release. The mean of those that contradict each other stands for them."""
+    def is_worse(self, name: str, release: "Score") -> bool:
         sign = -1 if name in FEWER_IS_BETTER else 1
-        counts = [score.counts[name] for release, score in releases.items() if release not in contradicting]
-        if contradicting:
-            counts.append(sum(releases[release].counts[name] for release in contradicting) // len(contradicting))
-        target = max(counts, key=lambda count: sign * count)
-        spare = self.further_clients if name == "connections" else 0
-        return sign * (target - self.counts[name]) > margin(name, target, self.chances[name]) + spare
+        target = release.counts[name]
+        return sign * (target - self.counts[name]) > margin(name, target, self.chances[name])
 
     def drops(self) -> list[tuple[str, str]]:
         """The pairs of counts in which the longer deadline has fewer successes, beyond the margin."""

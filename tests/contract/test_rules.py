@@ -42,11 +42,7 @@ class Scores(unittest.TestCase):
         score = score_of({within("put", 90): 90, within("put", 110): 70, within("put", 1000): 69, within("get", 2000): 0})
         self.assertEqual(score.drops(), [(within("put", 90), within("put", 1000))])
 
-    def test_a_contradiction_does_not_excuse_losing_to_a_later_release(self):
-        def is_worse(count, *releases):
-            scores = {name: score_of({"connections": one}) for name, one in zip("abc", releases)}
-            return score_of({"connections": count}, 1).is_worse("connections", scores, ("a", "b"))
-
-        self.assertFalse(is_worse(700, 1000, 0, 600))
-        self.assertTrue(is_worse(700, 1000, 0, 100))
-        self.assertTrue(is_worse(800, 1000, 0, 900))
+    def test_a_count_may_differ_from_the_releases_only_by_the_margin(self):
+        for name, chances, released, allowed, worse in ("put", 100, 90, 70, 69), ("connections", 1, 100, 170, 171):
+            release = score_of({name: released}, chances)
+            self.assertEqual([score_of({name: count}, chances).is_worse(name, release) for count in (allowed, worse)], [False, True])

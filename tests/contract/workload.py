@@ -14,7 +14,7 @@ FIRST_WAITERS_STEP, SECOND_WAITERS_STEP, LOCKS_FREED_STEP = 0, 20, 40
 WRITES = "put", "put", "leased put"
 # After the mix, only failing writes go on, with a rare call that can succeed. It is alone, because any success makes a client trust the shard again.
 RARE_STEPS, STEPS_BEFORE_RARE, STEPS_PER_RARE = 50, 10, 2
-FAILING_PER_STEP, FAILING_MS = 3, 1000  # with the backlog, more would take all 256 turns of Go 0.5.0, which would then starve too
+FAILING_PER_STEP, FAILING_MS = 3, 1000
 READ_PATTERNS = "{%s}/user", "/config/{%s}", "{%s}/folder/"  # a proxy that normalizes paths would change the last two
 
 

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"os"
-	"reflect"
 	"strings"
 	"sync"
 	"time"
@@ -43,9 +42,7 @@ func check(err error) {
 
 func (s clientSettings) newClient() *distrikv.Client {
 	config := distrikv.Config{Nodes: s.URLs, Token: settings.Token, Timeout: settings.TimeoutMs * time.Millisecond, MaxCalls: s.MaxCalls}
-	if field := reflect.ValueOf(&config).Elem().FieldByName("SkipClusterCheck"); field.IsValid() { // 0.5.0 lacks it
-		field.SetBool(s.SkipsCheck)
-	}
+	config.SkipClusterCheck = s.SkipsCheck
 	client, err := distrikv.New(config)
 	check(err)
 	return client

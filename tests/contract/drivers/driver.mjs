@@ -7,18 +7,13 @@ const settings = JSON.parse(process.argv[3]);
 const tokens = new AsyncLocalStorage();
 
 function newClient(own) {
-  try {
-    return new kv.Client({
-      nodes: own.urls,
-      ...(own.max_calls && { maxConnections: own.max_calls }),
-      ...(own.skips_check && { checkCluster: false }),
-      timeoutMs: settings.timeout_ms || undefined,
-      token: settings.token ? () => tokens.getStore() || settings.token : undefined,
-    });
-  } catch (error) {
-    if (!error.message.startsWith('unknown option "checkCluster"')) throw error;
-    return newClient({ ...own, skips_check: false }); // 0.5.0 lacks it
-  }
+  return new kv.Client({
+    nodes: own.urls,
+    ...(own.max_calls && { maxConnections: own.max_calls }),
+    ...(own.skips_check && { checkCluster: false }),
+    timeoutMs: settings.timeout_ms || undefined,
+    token: settings.token ? () => tokens.getStore() || settings.token : undefined,
+  });
 }
 
 const clients = [settings, ...settings.further].map(newClient);
