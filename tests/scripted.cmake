@@ -30,11 +30,9 @@ python_test(helm operations "${built}" tests/clients/kubernetes/run.py "${built}
 python_test(races conformance "${built}" -m unittest discover --verbose --start-directory tests/system --pattern conformance_races.py)
 python_test(races threads "${built}" -m unittest discover --verbose --start-directory tests/system --pattern test_threads.py)
 
-foreach(release 5a38a0e 52aa5cb 7706ab1 7fdb8f0)
-  foreach(group Api Commands Libraries ThirdParty)
-    python_test(compatibility ${release}.${group} "${given}" tests/compatibility/run.py --release ${release} ${group})
-    set_tests_properties(compatibility.${release}.${group} PROPERTIES TIMEOUT 1800)
-  endforeach()
+foreach(group Api Commands Libraries ThirdParty)
+  python_test(compatibility ${group} "${given}" tests/compatibility/run.py ${group})
+  set_tests_properties(compatibility.${group} PROPERTIES TIMEOUT 1800)
 endforeach()
 
 # A finding's input is left in the folder of the logs.

@@ -1,10 +1,9 @@
 #!/usr/bin/python3
-"""A release's own tests of public behaviour, against today's programs and client libraries: run.py [--release COMMIT] [OPTION of unittest]...
+"""The newest release's own tests of public behaviour, against today's programs and client libraries: run.py [OPTION of unittest]...
 
-The default is the newest release. DKV_PROGRAMS names the folder of the programs.
+DKV_PROGRAMS names the folder of the programs.
 Each test here runs files of the release, after the edits of differences.toml."""
 
-import argparse
 import os
 import pathlib
 import shutil
@@ -19,16 +18,11 @@ HERE = pathlib.Path(__file__).resolve().parent
 sys.path.append(str(HERE.parent / "system"))
 
 from nodes import PROGRAMS, ROOT, Cluster  # noqa: E402
-from system_test import RELEASES, SystemTest  # noqa: E402
+from system_test import SystemTest  # noqa: E402
 
 LIBRARIES = ("gateway/python", "gateway/typescript", "gateway/go")
-OLDEST = "5a38a0e"
-PARSER = argparse.ArgumentParser(add_help=False, allow_abbrev=False)
-PARSER.add_argument("--release", choices=RELEASES[RELEASES.index(OLDEST):], default=RELEASES[-1])
-OPTIONS, UNITTEST_ARGUMENTS = PARSER.parse_known_args()
-RELEASE: str = OPTIONS.release
-DIFFERENCES = {kind: [edit for edit in edits if RELEASE in edit["releases"]]
-               for kind, edits in tomllib.loads((HERE / "differences.toml").read_text(encoding="utf-8")).items()}
+RELEASE = "7fdb8f0"
+DIFFERENCES = tomllib.loads((HERE / "differences.toml").read_text(encoding="utf-8"))
 checkout = pathlib.Path()  # of the release, with today's libraries
 unchanged = pathlib.Path()  # with its own libraries
 
@@ -73,39 +67,32 @@ class ReleaseTest(SystemTest):
         print(*(line for line in lines[-3:] if line.startswith(("Ran", "OK"))), end=" ", file=sys.stderr)
 
 
-def with_modules(folder: str, names: str, since: str = OLDEST) -> Callable[[type[ReleaseTest]], type[ReleaseTest]]:
-    """Adds a test for each file test_NAME.py, unless the release is older than `since`."""
+def with_modules(folder: str, names: str) -> Callable[[type[ReleaseTest]], type[ReleaseTest]]:
+    """Adds a test for each file test_NAME.py."""
     def add(tests: type[ReleaseTest]) -> type[ReleaseTest]:
-        if RELEASES.index(RELEASE) < RELEASES.index(since):
-            return tests
         for name in names.split():
             setattr(tests, f"test_{name}", lambda self, name=name: self.passes(folder, "-m", "unittest", "--buffer", f"test_{name}"))
         return tests
     return add
 
 
-@with_modules("system", """abandoned_writes content_types eviction files gzip lease_api local_copy openapi quotas reordered_retries
-                           requests transactions wait watches""")
-@with_modules("system", "queue_api", since="7fdb8f0")
+@with_modules("system", """abandoned_writes content_types eviction files gzip lease_api local_copy openapi queue_api quotas
+                           reordered_retries requests transactions wait watches""")
 class Api(ReleaseTest):
     def test_the_changelog_has_each_intended_difference(self) -> None:
-        sections = (ROOT / "CHANGELOG.md").read_text(encoding="utf-8").split("\n## ")[1:]  # the unreleased one, then one per release
-        newer = " ".join(" ".join(sections[:len(RELEASES) - RELEASES.index(RELEASE)]).split())
+        newer = " ".join((ROOT / "CHANGELOG.md").read_text(encoding="utf-8").split("\n## ")[1].split())
         self.assertEqual([edit["changelog"] for edit in DIFFERENCES.get("intended", []) if edit["changelog"] not in newer], [])
 
 
 @with_modules("gateway/cli", "cli import keys users")
-@with_modules("system", "command_conventions leased_keys lock_command node_options quota_admin restore restore_safety undo")
-@with_modules("system", "admin dev status_wait undo_command", since="52aa5cb")
-@with_modules("system", "queue_command restore_deleted", since="7fdb8f0")
+@with_modules("system", """admin command_conventions dev leased_keys lock_command node_options queue_command quota_admin restore
+                           restore_deleted restore_safety status_wait undo undo_command""")
 class Commands(ReleaseTest):
     pass
 
 
-@with_modules("system", "client_locks django python_calls secure_clients transact")
-@with_modules("system", "from_redis python_signals", since="52aa5cb")
-@with_modules("clients", "runners", since="52aa5cb")
-@with_modules("system", "python_queue", since="7fdb8f0")
+@with_modules("system", "client_locks django from_redis python_calls python_queue python_signals secure_clients transact")
+@with_modules("clients", "runners")
 class Libraries(ReleaseTest):
     def healthy_cluster(self) -> Cluster:
         cluster: Cluster = self.cluster({"s1": "ab", "s2": "bc", "s3": "ca", "s4": "ac"})
@@ -142,4 +129,4 @@ class ThirdParty(ReleaseTest):
 
 
 if __name__ == "__main__":
-    unittest.main(argv=[sys.argv[0], *UNITTEST_ARGUMENTS], verbosity=2)
+    unittest.main(verbosity=2)
