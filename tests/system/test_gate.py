@@ -7,7 +7,6 @@ import textwrap
 
 from checkout import CheckoutTest
 from nodes import PATIENCE_S, PROGRAMS, ROOT, eventually
-from system_test import RELEASES
 
 MODULE = '''
 import os, pathlib, signal, time, unittest
@@ -55,8 +54,6 @@ class PlantedTest(CheckoutTest):
         self.table.write_text("budget core 100\nbudget slice 100\n")
         self.write("tests/tiers/slice.txt", "1\n")
         self.write("tests/scripted.cmake", "")
-        for release in RELEASES[:-1]:
-            self.shared_release.with_name(release).mkdir()
         self.plant("quick", "plain", PASSES)
 
     def write(self, name, text):

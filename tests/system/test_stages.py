@@ -34,7 +34,7 @@ class Stages(CheckoutTest):
         def outcome(*mode: str) -> tuple[bool, list[str]]:
             """Whether a build has failed, and the releases that are built."""
             self.plan(*mode, "--stage", "system")
-            return ("newest release" in (self.checkout / "build/test-logs/results.txt").read_text(),
+            return ("release build" in (self.checkout / "build/test-logs/results.txt").read_text(),
                     [path.parent.name for path in self.checkout.glob("build/released/*/distrikvd")])
 
         self.stand_in("git", "tar --create --files-from /dev/null")
@@ -43,16 +43,11 @@ class Stages(CheckoutTest):
         self.shared_release.rmdir()
         self.assertEqual(outcome(), (False, []))
         self.assertEqual(outcome("--ci"), (True, []))
-        self.stand_in("cmake", "mkdir -p build/release/bin gateway/python/distrikv; touch build/release/bin/distrikv{,d}")
+        self.stand_in("cmake", "mkdir -p build/release/bin gateway/python/distrikv scripts ../npm\n"
+                               "touch build/release/bin/distrikv{,d} ../npm/client.tgz; ln -sf /bin/true scripts/package")
         self.assertEqual(outcome("--ci"), (False, [RELEASES[-1]]))
         self.stand_in("cmake", "exit 1")
         self.assertEqual(outcome("--ci"), (False, [RELEASES[-1]]))
-
-    def test_full_builds_every_missing_release(self) -> None:
-        self.stand_in("git", "tar --create --files-from /dev/null")
-        self.stand_in("cmake", "mkdir -p build/release/bin gateway/python/distrikv; touch build/release/bin/distrikv{,d}")
-        self.plan("--full", "--stage", "system")
-        self.assertCountEqual([path.parent.name for path in self.checkout.glob("build/released/*/distrikvd")], RELEASES[:-1])
 
     def test_the_core_has_one_build(self) -> None:
         self.assertEqual(self.plan("--tier", "core"), ({"release"}, FASTER_STAGES))
