@@ -58,7 +58,6 @@ class Neighbour(ExitStack):
         self.batch(self.puts("leased", BATCH, lease=self.ask("POST", "/v1/leases?ttl=1h").strip()))
 
     def set_quota(self) -> None:
-        self.ask("PUT", "/v1/enable")
         self.ask("PUT", f"/v1/quotas/{PREFIX}limited/?size=1GiB")
         self.batch(self.puts("limited", BATCH))
 
@@ -73,7 +72,6 @@ class Neighbour(ExitStack):
             self.ask("PUT", f"/v1/kv/{PREFIX}once/{number}", "{}", {"Idempotency-Key": f"write-{number}"})
 
     def transact(self) -> None:
-        self.ask("PUT", "/v1/enable")
         self.batch(self.puts("accounts", 100), atomic=True)
 
     def store_large_value(self) -> None:

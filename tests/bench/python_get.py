@@ -1,4 +1,4 @@
-"""scripts/bench python-get: what a get in a single thread costs Python's process, compared with the released clients."""
+"""scripts/bench python-get: what a get in a single thread costs Python's process, compared with the released client."""
 
 import argparse
 import re
@@ -16,8 +16,8 @@ from session import conduct, parser_of, say
 from tables import aligned
 
 FOLDER = "python-get"
-RELEASES = {"0.4.0": "5e72d85", "0.5.0": "5a38a0e"}
-REFERENCE = "0.4.0"
+RELEASES = {"0.8.0": "7fdb8f0"}
+REFERENCE = "0.8.0"
 WARM_UP_S = 0.2
 CALLGRIND = ("valgrind", "--tool=callgrind", "--instr-atstart=no", "--callgrind-out-file=/dev/null")
 
