@@ -30,6 +30,7 @@ import zmq.utils.z85
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 PROGRAMS = pathlib.Path(os.environ.get("DKV_PROGRAMS", ROOT / "build/release/bin")).resolve()
+RELEASED_DATA = ROOT / "tests/e2e/released"
 PATIENCE_S = 60.0  # far more than any step needs
 FREEZE_PATIENCE_S = 10.0
 INTERVAL_S = 0.05
@@ -302,6 +303,11 @@ class Cluster:
         """Lets these nodes form a new cluster, as after wipe()."""
         for node in nodes:
             init_folder(self.programs / "distrikvd", self.data(node))
+
+    def unpack(self, archive: str) -> None:
+        """Extracts RELEASED_DATA/ARCHIVE.tar.xz into the cluster's folder. As in an upgrade, no node then gets --init."""
+        subprocess.run(["tar", "-xf", RELEASED_DATA / f"{archive}.tar.xz", "-C", self.folder], check=True)
+        self._launched.update(self.first_nodes)
 
     def init_in_mounts(self, node: str) -> None:
         """For a running node whose launcher mounts a file system over its data folder."""

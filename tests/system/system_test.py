@@ -10,12 +10,13 @@ import sys
 import tempfile
 import unittest
 import urllib.parse
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping, Sequence
 
+from named_machines import isolate
 from nodes import PATIENCE_S, ROOT, Cluster, eventually
 
 RING = {"s1": ["a", "b"], "s2": ["b", "c"], "s3": ["c", "a"]}
-RELEASES = ("b7c07b5", "670e94f", "1bbb26c", "2bd0112", "04e6016", "5e72d85", "5a38a0e", "52aa5cb", "7706ab1", "7fdb8f0")
+RELEASES = ("7fdb8f0",)  # those whose programs are supported, oldest first
 
 
 def release_folder(commit: str) -> pathlib.Path | None:
@@ -42,6 +43,13 @@ class SystemTest(unittest.TestCase):
                 cluster.stop(node)
             cluster.start(*cluster.first_nodes)
             cluster.wait_ready(*cluster.first_nodes)
+        return cluster
+
+    def stored_cluster(self, archive: str, shards: Mapping[str, Sequence[str]], keepers: Sequence[str]) -> Cluster:
+        """A stopped cluster on folders from tests/e2e/released. They record their addresses, so the process moves to its own network."""
+        isolate()
+        cluster: Cluster = self.cluster(shards, keepers, start=False, network="127.0.0.")
+        cluster.unpack(archive)
         return cluster
 
     def run(self, result=None):

@@ -126,23 +126,6 @@ class Backup(SystemTest):
         self.assertEqual(follower.wait(PATIENCE_S), 0)
         self.assert_holds_the_cluster(cluster)
 
-    def test_nodes_of_a_release_continue_a_chain_only_in_the_same_state(self) -> None:
-        cluster = self.cluster({"s1": ["a"]}, ["a"], start=False)
-        cluster.programs = cluster.folder / "programs"
-        cluster.programs.mkdir()
-        (cluster.programs / "distrikvd").symlink_to(self.release("1bbb26c") / "distrikvd")
-        (cluster.programs / "distrikv").symlink_to(PROGRAMS / "distrikv")
-        cluster.start("a")
-        cluster.wait_ready("a")
-        self.restart(cluster, lambda: shutil.copytree(cluster.data("a"), cluster.folder / "cold"))
-        self.back_up(cluster)
-        self.write(cluster, "abandoned")
-        self.assertEqual(self.back_up(cluster)["records"], 0)
-        self.put_back(cluster)
-        self.write(cluster, "current")
-        self.back_up(cluster)
-        self.assert_holds_the_cluster(cluster)
-
     def test_a_wrong_clock_is_noticed_and_costs_no_point(self) -> None:
         faked = ["env", "LD_PRELOAD=/usr/$LIB/faketime/libfaketimeMT.so.1", "FAKETIME_DONT_FAKE_MONOTONIC=1"]
         if subprocess.run([*faked, "true"], capture_output=True, check=False).stderr:

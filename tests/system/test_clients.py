@@ -51,28 +51,10 @@ class ClientsTest(SystemTest):
         self.assertEqual(client.count(), KEYS)
         self.assertEqual(cluster.http("a", "GET", "/v1/kv?count=true").json(), {"count": KEYS})
 
-    def test_released_clients_scan_every_key_or_fail(self):
-        packages = {commit: self.released_package(commit) for commit in ("b7c07b5", "670e94f")}
+    def test_released_clients_scan_through_a_change(self):
         cluster = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"])
         self.filled(cluster)
-        clients = {commit: self.client(cluster, package) for commit, package in packages.items()}
-        for client in clients.values():
-            self.assertEqual(len(list(client.scan())), KEYS)
-        self.succeeds(cluster.cli("shard", "add", "s3", "b"))
-        for commit, package in packages.items():
-            for _ in cluster.first_nodes:
-                with self.assertRaisesRegex(package.DistriKVError, "slots have moved"):
-                    list(clients[commit].scan())
-            self.assertEqual(len(list(clients[commit].scan())), KEYS)
-            self.assertEqual(len(list(self.client(cluster, package).scan())), KEYS)
-            listing = subprocess.check_output(
-                [self.release(commit) / "distrikv", "scan", "--timeout=60", "--node", cluster.rpc("a")])
-            self.assertEqual(len(listing.splitlines()), KEYS)
-
-    def test_released_clients_that_check_coverage_scan_through_a_change(self):
-        cluster = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"])
-        self.filled(cluster)
-        clients = [self.client(cluster, self.released_package(commit)) for commit in RELEASES[2:]]
+        clients = [self.client(cluster, self.released_package(commit)) for commit in RELEASES]
         self.assertEqual({len(list(client.scan())) for client in clients}, {KEYS})
         self.succeeds(cluster.cli("shard", "add", "s3", "b"))
         self.assertEqual({len(list(client.scan())) for client in clients}, {KEYS})
@@ -90,8 +72,7 @@ class ClientsTest(SystemTest):
             cluster.wait_ready("a")
             cluster.programs = programs
             client = self.filled(cluster)
-            if commit != "b7c07b5":
-                self.succeeds(cluster.cli("shard", "add", "s2", "a"))
+            self.succeeds(cluster.cli("shard", "add", "s2", "a"))
             self.assertEqual(client.count(), KEYS)
             self.assertEqual(self.succeeds(cluster.cli("scan", "--delimiter=/")), "k/\n")
             self.assertEqual(next(client.watch()).kind, "open")

@@ -71,18 +71,6 @@ class ClusterReport(SystemTest):
         eventually(lambda: report(cluster).get("problems") == json.loads(
             cluster.cli("status", "--json", "--timeout", "1", through=["a"]).stdout).get("problems", ()), "both have one diagnosis")
 
-    def test_nodes_of_an_older_release_are_reported_with_what_they_know(self):
-        cluster = self.cluster({"s1": ["a"], "s2": ["b"], "s3": ["c"]}, keepers="a", start=False)
-        cluster.start("a")
-        cluster.programs = self.release("670e94f")
-        cluster.start("b")
-        cluster.programs = self.release("1bbb26c")
-        cluster.start("c")
-        eventually(lambda: [(node["reachable"], "usage" in node, "disk" in node.get("status", ()))
-                            for node in report(cluster).get("nodes", [])]
-                   == [(True, True, True), (True, False, False), (True, True, False)], "all nodes are reported")
-        cluster.wait_healthy()  # asks with the released distrikv
-
     def test_scrubs_and_damage_show_in_the_status_and_the_metrics(self):
         cluster = self.cluster({"s": ["a"]}, keepers="a", start=False)
         cluster.options = ["--scrub-interval", "1s", "--idle-after", "0.1"]

@@ -4,7 +4,7 @@ import socket
 import subprocess
 
 from nodes import PATIENCE_S, eventually
-from system_test import SystemTest
+from system_test import RELEASES, SystemTest
 
 PAIR = {"s1": ["a", "b"]}
 
@@ -92,7 +92,7 @@ class CommandsTest(SystemTest):
     def test_a_primary_of_the_previous_release_confirms_its_copy(self):
         cluster = self.cluster(PAIR, start=False)
         cluster.start("b", "c")
-        current, cluster.programs = cluster.programs, self.release("670e94f")
+        current, cluster.programs = cluster.programs, self.release(RELEASES[-1])
         cluster.start("a")
         cluster.programs = current
         self.store(cluster)

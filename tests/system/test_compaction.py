@@ -100,19 +100,6 @@ class Compaction(SystemTest):
         self.compact(cluster, 0)
         self.assertEqual(self.succeeds(cluster.cli("count")).strip(), "150")
 
-    def test_an_older_release_is_named_and_reads_a_compacted_store(self) -> None:
-        released = self.release("670e94f")
-        cluster = self.upgrade_from("670e94f", self.cluster({"s": ["a"]}, ["a"], start=False))
-        self.put(cluster, "k/", 10)
-        self.compact(cluster, 0)
-        cluster.stop("a")
-        programs, cluster.programs = cluster.programs, released
-        cluster.start("a")
-        cluster.wait_ready("a")
-        cluster.programs = programs
-        self.assertEqual(self.succeeds(cluster.cli("count")).strip(), "10")
-        self.assertIn("upgrade it", self.compact(cluster, 3)["copies"][0]["error"]["message"])
-
     def test_without_room_it_refuses_until_keys_are_deleted(self) -> None:
         if subprocess.run([*SMALL_DISK, "/tmp", "true"], capture_output=True, check=False).returncode != 0:
             self.skipTest("mounting a small disk needs root")

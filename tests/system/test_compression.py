@@ -11,6 +11,7 @@ import distrikv
 
 from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
 from orders import SAVED_METRIC, order, orders, token
+from system_test import RELEASES
 from test_damaged_files import ONE_NODE, SMALL_LIMITS, DamageTest, flip
 
 EDGES = {f"order/size/{size}": order("edge", size) for size in (0, 127, 128, 4080, 65536, 65537)}
@@ -183,27 +184,6 @@ class Setting(CompressionTest):
         self.start(cluster, "a")
         self.assertFalse(is_on(cluster))
 
-    def test_an_upgraded_cluster_refuses_it_until_enable(self) -> None:
-        cluster = self.cluster(ONE_NODE, "a", start=False)
-        cluster.programs = self.release("5e72d85")
-        self.start(cluster, "a")
-        cluster.programs = PROGRAMS
-        self.store(cluster, RECORDS)
-        self.assertIn("upgrade it", cluster.cli("compression", f"--timeout={PATIENCE_S}").stdout)
-        for release in "0.4.0", "this one":
-            refused = cluster.cli("compression", "on", f"--timeout={PATIENCE_S}")
-            self.assertEqual(refused.returncode, 2, release)
-            self.assertIn("distrikv enable", refused.stderr, release)
-            self.run_cli(cluster, "compact")
-            cluster.stop("a")
-            self.start(cluster, "a")
-        self.assertIn("It would save about", self.run_cli(cluster, "compression"))
-        self.run_cli(cluster, "enable")
-        self.switch(cluster, "on")
-        self.await_compressed(cluster)
-        with self.released_package("5e72d85").Client([cluster.rpc("a")], timeout=PATIENCE_S) as client:
-            self.assertEqual(client.get(BROKEN), RECORDS[BROKEN].encode())
-
 
 class Values(CompressionTest):
     def test_clients_quotas_and_backups_see_plain_values(self) -> None:
@@ -301,11 +281,28 @@ class Mixed(CompressionTest):
         eventually(lambda: cluster.metric("b", SAVED_METRIC) > 20_000 * 250, "the replica's values are compressed")
         self.assertIn("All is well", self.run_cli(cluster, "verify"))
 
-    def test_release_0_5_0_reads_and_salvages_values_with_and_without_training(self) -> None:
+    def test_values_that_0_6_0_compressed_without_training_outlast_a_training_and_a_salvage(self) -> None:
+        cluster = self.stored_cluster("52aa5cb/blank-dictionary", ONE_NODE, "a")
+        cluster.options = OPTIONS
+        self.succeeds(cluster.cli("check", str(cluster.data("a"))))
+        self.start(cluster, "a")
+        self.expect_records(cluster, orders("first/", 20))
+
+        profiles = self.profiles("user/", 4000)
+        self.store(cluster, profiles | {BROKEN: RECORDS[BROKEN]})
+        self.trim_log(cluster)
+        self.assertGreater(store_file(cluster, name="dictionary").stat().st_size, 100, "a trained dictionary replaces the blank one")
+        cluster.stop("a")
+        damage_record(cluster)
+        self.succeeds(cluster.cli("salvage", str(cluster.data("a"))))
+        self.start(cluster, "a")
+        self.expect_records(cluster, orders("first/", 20) | profiles)
+
+    def test_the_last_release_reads_and_salvages_values_with_and_without_training(self) -> None:
         cluster = self.cluster(ONE_NODE, "a", start=False)
         cluster.options = OPTIONS
-        self.upgrade_from("5a38a0e", cluster)
-        release, records, dictionaries = self.release("5a38a0e"), {}, []
+        self.upgrade_from(RELEASES[-1], cluster)
+        release, records, dictionaries = self.release(RELEASES[-1]), {}, []
         self.run_cli(cluster, "compression", "on")
 
         def restart(programs: pathlib.Path, salvages: bool = False) -> None:

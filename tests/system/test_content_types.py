@@ -12,15 +12,9 @@ TYPES = {"css": "text/css", "empty": "text/plain; charset=utf-8", "plain": None,
 
 
 class ContentTypesTest(SystemTest):
-    def start(self, release: str = "", shards: dict[str, list[str]] | None = None) -> None:
-        """Starts two nodes, of which b may be of an older release. By default it holds the only shard."""
-        self.nodes: Cluster = self.cluster(shards or {"s": ["b"]}, keepers=["a"], start=False)
-        current = self.nodes.programs
-        self.nodes.programs = self.release(release) if release else current
-        self.nodes.start("b")
-        self.nodes.programs = current
-        self.nodes.start("a")
-        self.nodes.wait_ready("a", "b")
+    def start(self, shards: dict[str, list[str]] | None = None) -> None:
+        """Starts two nodes. By default, b holds the only shard."""
+        self.nodes: Cluster = self.cluster(shards or {"s": ["b"]}, keepers=["a"])
         self.client = self.enterContext(distrikv.Client([self.nodes.rpc("a")], timeout=60))
 
     def write(self) -> None:
@@ -102,19 +96,3 @@ class ContentTypesTest(SystemTest):
         self.client.put("k", value, content_type="a/" + "b" * 253)
         for read in self.atomic_reads(["k"] * 4096):
             self.assertEqual([result["value"] for result in read], [value] * 4096)
-
-    def test_an_older_node_answers_the_largest_batch(self) -> None:
-        self.start("5a38a0e")
-        self.write()
-        for read in self.atomic_reads(["css"] * 4096):
-            self.assertEqual([result["value"] for result in read], ["p{}"] * 4096)
-
-    def test_types_are_read_from_a_node_whose_scans_lack_them(self) -> None:
-        self.start("670e94f")
-        self.write()
-        self.check_reads(TYPES)
-
-    def test_reads_work_on_a_node_that_knows_no_types(self) -> None:
-        self.start("b7c07b5")
-        self.write()
-        self.check_reads(dict.fromkeys(TYPES))

@@ -5,7 +5,7 @@ import os
 import pathlib
 
 from nodes import Cluster, eventually
-from system_test import SystemTest
+from system_test import RELEASES, SystemTest
 
 ONE_NODE = {"s1": ["a"]}
 SMALL_LIMITS = ["--memtable", "1MiB", "--memtable-log", "2MiB", "--log-segment", "1MiB"]
@@ -99,10 +99,10 @@ class Log(DamageTest):
         self.succeeds(cluster.cli("verify"))
 
     def test_a_release_runs_on_the_folder_in_between(self) -> None:
-        release = self.release("1bbb26c")
+        release = self.release(RELEASES[-1])
         cluster = self.cluster(ONE_NODE, ["a"], start=False)
         cluster.options = SMALL_LIMITS
-        self.upgrade_from("1bbb26c", cluster)
+        self.upgrade_from(RELEASES[-1], cluster)
         self.succeeds(cluster.cli("node", "zone", "a", "one"))
         ours, records = cluster.programs, {}
         for number, programs in enumerate([release, ours, release, ours]):

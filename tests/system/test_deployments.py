@@ -13,7 +13,7 @@ import yaml
 from manual import Page
 from named_machines import NETWORK, NamedMachines, isolate
 from nodes import PATIENCE_S, PROGRAMS, ROOT, eventually
-from system_test import SystemTest
+from system_test import RELEASES, SystemTest
 
 DOCKER = ROOT / "scripts/docker"
 PATH = f"{PROGRAMS}:{os.environ['PATH']}"
@@ -127,7 +127,7 @@ class Deployments(SystemTest):
         self.succeeds(cluster.cli("set", "city", "Delhi"))
 
     def test_an_open_store_of_a_release_starts_after_an_upgrade_and_a_downgrade(self) -> None:
-        released = self.release("7fdb8f0")
+        released = self.release(RELEASES[-1])
         cluster = self.machines("node-1", named=False)
         for number, programs in enumerate([released, PROGRAMS, PROGRAMS, released], 1):
             self.start(cluster, "node-1", ["distrikvd", "--data", "node-1", "--listen", "0.0.0.0"], PATH=f"{programs}:{PATH}",

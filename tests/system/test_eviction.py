@@ -4,7 +4,7 @@ import json
 import random
 
 import distrikv
-from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
+from nodes import PATIENCE_S, Cluster, eventually
 from system_test import SystemTest
 
 THREE_NODES = {"s1": ["a"], "s2": ["b"], "s3": ["c"]}
@@ -44,23 +44,6 @@ class Eviction(SystemTest):
         self.limit(9000)
         self.assertEqual(len(self.survivors() ^ {key for key, ttl_s in ttls_s.items() if ttl_s > 7 * DAY_S}), 0)
 
-    def test_a_cache_keeps_its_size_beside_a_node_of_0_3_0(self) -> None:
-        nodes = self.cluster(THREE_NODES, start=False)
-        nodes.programs = self.release("04e6016")
-        nodes.start("a", "b", "c")
-        nodes.wait_ready("a", "b", "c")
-        nodes.programs = PROGRAMS
-        for node in "ab":
-            nodes.stop(node)
-            nodes.start(node)
-            nodes.wait_ready(node)
-        self.connect(nodes)
-        self.write_ten_ttls(1500)
-        self.limit(900)
-        self.assertGreater(len(self.survivors()), 450)  # the old node may evict all of its own
-        self.write({f"c/new{number}": 20 * DAY_S for number in range(2000)}, batch=20)
-        self.assertGreater(len(self.survivors()), 450)
-
     def test_an_unused_quota_takes_no_memory_and_eviction_forces_no_checkpoint(self) -> None:
         nodes = self.cluster({"s1": ["a"]}, ["a"], start=False)
         nodes.options = ["--idle-after", "3600"]
@@ -83,5 +66,3 @@ class Eviction(SystemTest):
             for command in ["quota", "list"], ["status"]:
                 done = self.nodes.cli(*command)
                 self.assertEqual("new entries are evicted at once" in " ".join((done.stdout + done.stderr).split()), days == 1)
-        self.nodes.programs = self.release("04e6016")
-        self.assertIn("c/", self.succeeds(self.nodes.cli("quota", "list")))

@@ -240,14 +240,6 @@ class Files(SystemTest):
             self.assertEqual(late.recv(12), b"HTTP/1.1 503")
         self.assertEqual(cluster.http("b", "LOCK", STATE, info("bob")).status, 200)
 
-    def test_locks_work_during_an_upgrade_without_transactions(self):
-        cluster = self.cluster({"s": ["old", "new"]}, ["new"], start=False)
-        cluster.start("new")
-        cluster.programs = self.release("1bbb26c")
-        cluster.start("old")
-        cluster.wait_ready("old", "new")
-        self.check_locking(cluster, "new")
-
     def test_use_extends_a_ttl_with_one_write(self):
         cluster = self.cluster()
         for node in cluster.hosts:

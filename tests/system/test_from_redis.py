@@ -16,7 +16,7 @@ import distrikv
 from distrikv import redis_source
 from nodes import PATIENCE_S, eventually
 from redis_server import RedisServer, finish_move, move, start_export
-from system_test import SystemTest
+from system_test import RELEASES, SystemTest
 
 HOUR_MS = 3_600_000
 MIB = 1 << 20
@@ -312,7 +312,7 @@ class Failures(RedisTest):
     def test_an_export_that_is_killed_before_its_first_record_fails_the_import_of_the_last_release(self) -> None:
         server = self.redis()
         server.client.client_pause(int(PATIENCE_S * 1000))
-        self.nodes.programs = self.release("5a38a0e")
+        self.nodes.programs = self.release(RELEASES[-1])
         export = start_export(server.url, python=[self.python])
         select.select([export.stdout], [], [], PATIENCE_S)
         export.kill()

@@ -15,12 +15,14 @@ import subprocess
 import threading
 import time
 import unittest
+import unittest.mock
 
 import sickness
 from named_machines import CLONE_NEWNS
+from named_machines import isolate
 from nodes import NO_ANSWER, PATIENCE_S, PROGRAMS, eventually, poll, request
 from orders import SAVED_METRIC, order
-from system_test import SystemTest
+from system_test import RELEASES, SystemTest
 
 MIB = 1 << 20
 PAGE, LAST_PAGE_OFFSET = os.sysconf("SC_PAGESIZE"), 136
@@ -474,24 +476,20 @@ class FullDisk(SmallDiskTest):
         self.expect_values(cluster)
 
     def recover_from_release(self, kind):
-        cluster = self.small_cluster(ONE_NODE, kind, self.release("2bd0112"))
+        """0.2.0 wrote and deleted values until its disk of 128 MiB had no space left, and was then killed."""
+        if DISK_BYTES != 128 * MIB:
+            self.skipTest("the stored folder fills a disk of 128 MiB")
+        self.enterContext(unittest.mock.patch(f"{__name__}.VALUE", bytes(range(256)) * (len(VALUE) // 256)))  # keeps the archive small
+        isolate()
+        cluster = self.cluster(ONE_NODE, ["a"], start=False, network="127.0.0.")
+        self.mount(cluster.data("a").parent, kind, DISK_BYTES)
         spare = cluster.data("a").parent / "spare"
         spare.write_bytes(VALUE[:MIB])
-
-        def overfill():
-            self.fill(cluster, 16 * MIB, timeout_s=3)
-            if "No space left" in cluster.log("a"):
-                return True
-            for key in list(self.sizes)[::4]:
-                del self.sizes[key]
-                request(f"{cluster.hosts['a']}:8080", "DELETE", f"/v1/kv/{key}", timeout_s=3)
-            return False
-
-        eventually(overfill, "the release runs out of space", 3 * PATIENCE_S)
-        cluster.kill("a")
+        cluster.unpack(f"2bd0112/full-{kind}")
+        self.sizes = json.loads((cluster.folder / "sizes.json").read_text())
+        self.numbers = itertools.count(1_000_000)
         self.take_last_byte(cluster)
         reclaimable = sum(map(uncommitted_bytes, cluster.data("a").glob("*/store/data.mdb")))
-        cluster.programs = PROGRAMS
         cluster.start("a")
         cluster.wait_ready("a")
         self.expect_values(cluster)
@@ -567,7 +565,7 @@ class FullDisk(SmallDiskTest):
         self.expect_values(cluster)
 
     def test_low_disks_do_not_disturb_a_rolling_upgrade(self):
-        cluster = self.small_cluster(THREE_NODES, programs=self.release("2bd0112"))
+        cluster = self.small_cluster(THREE_NODES, programs=self.release(RELEASES[-1]))
         cluster.programs = PROGRAMS
         for node in "abc":
             cluster.stop(node)

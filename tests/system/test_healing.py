@@ -3,7 +3,7 @@
 import json
 import subprocess
 
-from nodes import PROGRAMS, eventually
+from nodes import eventually
 from redundancy import in_sync, is_whole, newest_topology, placement, ring_of
 from test_full_disk import MIB, VALUE, SmallDiskTest
 from test_removed_copies import CopiesTest, records_in
@@ -13,13 +13,11 @@ LOOK_S = 0.3
 
 
 class HealingTest(CopiesTest):
-    def start(self, shards, keepers, after="", programs=PROGRAMS):
-        self.nodes = self.cluster(shards, keepers, start=False)
-        self.nodes.programs = programs
+    def start(self, shards, keepers, after=""):
+        self.nodes = self.cluster(shards, keepers, start=False)  # a subclass may add options
         self.nodes.start(*self.nodes.first_nodes)
         self.nodes.wait_ready(*self.nodes.first_nodes)
         self.store(self.nodes, RECORDS)
-        self.nodes.programs = PROGRAMS
         self.await_text("All is well")
         self.first = self.placement()
         if after:
@@ -104,20 +102,6 @@ class Healing(HealingTest):
         self.await_text("All is well")
         self.assertEqual(self.placement(), self.first)  # a stand-in would stay for a minute
         self.assertEqual(newest_topology(self.nodes)["keepers"], list("bcd"))
-
-    def test_an_upgraded_cluster_heals_after_enable(self):
-        self.start({"s1": "abc"}, "bcd", programs=self.release("04e6016"))
-        self.restart_each()
-        self.assertIn("distrikv enable", self.order("heal"))
-        for line in "heal after 2s", "node drain a":
-            refused = self.nodes.cli(*line.split(), "--timeout=60")
-            self.assertEqual((refused.returncode, "distrikv enable" in refused.stderr), (2, True), refused.stderr)
-        self.order("enable")
-        self.assertEqual(self.report("heal")["after_ms"], 600_000)
-        self.order("heal after 2s")
-        self.nodes.kill("a")
-        self.await_whole()
-        self.check_records()
 
     def test_status_says_why_a_shard_does_not_heal(self):
         self.start({"s1": "abc"}, "abc")

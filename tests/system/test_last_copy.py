@@ -122,17 +122,6 @@ class Damage(LastCopyTest):
             warning = f"Warning: node {node}: old files are kept in {cluster.data(node) / folder}."
             eventually(lambda: warning in cluster.cli("status").stdout, warning)
 
-    def test_a_primary_that_cannot_scrub_still_sends_a_snapshot(self) -> None:
-        cluster = self.cluster({"s1": ["a", "b"]}, ["a"], start=False)
-        programs, cluster.programs, cluster.options = cluster.programs, self.release("1bbb26c"), NO_OLD_LOG
-        self.restart(cluster)
-        self.store(cluster, RECORDS)
-        cluster.stop("b")
-        self.push_into_store(cluster, "a")
-        cluster.programs = programs
-        self.start(cluster, "b")
-        eventually(lambda: re.search("in sync; deleted .*replaced-s1-1", cluster.log("b")), "the old files were kept until then")
-
     def test_only_stopped_copies_of_the_same_cluster_fill_gaps(self) -> None:
         cluster, _ = self.filled("ab")
         twin, _ = self.filled("ab")

@@ -2,7 +2,6 @@
 
 import asyncio
 import concurrent.futures
-import importlib
 import json
 import random
 import threading
@@ -11,7 +10,7 @@ from typing import Any
 
 import distrikv
 from distrikv.watch import watch
-from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
+from nodes import PATIENCE_S, Cluster, eventually
 from system_test import SystemTest
 from test_damaged_files import SMALL_LIMITS
 
@@ -61,9 +60,8 @@ class Events(CopyTest):
     def test_an_expiry_and_the_end_of_a_lease_differ_from_a_delete_and_renewals_cause_no_event(self) -> None:
         cluster = self.cluster(TWO_SHARDS, ["a"])
         client = self.client(cluster)
-        events, released = client.watch(), self.client(cluster, self.released_package("1bbb26c")).watch()
+        events = client.watch()
         start = next(events).place
-        next(released)
         lease = cluster.http("a", "POST", "/v1/leases?ttl=1h").body.decode()
         seen = []
         for count, method, target in ((1, "PUT", f"/v1/kv/k?lease={lease}"), (0, "POST", f"/v1/leases/{lease}"),
@@ -74,8 +72,6 @@ class Events(CopyTest):
         self.assertEqual([(event.kind, event.ttl_ms, event.expired) for event in seen],
                          [("put", 3_600_000, False), ("put", 3_600_000, False), ("delete", None, True), ("put", 1, False),
                           ("delete", None, True), ("put", None, False), ("delete", None, False)])
-        self.assertEqual([(event.kind, event.version) for _, event in zip(seen, released)],
-                         [(event.kind, event.version) for event in seen])
         output = self.succeeds(cluster.cli("watch", "--json", "--after", start, "--limit", "7")).splitlines()[1:]
         self.assertEqual([json.loads(line).get("expired", False) for line in output], [event.expired for event in seen])
 
@@ -162,34 +158,3 @@ class Convergence(CopyTest):
         events = client.watch("k/", after=seen[-1].place, initial=True)
         seen += self.until(events, "reset")
         self.expect_converges(client, seen, events)
-
-
-class MixedCluster(CopyTest):
-    def test_released_nodes_and_clients_see_the_streams_and_logs_that_they_know(self) -> None:
-        cluster = self.cluster({"s1": ["a", "b"], "s2": ["b", "a"]}, ["c"], start=False)
-        cluster.programs = self.release("1bbb26c")
-        cluster.start(*"abc")
-        cluster.wait_healthy()
-        client = self.client(cluster)
-        released_watch = importlib.import_module(".watch", self.released_package("1bbb26c").__name__).watch
-        client.put("k/old", "v")
-        with self.assertRaisesRegex(distrikv.BadRequest, "unknown parameter 'initial'"):
-            next(client.watch(initial=True))
-        cluster.stop("b")
-        cluster.programs = PROGRAMS
-        cluster.start("b")
-        cluster.wait_healthy()
-        if not any(member["role"] == "primary" for member in cluster.http("b", "GET", "/v1/status").json()["members"]):
-            self.succeeds(cluster.cli("failover", "s2"))
-
-        self.assertEqual(self.succeeds(cluster.cli("watch", "--initial", "--limit", "1")), "reset\nput\tk/old\tv\n")
-        copying = client.watch(["k/", "other/"], initial=True)
-        self.assertEqual([event.key for event in self.until(copying, "synced") if event.key], [b"k/old"])
-        old_streams = [released_watch([f"{cluster.hosts[node]}:8080"], b"", "", False) for node in "ab"]
-        self.assertEqual([next(events).kind for events in old_streams], ["open"] * 2)
-        keys = [f"k/{number}" for number in range(20)]
-        client.execute([distrikv.put(key, "v", ttl=0.001) for key in keys])
-        for events in copying, *old_streams:
-            self.assertCountEqual([(event.kind, event.key.decode()) for _, event in zip(range(40), events)],
-                                  [(kind, key) for key in keys for kind in ("put", "delete")])
-        cluster.wait_healthy()

@@ -12,7 +12,7 @@ import unittest
 
 from manual import REPOSITORY_PATH, Example, Page, exists, source_files
 from nodes import PATIENCE_S, PROGRAMS, ROOT, Cluster
-from system_test import RELEASES, SystemTest
+from system_test import SystemTest
 
 DOCS = ROOT / "gateway/docs"
 PRINTED_NETWORK = "127.0.0."
@@ -167,14 +167,6 @@ class Releases(SystemTest):
                            ("gateway/typescript/package.json", f'"version": "{version}"'),
                            ("scripts/helm/Chart.yaml", f'version: {version}\nappVersion: "{version}"')):
             self.assertTrue(text in (ROOT / file).read_text(encoding="utf-8"), f"{file} lacks {text!r}")
-
-    def test_help_texts_tell_the_releases_apart(self) -> None:
-        for commit in RELEASES:
-            for program, column in (("distrikvd", 3), ("distrikv", 4)):
-                [own] = (row for row in self.rows if row[1] == commit)
-                option, column = ("--help", column) if own[column] else ("--version", 0)
-                words = subprocess.check_output([self.release(commit) / program, option], text=True).split()
-                self.assertEqual(next(row[1] for row in self.rows if row[column] in words), commit, program)
 
 
 class References(unittest.TestCase):

@@ -9,7 +9,7 @@ import time
 
 from nodes import PATIENCE_S, Cluster, eventually, poll
 from prometheus import JOB, SHIPPED, USER, Prometheus
-from system_test import SystemTest
+from system_test import RELEASES, SystemTest
 from test_full_disk import MIB, THREE_NODES, SmallDiskTest
 
 
@@ -108,7 +108,7 @@ class RoutineWork(SystemTest):
 class OlderRelease(SystemTest):
     def test_either_cli_gives_the_problems_of_either_node_their_codes(self) -> None:
         cluster = self.cluster({"s": "ab"}, "a", start=False)
-        new, old = cluster.programs, self.release("5a38a0e")
+        new, old = cluster.programs, self.release(RELEASES[-1])
         for cluster.programs, node in (old, "a"), (new, "b"):
             cluster.start(node)
         cluster.wait_healthy()

@@ -93,7 +93,7 @@ class OwnAddresses(SystemTest):
             self.wait_for_line(cluster, "x", "ready:")
             cluster.stop("x")
             self.assert_copy_does_not_serve(cluster, [*options, *listen])
-        self.assertEqual((cluster.data("x") / "host").read_text(), f"{cluster.hosts['x']}\n", "0.3.0 expects one line")
+        self.assertEqual((cluster.data("x") / "host").read_text(), f"{cluster.hosts['x']}\n")
 
         (cluster.data("x") / "host").unlink()  # as advised for a node behind NAT
         for hosts in [], new_hosts, []:

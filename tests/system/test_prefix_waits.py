@@ -10,6 +10,7 @@ from typing import Any
 
 import distrikv
 from nodes import PATIENCE_S, Cluster, eventually
+from system_test import RELEASES
 from test_client_locks import KINDS
 from test_transactions import TransactionTest, add, put
 
@@ -84,7 +85,7 @@ class PrefixWaitsTest(TransactionTest):
 
     def test_clients_wait_at_released_nodes(self) -> None:
         self.nodes = self.cluster({"s1": ["a"]}, ["a"], start=False)
-        self.nodes.programs = self.release("2bd0112")
+        self.nodes.programs = self.release(RELEASES[-1])
         self.nodes.start("a")
         self.nodes.wait_healthy()
         waits = self.begin_in_all_clients(None)

@@ -9,25 +9,22 @@ from unittest import mock
 import distrikv
 from distrikv import watch_requests
 from nodes import PATIENCE_S, eventually
-from system_test import RELEASES, SystemTest
+from system_test import SystemTest
 
 
 class Conveniences(SystemTest):
-    def test_exists_and_delete_many_work_with_old_and_new_nodes(self) -> None:
-        for release in None, RELEASES[0]:
-            nodes = self.cluster({"s1": ["a", "b"], "s2": ["b", "a"]}, ["a"], start=False)
-            nodes.programs = self.release(release) if release else nodes.programs
-            nodes.start("a", "b")
-            client, session = self.enterContext(distrikv.Client(nodes.rpc("a"), PATIENCE_S)), distrikv.Session()
-            keys = [f"k{number}" for number in range(1100)]
-            client.put_many(dict.fromkeys(keys, ""), session=session)
-            for from_replica in [False] + [True] * 8:
-                self.assertEqual([client.exists(key, from_replica, session=session) for key in ("k1", "none")], [True, False])
-            self.assertRaises(distrikv.BadRequest, client.exists, "")
-            self.assertRaises(TypeError, client.delete_many, "k1")
-            self.assertRaises(distrikv.BadRequest, client.delete_many, [*keys, ""])
-            self.assertEqual(client.delete_many(iter([*keys[1:], "k1", "none"])), len(keys) - 1)
-            self.assertEqual((client.delete_many([]), client.count()), (0, 1))
+    def test_exists_and_delete_many(self) -> None:
+        nodes = self.cluster({"s1": ["a", "b"], "s2": ["b", "a"]}, ["a"])
+        client, session = self.enterContext(distrikv.Client(nodes.rpc("a"), PATIENCE_S)), distrikv.Session()
+        keys = [f"k{number}" for number in range(1100)]
+        client.put_many(dict.fromkeys(keys, ""), session=session)
+        for from_replica in [False] + [True] * 8:
+            self.assertEqual([client.exists(key, from_replica, session=session) for key in ("k1", "none")], [True, False])
+        self.assertRaises(distrikv.BadRequest, client.exists, "")
+        self.assertRaises(TypeError, client.delete_many, "k1")
+        self.assertRaises(distrikv.BadRequest, client.delete_many, [*keys, ""])
+        self.assertEqual(client.delete_many(iter([*keys[1:], "k1", "none"])), len(keys) - 1)
+        self.assertEqual((client.delete_many([]), client.count()), (0, 1))
 
     def test_every_duration_may_be_a_timedelta(self) -> None:
         hour, moment = timedelta(hours=1), timedelta(milliseconds=10)

@@ -15,12 +15,11 @@ from unittest import mock
 
 import distrikv
 from distrikv import job_queue, queue_requests, watch_requests
-from nodes import PATIENCE_S, PROGRAMS, ROOT, eventually
+from nodes import PATIENCE_S, ROOT, eventually
 from system_test import SystemTest
 
 ONE_NODE = {"shards": {"s1": ["a"], "s2": ["a"]}, "keepers": ["a"]}
 EMPTY = distrikv.QueueCounts(0, 0, 0, 0)
-RELEASE_0_7_0 = "7706ab1"
 WORKER = """
 import os, sys, distrikv
 
@@ -395,22 +394,3 @@ class Clusters(QueueTest):
         asyncio.run(work())
         self.assertEqual((got, queue.counts()), ([(job_id, 2)], EMPTY))
         self.assertRaises(distrikv.Forbidden, self.client(nodes, credentials=files["read"]).queue("shop/mail").work, print)
-
-    def test_old_nodes_are_skipped_or_named(self):
-        nodes = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"], start=False)
-        nodes.programs = self.release(RELEASE_0_7_0)
-        nodes.start("a", "b")
-        nodes.wait_ready("a", "b")
-        queue = self.client(nodes).queue("mail")
-        for step in queue.take, queue.counts, queue.revive, lambda: queue.revive("0" * 24), lambda: queue.work(print):
-            self.assertRaisesRegex(distrikv.WrongVersion, r"job queues need distri-kv 0\.8\.0", step)
-
-        nodes.stop("b")
-        nodes.programs = PROGRAMS
-        nodes.start("b")
-        nodes.wait_ready("b")
-        client = self.client(nodes)
-        topology = client.topology()
-        name = next(name for name in map(str, range(100)) if topology.nodes[topology.shards[topology.owners[distrikv.slot_of(name.encode())]].primary].rpc == nodes.rpc("a"))
-        job_id = client.queue(name).add("job")
-        self.assertEqual(client.queue(name).take(PATIENCE_S).id, job_id)

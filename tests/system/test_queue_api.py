@@ -283,12 +283,3 @@ class QueueApi(SystemTest):
             self.await_takers("a", 1)
             self.send(200, "POST", "/v1/users/worker/revoke?prefix=shop/")
             taker.result()
-
-    def test_a_cluster_without_transactions_names_the_command(self):
-        self.nodes = self.upgrade_from("670e94f", self.cluster({"s": ["a"]}, ["a"], start=False))
-        for route in "queues", "take":
-            eventually(lambda: self.nodes.http("a", "POST", f"/v1/{route}/q").status != 503, "the node has reached its keeper")
-            self.assertRegex(self.send(400, "POST", f"/v1/{route}/q").body.decode(), "job queues .* 'distrikv enable'")
-        self.succeeds(self.nodes.cli("enable", "--timeout=60"))
-        eventually(lambda: self.nodes.http("a", "POST", "/v1/queues/q").status == 201, "an add succeeds")
-        self.finish(self.take("q"))

@@ -204,18 +204,3 @@ class Clusters(QueueTest):
         self.refused(self.run_queue("work", "--", "cat", credentials=reader), 2, "forbidden")
         self.refused(self.run_queue("show", credentials=self.nodes.node_credentials("a")), 2, "a job queue needs a credentials file")
         self.assertEqual(self.succeeds(self.run_queue("work", "--until-empty", "--", "cat", credentials=writer)), "job")
-
-    def test_old_nodes_are_skipped_or_named_as_the_cause(self):
-        self.nodes = self.cluster({"s": ["a", "b"]}, ["a"], start=False)
-        programs, self.nodes.programs = self.nodes.programs, self.release("7706ab1")
-        self.nodes.start("a", "b")
-        self.nodes.wait_ready("a", "b")
-        self.nodes.programs = programs
-        for words in ["add", "job"], ["show"], ["show", "--dead"], ["revive", "0" * 24], ["work", "--", "cat"]:
-            self.refused(self.run_queue(*words), 2, "distri-kv 0.8.0")
-        self.nodes.stop("b")
-        self.nodes.start("b")
-        self.nodes.wait_ready("a", "b")
-        for self.queue in "abcd":  # they begin at different nodes
-            self.add("job", "--timeout", "1m")
-            self.assertEqual(self.succeeds(self.run_queue("work", "--until-empty", "--", "cat")), "job")

@@ -4,6 +4,7 @@ import concurrent.futures
 
 from nodes import PROGRAMS, eventually
 from queue_fault_test import BASE, ONE_NODE, QUEUE, THREE_COPIES, QueueFaultTest
+from system_test import RELEASES
 
 
 class LostWorkers(QueueFaultTest):
@@ -152,14 +153,12 @@ class LostNodes(QueueFaultTest):
             self.nodes.start(node)
             self.nodes.wait_healthy()
         self.nodes = self.cluster(THREE_COPIES, start=False)
-        self.nodes.programs = self.release("7706ab1")
+        self.nodes.programs = self.release(RELEASES[-1])
         self.nodes.start(*"abc")
         self.nodes.programs = PROGRAMS
         self.nodes.wait_healthy()
         upgrade("c")
         self.assertEqual(self.nodes.primary("s1"), "a")
-        self.expect(404, self.try_take(via="a"))
-        self.expect(404, self.ask("GET", f"/v1/queues/{QUEUE}", via="a"))
 
         waiting = self.waiting_take("c")
         self.add("job", key="job", via="c")

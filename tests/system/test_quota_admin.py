@@ -6,12 +6,11 @@ import pathlib
 import re
 from typing import Any
 
-from nodes import PROGRAMS, Cluster, Response, eventually
+from nodes import Cluster, Response, eventually
 from system_test import SystemTest
 
 ONE_NODE = {"s": ["a"]}
 PATIENT = "--timeout=60"
-ENABLE = "distrikv enable"
 
 
 class QuotaAdmin(SystemTest):
@@ -174,29 +173,3 @@ class QuotaAdmin(SystemTest):
         numbers = itertools.count()
         eventually(lambda: self.nodes.http("b", "PUT", f"/v1/kv/full/{next(numbers)}", b"x").status == 507, "b refuses")
         self.assertEqual(self.quotas(), {"full/": (1, False)})
-
-    def test_an_upgraded_cluster_names_the_command_that_enables_quotas(self) -> None:
-        self.nodes = self.cluster({"s": ["a", "b"]}, ["a"], start=False)
-        release = self.nodes.programs = self.release("2bd0112")
-        self.nodes.start("a", "b")
-        self.nodes.programs = PROGRAMS
-        self.nodes.wait_healthy()
-        self.fill({"app/k": 5})
-        for node in "ab":
-            self.assertEqual(json.loads(self.run_cli("usage", "--json"))["bytes"], 10)
-            self.assertIn(ENABLE, self.refusal("quota", "set", "app/", "1B"))
-            self.assertEqual(self.nodes.stop(node), 0)
-            self.nodes.start(node)
-            self.nodes.wait_healthy()
-            self.assertIn(ENABLE.encode(), self.ask("PUT", "/v1/quotas/app/?size=1B").body)
-        self.run_cli("enable")
-        self.run_cli("quota", "set", "app/", "1B")
-
-        self.nodes.programs = release  # its command line keeps working, and keeps the quota
-        refused = self.nodes.cli(PATIENT, "set", "app/new", "x")
-        self.assertEqual(refused.returncode, 3)
-        self.assertIn("quota", refused.stderr)
-        self.run_cli("min-in-sync", "2")
-        self.nodes.wait_healthy()
-        self.nodes.programs = PROGRAMS
-        self.assertEqual(self.quotas(), {"app/": (1, False)})

@@ -176,19 +176,26 @@ class RecoverVariants(RecoverTest):
         self.fails(confirm_after(command, lambda: self.succeeds(cluster.cli("del", "late"))), 0, "and kept: late")
         self.assertEqual(self.records(cluster), RECORDS | {"key0": "lost"})
 
-    def test_without_lists_of_epochs_the_restore_warns_that_deleted_keys_return(self):
-        cluster = self.upgrade_from("04e6016", self.cluster({"s1": ["b", "c", "a"]}, start=False))
-        for key in "kept", "deleted", "changed":
-            self.succeeds(cluster.cli("set", key, "old", "--timeout", "30"))
-        eventually(lambda: len(self.topology(cluster)["shards"][0]["in_sync"]) == 2, "all copies are in sync")
-        self.lose_all_but_a_stale_node(cluster, "set kept lost", "set changed lost")
+    def test_folders_without_lists_of_epochs_are_recovered_and_their_lost_writes_restored(self):
+        """Under 0.3.0, kept, deleted and changed were set to "old". Then only b and c saw kept and changed set to "lost"."""
+        cluster = self.stored_cluster("04e6016/stale-node", {"s1": ["b", "c", "a"]}, "abc")
+        cluster.start("a")
         self.succeeds(cluster.cli("recover", "--lost", "b,c", "--fewer-copies", "--yes"))
         self.fails(cluster.cli("recover", "--lost", "b,c", "--fewer-copies"), 0, "Writes: unknown")
         for words in "del deleted", "set changed newer":
             self.succeeds(cluster.cli(*words.split()))
         result = self.restore_lost(cluster, "--data", cluster.data("b"))
+        self.assertEqual(result["warnings"], [])
+        self.assertEqual(self.records(cluster), {"kept": "lost", "changed": "newer"})
+
+    def test_after_a_promotion_without_lists_of_epochs_the_restore_warns_that_deleted_keys_return(self):
+        """Under 0.3.0, c was promoted by force. It had the key early, and lacked 100 later keys of a and b."""
+        cluster = self.stored_cluster("04e6016/forced-promotion", {"s1": ["a", "b", "c"]}, "cde")
+        cluster.start(*"cde")
+        self.succeeds(cluster.cli("del", "early", "--timeout=60"))
+        result = self.restore_lost(cluster, "--data", cluster.data("a"))
         self.assertEqual([warning["code"] for warning in result["warnings"]], ["deleted_keys_return"])
-        self.assertEqual(self.records(cluster), {"kept": "lost", "deleted": "old", "changed": "newer"})
+        self.assertEqual(len(self.records(cluster)), 101)
 
     def test_a_rebuild_of_empty_keepers_ends_with_steps_that_restore_the_writes(self):
         cluster = self.filled(self.cluster({"s1": ["b", "c", "a"]}))
@@ -302,14 +309,8 @@ class RecoverVariants(RecoverTest):
         self.assert_recovered(cluster, "ade")
 
     def test_nodes_of_the_last_release(self):
-        self.recover_nodes_of(RELEASES[-1])
-
-    def test_nodes_of_the_last_release_without_recover(self):
-        self.recover_nodes_of("5a38a0e")
-
-    def recover_nodes_of(self, commit):
         cluster = self.cluster(THREE_COPIES, start=False)
-        launcher, old = cluster.command_line, self.release(commit)
+        launcher, old = cluster.command_line, self.release(RELEASES[-1])
         cluster.command_line = lambda node, arguments: [str(old / "distrikvd"), *launcher(node, arguments)[1:]]
         cluster.start(*cluster.first_nodes)
         self.lose_two_keepers_of_four_nodes(self.filled(cluster))

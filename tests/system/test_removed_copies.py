@@ -31,14 +31,14 @@ class CopiesTest(SystemTest):
 
 
 class ForcedPromotion(CopiesTest):
-    def five_nodes(self, start: bool = True) -> Cluster:
-        return self.cluster({"s1": ["a", "b", "c"]}, ["c", "d", "e"], start=start)
+    def five_nodes(self) -> Cluster:
+        return self.cluster({"s1": ["a", "b", "c"]}, ["c", "d", "e"])
 
     def lose_writes(self, cluster: Cluster) -> None:
         """Only a and b have LOST. They are dead, and c leads."""
         cluster.wait_healthy()
         self.store(cluster, {"early": "kept"})
-        self.command(cluster, "node zone a first")  # the first change needs every node
+        self.command(cluster, "node zone a first")
         cluster.wait_healthy()
         cluster.stop("c")
         self.store(cluster, LOST)
@@ -76,9 +76,10 @@ class ForcedPromotion(CopiesTest):
         self.command(cluster, "shard remove-copy s1 e --copies 2")
         eventually(lambda: not self.copies_on(cluster, "e"), "e deletes its copy")
 
-    def test_they_are_kept_before_format_8_too(self) -> None:
-        cluster = self.upgrade_from("04e6016", self.five_nodes(start=False))
-        self.lose_writes(cluster)
+    def test_they_are_kept_after_a_forced_promotion_before_format_8_too(self) -> None:
+        """The folders are those of 0.3.0 after lose_writes()."""
+        cluster = self.stored_cluster("04e6016/forced-promotion", {"s1": ["a", "b", "c"]}, ["c", "d", "e"])
+        cluster.start(*"cde")
         self.replace_dead_copies(cluster)
         self.check_kept(cluster)
 

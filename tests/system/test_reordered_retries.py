@@ -7,6 +7,7 @@ import json
 
 import distrikv
 from nodes import PATIENCE_S, eventually
+from system_test import RELEASES
 from test_transactions import APART, TransactionTest, add, get, put
 
 
@@ -122,7 +123,7 @@ class ReorderedRetries(TransactionTest):
 
     def test_a_retry_across_the_upgrade_runs_once(self) -> None:
         self.nodes = self.cluster(APART, ["a"], start=False)
-        programs, self.nodes.programs = self.nodes.programs, self.release("04e6016")
+        programs, self.nodes.programs = self.nodes.programs, self.release(RELEASES[-1])
         self.nodes.start(*"abc")
         self.nodes.wait_healthy()
         x, y, z = self.keys("k")

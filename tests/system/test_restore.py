@@ -4,10 +4,8 @@ import concurrent.futures
 import datetime
 import json
 import os
-import pathlib
 import shutil
 import subprocess
-import sys
 import threading
 import time
 import unittest.mock
@@ -97,34 +95,6 @@ class Import(RebuildTest):
         imported = cluster.cli("import", text=lines_of({"k": "1"}), credentials=login)
         self.succeeds(imported)
         self.assertIn("needs the role admin", imported.stderr)
-
-    def test_a_release_takes_imports_and_holds_raised_epochs(self) -> None:
-        release = self.release("670e94f")
-        cluster = self.cluster(ONE_NODE, ["a"], start=False)
-        current = cluster.programs
-
-        def restart(programs: pathlib.Path) -> None:
-            cluster.kill(*cluster.running())
-            cluster.programs = programs
-            cluster.start("a")
-            cluster.programs = current
-            cluster.wait_ready("a")
-
-        restart(release)
-        imported = cluster.cli("import", text=lines_of({"k": "1"}))
-        self.succeeds(imported)
-        self.assertIn("may need an upgrade", imported.stderr)
-        restart(current)
-        self.succeeds(cluster.cli("import", "--new-versions", text=lines_of({"k": "2"})))
-        restart(release)
-        (cluster.folder / "distrikv").symlink_to(release / "python-distrikv")
-        script = (f"import distrikv; c = distrikv.Client([{cluster.rpc('a')!r}], timeout=60);"
-                  "print(c.put('k', '3', condition=distrikv.if_version(c.put('k', '2')))[0])")
-        done = subprocess.run([sys.executable, "-B", "-c", script], env={"PYTHONPATH": str(cluster.folder)},
-                              capture_output=True, text=True, check=False)
-        self.assertGreater(int(self.succeeds(done)), FIRST_RAISED)
-        cluster.programs = release
-        self.assertEqual(self.succeeds(cluster.cli("get", "k")), "3")
 
 
 class Restore(RebuildTest):

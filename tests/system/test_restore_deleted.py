@@ -202,12 +202,11 @@ class Deleted(safety.RestoreTest):
         self.deleted()
         self.assertEqual(self.contents(), {key.encode(): b"new" for key in keys.values()})
 
-    def test_a_cluster_without_transactions_gets_a_warning(self):
-        self.nodes = self.upgrade_from("670e94f", self.cluster({"s1": ["a"]}, ["a"], start=False))
-        self.point()
-        self.succeeds(self.nodes.cli("set", "k/1", "v"))
-        self.delete_all()
-        self.point()
+    def test_deletes_from_before_transactions_get_a_warning(self):
+        """Between the two points of 0.1.2's backup, k/1 was set and deleted."""
+        self.start()
+        self.nodes.unpack("1bbb26c/backup-with-a-delete")
+        self.backup = str(self.nodes.folder / "backup")
         result = self.deleted()
         self.assertEqual((result["restored"], list(result["warnings"])), (1, ["expiries_look_like_deletes"]))
 

@@ -40,7 +40,7 @@ class Settings(safety.RestoreTest):
         self.backup = defaults
         self.adopt("min_in_sync_differs", "healing_differs", "move_rate_differs", "compression_on")
 
-    def test_fast_failover_and_features_are_compared_too(self):
+    def test_fast_failover_is_compared_too(self):
         self.nodes = self.cluster({"s1": ["a"]}, ["a"], start=False)
         file = self.nodes.topology_file
         file.write_text(file.read_text().replace("[cluster]\n", '[cluster]\nfailover = "fast"\n'))
@@ -48,9 +48,9 @@ class Settings(safety.RestoreTest):
         self.nodes.wait_ready("a")
         self.configure("set k v", "heal off")
         self.back_up()
-        self.nodes = self.upgrade_from("670e94f", self.cluster({"s1": ["a"]}, ["a"], start=False))
+        self.nodes = self.cluster({"s1": ["a"]}, ["a"])
         warnings = self.restore()["warnings"]
-        self.assertEqual(list(warnings), ["features_off", "healing_differs", "failover_differs"])
+        self.assertEqual(list(warnings), ["healing_differs", "failover_differs"])
         self.assertIn("topology new --failover fast", warnings.pop("failover_differs"))
         for message in warnings.values():
             self.paste(message.split("Run: ")[1])

@@ -10,7 +10,7 @@ import tempfile
 
 import distrikv
 from named_machines import NamedMachines, isolate
-from nodes import PATIENCE_S, PROGRAMS, eventually
+from nodes import PATIENCE_S, eventually
 from system_test import RING, SystemTest
 
 KEYS = {f"key-{number}": f"value-{number}" for number in range(20)}
@@ -20,8 +20,8 @@ OTHER_SITE = "it is a copy of this cluster, or one of the two nodes has missed"
 
 
 class Sites(SystemTest):
-    def original(self, clients=False, shards=None, release=None):
-        """Nodes a, b and c with KEYS. With `clients`, clients know them by name."""
+    def original(self, clients=False, shards=None, archive=""):
+        """Nodes a, b and c with KEYS. With `clients`, clients know them by name. With the folders of an `archive`, they do not start."""
         isolate()
         self.nodes = nodes = NamedMachines(pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())),
                                            shards or RING, "abc", named=False)
@@ -29,16 +29,16 @@ class Sites(SystemTest):
         self.addCleanup(nodes.close)
         if clients:
             nodes.topology_file.write_text(re.sub(r'name = "(.)"\nhost', r'name = "\1"\nclients = "\1.test"\nhost', nodes.topology_file.read_text()))
-        if release:
-            self.upgrade_from(release, nodes)
-        else:
-            nodes.start(*"abc")
+        if archive:
+            nodes.unpack(archive)
+            return nodes
+        nodes.start(*"abc")
         self.await_health("abc")
         self.command("abc", "batch", text=json.dumps({"operations": [{"op": "put", "key": key, "value": value} for key, value in KEYS.items()]}))
         return nodes
 
     def copy_folders(self):
-        self.nodes.kill(*"abc")
+        self.nodes.kill(*self.nodes.running())
         for node, machine in COPIES.items():
             self.nodes.new_host(machine)
             shutil.copytree(self.nodes.data(node), self.nodes.data(machine))
@@ -137,8 +137,7 @@ class Sites(SystemTest):
         self.expect_intact("abcd")
 
     def test_a_copy_of_format_8_ignores_an_old_join(self):
-        nodes = self.original(release="5e72d85")
-        self.command("abc", "node", "zone", "a", "before")
+        nodes = self.original(archive="5e72d85/with-a-zone")
         self.copy_folders()
         nodes.start(*"abc")
         self.command("abc", "node", "zone", "a", "after")
@@ -146,7 +145,7 @@ class Sites(SystemTest):
             self.run_at(machine, "--join", nodes.rpc("a"), *self.new_hosts())
         self.await_health("xyz")
         self.assertEqual(self.topology("x")["nodes"][0]["zone"], "before")
-        self.assertNotIn("site", self.topology("x"))
+        self.assertIn("site", self.topology("x"))
         self.expect_only_the_copy_is_emptied()
 
     def test_a_copy_that_starts_while_its_original_is_stopped_stays_apart(self):
@@ -204,11 +203,7 @@ class Sites(SystemTest):
         site = self.topology("a")["site"]
         self.assertEqual(client.get("key-1"), b"value-1")
         self.command("abc", "backup", str(nodes.folder / "backup"))
-        with self.released_package("5e72d85").Client([nodes.rpc("a")], timeout=PATIENCE_S) as old:
-            self.assertEqual(old.get("key-1"), b"value-1")
-        nodes.programs = self.release("5e72d85")
-        self.assertEqual(self.records("abc"), KEYS)
-        nodes.programs, nodes.options = PROGRAMS, []
+        nodes.options = []
 
         nodes.stop("c")
         nodes.plug({"c": 15})

@@ -114,16 +114,6 @@ class Slow(SystemTest):
         self.assertEqual(cluster.http("a", "GET", "/v1/kv/missing?wait=1200ms").status, 404)
         self.assertEqual(self.requests(cluster), [])
 
-    def test_a_node_of_an_older_release_is_reported_as_missing(self):
-        cluster = self.cluster({"s": ["a"]}, ["a"], start=False)
-        programs, cluster.programs = cluster.programs, self.release("1bbb26c")
-        cluster.start("a")
-        cluster.programs = programs
-        cluster.wait_healthy()
-        done = cluster.cli("slow")
-        self.assertEqual(done.returncode, 3)
-        self.assertIn("node a are missing: its release does not record slow requests", done.stderr)
-
 
 if __name__ == "__main__":
     unittest.main()

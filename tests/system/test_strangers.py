@@ -3,7 +3,7 @@
 import time
 
 import distrikv
-from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
+from nodes import PATIENCE_S, Cluster, eventually
 from system_test import SystemTest
 
 SHARDS = {"s1": ["a", "b"], "s2": ["b", "a"]}
@@ -11,10 +11,8 @@ KEYS = [f"k{number}" for number in range(8)]
 
 
 class Strangers(SystemTest):
-    def filled(self, value, programs=PROGRAMS, keepers=("a",)):
-        cluster = self.cluster(SHARDS, keepers, start=False)
-        cluster.programs = programs
-        cluster.start("a", "b")
+    def filled(self, value, keepers=("a",)):
+        cluster = self.cluster(SHARDS, keepers)
         cluster.wait_healthy()
         for key in KEYS:
             self.succeeds(cluster.cli("set", key, value))
@@ -22,7 +20,7 @@ class Strangers(SystemTest):
 
     def move_to(self, cluster: Cluster, node: str, host: str) -> None:
         """Restarts the cluster with an edited topology file."""
-        cluster.kill("a", "b")
+        cluster.kill(*cluster.running())
         file = cluster.topology_file
         file.write_text(file.read_text().replace(f'"{cluster.hosts[node]}"', f'"{host}"'))
         cluster.hosts[node] = host
@@ -133,10 +131,9 @@ class Strangers(SystemTest):
         self.assertIn(b"a node of another cluster answers", first.http("a", "GET", "/v1/cluster").body)
 
     def test_released_clusters_get_identities_when_they_are_upgraded(self):
-        release = self.release("1bbb26c")
-        first, second = self.filled("first", release), self.filled("second", release)
+        second = self.stored_cluster("1bbb26c/no-identity", SHARDS, ["a"])
+        first = self.filled("first")
         self.succeeds(first.cli("node", "zone", "a", "west"))
-        second.programs = PROGRAMS
         self.take_over_b(first, second)
         self.assert_serves(second, "second")
         founders = [second.data(node) / "founders" for node in ("a", "b")]

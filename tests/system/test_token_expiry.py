@@ -3,7 +3,6 @@
 import concurrent.futures
 import json
 import pathlib
-import subprocess
 import time
 import urllib.parse
 
@@ -146,31 +145,9 @@ class TokenExpiry(SystemTest):
 
     def test_no_backup_makes_a_token_last_longer(self) -> None:
         app, lasting = self.add("app", "--expires=90d"), self.add("lasting")
-
-        def restored(programs: pathlib.Path) -> Cluster:
-            target = self.cluster(ONE_NODE, ["a"], secure=True)
-            folder = str(target.folder / "backup")
-            self.succeeds(subprocess.run([programs / "distrikv", *self.nodes.command("backup", folder)[1:]],
-                                         capture_output=True, text=True, timeout=2 * PATIENCE_S, check=False))
-            self.succeeds(target.cli("restore", folder))
-            self.assertEqual(self.status_for(lasting, target), 200)
-            return target
-
-        target = restored(self.nodes.programs)
+        target = self.cluster(ONE_NODE, ["a"], secure=True)
+        folder = str(target.folder / "backup")
+        self.succeeds(self.nodes.cli("backup", folder))
+        self.succeeds(target.cli("restore", folder))
+        self.assertEqual(self.status_for(lasting, target), 200)
         self.assertEqual((self.status_for(app, target), self.expiry_of("app", target)), (200, self.expiry_of("app")))
-        target = restored(self.release("04e6016"))  # which cannot store the expiry
-        self.assertEqual(self.status_for(app, target), 401)
-        self.assertEqual(target.http("a", "GET", "/v1/users/app").json()["grants"], [{"prefix": "app/", "access": "write"}])
-
-
-class UpgradedCluster(SystemTest):
-    def test_an_expiry_is_refused_until_it_is_enabled(self) -> None:
-        nodes = self.upgrade_from("04e6016", self.cluster(ONE_NODE, ["a"], start=False, secure=True))
-        nodes.wait_healthy()
-        refused = nodes.cli("user", "add", "app", "--expires=90d")
-        self.assertEqual((refused.returncode, refused.stdout), (2, ""))
-        self.assertIn("run: distrikv enable", refused.stderr)
-        answer = nodes.http("a", "POST", "/v1/users/app?expires=90d")
-        self.assertEqual((answer.status, b"run: distrikv enable" in answer.body), (400, True))
-        self.succeeds(nodes.cli("enable"))
-        self.succeeds(nodes.cli("user", "add", "app", "--expires=90d"))

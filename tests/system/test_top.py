@@ -77,23 +77,9 @@ class Top(SystemTest):
         self.assertEqual(cluster.cli("top", credentials=shop).returncode, 2)
         self.assertEqual(cluster.http("a", "GET", "/v1/top", credentials=shop).status, 403)
 
-    def test_nodes_that_are_down_or_older_are_named_and_give_no_sizes(self):
-        cluster = self.cluster({"new": ["a"], "old": ["b"]}, ["a"], start=False)
-        programs, released = cluster.programs, self.release("1bbb26c")
-        cluster.start("a")
-        cluster.programs = released
-        cluster.start("b")
-        cluster.programs = programs
+    def test_a_node_that_is_down_is_named(self):
+        cluster = self.cluster({"s1": ["a"], "s2": ["b"]}, ["a"])
         cluster.wait_healthy()
-        shards = {f"k{i}": cluster.http("a", "PUT", f"/v1/kv/k{i}", b"123").headers["X-Shard"] for i in range(8)}
-        self.assertEqual(set(shards.values()), {"new", "old"})
-        items = cluster.http("a", "GET", "/v1/kv?sizes=true").json()["items"]
-        self.assertEqual({item["key"]: (item.get("size"), item.get("value")) for item in items},
-                         {key: (3 if shard == "new" else None, None) for key, shard in shards.items()})
-
-        done = cluster.cli("top")
-        self.assertEqual(done.returncode, 3)
-        self.assertIn("node b are missing: its release does not sample requests", done.stderr)
         cluster.kill("b")
         done = cluster.cli("top", "--json", "--timeout=1")
         self.assertEqual((done.returncode, ["error" in node for node in json.loads(done.stdout)["nodes"]]), (3, [False, True]))

@@ -2,13 +2,12 @@
 
 import concurrent.futures
 import random
-import re
 import threading
 
 import distrikv
-from nodes import PROGRAMS, eventually
+from nodes import eventually
 from system_test import RING
-from test_transactions import APART, TransactionTest, add, check, get, put
+from test_transactions import TransactionTest, add, get, put
 
 
 class Faults(TransactionTest):
@@ -104,26 +103,3 @@ class Faults(TransactionTest):
             for client in clients:
                 client.result()
         self.assertEqual(self.values(*accounts), [str(sum(one.get(account, 0) for one in done)) for account in accounts])
-
-
-class Upgrade(TransactionTest):
-    def test_an_upgraded_cluster_names_the_command_that_enables_transactions(self):
-        self.nodes = self.cluster(APART, ["a"], start=False)
-        self.nodes.programs = self.release("1bbb26c")
-        self.nodes.start(*"abc")
-        self.nodes.wait_healthy()
-        self.nodes.programs = PROGRAMS
-        for node in "abc":
-            self.assertNotIn("run: distrikv enable", self.nodes.cli("status").stdout)
-            self.nodes.stop(node)
-            self.nodes.start(node)
-            self.nodes.wait_healthy()
-        [command] = re.findall(r"run: (distrikv enable.*)", self.succeeds(self.nodes.cli("status")))
-        x, y, _ = self.keys("k")
-        self.expect(200, put("{t}1", "1"), put("{t}2", "1"))
-        refused = self.send(put(x, "1"), put(y, "1"))
-        self.assertEqual((refused.status, b"distrikv enable" in refused.body), (400, True), refused.body)
-
-        self.succeeds(self.nodes.cli(*command.split()[1:]))
-        eventually(lambda: self.send(put(x, "1"), put(y, "1"), check("{t}1", if_value="1")).status == 200, "transactions work")
-        self.assertNotIn(command, self.succeeds(self.nodes.cli("status")))

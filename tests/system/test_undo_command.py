@@ -6,14 +6,13 @@ import os
 import pathlib
 import re
 import subprocess
-import unittest.mock
 
-from nodes import PROGRAMS, eventually
+from nodes import PROGRAMS, RELEASED_DATA, eventually
 from test_restore_safety import EXACT, RestoreTest
 
 
-def shell(command, programs=PROGRAMS, answer="", **variables):
-    environment = os.environ | {"PATH": f"{programs}:{os.environ['PATH']}"} | variables
+def shell(command, answer="", **variables):
+    environment = os.environ | {"PATH": f"{PROGRAMS}:{os.environ['PATH']}"} | variables
     return subprocess.run(["bash", "-c", command], input=answer, env=environment, capture_output=True, text=True, check=False)
 
 
@@ -222,14 +221,13 @@ class Files(UndoCommandTest):
         self.refuses(self.try_undo(file="/dev/stdin"), "cannot be a pipe")
         self.assertEqual(self.records(), restored)
 
-    def check_import(self, programs):
-        """Returns the warnings."""
+    def test_import_brings_back_only_the_records(self):
         before = self.roll_back()
         restored, added = self.records(), [one for one in self.records() if one not in before and one["value"] == "old" and
                                            one.get("key") not in ("changed", "retyped", "touched")]
 
         def imported(command):
-            done = shell(f"{command} | distrikv import --json", programs, DISTRIKV_NODES=self.nodes.rpc("a"), FILE=str(self.file))
+            done = shell(f"{command} | distrikv import --json", DISTRIKV_NODES=self.nodes.rpc("a"), FILE=str(self.file))
             return json.loads(self.succeeds(done))["imported"], done.stderr
 
         self.assertEqual((imported("""grep '"key":"deleted"' "$FILE" """)[0], self.records()), (0, restored))
@@ -238,21 +236,13 @@ class Files(UndoCommandTest):
         self.assertEqual((count, len(added)), (5, 2))
         self.assertCountEqual(self.records(), before + added)
         self.assertEqual(imported('head -n 3 "$FILE" | head -c -5')[0], 0)
-        return warnings
-
-    def test_import_brings_back_only_the_records(self):
-        self.assertEqual(self.check_import(PROGRAMS), "")
-
-    def test_so_does_the_import_of_0_5_0(self):
-        self.assertRegex(self.check_import(self.release("5a38a0e")), '^[^\n]*the field "undo" is ignored\n$')
+        self.assertEqual(warnings, "")
 
     def test_a_file_of_0_5_0_is_left_to_import(self):
+        """Its restore has replaced "new" with "old"."""
         self.start()
         self.client.put("k", "old")
-        self.back_up()
-        self.client.put("k", "new")
-        with unittest.mock.patch.object(self.nodes, "programs", self.release("5a38a0e")):
-            self.file = self.restore(*EXACT)["undo"]["path"]
+        self.file = RELEASED_DATA / "5a38a0e/undo.jsonl"
         done = self.try_undo()
         self.refuses(done, "from 0.5.0")
         self.assertEqual(self.contents(), {b"k": b"old"})

@@ -187,7 +187,7 @@ class Verify(SystemTest):
         self.assertEqual([shard["name"] for shard in self.verify(cluster, 0, "t")["shards"]], ["t"])
 
     def test_a_copy_that_cannot_be_compared_is_never_equal(self) -> None:
-        cluster = self.upgrade_from("670e94f", self.cluster({"s": ["a", "b"], "lone": ["b"]}, start=False))
+        cluster = self.cluster({"s": ["a", "b"], "lone": ["b"]})
         cluster.wait_healthy()
         self.assertIn("there is no shard", self.verify(cluster, 2, "typo")["error"]["message"])
         self.assertIn("needs a shard", self.verify(cluster, 2, "--repair", "b")["error"]["message"])
@@ -200,12 +200,3 @@ class Verify(SystemTest):
             return done.stdout
 
         eventually(lambda: "replica b: not compared: the node is unreachable" in report_without_b(), "b is named")
-
-        cluster.programs = self.release("670e94f")
-        cluster.start("b")
-        cluster.programs = PROGRAMS
-        cluster.wait_ready("b")
-        [shard] = self.verify(cluster, 3, "s")["shards"]
-        [old] = [copy for copy in shard["copies"] if copy["node"] == "b"]
-        self.assertEqual(old["result"], "not_compared")
-        self.assertIn("upgrade the node", old["problem"])

@@ -21,7 +21,6 @@ KEYS = [f"{PREFIX}{number}" for number in range(40)]
 FOREIGN_PATIENCE_S = 10  # after this, a node gives up a position that it does not know
 PORT_SILENCE_S = 1.5  # the port sends its counts a second after a gap
 MAX_LINES = 300  # of a stream; heartbeats fill them in over a minute
-WITHOUT_MARKS = "52aa5cb"  # the last release whose tokens name neither a pending gap nor their cluster
 
 
 def kinds_until(last: str, stream: http.client.HTTPResponse) -> list[str]:
@@ -101,7 +100,7 @@ class AfterAMigration(GapTest):
         self.assertEqual([kind for kind in watch.kinds if kind != "open"], ["gap", "gap"])
 
         with self.subTest("a released node reports the gap that is still pending"):
-            self.restart(self.nodes, self.release(WITHOUT_MARKS), "c")
+            self.restart(self.nodes, self.release(RELEASES[-1]), "c")
             watch.token, watch.kinds = first_gap, []
             self.follow(watch, self.nodes.hosts["c"], "gap")
             self.writer.put(KEYS[0], "new")
@@ -211,8 +210,18 @@ class OfAnotherCluster(GapTest):
         response = self.enterContext(connection.getresponse())
         return response if response.status == 200 and response.peek(1) else None
 
+    def test_tokens_that_name_no_cluster_still_resume(self) -> None:
+        """0.5.0 and 0.6.0 issued each token, and then stored the first of KEYS."""
+        for archive in map("/".join, itertools.product(["5a38a0e", "52aa5cb"], ["watched", "watched-after-import"])):
+            with self.subTest(archive):
+                cluster = self.stored_cluster(archive, {"s1": ["a"], "s2": ["a"]}, ["a"])
+                cluster.start("a")
+                cluster.wait_ready("a")
+                event = self.news(cluster, (cluster.folder / "token").read_text())
+                self.assertEqual(json.loads(event["data"]).get("key"), KEYS[0], event)
+
     def test_tokens_pass_between_this_release_and_older_ones(self) -> None:
-        for release in RELEASES[RELEASES.index(WITHOUT_MARKS) - 1:]:
+        for release in RELEASES:
             for is_restored in False, True:
                 with self.subTest(release, is_restored=is_restored):
                     self.pass_tokens(release, is_restored)

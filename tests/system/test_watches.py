@@ -16,13 +16,12 @@ from distrikv.watch_moves import WatchMoves
 from distrikv.watch_requests import version_in
 from named_machines import NamedMachines, isolate, system
 from nodes import PATIENCE_S, Cluster, eventually
-from system_test import SystemTest
+from system_test import RELEASES, SystemTest
 from test_damaged_files import SMALL_LIMITS
 from watch_clients import PREFIX, Follower, followers
 
 THREE_SHARDS = {"s1": ["a"], "s2": ["a"], "s3": ["a"]}
 KEYS = [f"{PREFIX}{number}" for number in range(24)]
-OLD_RELEASE = "04e6016"
 BEFORE_OLD_SILENCE_LIMIT_S = 20
 
 
@@ -164,7 +163,7 @@ class Groups(WatchTest):
     def test_released_clients_read_a_group(self) -> None:
         cluster = self.cluster(THREE_SHARDS, ["a"])
         start, keys = self.write_group(cluster)
-        with followers(cluster, self.release(OLD_RELEASE), after=start) as watches:
+        with followers(cluster, self.release(RELEASES[-1]), after=start) as watches:
             self.expect_keys(watches, keys)
 
 
@@ -240,7 +239,6 @@ class FailingNodes(WatchTest):
             self.expect_keys(watches, KEYS, BEFORE_OLD_SILENCE_LIMIT_S)
 
     def test_watches_leave_a_node_that_is_cut_off(self) -> None:
-        """Released clients do because the node ends their streams."""
         isolate()
         folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         cluster = NamedMachines(folder, {"s1": ["b"], "s2": ["c"]}, "abc", named=False)
@@ -248,12 +246,12 @@ class FailingNodes(WatchTest):
         self.addCleanup(cluster.close)
         cluster.start(*"abc")
         cluster.wait_healthy()
-        with followers(cluster) as watches, followers(cluster, self.release(OLD_RELEASE)) as released:
+        with followers(cluster) as watches:
             time.sleep(2)  # for a heartbeat of the healthy node
             for peer in "bc":
                 system("ip -n a route add blackhole", cluster.hosts[peer])
             self.client(cluster, "b").put_many(dict.fromkeys(KEYS, "v"))
-            self.expect_keys(watches + released, KEYS)
+            self.expect_keys(watches, KEYS)
 
     def test_watches_try_other_nodes_for_a_dead_shard_and_then_stay(self) -> None:
         cluster = self.cluster({"s1": ["a"], "s2": ["d"]})
@@ -274,7 +272,7 @@ class FailingNodes(WatchTest):
 
     def test_watches_stay_at_a_released_node_that_is_quiet(self) -> None:
         cluster = self.cluster({"s1": ["a"]}, ["a"], start=False)
-        programs, cluster.programs = cluster.programs, self.release(OLD_RELEASE)
+        programs, cluster.programs = cluster.programs, self.release(RELEASES[-1])
         cluster.start("a")
         cluster.wait_ready("a")
         cluster.programs = programs

@@ -2,7 +2,6 @@
 
 import json
 import re
-import subprocess
 from typing import Any
 
 from nodes import Cluster, eventually
@@ -78,22 +77,3 @@ class Zones(SystemTest):
         eventually(lambda: cluster.http(heir, "PUT", "/v1/min-in-sync?copies=2").status == 200, "the minimum is raised")
         self.assertEqual(status(cluster)["min_in_sync"], 2)
         self.succeeds(cluster.cli("set", "k", "safe again", "--timeout=60"))
-
-    def test_released_programs_are_not_cut_off(self) -> None:
-        cluster = self.cluster({"s1": ["a", "b"]}, ["a"], start=False)
-        current, released = cluster.programs, self.release("670e94f")
-        cluster.programs = released
-        cluster.start("b")
-        cluster.programs = current
-        cluster.options = ["--zone", "west"]
-        cluster.start("a")
-        cluster.wait_ready("a", "b")
-        eventually(lambda: b"Upgrade b" in cluster.http("a", "PUT", "/v1/min-in-sync?copies=2").body, "b is too old")
-        self.assertEqual(zones(cluster, "a"), {"a": "", "b": ""})
-        cluster.stop("b")
-        cluster.options = []
-        cluster.start("b")
-        eventually(lambda: zones(cluster, "a")["a"] == "west", "a registers its zone once b is upgraded")
-        for command in ["set", "k", "v"], ["shard", "weigh", "s1", "2"]:
-            subprocess.run([released / "distrikv", "--node", cluster.rpc("a"), "--timeout=60", *command], check=True)
-        self.assertEqual(zones(cluster, "a")["a"], "west")
