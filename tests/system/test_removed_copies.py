@@ -87,7 +87,7 @@ class ForcedPromotion(CopiesTest):
         cluster = self.five_nodes()
         self.lose_writes(cluster)
         self.replace_dead_copies(cluster)
-        for line in "add s2 d e", "remove s1", "add s1 d e", "add-copy s1 a":
+        for line in "add s2 d e --fewer-copies", "remove s1", "add s1 d e", "add-copy s1 a":
             self.command(cluster, f"shard {line}")
         self.check_kept(cluster)
 
