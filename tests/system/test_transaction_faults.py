@@ -50,7 +50,7 @@ class Faults(TransactionTest):
             return str(raised.exception)
 
         with concurrent.futures.ThreadPoolExecutor(7) as pool:
-            replies = pool.map(lambda request: self.nodes.http("a", *request), [("GET", f"/v1/kv/{x}"), ("PUT", f"/v1/kv/{x}", b"2")])
+            replies = pool.map(lambda request: self.nodes.http("a", *request), [("GET", f"/v1/kv/{x}"), ("PUT", f"/v1/kv/{x}?forward=false", b"2")])
             runs = pool.map(lambda words: self.nodes.cli(*words).stderr, [("get", x), ("incr", x, "0", "--min=1")])
             errors = pool.map(python_error, [lambda client: client.get(x), lambda client: client.delete(x)])
             self.assertEqual([reply.status for reply in replies], [503, 503])
