@@ -3,7 +3,6 @@
 import contextlib
 import functools
 import itertools
-import pathlib
 import random
 import subprocess
 import threading
@@ -16,13 +15,6 @@ from nodes import NO_ANSWER, PROGRAMS, request
 
 MAX_NODES, MIN_NODES, MAX_SHARDS = 9, 3, 6
 Effect = Callable[[dict[str, Any]], bool]  # whether a topology shows what a command asked for
-
-
-@functools.cache
-def can_enable(programs: pathlib.Path, feature: str) -> bool:
-    """An empty `feature` stands for the command without a name."""
-    usage = subprocess.run([programs / "distrikv", "enable", "--help"], capture_output=True, text=True, check=False).stdout
-    return "[FEATURE]" in usage or (feature != "" and f"  {feature} " in usage)
 
 
 def copies(topology: dict[str, Any], shard: str) -> list[str]:
@@ -75,15 +67,6 @@ class Commands:
             self.journal.violation("command", f"distrikv {line} reported success without effect: {topology}")
         return code == 0
 
-    def enable(self, feature: str) -> bool:
-        """It must fail while a node runs a release that lacks the feature."""
-        time.sleep(0.5)
-        is_enabled = self.run(f"enable {feature} --timeout 1", 4)
-        left = {node for node, release in list(self.cluster.old_nodes.items())
-                if node in self.cluster.nodes() and not can_enable(release, feature)}
-        assert not (is_enabled and left), f"`enable {feature}` succeeded before the upgrade of {left}"
-        return is_enabled
-
     def give_one(self, choice: random.Random) -> None:
         self.unless_paused(lambda: self._give_one(choice))
 
@@ -132,7 +115,7 @@ class Commands:
             (2, f"node zone {node} z{weight}", lambda after: by_name(after["nodes"])[node].get("zone") == f"z{weight}"),
             (2, "min-in-sync 2", lambda after: after.get("min_in_sync") == 2),
             (1, "min-in-sync 1", lambda after: "min_in_sync" not in after),
-            (2 if self.cluster.is_resilient else 0, "enable resilience", None),
+            (2, "min-in-sync default", None),
             (1, f"shard add {new} --weight {weight}", has_weight(new, weight)),
             (2, f"failover {shard} --to {holder}", None),
             (0 if self.cluster.is_unaided else 1, f"promote {shard} --to {holder}", None),

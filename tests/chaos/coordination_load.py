@@ -22,7 +22,6 @@ LEASED, SIGNAL = "live/coordination/leased/", "live/coordination/signal"
 STEADY = [f"{LEASED}steady/{number}" for number in range(8)]
 STEADY_TTL_S, SHORT_TTL_S, WAIT_S = 20, 2, 3
 REVOKED_TTL_S, TRUSTED_SHARE = 6, 0.6
-BEFORE_RESILIENCE = ("bad_request", "unknown_path", "method_not_allowed")  # an admin's request, during an upgrade
 COPIED = ["live/coordination/", LEASED, "live/account/", "fixed/1/"]  # two overlap, and the last never changes
 PAIR = [b"live/coordination/{pair}/host", b"live/coordination/{pair}/password"]  # always written together
 Wait = Callable[[Any], tuple[int, Any]]  # from the version or ETag that it knows, to the signal's value and the new one
@@ -60,7 +59,7 @@ class LocalCopy:
 
 
 class CoordinationLoad:
-    """The clients work from construction until finish(). Transactions must be enabled."""
+    """The clients work from construction until finish()."""
 
     def __init__(self, hosts: Hosts, tools: pathlib.Path, seed: int, journal: Journal, admin: pathlib.Path | None) -> None:
         self._hosts, self._journal, self._stop, self._admin = hosts, journal, threading.Event(), admin
@@ -94,7 +93,6 @@ class CoordinationLoad:
         return curl(self._choice.choice(self._hosts()), *request, credentials=self._admin if as_admin else None)
 
     def write_pairs(self) -> None:
-        """Requires that no node is older than 0.4.0, because those mark no groups."""
         client = distrikv.Client([f"{host}:7001" for host in self._hosts()], TIMEOUT_S)
         self._threads.append(self._repeat(lambda: self._write_pair(client), 0.1))
 
@@ -140,7 +138,7 @@ class CoordinationLoad:
         lease = self._curl("POST", f"/v1/leases?ttl={REVOKED_TTL_S}s").body.decode()
         key = f"{LEASED}{next(self._numbers)}"
         if not (self._succeeds("PUT", f"/v1/kv/{key}?lease={lease}", "lease_ended")
-                and self._succeeds("POST", f"/v1/revoke-lease/{lease}", "lease_ended", *BEFORE_RESILIENCE, as_admin=True)):
+                and self._succeeds("POST", f"/v1/revoke-lease/{lease}", "lease_ended", as_admin=True)):
             return
         self._journal.count("revocations")
         while time.monotonic() < granted + REVOKED_TTL_S and not self._stop.wait(0.4):
@@ -153,14 +151,9 @@ class CoordinationLoad:
     def _list_leases(self) -> None:
         """Pages that lack no shard have the steady lease once, with all its keys."""
         pages: list[Any] = []
-        try:
-            while not pages or "cursor" in pages[-1]:
-                cursor = f"&cursor={pages[-1]['cursor']}" if pages else ""
-                pages.append(self._curl("GET", f"/v1/leases?limit=3{cursor}", as_admin=True).json())
-        except Failed as failure:
-            if failure.code in BEFORE_RESILIENCE:
-                return
-            raise
+        while not pages or "cursor" in pages[-1]:
+            cursor = f"&cursor={pages[-1]['cursor']}" if pages else ""
+            pages.append(self._curl("GET", f"/v1/leases?limit=3{cursor}", as_admin=True).json())
         counts = [one["key_count"] for page in pages for one in page["leases"] if one["lease"] == self._steady.id]
         if counts != [len(STEADY)] and not any(page["unavailable_shards"] for page in pages):
             self._journal.violation("lease", f"a list has the steady lease with these numbers of keys: {counts}")

@@ -50,7 +50,7 @@ class Faults:
             faults = self._rotations[:1]
         elif self._strangers and self._injected % 6 == 2:
             faults = [self.take_over]
-        elif self.cluster.is_resilient and self.choice.random() < 0.35:
+        elif self.choice.random() < 0.35:
             faults = [self.choice.choice([self.sick.one_sick_node, self.sick.one_sick_node, self.sick.fail_all_reads, *self._rare])]
         elif self.cluster.scrubs and self.choice.random() < 0.25:
             faults = [self.choice.choice([self.damage_stopped, self.damage_running])]
@@ -58,13 +58,12 @@ class Faults:
             moves = [] if isinstance(self.cluster, Pods) else [self.move]
             faults = [self.choice.choice([self.lose_folder, self.lose_folder, self.restart_all, *moves])]
         else:
-            sick = self.sick.overlapping if self.cluster.is_resilient else []
-            faults = self.choice.choices([*self._overlapping, *sick], k=self.choice.choice([1, 1, 2]))
+            faults = self.choice.choices([*self._overlapping, *self.sick.overlapping], k=self.choice.choice([1, 1, 2]))
         self._apply(faults)
 
     def inject_first(self) -> None:
         """Before the operators begin, because these faults need a healthy cluster."""
-        if self.cluster.is_resilient:
+        if not self.cluster.old_nodes:
             self._apply(self.choice.choices([self.sick.one_sick_node, *self._rare], [6, 1, 1]))
 
     def inject_last(self, wipes: bool) -> None:

@@ -7,7 +7,6 @@ as two lines of JSON, and waits for a line after each:
     {"status", and further fields}       the status is 0 if the node did not answer
 """
 
-import contextlib
 import itertools
 import json
 import random
@@ -138,8 +137,7 @@ def work_with_python(queue: str, choice: random.Random) -> None:
 
     with distrikv.Client([f"{host}:7001" for host in ask_parent(kind="take").split()], TIMEOUT_S) as client:
         while True:
-            with contextlib.suppress(distrikv.WrongVersion):  # before the upgrade
-                client.queue(queue).work(handle, hold=HOLD_S, tries=TRIES, first_pause=0.1)
+            client.queue(queue).work(handle, hold=HOLD_S, tries=TRIES, first_pause=0.1)
             time.sleep(WAIT_S)
 
 

@@ -12,7 +12,6 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Callable
 from typing import Any
 
 import distrikv
@@ -29,7 +28,6 @@ LONGEST_PAUSE_S = 2 * HOLD_S
 REQUEST_S = 0.01  # a signal within this time may hit an open request
 RESTART_S = 0.3
 UNKNOWN, REFUSED = (0, 504), (429, 503, 507)
-OF_OLD_NODES = (400, 404)
 
 
 def read_report(process: subprocess.Popen[bytes]) -> Any:
@@ -41,8 +39,8 @@ def read_report(process: subprocess.Popen[bytes]) -> Any:
 class JobLoad:
     """Works from its construction until finish(). job_client.py describes the processes' reports."""
 
-    def __init__(self, hosts: Hosts, seed: int, journal: Journal, has_old_nodes: Callable[[], bool]) -> None:
-        self._hosts, self._seed, self._journal, self._has_old_nodes = hosts, seed, journal, has_old_nodes
+    def __init__(self, hosts: Hosts, seed: int, journal: Journal) -> None:
+        self._hosts, self._seed, self._journal = hosts, seed, journal
         self._choice, self._numbers = random.Random(f"{seed} jobs"), itertools.count()
         self.history: list[Call] = []
         self._stop_producers, self._stop_workers = threading.Event(), threading.Event()
@@ -71,24 +69,24 @@ class JobLoad:
             self._journal.violation("crash", f"a {role} of {queue} exited with {process.returncode}: see {errors.name}")
 
     def _serve_request(self, process: subprocess.Popen[bytes], role: str, queue: str) -> None:
-        call, may_be_old = Call(**read_report(process), invoked=time.monotonic()), self._has_old_nodes()
+        call = Call(**read_report(process), invoked=time.monotonic())
         self.history.append(call)
         hosts = self._hosts()
         process.stdin.write(f"{' '.join(self._choice.sample(hosts, len(hosts)))}\n".encode())
         if self._choice.random() < 0.03:
             time.sleep(self._choice.uniform(0, REQUEST_S))
             self._disturb(process, role, queue, call)
-        self._record(call, read_report(process), may_be_old)
+        self._record(call, read_report(process))
         if call.kind == "take" and 0 < call.try_number < TRIES and self._choice.random() < 0.2:
             self._disturb(process, role, queue, call)
         process.stdin.write(b"\n")
 
-    def _record(self, call: Call, answer: dict[str, Any], may_be_old: bool) -> None:
+    def _record(self, call: Call, answer: dict[str, Any]) -> None:
         call.returned, status, error = time.monotonic(), answer.pop("status"), answer.pop("error", "")
         vars(call).update(answer)
         if status in (200, 201, 204):
             call.outcome = "ok"
-        elif status in REFUSED or (status == 412 and call.try_number) or (status in OF_OLD_NODES and may_be_old):
+        elif status in REFUSED or (status == 412 and call.try_number):
             call.outcome = "refused"
         elif status not in UNKNOWN:
             self._journal.violation("job queue", f"{call} got {status}: {error}")

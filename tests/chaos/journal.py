@@ -17,8 +17,8 @@ TOTALS = ("operations", "transactions", "leases", "revocations", "locked updates
           "visits", "failed visits")
 UNAIDED = "unaided"
 UNAIDED_TOTALS = ("upgraded nodes", "wiped disks", "outages", "nodes away", "shards read", "shards written")
-EXCEPTIONS = NOT_IN_SYNC, UNBEGUN_EPOCH, FULL_COPY, DAMAGED_COPY, PRECAUTION = (
-    "core no longer in sync", "crash during a failover", "full copy stays in sync", "damaged copy kept", "precaution")
+EXCEPTIONS = NOT_IN_SYNC, UNBEGUN_EPOCH, FULL_COPY, DAMAGED_COPY = (
+    "core no longer in sync", "crash during a failover", "full copy stays in sync", "damaged copy kept")
 
 
 def describe_unaided(counts: collections.Counter[str]) -> str:

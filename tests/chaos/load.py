@@ -8,7 +8,6 @@ import subprocess
 import sys
 import threading
 import time
-from collections.abc import Callable
 
 import clients
 import distrikv
@@ -74,7 +73,7 @@ class Load:
             eventually(lambda: worker.attempt(worker.count), f"the {worker.client.name} client is connected")
         self._threads = [journal.repeat(worker.step, 0.1 if worker.client.name == "cli" else 0.02, self._stop)
                          for worker in self.workers]
-        self.transactions = TransactionLoad(hosts, tools, seed, journal, self._stop) if has_command("enable") else None
+        self.transactions = TransactionLoad(hosts, tools, seed, journal, self._stop)
 
     def _store_fixed(self) -> tuple[float, float]:
         body = json.dumps({"operations": [
@@ -85,18 +84,15 @@ class Load:
         return began, time.monotonic()
 
     def start_transactions(self) -> None:
-        """And leases, which the same command enables."""
-        if self.transactions:
-            self.transactions.start()
+        """And leases."""
+        self.transactions.start()
         if has_command("lock"):
             self.coordination = CoordinationLoad(self.hosts, self.tools, self.seed, self.journal, self.admin)
-            if hasattr(distrikv.Client, "locking"):  # the clients before 0.6.0 are not safe under signals
-                self._start_interrupted()
+            self._start_interrupted()
 
-    def start_jobs(self, has_old_nodes: Callable[[], bool] = lambda: False) -> None:
-        """Once transactions are enabled."""
+    def start_jobs(self) -> None:
         if has_command("queue"):
-            self.jobs = JobLoad(self.hosts, self.seed, self.journal, has_old_nodes)
+            self.jobs = JobLoad(self.hosts, self.seed, self.journal)
 
     def _start_interrupted(self) -> None:
         command = [sys.executable, "-B", "-X", "faulthandler", pathlib.Path(__file__).with_name("interrupted.py"), str(self.seed),

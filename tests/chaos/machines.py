@@ -66,7 +66,6 @@ class Machines(Cluster):
         self.was_wiped = False  # some folder is gone for good
         self.is_unaided = False  # see seed_kinds.py
         self.damaged_shards: dict[str, set[str]] = collections.defaultdict(set)  # by node: a fault has damaged those copies
-        self.is_resilient = False  # as after `distrikv enable resilience`
         self.taken_over: str | None = None  # another cluster uses this node's address
         self._exit_checked: set[subprocess.Popen[bytes]] = set()
         self._may_refuse: set[subprocess.Popen[bytes]] = set()

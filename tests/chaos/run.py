@@ -51,7 +51,7 @@ def parse_arguments() -> argparse.Namespace:
     parser.add_argument("--programs", type=pathlib.Path, metavar="DIR",
                         help="test distrikvd and distrikv of this folder, and its python-distrikv if it has one")
     parser.add_argument("--upgrade-from", type=pathlib.Path, metavar="DIR",
-                        help="begin with this release (0.1.2 or later), upgrade under faults, and enable all features")
+                        help="begin with this release (0.8.0 or later), and upgrade under faults")
     parser.add_argument("--keep", action="store_true", help="keep the logs of clean seeds too")
     arguments = parser.parse_args()
     if min(arguments.count, arguments.seconds, arguments.jobs) < 1:
@@ -73,11 +73,10 @@ def release_for(seed: int, arguments: argparse.Namespace) -> pathlib.Path | None
     """The release that the seed begins with."""
     from system_test import RELEASES, release_folder  # it needs packages that the build installs
 
-    back = seed_kinds.releases_back(seed)
-    if arguments.upgrade_from or arguments.programs or arguments.shape != "random" or not back:
+    if arguments.upgrade_from or arguments.programs or arguments.shape != "random" or not seed_kinds.wants_upgrade(seed):
         return arguments.upgrade_from
-    if not (folder := release_folder(RELEASES[-back])):
-        print(f"seed {seed} does not upgrade: first run scripts/build-releases {RELEASES[-back]}", flush=True)
+    if not (folder := release_folder(RELEASES[-1])):
+        print(f"seed {seed} does not upgrade: first run scripts/build-releases", flush=True)
     return folder
 
 

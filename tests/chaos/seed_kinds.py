@@ -10,6 +10,5 @@ def wants_wipe(seed: int) -> bool:
     return seed % 5 == 1
 
 
-def releases_back(seed: int) -> int:
-    """1 if the seed upgrades from the newest release, 2 or 3 if from an older one, and 0 if it does not upgrade."""
-    return {3: 1, 8: 2, 13: 1, 18: 3}.get(seed % 20, 0)
+def wants_upgrade(seed: int) -> bool:
+    return seed % 5 == 3

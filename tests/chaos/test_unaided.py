@@ -6,7 +6,7 @@ import tempfile
 import unittest
 
 from core import choose_core
-from journal import DAMAGED_COPY, PRECAUTION
+from journal import DAMAGED_COPY
 from leftovers import leftovers_in
 
 
@@ -24,11 +24,10 @@ class Core(unittest.TestCase):
 
 
 class Leftovers(unittest.TestCase):
-    def test_only_a_damaged_copy_and_a_named_precaution_may_stay(self) -> None:
+    def test_only_a_damaged_copy_may_stay(self) -> None:
         data = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         expected = {"damaged-s1-1": DAMAGED_COPY, "damaged-s2-1": None, "replaced-s1-1": None, "kept-s3-1": None,
-                    "set-aside/s1-copy-1.writes": PRECAUTION, "set-aside/s1-tail-1.writes": None}
+                    "set-aside/s1-copy-1.writes": None, "set-aside/s1-tail-1.writes": None}
         for name in *expected, "shard-s1":
             (data / name).mkdir(parents=True)
-        findings = [{"what": f"{data}/set-aside/s1-copy-1.writes is a precaution"}, {"what": f"read {data}/kept-s3-1"}]
-        self.assertEqual({str(path.relative_to(data)): why for path, why in leftovers_in(data, {"s1"}, findings)}, expected)
+        self.assertEqual({str(path.relative_to(data)): why for path, why in leftovers_in(data, {"s1"})}, expected)

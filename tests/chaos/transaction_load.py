@@ -45,7 +45,6 @@ class TransactionLoad:
             eventually(lambda: teller.attempt(teller.read_without_transaction), f"the {teller.client.name} client is connected")
 
     def start(self) -> None:
-        """Once transactions are enabled."""
         eventually(lambda: self.tellers[0].attempt(self.tellers[0].found_bank), "the bank is founded")
         self._threads = [self.journal.repeat(functools.partial(self._step, teller), PAUSE_S, self._stop) for teller in self.tellers]
 

@@ -19,7 +19,7 @@ import sickness
 import typescript_door
 import unaided
 from backups import Backups
-from commands import Commands, can_enable
+from commands import Commands
 from compression_load import CompressionLoad
 from copied_folders import copied_folders
 from faults import Faults
@@ -31,14 +31,13 @@ from load import Load, has_command
 from lost_machines import lost_machines
 from lost_writes import LostWrites, can_export_folders
 from machines import Machines, Pods, system
-from nodes import PROGRAMS, ROOT, eventually
+from nodes import PROGRAMS, ROOT
 from quota_load import QuotaLoad
 from soak import soak
 from strangers import Strangers
 from unattended import unattended
 from users import Users, add_client_user, add_flooding_user
 
-UPGRADE_S = 120
 OVERTIME_REST_S = 6  # between the faults that go on until every client has committed some transactions
 
 
@@ -50,17 +49,6 @@ def random_cluster(folder: pathlib.Path, seed: int, journal: Journal, is_current
                     short_of_memory=is_current and seed % 4 == 0, ext4=seed % 2 == 1 and not sickness.absence())
 
 
-def finish_upgrade(cluster: Machines, commands: Commands, load: Load) -> None:
-    """While the faults upgrade the nodes. With a release that has transactions, these run during the upgrade."""
-    eventually(lambda: commands.enable("transactions"), "transactions are enabled", UPGRADE_S)
-    load.start_transactions()
-    load.start_jobs(has_old_nodes=lambda: bool(cluster.old_nodes))
-    if can_enable(PROGRAMS, "resilience"):
-        cluster.is_resilient = eventually(lambda: commands.enable("resilience"), "resilience is enabled", UPGRADE_S)
-    if can_enable(PROGRAMS, ""):
-        eventually(lambda: commands.enable(""), "all features are enabled", UPGRADE_S)
-
-
 def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal, secure: bool, seconds: float,
           release: pathlib.Path | None, chart: bool) -> None:
     def choice(purpose: str) -> random.Random:
@@ -68,7 +56,6 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
 
     is_current = PROGRAMS == tools.resolve() and not release  # other programs may be too old for host names, --memory and strangers
     cluster = Pods(folder, journal, seed, ext4=not sickness.absence()) if chart else random_cluster(folder, seed, journal, is_current)
-    cluster.is_resilient = not release and can_enable(PROGRAMS, "resilience")
     cluster.is_unaided = seed_kinds.is_unaided(seed) and has_command("heal")  # older programs report no findings
     journal.count(UNAIDED, cluster.is_unaided)
     if release:
@@ -89,26 +76,16 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
     def hosts() -> list[str]:
         return [cluster.hosts[node] for node in cluster.nodes() if node != cluster.taken_over]
 
-    def store_orders() -> CompressionLoad | None:
-        return CompressionLoad(hosts, commands, choice("compression")) if has_command("compression") else None
-
-    compression = None if release else store_orders()
+    compression = CompressionLoad(hosts, commands, choice("compression")) if has_command("compression") else None
     load = Load(hosts, tools, seed, journal, cluster.credentials)
-    for worker in load.workers:
-        worker.has_current_nodes = is_current
-    if not release:
-        load.start_transactions()
-        load.start_jobs()
-    if is_current and load.coordination:
+    load.start_transactions()
+    load.start_jobs()
+    if load.coordination:
         load.coordination.write_pairs()
     backups = Backups(cluster, load, choice) if has_command("restore") else None
     faults = Faults(cluster, commands, choice("faults"), strangers)
     flooder = Flooder(load.hosts, choice("flood"), journal, flooding_user) if has_command("quota") else None
-
-    def start_quotas() -> QuotaLoad | None:
-        return QuotaLoad(load.hosts, commands, choice("quotas"), flooding_user) if flooder and cluster.is_resilient else None
-
-    quotas = start_quotas()
+    quotas = QuotaLoad(load.hosts, commands, choice("quotas"), flooding_user) if flooder else None
     faults.inject_first()
     threads = [journal.repeat(functools.partial(commands.give_one, choice("first operator")), 0.3, stop),
                journal.repeat(functools.partial(commands.give_one, choice("second operator")), 1.0, stop),
@@ -117,13 +94,9 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
     users = Users(cluster, commands, choice("users"))
     if secure:
         threads.append(journal.repeat(users.change_one, 1.5, stop))
-    if release:
-        finish_upgrade(cluster, commands, load)
-        quotas = start_quotas()
-        compression = store_orders()
     if compression:
         compression.start()
-    time.sleep(seconds * 0.6 if release else seconds)
+    time.sleep(seconds)
     faults.rest_s = OVERTIME_REST_S
     load.await_progress()
     stop.set()
@@ -143,15 +116,14 @@ def chaos(folder: pathlib.Path, tools: pathlib.Path, seed: int, journal: Journal
         load.finish(folder, allows_gaps=True, allows_refused_deletes=cluster.disk_was_exhausted)
         sharing.join()
         faults.sick.progress.check_nothing_is_lost()
-        if load.transactions:
-            recovery.check_nothing_is_locked(cluster)
+        recovery.check_nothing_is_locked(cluster)
         restores = journal.spawn(lambda: backups and backups.check(choice("restore"), 1 + int(seconds) // 20))
         users.check()
         commands.run("verify", 30)
         recovery.check_removed_nodes(cluster)
         restores.join()  # the next check may kill a shard's only copy, and then no backup can continue
         if cluster.is_unaided:
-            check_nothing_is_left(cluster, was_upgraded=bool(release))
+            check_nothing_is_left(cluster)
         recovery.check_spread(cluster, commands)
         if can_export_folders(PROGRAMS) and not cluster.is_unaided:
             LostWrites(cluster, commands, choice("lost writes")).check()

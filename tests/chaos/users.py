@@ -5,12 +5,12 @@ import json
 import pathlib
 import random
 
-from commands import Commands, can_enable
+from commands import Commands
 from compression_load import ORDERS
 from history import LINEAR
 from job_history import JOBS
 from machines import Machines
-from nodes import PROGRAMS, eventually
+from nodes import eventually
 from quota_load import QUOTAS
 
 CLIENT_PREFIXES = ("live/", "fixed/", "many/", "refused/", "copy/", ORDERS, JOBS, LINEAR.decode())
@@ -43,8 +43,7 @@ class Users:
 
     def change_one(self) -> None:
         user = next(self._names)
-        # An expiry is refused until the upgrade is complete.
-        expires = self.choice.choice(["", "", "--expires 3s", "--expires 90d"]) if can_enable(PROGRAMS, "") else ""
+        expires = self.choice.choice(["", "", "--expires 3s", "--expires 90d"])
         if not self.commands.run(f"user add {user} --read probe/ {expires} --out {self._file(user)}", 8):
             return
         if expires == "--expires 3s":

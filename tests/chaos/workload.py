@@ -53,7 +53,6 @@ class Worker:
         self.versions: dict[bytes, tuple[int, int]] = {}  # the last that this client saw
         self.deletable: list[bytes] = []
         self.increments = 0
-        self.has_current_nodes = False  # releases before 0.4.0 run a reordered retry again
         self.bulk_counters: list[bytes] = []  # of the last increment_many()
         self.steps: dict[Callable[[], None], int] = {
             self.contend: 12, self.insert_and_delete: 4, self.expire: 3, self.transfer: 2, self.increment_once: 2,
@@ -148,8 +147,6 @@ class Worker:
 
     def retry_reordered(self) -> None:
         """Whatever has become of a transaction, it does not run again with its operations in another order."""
-        if not self.has_current_nodes:
-            return
         name = self.unique()
         keys = [b"live/reordered/%s/%d" % (name, number) for number in range(2)]
         for order in keys, keys[::-1]:
