@@ -175,7 +175,7 @@ Result<std::vector<PlacedActor>> assemble_node(const Topology& topology, NodeId 
   const Address steward{node, Role::steward, {}};
   actors.push_back({kMainThread, steward,
                     std::make_unique<StewardActor>(steward, options.process, options.register_rules,
-                                                   options.user_policy, healer)});
+                                                   options.first_admin, healer)});
   for (const ShardInfo& shard : topology.shards) {
     if (!is_member(shard, node)) continue;
     auto copy = assemble_copy(shard, node, options, open_storage);
@@ -199,7 +199,7 @@ Result<void> place_register(std::vector<PlacedActor>& actors, const Topology& fi
                     std::make_unique<RegisterActor>(
                         registrar, std::make_shared<const Topology>(file),
                         RegisterOptions{options.process, options.register_rules, listeners,
-                                        options.starts_with_transactions, options.expects_cluster})});
+                                        options.expects_cluster, options.may_raise_format})});
   auto disk = open_keeper();
   if (!disk) return disk.error();
   const Address keeper{node, Role::keeper, {}};

@@ -16,9 +16,9 @@
 #include "actors/runtime/actor.hpp"
 #include "actors/runtime/disk.hpp"
 #include "actors/safety_rule.hpp"
-#include "actors/steward/user_policy.hpp"
 #include "actors/store/checkpoint/scrubber.hpp"
 #include "actors/watch/watch_rules.hpp"
+#include "messages/user.hpp"
 
 namespace dkv {
 
@@ -44,8 +44,8 @@ struct NodeOptions {
   std::uint64_t process = 0;
   ReplicaRules replica_rules;
   RegisterRules register_rules;
-  bool starts_with_transactions = false;  // see RegisterOptions
   bool expects_cluster = false;           // see RegisterOptions
+  std::function<bool()> may_raise_format = [] { return true; };  // see RegisterOptions
   LeaseTiming timing;
   MemberRules member_rules;
   std::shared_ptr<NodeVerdicts> verdicts = std::make_shared<NodeVerdicts>();
@@ -71,7 +71,7 @@ struct NodeOptions {
   std::function<std::vector<NodeCondition>()> problems{};
   /// The request thread of a copy's member and clock. Without it, the shard's id decides.
   std::function<std::size_t(const ShardInfo&)> place_copy{};
-  UserPolicy user_policy{};
+  std::optional<User> first_admin{};  // from the credentials of a secure node
   std::size_t threads = 1;   // request threads
   WatchRules watch_rules{};
   SafetyRule shares_time{};  // what a test may break: nodes go by one clock in each shard

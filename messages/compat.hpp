@@ -92,27 +92,15 @@ inline void add_zone(rpc::Control& command, const std::string& name) {
 
 // Flags in peer::NodeQuery::request.
 
-/// Only a release that can read a topology with users is asked.
-inline constexpr std::uint64_t kAsksForUsers = std::uint64_t{1} << 61;
-/// A node that reads topology format 5 clears it in its answer. Older releases echo it.
-inline constexpr std::uint64_t kAsksForExtendedFormat = std::uint64_t{1} << 60;
-/// The same for format 6. It has this meaning in peer::RegisterPoll::request too, which every release
-/// answers.
-inline constexpr std::uint64_t kAsksForTransactions = std::uint64_t{1} << 59;
-/// The same for format 7.
-inline constexpr std::uint64_t kAsksForResilience = std::uint64_t{1} << 57;
-/// The same for format 8.
-inline constexpr std::uint64_t kAsksForFormat8 = std::uint64_t{1} << 56;
-/// Asks for NodeState::health. Every release echoes it, and those before 0.4.0 add nothing.
+/// Asks for NodeState::health.
 inline constexpr std::uint64_t kAsksForHealth = std::uint64_t{1} << 55;
-/// As kAsksForFormat8, for format 9.
-inline constexpr std::uint64_t kAsksForFormat9 = std::uint64_t{1} << 54;
-/// With kAsksForHealth, it also asks for NodeState::copies. Releases before 0.5.0 add nothing.
+/// With kAsksForHealth, it also asks for NodeState::copies.
 inline constexpr std::uint64_t kAsksForSizes = std::uint64_t{1} << 53;
-inline constexpr std::uint64_t kFormatQuestions =
-    kAsksForExtendedFormat | kAsksForTransactions | kAsksForResilience | kAsksForFormat8 | kAsksForFormat9;
+/// With these, 0.8.0 asks for the topology formats 5 to 9, also in peer::RegisterPoll::request. A node that
+/// reads them clears them in its answer.
+inline constexpr std::uint64_t kFormatQuestions = std::uint64_t{0b1101101} << 54;
 
-/// As peer::LeaseGrant::sent_ns: the replica is stopping. Older primaries see only an expired lease.
+/// As peer::LeaseGrant::sent_ns: the replica is stopping.
 inline constexpr std::uint64_t kRevokedLease = 0;
 
 // The two meanings of MemberStatus::lag_events.

@@ -1,4 +1,4 @@
-// What is wrong on a node, as data. Nodes before 0.6.0 send only sentences.
+// What is wrong on a node, as data.
 #pragma once
 
 #include <algorithm>

@@ -227,7 +227,7 @@ inline std::size_t payload_bytes(const Operation& operation) {
                                          : kBoundsBytes);
 }
 
-/// Releases before 0.2.0 cannot decode it, so it requires Topology::transactions.
+/// It uses a lease, a check, a prefix, a condition on the value or the bounds of an increment.
 inline bool needs_transactions(const Operation& operation) {
   return operation.code == OpCode::check || operation.is_prefix || operation.uses_lease() ||
          operation.condition.kind == Condition::Kind::value ||

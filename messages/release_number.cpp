@@ -23,9 +23,10 @@ std::string to_string(const ReleaseNumber& release) {
   return std::to_string(numbers[0]) + '.' + std::to_string(numbers[1]) + '.' + std::to_string(numbers[2]);
 }
 
-bool runs_at_least(const NodeStatus& node, const ReleaseNumber& release) {
-  const std::optional<ReleaseNumber> running = parse_release(node.version);
-  return running && *running >= release;
+bool is_unsupported_release(const Result<NodeStatus>& status) {
+  if (!status) return status.error().code == Errc::bad_request;
+  const auto release = parse_release(status->version);
+  return release && *release < kOldestSupportedRelease;
 }
 
 }  // namespace dkv

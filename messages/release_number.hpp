@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "messages/result.hpp"
 #include "messages/status.hpp"
 
 namespace dkv {
@@ -18,20 +19,15 @@ struct ReleaseNumber {
   friend auto operator<=>(const ReleaseNumber&, const ReleaseNumber&) = default;
 };
 
-/// Topology format 6. It also checks the source of a repair.
-inline constexpr ReleaseNumber kReleaseWithTransactions{{0, 2, 0}};
-/// Topology format 7.
-inline constexpr ReleaseNumber kReleaseWithResilience{{0, 3, 0}};
-/// Topology format 8.
-inline constexpr ReleaseNumber kReleaseWithHealing{{0, 4, 0}};
-/// Topology format 9.
-inline constexpr ReleaseNumber kReleaseWithHistories{{0, 5, 0}};
+/// Older programs may not run beside this one. Their stored data still opens.
+inline constexpr ReleaseNumber kOldestSupportedRelease{{0, 8, 0}};
 
 /// Reads "MAJOR.MINOR.PATCH", and ignores a suffix such as "-rc1".
 std::optional<ReleaseNumber> parse_release(std::string_view text);
 std::string to_string(const ReleaseNumber& release);
 
-/// False if the node's version cannot be read.
-bool runs_at_least(const NodeStatus& node, const ReleaseNumber& release);
+/// Whether this answer to a status request shows a release before kOldestSupportedRelease. Some of those
+/// refuse the request, which a later one never does.
+bool is_unsupported_release(const Result<NodeStatus>& status);
 
 }  // namespace dkv

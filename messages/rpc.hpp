@@ -68,13 +68,12 @@ struct Scan {
   bool keys_only = false;
   std::uint64_t limit = kMaxScanItems;  // of records, and of groups
   Grouping grouping{};                  // a group is one item, and its other keys are passed over
-  /// The client verifies that its pages cover every slot once. Older releases refuse such a request.
+  /// The client verifies that its pages cover every slot once. The rpc port refuses other scans.
   bool checks_coverage = false;
   bool with_types = false;  // items carry their content types; requires checks_coverage
   /// Each item's value is the size of the record's value, in decimal. Requires keys_only and checks_coverage.
-  /// Older releases refuse such a request.
   bool with_sizes = false;
-  // Older releases refuse these two as well. They require checks_coverage.
+  // These two require checks_coverage.
   /// The page's keys come as one item: see packed_keys.hpp. Requires keys_only, and neither sizes, types nor
   /// groups.
   bool packs_keys = false;
@@ -112,13 +111,13 @@ enum class ControlAction : std::uint8_t {
   remove_user = 21,
   raise_epochs = 22,         ///< raises the topology version to at least `amount`, and starts new epochs
   set_zone = 23,             ///< `node` is in the zone that `names` holds, or in none if that is empty
-  set_min_in_sync = 24,      ///< a write needs `amount` in-sync copies, the primary's included
-  enable_transactions = 25,  ///< sets Topology::transactions, for good
-  enable_resilience = 26,    ///< sets Topology::resilience, for good
+  set_min_in_sync = 24,      ///< a write needs `amount` in-sync copies, the primary's included; 0: the default
+  enable_transactions = 25,  ///< refused
+  enable_resilience = 26,    ///< refused
   rebuild_keepers = 27,      ///< rebuilds the register, although most keepers have lost their folders
   set_quota = 28,            ///< adds `quota`, or replaces the one on its prefix
   remove_quota = 29,         ///< removes the quota on the prefix of `quota`, if there is one
-  enable_all = 30,           ///< sets Topology::format_9 and all that it implies, for good
+  enable_all = 30,           ///< raises the topology to the newest format
   set_healing = 31,          ///< healing starts after `amount` ms, or never if that is 0; ends a pause
   pause_healing = 32,        ///< for `amount` ms from now; 0 ends the pause
   drain_node = 33,           ///< `node` gives up its primaries, and gets no new ones and no new copies
@@ -216,39 +215,38 @@ struct Request {
   /// All of the operations are done, as one step, or none.
   bool atomic = false;
   /// Of an atomic batch: it may be answered at its commit point, and the versions of its writes may be zero.
-  /// Ignored with a session. Requires Topology::transactions.
+  /// Ignored with a session.
   bool answers_early = false;
   /// Of the topology: with what concerns operators and nodes alone, such as where slots are to be.
-  /// Of the status: with its `security`. Older releases refuse such a status request.
+  /// Of the status: with its `security`.
   /// Of `slow`: with the recorded requests. Of `top`: with samples, which it starts.
   bool whole = false;
   /// Of the status: with its `usage`. Requires `whole`.
   bool with_usage = false;
-  /// Of the status: with its `disk`. Requires `whole`. Older releases refuse such a request.
+  /// Of the status: with its `disk`. Requires `whole`.
   bool with_disk = false;
-  /// Of the status: with the `trust` of its `security`. Requires `with_disk`. Older releases refuse it.
+  /// Of the status: with the `trust` of its `security`. Requires `with_disk`.
   bool with_trust = false;
-  /// Of the topology: the caller reads format 5, with zones and min_in_sync. Requires `whole`. Older releases
-  /// refuse such a request.
+  /// Of the topology: the caller reads format 5, with zones and min_in_sync. Requires `whole`.
   bool reads_extended_format = false;
-  /// Of the topology: with the cluster's founders. Requires `whole`. Older releases refuse such a request.
+  /// Of the topology: with the cluster's founders. Requires `whole`.
   bool with_founders = false;
-  /// Of the topology: the caller reads format 6. Requires `reads_extended_format`. Older releases refuse it.
+  /// Of the topology: the caller reads format 6. Requires `reads_extended_format`.
   bool reads_transactions_format = false;
-  /// Of the topology: the caller reads format 7. Requires `reads_transactions_format`. 0.2.0 refuses it.
+  /// Of the topology: the caller reads format 7. Requires `reads_transactions_format`.
   bool reads_resilience_format = false;
-  /// Of the topology: the caller reads format 8. Requires `reads_resilience_format`. 0.3.0 refuses it.
+  /// Of the topology: the caller reads format 8. Requires `reads_resilience_format`.
   /// Of the status: with the fields that 0.4.0 has added. Requires `with_problems`.
   bool reads_format_8 = false;
-  /// Of the topology: the caller reads format 9. Requires `reads_format_8`. 0.4.0 refuses it.
+  /// Of the topology: the caller reads format 9. Requires `reads_format_8`.
   bool reads_format_9 = false;
   /// Of the status: nothing but the quotas that the caller may see. Any user may ask. Requires `reads_format_8`.
   bool only_quotas = false;
-  /// Of the status: with its `conditions`. Requires `reads_format_8`. 0.5.0 refuses it.
+  /// Of the status: with its `conditions`. Requires `reads_format_8`.
   bool with_conditions = false;
-  /// Of the status: with its `problems`. Requires `with_disk`. 0.2.0 refuses it.
+  /// Of the status: with its `problems`. Requires `with_disk`.
   bool with_problems = false;
-  /// Of `slow`: the report is kProbeBytes of filler, which tests the network. 0.2.0 refuses it.
+  /// Of `slow`: the report is kProbeBytes of filler, which tests the network.
   bool is_probe = false;
   std::vector<Operation> operations;
   // Of these types; not in place, since they would only lengthen all others.
@@ -256,7 +254,7 @@ struct Request {
   std::shared_ptr<const Scan> scan;
   std::shared_ptr<const Maintenance> maintenance;
   std::shared_ptr<const ReleaseRange> release;
-  std::shared_ptr<const Wait> wait;  // optional, of operations; requires Topology::transactions
+  std::shared_ptr<const Wait> wait;  // optional, of operations
   /// What must be shown at least, by a replica; set, the reply says what it has shown. Of operations and
   /// scans.
   std::shared_ptr<const Session> session;
@@ -267,8 +265,7 @@ struct Request {
   std::shared_ptr<ReadCharge> read_charge{};
 };
 
-/// As Request::number of a topology request: the reply is to name the node's site. Releases before 0.5.0 have
-/// no sites, and ignore the number.
+/// As Request::number of a topology request: the reply is to name the node's site.
 inline constexpr std::uint64_t kAsksForSite = 1;
 
 /// Asks for the topology and the site.
@@ -277,6 +274,14 @@ inline Request topology_request(std::uint64_t request_id = 0) {
   request.type = Type::topology;
   request.request_id = request_id;
   request.number = kAsksForSite;
+  return request;
+}
+
+/// Asks for the whole topology. A node refuses that to a caller that does not read every format.
+inline Request whole_topology_request() {
+  Request request = topology_request();
+  request.whole = request.reads_extended_format = request.reads_transactions_format = true;
+  request.reads_resilience_format = request.reads_format_8 = request.reads_format_9 = true;
   return request;
 }
 

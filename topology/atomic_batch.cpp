@@ -16,12 +16,6 @@ std::optional<SlotId> only_slot(const Operation& operation) {
   return operation.is_prefix ? slot_of_prefix(operation.key) : slot_of(operation.key);
 }
 
-Error transactions_disabled(const std::string& what) {
-  return {
-      Errc::bad_request,
-      what + " until transactions are enabled: upgrade all nodes, then run 'distrikv enable'"};
-}
-
 std::optional<Error> why_none(std::span<const Operation> operations, bool once) {
   if (operations.size() > kMaxOperations) {
     return Error{Errc::bad_request,
@@ -98,24 +92,6 @@ Error transaction_too_large() {
   return {Errc::too_large,
           "a write whose lease is on another shard, or an atomic batch over several slots, may read 4 MiB and "
           "write 4 MiB, and a touch writes its key's whole value again; use a TTL instead of the lease, or split the batch"};
-}
-
-Result<void> check_enabled(const Topology& topology, const Operation& operation) {
-  if (topology.transactions || !needs_transactions(operation)) return {};
-  if (operation.uses_lease()) return transactions_disabled("leases are refused");
-  return transactions_disabled("check, if_value, prefixes, and min, max and ttl on increments are refused");
-}
-
-Result<void> check_enabled(const Topology& topology, const rpc::Request& batch) {
-  if (topology.transactions) return {};
-  for (const Operation& operation : batch.operations) {
-    if (auto enabled = check_enabled(topology, operation); !enabled) return enabled;
-  }
-  if (spans_slots(batch.operations))
-    return transactions_disabled("the keys of an atomic batch must share a slot, by one {hash tag},");
-  if (batch.wait) return transactions_disabled("wait is refused");
-  if (batch.answers_early) return transactions_disabled("transact is refused");
-  return {};
 }
 
 bool spans_slots(std::span<const Operation> operations) {

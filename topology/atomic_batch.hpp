@@ -24,10 +24,6 @@ Result<void> check_alone(const Operation& operation, std::size_t max_value_bytes
 /// The error of a batch that exceeds kMaxTransactionBytes.
 Error transaction_too_large();
 
-/// Errors: bad_request, which names the command, if it needs Topology::transactions and that is not set.
-Result<void> check_enabled(const Topology& topology, const Operation& operation);
-Result<void> check_enabled(const Topology& topology, const rpc::Request& batch);
-
 /// A prefix without a hash tag spans all slots.
 bool spans_slots(std::span<const Operation> operations);
 

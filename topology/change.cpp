@@ -45,27 +45,21 @@ Result<void> make_edit(Topology& next, const ShardEdit& edit, std::uint64_t chan
   const ShardInfo before = std::exchange(*shard, edit.next);
   const bool begins_epoch = edit.begins_epoch || edit.next.primary != before.primary;
   shard->epoch = begins_epoch ? Epoch{next.version} : before.epoch;
-  shard->cut = next.format_8 && begins_epoch && edit.cuts_history ? shard->epoch : before.cut;
+  shard->cut = begins_epoch && edit.cuts_history ? shard->epoch : before.cut;
   shard->change = change;
   shard->weight = before.weight;
   shard->since = before.since;
   shard->gained = before.gained;
   shard->gained_from = before.gained_from;
   shard->gained_upto = before.gained_upto;
-  shard->home = next.format_8 ? home_after(before, edit) : NodeId{};
-  shard->new_copies = next.format_9 ? new_copies_after(before, *shard) : std::vector<NodeId>{};
+  shard->home = home_after(before, edit);
+  shard->new_copies = new_copies_after(before, *shard);
   std::erase_if(shard->stand_ins, [&](const StandIn& pair) {
     return !is_member(*shard, pair.node) || !is_member(*shard, pair.original);
   });
-  shard->writes_alone = next.resilience && shard->in_sync.empty() && wanted_copies(*shard) >= 3 &&
+  shard->writes_alone = shard->in_sync.empty() && wanted_copies(*shard) >= 3 &&
                         (shard->writes_alone || wanted_copies(before) < 3);
   return {};
-}
-
-void enable_format_8(Topology& next) {
-  next.is_rebuilt = has_register_restarted(next) && !is_raised(next.version);
-  next.transactions = next.resilience = next.format_8 = true;
-  for (ShardInfo& shard : next.shards) shard.cut = unnamed::first_recorded_cut(shard);
 }
 
 Result<void> make_edit(Topology& next, const LayoutEdit& edit, std::uint64_t change) {
@@ -79,16 +73,9 @@ Result<void> make_edit(Topology& next, const LayoutEdit& edit, std::uint64_t cha
   if (edit.drained) next.drained = *edit.drained;
   std::erase_if(next.drained, [&](NodeId node) { return next.find_node(node) == nullptr; });
   if (edit.min_in_sync) {
-    next.min_in_sync = *edit.min_in_sync;
-    next.allows_one_copy = next.resilience && next.min_in_sync == 1;
+    next.min_in_sync = std::max(*edit.min_in_sync, 1U);
+    next.allows_one_copy = *edit.min_in_sync == 1;
   }
-  if (edit.enables_resilience) {
-    next.transactions = next.resilience = true;
-    next.allows_one_copy = false;
-  }
-  if (edit.enables_transactions) next.transactions = true;
-  if (edit.enables_format_9 && !next.format_8) enable_format_8(next);
-  if (edit.enables_format_9) next.format_9 = true;
   for (const SeatEdit& seat : edit.seats) {
     const Keeper keeper{seat.to, seat.incarnation, next.version};
     if (!seat.from) {
@@ -111,7 +98,7 @@ Result<void> make_edit(Topology& next, const PlacementEdit& edit, std::uint64_t 
     next.shards.push_back(shard);
     next.shards.back().change = change;
     next.shards.back().since = next.version;
-    if (next.format_9) next.shards.back().new_copies = members_of(shard);
+    next.shards.back().new_copies = members_of(shard);
   }
   for (const ShardId id : edit.removed)
     std::erase_if(next.shards, [&](const ShardInfo& shard) { return shard.id == id; });
@@ -158,8 +145,17 @@ Fit fit_of(const Topology& topology, const TopologyChange& change) {
   return fits ? Fit::fits : Fit::overtaken;
 }
 
+Topology in_newest_format(Topology topology) {
+  if (!topology.format_8) {
+    topology.is_rebuilt = has_register_restarted(topology) && !is_raised(topology.version);
+    for (ShardInfo& shard : topology.shards) shard.cut = unnamed::first_recorded_cut(shard);
+  }
+  topology.transactions = topology.resilience = topology.format_8 = topology.format_9 = true;
+  return topology;
+}
+
 Topology successor_of(const Topology& from, std::uint64_t id) {
-  Topology next = from;
+  Topology next = in_newest_format(from);
   ++next.version;
   next.change = id;
   return next;

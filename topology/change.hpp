@@ -42,11 +42,8 @@ struct LayoutEdit {
   std::vector<SeatEdit> seats;    // seats are never taken away: see actors/keeper/README.md
   std::vector<NodeId> leaving{};  // all of them, ordered
   std::optional<std::vector<User>> users{};  // all of them, if they change
-  std::optional<std::uint32_t> min_in_sync{};
-  bool enables_transactions = false;
-  bool enables_resilience = false;
+  std::optional<std::uint32_t> min_in_sync{};  // or kDefaultMinInSync
   std::optional<std::vector<Quota>> quotas{};  // all of them, if they change
-  bool enables_format_9 = false;               // and all earlier formats
   std::optional<HealSettings> healing{};
   std::optional<std::vector<NodeId>> drained{};  // all of them, if they change
   std::optional<bool> compression{};
@@ -90,8 +87,12 @@ enum class Fit : std::uint8_t {
 
 Fit fit_of(const Topology& topology, const TopologyChange& change);
 
-/// The topology that follows `from`, made by the change `id`: its version is one higher, all else is the
-/// same.
+/// Adds what an older format has not recorded, as far as the rest tells. It is no change of the layout, so
+/// the addresses of the topology file still apply.
+Topology in_newest_format(Topology topology);
+
+/// The topology that follows `from`, made by the change `id`: its version is one higher, and it has the newest
+/// format.
 Topology successor_of(const Topology& from, std::uint64_t id);
 
 /// Makes a change that fits within a successor. On error `next` is unchanged. Errors: bad_request (it is no

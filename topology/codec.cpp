@@ -1,15 +1,16 @@
 #include "topology/codec.hpp"
 
 #include <algorithm>
+#include <array>
 #include <utility>
 #include <xxhash.h>
 
 #include "messages/codec/fields.hpp"
 #include "messages/limits.hpp"
 #include "topology/check.hpp"
-#include "topology/formats.hpp"
 #include "topology/last_moves.hpp"
 #include "topology/removed_nodes.hpp"
+#include "topology/zones.hpp"
 
 namespace dkv {
 
@@ -22,12 +23,16 @@ constexpr std::uint64_t kChangedFormat = 3;
 constexpr std::uint64_t kUsersFormat = 4;
 /// With zones or min_in_sync, from a command or from the file.
 constexpr std::uint64_t kExtendedFormat = 5;
+/// With transactions.
+constexpr std::uint64_t kTransactionsFormat = 6;
 /// With the rules for sick machines, and quotas.
 constexpr std::uint64_t kResilienceFormat = 7;
 /// With each shard's cut, healing, and tokens that expire.
 constexpr std::uint64_t kFormat8 = 8;
 /// With the name of the history.
 constexpr std::uint64_t kFormat9 = 9;
+/// Of formats 2 to 9, without the optional last field of the first and the last.
+constexpr std::array<std::size_t, 8> kFieldsOfFormats{9, 13, 14, 16, 16, 19, 23, 26};
 /// What the cluster's id is made of.
 constexpr std::uint64_t kIdentityFormat = 1;
 constexpr std::size_t kMaxHealingTokens = 8 + kMaxNodes + kMaxShards * (4 + 3 * (kMaxReplicas + 1));
@@ -132,13 +137,16 @@ void list_topology(auto& io, Is<Topology> auto& m, std::uint64_t format, bool ha
 }
 
 std::uint64_t format_of(const Topology& topology) {
-  if (const TopologyFormat* enabled = newest_enabled_format(topology)) return enabled->number;
-  if (needs_extended_format(topology)) return kExtendedFormat;
+  if (topology.format_9) return kFormat9;
+  if (topology.format_8) return kFormat8;
+  if (topology.resilience) return kResilienceFormat;
+  if (topology.transactions) return kTransactionsFormat;
+  if (topology.min_in_sync > 1 || has_zones(topology)) return kExtendedFormat;
   if (!topology.users.empty()) return kUsersFormat;
   return topology.is_changed() ? kChangedFormat : kFormatVersion;
 }
 
-std::size_t fields_of(std::uint64_t format) { return kTopologyFormats.at(format - kFormatVersion).fields; }
+std::size_t fields_of(std::uint64_t format) { return kFieldsOfFormats.at(format - kFormatVersion); }
 
 Error malformed() { return Error{Errc::bad_request, "topology: invalid encoding"}; }
 
@@ -176,10 +184,10 @@ void list_fields(auto& io, Is<LastMove> auto& m) {
 
 void list_fields(auto& io, Is<Keeper> auto& m) { io(m.node, m.incarnation, m.since); }
 
-std::string encode(const Topology& topology) {
+namespace {
+std::string encode_in_format(const Topology& topology, std::uint64_t format) {
   std::string bytes;
   Packer out(bytes);
-  const std::uint64_t format = format_of(topology);
   const bool has_optional = format == kFormatVersion ? names_failover(topology)
                                                      : format == kFormat9 && !topology.removed_nodes.empty();
   out.array(fields_of(format) + (has_optional ? 1 : 0)).uint(format);
@@ -187,16 +195,14 @@ std::string encode(const Topology& topology) {
   list_topology(writer, topology, format, has_optional);
   return bytes;
 }
+}  // namespace
+
+std::string encode(const Topology& topology) { return encode_in_format(topology, format_of(topology)); }
 
 std::string encode_for_clients(const Topology& topology) {
-  if (format_of(topology) == kFormatVersion) return encode(topology);
   Topology told = topology;
-  strip_to_format(told, kUsersFormat);
-  told.layout = told.placement = 0;
-  told.leaving.clear();
-  told.users.clear();
   for (ShardInfo& shard : told.shards) shard.weight = std::max(shard.weight, 1U);  // what clients expect
-  return encode(told);
+  return encode_in_format(told, kFormatVersion);
 }
 
 std::uint64_t cluster_id_of(Topology topology) {
@@ -231,19 +237,20 @@ Result<Topology> decode_topology(std::string_view bytes) {
   const std::size_t fields = in.array();
   const std::uint64_t format = in.uint();
   if (!in.ok()) return malformed();
-  if (format < kFormatVersion || format > kNewestTopologyFormat.number) {
+  if (format < kFormatVersion || format > kFormat9) {
     return Error{Errc::wrong_version, "topology format " + std::to_string(format) +
                                           " is not supported; this release reads formats 2 to " +
-                                          std::to_string(kNewestTopologyFormat.number)};
+                                          std::to_string(kFormat9)};
   }
   const bool has_optional =
       (format == kFormatVersion || format == kFormat9) && fields == fields_of(format) + 1;
   if (fields != fields_of(format) && !has_optional) return malformed();
 
   Topology topology;
-  for (const TopologyFormat& known : kTopologyFormats) {
-    if (known.enabled_flag != nullptr) topology.*known.enabled_flag = format >= known.number;
-  }
+  topology.transactions = format >= kTransactionsFormat;
+  topology.resilience = format >= kResilienceFormat;
+  topology.format_8 = format >= kFormat8;
+  topology.format_9 = format >= kFormat9;
   FieldReader reader(in);
   list_topology(reader, topology, format, has_optional);
   if (!in.done() || format != format_of(topology)) return malformed();  // one topology has one encoding

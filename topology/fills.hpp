@@ -10,11 +10,8 @@
 namespace dkv {
 
 /// The copy was added to the cluster and has never been in sync, so nothing depends on it yet. A copy that
-/// has lost its folder is not new. Formats before 9 can tell this only of stand-ins.
-inline bool is_new_copy(const Topology& topology, const ShardInfo& shard, NodeId node) {
-  if (topology.format_9) return contains(shard.new_copies, node);
-  return is_stand_in(shard, node) && folder_of(shard, node) == nullptr;
-}
+/// has lost its folder is not new.
+inline bool is_new_copy(const ShardInfo& shard, NodeId node) { return contains(shard.new_copies, node); }
 
 /// The shard cannot write, or has only one current copy and should have more.
 inline bool needs_copy_urgently(const Topology& topology, const ShardInfo& shard) {
@@ -24,9 +21,7 @@ inline bool needs_copy_urgently(const Topology& topology, const ShardInfo& shard
 /// The limit for filling the copy on `node`, with the values of Topology::move_rate. Empty if the fill is not
 /// paced: it is urgent, or the copy is not new, so that a rolling restart waits for it.
 inline std::optional<std::uint64_t> fill_rate(const Topology& topology, const ShardInfo& shard, NodeId node) {
-  const bool may_be_new = topology.format_9 ? is_new_copy(topology, shard, node)
-                                            : topology.format_8 && folder_of(shard, node) == nullptr;
-  if (!may_be_new) return std::nullopt;
+  if (!is_new_copy(shard, node)) return std::nullopt;
   const StandIn* pair = is_stand_in(shard, node) ? pair_of(shard, node) : nullptr;
   const bool is_move = pair != nullptr && pair->is_move;
   const bool is_healing_held = topology.healing.after_ms == 0 || topology.healing.pause_ms != 0;

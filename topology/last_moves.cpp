@@ -20,7 +20,6 @@ Position held_by(const LastMove& move, NodeId node) {
 }
 
 void record_move(Topology& topology, ShardId shard, Position at, std::string epochs) {
-  if (!topology.format_9) return;
   const LastMove before = last_move_of(topology, shard);
   std::vector<LastMove>& moves = topology.last_moves;
   std::erase_if(moves, [&](const LastMove& move) { return move.shard == shard; });

@@ -12,6 +12,8 @@
 namespace dkv {
 
 inline constexpr std::uint32_t kMaxMinInSync = kMaxReplicas + 1;
+/// In a command or an edit: G1 applies again.
+inline constexpr std::uint32_t kDefaultMinInSync = 0;
 
 /// The primary's included.
 inline std::size_t copies_in_sync(const ShardInfo& shard) { return shard.in_sync.size() + 1; }
@@ -23,7 +25,7 @@ inline bool has_spare_copy(const ShardInfo& shard) {
 
 /// G1: unless min_in_sync is set, such a shard needs two copies for a write.
 inline std::size_t copies_for_write(const Topology& topology, const ShardInfo& shard) {
-  const bool is_default = topology.resilience && topology.min_in_sync == 1 && !topology.allows_one_copy;
+  const bool is_default = topology.min_in_sync == 1 && !topology.allows_one_copy;
   return is_default && has_spare_copy(shard) && !shard.writes_alone ? 2 : topology.min_in_sync;
 }
 

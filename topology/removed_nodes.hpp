@@ -12,9 +12,8 @@ namespace dkv {
 
 inline constexpr std::size_t kMaxRemovedNodes = 64;
 
-/// Call before `remaining` replaces the topology's nodes. Does nothing before format 9.
+/// Call before `remaining` replaces the topology's nodes.
 inline void record_removed_nodes(Topology& topology, const std::vector<NodeInfo>& remaining) {
-  if (!topology.format_9) return;
   std::vector<NodeId>& removed = topology.removed_nodes;
   for (const NodeInfo& node : topology.nodes) {
     if (std::ranges::find(remaining, node.id, &NodeInfo::id) != remaining.end()) continue;

@@ -158,24 +158,22 @@ struct Topology {
   std::vector<User> users{};
   /// A shard accepts writes only while this many copies are in sync, the primary's included. Part of the layout.
   std::uint32_t min_in_sync = 1;
-  /// Format 6: every node knows transactions and the operations that came with them. Never cleared.
+  /// The formats 6 to 9, each of which implies those before it. Actors get only format 9 from the register
+  /// (U1). Older ones occur in stored data, and a topology file has none.
   bool transactions = false;
-  /// Format 7: every node knows the rules G1 to G4 for sick machines. Implies `transactions`. Never cleared.
   bool resilience = false;
-  /// An operator has set min_in_sync to 1, which overrides G1. Only format 7 stores it.
-  bool allows_one_copy = false;
-  /// Ordered by prefix, and part of the layout. Requires `resilience`.
-  std::vector<Quota> quotas{};
-  /// Every node runs 0.4.0 or later. Implies `resilience`. Never cleared.
   bool format_8 = false;
+  bool format_9 = false;
+  /// An operator has set min_in_sync to 1, which overrides G1. Stored from format 7.
+  bool allows_one_copy = false;
+  /// Format 7: ordered by prefix, and part of the layout.
+  std::vector<Quota> quotas{};
   /// Format 8: the register was rebuilt after most keepers were lost. Never cleared.
   bool is_rebuilt = false;
-  /// Part of the layout. Nothing heals below format 8.
+  /// Format 8: part of the layout.
   HealSettings healing{};
   /// Format 8: nodes that get no primaries and no new copies. Ordered, and part of the layout.
   std::vector<NodeId> drained{};
-  /// Every node runs 0.5.0 or later. Implies `format_8`. Never cleared.
-  bool format_9 = false;
   /// Format 9: names the register's history. Each rebuild draws a higher number. 0: there was none.
   std::uint64_t history = 0;
   /// Format 9: oldest first, and at most one per shard. Those of removed shards stay.
@@ -187,7 +185,7 @@ struct Topology {
   /// Of the node that has reported this topology: see identity.hpp. Not encoded, and 0 in a node's actors.
   std::uint64_t site = 0;
 
-  /// Commands have changed what the file said. Older releases cannot read such a topology.
+  /// Commands have changed what the file said.
   bool is_changed() const { return layout != 0 || placement != 0; }
   /// nullptr when there is none.
   const NodeInfo* find_node(NodeId id) const;

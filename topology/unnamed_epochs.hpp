@@ -55,12 +55,12 @@ inline Truth has_begun_era(Epoch after, Epoch head) {
 }
 
 /// Whether the primary of `epoch` lacks acknowledged writes of a replica whose log ends in `head`. Nothing
-/// until `topology` has that epoch.
-inline std::optional<Truth> was_replica_cut(const Topology& topology, const ShardInfo& shard, Epoch head,
-                                            Epoch epoch, bool is_registered) {
-  // Releases before 0.3.0 start no era with a forced promotion.
+/// until `shard` has that epoch.
+inline std::optional<Truth> was_replica_cut(const ShardInfo& shard, Epoch head, Epoch epoch,
+                                            bool is_registered) {
+  // Releases before 0.3.0 started no era with a forced promotion. Only first_recorded_cut() hints at one.
   if (is_same_era(head, epoch))
-    return topology.resilience || head == epoch || is_registered ? Truth::no : Truth::unknown;
+    return head >= shard.cut || head == epoch || is_registered ? Truth::no : Truth::unknown;
   if (shard.epoch < epoch) return std::nullopt;
   return is_registered ? Truth::no : Truth::yes;
 }

@@ -29,10 +29,8 @@ void BackupSource::on_query(CallPtr asker, Position committed, TimePoint now, Ef
   if (!decoded) return refuse(call, decoded.error(), out);
   call.query = std::move(*decoded);
   // It would store a topology that lets an old restore run, which ignores intents.
-  if (state_.topology->transactions && is_from_old_tool(call.query)) {
-    return refuse(
-        call, {Errc::forbidden, "transactions are enabled, so a backup needs distrikv 0.2.0 or later"}, out);
-  }
+  if (is_from_old_tool(call.query))
+    return refuse(call, {Errc::forbidden, "a backup needs distrikv 0.8.0 or later; upgrade it"}, out);
   if (!admit(call.query.run, now))
     return refuse(call, {Errc::overloaded, "too many backups are running; retry shortly"}, out);
   const auto& step = call.query.step;
@@ -58,7 +56,6 @@ void BackupSource::on_query(CallPtr asker, Position committed, TimePoint now, Ef
 /// The replicas would hear of it within a second anyway, but the primary may crash before that.
 void BackupSource::note_backup(std::uint64_t unix_ms, Effects& out) {
   state_.copy.measures().backed_up_ms.set(unix_ms);
-  if (!state_.topology->format_9) return;
   const ShardId shard = state_.self.shard;
   for (const NodeId node : state_.shard->replicas)
     out.send({node, Role::clock, shard}, peer::TimeReply{.shard = shard, .backed_up_ms = unix_ms});
@@ -133,9 +130,7 @@ const char* BackupSource::objection_to(const backup::Query& query, const Reveale
   if ((rules_.nothing_committed && revealed.committed.seq > check.mark.seq) ||
       (rules_.nothing_answered &&
        revealed.answered_locally > std::max(check.mark.seq, revealed.committed.seq)))
-    return state_.topology->format_8
-               ? "the cut took longer than 100 ms; from another region, use distrikv 0.4.0 or later"
-               : "the cut took longer than 100 ms; run distrikv enable, or back up closer to the cluster";
+    return "the cut took longer than 100 ms";
   return nullptr;
 }
 

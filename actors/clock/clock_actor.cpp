@@ -36,12 +36,10 @@ void ClockActor::on_start(TimePoint now, Effects& out) {
 void ClockActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
   if (const auto* changed = std::get_if<TopologyChanged>(&envelope.message)) {
     if (const ShardInfo* shard = changed->topology->find_shard(self_.shard)) learn(*shard);
-    tells_backups_ = changed->topology->format_9;
   } else if (const auto* request = std::get_if<peer::TimeRequest>(&envelope.message)) {
     if (!clock_->is_known()) return;
-    out.send(envelope.from,
-             peer::TimeReply{self_.shard, request->process, request->sent_ms, dkv::in_ms(clock_->at(now)),
-                             tells_backups_ ? measures_->backed_up_ms.value() : 0});
+    out.send(envelope.from, peer::TimeReply{self_.shard, request->process, request->sent_ms,
+                                            dkv::in_ms(clock_->at(now)), measures_->backed_up_ms.value()});
   } else if (const auto* reply = std::get_if<peer::TimeReply>(&envelope.message)) {
     handle(*reply, envelope.from.node, now);
   }

@@ -31,7 +31,6 @@ class ClockActor final : public Actor {
   std::shared_ptr<ShardClock> clock_;
   std::uint64_t process_;
   std::shared_ptr<ShardMeasures> measures_;
-  bool tells_backups_ = false;  // every node can read them
   std::vector<NodeId> others_;  // members of the shard
   NodeId primary_;
   TimePoint ask_at_ = kNever;

@@ -53,9 +53,7 @@ struct PrimaryState {
   }
 
   /// Deletes a record that has expired, or whose lease has ended. Watches report the cause.
-  Event expiry_of(std::string_view key) const {
-    return {EventType::remove, key, {}, topology->transactions ? kExpired : 0};
-  }
+  static Event expiry_of(std::string_view key) { return {EventType::remove, key, {}, kExpired}; }
 
   /// Deletes a record that belongs to another shard. Watches do not see this event.
   Event foreign_removal(std::string_view key) const {

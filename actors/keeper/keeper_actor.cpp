@@ -107,8 +107,7 @@ void KeeperActor::handle(const peer::RegisterPoll& message, const Address& from,
 void KeeperActor::inform_silent_nodes() {
   const std::set<NodeId> current = std::exchange(polled_by_, {});
   const TopologyPtr& topology = chosen_.topology;
-  // An unchanged topology is news only after a rollback, which formats before 9 do not handle.
-  if (!topology || !(topology->format_9 || topology->is_changed() || topology->is_rebuilt)) return;
+  if (!topology) return;
   std::string bytes;
   for (const NodeInfo& node : topology->nodes) {
     if (current.contains(node.id)) continue;

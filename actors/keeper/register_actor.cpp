@@ -70,15 +70,15 @@ void RegisterActor::handle(StatusQuery& message, const Address& from, TimePoint 
 
 void RegisterActor::tend_round(TimePoint now, Effects& out) {
   if (proposer_.has_timed_out(now)) give_up_round(now, out);
-  if (proposer_.must_ask_again(now)) ask_nodes(now, out);
+  if (proposer_.must_ask_again(now)) proposer_.ask_keepers(now, out);
   if (now < proposer_.round_due_at()) return;
   proposer_.begin_round(rebuilder_.given_up(), rebuilder_.is_allowed(), now);
-  ask_nodes(now, out);
+  proposer_.ask_keepers(now, out);
 }
 
-void RegisterActor::ask_nodes(TimePoint now, Effects& out) {
-  rebuilder_.ask_for_formats(*proposer_.round(), out);
-  proposer_.ask_keepers(now, out);
+/// U2. If not, the round times out, and the next one asks again.
+bool RegisterActor::may_propose_after(const TopologyPtr& newest) const {
+  return !newest || newest->format_9 || !options_.rules.await_old_nodes || options_.may_raise_format();
 }
 
 void RegisterActor::handle(peer::RegisterPromise& message, const Address& from, TimePoint now, Effects& out) {
@@ -87,15 +87,16 @@ void RegisterActor::handle(peer::RegisterPromise& message, const Address& from, 
   const Round& round = *proposer_.round();
   note_history({round.newest_ballot(), round.newest()}, out);
   if (!round.may_propose() && !round.may_finish()) return begin_anew_if_allowed(now, out);
+  if (!may_propose_after(round.newest())) return;
   proposer_.propose(now, out);
-  ask_nodes(now, out);
+  proposer_.ask_keepers(now, out);
 }
 
 void RegisterActor::begin_anew_if_allowed(TimePoint now, Effects& out) {
   const Round* round = proposer_.round();
-  if (round == nullptr || !rebuilder_.may_begin_anew(*round)) return;
+  if (round == nullptr || !rebuilder_.may_begin_anew(*round) || !may_propose_after(round->newest())) return;
   proposer_.propose_first(rebuilder_.first_topology(*round, out), now);
-  ask_nodes(now, out);
+  proposer_.ask_keepers(now, out);
 }
 
 void RegisterActor::handle(peer::RegisterAccepted& message, const Address& from, TimePoint now,
@@ -162,7 +163,6 @@ void RegisterActor::handle(peer::RegisterChosen& message, const Address& from, T
 
 void RegisterActor::handle(peer::RegisterState& message, const Address& from, TimePoint now, Effects& out) {
   if (message.process != options_.process) return;
-  if (rebuilder_.take_formats(from.node, message)) return begin_anew_if_allowed(now, out);
   rebuilder_.on_answer(from.node);
   if (!take_in(message, from, now, out)) return;
   if (auto change = addresses_.on_answer(from.node)) out.send(self_, ProposeChange{std::move(*change)});

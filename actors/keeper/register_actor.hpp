@@ -57,7 +57,7 @@ class RegisterActor final : public Actor {
   void handle(Other&, const Address&, TimePoint, Effects&) {}
 
   void tend_round(TimePoint now, Effects& out);
-  void ask_nodes(TimePoint now, Effects& out);
+  bool may_propose_after(const TopologyPtr& newest) const;
   void begin_anew_if_allowed(TimePoint now, Effects& out);
   void give_up_round(TimePoint now, Effects& out);
 

@@ -115,7 +115,7 @@ void RegisterLearner::publish(Effects& out) {
 }
 
 void RegisterLearner::announce(Effects& out) {
-  if (version_to_exceed() != 0) return;
+  if (version_to_exceed() != 0 || has_old_format()) return;
   announced_ = known_.topology;
   const TopologyPtr topology = with_addresses();
   for (const Address& listener : listeners_) out.send(listener, TopologyChanged{topology});

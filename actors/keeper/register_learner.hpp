@@ -54,8 +54,9 @@ class RegisterLearner {
   /// and gives way only to a higher version.
   std::uint64_t version_of_outsiders(const Topology& topology) const;
 
-  /// Whether this process has completed a round. Until then, listeners get no topology (R11).
-  bool is_ready() const { return ready_; }
+  /// Whether this process has completed a round (R11), and knows a topology of the newest format (U1). Until
+  /// then, listeners get none.
+  bool is_ready() const { return ready_ && !has_old_format(); }
   void become_ready(Effects& out);
   const std::vector<Address>& listeners() const { return listeners_; }
   void add_listener(const Address& listener);
@@ -82,6 +83,7 @@ class RegisterLearner {
   bool judge_poll();
 
  private:
+  bool has_old_format() const { return !known_.topology->format_9 && options_.rules.raise_format; }
   void announce(Effects& out);
 
   NodeId self_;

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <vector>
 
 #include "actors/keeper/rules.hpp"
@@ -13,9 +14,10 @@ struct RegisterOptions {
   std::uint64_t process = 0;  // different in every run: makes its ballots its own
   RegisterRules rules;
   std::vector<Address> listeners;  // local: get TopologyChanged and RegisterReach; others ask by Listen
-  /// A cluster that this node bootstraps has the newest topology format that all its nodes read.
-  bool starts_with_transactions = false;
-  bool expects_cluster = false;  // this node never bootstraps one
+  bool expects_cluster = false;    // this node never bootstraps one
+  /// U2: whether no node of an unsupported release is running. Called only while the register has an older
+  /// format, and must not wait.
+  std::function<bool()> may_raise_format = [] { return true; };
 };
 
 inline Address keeper_at(NodeId node) { return {node, Role::keeper, {}}; }

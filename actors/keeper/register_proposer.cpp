@@ -213,6 +213,10 @@ TopologyPtr RegisterProposer::with_changes(const TopologyPtr& from, TimePoint no
   const bool admitted = admit(*next, *from, out);
   const bool changed = changes_.make_in(*next, *from, refused);
   settle(std::move(refused), out);
+  if (!from->format_9 && options_.rules.raise_format) {
+    out.log(LogLevel::info, "register: raising the topology to format 9, which turns on all features");
+    return next;
+  }
   // Nothing to change: what is there is proposed again, which settles what an earlier ballot left open.
   return admitted || changed ? TopologyPtr(std::move(next)) : from;
 }

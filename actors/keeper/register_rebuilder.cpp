@@ -2,10 +2,9 @@
 
 #include <algorithm>
 
-#include "messages/compat.hpp"
 #include "messages/list_text.hpp"
 #include "messages/lost_keepers.hpp"
-#include "topology/formats.hpp"
+#include "topology/change.hpp"
 #include "topology/history.hpp"
 
 namespace dkv {
@@ -22,8 +21,6 @@ constexpr Duration kAnswersWithin = 1s;
 /// N3: an earlier rebuild may have started from the same topology, and lost its folders too. Clients still
 /// have its versions. Released clients may not recognize a rebuild that skips much more.
 constexpr std::uint64_t kMostSkippedInRebuild = 500;
-/// The request of a poll that asks for a node's release. Ordinary polls never count this far.
-constexpr std::uint64_t kReleasePoll = std::uint64_t{1} << 58;
 
 }  // namespace
 
@@ -32,7 +29,7 @@ constexpr std::uint64_t kReleasePoll = std::uint64_t{1} << 58;
 /// Keepers that this node has only heard of since the round began are asked by the next one.
 bool RegisterRebuilder::may_begin_anew(const Round& round) const {
   if (!round.may_begin_anew(stuck_rounds(round) >= kStuckRounds) || !is_remembered_by_all()) return false;
-  if (!of_unknown_release(round).empty() || needs_operator(round)) return false;
+  if (needs_operator(round)) return false;
   return std::ranges::all_of(learner_.seats()->keepers,
                              [&](const Keeper& keeper) { return round.folders().contains(keeper.node); });
 }
@@ -56,36 +53,21 @@ unsigned RegisterRebuilder::stuck_rounds(const Round& round) const {
 /// find out among themselves who has most. With the keepers' folders as they are.
 Topology RegisterRebuilder::first_topology(const Round& round, Effects& out) const {
   const std::uint64_t change = SplitMix64(options_.process ^ round.ballot().counter).next() | 1;
-  Topology first = *learner_.file();
+  Topology first = in_newest_format(*learner_.file());
   first.change = change;
-  const auto all_read = [&](std::uint64_t question) {
-    return std::ranges::all_of(first.nodes, [&](const NodeInfo& node) {
-      const auto unread = unread_formats_.find(node.id);
-      return unread != unread_formats_.end() && (unread->second & question) == 0;
-    });
-  };
-  for (const TopologyFormat& format : kTopologyFormats) {
-    if (format.enabled_flag != nullptr && all_read(format.question)) first.*format.enabled_flag = true;
-  }
-  first.allows_one_copy = first.allows_one_copy && first.resilience;
-  first.compression = first.compression && first.format_9;
   const TopologyPtr& newest =
       round.newest() || learner_.file()->change == 0 ? round.newest() : learner_.file();
   if (newest) {
     first = successor_of(*newest, change);
     first.version =
         std::max(first.version, learner_.known().topology ? learner_.known().topology->version : 0);
-    first.version += kRestartStep;
-    if (first.format_9) {
-      first.version += change / 2 % kMostSkippedInRebuild;
-      first.history = history_after(first.history, change);
-    }
-    first.is_rebuilt = first.format_8;
+    first.version += kRestartStep + change / 2 % kMostSkippedInRebuild;
+    first.history = history_after(first.history, change);
+    first.is_rebuilt = true;
     for (ShardInfo& shard : first.shards) {
       shard.in_sync.clear();
       shard.folders.clear();
-      shard.epoch = Epoch{first.version};
-      if (first.format_8) shard.cut = shard.epoch;
+      shard.epoch = shard.cut = Epoch{first.version};
       shard.change = change;
     }
     out.log(LogLevel::warning,
@@ -134,29 +116,6 @@ void RegisterRebuilder::on_learned() {
 }
 
 // ---- questions to all nodes
-
-void RegisterRebuilder::ask_for_formats(const Round& round, Effects& out) const {
-  for (const NodeId node : of_unknown_release(round))
-    out.send(keeper_at(node),
-             peer::RegisterPoll{options_.process, kReleasePoll | compat::kFormatQuestions, {}});
-}
-
-bool RegisterRebuilder::take_formats(NodeId node, const peer::RegisterState& message) {
-  if ((message.request & kReleasePoll) == 0) return false;
-  unread_formats_[node] = message.request & compat::kFormatQuestions;
-  return true;
-}
-
-/// The nodes that must still say which formats they read. None, unless this round may bootstrap the
-/// cluster.
-std::vector<NodeId> RegisterRebuilder::of_unknown_release(const Round& round) const {
-  std::vector<NodeId> nodes;
-  if (!options_.starts_with_transactions || learner_.file()->change != 0 || round.newest()) return nodes;
-  for (const NodeInfo& node : learner_.file()->nodes) {
-    if (!unread_formats_.contains(node.id) && !given_up_.contains(node.id)) nodes.push_back(node.id);
-  }
-  return nodes;
-}
 
 void RegisterRebuilder::recall(bool is_isolated, TimePoint now, Effects& out) {
   // A node that has answered may know more by now: all keepers that this node knows may have left since.

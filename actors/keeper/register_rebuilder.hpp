@@ -3,7 +3,6 @@
 // rounds itself.
 #pragma once
 
-#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -34,10 +33,6 @@ class RegisterRebuilder {
 
   // Questions to all nodes.
 
-  /// If the round may bootstrap the cluster, asks the nodes which topology formats they read.
-  void ask_for_formats(const Round& round, Effects& out) const;
-  /// Returns false if the message answers another question.
-  bool take_formats(NodeId node, const peer::RegisterState& message);
   /// Call with each poll. If necessary, asks the nodes without a seat what they remember.
   void recall(bool is_isolated, TimePoint now, Effects& out);
   /// The learner has seen what this node without a seat remembers.
@@ -71,7 +66,6 @@ class RegisterRebuilder {
   bool is_remembered_by_all() const { return !options_.rules.ask_all_nodes || unasked(recalled_).empty(); }
   bool needs_operator(const Round& round) const;
   unsigned stuck_rounds(const Round& round) const;
-  std::vector<NodeId> of_unknown_release(const Round& round) const;
   std::vector<NodeId> unasked(const std::set<NodeId>& told) const;
   std::string awaited(const Round& round) const;
   std::string names_of(const std::vector<NodeId>& nodes) const;
@@ -83,7 +77,6 @@ class RegisterRebuilder {
   bool seeks_all_ = true;      // R21: no majority of the keepers has its folders
   std::set<NodeId> recalled_;  // since the last successful round
   TimePoint recalls_all_at_{};
-  std::map<NodeId, std::uint64_t> unread_formats_;  // the questions that each echoed before a bootstrap
 
   TopologyPtr promised_;  // the newest that the last round found, if it failed
   struct {

@@ -21,6 +21,8 @@ struct RegisterRules {
   SafetyRule spread_newest{};   // N5: of two topologies that were both chosen, all nodes adopt the newer
   SafetyRule pass_outsiders{};  // N11: the version rises above that of a node which the register lacks
   SafetyRule ignore_removed{};  // N11: a removed node cannot bring its topology back
+  SafetyRule raise_format{};    // U1: actors get no topology until it has the newest format
+  SafetyRule await_old_nodes{};  // U2: the format is not raised while a node of an unsupported release runs
   SafetyRule confirm_copies{};  // C1: a copy is removed only after the remaining ones have answered
   SafetyRule keep_quorum{};     // C2: a keeper is replaced only while the others are a live majority
   SafetyRule casting_vote{};    // C3: a keeper that is being replaced votes when only its vote is missing

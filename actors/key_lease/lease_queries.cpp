@@ -81,10 +81,6 @@ LeaseQueries::Entries LeaseQueries::describe(const lease_admin::Query& query) co
 /// L7. Like a renewal it ignores locks: a key that a transaction still attaches goes with the others. The
 /// ExpirySweeper deletes the record.
 Result<LeaseQueries::Entries> LeaseQueries::revoke(const lease_admin::Query& query, Effects& out) {
-  if (!state_.topology->resilience) {
-    return Error{Errc::bad_request,
-                 "an admin cannot revoke leases yet: upgrade all nodes, then run 'distrikv enable'"};
-  }
   const auto is_served = [&](const LeaseId& id) { return owns(id.slot) && !host_.is_held(id.slot); };
   if (!std::ranges::all_of(query.leases, is_served))
     return Error{Errc::unavailable, "the lease is moving to another shard; retry"};

@@ -136,9 +136,7 @@ bool Election::outbid(const ReplicaActor& replica, TimePoint now, Effects& out) 
 /// skip to the same version, because the highest of many draws would hardly be random.
 std::uint64_t Election::least_fresh_version(Position head) const {
   const bool is_restarted = head.epoch != Epoch{} && head.epoch.value <= first_version_;
-  if (!is_restarted || head.epoch < view_.shard->cut || !view_.topology->format_9 ||
-      !view_.rules.skip_versions)
-    return 0;
+  if (!is_restarted || head.epoch < view_.shard->cut || !view_.rules.skip_versions) return 0;
   return first_version_ + SplitMix64(view_.node_process).next() % kMostSkippedVersions;
 }
 

@@ -25,7 +25,7 @@ std::vector<NodeId> nodes_to_probe(const Topology& topology, NodeId self) {
     if (node != self && nodes.size() < kMaxProbedNodes && !contains(nodes, node)) nodes.push_back(node);
   };
   for (const ShardInfo& shard : topology.shards) {
-    if (!topology.format_8 || !is_member(shard, self)) continue;
+    if (topology.change == 0 || !is_member(shard, self)) continue;
     add(shard.primary);
     std::ranges::for_each(shard.replicas, add);
   }

@@ -22,8 +22,8 @@ void RegisterListener::learn(const TopologyPtr& newer, TimePoint now, Effects& o
   core_.backoff.on_topology(before, now);
   core_.repair.on_topology();
   if (core_.store == nullptr) return;
-  if (newer->resilience) core_.store->enable_head_checksums();
-  core_.store->set_compression(newer->compression && newer->format_9);
+  core_.store->enable_head_checksums();
+  core_.store->set_compression(newer->compression);
   if (core_.role() == nullptr) roles_.open_replica();
   // M5: only the leading process can acquire slots, so the epoch that began with them is its own.
   // N8: unless its folder was rolled back since, and it was an earlier process.

@@ -15,9 +15,8 @@ namespace {
 // Long enough for `distrikv verify --repair` to see it.
 constexpr Duration kCancellationShownFor = 5s;
 // How long a copy that is only behind waits for the primary's scrub, if it can keep its files. A primary
-// older than 0.2.0 never answers, nor does one whose LMDB cannot be scrubbed.
+// whose LMDB cannot be scrubbed never answers.
 constexpr Duration kScrubWait = 600s;
-constexpr Duration kScrubWaitAmongOldNodes = 2s;
 // Surveys number their queries from 1.
 constexpr std::uint64_t kHeadQuery = 0;
 }  // namespace
@@ -151,11 +150,10 @@ bool Repair::lacks_room() const { return need_ == Need::room || (obstacle_ && ob
 Replacement Repair::replacement() const {
   const Epoch epoch = view_.shard->epoch;
   const bool has_sound_primary = epoch != Epoch{} && refused_in_ != epoch;
-  const Duration wait = view_.topology->resilience ? kScrubWait : kScrubWaitAmongOldNodes;
   const auto is_checked = [&](const auto& one) { return one.second == epoch && may_rely_on(one.first); };
   return {.is_primary_checked = has_sound_primary && checked_in_ == epoch,
           .is_check_overdue =
-              has_sound_primary && need_ == Need::snapshot && heartbeat_at_ >= needed_since_ + wait,
+              has_sound_primary && need_ == Need::snapshot && heartbeat_at_ >= needed_since_ + kScrubWait,
           .is_replica_checked = std::ranges::any_of(checked_replicas_, is_checked),
           .has_room_for_both = !lacks_room(),
           // A requested repair replaces a copy that differs, and the primary may be the wrong one.
@@ -290,8 +288,7 @@ std::string Repair::next_step(bool has_successor, CopyProblem& parts) const {
       parts.lacks_room_for_repair || (!lacks_room() && obstacle_ && !obstacle_->text.empty());
   if (parts.is_repair_blocked) return kNotRebuilt + (lacks_room() ? room_advice() : obstacle_->text);
   if (is_leaving_) return "It is leaving the in-sync set, and will then be rebuilt";
-  return "It will be rebuilt once the primary " + primary + " has scrubbed its own store" +
-         (view_.topology->resilience ? "" : ". A primary older than 0.2.0 cannot do that; upgrade it");
+  return "It will be rebuilt once the primary " + primary + " has scrubbed its own store";
 }
 
 }  // namespace dkv

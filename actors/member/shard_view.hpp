@@ -42,9 +42,7 @@ struct ShardView {
   bool is_in_sync(NodeId node) const { return contains(shard->in_sync, node); }
   bool is_volatile() const { return shard->store == StoreKind::memory; }
   /// G2 to G4 apply.
-  bool avoids_sick_nodes() const {
-    return topology->resilience && !is_volatile() && !shard->replicas.empty();
-  }
+  bool avoids_sick_nodes() const { return !is_volatile() && !shard->replicas.empty(); }
   /// G9: this node's disk does not answer.
   bool has_hung_disk(TimePoint now) const {
     return verdicts->is_stalled(self.node, now) || (verdicts->is_read_hung(now) && rules.test_reads);

@@ -353,7 +353,7 @@ bool SickPolicy::do_all_replicas_fail(TimePoint now) const {
 /// G10 applies: this primary cannot write alone, and the others could write without it.
 bool SickPolicy::needs_a_replica() const {
   const std::size_t needed = copies_for_write(*view_.topology, *view_.shard);
-  return view_.topology->format_8 && needed > 1 && view_.shard->replicas.size() >= needed;
+  return needed > 1 && view_.shard->replicas.size() >= needed;
 }
 
 /// A dropped replica returns only with the whole log. If this node cannot send it, none ever does.

@@ -5,13 +5,6 @@
 
 namespace dkv {
 
-namespace {
-/// See ChangesReply::clock_ms.
-std::uint64_t clock_for_watches(const PrimaryState& state, TimePoint now) {
-  return state.topology->transactions ? state.copy.wall_ms(now) : 0;
-}
-}  // namespace
-
 void LogReaders::on_pull(const Address& from, const peer::PullRequest& request, Effects& out) {
   if (!core_.authority.may_replicate()) return pulls_.refuse(from, request, out);
   pulls_.on_request(from, request, next_token_, out);
@@ -43,7 +36,7 @@ bool LogReaders::on_slots(const Address& from, peer::SlotsRequest& request, Time
 
 void LogReaders::on_log_read(LogRead& message, TimePoint now, Effects& out) {
   if (core_.migration.on_log_read(message, core_.commits.visible(), now, out)) return;
-  if (core_.changes.take(message, core_.commits.visible(), clock_for_watches(core_.state, now), out)) return;
+  if (core_.changes.take(message, core_.commits.visible(), core_.state.copy.wall_ms(now), out)) return;
   pulls_.on_log_read(message, out);
 }
 
@@ -78,7 +71,7 @@ void LogReaders::feed(bool is_overloaded, TimePoint now, Effects& out) {
   // R32: without a lease, another primary may have committed more.
   if (!has_lease && core_.options.leased_start) core_.changes.refuse_starts(out);
   const Position visible = core_.commits.visible();
-  core_.changes.answer(visible, clock_for_watches(core_.state, now), now, next_token_, out);
+  core_.changes.answer(visible, core_.state.copy.wall_ms(now), now, next_token_, out);
   core_.migration.tick(visible, now, next_token_, out);
   core_.commits.send_committed(Topic::migration, has_lease, now, out);
 }

@@ -34,7 +34,7 @@ void PrimaryActor::begin_epoch(Epoch epoch, std::uint64_t name, const ShardInfo&
       has_gained ? to_string(SlotsCame{shard.gained, shard.gained_from, shard.gained_upto}) : std::string();
   const Position after = core_.state.head;
   core_.commits.begin_epoch(epoch, gained, out);
-  if (name == 0 || !core_.state.topology->format_9 || shard.store == StoreKind::memory) return;
+  if (name == 0 || !core_.options.names_epochs || shard.store == StoreKind::memory) return;
   EpochList epochs = copy().reserved().epochs();
   const Topology& topology = *core_.state.topology;
   // enter() precedes the topology that has the migration.

@@ -53,6 +53,7 @@ struct PrimaryOptions {
   SafetyRule stored_outcomes{};   // R19: after a restart, outcomes are looked up in the store
   SafetyRule sound_source{};      // D4: a damaged copy starts no snapshot
   SafetyRule log_hold{};          // F7: a low disk keeps its log for a dropped replica
+  SafetyRule names_epochs{};      // N1: each epoch gets a name, and joins the list in the log
   SafetyRule keep_migrated{};     // N9: a rolled-back replica keeps what a migration has deleted
   MoveRules moves{};
   CutRules cuts{};

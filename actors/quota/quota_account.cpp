@@ -69,17 +69,10 @@ bool QuotaAccount::is_local(ShardId shard) const {
   return source != context_.sources.end() && source->second.node == context_.self;
 }
 
-/// A node on 0.3.0 takes a part of whatever excess no shard owes, so this shard claims its part by size.
 std::optional<peer::QuotaSum> QuotaAccount::report_of(ShardId shard) const {
   const Share* share = share_of(shard);
   if (share == nullptr) return std::nullopt;
-  peer::QuotaSum sum = share->sum;
-  if (sum.marks.empty() || context_.topology->format_8) return sum;
-  const Totals known = totals();
-  const double part =
-      static_cast<double>(whole_excess(known)) / static_cast<double>(known.evictable_bytes + 1);
-  sum.owed_bytes = static_cast<std::uint64_t>(std::min(part, 1.0) * static_cast<double>(sum.evictable_bytes));
-  return sum;
+  return share->sum;
 }
 
 const QuotaAccount::Share* QuotaAccount::share_of(ShardId shard) const {
@@ -138,8 +131,6 @@ QuotaAccount::Totals QuotaAccount::totals() const {
       totals.absent_bytes += share->known_bytes - (sum.bytes - sum.evictable_bytes);
     } else if (sum.next_victim_ms == 0) {
       totals.absent_bytes += sum.evictable_bytes;
-    } else if (sum.marks.empty()) {
-      totals.owed_bytes += sum.owed_bytes;
     }
   }
   return totals;
@@ -237,7 +228,7 @@ std::uint64_t QuotaAccount::excess() const {
   const std::uint64_t inner = context_.rules.inner_first ? inner_excess().value_or(whole) : 0;
   // Inner quotas evict whole keys, and so a little more than their excess. The last part waits for them.
   const std::uint64_t deferred = inner == 0 ? 0 : quota_.max_bytes / kSlackDivisor / 2;
-  return whole - std::min(whole, inner + deferred + known.owed_bytes);
+  return whole - std::min(whole, inner + deferred);
 }
 
 std::uint64_t QuotaAccount::bytes_ahead(ShardId shard, std::uint64_t at_ms) const {

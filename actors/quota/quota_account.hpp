@@ -115,7 +115,6 @@ class QuotaAccount {
     std::uint64_t evictable_bytes = 0;
     std::uint64_t fixed_bytes = 0;   // that have no TTL, or are on a silent shard
     std::uint64_t absent_bytes = 0;  // that have a TTL, on shards that are silent or cannot evict
-    std::uint64_t owed_bytes = 0;    // that shards on 0.3.0 have decided to evict
     std::uint64_t counts = 0;        // changes when a shard counts again
     bool is_counting = false;        // a shard that is not silent has no valid count
     bool is_counted = true;

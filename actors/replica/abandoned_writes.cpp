@@ -34,8 +34,7 @@ std::optional<Truth> AbandonedWrites::guess_loss(const Range& range, Epoch epoch
     is_other_register = unnamed::is_overruled(head, epoch);
   }
   if (is_other_register == Truth::yes) return Truth::yes;
-  const auto was_cut =
-      unnamed::was_replica_cut(*state_.topology, state_.shard(), head, epoch, state_.is_folder_registered());
+  const auto was_cut = unnamed::was_replica_cut(state_.shard(), head, epoch, state_.is_folder_registered());
   return was_cut ? std::optional(std::max(*was_cut, is_other_register)) : std::nullopt;
 }
 

@@ -55,9 +55,6 @@ void Acknowledger::report_room(TimePoint now, Effects& out) {
   if (report == std::exchange(reported_room_, report) && now < repeats_room_at_) return;
   repeats_room_at_ = now + kRepeatedAckInterval;
   out.send(state_.primary, report);
-  // An older primary gets only this form.
-  if (!state_.is_volatile() && !state_.topology->resilience)
-    out.send(state_.primary, peer::ReplicaRoom{report.shard, report.bytes});
 }
 
 }  // namespace dkv

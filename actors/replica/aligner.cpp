@@ -33,7 +33,7 @@ void Aligner::on_mismatch(peer::PullReply message, TimePoint now, Effects& out) 
   }
   // Only the primary's list of epochs tells whether its own began with a cut. Its log may not have that yet.
   const bool lacks_own_epoch = !message.epochs.empty() && message.epochs.back().epoch < message.epoch;
-  if (lacks_own_epoch && core_.state.topology->format_9) return core_.puller.want();
+  if (lacks_own_epoch) return core_.puller.want();
   is_too_old_ = message.outcome == peer::PullOutcome::too_old;
   find_common(std::move(message.epochs), out);
 }

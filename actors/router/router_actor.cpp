@@ -9,7 +9,6 @@
 #include "topology/atomic_batch.hpp"
 #include "topology/codec.hpp"
 #include "topology/fills.hpp"
-#include "topology/formats.hpp"
 #include "topology/members.hpp"
 #include "topology/stand_ins.hpp"
 
@@ -67,7 +66,6 @@ void RouterActor::on_message(Envelope&& envelope, TimePoint now, Effects& out) {
 void RouterActor::handle(TopologyChanged message, Effects&) {
   if (topology_ && message.topology->version < topology_->version) return;
   const bool is_first = !topology_;
-  is_confirmed_ = !is_first;
   topology_ = std::move(message.topology);
   if (const NodeInfo* node = topology_->find_node(self_.node)) name_ = node->name;
   if (is_first) {
@@ -132,8 +130,6 @@ void RouterActor::handle(ClientRequest&& message, Effects& out) {
   if (request.wait) {
     if (auto valid = rpc::check_wait(request); !valid)
       return reply(std::move(call), valid.error(), out);
-    if (auto enabled = check_enabled(*topology_, request); !enabled)
-      return reply(std::move(call), not_enabled(enabled.error()), out);
   }
   switch (request.type) {
     case rpc::Type::operations:
@@ -147,6 +143,10 @@ void RouterActor::handle(ClientRequest&& message, Effects& out) {
     case rpc::Type::release:
       return route_to(request.release->shard, std::move(call), out);
     case rpc::Type::topology: {
+      if (request.whole && !request.reads_format_9) {
+        const Error old{Errc::bad_request, "the caller cannot read topology format 9; upgrade it"};
+        return reply(std::move(call), old, out);
+      }
       rpc::TopologyReply body{topology_->version, encoded_topology_for(request)};
       if (request.with_founders) body.founders.emplace();  // the port fills them in
       return reply(std::move(call), std::move(body), out);
@@ -178,23 +178,12 @@ std::string RouterActor::encoded_topology_for(const rpc::Request& request) const
   if (!request.whole) return encoded_topology_;
   Topology visible = *topology_;
   if (!sees_users(request.caller)) visible.users.clear();
-  strip_to_format(visible, readable_format(request));
   return encode(visible);
-}
-
-/// A node starts from the topology file or from an old topology, so its cluster may have transactions after
-/// all.
-Error RouterActor::not_enabled(const Error& error) const {
-  if (is_confirmed_) return error;
-  return {Errc::unavailable, "this node has not reached a majority of the cluster's keepers yet"};
 }
 
 Result<void> RouterActor::admit(const rpc::Request& request, const Operation& operation) const {
   if (request.caller) {
     if (auto allowed = authorize(request.caller, operation); !allowed) return allowed;
-  }
-  if (needs_transactions(operation)) {
-    if (auto enabled = check_enabled(*topology_, operation); !enabled) return not_enabled(enabled.error());
   }
   return check_alone(operation, max_value_bytes_);
 }
@@ -225,11 +214,6 @@ void RouterActor::route_atomic(CallPtr&& call, Effects& out) {
   auto results = refuse_batch(request.operations, max_value_bytes_,
                               static_cast<bool>(OnceId{request.client_id, request.number}));
   if (!results.empty() || request.operations.empty()) return reply(std::move(call), std::move(results), out);
-  if (const auto enabled = check_enabled(*topology_, request); !enabled) {
-    const Error error = not_enabled(enabled.error());
-    results.assign(request.operations.size(), OperationResult::failed(error.code, error.message));
-    return reply(std::move(call), std::move(results), out);
-  }
   const Place& place = *place_of_slot_[home_slot(*topology_, request.operations)];
   if (place.local == Place::Local::primary) return forward(place.moved->shard, std::move(call), out);
   reply(std::move(call), moved_reply(request, place.moved).body, out);
@@ -408,7 +392,7 @@ void RouterActor::handle(StatusReport message, Effects& out) {
   // One whose shard was removed ends soon, and concerns nobody.
   if (const ShardInfo* shard = topology_->find_shard(message.status.shard)) {
     // A new copy must not take a serving node out of service.
-    status.ready = status.ready && (message.status.ready || is_new_copy(*topology_, *shard, self_.node));
+    status.ready = status.ready && (message.status.ready || is_new_copy(*shard, self_.node));
     // A member that has not learnt the topology does not know it.
     if (message.status.shard_name.empty()) message.status.shard_name = shard->name;
     status.members.push_back(std::move(message.status));

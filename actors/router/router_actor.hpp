@@ -66,7 +66,6 @@ class RouterActor : public Actor {
   void on_member_started(ShardId shard, std::uint64_t version);
   bool has_left(ShardId shard, std::uint64_t started_version) const;
   void learn_places();
-  Error not_enabled(const Error& error) const;
   Result<void> admit(const rpc::Request& request, const Operation& operation) const;
   std::string encoded_topology_for(const rpc::Request& request) const;
   void route(CallPtr&& call, Effects& out);
@@ -96,7 +95,6 @@ class RouterActor : public Actor {
   std::function<HealStatus()> healing_;
   std::function<NodeHealth(TimePoint)> health_;
   TimePoint now_{};  // of the current message
-  bool is_confirmed_ = false;  // the topology is the register's, not the one that the node started with
   TopologyPtr topology_;
   std::string encoded_topology_;
   std::map<ShardId, Place> places_;

@@ -43,8 +43,7 @@ void HealObserver::on_topology(TopologyPtr topology) {
 }
 
 void HealObserver::on_node(NodeId node, const peer::NodeState& state, TimePoint now) {
-  if (state.process == process_ && (state.request & compat::kFormatQuestions) == 0)
-    answers_[node] = {state, now};
+  if (state.process == process_) answers_[node] = {state, now};
 }
 
 void HealObserver::on_member(const MemberStatus& status, TimePoint now) {
@@ -112,9 +111,8 @@ void HealObserver::tick(Duration elapsed, TimePoint now, Effects& out) {
   }
   if (!surveys_since_) surveys_since_ = now;
   for (const NodeInfo& node : topology_->nodes)
-    out.send(
-        {node.id, Role::keeper, {}},
-        peer::NodeQuery{process_, compat::kAsksForFormat8 | compat::kAsksForHealth | compat::kAsksForSizes});
+    out.send({node.id, Role::keeper, {}},
+             peer::NodeQuery{process_, compat::kAsksForHealth | compat::kAsksForSizes});
 }
 
 /// A replica counts too, so that a failover does not restart the wait. It sees only whether a node answers.

@@ -47,7 +47,7 @@ void Healer::on_message(const Envelope& envelope, TimePoint now, Effects& out) {
 }
 
 void Healer::learn(const TopologyPtr& topology, TimePoint now) {
-  if (!topology->format_8 || (topology_ && topology->version <= topology_->version)) return;
+  if (topology_ && topology->version <= topology_->version) return;
   if (!topology_) ticked_at_ = now;
   if (!topology_ || topology->healing != topology_->healing)
     pause_ends_at_ = now + std::chrono::milliseconds(topology->healing.pause_ms);

@@ -6,10 +6,8 @@
 #include "actors/steward/node_facts.hpp"
 #include "messages/compat.hpp"
 #include "messages/list_text.hpp"
-#include "topology/formats.hpp"
 #include "topology/members.hpp"
 #include "topology/plan/user_plan.hpp"
-#include "topology/zones.hpp"
 
 namespace dkv {
 
@@ -25,15 +23,16 @@ constexpr Duration kFollowersHearWithin = 1s;
 /// later than this before the answer is due.
 constexpr Duration kChangeLifetime = 1s;
 constexpr Duration kSurveyLifetime = 2s;
-constexpr Duration kProbeInterval = 250ms;
 /// Longer than the CLI pauses before it sends a command again.
 constexpr Duration kResentWithin = 5s;
 constexpr std::uint64_t kAsksForFacts = compat::kAsksForHealth | compat::kAsksForSizes;
 
-/// Such a command depends neither on the nodes' releases nor on which nodes answer.
-bool keeps_format(const rpc::Control& command) {
-  if (rpc::concerns_healing(command.action)) return command.action != rpc::ControlAction::rebalance_copies;
-  return command.action == rpc::ControlAction::raise_epochs || rpc::concerns_quotas(command.action);
+/// Whether the command depends on which nodes answer. A revocation must not wait for a dead one.
+bool needs_survey(rpc::ControlAction action) {
+  using enum rpc::ControlAction;
+  if (rpc::concerns_healing(action)) return action == rebalance_copies;
+  return action != raise_epochs && action != enable_all && !rpc::concerns_quotas(action) &&
+         !rpc::concerns_users(action);
 }
 
 bool has_last_copy(const Topology& topology, NodeId node) {
@@ -44,19 +43,6 @@ bool has_last_copy(const Topology& topology, NodeId node) {
 
 std::string node_names(const Topology& topology, const std::vector<NodeId>& nodes) {
   return join(nodes, ", ", [&](NodeId node) { return topology.find_node(node)->name; });
-}
-
-/// What to do about the nodes that have not confirmed a format. Each sentence begins with ". ".
-std::string release_obstacles(const Topology& topology, std::vector<NodeId> unconfirmed,
-                              const std::set<NodeId>& too_old) {
-  std::vector<NodeId> older = unconfirmed;
-  std::erase_if(older, [&](NodeId node) { return !too_old.contains(node); });
-  std::erase_if(unconfirmed, [&](NodeId node) { return too_old.contains(node); });
-  std::string text = older.empty() ? "" : ". Upgrade " + node_names(topology, older);
-  if (!unconfirmed.empty())
-    text +=
-        ". There is no answer from " + node_names(topology, unconfirmed) + ": start, upgrade or remove them";
-  return text;
 }
 }  // namespace
 
@@ -73,11 +59,11 @@ void StewardActor::handle(ChangeLayout& message, const Address& from, TimePoint 
   if (commands_.size() >= kMaxCommands)
     return out.send(from, ControlReport{message.token, Errc::overloaded,
                                         "too many commands are in progress; retry later"});
-  if (rpc::concerns_users(message.control.action) && !users_.first_admin)
+  if (rpc::concerns_users(message.control.action) && !first_admin_)
     return out.send(from, ControlReport{message.token, Errc::bad_request,
                                         "this node is open and has no users: start it with --credentials"});
   Command command{from, message.token, std::move(message.control), now};
-  begin_survey(command, needs_user_support(command.wanted) ? compat::kAsksForUsers : 0, now);
+  begin_survey(command, now);
   if (!command.wanted.only_tells) command.read = reads_begun_ + 1;
   const auto earlier = std::find_if(unfinished_.begin(), unfinished_.end(), [&](const Unfinished& one) {
     return one.command.wanted == command.wanted && now < one.until;
@@ -144,26 +130,19 @@ void StewardActor::handle(ChangeSettled& message, const Address& from, TimePoint
 
 void StewardActor::handle(peer::NodeState& message, const Address& from, TimePoint now, Effects&) {
   if (message.process != process_) return;
-  const bool is_too_old = (message.request & compat::kFormatQuestions) != 0;
-  if (!is_too_old) upgraded_.insert(from.node);
-  const std::uint64_t request = message.request & ~(compat::kFormatQuestions | kAsksForFacts);
+  const std::uint64_t request = message.request & ~kAsksForFacts;
   survey_times_.on_answer(from.node, request, now);
   for (Command* command : all_commands()) {
     if (command->survey.request != request) continue;
-    if (is_too_old) {
-      command->survey.too_old.insert(from.node);
-    } else {
-      command->survey.answers[from.node] = message.keeper;
-      NodeFacts& facts = command->survey.facts[from.node] = node_facts(from.node, message, *verdicts_, now);
-      if (!rules_.heal_rejudges && !copies_by_node(*topology_).contains(from.node))
-        facts.fitness = Fitness::sick;
-    }
+    command->survey.answers[from.node] = message.keeper;
+    NodeFacts& facts = command->survey.facts[from.node] = node_facts(from.node, message, *verdicts_, now);
+    if (!rules_.heal_rejudges && !copies_by_node(*topology_).contains(from.node))
+      facts.fitness = Fitness::sick;
   }
 }
 
 void StewardActor::on_turn_end(TimePoint now, Effects& out) {
   healer_.on_turn_end(now, out);
-  if (topology_ && now >= probe_at_) probe_releases(now, out);
   for (auto at = commands_.begin(); at != commands_.end();) {
     const Outcome outcome = tend(*at, now, out);
     if (outcome) answer(*at, *outcome, now, out);
@@ -218,9 +197,8 @@ StewardActor::Outcome StewardActor::tend(Command& command, TimePoint now, Effect
   }
   if (auto intact = command.progress.observe(*topology_, command.wanted); !intact) return intact.error();
   if (!is_surveyed) return pause(command, "checking which nodes answer", now);
-  if (auto upgraded = check_releases(command); !upgraded) return upgraded.error();
   auto step = rpc::concerns_users(command.wanted.action)
-                  ? next_user_step(*topology_, command.wanted, *users_.first_admin)
+                  ? next_user_step(*topology_, command.wanted, *first_admin_)
                   : next_step(*topology_, command.wanted, command.survey.answers, command.survey.facts);
   if (!step) return step.error();
   if (command.wanted.action == rpc::ControlAction::raise_epochs && !rules_.raise_epochs) step->change.reset();
@@ -237,7 +215,7 @@ StewardActor::Outcome StewardActor::carry_out(Command& command, TopologyChange c
   const Survey& survey = command.survey;
   const bool is_outdated = now >= survey.began + kSurveyLifetime && now - kSurveyTimeout >= survey.ended;
   if (change.layout && !change.layout->seats.empty() && is_outdated) {
-    begin_survey(command, 0, now);
+    begin_survey(command, now);
     command.ask_at = command.wake_at = now;
     return std::nullopt;
   }
@@ -276,19 +254,16 @@ bool StewardActor::may_ask(Command& command, TimePoint now) {
   return is_due;
 }
 
-void StewardActor::begin_survey(Command& command, std::uint64_t flags, TimePoint now) {
-  command.survey = {++requests_ | flags, now};
+void StewardActor::begin_survey(Command& command, TimePoint now) {
+  command.survey = {++requests_, now};
   survey_times_.on_asked(command.survey.request, now);
 }
 
 /// True once all nodes that matter have answered, or have had time to.
 bool StewardActor::survey_nodes(Command& command, TimePoint now, Effects& out) {
-  if (keeps_format(command.wanted)) return true;
-  // A revocation must not wait for a dead node.
-  if (rpc::concerns_users(command.wanted.action) && !needs_user_support(command.wanted)) return true;
+  if (!needs_survey(command.wanted.action)) return true;
   Survey& survey = command.survey;
   const auto& nodes = topology_->nodes;
-  const std::uint64_t format = needed_format(command.wanted);
   std::vector<NodeId> awaited;
   for (const NodeInfo& node : nodes) {
     // A keeper's removal depends on whether it is alive, and only a last copy knows its shard's size.
@@ -296,8 +271,7 @@ bool StewardActor::survey_nodes(Command& command, TimePoint now, Effects& out) {
                            (is_keeper(*topology_, node.id) || has_last_copy(*topology_, node.id)) &&
                            !contains(topology_->leaving, node.id);
     const bool is_subject = node.name == compat::subject_node(command.wanted) && !is_judged;
-    if (!survey.answers.contains(node.id) && !(is_subject && topology_->is_changed() && format == 0))
-      awaited.push_back(node.id);
+    if (!survey.answers.contains(node.id) && !is_subject) awaited.push_back(node.id);
   }
   const bool is_complete = !survey.answers.empty() && awaited.empty();
   if (is_complete || now >= survey.began + std::max(kSurveyTimeout, survey_times_.patience(awaited))) {
@@ -306,7 +280,7 @@ bool StewardActor::survey_nodes(Command& command, TimePoint now, Effects& out) {
     return true;
   }
   if (!may_ask(command, now)) return false;
-  const std::uint64_t request = survey.request | format | format_question() | kAsksForFacts;
+  const std::uint64_t request = survey.request | kAsksForFacts;
   for (const NodeInfo& node : nodes) {
     if (!survey.answers.contains(node.id))
       out.send({node.id, Role::keeper, {}}, peer::NodeQuery{process_, request});
@@ -340,79 +314,6 @@ Result<void> StewardActor::confirm_copies(Command& command, const TopologyChange
           node_names(*topology_, command.copies->unconfirmed()) + " (a damaged copy gives none)"};
 }
 
-/// Whether every node must first show that it can read a topology with users.
-bool StewardActor::needs_user_support(const rpc::Control& wanted) const {
-  return rpc::concerns_users(wanted.action) && users_.may_have_older_nodes && topology_->users.empty() &&
-         !topology_->transactions;
-}
-
-/// The question that every node must answer first, if the command raises the format above 4. Else 0.
-std::uint64_t StewardActor::needed_format(const rpc::Control& wanted) const {
-  if (const TopologyFormat* format = format_enabled_by(wanted.action))
-    return (*topology_).*format->enabled_flag ? 0 : format->question;
-  return uses_extended_format(wanted) && !needs_extended_format(*topology_) ? compat::kAsksForExtendedFormat
-                                                                            : 0;
-}
-
-/// A node that cannot read the topology counts as down. Zones that were added to the topology file reach the
-/// register with the first change.
-std::uint64_t StewardActor::format_question() const {
-  if (const TopologyFormat* format = newest_enabled_format(*topology_)) return format->question;
-  return !topology_->is_changed() && has_zones(*topology_) ? compat::kAsksForExtendedFormat : 0;
-}
-
-/// Releases without commands cannot read a changed topology, and never answer a NodeQuery.
-Result<void> StewardActor::check_releases(const Command& command) const {
-  if (keeps_format(command.wanted)) return {};
-  std::vector<NodeId> unknown;
-  const std::uint64_t format = needed_format(command.wanted);
-  if (const bool users = needs_user_support(command.wanted); users || format != 0) {
-    for (const NodeInfo& node : topology_->nodes) {
-      if (!command.survey.answers.contains(node.id)) unknown.push_back(node.id);
-    }
-    if (unknown.empty()) return {};
-    std::string what = users ? "users can be changed" : "zones and min_in_sync can be set";
-    if (const TopologyFormat* wanted = format_enabled_by(command.wanted.action))
-      what = std::string(wanted->features) + " can be enabled";
-    return Error{Errc::unavailable, what + " once every node runs a release that supports them" +
-                                        release_obstacles(*topology_, unknown, command.survey.too_old)};
-  }
-  if (topology_->transactions) return {};  // no older release can serve in this cluster
-  if (topology_->is_changed() || rpc::concerns_users(command.wanted.action)) return {};
-  if (topology_->min_in_sync > 1)
-    return {};  // it is part of the cluster's id, so no older release has joined
-  for (const Keeper& keeper : topology_->keepers) {
-    if (!command.survey.answers.contains(keeper.node)) unknown.push_back(keeper.node);
-  }
-  // A majority of the keepers must answer now: they may have been downgraded since the probe.
-  if (unknown.size() <= topology_->keepers.size() / 2) {
-    unknown.clear();
-    for (const NodeInfo& node : topology_->nodes) {
-      if (!upgraded_.contains(node.id) && !is_let_go(*topology_, node, command.wanted))
-        unknown.push_back(node.id);
-    }
-  }
-  if (unknown.empty()) return {};
-  return Error{Errc::unavailable,
-               "the cluster's layout can change once every node runs a release that supports changes; no "
-               "answer from " +
-                   node_names(*topology_, unknown) +
-                   ". Start or upgrade them. If one is gone for good, move it to a new machine (node move) "
-                   "or remove it. If several are, give them new hosts in the topology file, restart the "
-                   "other nodes with that file, and start the lost ones with empty folders"};
-}
-
-/// Asks ahead of time, so that a node that dies later does not block the first change.
-void StewardActor::probe_releases(TimePoint now, Effects& out) {
-  probe_at_ = kNever;
-  if (topology_->is_changed() || topology_->transactions) return;
-  for (const NodeInfo& node : topology_->nodes) {
-    if (upgraded_.contains(node.id)) continue;
-    out.send({node.id, Role::keeper, {}}, peer::NodeQuery{process_, format_question()});
-    probe_at_ = now + kProbeInterval;
-  }
-}
-
 Error StewardActor::no_majority(const rpc::Control& wanted) const {
   std::string text = "this node cannot reach a majority of the keepers; the request changed nothing";
   const auto& keepers = topology_->keepers;
@@ -424,7 +325,7 @@ Error StewardActor::no_majority(const rpc::Control& wanted) const {
 }
 
 TimePoint StewardActor::wake_at() const {
-  TimePoint wake = std::min(topology_ ? probe_at_ : kNever, healer_.wake_at());
+  TimePoint wake = healer_.wake_at();
   for (const Command& command : commands_) wake = std::min(wake, command.wake_at);
   return wake;
 }

@@ -5,7 +5,6 @@
 
 #include <cstdint>
 #include <optional>
-#include <set>
 #include <vector>
 
 #include "actors/keeper/answer_times.hpp"
@@ -13,7 +12,7 @@
 #include "actors/runtime/actor.hpp"
 #include "actors/steward/copy_check.hpp"
 #include "actors/steward/healer.hpp"
-#include "actors/steward/user_policy.hpp"
+#include "messages/user.hpp"
 #include "topology/plan/plan.hpp"
 
 namespace dkv {
@@ -23,13 +22,13 @@ class StewardActor final : public Actor {
   /// Commands at a time; past this they are refused as overloaded.
   static constexpr std::size_t kMaxCommands = 64;
 
-  /// `process`: different in every run.
-  StewardActor(Address self, std::uint64_t process, const RegisterRules& rules = {}, UserPolicy users = {},
-               const HealerLinks& healing = {})
+  /// `process`: different in every run. Without a `first_admin` the node is open, and refuses user commands.
+  StewardActor(Address self, std::uint64_t process, const RegisterRules& rules = {},
+               std::optional<User> first_admin = {}, const HealerLinks& healing = {})
       : self_(self),
         process_(process),
         rules_(rules),
-        users_(std::move(users)),
+        first_admin_(std::move(first_admin)),
         verdicts_(healing.verdicts),
         healer_(self.node, ~process, rules, healing) {}
 
@@ -45,7 +44,6 @@ class StewardActor final : public Actor {
     TimePoint ended = kNever;
     KeeperFolders answers{};
     NodeSurvey facts{};
-    std::set<NodeId> too_old{};  // they have answered, but cannot read the format that was asked for
   };
   struct Command {
     Address asker;
@@ -89,30 +87,23 @@ class StewardActor final : public Actor {
   void answer(const Command& command, const Result<std::string>& outcome, TimePoint now, Effects& out);
   static Outcome pause(Command& command, const char* step, TimePoint now);
   Outcome await_register(Command& command, Error failure, TimePoint now) const;
-  void begin_survey(Command& command, std::uint64_t flags, TimePoint now);
+  void begin_survey(Command& command, TimePoint now);
   bool survey_nodes(Command& command, TimePoint now, Effects& out);
   Result<void> confirm_copies(Command& command, const TopologyChange& change, TimePoint now, Effects& out);
   static bool may_ask(Command& command, TimePoint now);
-  Result<void> check_releases(const Command& command) const;
-  bool needs_user_support(const rpc::Control& wanted) const;
-  std::uint64_t needed_format(const rpc::Control& wanted) const;
-  std::uint64_t format_question() const;
-  void probe_releases(TimePoint now, Effects& out);
   Error no_majority(const rpc::Control& wanted) const;
 
   Address self_;
   std::uint64_t process_;
   RegisterRules rules_;
-  UserPolicy users_;
+  std::optional<User> first_admin_;
   std::shared_ptr<const NodeVerdicts> verdicts_;
   Healer healer_;
   TopologyPtr topology_;
   TimePoint learnt_at_{};
   std::vector<Command> commands_;
   std::vector<Unfinished> unfinished_;  // at most kMaxCommands
-  std::set<NodeId> upgraded_;           // nodes known to understand a changed topology
-  TimePoint probe_at_{};
-  std::uint64_t reads_begun_ = 0;  // one at a time
+  std::uint64_t reads_begun_ = 0;       // one at a time
   std::uint64_t reads_done_ = 0;
   std::uint64_t requests_ = 0;
   std::uint64_t changes_ = 0;

@@ -42,7 +42,7 @@ void extend_until(std::atomic<TimePoint>& until, TimePoint end) {
 }
 }  // namespace
 
-/// A node that sends only reports without a headroom has gone back to an older release.
+/// The report of a volatile copy has no headroom, and must not hide that of a durable one.
 void DiskLedger::note_report(NodeId node, const peer::Headroom& headroom, TimePoint now) {
   const std::lock_guard lock(mutex_);
   Report& report = reports_[node];

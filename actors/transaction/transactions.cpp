@@ -24,7 +24,7 @@ Result<void> Transactions::recover(TimePoint now, Effects& out) {
   const Topology& topology = *context_.state.topology;
   const Result<TransactionRecords>& records = context_.state.copy.reserved().transactions();
   if (!records) {
-    const bool may_exist = topology.transactions && (topology.shards.size() > 1 || topology.placement != 0);
+    const bool may_exist = topology.shards.size() > 1 || topology.placement != 0;
     return may_exist ? records.error() : Result<void>();
   }
   for (const auto& [key, record] : *records) {

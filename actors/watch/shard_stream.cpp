@@ -229,12 +229,12 @@ void ShardStream::give_up_foreign(Epoch newest, TimePoint now) {
     restart(watch, {}, WatchNews::Kind::diverged);
 }
 
-void ShardStream::ask(NodeId primary, bool filters, TimePoint now, Effects& out) {
+void ShardStream::ask(NodeId primary, TimePoint now, Effects& out) {
   begin_cursors();
   for (auto& [number, cursor] : cursors_) {
     const Position from = cursor.at == Position{} ? peer::kBeginning : cursor.at;
     Question& question = cursor.question;
-    if (filters && question.request == 0 && now >= question.at && question.dropped < kMaxDroppedQuestions)
+    if (question.request == 0 && now >= question.at && question.dropped < kMaxDroppedQuestions)
       question.prefixes = filter_.prefixes();
     ask_due(question, from, primary, now, out);
   }
@@ -335,8 +335,7 @@ bool ShardStream::passes_migration(Epoch skippable, Position upto, const Topolog
   return std::min(topology.find_shard(shard_)->gained, upto.epoch) > skippable;
 }
 
-/// If the shard may have got slots since the boundary, its log is read from there. An older primary cannot find
-/// that place, so its log is read from the start.
+/// If the shard may have got slots since the boundary, its log is read from there.
 void ShardStream::leave_boundary(Follower& follower, Position newest, const Topology& topology,
                                  TimePoint now) {
   if (follower.boundary > boundary_after(topology)) {
@@ -353,7 +352,7 @@ void ShardStream::leave_boundary(Follower& follower, Position newest, const Topo
   }
   const bool got_no_slots = shard.gained < follower.boundary.epoch && newest.epoch <= shard.epoch;
   if (newest > follower.boundary && !got_no_slots)
-    return place(follower, topology.resilience ? follower.boundary : Position{});
+    return place(follower, follower.boundary);
   follower.boundary = {};
   place(follower, newest);
 }

@@ -99,8 +99,8 @@ class ShardStream {
   /// Those who are in an epoch after `newest`, the newest there is, have been in another history: they are to
   /// be told so when they have been refused for long.
   void give_up_foreign(Epoch newest, TimePoint now);
-  /// Sends the questions that are due to the primary's node. `filters`: it understands prefixes.
-  void ask(NodeId primary, bool filters, TimePoint now, Effects& out);
+  /// Sends the questions that are due to the primary's node.
+  void ask(NodeId primary, TimePoint now, Effects& out);
   TimePoint wake_at() const;
   /// The primary has not answered for a while, or has only refused.
   bool is_stalled(TimePoint now) const;

@@ -32,7 +32,7 @@ std::optional<Position> position_in(const ShardPositions& from, ShardId shard) {
 /// Whether each prefix has a hash tag, and its slot has been in one shard since `from`.
 bool has_settled_slots(const ShardPositions& from, const std::set<std::string>& prefixes,
                        const Topology& topology) {
-  return topology.resilience && std::ranges::all_of(prefixes, [&](const std::string& prefix) {
+  return std::ranges::all_of(prefixes, [&](const std::string& prefix) {
            const auto slot = slot_of_prefix(prefix);
            if (!slot) return false;
            const ShardInfo& owner = *topology.find_shard(topology.slots[slot->value]);
@@ -259,7 +259,7 @@ bool WatchActor::needs_shard(std::uint64_t number, ShardId shard) const {
   const Position at = streams_.at(shard).position(number);
   if (is_pending_gap(at) ? skippable_of(at).value > topology_->version : at > boundary_after(*topology_)) return true;
   const Watch& watch = watches_.at(number);
-  if (topology_->resilience && watch.scope != Position{}) return may_have_keys(*topology_, shard, watch.prefixes);
+  if (watch.scope != Position{}) return may_have_keys(*topology_, shard, watch.prefixes);
   return std::ranges::find(empty_shards_, shard) == empty_shards_.end();
 }
 
@@ -293,7 +293,7 @@ std::size_t WatchActor::begin_in_empty_shards(std::uint64_t number) {
 /// If each of its prefixes has a hash tag, the other shards are not asked. Returns in how many the watch has
 /// begun now.
 std::size_t WatchActor::narrow_to_slots(std::uint64_t number, const Watch& watch) {
-  if (!watch.probed && (!topology_->resilience || watch.scope == Position{})) return 0;
+  if (!watch.probed && watch.scope == Position{}) return 0;
   std::set<ShardId> owners;
   for (const std::string& prefix : watch.probed ? *watch.probed : watch.prefixes) {
     const auto slot = slot_of_prefix(prefix);
@@ -511,7 +511,7 @@ void WatchActor::on_turn_end(TimePoint now, Effects& out) {
     const ShardInfo& shard = *topology_->find_shard(id);
     // Without an epoch the register is still looking for what was lost, and nobody knows what is foreign.
     if (shard.epoch != Epoch{}) stream.give_up_foreign(shard.epoch, now);
-    stream.ask(shard.primary, topology_->resilience, now, out);
+    stream.ask(shard.primary, now, out);
   }
 }
 

@@ -21,9 +21,8 @@ rpc::Maintenance call_of(ShardId shard, const Query& query) {
 std::optional<Error> fatal_error(const Result<std::string>& answer) {
   if (answer) return std::nullopt;
   const Errc code = answer.error().code;
-  if (code == Errc::bad_request)
-    return Error{Errc::wrong_version, "its primary runs a release without backups; upgrade that node"};
-  if (code == Errc::forbidden || code == Errc::unauthenticated) return answer.error();
+  if (code == Errc::bad_request || code == Errc::forbidden || code == Errc::unauthenticated)
+    return answer.error();
   return std::nullopt;
 }
 
@@ -48,7 +47,6 @@ void Copier::set_topology(TopologyPtr topology) {
   if (topology_ && topology->version == topology_->version && topology->change == topology_->change) return;
   topology_ = std::move(topology);
   runner_.prefer_nodes();
-  for (const auto& [shard, chain] : chains_) chain->guard().forget_primary();
   std::size_t changes = std::erase_if(
       chains_, [&](const auto& entry) { return topology_->find_shard(entry.first) == nullptr; });
   for (const ShardInfo& shard : topology_->shards) {
@@ -76,13 +74,13 @@ bool Copier::is_ending_cut() const { return phase_ == Phase::checking || phase_ 
 
 // ---- calls
 
-std::vector<rpc::Maintenance> Copier::next_calls(bool nodes_can_cut) {
+std::vector<rpc::Maintenance> Copier::next_calls(bool may_delegate) {
   if (phase_ == Phase::copying && may_cut()) {
     phase_ = Phase::marking;
     cut_ = {topology_, {}};
     checked_ = 0;
     cut_failure_.reset();
-    if (const auto runner = nodes_can_cut ? runner_.choose(*topology_) : std::nullopt) {
+    if (const auto runner = may_delegate ? runner_.choose(*topology_) : std::nullopt) {
       phase_ = Phase::delegated;
       asked_ = {*runner};
       return {delegated_cut(*runner)};
@@ -156,8 +154,7 @@ std::vector<rpc::Maintenance> Copier::cut_calls() {
     const ShardCut& marked = cut_.shards[i];
     Query check{options_.id, CheckQuery{marked.mark, cut_.topology->version}};
     // Another history may have a topology with the same version.
-    if (chains_.at(marked.shard)->guard().state())
-      check.state = cut_.topology->find_shard(marked.shard)->change;
+    check.state = cut_.topology->find_shard(marked.shard)->change;
     calls.push_back(call_of(marked.shard, check));
   }
   return calls;
@@ -166,7 +163,7 @@ std::vector<rpc::Maintenance> Copier::cut_calls() {
 rpc::Maintenance Copier::delegated_cut(ShardId runner) const {
   CutPlan plan{options_.id, cut_.topology->version};
   for (const ShardInfo& shard : cut_.topology->shards)
-    plan.shards.push_back({shard.id, chains_.at(shard.id)->guard().state().value_or(0), shard.change});
+    plan.shards.push_back({shard.id, chains_.at(shard.id)->guard().state(), shard.change});
   return {runner, rpc::Service::cut, encode(plan)};
 }
 
@@ -238,7 +235,7 @@ Result<void> Copier::take_answers(std::vector<Result<std::string>> answers, Roun
 void Copier::check_histories(std::vector<Result<std::string>>& answers, Round& round) {
   for (std::size_t i = 0; i < answers.size(); ++i) {
     ChainReader& chain = *chains_.at(asked_[i]);
-    if (chain.guard().take(answers[i], topology_->find_shard(asked_[i])->change)) continue;
+    if (chain.guard().take(answers[i])) continue;
     chain.leave_history();
     round.restarted.push_back(asked_[i]);
     round.diverged.push_back(asked_[i]);

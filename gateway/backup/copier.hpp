@@ -61,9 +61,9 @@ class Copier {
   /// Reads a new base of each shard that has changed, so that its older log can be deleted. Cuts continue.
   void renew_bases();
 
-  /// Empty if there is nothing to do until one of the three requests above. `nodes_can_cut`: all nodes know
-  /// rpc::Service::cut.
-  std::vector<rpc::Maintenance> next_calls(bool nodes_can_cut);
+  /// Empty if there is nothing to do until one of the three requests above. Unless it `may_delegate`,
+  /// it runs a cut itself, as it does after a node has failed to.
+  std::vector<rpc::Maintenance> next_calls(bool may_delegate = true);
   /// All marks of a cut are set once the last next_calls() are answered.
   bool is_ending_cut() const;
   /// The primaries hold back commits until the next round arrives, so the caller must not pause before it.

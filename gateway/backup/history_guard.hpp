@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstdint>
-#include <optional>
 #include <string>
 
 #include "messages/result.hpp"
@@ -16,21 +15,14 @@ class HistoryGuard {
   explicit HistoryGuard(std::uint64_t state) : state_(state) {}
 
   /// For Query::state.
-  std::optional<std::uint64_t> state() const {
-    return is_primary_old_ ? std::nullopt : std::optional(state_);
-  }
+  std::uint64_t state() const { return state_; }
 
-  /// Takes the answer to a query with state(), and leaves the plain answer or an error. `registered` is the
-  /// shard's state in the caller's topology. Returns false if the stored chain may be of another history. The
-  /// guard then belongs to the next chain.
-  bool take(Result<std::string>& answer, std::uint64_t registered);
-
-  /// The topology has changed, so the primary may be another process.
-  void forget_primary() { is_primary_old_ = false; }
+  /// Takes the answer to a query with state(), and leaves the plain answer or an error. Returns false if the
+  /// stored chain may be of another history. The guard then belongs to the next chain.
+  bool take(Result<std::string>& answer);
 
  private:
   std::uint64_t state_;
-  bool is_primary_old_ = false;  // its release keeps no history, so only an unchanged state proves anything
 };
 
 }  // namespace dkv::backup

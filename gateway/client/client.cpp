@@ -9,7 +9,6 @@
 #include "messages/compat_requests.hpp"
 #include "messages/limits.hpp"
 #include "topology/codec.hpp"
-#include "topology/formats.hpp"
 #include "topology/identity.hpp"
 #include "topology/inner.hpp"
 
@@ -361,7 +360,7 @@ Result<ReportedTopology> Client::reported_topology_of(const std::string& endpoin
 }
 
 Result<ReportedTopology> Client::ask_for_whole_topology(const std::string& endpoint, bool with_founders) {
-  rpc::Request request = whole_topology_request();
+  rpc::Request request = rpc::whole_topology_request();
   request.with_founders = with_founders;
   const auto reply =
       std::move(ask_all<rpc::TopologyReply>(dispatcher(), {&endpoint, 1}, request, deadline_).front());

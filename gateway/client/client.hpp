@@ -221,11 +221,11 @@ class Client {
   Result<NodeStatus> status(const std::string& endpoint);
   /// The same of many, asked all at once: nodes that do not answer cost one deadline together.
   std::vector<Result<NodeStatus>> status(std::span<const std::string> endpoints);
-  /// Like status(), with `disk` and each member's `damage` from the nodes whose release reports them.
+  /// Like status(), with `disk` and each member's `damage`.
   std::vector<Result<NodeStatus>> status_with_disk(std::span<const std::string> endpoints);
   /// Like status_with_disk(), with `usage` too, and with `trust` if the client has credentials.
   std::vector<Result<NodeStatus>> status_with_usage(std::span<const std::string> endpoints);
-  /// Like status(), with only the `quotas` that this user may see. A node before 0.4.0 answers only monitors.
+  /// Like status(), with only the `quotas` that this user may see.
   std::vector<Result<NodeStatus>> quotas(std::span<const std::string> endpoints);
   /// Each node's report of slow disks and replicas, in the encoding of messages/README.md. Errors: as
   /// maintain().
@@ -238,17 +238,17 @@ class Client {
   /// Errors: unavailable when it does not answer.
   Result<TopologyPtr> topology_of(const std::string& endpoint);
   /// The same with what concerns operators alone, such as where slots are to be; this client does not go by
-  /// it. Errors: also bad_request, of a node whose release does not know of that; unavailable if the node
+  /// it. Errors: also bad_request, from a node of an unsupported release; unavailable if the node
   /// belongs to another cluster than this client.
   Result<Topology> whole_topology_of(const std::string& endpoint);
-  /// The same with the founders of the node's cluster (topology/identity.hpp). An older release has none.
+  /// The same with the founders of the node's cluster (topology/identity.hpp).
   Result<ReportedTopology> reported_topology_of(const std::string& endpoint);
   /// What an operator wants of a shard (messages/rpc.hpp), asked of this one node; its text, once it is done.
   /// Errors: what the node answers; unavailable when it was not asked; unknown_outcome without an answer
   /// within the deadline: it may have happened, or may yet.
   Result<std::string> control(const std::string& endpoint, rpc::Control control);
   /// Sends all calls at once, and returns their answers in order. Nothing is retried. Errors: what a node
-  /// answers; bad_request from an older release; unavailable without an answer within the deadline.
+  /// answers; unavailable without an answer within the deadline.
   std::vector<Result<std::string>> maintain(std::vector<MaintenanceCall> calls);
 
  private:

@@ -20,8 +20,8 @@ using Time = Clock::time_point;
 using Json = nlohmann::ordered_json;
 
 constexpr std::chrono::milliseconds kConnectPatience{2'000};
-/// A node before 0.4.0 announces no interval, and sends a heartbeat every ten seconds.
-constexpr std::chrono::milliseconds kOldNodeSilenceLimit{25'000};
+/// Unless the response announces the interval of its heartbeats. A proxy may drop that header.
+constexpr std::chrono::milliseconds kDefaultSilenceLimit{25'000};
 constexpr int kMissedHeartbeats = 3;
 constexpr std::chrono::milliseconds kFirstPause{50};
 constexpr std::chrono::milliseconds kLongestPause{1'000};
@@ -29,9 +29,7 @@ constexpr std::chrono::milliseconds kLongestPause{1'000};
 constexpr std::size_t kMaxLineBytes = std::size_t{128} << 20;
 constexpr std::size_t kReadBytes = std::size_t{64} << 10;
 
-bool is_refusal(Errc code) {
-  return code == Errc::unauthenticated || code == Errc::forbidden || code == Errc::bad_request;
-}
+bool is_refusal(Errc code) { return code == Errc::unauthenticated || code == Errc::forbidden; }
 
 /// Adds `prefix` to `prefixes`.
 WatchOptions with_all_prefixes(WatchOptions options) {
@@ -58,7 +56,7 @@ std::chrono::milliseconds silence_limit_of(const client::HttpReply& reply) {
   const std::string_view text = reply.header("X-Heartbeat-Ms");
   std::uint32_t interval_ms = 0;
   std::from_chars(text.data(), text.data() + text.size(), interval_ms);
-  return interval_ms != 0 ? kMissedHeartbeats * std::chrono::milliseconds(interval_ms) : kOldNodeSilenceLimit;
+  return interval_ms != 0 ? kMissedHeartbeats * std::chrono::milliseconds(interval_ms) : kDefaultSilenceLimit;
 }
 
 /// The lines of one event or heartbeat.
@@ -178,9 +176,7 @@ class Watch::Impl {
       return;
     }
     const Error& error = connected.error();
-    // During an upgrade, only some nodes refuse these.
-    const bool needs_new_node = options_.initial || options_.prefixes.size() > 1;
-    if (error.code == Errc::bad_request && !needs_new_node) {
+    if (error.code == Errc::bad_request) {
       failure_ = error;
       return disconnect();
     }
@@ -359,7 +355,7 @@ class Watch::Impl {
   client::WatchMoves moves_;
   bool can_resume_ = true;  // false from a change that has no resume token until the first token
   std::optional<std::string> unreadable_at_;  // the place before the last event that could not be parsed
-  std::chrono::milliseconds silence_limit_ = kOldNodeSilenceLimit;
+  std::chrono::milliseconds silence_limit_ = kDefaultSilenceLimit;
   client::HttpReply reply_;
   std::size_t taken_ = 0;                   // of its body
   std::size_t searched_ = 0;                // for a line's end

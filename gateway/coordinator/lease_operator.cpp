@@ -8,8 +8,6 @@
 #include "gateway/client/client.hpp"
 #include "gateway/coordinator/errors.hpp"
 #include "messages/compat.hpp"
-#include "messages/compat_requests.hpp"
-#include "messages/release_number.hpp"
 #include "topology/access/credentials.hpp"
 
 namespace dkv {
@@ -21,12 +19,6 @@ constexpr std::chrono::seconds kLeaseRetryTime{4};
 constexpr std::chrono::milliseconds kLeaseRetryPause{100};
 constexpr std::size_t kKeysPerListedLease = 5;
 constexpr std::size_t kKeysOfOneLease = 1'000;
-
-/// A current node refuses a revocation in the same way, until resilience is enabled.
-bool is_too_old_for_leases(Client& client, const std::string& endpoint) {
-  const auto status = client.status(endpoint);
-  return status && !runs_at_least(*status, kReleaseWithResilience);
-}
 
 std::uint64_t full_coverage(const Topology& topology) {
   std::uint64_t sum = 0;
@@ -188,8 +180,6 @@ LeaseOperator::Answers LeaseOperator::ask(const Queries& queries) {
       continue;
     }
     Error error = reply.error();
-    if (compat::lacks_request(error) && is_too_old_for_leases(client_, primary))
-      error.message = "its primary runs a release before 0.3.0, which cannot list or revoke leases";
     error.message = "shard " + topology_->find_shard(shard)->name + ": " + error.message;
     answers.emplace(shard, std::move(error));
   }

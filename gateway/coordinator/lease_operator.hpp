@@ -43,7 +43,7 @@ class LeaseOperator {
   explicit LeaseOperator(Client& client, std::optional<std::chrono::milliseconds> limit = std::nullopt)
       : client_(client), limit_(limit) {}
 
-  /// Errors: forbidden; unavailable; bad_request from an older release; lease_ended for `only`.
+  /// Errors: forbidden; unavailable; lease_ended for `only`.
   Result<LeasePage> list(const LeaseListing& listing);
   /// One entry for each of at most lease_admin::kMaxLeases leases, in the order of their ids. Its `left_ms`
   /// is 0 if the lease had ended. After an error some may be revoked, and the call is safe to repeat.

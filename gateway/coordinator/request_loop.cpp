@@ -107,7 +107,6 @@ void RequestLoop::learn(const Topology& topology, NodeId self) {
     if (shard.primary == self) shards.push_back(shard.id);
   }
   std::ranges::sort(shards);
-  forwards_limits_ = topology.resilience;
   has_quotas_ = !topology.quotas.empty();
   bool is_all_local = true;
   for (std::size_t slot = 0; slot < kSlotCount; ++slot) {
@@ -349,9 +348,6 @@ void RequestLoop::expire(client::Dispatcher& client, PendingMap::iterator pendin
 void RequestLoop::start(client::Dispatcher& client, PendingMap::iterator pending) {
   Pending& entry = pending->second;
   rpc::Request& request = entry.call->request;
-  if (!forwards_limits_) {
-    for (Operation& operation : request.operations) operation.max_value_bytes = UINT32_MAX;
-  }
   CallOptions options = client::call_options_of(request);
   options.fixed_order = entry.fixed_order;
   options.most_value_bytes = kMaxReplyValueBytes;

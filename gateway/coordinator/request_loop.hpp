@@ -110,7 +110,6 @@ class RequestLoop {
   std::array<std::atomic<bool>, kSlotCount> is_local_slot_{};  // its primary is this node
   std::atomic<bool> is_all_local_ = false;
   std::atomic<bool> has_quotas_ = false;
-  std::atomic<bool> forwards_limits_{false};  // all nodes know Operation::max_value_bytes
 
   // Only the thread uses these.
   ActiveSenders senders_;

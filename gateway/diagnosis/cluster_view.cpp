@@ -54,7 +54,7 @@ TopologyPtr newest_of(Client& client, const TopologyPtr& known, const std::vecto
   if (teller == nullptr) return known;
   if (auto whole = client.whole_topology_of(*teller))
     return std::make_shared<const Topology>(std::move(*whole));
-  // It is of an older release, which has no more to tell.
+  // The user may lack the role that the whole topology needs.
   const auto told = client.topology_of(*teller);
   return told ? *told : known;
 }

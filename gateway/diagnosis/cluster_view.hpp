@@ -99,7 +99,7 @@ std::string duties_of(const Topology& topology, NodeId node);
 /// A copy that does not lead by itself any more (MemberActor::explain_wait()).
 bool waits_for_operator(const MemberStatus& copy);
 
-/// Whether the copy has found damage in its files. Older releases never report any.
+/// Whether the copy has found damage in its files.
 bool is_damaged(const MemberStatus& copy);
 
 /// "pune, replica of shard delhi".

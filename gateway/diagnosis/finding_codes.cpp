@@ -90,7 +90,6 @@ constexpr FindingKind kFindingKinds[] = {
     {FindingCode::space_unused, "space_unused", Severity::notice},
     {FindingCode::quota_uncounted, "quota_uncounted", Severity::notice},
     {FindingCode::mixed_releases, "mixed_releases", Severity::notice},
-    {FindingCode::features_off, "features_off", Severity::notice},
     {FindingCode::one_copy_writes, "one_copy_writes", Severity::notice},
 };
 

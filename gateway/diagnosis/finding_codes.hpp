@@ -93,7 +93,6 @@ enum class FindingCode : std::uint8_t {
   space_unused,
   quota_uncounted,
   mixed_releases,
-  features_off,
   one_copy_writes,
 };
 

@@ -1,23 +1,21 @@
-// Pairs the nodes of a cluster with their answers to a request that older releases do not know.
+// Pairs the nodes of a cluster with their answers to a request.
 #pragma once
 
 #include <string>
 #include <vector>
 
 #include "gateway/diagnosis/cluster_view.hpp"
-#include "messages/compat_requests.hpp"
 
 namespace dkv {
 
 /// One `Entry{node, report}` for each node of `view`. `replies` come from Observer::answering_endpoints(), in
-/// that order. `too_old` is the error message for a node that does not know the request.
+/// that order.
 template <class Entry, class Decode>
 std::vector<Entry> reports_by_node(const ClusterView& view, const std::vector<Result<std::string>>& replies,
-                                   Decode decode, const char* too_old) {
+                                   Decode decode) {
   const auto report_in = [&](const Result<std::string>& reply) -> decltype(Entry::report) {
     if (reply) return decode(*reply);
-    if (!compat::lacks_request(reply.error())) return reply.error();
-    return Error{Errc::bad_request, too_old};
+    return reply.error();
   };
   auto next = replies.begin();
   std::vector<Entry> nodes;

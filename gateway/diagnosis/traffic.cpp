@@ -57,8 +57,7 @@ nlohmann::ordered_json busiest_keys_json(const ClusterTraffic& traffic, std::siz
 
 std::vector<NodeTraffic> ask_for_traffic(Observer& client, const ClusterView& view, bool samples) {
   const auto reports = client.top_reports(client.answering_endpoints(view), samples);
-  return reports_by_node<NodeTraffic>(view, reports, decode_top_report,
-                                      "its release does not sample requests");
+  return reports_by_node<NodeTraffic>(view, reports, decode_top_report);
 }
 
 std::chrono::milliseconds sampled_time(const std::vector<NodeTraffic>& nodes) {

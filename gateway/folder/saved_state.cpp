@@ -16,6 +16,11 @@ bool is_only_keeper(const SavedState& saved) {
   return saved.accepted && saved.accepted->keepers.size() == 1 &&
          saved.accepted->keepers.front().incarnation == saved.keeper_incarnation;
 }
+
+Error newer_format_refusal(const std::string& data, const Error& error) {
+  return {Errc::wrong_version, "a newer release has written the data folder " + data + " (" + error.message +
+                                   "). Start the node with that release; nothing was changed"};
+}
 }  // namespace
 
 // A rewrite has a newer version and some change, or else addresses from --new-hosts.
@@ -40,6 +45,8 @@ Result<SavedState> read_saved_state(const std::string& data) {
   if (!found) return found.error();
   if (found->text) {
     auto topology = decode_topology(*found->text);
+    if (!topology && topology.error().code == Errc::wrong_version)
+      return newer_format_refusal(data, topology.error());
     if (!topology) {
       return Error{Errc::corrupt, file + " cannot be parsed (" + topology.error().message +
                                       "): remove it, and start this node with --join"};
@@ -58,6 +65,8 @@ Result<SavedState> read_saved_state(const std::string& data) {
       // Within one layout, the saved topology has the current addresses: see new_hosts.hpp.
       if (saved.chosen && saved.chosen->layout == topology->layout) topology->nodes = saved.chosen->nodes;
       saved.accepted = std::make_shared<const Topology>(std::move(*topology));
+    } else if (topology.error().code == Errc::wrong_version) {
+      return newer_format_refusal(data, topology.error());
     }
   }
   // An unchanged topology is saved only for its addresses.
@@ -93,7 +102,7 @@ Result<void> save_addresses(const std::string& data, const Topology& first) {
   const auto saved = read_saved_state(data);
   if (!saved) return saved.error();
   const TopologyPtr& known = saved->accepted;
-  if (!known || !known->format_9 || known->is_changed() || known->nodes == first.nodes) return {};
+  if (!known || known->is_changed() || known->nodes == first.nodes) return {};
   Topology moved = *known;
   moved.nodes = first.nodes;
   return save_topology(data, moved);

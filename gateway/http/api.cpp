@@ -117,8 +117,7 @@ Result<void> Api::check_caller(Request& request, Login& login, bool awaits_body)
   KeyApi::Begun begun;
   if (auto refusal = refusal_for(request, target)) {
     begun = KeyApi::Begun::refused(std::move(*refusal));
-  } else if (auto asked =
-                 read_job_request(backend_for(request), request, target, options_.lacks_transactions())) {
+  } else if (auto asked = read_job_request(backend_for(request), request, target)) {
     begun.question = std::move(*asked);
   } else {
     begun = KeyApi::Begun::refused(answer_to(asked.error()));

@@ -24,7 +24,6 @@ struct ApiOptions {
   std::string own_host{};
   std::function<bool(const std::string&)> is_foreign{};
   AccessControl* access = nullptr;
-  std::function<bool()> lacks_transactions = [] { return false; };
   bool is_local = false;  // it listens on loopback, or clients are told to find it there
 };
 

@@ -50,9 +50,7 @@ Result<void> PrefixUsage::resume(std::string_view cursor) {
 Result<void> PrefixUsage::add(const ScanResult& page) {
   for (const rpc::ScanItem& item : page.items) {
     const auto size = parse_counter(item.value);
-    if (!size)
-      return Error{Errc::bad_request,
-                   "a node runs a release before 0.2.0, which reports no sizes. Upgrade it"};
+    if (!size) return Error{Errc::internal, "a node has answered a scan without sizes"};
     add_key(item.key, item.key.size() + static_cast<std::uint64_t>(*size));
   }
   scan_.cursor = page.cursor;

@@ -1,5 +1,5 @@
 dkv_library(dkv_node
-  SOURCES bootstrap/addresses.cpp bootstrap/discovery.cpp bootstrap/first_topology.cpp bootstrap/foreign_nodes.cpp layout.cpp memory/machine_memory.cpp metrics.cpp node.cpp security.cpp shard_storage.cpp repair/unreadable_page.cpp bootstrap/one_node_store.cpp bootstrap/new_hosts.cpp bootstrap/zone_announcer.cpp memory/memory_shares.cpp memory/memory_budget.cpp
+  SOURCES bootstrap/addresses.cpp bootstrap/discovery.cpp bootstrap/first_topology.cpp bootstrap/foreign_nodes.cpp layout.cpp memory/machine_memory.cpp metrics.cpp node.cpp security.cpp shard_storage.cpp repair/unreadable_page.cpp bootstrap/old_node_guard.cpp bootstrap/one_node_store.cpp bootstrap/new_hosts.cpp bootstrap/zone_announcer.cpp memory/memory_shares.cpp memory/memory_budget.cpp
           bootstrap/exposure.cpp bootstrap/founding.cpp bootstrap/initial_hosts.cpp bootstrap/own_host.cpp bootstrap/waiting_ports.cpp repair/repair_history.cpp repair/repairs.cpp
           topology_review.cpp copy_placement.cpp http_options.cpp probes/disk_prober.cpp probes/link_prober.cpp
           repair/disk_recovery.cpp

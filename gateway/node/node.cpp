@@ -23,6 +23,7 @@
 #include "gateway/node/bootstrap/foreign_nodes.hpp"
 #include "gateway/node/bootstrap/founding.hpp"
 #include "gateway/node/bootstrap/new_clients.hpp"
+#include "gateway/node/bootstrap/old_node_guard.hpp"
 #include "gateway/node/bootstrap/registered_host.hpp"
 #include "gateway/node/conditions/own_conditions.hpp"
 #include "gateway/node/conditions/split_watch.hpp"
@@ -168,7 +169,6 @@ class RunningNode final : public Node {
           self_.id, [this] { return layout_.known(); }, identity_, setup_.log);
     HttpServerOptions http = http_options(self_, setup_, memory_.budgets(), foreign_);
     http.identity = [this] { return identity_.get(); };
-    http.lacks_transactions = [this] { return !layout_.known()->transactions; };
     http.loops = options_.threads;
     http.cores = static_cast<std::size_t>(cores_.usable());
     http.run_loop = [this](std::size_t thread, HostedLoop* loop) { world_.host(thread, loop); };
@@ -346,7 +346,7 @@ class RunningNode final : public Node {
       missing.shard = shard.id;
       missing.shard_name = shard.name;
       compat::set_state(missing, compat::State::starting);
-      status.ready = status.ready && is_new_copy(*topology, shard, self_.id);
+      status.ready = status.ready && is_new_copy(shard, self_.id);
     }
   }
 
@@ -532,9 +532,9 @@ class RunningNode final : public Node {
     options.verdicts = std::make_shared<NodeVerdicts>();
     options.rounds = std::make_shared<std::vector<CommitRound>>(options.threads);
     options.copy.has_readers = true;
-    options.starts_with_transactions = true;
+    options.may_raise_format = [this] { return old_nodes_.are_stopped(); };
     options.expects_cluster = options.expects_cluster || needs_init_;
-    options.user_policy = setup_.security.user_policy();
+    if (const auto& access = setup_.security.access()) options.first_admin = access->credentials()->first_admin;
     options.track_health = [this](const ShardInfo& shard) {
       auto health = repairs_.track(shard);
       health->set_faults(recovery_.on_opened(shard));
@@ -604,6 +604,8 @@ class RunningNode final : public Node {
   HistoryFiles histories_;
   BackupTimeFiles backup_times_;
   Layout layout_;
+  OldNodeGuard old_nodes_{setup_.security, self_.name, [this] { return layout_.known(); },
+                          [this](const std::string& text) { setup_.log(LogLevel::warning, text); }};
   Repairs repairs_;
   DiskRecovery recovery_{data_, setup_.log};
   TopologyReview review_{setup_, self_, layout_, identity_, [this] { return status(true); }};

@@ -96,11 +96,6 @@ bool NodeSecurity::is_exposed_at(const std::string& address) const {
   return !status().open_ports.empty() && !is_loopback_host(address);
 }
 
-UserPolicy NodeSecurity::user_policy() const {
-  if (!access_) return {};
-  return {access_->credentials()->first_admin, access_->mode() == SecurityMode::allow};
-}
-
 Result<void> NodeSecurity::prepare(const Topology& topology, const NodeInfo& self, const std::string& address,
                                    const std::string& data) {
   std::error_code ignored;

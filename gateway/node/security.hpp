@@ -8,7 +8,6 @@
 #include <vector>
 
 #include "actors/runtime/actor.hpp"
-#include "actors/steward/user_policy.hpp"
 #include "gateway/client/options.hpp"
 #include "topology/access/access_control.hpp"
 #include "topology/topology.hpp"
@@ -36,7 +35,6 @@ class NodeSecurity {
 
   /// For a client that acts as this node. It ignores the environment.
   ClientOptions client_options(std::vector<std::string> seeds, std::chrono::milliseconds deadline) const;
-  UserPolicy user_policy() const;
   SecurityStatus status() const { return access_ ? access_->status() : open_node_status(); }
 
   /// Before the ports open on `address`. Warns of open ports beyond loopback. Errors: bad_request, if the

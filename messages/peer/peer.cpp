@@ -91,7 +91,7 @@ void list_fields(auto& io, Is<TimeReply> auto& m) {
   io.require(count == (m.backed_up_ms != 0 ? 5U : 4U));
 }
 void list_fields(auto& io, Is<NodeQuery> auto& m) {
-  io(Feature{(m.request & compat::kAsksForUsers) != 0 ? 4U : 2U}, m.process, m.request);
+  io(Feature{2}, m.process, m.request);
 }
 void list_fields(auto& io, Is<CopySize> auto& m) { io(wire_name(m.shard), m.bytes); }
 void list_fields(auto& io, Is<NodeState> auto& m) {

@@ -142,7 +142,7 @@ struct ChangesReply {
   /// Consecutive frames; the first may begin at or below `from`. If the request had prefixes, any events
   /// but the first of an epoch may be missing before, between and after them.
   std::string frames;
-  std::uint64_t clock_ms = 0;  // the shard's time. 0 without topology format 6: released nodes refuse it
+  std::uint64_t clock_ms = 0;  // the shard's time
   bool operator==(const ChangesReply&) const = default;
 };
 

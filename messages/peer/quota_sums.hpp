@@ -5,8 +5,7 @@
 //   sum   = [prefix_hash, counted:bool, bytes, keys, evictable_bytes, owed_bytes, next_victim_ms]
 //   mark  = [0, false, bytes, 0, 0, 0, at_ms]
 //
-// A mark has the form of a sum for an unknown quota, which 0.3.0 ignores. A quota that is left out is
-// unchanged.
+// A mark has the form of a sum for an unknown quota. A quota that is left out is unchanged.
 #pragma once
 
 #include <cstdint>
@@ -33,7 +32,7 @@ struct QuotaSum {
   std::uint64_t bytes = 0;
   std::uint64_t keys = 0;
   std::uint64_t evictable_bytes = 0;  // the part of `bytes` that has a TTL
-  std::uint64_t owed_bytes = 0;       // it is about to evict so many. With marks, only an estimate for 0.3.0
+  std::uint64_t owed_bytes = 0;       // always 0
   std::uint64_t next_victim_ms = 0;   // none of its keys expires earlier; 0: it cannot evict now
   std::vector<ExpiryMark> marks{};    // ascending; only while the quota has an excess
   bool operator==(const QuotaSum&) const = default;

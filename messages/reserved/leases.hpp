@@ -20,7 +20,7 @@ namespace dkv {
 
 struct LeaseValue {
   std::uint64_t owner = 0;  // 0: it was created without credentials
-  /// By an admin (L7). Requires Topology::resilience, because 0.2.0 would read another owner.
+  /// By an admin (L7).
   bool is_revoked = false;
 };
 

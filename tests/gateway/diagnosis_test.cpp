@@ -8,8 +8,8 @@
 #include "gateway/diagnosis/advice/folding.hpp"
 #include "gateway/diagnosis/findings/heal_findings.hpp"
 #include "gateway/diagnosis/findings/node_findings.hpp"
+#include "gateway/diagnosis/findings/reported_conditions.hpp"
 #include "gateway/diagnosis/findings/slow_findings.hpp"
-#include "gateway/diagnosis/findings/wire_problems.hpp"
 #include "gateway/diagnosis/measures/primary_spread.hpp"
 #include "gateway/diagnosis/measures/tolerance.hpp"
 #include "gateway/diagnosis/measures/write_risk.hpp"
@@ -28,7 +28,8 @@ std::vector<std::string> problems_of(const ClusterView& view) {
 class Diagnose : public ::testing::Test {
  protected:
   Diagnose() {
-    topology_.transactions = topology_.resilience = topology_.format_8 = true;
+    topology_.transactions = topology_.resilience = topology_.format_8 = topology_.format_9 = true;
+    topology_.change = 1;  // the cluster has formed
     for (const char name : std::string("abcde")) {
       topology_.nodes.push_back(
           {id(name), {name}, "127.0.0.1:1", "127.0.0.1:2", "127.0.0.1:3", "127.0.0.1:4", "127.0.0.1:5"});
@@ -56,7 +57,7 @@ class Diagnose : public ::testing::Test {
   }
 
   NodeStatus status_of(const NodeInfo& info, const std::string& dead) const {
-    NodeStatus status{info.name, "0.4.0", topology_.version, 0, true, false, {}, {}};
+    NodeStatus status{info.name, "0.9.0", topology_.version, 0, true, false, {}, {}};
     status.disk = DiskHealth{};
     status.healing = HealStatus{};
     status.health = NodeHealth{};
@@ -86,6 +87,13 @@ class Diagnose : public ::testing::Test {
   NodeStatus& node(char name) { return *view_.answers.at(id(name).value - 1).status; }
   void judge(char reporter, char suspect, Ailment ailment) {
     node(reporter).health->verdicts.push_back({id(suspect), ailment, 80});
+  }
+
+  /// As a primary reports it. `own` is about the primary itself.
+  static void report_slow_c(MemberStatus& primary, const std::string& own = "") {
+    const std::string slow = "node c has been slow or silent";
+    primary.problem = own.empty() ? slow : own + "; " + slow;
+    primary.problem_parts = CopyProblem{.own = own, .replicas = {{"c", slow, true}}};
   }
 
   static void expect_words(const std::string& text, const std::vector<std::string>& phrases) {
@@ -151,7 +159,7 @@ TEST_F(Diagnose, ADeadNodeAndItsFillingStandInAreOneProblem) {
 
 TEST_F(Diagnose, WhatPrimariesSayOfASickReplicaIsPartOfItsProblem) {
   look("", "c");
-  for (MemberStatus& primary : node('a').members) primary.problem = "node c has been slow or silent";
+  for (MemberStatus& primary : node('a').members) report_slow_c(primary);
   judge('a', 'c', Ailment::slow);
   judge('c', 'c', Ailment::slow_disk);
   expect_one_problem({"node c has a slow disk", "do not wait for c", "replica of shards s1 and s2"});
@@ -160,7 +168,7 @@ TEST_F(Diagnose, WhatPrimariesSayOfASickReplicaIsPartOfItsProblem) {
   ASSERT_EQ(diagnosis.findings.size(), 1U);
   EXPECT_EQ(diagnosis.findings[0].what, "measured.");
   expect_words(diagnosis.findings[0].details.at(0), {"replica of shards s1 and s2"});
-  node('a').members[0].problem = "cannot commit; node c has been slow or silent";
+  report_slow_c(node('a').members[0], "cannot commit");
   expect_words(list(problems_of(view_)), {"a, primary of shard s1: cannot commit"});
 }
 
@@ -304,20 +312,23 @@ TEST_F(Diagnose, AnIsolatedNodesNetworkIsNotBlamedForDeadKeepers) {
 
 TEST_F(Diagnose, OnlyADangerousCommandOfACopyIsMarked) {
   look("");
-  const auto risk_of = [&](const std::string& problem) {
+  const auto risk_of = [&](const std::string& problem, bool lacks_room) {
     node('b').members[0].problem = problem;
+    node('b').members[0].problem_parts = CopyProblem{.own = problem, .lacks_room_for_repair = lacks_room};
     return diagnose(view_, 0).findings.at(0).actions.at(0).risk;
   };
-  EXPECT_EQ(risk_of("leases fill its memory. To see them, run: distrikv lease list"), Risk::none);
+  EXPECT_EQ(risk_of("leases fill its memory. To see them, run: distrikv lease list", false), Risk::none);
   EXPECT_EQ(
-      risk_of("the disk has no room for a second copy. Or run: distrikv verify s1 --repair b --overwrite"),
+      risk_of("the disk has no room for a second copy. Or run: distrikv verify s1 --repair b --overwrite",
+              true),
       Risk::data_loss);
 }
 
 TEST_F(Diagnose, AnEmptyStartIsOfferedOnlyIfOtherNodesHaveEverything) {
   const auto is_offered = [&] {
-    node('c').members[0].problem =
-        "cannot set aside writes that the primary may lack: no room. Free disk space";
+    MemberStatus& copy = node('c').members[0];
+    copy.problem = "cannot set aside writes that the primary may lack: no room. Free disk space";
+    copy.problem_parts = CopyProblem{.own = copy.problem, .cannot_set_aside = true};
     const std::string problems = list(problems_of(view_));
     expect_words(problems, {"Free disk space"});
     return problems.find("if no other machine was rolled back") != std::string::npos;
@@ -365,13 +376,18 @@ TEST_F(Diagnose, ADiskThatIsAlmostFullIsAWarning) {
   EXPECT_TRUE(problems_of(view_).empty());
 }
 
-TEST_F(Diagnose, MixedReleasesAreANoticeThatReplacesTheAdviceToEnable) {
+TEST_F(Diagnose, MixedReleasesAreANotice) {
   look("");
-  for (const char name : std::string("abcde")) node(name).version = name == 'c' ? "0.5.0" : "0.10.0";
+  for (const char name : std::string("abcde")) node(name).version = name == 'c' ? "0.8.0" : "0.10.0";
   const std::string notices = list(diagnose(view_, 0).lines(Severity::notice));
-  expect_words(notices, {"0.5.0 on c; 0.10.0 on a, b, d and e"});
-  EXPECT_EQ(notices.find("enable"), std::string::npos);
+  expect_words(notices, {"0.8.0 on c; 0.10.0 on a, b, d and e"});
   EXPECT_TRUE(problems_of(view_).empty());
+}
+
+TEST_F(Diagnose, AnUnsupportedReleaseIsAProblem) {
+  look("");
+  node('c').version = "0.7.0";
+  expect_one_problem({"node c runs an unsupported release: 0.7.0."});
 }
 
 TEST_F(Diagnose, WhicheverNodesAreDownTheyAreOneShortFinding) {
@@ -558,8 +574,7 @@ TEST_F(Diagnose, AMigrationSaysThatItWaitsForAReplicaOfItsSource) {
 TEST_F(Diagnose, ASlowDiskDelaysOnlyTheShardsThatWaitForIt) {
   std::erase(topology_.shards[1].in_sync, id('c'));
   look("e");
-  node('a').members[1].problem =
-      "node c has been slow or silent, so writes do not wait for it. If this lasts, check it";
+  report_slow_c(node('a').members[1]);
   SlowReport of_c;
   of_c.copies = {{"s1", "", 400}, {"s2", "", 400}};
   SlowReport of_a;
@@ -605,17 +620,19 @@ TEST(AdvisedCommands, QuoteTheirArgumentsAndTakeOptionsInEachStep) {
             "distrikvd --node a");
 }
 
-TEST(WireProblems, TheSafeAdviceOfANodeIsAStepBeforeItsCommand) {
-  const Finding finding = finding_from(read_node_problem(
-      "most keepers have started with empty or other data folders (b, c). The copies may be stale. Check the "
-      "volumes. Only if they are lost, run: distrikv rebuild-keepers"));
+TEST(ReportedProblems, TheSafeAdviceOfANodeIsAStepBeforeItsCommand) {
+  const Finding finding =
+      finding_from(NodeCondition{.code = kKeepersLostCode,
+                                 .text = "most keepers have started with empty or other data folders (b, c). "
+                                         "The copies may be stale. Check the "
+                                         "volumes. Only if they are lost, run: distrikv rebuild-keepers"});
   EXPECT_EQ(finding.impact, std::vector<std::string>{"The copies may be stale."});
   ASSERT_EQ(finding.actions.size(), 2U);
   EXPECT_EQ(finding.actions[0], Remedy{"Check the volumes."});
   EXPECT_EQ(finding.actions[1].risk, Risk::data_loss);
 }
 
-TEST(WireProblems, TheTextsOfReleasedNodesGetTheirCodesAndKeepTheirWords) {
+TEST(ReportedProblems, KeepTheirCodesAndTheirWords) {
   const std::tuple<std::string, FindingCode, std::string> cases[] = {
       {"old files are kept in /d/kept-1. They may hold records. To read it, run on that node: ",
        FindingCode::old_files_kept, "distrikv export --data /d/kept-1"},
@@ -625,7 +642,8 @@ TEST(WireProblems, TheTextsOfReleasedNodesGetTheirCodesAndKeepTheirWords) {
        FindingCode::keepers_lost, "distrikv rebuild-keepers"},
       {"requests are being refused. Raise --memory.", FindingCode::node_problem, ""}};
   for (const auto& [text, code, command] : cases) {
-    const Finding finding = finding_from(read_node_problem(text + command));
+    const Finding finding =
+        finding_from(NodeCondition{.code = std::string(name_of(code)), .text = text + command});
     EXPECT_EQ(finding.code, code) << text;
     EXPECT_EQ(finding.actions.empty() ? "" : finding.actions.back().command.text(), command);
     EXPECT_EQ(one_line(finding), text + command);
@@ -650,7 +668,6 @@ TEST(FindingCodes, TheManualListsEachUnderItsSeverity) {
 class DiagnoseRollback : public Diagnose {
  protected:
   void look_at_conflicts(std::size_t shards) {
-    topology_.format_9 = true;
     for (std::size_t i = 0; i < shards; ++i) {
       topology_.shards[i].in_sync.clear();
       topology_.shards[i].epoch = topology_.shards[i].cut = Epoch{2500};

@@ -136,7 +136,6 @@ TEST(PeerMessage, HasAVectorAndItsReleasedFeature) {
       EXPECT_TRUE(feature >= peer::kIdentityFeature && feature <= peer::kNewestFeature) << type;
     }
   }
-  EXPECT_EQ(peer::feature_of(peer::NodeQuery{1, compat::kAsksForUsers}), 4U);
 }
 
 TEST(PeerMessage, IsAcceptedAtALimitAndRefusedAboveIt) {

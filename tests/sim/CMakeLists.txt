@@ -10,7 +10,7 @@ add_library(dkv_sim STATIC runs/failover_cluster.cpp runs/final_checks.cpp runs/
   scenarios/read_error_scenarios.cpp world/sim_disk_faults.cpp world/sim_probes.cpp world/sim_layout.cpp
   clients/lease_client.cpp checks/lease_history.cpp scenarios/lease_scenarios.cpp clients/lease_users.cpp world/volumes.cpp scenarios/volume_scenarios.cpp scenarios/history_scenarios.cpp
   clients/quota_users.cpp scenarios/quota_scenarios.cpp checks/eviction_model.cpp checks/leftovers.cpp checks/liveness_check.cpp scenarios/heal_scenarios.cpp scenarios/stop_scenarios.cpp scenarios/watch_scenarios.cpp
-  scenarios/lost_migration_scenarios.cpp scenarios/unattended_scenarios.cpp)
+  scenarios/lost_migration_scenarios.cpp scenarios/unattended_scenarios.cpp scenarios/upgrade_scenarios.cpp world/sim_upgrade.cpp)
 target_link_libraries(dkv_sim PUBLIC dkv_sim_base dkv_backup dkv_linearizability)
 dkv_cold(dkv_sim -O1)
 

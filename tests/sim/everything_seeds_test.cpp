@@ -38,6 +38,7 @@ TEST(EverythingSeeds, DrawEveryFaultMostlyAtTheNewestFormat) {
   for (std::uint64_t seed = 1; seed <= 200; ++seed) {
     const RunPlan plan = draw_everything({.seed = seed}).plan;
     faults.insert(plan.faults.begin(), plan.faults.end());
+    if (plan.options.upgraded) faults.insert(Fault::upgrade);
     newest += !plan.options.upgraded;
   }
   EXPECT_EQ(faults.size(), static_cast<std::size_t>(Fault::forced_promotion) + 1);

@@ -68,6 +68,8 @@ INSTANTIATE_TEST_SUITE_P(LostMigrations, FailoverScenario, testing::ValuesIn(los
                          [](const auto& one) { return test_name_of(one.param.name); });
 INSTANTIATE_TEST_SUITE_P(Unattended, FailoverScenario, testing::ValuesIn(unattended_scenarios()),
                          [](const auto& one) { return test_name_of(one.param.name); });
+INSTANTIATE_TEST_SUITE_P(Upgrades, FailoverScenario, testing::ValuesIn(upgrade_scenarios()),
+                         [](const auto& one) { return test_name_of(one.param.name); });
 INSTANTIATE_TEST_SUITE_P(Moves, FailoverScenario, testing::ValuesIn(move_scenarios()),
                          [](const auto& one) { return test_name_of(one.param.name); });
 INSTANTIATE_TEST_SUITE_P(Backups, FailoverScenario, testing::ValuesIn(backup_scenarios()),

@@ -209,8 +209,7 @@ int main(int argc, char** argv) {
   app.add_flag("--transactions", options.transactions, "with transactions across shards");
   app.add_flag("--leases", options.leases, "with leases, locks and waits");
   app.add_flag("--calm", options.calm, "without faults; then leases must end and waiters wake on time");
-  app.add_flag("--upgraded", options.upgraded, "a cluster in which transactions are not enabled")
-      ->excludes("--transactions", "--leases");
+  app.add_flag("--upgraded", options.upgraded, "a full stop, after which the data has an older format");
   app.add_flag("--slow-reads", options.slow_reads, "the stores are mostly not cached");
   app.add_flag("--types", options.types, "values have types, which reads must tell");
   app.add_flag("--backups", options.backups, "with a continuous backup, whose restore points are checked");

@@ -45,7 +45,6 @@ TEST_F(Change, MakesTheNextVersionAndKeepsTheEpochUnlessThePrimaryBeginsOne) {
 }
 
 TEST_F(Change, ACutIsRememberedThroughLaterEpochs) {
-  first_.transactions = first_.resilience = first_.format_8 = true;
   TopologyChange start = change();
   start.shards[0].begins_epoch = true;
   EXPECT_FALSE(may_hold_lost_writes(*made(start), kShard, Epoch{5}));
@@ -53,6 +52,7 @@ TEST_F(Change, ACutIsRememberedThroughLaterEpochs) {
   first_ = *made(start);
   first_ = *made({90, {{80, first_.shards[0], true}}});
   ASSERT_EQ(first_.shards[0].epoch, Epoch{9});
+  first_.last_shard = ShardId{99};
   for (const ShardId shard : {kShard, ShardId{99}}) {  // the second has been removed
     EXPECT_TRUE(may_hold_lost_writes(first_, shard, Epoch{5}));
     EXPECT_FALSE(may_hold_lost_writes(first_, shard, Epoch{8}));
@@ -69,25 +69,19 @@ TEST_F(Change, VersionsThatARestartSkipsAfterAnImportAreNoCut) {
   EXPECT_FALSE(may_hold_lost_writes(first_, kShard, imported));
 }
 
-TEST_F(Change, EnablingFormat8DistrustsEarlierEpochs) {
-  TopologyChange enable{80, {}};
-  enable.layout = LayoutEdit{.nodes = first_.nodes, .seats = {}, .enables_format_9 = true};
-  const auto next = made(enable);
-  ASSERT_TRUE(next);
-  EXPECT_TRUE(may_hold_lost_writes(*next, kShard, Epoch{4}));
-  EXPECT_FALSE(may_hold_lost_writes(*next, kShard, Epoch{5}));
+TEST_F(Change, RaisingTheFormatDistrustsEarlierEpochs) {
+  const Topology next = in_newest_format(first_);
+  EXPECT_TRUE(may_hold_lost_writes(next, kShard, Epoch{4}));
+  EXPECT_FALSE(may_hold_lost_writes(next, kShard, Epoch{5}));
 }
 
-TEST_F(Change, EnablingFormat8KeepsTheVerdictOfErasIfAllFoldersAreRegistered) {
+TEST_F(Change, RaisingTheFormatKeepsTheVerdictOfErasIfAllFoldersAreRegistered) {
   first_.version = 510;
   first_.shards[0].epoch = Epoch{505};
   first_.shards[0].folders = {{kPrimaryNode, 1}, {kReplicaNode, 2}};
-  TopologyChange enable{80, {}};
-  enable.layout = LayoutEdit{.nodes = first_.nodes, .seats = {}, .enables_format_9 = true};
-  const auto next = made(enable);
-  ASSERT_TRUE(next);
-  EXPECT_TRUE(may_hold_lost_writes(*next, kShard, Epoch{499}));
-  EXPECT_FALSE(may_hold_lost_writes(*next, kShard, Epoch{500}));
+  const Topology next = in_newest_format(first_);
+  EXPECT_TRUE(may_hold_lost_writes(next, kShard, Epoch{499}));
+  EXPECT_FALSE(may_hold_lost_writes(next, kShard, Epoch{500}));
 }
 
 TEST_F(Change, AStartOfThePrimaryIsAnEpoch) {
@@ -115,6 +109,7 @@ TEST_F(Change, FitsOnlyTheStateThatItWasMadeFrom) {
 }
 
 TEST_F(Change, OfTheLayoutGivesANodeAndASeat) {
+  first_ = in_newest_format(first_);
   TopologyChange change{80, {}, 0, LayoutEdit{0, first_.nodes, {{kPrimaryNode, kReplicaNode, 12}}}};
   const NodeInfo added{NodeId{1025}, "pune", "h:1", "h:2", "h:3", "h:4", "h:5"};
   change.layout->nodes.push_back(added);

@@ -7,9 +7,9 @@
 #include <set>
 
 #include "messages/codec/pack.hpp"
-#include "messages/compat_requests.hpp"
+#include "topology/change.hpp"
 #include "topology/check.hpp"
-#include "topology/formats.hpp"
+#include "tests/topology/old_formats.hpp"
 #include "topology/last_moves.hpp"
 #include "topology/placement.hpp"
 #include "topology/removed_nodes.hpp"
@@ -175,19 +175,20 @@ TEST(TopologyCodec, FormatNineNamesTheHistory) {
   EXPECT_EQ(encode(nine), encode(eight));
 }
 
-TEST(TopologyFormats, AClientGetsTheNewestFormatThatItReads) {
+TEST(TopologyFormats, EachIsReadAndRaisedToTheNewestWithoutAChangeOfLayout) {
   Topology topology = ring(2, 1);
   topology.min_in_sync = 2;
   topology.transactions = topology.resilience = topology.format_8 = topology.format_9 = true;
-  rpc::Request request = whole_topology_request();
+  Topology newest = topology;
   for (const std::uint64_t number : {9U, 8U, 7U, 6U, 5U}) {
-    ASSERT_EQ(readable_format(request), number);
     strip_to_format(topology, number);
     EXPECT_EQ(encode(topology).at(3), static_cast<char>(number));
     EXPECT_TRUE(*decode_topology(encode(topology)) == topology);
-    ASSERT_TRUE(compat::drop_newest_detail(request));
+    // No cut was recorded before format 8, so any epoch may have begun with one.
+    for (ShardInfo& shard : newest.shards) shard.cut = number < 8 ? shard.epoch : Epoch{};
+    EXPECT_TRUE(in_newest_format(topology) == newest) << number;
   }
-  strip_to_format(topology, readable_format(request));
+  strip_to_format(topology, 4);
   EXPECT_TRUE(topology == ring(2, 1));
 }
 
@@ -210,7 +211,7 @@ TEST(RemovedNodes, ARemovedNodeNeverCountsAsForgotten) {
   EXPECT_FALSE(has_forgotten_node(rolled_back, known, node));
 }
 
-TEST(TopologyCodec, FormatEightAddsTheCutsWhichOlderReadersDoNotSee) {
+TEST(TopologyCodec, FormatEightAddsTheCutsWhichClientsDoNotSee) {
   Topology seven = ring(2, 1);
   seven.transactions = seven.resilience = true;
   seven.shards[1].epoch = Epoch{5};

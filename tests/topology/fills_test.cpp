@@ -75,7 +75,7 @@ TEST_F(Fills, ACopyIsNewUntilItIsFirstInSync) {
   EXPECT_EQ(decode_topology(encode(now_))->shards[0].new_copies, std::vector{kD});
   admit(kD);
   drop(kD);
-  EXPECT_FALSE(is_new_copy(now_, shard(), kD));
+  EXPECT_FALSE(is_new_copy(shard(), kD));
 }
 
 TEST_F(Fills, AForcedPromotionMakesNoCopyNew) {

@@ -62,8 +62,6 @@ TEST_F(Healing, LeavesOutVolatileShardsAndCanBeTurnedOff) {
             "refused: the duration must be 1 second to 30 days");
   EXPECT_EQ(step({Action::set_healing, "", ""}), "healing is turned off");
   EXPECT_EQ(heal(), "stopped: healing is off");
-  now_.format_8 = now_.format_9 = false;
-  EXPECT_TRUE(step({Action::drain_node, "", "a"}).ends_with("distrikv enable"));
 }
 
 TEST_F(Healing, AStandInDoesNotRaiseTheNumberOfCopies) {
@@ -249,14 +247,14 @@ TEST_F(Healing, AStandInStaysIfItsSuccessorDies) {
   EXPECT_EQ(members(0), "abcD");
 }
 
-TEST_F(Healing, OlderNodesNeverSeeTwoStandInsForOneCopy) {
+TEST_F(Healing, TwoStandInsForOneCopyNeedFormatNine) {
   kill(id('c'));
   heal_all();
   nodes_[id('d')].free_bytes = 199;
   const TopologyChange move = plan().changes.at(0).change;
-  now_.format_9 = false;
-  EXPECT_TRUE(plan().changes.empty());
   now_.shards[0] = move.shards[0].next;
+  EXPECT_TRUE(check(now_));
+  now_.format_9 = false;
   EXPECT_FALSE(check(now_));
 }
 

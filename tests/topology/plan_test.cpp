@@ -64,14 +64,11 @@ TEST_F(Plan, ACommandThatIsSentAgainChangesNothing) {
   EXPECT_EQ(*carry_out(node(ControlAction::remove_node, "pune")), 0);
 }
 
-TEST_F(Plan, AHostWithAnUnderscoreWaitsUntilEveryNodeCanReadIt) {
-  const rpc::Control pune = node(ControlAction::add_node, "pune", "shop_kv_2");
-  EXPECT_FALSE(carry_out(pune));
-  now_.transactions = true;
-  EXPECT_EQ(*carry_out(pune), 1);
+TEST_F(Plan, AHostMayHaveAnUnderscore) {
+  EXPECT_EQ(*carry_out(node(ControlAction::add_node, "pune", "shop_kv_2")), 1);
 }
 
-TEST_F(Plan, RaisesEpochsOnceAndKeepsTheFormat) {
+TEST_F(Plan, RaisesEpochsOnceAndKeepsTheLayout) {
   const auto raise = [&](std::uint64_t to) {
     return carry_out({ControlAction::raise_epochs, "", "", {}, to});
   };

@@ -4,7 +4,6 @@
 #include "tests/actors/conversation.hpp"
 #include "topology/access/access_control.hpp"
 #include "topology/codec.hpp"
-#include "topology/formats.hpp"
 #include "topology/plan/quota_plan.hpp"
 
 namespace dkv {
@@ -61,20 +60,13 @@ TEST_F(QuotaCommands, RefuseWhatExceedsALimit) {
   EXPECT_EQ(set({"1001", 2}), "");
 }
 
-TEST_F(QuotaCommands, NameTheCommandThatEnablesThem) {
-  now_.resilience = false;
-  EXPECT_TRUE(set({"a/", 1}).ends_with("distrikv enable"));
-}
-
-TEST_F(QuotaCommands, OtherChangesKeepQuotasAndOlderReadersSeeNone) {
+TEST_F(QuotaCommands, OtherChangesKeepQuotasAndClientsSeeNone) {
   ASSERT_EQ(set({"a/", 1}), "");
   EXPECT_EQ(run({rpc::ControlAction::set_min_in_sync, "", "", {}, 1}), "");
-  EXPECT_EQ(run({rpc::ControlAction::enable_resilience, "", ""}), "");
+  EXPECT_EQ(run({rpc::ControlAction::set_min_in_sync, "", ""}), "");
   EXPECT_EQ(run({rpc::ControlAction::limit_moves, "", "", {}, 5}), "");
   EXPECT_EQ(now_.quotas, (std::vector<Quota>{{"a/", 1}}));
   EXPECT_TRUE(decode_topology(encode_for_clients(now_))->quotas.empty());
-  strip_to_format(now_, 6);
-  EXPECT_EQ(*decode_topology(encode(now_)), now_);
 }
 
 TEST_F(QuotaCommands, TravelAsRequestsAndAppearInTheAuditLog) {

@@ -98,17 +98,17 @@ TEST_F(ZonePlan, ThreeCopiesNeedTwoUnlessAnOperatorSaysOne) {
     return copies_for_write(now_, now_.shards[0]);
   };
   const rpc::Control one{rpc::ControlAction::set_min_in_sync, "", "", {}, 1};
-  const rpc::Control enable{rpc::ControlAction::enable_resilience, "", ""};
+  const rpc::Control reset{rpc::ControlAction::set_min_in_sync, "", "", {}, kDefaultMinInSync};
   step(one);
   step({rpc::ControlAction::add_copy, "s", "e"});
   EXPECT_EQ(needed(), 1U);
-  step(enable);
+  step(reset);
   EXPECT_EQ(needed(), 2U);
-  EXPECT_EQ(encode(now_)[3], 7);
+  EXPECT_FALSE(next_step(now_, reset, answering_)->change);
   EXPECT_EQ(encode_for_clients(now_)[1], 2);
   step(one);
   EXPECT_EQ(needed(), 1U);
-  step(enable);
+  step(reset);
   EXPECT_EQ(needed(), 2U);
   step({rpc::ControlAction::remove_copy, "s", "e"});
   EXPECT_EQ(needed(), 1U);
@@ -117,24 +117,12 @@ TEST_F(ZonePlan, ThreeCopiesNeedTwoUnlessAnOperatorSaysOne) {
   EXPECT_EQ(needed(), 1U) << "adding a copy must not stop the writes of a lone primary";
 }
 
-TEST_F(ZonePlan, EnablingEverythingKeepsTheOperatorsMinInSync) {
-  const rpc::Control enable{rpc::ControlAction::enable_all, "", ""};
-  const Topology first = now_;
-  step(enable);
-  EXPECT_TRUE(now_.transactions && now_.resilience && now_.format_8 && now_.format_9);
-  EXPECT_EQ(now_.min_in_sync, 2U);
-  EXPECT_FALSE(next_step(now_, enable, answering_)->change);
-
-  now_ = first;
-  step({rpc::ControlAction::add_copy, "s", "e"});
-  step({rpc::ControlAction::enable_resilience, "", ""});
-  EXPECT_FALSE(now_.format_8);
-  step({rpc::ControlAction::set_min_in_sync, "", "", {}, 1});
-  step(enable);
-  EXPECT_TRUE(now_.format_8);
-  EXPECT_EQ(copies_for_write(now_, now_.shards[0]), 1U);
-  step({rpc::ControlAction::enable_resilience, "", ""});
-  EXPECT_EQ(copies_for_write(now_, now_.shards[0]), 2U);
+TEST_F(ZonePlan, EnableChangesNothingAndItsOldFormsAreRefused) {
+  using enum rpc::ControlAction;
+  EXPECT_FALSE(next_step(now_, {enable_all, "", ""}, answering_)->change);
+  for (const auto action : {enable_transactions, enable_resilience})
+    EXPECT_TRUE(
+        next_step(now_, {action, "", ""}, answering_).error().message.ends_with("min-in-sync default"));
 }
 
 TEST(Zones, AnExplicitMinInSyncOfOneIsKeptAndLeavesTheClusterId) {

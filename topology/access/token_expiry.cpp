@@ -40,12 +40,6 @@ std::uint64_t expiry_after(const rpc::Control& command, std::uint64_t before) {
   return command.amount == kRemovesExpiry ? 0 : before;
 }
 
-Result<void> check_expiry_enabled(const Topology& topology, const rpc::Control& command) {
-  if (topology.format_8 || command.user.expires_at_s == 0) return {};
-  return Error{Errc::bad_request,
-               "tokens cannot expire in this cluster yet. Upgrade every node, then run: distrikv enable"};
-}
-
 Result<void> check_new_token_works(const rpc::Control& command, const User& before, std::uint64_t now) {
   if (command.action != rpc::ControlAction::rotate_token || !has_expired(before, now) ||
       expiry_after(command, before.expires_at_s) != before.expires_at_s)

@@ -35,8 +35,6 @@ void set_expiry(rpc::Control& command, std::uint64_t time);
 /// The expiry of the token that the command gives to a user whose present token has the expiry `before`.
 std::uint64_t expiry_after(const rpc::Control& command, std::uint64_t before);
 
-/// Errors: bad_request, if the command sets an expiry and the topology cannot store one.
-Result<void> check_expiry_enabled(const Topology& topology, const rpc::Control& command);
 /// Errors: bad_request, if the command is a rotation that keeps an expiry which has passed.
 Result<void> check_new_token_works(const rpc::Control& command, const User& before, std::uint64_t now);
 

@@ -31,7 +31,7 @@ Planned cancel_copy_move(const Topology& topology) {
 
 Planned cancel_stand_in_fill(const Topology& topology) {
   return remove_first_stand_in(topology, [&](const ShardInfo& shard, const StandIn& pair) {
-    return !pair.is_move && is_new_copy(topology, shard, pair.node) && !has_current_copy(shard, pair.node);
+    return !pair.is_move && is_new_copy(shard, pair.node) && !has_current_copy(shard, pair.node);
   });
 }
 

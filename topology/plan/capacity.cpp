@@ -17,10 +17,7 @@ Capacity::Capacity(const Topology& topology, const NodeSurvey& nodes) : topology
   for (const ShardInfo& shard : topology.shards) {
     const std::uint64_t bytes = bytes_of(shard.id);
     for (const NodeId node : members_of(shard)) {
-      std::uint64_t stored = reported_bytes(node, shard);
-      if (stored == 0 && !topology.format_9 && has_current_copy(shard, node))
-        stored = bytes;  // an older node
-      add_copy(node, shard.store, bytes - std::min(bytes, stored));
+      add_copy(node, shard.store, bytes - std::min(bytes, reported_bytes(node, shard)));
     }
   }
 }

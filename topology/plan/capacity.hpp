@@ -21,7 +21,7 @@ struct NodeFacts {
   bool is_full = false;
   Fitness fitness = Fitness::sound;
   unsigned failed_stand_ins = 0;                      // recently
-  std::map<std::string, std::uint64_t> copy_bytes{};  // by shard name. Nodes before 0.5.0 report none
+  std::map<std::string, std::uint64_t> copy_bytes{};  // by shard name
   std::uint64_t low_bytes = 0;  // with less free space, no full copy is dropped in favor of this node's
 
   bool is_fit() const { return fitness == Fitness::sound && !is_full; }

@@ -195,8 +195,6 @@ std::string describe_settings(const HealSettings& settings) {
 Planned next_healing_step(const Topology& topology, const rpc::Control& command, const NodeSurvey& nodes) {
   using Action = rpc::ControlAction;
   if (command.action == Action::set_homes) return set_homes(topology, command);
-  if (!topology.format_8)
-    return refusal("this needs the features of 0.4.0. Upgrade every node, and first run: distrikv enable");
   if (command.action == Action::rebalance_copies) return rebalance_copies(topology, nodes);
   if (command.action == Action::set_healing || command.action == Action::pause_healing)
     return set_healing(topology, command);

@@ -49,7 +49,7 @@ constexpr std::uint64_t kFirstAddedId = kMaxNodes + 1;
 /// A raised version does not fit into an id. There, each added node uses up a block of so many versions.
 constexpr std::uint64_t kRaisedVersionsPerId = std::uint64_t{1} << 21;
 
-Result<NodeInfo> described(const Topology& topology, const rpc::Control& command) {
+Result<NodeInfo> described(const rpc::Control& command) {
   NodeInfo node{{}, command.node, {}, {}, {}, {}, {}};
   std::string* const addresses[] = {&node.http, &node.rpc, &node.events, &node.peer, &node.watch};
   if (const auto zone = compat::zone(command)) {
@@ -61,10 +61,6 @@ Result<NodeInfo> described(const Topology& topology, const rpc::Control& command
   for (std::size_t i = 0; i < std::size(addresses); ++i) {
     const auto endpoint = read_endpoint(command.names[i]);
     if (!endpoint) return endpoint.error();
-    if (!topology.transactions && endpoint->host.find('_') != std::string::npos)
-      return refusal(
-          "older releases cannot read a host name with '_'. Upgrade every node, and first run: "
-          "distrikv enable");
     *addresses[i] = to_string(*endpoint);
   }
   return node;
@@ -87,7 +83,7 @@ TopologyChange with_node(const Topology& topology, const NodeInfo& known, NodeIn
 }
 
 Planned add_node(const Topology& topology, const rpc::Control& command) {
-  auto node = described(topology, command);
+  auto node = described(command);
   if (!node) return node.error();
   if (const NodeInfo* known = topology.find_node(command.node)) {
     if (!has_addresses_of(*known, *node))
@@ -114,7 +110,7 @@ Planned add_node(const Topology& topology, const rpc::Control& command) {
 }
 
 Planned move_node(const Topology& topology, const rpc::Control& command) {
-  auto node = described(topology, command);
+  auto node = described(command);
   const auto known = node_of(topology, command.node);
   if (!known) return known.error();
   if (!node) return node.error();
@@ -138,8 +134,6 @@ Planned set_zone(const Topology& topology, const rpc::Control& command) {
 
 Planned set_compression(const Topology& topology, bool is_on) {
   if (is_on == topology.compression) return Step{};
-  if (!topology.format_9)
-    return refusal("this needs the features of 0.5.0. Upgrade every node, and first run: distrikv enable");
   TopologyChange change = layout_of(topology);
   change.layout->compression = is_on;
   return Step{std::move(change), "", true};
@@ -148,10 +142,9 @@ Planned set_compression(const Topology& topology, bool is_on) {
 /// A higher minimum waits until every shard meets it, so that the command itself stops no writes.
 Planned set_min_in_sync(const Topology& topology, const rpc::Control& command) {
   const std::uint64_t wanted = compat::min_in_sync(command);
-  if (wanted < 1 || wanted > kMaxMinInSync)
-    return refusal("min_in_sync must be 1 to " + std::to_string(kMaxMinInSync));
-  const bool overrides_default = wanted == 1 && topology.resilience && !topology.allows_one_copy;
-  if (wanted == topology.min_in_sync && !overrides_default) return Step{};
+  if (wanted > kMaxMinInSync) return refusal("min_in_sync must be 1 to " + std::to_string(kMaxMinInSync));
+  const bool is_default = topology.min_in_sync == 1 && !topology.allows_one_copy;
+  if (wanted == (is_default ? kDefaultMinInSync : topology.min_in_sync)) return Step{};
   std::string awaits;
   for (const ShardInfo& shard : topology.shards) {
     if (wanted <= topology.min_in_sync) break;
@@ -251,7 +244,7 @@ Planned begin_removal(const Topology& topology, const NodeInfo& leaving, const r
 /// A dead node's outdated copy protects nothing, so it waits for no silent copy but a new one.
 std::string behind(const Topology& topology, const ShardInfo& shard, NodeId leaving,
                    const NodeSurvey& nodes) {
-  const bool is_dead = topology.format_9 && !nodes.contains(leaving) && !has_current_copy(shard, leaving);
+  const bool is_dead = !nodes.contains(leaving) && !has_current_copy(shard, leaving);
   std::string running;
   std::string silent;
   for (const NodeId node : shard.replicas) {
@@ -461,27 +454,6 @@ bool displaces(const Topology& topology, const LayoutEdit& edit, const NodeInfo&
          (contains(edit.leaving, node.id) && !contains(topology.leaving, node.id));
 }
 
-Planned enable_transactions(const Topology& topology) {
-  if (topology.transactions) return Step{};
-  TopologyChange change = layout_of(topology);
-  change.layout->enables_transactions = true;
-  return checked(topology, std::move(change));
-}
-
-Planned enable_resilience(const Topology& topology) {
-  if (topology.resilience && !topology.allows_one_copy) return Step{};
-  TopologyChange change = layout_of(topology);
-  change.layout->enables_resilience = true;
-  return checked(topology, std::move(change));
-}
-
-Planned enable_all(const Topology& topology) {
-  if (topology.format_9) return Step{};
-  TopologyChange change = layout_of(topology);
-  change.layout->enables_format_9 = true;
-  return checked(topology, std::move(change));
-}
-
 /// Always 0 for a command that has a single step.
 std::size_t steps_done(const Topology& topology, const rpc::Control& command) {
   if (command.action == rpc::ControlAction::remove_node) {
@@ -499,32 +471,6 @@ std::size_t steps_done(const Topology& topology, const rpc::Control& command) {
 }
 
 }  // namespace
-
-bool is_let_go(const Topology& topology, const NodeInfo& node, const rpc::Control& command) {
-  switch (command.action) {
-    case rpc::ControlAction::move_node:
-    case rpc::ControlAction::remove_node:
-    case rpc::ControlAction::remove_copy:
-      return node.name == command.node;
-    case rpc::ControlAction::give_keepers:
-      return is_keeper(topology, node.id) && !is_named_in(command, node);
-    default:
-      return false;
-  }
-}
-
-bool uses_extended_format(const rpc::Control& command) {
-  switch (command.action) {
-    case rpc::ControlAction::add_node:
-    case rpc::ControlAction::move_node:
-    case rpc::ControlAction::set_zone:
-      return compat::zone(command).has_value();
-    case rpc::ControlAction::set_min_in_sync:
-      return compat::min_in_sync(command) > 1;
-    default:
-      return false;
-  }
-}
 
 Result<void> check_quorum(const Topology& topology, const TopologyChange& change,
                           const KeeperFolders& folders) {
@@ -570,14 +516,9 @@ std::string describe(const Topology& topology, const TopologyChange& change, std
   if (!change.layout) return "every shard begins a new epoch";
   if (change.layout->users) return "the users are updated";
   if (change.layout->quotas) return "the quotas are updated";
-  if (change.layout->enables_format_9)
-    return "all features are enabled, after which no node can be downgraded";
-  if (change.layout->enables_resilience)
-    return "shards with three copies need two for a write, and no node can be downgraded";
-  if (change.layout->enables_transactions)
-    return "transactions are enabled, after which no node can be downgraded";
   if (const auto is_on = change.layout->compression)
     return *is_on ? "compression is turned on" : "compression is turned off";
+  if (change.layout->min_in_sync == kDefaultMinInSync) return "min_in_sync returns to its default";
   if (change.layout->min_in_sync) return "min_in_sync becomes " + std::to_string(*change.layout->min_in_sync);
   std::string text;
   const auto say = [&](const std::string& what) { join_to(text, "; ", what); };
@@ -648,11 +589,13 @@ Planned next_step(const Topology& topology, const rpc::Control& command, const K
     case rpc::ControlAction::compression_off:
       return set_compression(topology, command.action == rpc::ControlAction::compression_on);
     case rpc::ControlAction::enable_transactions:
-      return enable_transactions(topology);
     case rpc::ControlAction::enable_resilience:
-      return enable_resilience(topology);
+      // Not bad_request, which the CLI of 0.8.0 takes for the answer of an older node.
+      return Error{Errc::wrong_version,
+                   "this form of enable no longer exists, because all features are on. To undo min-in-sync 1, "
+                   "run a distrikv of 0.9.0 or later: distrikv min-in-sync default"};
     case rpc::ControlAction::enable_all:
-      return enable_all(topology);
+      return Step{};  // no format is newer than the one that the register raises by itself
     case rpc::ControlAction::set_quota:
     case rpc::ControlAction::remove_quota:
       return next_quota_step(topology, command);

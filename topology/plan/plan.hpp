@@ -17,12 +17,6 @@ namespace dkv {
 /// Of the nodes that have answered lately: the incarnation of the keeper's folder on each.
 using KeeperFolders = std::map<NodeId, std::uint64_t>;
 
-/// Whether the command moves or removes this node, its copy or its seat, and so expects that it may be down.
-bool is_let_go(const Topology& topology, const NodeInfo& node, const rpc::Control& command);
-
-/// Whether the command gives a node a zone, or sets min_in_sync above 1.
-bool uses_extended_format(const rpc::Control& command);
-
 /// C2: refuses a change that replaces, moves or starts to remove one of several keepers, unless the others
 /// that have answered are a majority. Errors: bad_request.
 Result<void> check_quorum(const Topology& topology, const TopologyChange& change,

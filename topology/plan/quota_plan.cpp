@@ -6,18 +6,12 @@
 
 namespace dkv {
 
-Result<void> check_quotas_enabled(const Topology& topology) {
-  if (topology.resilience) return {};
-  return refusal("quotas are not enabled in this cluster. Upgrade every node, then run: distrikv enable");
-}
-
 const Quota* find_quota(const Topology& topology, std::string_view prefix) {
   const auto found = std::ranges::find(topology.quotas, prefix, &Quota::prefix);
   return found == topology.quotas.end() ? nullptr : &*found;
 }
 
 Result<Step> next_quota_step(const Topology& topology, const rpc::Control& command) {
-  if (auto enabled = check_quotas_enabled(topology); !enabled) return enabled.error();
   std::vector<Quota> quotas = topology.quotas;
   std::erase_if(quotas, [&](const Quota& old) { return old.prefix == command.quota.prefix; });
   if (command.action == rpc::ControlAction::set_quota)

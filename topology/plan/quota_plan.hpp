@@ -7,9 +7,6 @@
 
 namespace dkv {
 
-/// Quotas need topology format 7. Errors: bad_request, which names the command to run.
-Result<void> check_quotas_enabled(const Topology& topology);
-
 /// The quota on exactly this prefix, or nullptr.
 const Quota* find_quota(const Topology& topology, std::string_view prefix);
 

@@ -97,9 +97,7 @@ class StandInPlanner {
     return stops_writes || should_move ? relieve(pair, successor) : HealProgress{HealState::covered};
   }
 
-  bool may_move(NodeId node) const {
-    return topology_.format_9 && may_go(node) && !blocker({}, true) && !is_source_busy();
-  }
+  bool may_move(NodeId node) const { return may_go(node) && !blocker({}, true) && !is_source_busy(); }
 
   HealProgress relieve(const StandIn& pair, NodeId successor) {
     if (successor == NodeId{})
@@ -162,8 +160,7 @@ class StandInPlanner {
 
   /// H10: the copy is no longer in sync, and too few others are. It may only be restarting.
   bool is_missed(NodeId node) const {
-    return !is_new_copy(topology_, shard_, node) &&
-           copies_in_sync(shard_) < copies_to_keep(topology_, facts_, shard_);
+    return !is_new_copy(shard_, node) && copies_in_sync(shard_) < copies_to_keep(topology_, facts_, shard_);
   }
 
   /// H7

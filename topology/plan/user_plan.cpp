@@ -75,7 +75,6 @@ Result<void> edit_users(std::vector<User>& users, const rpc::Control& command) {
 Result<Step> next_user_step(const Topology& topology, const rpc::Control& command, const User& first_admin) {
   if (!is_name(command.user.name))
     return refusal("a user name must have 1 to 63 characters of a-z, 0-9 and -, and not start with -");
-  if (auto enabled = check_expiry_enabled(topology, command); !enabled) return enabled.error();
   const std::vector<User> before = topology.users.empty() ? std::vector{first_admin} : topology.users;
   std::vector<User> users = before;
   if (auto edited = edit_users(users, command); !edited) return edited.error();

@@ -105,8 +105,6 @@ Result<admin::Outcome> UserRegistry::change(const rpc::Control& command, bool if
 
 /// User commands are idempotent, so each node is tried in turn.
 Result<std::string> UserRegistry::send(const rpc::Control& command) {
-  // An older node would only call the command malformed.
-  if (auto enabled = check_expiry_enabled(topology_, command); !enabled) return enabled.error();
   std::optional<Error> undecided;
   std::optional<Wait> wait;  // from the first failure, which may itself take the whole timeout
   while (true) {

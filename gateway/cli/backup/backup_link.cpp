@@ -9,7 +9,6 @@
 #include "gateway/cli/global_options.hpp"
 #include "gateway/restore/restore_marker.hpp"
 #include "messages/backup.hpp"
-#include "messages/compat_requests.hpp"
 #include "topology/lineage.hpp"
 
 namespace dkv::cli {
@@ -94,8 +93,6 @@ Result<void> BackupLink::refresh(bool must_confirm) {
     topology_ = std::move(other_site);
     return {};
   }
-  if (compat::lacks_request(failure))
-    return Error{Errc::wrong_version, "the nodes run a release without backups; upgrade them"};
   return failure;
 }
 

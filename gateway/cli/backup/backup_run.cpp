@@ -230,7 +230,7 @@ Result<BackupRun::Step> BackupRun::step() {
     if (const auto refreshed = refresh_topology(); !refreshed) return refreshed.error();
     if (must_confirm_cluster_) return Step::worked;
   }
-  auto calls = copier_->next_calls(link_.topology()->format_8);
+  auto calls = copier_->next_calls();
   if (calls.empty()) return Step::idle;
   const bool checks_cut = copier_->is_ending_cut();
   const auto start = Steady::now();

@@ -8,7 +8,6 @@
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/wait.hpp"
 #include "gateway/folder/data_folder.hpp"
-#include "messages/compat_requests.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::cli {
@@ -37,7 +36,7 @@ Json CompactedCopy::json() const {
 
 CompactionRun::CompactionRun(const ClusterView& view, std::chrono::milliseconds patience, bool only_estimates)
     : view_(view), patience_(patience), query_{.run = random_number(), .only_estimates = only_estimates} {
-  if (view.topology->format_9 && !only_estimates) query_.compression = view.topology->compression;
+  if (!only_estimates) query_.compression = view.topology->compression;
 }
 
 Result<void> CompactionRun::choose_copies(const std::string& shard_name, const std::string& node_name) {
@@ -107,13 +106,7 @@ Result<void> CompactionRun::take(const Result<std::string>& reply, CompactedCopy
   const Error& error = answer.error();
   if (error.code == Errc::forbidden || error.code == Errc::unauthenticated) return error;
   const bool may_pass = error.code == Errc::unavailable || error.code == Errc::overloaded;
-  if (query_.only_estimates && error.code == Errc::bad_request && !view_.topology->format_9) {
-    copy.error = {Errc::wrong_version, "the node runs a release without compression; upgrade it"};
-  } else if (compat::lacks_request(error)) {
-    copy.error = {Errc::wrong_version, "the node runs a release without compaction; upgrade it"};
-  } else if (!may_pass || now - copy.answered_at.value_or(now) >= patience_) {
-    copy.error = error;
-  }
+  if (!may_pass || now - copy.answered_at.value_or(now) >= patience_) copy.error = error;
   return {};
 }
 

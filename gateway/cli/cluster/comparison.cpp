@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "gateway/folder/data_folder.hpp"
-#include "messages/compat_requests.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::cli {
@@ -253,15 +252,13 @@ Result<void> Comparison::recover(const std::vector<Failure>& failures) {
   if (shard == nullptr || shard->primary != findings_.copies.front().id) return {};
   for (const auto& [index, error] : failures) {
     CopyFindings& copy = findings_.copies[index];
-    const bool is_old = compat::lacks_request(error) || error.code == Errc::wrong_version;
-    const bool is_lasting = is_old || error.code == Errc::corrupt || error.code == Errc::io_error;
+    const bool is_lasting = error.code == Errc::bad_request || error.code == Errc::wrong_version ||
+                            error.code == Errc::corrupt || error.code == Errc::io_error;
     const bool is_silent = !view_.answers_at(copy.id);
     if (!is_lasting && !has_waited_enough && !(is_silent && silent_.contains(copy.id))) continue;
     if (is_silent) silent_.insert(copy.id);
     if (error.code == Errc::corrupt) copy.damage = error.message;
-    copy.problem = is_old      ? "its release does not support verify; upgrade the node"
-                   : is_silent ? "the node is unreachable"
-                               : error.message;
+    copy.problem = is_silent ? "the node is unreachable" : error.message;
     wait_.restart();
   }
   return {};

@@ -152,7 +152,7 @@ std::optional<std::string> check_space_for_plain_values(const GlobalOptions& opt
   if (!made) return std::nullopt;
   Observer client(with_deadline(*made, kSpaceCheckTime));
   const auto view = look_at_cluster(client, StatusDetail::usage);
-  if (!view || !view->topology->format_9) return std::nullopt;
+  if (!view) return std::nullopt;
   CompactionRun run(*view, kSpaceCheckTime, true);
   if (!run.choose_copies("", "") || !run.run(client)) return std::nullopt;
   std::vector<std::string> shortages;

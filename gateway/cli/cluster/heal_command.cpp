@@ -12,7 +12,6 @@ namespace {
 void print_healing(const ClusterView& view) {
   const Topology& topology = *view.topology;
   for (const std::string& line : healing_summary(view)) print_prose(line);
-  if (!topology.format_8) print_prose("To enable it, upgrade every node, and run: distrikv enable");
   const std::vector<HealTask> tasks = heal_tasks(view);
   for (const Answer& answer : view.answers) {
     const std::string& name = answer.node->name;

@@ -18,11 +18,8 @@
 #include "gateway/diagnosis/measures/fill_progress.hpp"
 #include "gateway/diagnosis/measures/moves.hpp"
 #include "messages/compat.hpp"
-#include "messages/compat_requests.hpp"
 #include "messages/list_text.hpp"
-#include "messages/release_number.hpp"
 #include "messages/try.hpp"
-#include "topology/formats.hpp"
 #include "topology/members.hpp"
 #include "topology/plan/plan.hpp"
 #include "topology/stand_ins.hpp"
@@ -36,16 +33,6 @@ using namespace std::chrono_literals;
 constexpr std::chrono::milliseconds kBetweenQuestions = 200ms;
 /// A dead node delays each round of questions by this much.
 constexpr std::chrono::milliseconds kStatusAnswersWithin = 2s;
-
-/// The release whose features a form of `enable` turns on. Nothing for other commands.
-std::optional<ReleaseNumber> release_enabled_by(rpc::ControlAction action) {
-  const TopologyFormat* format = format_enabled_by(action);
-  return format != nullptr ? std::optional(format->release) : std::nullopt;
-}
-
-Error upgrade_request(const std::string& node, const ReleaseNumber& release) {
-  return {Errc::unavailable, node + " runs a release before " + to_string(release) + ". Upgrade every node"};
-}
 
 /// What may hold up a command until an operator acts: a full disk, for example, or a shard that is lost.
 std::vector<std::string> obstacles_in(const ClusterView& view) {
@@ -151,7 +138,6 @@ class ClusterLayoutChannel final : public admin::LayoutChannel {
   /// Chooses the node for the next attempt, and returns its topology.
   Result<Topology> topology(const rpc::Control& command) override {
     DKV_TRY(Topology known, choose_node(command));
-    has_healing_ = known.format_8;
     // This node has not seen the earlier steps, and would repeat those that another command has undone.
     if (steps_) {
       if (auto intact = steps_->observe(known, command); !intact) return intact.error();
@@ -167,7 +153,6 @@ class ClusterLayoutChannel final : public admin::LayoutChannel {
     }
     auto answer = session_.send(node_, command);
     if (answer) return answer;
-    if (compat::lacks_request(answer.error())) answer = explain_unknown(command.action, answer.error());
     if (!compat::step_in_progress(answer.error())) {
       node_.clear();
     } else if (const auto known = session_.observer().whole_topology_of(node_)) {
@@ -195,24 +180,14 @@ class ClusterLayoutChannel final : public admin::LayoutChannel {
     return spread_primaries(options_, command.only_tells, answer);
   }
 
-  /// Whether every node is older than the release that the command enables.
-  bool are_all_nodes_older() const { return are_all_older_; }
-
  private:
-  /// Sets node_ and returns its topology. For `enable`, an older node would turn on only the features that it
-  /// knows, and report success. So it is chosen only if no node has been upgraded.
+  /// Sets node_ and returns its topology.
   Result<Topology> choose_node(const rpc::Control& command) {
     Observer& observer = session_.observer();
     DKV_TRY(const TopologyPtr cluster, observer.topology());
     DKV_TRY(auto nodes, session_.ask(*cluster, options_.seeds));
-    const auto release = release_enabled_by(command.action);
-    const auto is_older = [&](const AskedNode& node) {
-      return release && node.status && !runs_at_least(*node.status, *release);
-    };
-    are_all_older_ = std::ranges::all_of(nodes, is_older);
     Error why{Errc::unavailable, "no node is reachable"};
-    for (AskedNode& node : nodes) {
-      if (is_older(node) && !are_all_older_) node.status = why = upgrade_request(node.status->node, *release);
+    for (const AskedNode& node : nodes) {
       if (node.status && !node.is_seed) running_.insert(node.status->node);
     }
     for (const AskedNode& node : session_.rank(std::move(nodes), compat::subject_node(command))) {
@@ -223,20 +198,9 @@ class ClusterLayoutChannel final : public admin::LayoutChannel {
         if (known->version > cluster->version) std::ignore = observer.topology_of(node_);
         return known;
       }
-      if (!known && compat::lacks_request(known.error()))
-        why.message = "the reachable nodes run an older release; upgrade them first";
+      if (!known && known.error().code == Errc::bad_request) why = known.error();
     }
     return why;
-  }
-
-  /// An older node says only that it does not know the command.
-  Error explain_unknown(rpc::ControlAction action, const Error& error) const {
-    if (const auto release = release_enabled_by(action)) return upgrade_request(node_, *release);
-    if (rpc::concerns_healing(action) && !has_healing_)
-      return {Errc::bad_request, "healing is not enabled. Upgrade every node, and run: distrikv enable"};
-    if (rpc::concerns_compression(action))
-      return {Errc::bad_request, "compression needs 0.5.0. Upgrade every node, and run: distrikv enable"};
-    return error;
   }
 
   static void print_if_new(std::string text, std::string& last) {
@@ -251,8 +215,6 @@ class ClusterLayoutChannel final : public admin::LayoutChannel {
   std::string node_;                      // its endpoint; empty: none yet
   std::optional<CommandProgress> steps_;  // once the command is under way
   std::set<std::string> running_;         // at their registered addresses
-  bool has_healing_ = false;
-  bool are_all_older_ = false;
   Wait wait_;
   LayoutProgress progress_;
   bool is_failing_ = false;
@@ -266,13 +228,7 @@ Result<admin::Outcome> change_layout(const GlobalOptions& options, const rpc::Co
                                      bool allows_fewer_copies) {
   DKV_TRY(const ClientOptions connection, client_options(options));
   ClusterLayoutChannel channel(connection, options.timeout.value_or(kDefaultTimeout));
-  auto outcome = admin::change_layout(channel, command, allows_fewer_copies);
-  if (const auto release = release_enabled_by(command.action);
-      outcome && release && channel.are_all_nodes_older()) {
-    outcome->warnings.push_back({"nodes_outdated", "every node runs a release before " + to_string(*release) +
-                                                       ", whose features stay off"});
-  }
-  return outcome;
+  return admin::change_layout(channel, command, allows_fewer_copies);
 }
 
 Result<std::string> run_layout_command(const GlobalOptions& options, const rpc::Control& command) {

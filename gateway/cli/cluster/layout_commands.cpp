@@ -10,6 +10,7 @@
 #include "gateway/cli/outcome_view.hpp"
 #include "gateway/text/heal_text.hpp"
 #include "messages/compat.hpp"
+#include "messages/operation.hpp"
 #include "topology/min_in_sync.hpp"
 #include "topology/placement.hpp"
 #include "topology/toml.hpp"
@@ -141,15 +142,19 @@ void declare_heal_pause(Usage& usage, LayoutInput& input) {
   usage.duration("DURATION", input.duration, kHealPauseRange, "Such as 2h; 0 ends the pause").required();
 }
 
-void declare_min_in_sync(Usage& usage, LayoutInput& input) {
-  usage.argument("N", input.copies, "Copies, including the primary's").range(1, kMaxMinInSync);
+Result<std::uint64_t> parse_min_in_sync(const std::string& text) {
+  if (text == "default") return std::uint64_t{kDefaultMinInSync};
+  const auto copies = parse_counter(text);
+  if (copies && *copies >= 1 && *copies <= kMaxMinInSync) return static_cast<std::uint64_t>(*copies);
+  return Error{Errc::bad_request,
+               "give a number from 1 to " + std::to_string(kMaxMinInSync) + ", or default"};
 }
 
-void declare_enable(Usage& usage, LayoutInput& input) {
-  usage.choice("FEATURE", input.request.action,
-               {{"transactions", rpc::ControlAction::enable_transactions},
-                {"resilience", rpc::ControlAction::enable_resilience}},
-               "Enable only what 0.2.0 or 0.3.0 added. resilience also undoes min-in-sync 1");
+void declare_min_in_sync(Usage& usage, LayoutInput& input) {
+  usage
+      .parsed("N", "", input.copies, parse_min_in_sync,
+              "Copies, including the primary's; or default, which is two of three")
+      .required();
 }
 
 /// Moves the values that parsing has left beside the request into it.
@@ -238,9 +243,10 @@ constexpr LayoutKind kLayoutKinds[] = {
      "Store new values as they are; compact converts the others",
      "distrikv compression off\ndistrikv compact\n"},
     {nullptr, "min-in-sync", rpc::ControlAction::set_min_in_sync, declare_min_in_sync,
-     "Refuse writes to a shard that has fewer than N copies in sync", "distrikv min-in-sync 2\n"},
-    {nullptr, "enable", rpc::ControlAction::enable_all, declare_enable,
-     "Turn on all new features after an upgrade; bars downgrades", "distrikv enable\n"},
+     "Refuse writes to a shard that has fewer than N copies in sync",
+     "distrikv min-in-sync 2\ndistrikv min-in-sync default\n"},
+    {nullptr, "enable", rpc::ControlAction::enable_all, [](Usage&, LayoutInput&) {},
+     "End an upgrade that needs a new format; this release has none", "distrikv enable\n"},
 };
 
 class LayoutCommand final : public Command {

@@ -100,12 +100,7 @@ Result<std::vector<QuotaStatus>> ClusterQuotaChannel::quotas() {
 }
 
 Result<std::string> ClusterQuotaChannel::send(const rpc::Control& command) {
-  auto done = run_layout_command(options_, command);
-  if (done || done.error().code != Errc::bad_request) return done;
-  // An older node only calls the command malformed.
-  const auto view = look_at_quotas(options_);
-  const auto enabled = view ? check_quotas_enabled(*view->topology) : Result<void>();
-  return enabled ? done.error() : enabled.error();
+  return run_layout_command(options_, command);
 }
 
 Result<std::vector<QuotaStatus>> ClusterQuotaChannel::await_counts(const std::vector<Quota>& awaited) {

@@ -11,7 +11,6 @@
 #include "gateway/cli/long_task.hpp"
 #include "gateway/cli/wait.hpp"
 #include "gateway/diagnosis/findings/reported_conditions.hpp"
-#include "messages/release_number.hpp"
 #include "messages/repair.hpp"
 #include "topology/members.hpp"
 
@@ -165,13 +164,6 @@ class VerifyReplicasCommand final : public Command {
     // The primary would wait for the replica, which only the keepers can drop from the in-sync set.
     if (!view->has_register_majority())
       return refusal(Errc::unavailable, "a majority of the keepers is unreachable: start them first");
-    for (const Answer& answer : view->answers) {
-      const bool takes_part = answer.node->id == primary.id || answer.node->id == copy.id;
-      if (takes_part && answer.status && !runs_at_least(*answer.status, kReleaseWithTransactions)) {
-        return refusal(Errc::bad_request, "the release on " + answer.node->name +
-                                              " cannot check the source of a repair: upgrade the node");
-      }
-    }
     if (auto begun = comparison.rebuild(shard, copy.id, overwrites_); !begun) return begun;
     has_rebuilt_ = true;
     std::fprintf(stderr, "Asked for a repair of shard %s on %s from %s, which is scrubbed first.\n",

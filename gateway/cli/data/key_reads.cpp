@@ -62,9 +62,7 @@ Result<void> read_keys(Client& client, std::span<const std::string_view> keys,
     for (std::size_t i = 0; i < round.size(); ++i) {
       const UnreadKey& key = round[i];
       OperationResult& found = results[i];
-      const bool lacks_limits =
-          found.code == Errc::bad_request && key.limit_bytes != UINT32_MAX;  // before 0.3.0
-      if (lacks_limits || (found.omitted_bytes != 0 && (!needs_value || needs_value(key.index, found)))) {
+      if (found.omitted_bytes != 0 && (!needs_value || needs_value(key.index, found))) {
         unread.push_back({.index = key.index, .known_bytes = found.omitted_bytes});
       } else if ((found.code == Errc::too_large || passes_with_time(found.code)) && has_time) {
         unread.push_back(key);

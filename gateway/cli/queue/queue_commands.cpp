@@ -44,7 +44,8 @@ Result<QueueNodes> find_queue_nodes(const GlobalOptions& options, const std::str
 /// Repeats a request for as long as its response has a cursor.
 Result<void> for_each_queue_page(QueueNodes& nodes, QueueRequest request,
                                  const std::function<Result<void>(Json&)>& visit) {
-  const std::string next = request.target + (request.names_job ? "&cursor=" : "?cursor=");
+  const std::string next =
+      request.target + (request.target.find('?') != std::string::npos ? "&cursor=" : "?cursor=");
   while (true) {
     DKV_TRY(Json page, object_in(nodes.send(request)));
     if (auto visited = visit(page); !visited || !page["cursor"].is_string()) return visited;
@@ -193,11 +194,10 @@ class QueueReviveCommand final : public Command {
     const std::string target =
         nodes.target("dead") + (id_.empty() ? "" : "?id=" + client::percent_encoded(id_));
     std::uint64_t revived = 0;
-    const auto done = for_each_queue_page(
-        nodes, {.method = "POST", .target = target, .names_job = !id_.empty()}, [&](Json& page) {
-          revived += page.value("revived", std::uint64_t{0});
-          return Result<void>();
-        });
+    const auto done = for_each_queue_page(nodes, {.method = "POST", .target = target}, [&](Json& page) {
+      revived += page.value("revived", std::uint64_t{0});
+      return Result<void>();
+    });
     if (!done) return done.error();
     return print_answer(options.json, {{"revived", revived}},
                         "revived " + std::to_string(revived) + (revived == 1 ? " job" : " jobs"));

@@ -19,7 +19,6 @@ constexpr std::chrono::milliseconds kQueueProbePatience{500};
 constexpr std::chrono::milliseconds kQueueCancelInterval{100};
 constexpr std::chrono::milliseconds kQueueResendPause{50};
 constexpr std::size_t kMaxQueueReplyBytes = std::size_t{128} << 20;
-constexpr const char* kQueuesNeedRelease = "job queues need distri-kv 0.8.0 or later; upgrade ";
 
 /// A node that dies as it answers must not hand out half a job.
 bool is_whole_reply(const client::HttpReply& reply) {
@@ -99,17 +98,6 @@ Result<client::HttpReply> QueueNodes::ask_node(const QueueRequest& request) {
     if (const auto chosen = choose_node(request.patience); !chosen) return chosen.error();
   }
   DKV_TRY(auto reply, exchange(request));
-  bool is_old = reply.status == 404;
-  if (is_old && request.names_job) {
-    DKV_TRY(const auto counts, exchange({"GET", target("queues")}));
-    is_old = counts.status == 404;
-  }
-  if (is_old) {
-    old_nodes_.insert(node_);
-    return Error{Errc::unavailable, kQueuesNeedRelease + node_};
-  }
-  old_nodes_.erase(node_);
-  has_met_new_node_ = true;
   if (reply.status != 401 && reply.status != 403) refused_since_.reset();
   if (reply.status / 100 == 2) return reply;
   const Error error = error_in_reply(reply, node_);
@@ -124,10 +112,7 @@ Error QueueNodes::after_failure(Error error) {
   }
   if (!is_worth_resending(error.code)) return error;
   node_.clear();
-  const std::size_t all = nodes_.endpoints().size();
-  // During an upgrade, the only new node may be restarting.
-  if (++failures_ >= all && old_nodes_.size() >= (has_met_new_node_ ? all : 1))
-    return {Errc::bad_request, std::string(kQueuesNeedRelease) + "the nodes"};
+  ++failures_;
   return error;
 }
 

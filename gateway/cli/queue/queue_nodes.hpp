@@ -4,7 +4,6 @@
 #include <chrono>
 #include <functional>
 #include <optional>
-#include <set>
 #include <string>
 
 #include "gateway/cli/console.hpp"
@@ -24,7 +23,6 @@ struct QueueRequest {
   std::chrono::milliseconds patience = kQueuePatience;  // with a silent node
   std::chrono::milliseconds wait{};                     // for which the node may hold it, before that
   std::function<bool()> is_cancelled{};                 // asked several times a second
-  bool names_job = false;                               // so that a new node may answer 404 too
 };
 
 class QueueNodes {
@@ -36,7 +34,7 @@ class QueueNodes {
   std::string target(const std::string& route) const { return "/v1/" + route + '/' + encoded_queue_; }
 
   /// Asks one node, and returns a whole response with a status of 2xx. Errors: the node's; unavailable or
-  /// unknown_outcome if another attempt may succeed; bad_request if the nodes are too old.
+  /// unknown_outcome if another attempt may succeed.
   Result<client::HttpReply> attempt(const QueueRequest& request);
   /// Repeats that until the timeout. The error is unknown_outcome if an attempt may have had an effect.
   Result<client::HttpReply> send(QueueRequest request);
@@ -56,8 +54,6 @@ class QueueNodes {
   std::size_t turn_;
   std::string node_;          // empty: none is chosen
   std::size_t failures_ = 0;  // in a row
-  std::set<std::string> old_nodes_;
-  bool has_met_new_node_ = false;
   std::optional<std::chrono::steady_clock::time_point> refused_since_;
 };
 

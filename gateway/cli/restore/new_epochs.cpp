@@ -6,7 +6,6 @@
 #include "gateway/cli/command_session.hpp"
 #include "gateway/cli/wait.hpp"
 #include "messages/compat.hpp"
-#include "messages/compat_requests.hpp"
 #include "messages/try.hpp"
 
 namespace dkv::cli {
@@ -60,9 +59,6 @@ Result<void> send_raise(CommandSession& session, const ClusterView& view, std::u
     const auto done = session.send(answer.node->rpc, command);
     if (done) return {};
     failure = done.error();
-    if (compat::lacks_request(failure))
-      failure.message =
-          answer.node->name + " refuses to raise the epochs, and may need an upgrade: " + failure.message;
     if (failure.code != Errc::unknown_outcome && failure.code != Errc::overloaded) break;
     failure.code = Errc::unavailable;
   }

@@ -14,7 +14,7 @@ Result<bool> has_no_keys(Client& client);
 
 /// Raises the cluster's epochs to the current time, and waits until every shard serves in its new epoch. Each
 /// shard pauses briefly, and writes that are in flight may end with unknown_outcome.
-/// Errors: bad_request if the clock is behind `old_version`, or the nodes run an older release; forbidden
+/// Errors: bad_request if the clock is behind `old_version`; forbidden
 /// unless the caller is an admin; unavailable after `patience`.
 /// Without `awaits_primaries`, it returns once the register has the new epochs.
 Result<void> raise_epochs(const ClientOptions& options, std::uint64_t old_version,

@@ -12,10 +12,10 @@ namespace dkv::cli {
 
 namespace {
 
-/// One cluster's value of a setting, and the words of the commands that choose it.
+/// One cluster's value of a setting, and the words of the command that chooses it.
 struct SettingValue {
   std::string text;
-  std::vector<std::string> commands;
+  std::string command;
 };
 
 /// In the largest unit that keeps it exact, such as "90s".
@@ -29,23 +29,22 @@ std::string duration_argument(std::uint64_t ms) {
 }
 
 SettingValue min_in_sync_setting(const Topology& topology) {
-  if (topology.min_in_sync == 1 && !topology.allows_one_copy)
-    return {"the default", {"min-in-sync 1", "enable resilience"}};
+  if (topology.min_in_sync == 1 && !topology.allows_one_copy) return {"the default", "min-in-sync default"};
   const std::string copies = std::to_string(topology.min_in_sync);
-  return {copies, {"min-in-sync " + copies}};
+  return {copies, "min-in-sync " + copies};
 }
 
 SettingValue healing_setting(const Topology& topology) {
   const std::uint64_t ms = topology.healing.after_ms;
   const std::string text = ms == 0 ? "off" : "after " + duration_argument(ms);
-  return {text, {"heal " + text}};
+  return {text, "heal " + text};
 }
 
 SettingValue move_rate_setting(const Topology& topology) {
-  if (topology.move_rate == 0) return {"paused", {"rebalance --pause"}};
-  if (topology.move_rate == kAnyMoveRate) return {"unlimited", {"rebalance --resume"}};
+  if (topology.move_rate == 0) return {"paused", "rebalance --pause"};
+  if (topology.move_rate == kAnyMoveRate) return {"unlimited", "rebalance --resume"};
   const std::string mib = std::to_string(std::max<std::uint64_t>(topology.move_rate >> 10, 1));
-  return {"limited to " + mib + " MiB/s", {"rebalance --limit " + mib}};
+  return {"limited to " + mib + " MiB/s", "rebalance --limit " + mib};
 }
 
 SettingValue quota_setting(const Quota& quota) {
@@ -53,13 +52,7 @@ SettingValue quota_setting(const Quota& quota) {
   std::string words = "quota set " + quoted_for_shell(quota.prefix) + ' ' + bytes;
   if (quota.prefix.empty()) words += " --everything";
   if (quota.evicts) words += " --evict";
-  return {bytes + (quota.evicts ? " bytes with eviction" : " bytes"), {words}};
-}
-
-/// Each of these implies the ones before it.
-int enabled_features(const Topology& topology) {
-  return int{topology.transactions} + int{topology.resilience} + int{topology.format_8} +
-         int{topology.format_9};
+  return {bytes + (quota.evicts ? " bytes with eviction" : " bytes"), words};
 }
 
 }  // namespace
@@ -70,22 +63,14 @@ std::vector<SettingDifference> find_setting_differences(const Topology& saved, c
   const auto compare = [&](const char* code, const std::string& name, const SettingValue& then,
                            const SettingValue& now) {
     if (then.text == now.text) return;
-    std::string message =
-        name + " was " + then.text + " in the backup's cluster, and is " + now.text + " in this one. Run: ";
-    for (const std::string& words : then.commands)
-      message += (&words == &then.commands.front() ? "" : " && ") + cluster_command(words, options);
-    differences.push_back({code, std::move(message)});
+    differences.push_back({code, name + " was " + then.text + " in the backup's cluster, and is " + now.text +
+                                     " in this one. Run: " + cluster_command(then.command, options)});
   };
-  if (enabled_features(saved) > enabled_features(target)) {
-    differences.push_back(
-        {"features_off", "the backup's cluster had enabled features that this one has not. Run: " +
-                             cluster_command("enable", options)});
-  }
   compare("min_in_sync_differs", "min-in-sync", min_in_sync_setting(saved), min_in_sync_setting(target));
   compare("healing_differs", "healing", healing_setting(saved), healing_setting(target));
   compare("move_rate_differs", "migration", move_rate_setting(saved), move_rate_setting(target));
   if (target.compression && !saved.compression)
-    compare("compression_on", "compression", {"off", {"compression off"}}, {"on", {}});
+    compare("compression_on", "compression", {"off", "compression off"}, {"on", {}});
   for (const Quota& quota : saved.quotas) {
     const auto present = std::ranges::find(target.quotas, quota.prefix, &Quota::prefix);
     if (present == target.quotas.end()) continue;

@@ -46,8 +46,6 @@ class PendingBatches {
   /// Counts a request with writes that went to the shard, and returns the release that should follow it, if
   /// any.
   std::optional<Release> release_after(OnceId once, ShardId shard, std::size_t operations);
-  /// A node has refused a release.
-  void pause_releases() { releaser_.pause(); }
 
  private:
   Batch& new_batch(std::size_t operations);

@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "messages/compat_requests.hpp"
-
 namespace dkv::client {
 
 namespace {
@@ -100,13 +98,15 @@ void Questions::on_reply(Peer peer, std::uint64_t id, Result<rpc::Reply> reply) 
   if (asked == asked_.end() || !asked->awaits(peer)) return;
   if (!reply && reply.error().code != Errc::wrong_version) return;
   const Error* error = reply ? std::get_if<Error>(&reply->body) : &reply.error();
-  if (id != asked->id()) {
-    if (error != nullptr) return;
-    asked->question.request = *std::ranges::find(asked->question.unanswered, id, &rpc::Request::request_id);
+  if (id != asked->id() && error != nullptr) return;
+  // A supported release never refuses these as invalid.
+  const rpc::Type type = asked->question.request.type;
+  if (error != nullptr && error->code == Errc::bad_request &&
+      (type == rpc::Type::status || type == rpc::Type::topology)) {
+    asked->answer =
+        Error{Errc::bad_request, asked->question.endpoint + " runs a release before 0.8.0; upgrade it"};
+    return;
   }
-  if (error != nullptr && compat::lacks_request(*error) &&
-      compat::drop_newest_detail(asked->question.request))
-    return send(*asked);
   asked->answer = error != nullptr ? cluster_.on_error(peer, *error) : std::move(reply);
 }
 

@@ -15,7 +15,7 @@ namespace dkv::client {
 struct Question {
   std::string endpoint;
   rpc::Request request;
-  /// Earlier attempts without an answer. A late answer to one counts, and it then replaces `request`.
+  /// Earlier attempts without an answer. A late answer to one counts.
   std::vector<rpc::Request> unanswered{};
 };
 
@@ -36,7 +36,6 @@ class Questions {
   /// given time, and calls the handlers below. Only a refused login is retried, and not for scans. Errors:
   /// what the node answers; unauthenticated; unavailable if it was not asked or did not answer;
   /// unknown_outcome for a control request that was sent and not answered.
-  /// A node of an older release is asked again for fewer details. Each question is left as it was last sent.
   std::vector<Result<rpc::Reply>> ask_each(std::span<Question> questions, const Patience& patience,
                                            const std::function<void(Time)>& turn);
   bool is_waiting() const;

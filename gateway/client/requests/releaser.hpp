@@ -2,7 +2,6 @@
 #pragma once
 
 #include <algorithm>
-#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <map>
@@ -33,7 +32,7 @@ class Releaser {
     sent += operations;
     if (sent < kOperationsPerRelease) return false;
     sent = 0;
-    return Clock::now() >= resumes_at_;
+    return true;
   }
 
   /// All batches with numbers below `end` have ended, except for waiting puts.
@@ -42,18 +41,13 @@ class Releaser {
     return {client_id, first_, std::max(first_, end)};
   }
 
-  /// A node runs an older release, and counts each of these requests as an error.
-  void pause() { resumes_at_ = Clock::now() + kPause; }
-
  private:
   // A release costs about as much as ten operations of a batch.
   static constexpr std::size_t kOperationsPerRelease = 512;
-  static constexpr std::chrono::seconds kPause{10};
 
   std::uint64_t first_ = 1;
   std::map<ShardId, std::size_t> sent_;  // operations since its last release
   std::set<std::uint64_t> waiting_;      // the numbers of waiting puts
-  Time resumes_at_{};
 };
 
 }  // namespace dkv::client

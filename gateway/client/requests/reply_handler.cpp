@@ -4,7 +4,6 @@
 #include <map>
 #include <vector>
 
-#include "messages/compat_requests.hpp"
 #include "messages/retry.hpp"
 
 namespace dkv::client {
@@ -38,11 +37,8 @@ bool is_refused(std::span<OperationResult> results, Repeatable repeatable) {
 }  // namespace
 
 void ReplyHandler::on_reply(const Flight& flight, rpc::Reply& reply) {
+  if (flight.type == rpc::Type::release) return;
   const auto* error = std::get_if<Error>(&reply.body);
-  if (flight.type == rpc::Type::release) {
-    if (error != nullptr && compat::lacks_request(*error)) batches_.pause_releases();
-    return;
-  }
   auto* results = std::get_if<std::vector<OperationResult>>(&reply.body);
   for (const Share& share : flight.shares) {
     Batch* const batch = batches_.find(share.ticket);
@@ -69,11 +65,6 @@ void ReplyHandler::on_late_reply(const Flight& flight, rpc::Reply& reply) {
 void ReplyHandler::on_error(const Flight& flight, const Error& error) {
   cluster_.on_error(flight.peer, error);
   if (error.code == Errc::unauthenticated) return on_refused_login(flight);
-  // A node forwards only valid requests, and its caller knows nothing of rpc.
-  if (cluster_.is_among_nodes() && !cluster_.is_local(flight.peer) && compat::lacks_request(error)) {
-    cluster_.set_problem(
-        "the key's node cannot run this request yet: upgrade all nodes, then run 'distrikv enable'");
-  }
   if (error.code == Errc::unknown_outcome) {  // the node has discarded the reply
     for (const Share& share : flight.shares) {
       if (Batch* batch = batches_.find(share.ticket)) batch->is_paced = true;

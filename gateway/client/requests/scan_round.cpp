@@ -69,10 +69,6 @@ Result<std::vector<rpc::ScanReply>> ScanRound::run(Session& session) {
   covered_ = dispatcher_.topology();
   // In a shard that has slots, no replica would ever reach such a position.
   if (!slot_) add_unread_shards(session);
-  for (auto& [shard, page] : pages_) {
-    if (!page.lacks_types) continue;
-    if (auto fetched = fetch_types(page.reply); !fetched) return fetched.error();
-  }
   std::vector<rpc::ScanReply> all;
   for (auto& [shard, page] : pages_) {
     session.take(*page.seen);
@@ -182,8 +178,7 @@ Result<void> ScanRound::ask(const std::vector<ShardId>& shards, std::size_t atte
     } else if (page != nullptr && page->moved) {
       outcome = Error{Errc::unavailable, "too many redirects for the shard; retry later"};
     } else if (page != nullptr && answer->session) {
-      pages_.emplace(scan.shard,
-                     Page{std::move(*page), answer->session, endpoint, !scan.keys_only && !scan.with_types});
+      pages_.emplace(scan.shard, Page{std::move(*page), answer->session, endpoint});
     } else {
       return Error{Errc::internal, endpoint + " did not answer with a page and its topology version"};
     }
@@ -233,23 +228,6 @@ void ScanRound::fetch_topologies() {
     if (auto topology = decode_topology(reply->encoded))
       topologies_.emplace(topology->version, std::make_shared<const Topology>(*topology));
   }
-}
-
-/// A node of an older release reports content types only to gets.
-Result<void> ScanRound::fetch_types(rpc::ScanReply& page) {
-  std::vector<Operation> gets;
-  for (const rpc::ScanItem& item : page.items) {
-    if (!item.is_group()) gets.emplace_back(Operation{OpCode::get, item.key, {}}).tells_type = true;
-  }
-  const auto results = dispatcher_.execute(gets, options_.read, false);
-  auto result = results.begin();
-  for (rpc::ScanItem& item : page.items) {
-    if (item.is_group()) continue;
-    if (!is_answer(result->code)) return Error{result->code, result->message};
-    if (result->content_type) item.content_type = *result->content_type;
-    ++result;
-  }
-  return {};
 }
 
 /// The endpoint of the primary, or of each member in turn if replicas may answer.

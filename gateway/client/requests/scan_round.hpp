@@ -38,7 +38,6 @@ class ScanRound {
     rpc::ScanReply reply;
     std::shared_ptr<const Session> seen;
     std::string endpoint;
-    bool lacks_types = false;  // they were wanted, but the node was asked in an older form
   };
 
   bool fails_fast() const;
@@ -49,7 +48,6 @@ class ScanRound {
   Result<void> ask(const std::vector<ShardId>& shards, std::size_t attempt);
   rpc::Request request_for(ShardId shard) const;
   void fetch_topologies();
-  Result<void> fetch_types(rpc::ScanReply& page);
   void add_unread_shards(Session& session) const;
   const std::string& reader_of(const Topology& topology, ShardId shard, std::size_t attempt);
   Patience attempt_patience() const;

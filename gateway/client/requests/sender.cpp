@@ -21,9 +21,8 @@ constexpr auto kLongestGathering = 1ms;
 // An outcome is kept for ten minutes from when a shard came to it: so long a write may be sent again.
 constexpr auto kOnceWindow = 9min;
 
-/// A released node refuses a whole request if it lacks one operation, and a write with a lease may delay the
-/// reply by waiting for another shard. Neither must affect the batches of others. Renewals still travel
-/// together: whoever has a lease has no released nodes.
+/// A write with a lease may delay the reply by waiting for another shard, which must not affect the batches of
+/// others. Renewals still travel together.
 bool needs_own_flight(const Batch& batch) {
   if (batch.atomic || batch.wait) return true;
   const Operation& first = batch.operations.front();

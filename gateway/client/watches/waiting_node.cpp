@@ -12,8 +12,6 @@ namespace {
 
 /// Of one request: so long a frozen node can delay the answer.
 constexpr std::chrono::milliseconds kWaitSlice{5'000};
-/// 0.2.0 reads the prefix for each request.
-constexpr std::chrono::milliseconds kOldNodeWaitSlice{30'000};
 
 std::size_t& last_waiting_turn() {
   thread_local std::size_t turn = std::random_device()();
@@ -56,13 +54,11 @@ Result<std::optional<PrefixResult>> WaitingNode::ask(std::optional<Position> kno
     if (const auto member = WatchNodes({}, topology_).check(requester_, endpoint); !member)
       return member.error();
   }
-  time = std::min(time, knows_slices_ ? kWaitSlice : kOldNodeWaitSlice);
-  const std::string target =
-      target_ + "&wait=" + std::to_string(time.count()) + (knows_slices_ ? "ms&slice=true" : "ms");
+  time = std::min(time, kWaitSlice);
+  const std::string target = target_ + "&wait=" + std::to_string(time.count()) + "ms&slice=true";
   const auto reply =
       requester_.get(endpoint, target, known ? "If-None-Match: \"" + to_string(*known) + "\"\r\n" : "", time);
   if (!reply) return reply.error();
-  if (reply->status == 400 && std::exchange(knows_slices_, false)) return std::optional<PrefixResult>();
   if (reply->status != 200 && reply->status != 204 && reply->status != 304)
     return Error{Errc::unavailable, endpoint + " returned status " + std::to_string(reply->status)};
   last_waiting_turn() = turn_;
@@ -76,7 +72,6 @@ void WaitingNode::move_on(TopologyPtr topology) {
   requester_.reload_credentials();
   ++turn_;
   is_checked_ = has_answered_ = false;
-  knows_slices_ = true;
 }
 
 }  // namespace dkv::client

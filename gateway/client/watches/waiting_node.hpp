@@ -29,7 +29,6 @@ class WaitingNode {
   std::string target_;
   std::size_t turn_;
   bool is_checked_ = false;  // the node belongs to the cluster
-  bool knows_slices_ = true;
   bool has_answered_ = false;
 };
 

@@ -9,6 +9,8 @@
 #include "gateway/diagnosis/findings/copy_findings.hpp"
 #include "gateway/diagnosis/findings/damage_findings.hpp"
 #include "gateway/diagnosis/findings/heal_findings.hpp"
+#include "gateway/diagnosis/findings/release_findings.hpp"
+#include "messages/release_number.hpp"
 #include "topology/endpoint.hpp"
 #include "topology/members.hpp"
 #include "topology/plan/choose_keeper.hpp"
@@ -180,6 +182,7 @@ Finding isolation_symptom(const ClusterView& view, const std::string& name, cons
 
 /// Nothing if the node answers, and has the latest topology.
 Symptom state_symptom(const ClusterView& view, const Answer& answer) {
+  if (is_unsupported_release(answer.status)) return outdated_node_problem(answer);
   if (!answer.status) return absence_symptom(view, answer);
   const std::string& name = answer.node->name;
   const NodeStatus& status = *answer.status;

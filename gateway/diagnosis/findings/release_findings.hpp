@@ -1,11 +1,14 @@
-// Nodes that are too old for the cluster's features, and features that all nodes would support.
+// Nodes of unsupported or different releases, and a setting that turns a protection off.
 #pragma once
 
 #include "gateway/diagnosis/diagnosis.hpp"
 
 namespace dkv {
 
-/// Call it last: it advises `distrikv enable` only in a cluster without problems.
+/// Requires is_unsupported_release(answer.status).
+Finding outdated_node_problem(const Answer& answer);
+
+/// Call it last: it advises `distrikv min-in-sync default` only in a cluster without problems.
 void add_release_findings(const ClusterView& view, Diagnosis& diagnosis);
 
 }  // namespace dkv

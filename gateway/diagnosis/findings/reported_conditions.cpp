@@ -7,8 +7,6 @@
 #include <sstream>
 #include <utility>
 
-#include "gateway/diagnosis/findings/wire_problems.hpp"
-
 namespace dkv {
 
 namespace {
@@ -40,18 +38,15 @@ AdvisedCommand reported_command(const std::string& line) {
 }  // namespace
 
 CopyProblem problem_of(const MemberStatus& copy) {
-  return copy.problem_parts ? *copy.problem_parts : read_copy_problem(copy);
+  return copy.problem_parts.value_or(CopyProblem{copy.problem});
 }
 
 std::vector<NodeCondition> node_problems_of(const NodeStatus& status) {
   std::vector<NodeCondition> problems;
+  const auto conditions = status.conditions.value_or(std::vector<NodeCondition>{});
   for (const std::string& text : status.problems) {
-    if (!status.conditions) {
-      problems.push_back(read_node_problem(text));
-      continue;
-    }
-    const auto sent = std::ranges::find(*status.conditions, text, &NodeCondition::text);
-    const bool is_known = sent != status.conditions->end() && find_finding_kind(sent->code) != nullptr;
+    const auto sent = std::ranges::find(conditions, text, &NodeCondition::text);
+    const bool is_known = sent != conditions.end() && find_finding_kind(sent->code) != nullptr;
     problems.push_back(is_known ? *sent : NodeCondition{.code = kNodeProblemCode, .text = text});
   }
   return problems;

@@ -1,5 +1,5 @@
 // Turns the conditions that nodes report into findings. Codes and fields decide everything; a text is only
-// laid out. For nodes that send no conditions, wire_problems.hpp supplies them.
+// laid out.
 #pragma once
 
 #include <string>

@@ -70,8 +70,7 @@ nlohmann::ordered_json slow_request_json(const std::string& node, const SlowRequ
 
 ClusterSlowness ask_for_slowness(Observer& client, const ClusterView& view, bool with_requests) {
   const auto reports = client.slow_reports(client.answering_endpoints(view), with_requests);
-  return reports_by_node<NodeSlowness>(view, reports, decode_slow_report,
-                                       "its release does not record slow requests");
+  return reports_by_node<NodeSlowness>(view, reports, decode_slow_report);
 }
 
 void add_slow_findings(const ClusterView& view, const ClusterSlowness& nodes, Diagnosis& diagnosis) {

@@ -55,7 +55,7 @@ bool end_in_different_epochs(const ShardInfo& shard, const MemberStatus& one, co
 /// A rebuild skips far more versions.
 bool is_rollback(const ClusterView& view, const ShardInfo& shard) {
   const auto ends = ends_of(view, shard);
-  return view.topology->format_9 && ends.size() > 1 &&
+  return ends.size() > 1 &&
          ends.rbegin()->first.epoch.value - ends.begin()->first.epoch.value < kRestartStep / 2;
 }
 

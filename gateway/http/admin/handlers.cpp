@@ -6,7 +6,6 @@
 #include "messages/authorizer.hpp"
 #include "messages/compat.hpp"
 #include "topology/codec.hpp"
-#include "topology/formats.hpp"
 
 namespace dkv::http {
 
@@ -79,9 +78,7 @@ Cluster
   curl -X PUT 'HOST/v1/heal?after=10m'                   rebuild missing copies; -X DELETE: never
   curl -X PUT 'HOST/v1/heal/pause?for=2h'                pause that; -X DELETE resumes it
   curl -X PUT 'HOST/v1/min-in-sync?copies=2'             refuse writes that fewer copies would hold
-  curl -X PUT HOST/v1/enable                             turn on all new features after an upgrade
-  curl -X PUT HOST/v1/enable/transactions                only those of 0.2.0
-  curl -X PUT HOST/v1/enable/resilience                  only those up to 0.3.0
+  curl -X DELETE HOST/v1/min-in-sync                     return to the default
   curl -X PUT HOST/v1/copies/delhi/pune                  add a replica; -X DELETE removes it
   curl -X PUT 'HOST/v1/keepers?nodes=delhi,mumbai,pune'  set the keepers
   curl -X PUT 'HOST/v1/shards/pune?nodes=pune,delhi'     add a shard; -X DELETE removes it
@@ -167,7 +164,7 @@ Answer handle_status(const Context& context, const Request&, const Target& targe
 Answer handle_topology(const Context& context, const Request& asked, const Target& target) {
   if (const auto none = expect_no_parameters(target); !none) return answer_to(none.error());
   const bool is_monitor = authorize(asked.caller, UserRole::monitor).has_value();
-  rpc::Request request = is_monitor ? whole_topology_request() : rpc::topology_request();
+  rpc::Request request = is_monitor ? rpc::whole_topology_request() : rpc::topology_request();
   const auto encoded = ask_node<rpc::TopologyReply>(context, std::move(request));
   if (!encoded) return answer_to(encoded.error());
   const auto decoded = decode_topology(encoded->encoded, encoded->site);

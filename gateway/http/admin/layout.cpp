@@ -187,8 +187,9 @@ Result<rpc::Control> read_keepers(const Request&, const Target& target, const st
   return rpc::Control{rpc::ControlAction::give_keepers, "", "", split(*nodes), 0};
 }
 
-Result<rpc::Control> read_min_in_sync(const Request&, const Target& target, const std::string&,
+Result<rpc::Control> read_min_in_sync(const Request& request, const Target& target, const std::string&,
                                       Parameters& parameters) {
+  if (request.method == "DELETE") return read_action(rpc::ControlAction::set_min_in_sync, target, parameters);
   if (auto added = parameters.add(target.query, {"copies", "dry-run"}); !added) return added.error();
   const auto copies = read_positive(parameters, "copies", UINT32_MAX);
   if (!copies) return copies.error();
@@ -202,16 +203,6 @@ Result<rpc::Control> read_min_in_sync(const Request&, const Target& target, cons
 Result<rpc::Control> read_enable_all(const Request&, const Target& target, const std::string&,
                                      Parameters& parameters) {
   return read_action(rpc::ControlAction::enable_all, target, parameters);
-}
-
-Result<rpc::Control> read_enable_transactions(const Request&, const Target& target, const std::string&,
-                                              Parameters& parameters) {
-  return read_action(rpc::ControlAction::enable_transactions, target, parameters);
-}
-
-Result<rpc::Control> read_enable_resilience(const Request&, const Target& target, const std::string&,
-                                            Parameters& parameters) {
-  return read_action(rpc::ControlAction::enable_resilience, target, parameters);
 }
 
 Result<rpc::Control> read_compression(const Request& request, const Target& target, const std::string&,

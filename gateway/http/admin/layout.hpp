@@ -10,8 +10,7 @@ namespace dkv::http {
 using ReadLayout = Result<rpc::Control>(const Request& request, const Target& target, const std::string& name,
                                         Parameters& parameters);
 ReadLayout read_node, read_copy, read_shard, read_rebalance, read_keepers, read_min_in_sync, read_enable_all,
-    read_enable_transactions, read_enable_resilience, read_heal, read_heal_pause, read_drain,
-    read_compression;
+    read_heal, read_heal_pause, read_drain, read_compression;
 
 Answer change_layout(const Context& context, const Request& request, const Target& target, ReadLayout& read);
 

@@ -8,7 +8,6 @@
 #include "messages/list_text.hpp"
 #include "messages/try.hpp"
 #include "topology/codec.hpp"
-#include "topology/formats.hpp"
 
 namespace dkv::http {
 
@@ -30,7 +29,7 @@ Result<std::string> NodeChannel::send(const rpc::Control& command) {
 }
 
 Result<Topology> NodeChannel::topology(const rpc::Control& /*command*/) {
-  const auto reply = ask_node<rpc::TopologyReply>(context_, whole_topology_request());
+  const auto reply = ask_node<rpc::TopologyReply>(context_, rpc::whole_topology_request());
   return reply ? decode_topology(reply->encoded) : reply.error();
 }
 

@@ -27,7 +27,7 @@ Result<jobs::Queue> queue_after(std::string_view prefix, const Target& target) {
 }
 
 JobRequestResult read_add_request(const AuthorizedBackend& backend, const Request& request,
-                                  const Target& target, bool lacks_transactions) {
+                                  const Target& target) {
   DKV_TRY(jobs::Queue queue, queue_after(kQueuePrefix, target));
   Parameters parameters;
   if (const auto added = parameters.add(target.query, {"delay"}); !added) return added.error();
@@ -36,7 +36,6 @@ JobRequestResult read_add_request(const AuthorizedBackend& backend, const Reques
   DKV_TRY(OnceId once, once_id(request.fields));
   if (const auto allowed = admit_to_queue(backend, queue, once); !allowed) return allowed.error();
   if (const auto fits = jobs::check_job_size(request.body.size()); !fits) return fits.error();
-  if (lacks_transactions) return probe_for_transactions(queue);
   KeyRequest put;
   if (const auto read = read_body_as_value(put, request); !read) return read.error();
   put.once = once;
@@ -45,7 +44,7 @@ JobRequestResult read_add_request(const AuthorizedBackend& backend, const Reques
 }
 
 JobRequestResult read_take_request(const AuthorizedBackend& backend, const Request& request,
-                                   const Target& target, bool lacks_transactions) {
+                                   const Target& target) {
   DKV_TRY(jobs::Queue queue, queue_after(kTakePrefix, target));
   Parameters parameters;
   if (const auto added = parameters.add(target.query, {"wait", "hold", "tries"}); !added)
@@ -58,7 +57,6 @@ JobRequestResult read_take_request(const AuthorizedBackend& backend, const Reque
   DKV_TRY(auto waiting, read_waiting(parameters, request));
   OnceId none;
   if (const auto allowed = admit_to_queue(backend, queue, none); !allowed) return allowed.error();
-  if (lacks_transactions) return probe_for_transactions(queue);
   if (!waiting)
     waiting = std::make_shared<Waiting>(Waiting{std::chrono::steady_clock::now(), request.caller});
   waiting->take = std::make_shared<Take>(Take{std::move(queue), {0, hold, tries}});
@@ -101,13 +99,11 @@ Result<void> admit_to_queue(const AuthorizedBackend& backend, const jobs::Queue&
 }
 
 JobRequestResult read_job_request(const AuthorizedBackend& backend, const Request& request,
-                                  const Target& target, bool lacks_transactions) {
-  if (target.path.starts_with(kQueuePrefix))
-    return read_add_request(backend, request, target, lacks_transactions);
+                                  const Target& target) {
+  if (target.path.starts_with(kQueuePrefix)) return read_add_request(backend, request, target);
   if (!request.body.empty())
     return Error{Errc::bad_request, no_body_expected().message + "; put its parameters into the URL"};
-  if (target.path.starts_with(kTakePrefix))
-    return read_take_request(backend, request, target, lacks_transactions);
+  if (target.path.starts_with(kTakePrefix)) return read_take_request(backend, request, target);
   return read_receipt_request(backend, request, target);
 }
 

@@ -18,9 +18,9 @@ inline constexpr std::string_view kReceiptPrefix = "/v1/receipts/";
 Result<void> admit_to_queue(const AuthorizedBackend& backend, const jobs::Queue& queue, OnceId& once,
                             OpCode code = OpCode::put);
 
-/// Parses and authorizes. `lacks_transactions`: by the node's topology, which may be outdated.
+/// Parses and authorizes.
 /// Errors: bad_request, too_large; those of AuthorizedBackend.
 Result<std::unique_ptr<KeyRequest>> read_job_request(const AuthorizedBackend& backend, const Request& request,
-                                                     const Target& target, bool lacks_transactions);
+                                                     const Target& target);
 
 }  // namespace dkv::http

@@ -148,17 +148,6 @@ class GiveBack final : public JobStep {
   const std::chrono::milliseconds delay_;
 };
 
-class TransactionProbe final : public JobStep {
- public:
-  using JobStep::JobStep;
-
-  Answer finish(KeyApi&, rpc::Reply& reply) const override {
-    const auto error = error_of_step(reply);
-    if (error && error->code != Errc::condition_failed) return answer_to(*error);
-    return answer_to(Error{Errc::unavailable, "transactions are being enabled; retry"});
-  }
-};
-
 }  // namespace
 
 std::unique_ptr<KeyRequest> add_job(KeyRequest put, jobs::Queue queue, jobs::JobPath job,
@@ -192,12 +181,6 @@ std::unique_ptr<KeyRequest> extend_hold(const jobs::Receipt& receipt, std::chron
 
 std::unique_ptr<KeyRequest> give_job_back(jobs::Receipt receipt, std::chrono::milliseconds delay) {
   return std::make_unique<GiveBack>(std::move(receipt), delay);
-}
-
-std::unique_ptr<KeyRequest> probe_for_transactions(const jobs::Queue& queue) {
-  jobs::RequestBuilder batch;
-  batch.add(OpCode::check, queue.base(), {Condition::Kind::missing});
-  return std::make_unique<TransactionProbe>(std::move(batch.request));
 }
 
 }  // namespace dkv::http

@@ -19,7 +19,5 @@ std::unique_ptr<KeyRequest> finish_job(const jobs::Receipt& receipt, OnceId once
 std::unique_ptr<KeyRequest> extend_hold(const jobs::Receipt& receipt, std::chrono::milliseconds hold);
 /// Reads the job, and then moves it.
 std::unique_ptr<KeyRequest> give_job_back(jobs::Receipt receipt, std::chrono::milliseconds delay);
-/// Always fails, with the router's reason. Only the router knows whether the node's topology is current.
-std::unique_ptr<KeyRequest> probe_for_transactions(const jobs::Queue& queue);
 
 }  // namespace dkv::http

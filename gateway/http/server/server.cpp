@@ -89,7 +89,7 @@ class HttpServer::Impl {
         api_({options_.node_name, options_.max_value_bytes, options_.call_timeout,
               options_.forwards,
               options_.allowed_origins, options_.own_host, options_.is_foreign, options_.access.get(),
-              options_.lacks_transactions, is_loopback_host(options_.host) || is_loopback_host(options_.own_host)},
+              is_loopback_host(options_.host) || is_loopback_host(options_.own_host)},
              backend, shared_.answers) {
     DKV_ASSERT(options_.loops >= 1 && options_.loops <= kMaxRequestThreads);
     shared_.access = options_.access.get();

@@ -38,8 +38,6 @@ struct HttpServerOptions {
   std::function<bool(const std::string&)> is_foreign{};
   /// For the marks of resume tokens. Any thread; must not wait.
   std::function<ClusterIdentity()> identity = [] { return ClusterIdentity{}; };
-  /// Job queues need transactions. Any thread; must not wait.
-  std::function<bool()> lacks_transactions = [] { return false; };
   /// Whose pages may write and read, as pages.hpp has it; and the host that clients know this node by.
   std::vector<std::string> allowed_origins{};
   std::string own_host{};

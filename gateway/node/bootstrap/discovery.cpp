@@ -12,9 +12,7 @@
 #include "gateway/client/client.hpp"
 #include "gateway/node/bootstrap/addresses.hpp"
 #include "messages/compat.hpp"
-#include "messages/compat_requests.hpp"
 #include "messages/list_text.hpp"
-#include "topology/formats.hpp"
 #include "topology/inner.hpp"
 
 namespace dkv {
@@ -55,12 +53,7 @@ Result<std::vector<std::string>> live_endpoints(const NodeSecurity& security,
 
 Result<ReportedTopology> topology_at(const NodeSecurity& security, const std::string& endpoint,
                                      std::chrono::milliseconds timeout) {
-  Client client(security.client_options({endpoint}, timeout));
-  auto reported = client.reported_topology_of(endpoint);
-  if (reported || !compat::lacks_request(reported.error())) return reported;
-  const auto topology = client.topology_of(endpoint);  // an older release
-  if (!topology) return topology.error();
-  return ReportedTopology{*topology};
+  return Client(security.client_options({endpoint}, timeout)).reported_topology_of(endpoint);
 }
 
 /// `own` is null while the node knows no cluster.
@@ -68,7 +61,8 @@ Result<ReportedTopology> topology_among(const NodeSecurity& security, const std:
                                         const ClusterIdentity* own, std::chrono::milliseconds timeout) {
   Result<ReportedTopology> found = Error{Errc::unavailable, "no node sent its topology"};
   for (const std::string& endpoint : live) {
-    if (auto reported = topology_at(security, endpoint, timeout)) found = std::move(reported);
+    if (auto reported = topology_at(security, endpoint, timeout); reported || !found)
+      found = std::move(reported);
     if (found && (own == nullptr || !found->is_foreign_to(*own))) break;
   }
   return found;
@@ -79,15 +73,11 @@ Result<void> add_node_through(const NodeSecurity& security, const std::string& e
                               const std::string& zone) {
   Client client(security.client_options({endpoint}, kAddTimeout));
   const auto known = client.whole_topology_of(endpoint);
-  if (!known && compat::lacks_request(known.error()))
-    return Error{Errc::bad_request,
-                 endpoint + " runs an older release that cannot add nodes: upgrade it first"};
   if (!known) return known.error();
   if (membership_of(lineage_of(*known), cluster) == Membership::foreign)
     return Error{Errc::unavailable, endpoint + " belongs to another cluster"};
   rpc::Control command{rpc::ControlAction::add_node, "", node, std::move(names)};
-  // Otherwise the zone would need an answer from every node. announce_zone() waits for that instead.
-  if (needs_extended_format(*known)) compat::add_zone(command, zone);
+  compat::add_zone(command, zone);
   const auto added = client.control(endpoint, command);
   if (!added) return added.error();
   return {};

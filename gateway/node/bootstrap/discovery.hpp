@@ -55,8 +55,7 @@ ReportedTopology listen_for_cluster(const NodeSecurity& security, const Topology
 
 /// Returns a topology that contains `node`. Adds the node if it is unknown and has `addresses`. Tries for 30
 /// s, through any node of the cluster. Errors: bad_request (also if the endpoints belong to two clusters, or
-/// by check_has_moved()), unauthenticated, unavailable, in_use (an address). `zone` is registered with the
-/// node only if the cluster is known to support zones.
+/// by check_has_moved()), unauthenticated, unavailable, in_use (an address).
 Result<ReportedTopology> join_cluster(const NodeSecurity& security, std::vector<std::string> endpoints,
                                       const std::string& node, const std::vector<std::string>& addresses,
                                       const ListenOptions& listen, const NewHosts& hosts,

@@ -10,6 +10,7 @@
 #include "gateway/node/bootstrap/founding.hpp"
 #include "gateway/node/bootstrap/initial_hosts.hpp"
 #include "gateway/node/bootstrap/new_clients.hpp"
+#include "gateway/node/bootstrap/old_node_guard.hpp"
 #include "gateway/node/bootstrap/one_node_store.hpp"
 #include "gateway/node/bootstrap/registered_host.hpp"
 #include "gateway/text/escaping.hpp"
@@ -155,14 +156,8 @@ Result<ReportedTopology> find_cluster(const TopologySources& sources, SavedState
   return await_registered_host(sources, *found, saved.identity(found->topology->id));
 }
 
-Result<TopologyPtr> apply_new_hosts(const TopologyPtr& topology, const TopologySources& sources,
-                                    const SavedState& saved) {
-  const bool may_downgrade = saved.accepted && !saved.accepted->transactions;
+Result<TopologyPtr> apply_new_hosts(const TopologyPtr& topology, const TopologySources& sources) {
   for (const auto& [node, host] : sources.options.new_hosts) {
-    // `node move` refuses such a name. Here the cluster may be down, and unable to enable transactions first.
-    if (may_downgrade && host.find('_') != std::string::npos)
-      sources.listen.warn("--new-hosts: releases before 0.2.0 cannot read the '_' in " + host +
-                          ", so no node can be downgraded to one");
     if (topology->find_node(node) == nullptr)
       sources.listen.warn("--new-hosts: " + unknown_node("the cluster", *topology, node).message);
   }
@@ -237,7 +232,7 @@ Result<FirstTopology> first_topology(const TopologySources& sources) {
   if (!saved) return saved.error();
   const auto found = find_cluster(sources, *saved);
   if (!found) return found.error();
-  const auto moved = apply_new_hosts(found->topology, sources, *saved);
+  const auto moved = apply_new_hosts(found->topology, sources);
   if (!moved) return moved.error();
   FirstTopology first{without_site(**moved)};
   const Topology& topology = *first.topology;
@@ -279,6 +274,11 @@ Result<FirstTopology> first_topology(const TopologySources& sources) {
   }
   first.address = *address;
   if (saved->newest()) warn_of_kept_addresses(*saved->newest(), topology, sources);
+  const Topology& newest = saved->newest() && !topology.format_9 ? *saved->newest() : topology;
+  if (newest.change != 0 && !newest.format_9)
+    OldNodeGuard(
+        sources.security, self->name, [&] { return first.topology; }, sources.listen.warn)
+        .await_stop();
   return first;
 }
 

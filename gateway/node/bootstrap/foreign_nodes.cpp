@@ -39,8 +39,8 @@ class Probes {
     Probe& probe = probes_[*peer];
     const bool is_confirmed = probe.identity && membership_of(*probe.identity, own) == Membership::confirmed;
     if (transport_.is_connected(*peer) && (probe.is_open || is_confirmed)) return;
-    rpc::Request request = rpc::topology_request();
-    request.whole = request.with_founders = !std::exchange(probe.was_refused, false);
+    rpc::Request request = rpc::whole_topology_request();
+    request.with_founders = true;
     probe.http_endpoint = node.http;
     probe.is_open = transport_.send(*peer, 0, rpc::encode(request), Membership::foreign).has_value();
   }
@@ -55,7 +55,6 @@ class Probes {
         Probe& probe = probes_.at(peer);
         probe.is_open = false;
         probe.identity = identity_in_reply(bytes);
-        probe.was_refused = !probe.identity;
         if (probe.identity) answers[probe.http_endpoint] = *probe.identity;
       });
     }
@@ -66,7 +65,6 @@ class Probes {
   struct Probe {
     std::string http_endpoint;
     std::optional<ClusterIdentity> identity;
-    bool was_refused = false;  // an older release does not know founders
     bool is_open = false;
   };
 

@@ -32,8 +32,7 @@ bool has_new_hosts(const Topology& topology, const NewHosts& hosts);
 /// The site of a folder with the topology `saved` and the site `before`, once it starts with `hosts`: a hash
 /// of the list, so that nodes agree without talking. It stays the same
 /// - if the list changes nothing, as when the option was left in place;
-/// - if the list names just the only keeper, which then moves while the other nodes run;
-/// - before topology format 9, since nodes of an older release could not follow.
+/// - if the list names just the only keeper, which then moves while the other nodes run.
 std::uint64_t site_after(const NewHosts& hosts, const Topology& saved, std::uint64_t before);
 
 /// The value of the option that gives every node its host in `topology`.

@@ -30,8 +30,7 @@ std::string reason_for_outage(const MemberStatus& copy, bool is_registered_prima
 }
 
 bool has_backup_stalled(const MemberStatus& copy, const NodeCircumstances& node) {
-  // Before format 9, a former primary does not learn of later points.
-  if (!copy.ready || (!copy.primary && !node.topology->format_9)) return false;
+  if (!copy.ready) return false;
   const auto shards = node.measures.shards();
   const auto measures = shards.find(copy.shard_name);
   if (measures == shards.end()) return false;

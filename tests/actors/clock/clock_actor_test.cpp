@@ -93,19 +93,14 @@ TEST_F(SharedClock, TellsTheTimeIfItKnows) {
   EXPECT_EQ(world_.last_to(), kOtherClock);
 }
 
-TEST_F(SharedClock, KeepsTheLatestBackupTimeAndTellsItFromFormat9) {
+TEST_F(SharedClock, KeepsTheLatestBackupTimeAndReportsIt) {
   for (const std::uint64_t time_ms : {500U, 300U, 0U})
     world_.tell(peer::TimeReply{.shard = kShard, .backed_up_ms = time_ms}, kOtherClock);
   EXPECT_EQ(measures_->backed_up_ms.value(), 500U);
   EXPECT_FALSE(clock_->is_known());
   clock_->lead();
-  for (const bool format_9 : {false, true}) {
-    Topology topology = *one_shard();
-    topology.format_9 = format_9;
-    world_.tell(TopologyChanged{std::make_shared<const Topology>(topology)});
-    world_.tell(peer::TimeRequest{kShard, 99, 123}, kOtherClock);
-    EXPECT_EQ(world_.said<peer::TimeReply>().backed_up_ms, format_9 ? 500U : 0U);
-  }
+  world_.tell(peer::TimeRequest{kShard, 99, 123}, kOtherClock);
+  EXPECT_EQ(world_.said<peer::TimeReply>().backed_up_ms, 500U);
 }
 
 }  // namespace

@@ -211,9 +211,6 @@ TEST_F(ExecutorTest, ACheckReportsAnExpiryOnlyIfItCanLogIt) {
 
 // Found by distrikv-sim --everything --seed 82002942.
 TEST_F(ExecutorTest, LogsAnExpiryThatTheSweepHasPassed) {
-  auto topology = std::make_shared<Topology>(*state_.topology);
-  topology->transactions = true;
-  state_.topology = topology;
   for (const char* key : {"b", "c"}) put(key, "1", {Ttl::Kind::limited, 5});
   now_ += 5ms;
   DiskWait wait;

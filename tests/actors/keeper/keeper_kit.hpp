@@ -7,6 +7,7 @@
 #include "actors/keeper/keeper_actor.hpp"
 #include "tests/actors/conversation.hpp"
 #include "tests/sim/world/disk.hpp"
+#include "topology/change.hpp"
 #include "topology/codec.hpp"
 
 namespace dkv::test {
@@ -26,7 +27,7 @@ inline TopologyPtr three_keepers() {
 
 /// As the register has it: made by a change, with the keepers' folders.
 inline TopologyPtr version(std::uint64_t version, std::vector<Keeper> keepers) {
-  auto topology = std::make_shared<Topology>(*three_keepers());
+  auto topology = std::make_shared<Topology>(in_newest_format(*three_keepers()));
   topology->version = version;
   topology->change = 1000 + version;
   topology->keepers = std::move(keepers);

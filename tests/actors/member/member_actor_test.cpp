@@ -41,7 +41,6 @@ TEST_F(Member, ReportsALowDiskWithItsFirstGrant) {
   now.replicas = now.in_sync = {kPrimaryNode};
   now.epoch = Epoch{2};
   auto topology = std::make_shared<Topology>(*topology_);
-  topology->resilience = true;
   topology->shards = {now};
   Effects out;
   member_.on_message({kRegistrar, {}, TopologyChanged{topology}}, world_.now(), out);  // in the same turn
@@ -70,7 +69,7 @@ TEST_F(Member, LeadsInAnEpochThatItsOwnProcessBegan) {  // R6
   choose();
   EXPECT_EQ(member_.epoch(), shard().epoch);
   const auto first = world_.said<AppendFrame>();
-  EXPECT_EQ(first.last, (Position{shard().epoch, Seq{6}}));
+  EXPECT_EQ(first.last, (Position{shard().epoch, Seq{7}})) << "the start of the epoch, and its name";
   EXPECT_GT(shard().epoch, Epoch{2});
 }
 
@@ -215,7 +214,6 @@ TEST_F(InSync, APrimaryThatIsStoppedDropsNobody) {
 
 TEST_F(InSync, ABusyReplicaHasASlowDiskOnlyIfWritesWaitForIt) {
   auto three = std::make_shared<Topology>(*topology_);
-  three->resilience = true;
   three->min_in_sync = 2;
   three->nodes.emplace_back().id = NodeId{9};
   three->shards[0].replicas.push_back(NodeId{9});

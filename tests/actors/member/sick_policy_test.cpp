@@ -24,7 +24,6 @@ class ThreeCopies : public Member {
   void SetUp() override {
     Topology topology = *topology_;
     topology.nodes.push_back({kGamma, "gamma", "h:1", "h:2", "h:3", "h:4", "h:5"});
-    topology.transactions = topology.resilience = topology.format_8 = true;
     topology_ = std::make_shared<const Topology>(std::move(topology));
     become_first_primary();
     ShardInfo next = shard();

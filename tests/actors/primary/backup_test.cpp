@@ -15,8 +15,8 @@ class BackedUpShard : public Shard {
   void query(decltype(backup::Query::step) step, std::uint64_t run = 1) {
     rpc::Request request;
     request.type = rpc::Type::maintenance;
-    request.maintenance = std::make_shared<const rpc::Maintenance>(
-        rpc::Maintenance{kShard, rpc::Service::backup, backup::encode(backup::Query{run, std::move(step)})});
+    request.maintenance = std::make_shared<const rpc::Maintenance>(rpc::Maintenance{
+        kShard, rpc::Service::backup, backup::encode(backup::Query{run, std::move(step), 0})});
     ask(std::move(request));
   }
   Seq retained_after_checkpoint(std::uint64_t seq) {

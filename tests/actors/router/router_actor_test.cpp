@@ -168,26 +168,12 @@ TEST_F(Router, KeepsAnAtomicBatchTogether) {
   EXPECT_FALSE(world_.has_said<ClientRequest>());
 }
 
-TEST_F(Router, SendsATransactionToItsHomeOnceTransactionsAreEnabled) {
+TEST_F(Router, SendsATransactionToItsHome) {
   rpc::Request transfer =
       request_of({{OpCode::get, {key_of(kFar), ""}}, {OpCode::put, {key_of(kNear), "v"}}});
   transfer.atomic = true;
   rpc::Request bounded = request_of({{OpCode::increment, {key_of(kNear), ""}}});
   bounded.operations[0].bounds.max = 5;
-  const auto expect_refusals = [&](Errc code, const std::string& text) {
-    for (const rpc::Request& request : {transfer, bounded}) {
-      ask(request);
-      const OperationResult result = result_of(world_.said<ClientReply>());
-      EXPECT_EQ(result.code, code);
-      EXPECT_NE(result.message.find(text), std::string::npos) << result.message;
-    }
-  };
-  expect_refusals(Errc::unavailable, "keepers");  // the node's first topology may be stale
-  world_.tell(TopologyChanged{topology_});
-  expect_refusals(Errc::bad_request, "distrikv enable");
-  auto enabled = std::make_shared<Topology>(*topology_);
-  enabled->transactions = true;
-  world_.tell(TopologyChanged{enabled});
   for (const rpc::Request& request : {transfer, bounded}) {
     ask(request);
     EXPECT_EQ(world_.said<ClientRequest>().call->request.operations.size(), request.operations.size());
@@ -205,10 +191,6 @@ TEST_F(Router, RefusesAWaitThatCannotBeServedAndRedirectsOthers) {
     ASSERT_EQ(error_of(reply), Errc::bad_request) << cause;
     EXPECT_NE(std::get<Error>(reply.call->reply.body).message.find(cause), std::string::npos) << cause;
   };
-  auto next = std::make_shared<Topology>(*topology_);
-  world_.tell(TopologyChanged{next});
-  expect_refusal(wait(get("k")), "distrikv enable");
-  next->transactions = true;
   EXPECT_EQ(result_of(wait(get(key_of(kFar)))).code, Errc::moved);
   expect_refusal(wait(get("k"), {.wait_ms = rpc::kMaxWaitMs + 1}), "1 h");
   expect_refusal(wait(get("k"), {.park_ms = 0}), "park_ms");
@@ -293,14 +275,6 @@ TEST_F(Router, MakesEachWriteWithALeaseAPartAndOrdersThoseOfOneKey) {
     ask(request);
     return world_.said<ClientRequest>();
   };
-  world_.tell(TopologyChanged{topology_});  // now it is the register's
-  world_.tell(answered(ask_attaching(key_of(kShard)), versions({1})));
-  const std::string refusal = result_of(world_.said<ClientReply>()).message;
-  EXPECT_NE(refusal.find("distrikv enable"), std::string::npos) << refusal;
-
-  auto enabled = std::make_shared<Topology>(*topology_);
-  enabled->transactions = true;
-  world_.tell(TopologyChanged{enabled});
   EXPECT_EQ(ask_attaching(key_of(kShard, 1)).call->request.operations.size(), 1U);
   EXPECT_EQ(world_.said<ClientRequest>().call->request.operations.at(0).code, OpCode::get);
 
@@ -312,9 +286,6 @@ TEST_F(Router, MakesEachWriteWithALeaseAPartAndOrdersThoseOfOneKey) {
 }
 
 TEST_F(Router, HoldsBackOnlyTheOperationsOnARepeatedLeasedKey) {
-  auto enabled = std::make_shared<Topology>(*topology_);
-  enabled->transactions = true;
-  world_.tell(TopologyChanged{enabled});
   rpc::Request request = request_of({{OpCode::put, {key_of(kShard), "1"}},
                                      {OpCode::put, {key_of(kShard), "2"}},
                                      {OpCode::put, {key_of(kShard, 1), "plain"}}});
@@ -332,9 +303,6 @@ TEST_F(Router, HoldsBackOnlyTheOperationsOnARepeatedLeasedKey) {
 }
 
 TEST_F(Router, RoutesARenewalByTheLeasesSlot) {
-  auto enabled = std::make_shared<Topology>(*topology_);
-  enabled->transactions = true;
-  world_.tell(TopologyChanged{enabled});
   rpc::Request request =
       request_of({{OpCode::lease_renew, {lease_key({SlotId{1}, {Epoch{1}, Seq{1}}, kMinLeaseMs}), ""}}});
   ask(request);
@@ -389,9 +357,19 @@ TEST_F(Router, GivesAllOfTheTopologyToWhoAsksForIt) {
   ask(request);
   EXPECT_EQ(std::get<rpc::TopologyReply>(world_.said<ClientReply>().call->reply.body).encoded,
             encode_for_clients(*changed));
-  request.whole = true;
-  ask(request);
+  ask(rpc::whole_topology_request());
   EXPECT_EQ(std::get<rpc::TopologyReply>(world_.said<ClientReply>().call->reply.body).encoded, encode(*changed));
+}
+
+TEST_F(Router, RefusesTheWholeTopologyToWhoCannotReadItsFormat) {
+  rpc::Request without_flags = rpc::topology_request();
+  without_flags.whole = true;
+  rpc::Request without_last_flag = rpc::whole_topology_request();
+  without_last_flag.reads_format_9 = false;
+  for (const rpc::Request& request : {without_flags, without_last_flag}) {
+    ask(request);
+    EXPECT_EQ(std::get<Error>(world_.said<ClientReply>().call->reply.body).code, Errc::bad_request);
+  }
 }
 
 TEST_F(Router, GathersStatusFromEveryLocalMemberAndTheRegistrar) {
@@ -426,7 +404,7 @@ TEST_F(Router, AStandInAffectsReadinessOnlyOnceItHasBeenInSync) {
     auto healing = std::make_shared<Topology>(*topology_);
     ShardInfo& shard = *std::ranges::find(healing->shards, kNear, &ShardInfo::id);
     shard.stand_ins = {{kPrimaryNode, kReplicaNode}};
-    shard.folders.assign(was_in_sync ? 1 : 0, {kPrimaryNode, 1});
+    shard.new_copies.assign(was_in_sync ? 0 : 1, kPrimaryNode);
     world_.tell(TopologyChanged{healing});
     rpc::Request request;
     request.type = rpc::Type::status;

@@ -3,8 +3,10 @@
 #include <gtest/gtest.h>
 #include <malloc.h>
 
+#include "actors/runtime/zmq/peer/link.hpp"
 #include "messages/frame.hpp"
 #include "messages/limits.hpp"
+#include "tests/actors/runtime/fake_peer.hpp"
 #include "tests/actors/runtime/slow_link.hpp"
 #include "tests/actors/runtime/world_kit.hpp"
 
@@ -300,9 +302,12 @@ class EventPortInput : public ::testing::Test {
  protected:
   EventPortInput() {
     publisher_.set(zmq::sockopt::linger, 0);
+    const Epoch process{runtime::process_in(routing_id_for(kTwo))};
+    publisher_.set(zmq::sockopt::xpub_welcome_msg, *FramePacker().finish(ShardId{0}, process, {}, {}));
     publisher_.bind("tcp://" + test_.topology->find_node(kOne)->events);
     test_.spawn(kMainThread, member_of(kTwo), follower(kOne, frames_));
     test_.start();
+    peer_.identify_as(kOne);
   }
   void publish(const std::vector<std::string>& parts) {
     for (std::size_t i = 0; i < parts.size(); ++i) {
@@ -315,6 +320,7 @@ class EventPortInput : public ::testing::Test {
   zmq::socket_t publisher_{context_, zmq::socket_type::pub};
   Frames frames_ = std::make_shared<Seen<std::string>>();
   TestWorld test_{make_topology(2), kTwo};
+  FakePeer peer_{*test_.topology, kTwo, kTwo};
 };
 
 TEST_F(EventPortInput, GivesBytesOnUncheckedButOnlyOfOnePart) {
@@ -323,6 +329,7 @@ TEST_F(EventPortInput, GivesBytesOnUncheckedButOnlyOfOnePart) {
     publish({topic + "hello"});
     return !frames_->now().empty();
   }));
+  const std::uint64_t refused_before_admission = test_.world.counters().frames_refused;
   publish({topic + "of", "several", "parts"});
   publish({topic + std::string(1'000, '\xff')});
   publish({"another topic"});
@@ -331,7 +338,7 @@ TEST_F(EventPortInput, GivesBytesOnUncheckedButOnlyOfOnePart) {
   const auto frames = frames_->now();
   EXPECT_EQ(frames[frames.size() - 2], topic + std::string(1'000, '\xff'));
   for (const std::string& bytes : frames) EXPECT_EQ(bytes.find("of"), std::string::npos);
-  EXPECT_EQ(test_.world.counters().frames_refused, 1U);
+  EXPECT_EQ(test_.world.counters().frames_refused, refused_before_admission + 1);
 }
 
 TEST_F(EventPortInput, ResubscribesAfterAProtocolError) {

@@ -13,7 +13,7 @@ TEST(Greeting, KnowsWhatAGreetingSaid) {
   Greeting greeting;
   EXPECT_TRUE(greeting.understands(0, at(0s)));
   EXPECT_FALSE(greeting.understands(1, at(0s)));
-  greeting.heard_through(1);
+  greeting.heard_through(1, 71);
   greeting.got({2, false}, at(0s));
   EXPECT_TRUE(greeting.understands(1, at(1s)));
   EXPECT_TRUE(greeting.understands(2, at(1s)));
@@ -34,12 +34,12 @@ TEST(Greeting, AsksSeldomerAndSeldomerWhoeverDoesNotAnswer) {
 
 TEST(Greeting, ForgetsAndAsksANodeThatSpeaksThroughAnotherConnection) {
   Greeting greeting;
-  greeting.heard_through(1);
+  greeting.heard_through(1, 71);
   greeting.got({1, false}, at(0s));
-  greeting.heard_through(1);
+  greeting.heard_through(1, 71);
   EXPECT_TRUE(greeting.understands(1, at(1s)));
   EXPECT_FALSE(greeting.is_due(at(1s)));
-  greeting.heard_through(2);
+  greeting.heard_through(2, 72);
   EXPECT_FALSE(greeting.understands(1, at(1s)));
   EXPECT_TRUE(greeting.is_due(at(1s)));
 }
@@ -64,7 +64,7 @@ TEST(Greeting, KnowsOnlyTheProcessThatHasGreeted) {
 
 TEST(Greeting, ForgetsANodeThatFellSilent) {
   Greeting greeting;
-  greeting.heard_through(1);
+  greeting.heard_through(1, 71);
   greeting.got({1, false}, at(0s));
   Duration time = 0s;
   for (int asked = 0; asked < 2; time += 1s) {  // one question may be lost

@@ -9,7 +9,6 @@ namespace {
 
 constexpr NodeId kCaller{1};
 constexpr NodeId kCalled{2};
-constexpr TimePoint kSomeTime = TimePoint{} + 1h;
 
 Topology with_keeper(std::uint64_t incarnation, std::uint64_t since) {
   Topology topology;
@@ -37,13 +36,11 @@ PeerAdmission::Verdict answers(const PeerAdmission& two, PeerAdmission& one) {
 
 TEST(PeerAdmission, AdmitsOnlyProcessesOfItsOwnCluster) {
   PeerAdmission own = founded_by(11, 100);
-  EXPECT_FALSE(own.admits_message(kCaller, 101, kSomeTime)) << "it has not identified itself";
+  EXPECT_FALSE(own.admits(kCaller, 101)) << "it has not identified itself";
   EXPECT_FALSE(calls(founded_by(11, 101), own).is_stranger);
   EXPECT_TRUE(calls(founded_by(22, 102), own).is_stranger);
-  EXPECT_TRUE(own.admits_message(kCaller, 101, kSomeTime));
-  EXPECT_TRUE(own.admits_frames(kCaller, 101));
-  EXPECT_FALSE(own.admits_message(kCaller, 102, kSomeTime));
-  EXPECT_FALSE(own.admits_frames(kCaller, 102));
+  EXPECT_TRUE(own.admits(kCaller, 101));
+  EXPECT_FALSE(own.admits(kCaller, 102));
   EXPECT_EQ(own.identity().founders, Founders{11});
   EXPECT_EQ(own.identity_of(kCaller, 102).value_or(ClusterIdentity{}).founders, Founders{22});
 }
@@ -60,8 +57,8 @@ TEST(PeerAdmission, ACopyAndItsOriginalIgnoreEachOther) {
   copy.learn(with_keeper(11, 2));
   EXPECT_TRUE(calls(copy, original).is_other_site);
   EXPECT_TRUE(answers(original, copy).is_other_site);
-  EXPECT_FALSE(original.admits_message(kCaller, 101, kSomeTime));
-  EXPECT_FALSE(copy.admits_frames(kCalled, 100));
+  EXPECT_FALSE(original.admits(kCaller, 101));
+  EXPECT_FALSE(copy.admits(kCalled, 100));
   EXPECT_FALSE(calls(at_site(5, 11, 102), copy).is_stranger);
   const PeerAdmission::Verdict other_cluster = calls(at_site(6, 22, 103), copy);
   EXPECT_TRUE(other_cluster.is_stranger);
@@ -111,15 +108,15 @@ TEST(PeerAdmission, ABlankNodeAdoptsOnlyTheClusterThatItHasCalled) {
   PeerAdmission blank = blank_node(100);
   calls(founded_by(22, 102), blank);
   EXPECT_TRUE(blank.identity().is_blank());
-  EXPECT_FALSE(blank.admits_message(kCaller, 102, kSomeTime));
+  EXPECT_FALSE(blank.admits(kCaller, 102));
 
   PeerAdmission member = founded_by(11, 101);
   EXPECT_TRUE(answers(blank, member).needs_answer);
-  EXPECT_FALSE(member.admits_message(kCalled, 100, kSomeTime)) << "it may be at another address";
+  EXPECT_FALSE(member.admits(kCalled, 100)) << "it may be at another address";
   EXPECT_TRUE(calls(member, blank).needs_answer);
   EXPECT_EQ(blank.identity().founders, Founders{11});
   EXPECT_TRUE(answers(blank, member).needs_answer);
-  EXPECT_TRUE(member.admits_message(kCalled, 100, kSomeTime));
+  EXPECT_TRUE(member.admits(kCalled, 100));
   EXPECT_FALSE(calls(member, blank).needs_answer) << "the exchange ends";
 }
 
@@ -130,10 +127,10 @@ TEST(PeerAdmission, ANodeThatWasRefusedByABlankOneIdentifiesItselfAgain) {
   peer::Identity of_third_node = founded_by(11, 103).identity_for(kCalled);
   of_third_node.echo = wiped.process();
   wiped.take(NodeId{3}, 103, of_third_node);
-  EXPECT_FALSE(wiped.admits_message(kCaller, 101, kSomeTime));
+  EXPECT_FALSE(wiped.admits(kCaller, 101));
   ASSERT_TRUE(answers(wiped, member).needs_answer);
   calls(member, wiped);
-  EXPECT_TRUE(wiped.admits_message(kCaller, 101, kSomeTime));
+  EXPECT_TRUE(wiped.admits(kCaller, 101));
 }
 
 TEST(PeerAdmission, ReportsABlankNodeThatNeverGetsItsAnswers) {
@@ -148,9 +145,9 @@ TEST(PeerAdmission, BlankNodesBootstrapTogether) {
   PeerAdmission two = blank_node(101);
   calls(one, two);
   answers(two, one);
-  EXPECT_TRUE(two.admits_message(kCaller, 100, kSomeTime));
+  EXPECT_TRUE(two.admits(kCaller, 100));
   one.learn(with_keeper(11, 1));
-  EXPECT_TRUE(one.admits_message(kCalled, 101, kSomeTime));
+  EXPECT_TRUE(one.admits(kCalled, 101));
   calls(one, two);
   EXPECT_EQ(two.identity().founders, Founders{11});
 }
@@ -159,19 +156,7 @@ TEST(PeerAdmission, ALateMessageOfAnEarlierProcessDoesNotLockOutTheCurrentOne) {
   PeerAdmission own = founded_by(11, 100);
   calls(founded_by(11, 102), own);
   calls(founded_by(11, 101), own);
-  EXPECT_TRUE(own.admits_message(kCaller, 102, kSomeTime));
-}
-
-TEST(PeerAdmission, AnOlderReleaseCountsOnlyWhileNoNewerProcessSpeaksForItsNode) {
-  PeerAdmission own = founded_by(11, 100);
-  EXPECT_TRUE(own.admits_message(kCaller, kOlderRelease, kSomeTime));
-  EXPECT_TRUE(own.admits_frames(kCaller, kOlderRelease));
-  calls(founded_by(11, 101), own);
-  EXPECT_TRUE(own.admits_message(kCaller, 101, kSomeTime));
-  EXPECT_FALSE(own.admits_message(kCaller, kOlderRelease, kSomeTime + 100ms));
-  EXPECT_FALSE(own.admits_frames(kCaller, kOlderRelease));
-  EXPECT_TRUE(own.admits_message(kCaller, kOlderRelease, kSomeTime + 5s)) << "it was downgraded";
-  EXPECT_TRUE(own.admits_frames(kCaller, kOlderRelease));
+  EXPECT_TRUE(own.admits(kCaller, 102));
 }
 
 TEST(PeerAdmission, TheFoundersAreBounded) {

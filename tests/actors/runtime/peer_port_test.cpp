@@ -6,6 +6,7 @@
 #include "actors/runtime/transfer_notice.hpp"
 #include "actors/runtime/zmq/peer/link.hpp"
 #include "messages/peer/peer.hpp"
+#include "tests/actors/runtime/fake_peer.hpp"
 #include "tests/actors/runtime/slow_link.hpp"
 #include "tests/actors/runtime/world_kit.hpp"
 
@@ -125,20 +126,12 @@ TEST(PeerPort, FindsANodeAgainThatCameBack) {
 /// A node that is a socket of the test's.
 class RawNode {
  public:
-  /// Without a routing id, it is of an older release.
-  RawNode(TopologyPtr topology, NodeId self, NodeId other, const std::string& routing_id = {})
-      : topology_(std::move(topology)),
-        self_(self),
-        out_(zmq::socket_type::dealer, topology_->find_node(other)->peer, 10'000, [&](zmq::socket_t& socket) {
-          if (!routing_id.empty()) socket.set(zmq::sockopt::routing_id, routing_id);
-        }) {
+  RawNode(const TopologyPtr& topology, NodeId self, NodeId other) : self_(self), out_(*topology, other, other) {
     in_.set(zmq::sockopt::linger, 0);
     in_.set(zmq::sockopt::rcvtimeo, static_cast<int>(std::chrono::milliseconds(kPatience).count()));
-    in_.bind("tcp://" + topology_->find_node(self)->peer);
+    in_.bind("tcp://" + topology->find_node(self)->peer);
   }
-  void send(peer::Body body) {
-    ASSERT_TRUE(out_.send({peer::encode({self_, topology_->id, std::move(body)})}));
-  }
+  void send(peer::Body body) { out_.send_as(self_, std::move(body)); }
   /// Skips identities.
   peer::Body receive() {
     peer::Body body = receive_any();
@@ -159,11 +152,10 @@ class RawNode {
 
  private:
   std::uint64_t other_process_ = 0;
-  TopologyPtr topology_;
   NodeId self_;
   zmq::context_t context_;
   zmq::socket_t in_{context_, zmq::socket_type::router};
-  RawSocket out_;
+  FakePeer out_;
 };
 
 TEST(PeerPort, GreetsAndAnswersAGreeting) {
@@ -173,6 +165,7 @@ TEST(PeerPort, GreetsAndAnswersAGreeting) {
   one.start();
   RawNode two(topology, kTwo, kOne);
   EXPECT_EQ(two.receive(), peer::Body(peer::Hello{peer::kNewestFeature, true}));
+  two.send(peer::Identity{});
   two.send(peer::Hello{peer::kNewestFeature, true});
   peer::Body answer;
   do {
@@ -194,6 +187,7 @@ TEST(PeerPort, SendsItsIdentityAChangedTopologyAndAGreetingFirstOnEachConnection
     EXPECT_TRUE(std::holds_alternative<peer::RegisterChosen>(two.receive_any())) << "run " << run;
     EXPECT_TRUE(std::holds_alternative<peer::Hello>(two.receive_any())) << "run " << run;
     // Once this is answered, no other greeting is due in the next run.
+    two.send(peer::Identity{});
     two.send(peer::Hello{peer::kNewestFeature, true});
     const peer::Body answer = peer::Hello{peer::kNewestFeature, false};
     EXPECT_TRUE(eventually([&] { return two.receive() == answer; }));
@@ -216,7 +210,7 @@ TEST(PeerPort, GreetsUnaskedOnceItHasGotAnIdentity) {
   TestWorld one(topology, kOne);
   one.spawn(kMainThread, member_of(kOne), {});
   one.start();
-  RawNode two(topology, kTwo, kOne, "dkv-to 1 process2connect1");
+  RawNode two(topology, kTwo, kOne);
   ASSERT_TRUE(std::get<peer::Identity>(two.receive_any()).founders.empty());
   two.send(peer::Identity{.founders = {4711}, .echo = two.other_process()});
   ASSERT_TRUE(eventually([&] {
@@ -339,8 +333,9 @@ class PeerPortInput : public ::testing::Test {
   }
   void expect_it_still_listens() {
     const std::size_t before = got_->now().size();
-    RawSocket other(zmq::socket_type::dealer, test_.node().peer);
-    ASSERT_TRUE(other.send({peer::encode({kTwo, test_.topology->id, some_ack()})}));
+    FakePeer other(*test_.topology, kOne, kOne);
+    other.identify_as(kTwo);
+    other.send_as(kTwo, some_ack());
     EXPECT_EQ(got_->wait_for(before + 1).size(), before + 1);
   }
 
@@ -349,7 +344,8 @@ class PeerPortInput : public ::testing::Test {
 };
 
 TEST_F(PeerPortInput, IgnoresWhatIsMalformedOrOfAnotherClusterOrFromAStranger) {
-  RawSocket other(zmq::socket_type::dealer, test_.node().peer);
+  FakePeer other(*test_.topology, kOne, kOne);
+  for (const NodeId sender : {kOne, kTwo, NodeId{9}}) other.identify_as(sender);
   const std::string good = peer::encode({kTwo, test_.topology->id, some_ack()});
   std::string other_version = good;
   ASSERT_EQ(other_version[1], '\x02');
@@ -373,18 +369,30 @@ TEST_F(PeerPortInput, IgnoresWhatIsMalformedOrOfAnotherClusterOrFromAStranger) {
 }
 
 TEST_F(PeerPortInput, IgnoresAConnectionThatWasMadeForAnotherNode) {
-  RawSocket misled(zmq::socket_type::dealer, test_.node().peer, 10,
-                   [](zmq::socket_t& socket) { socket.set(zmq::sockopt::routing_id, "dkv-to 3 12345678"); });
-  ASSERT_TRUE(misled.send({peer::encode({kTwo, test_.topology->id, some_ack()})}));
+  FakePeer misled(*test_.topology, kOne, NodeId{3});
+  misled.identify_as(kTwo);
+  misled.send_as(kTwo, some_ack());
+  EXPECT_TRUE(eventually([&] { return test_.logged("node 2 expects another node at this address"); }));
   EXPECT_TRUE(eventually([&] { return test_.world.counters().peer_refused == 1; }));
   EXPECT_TRUE(got_->now().empty());
 }
 
+TEST_F(PeerPortInput, IgnoresASenderThatNamesNoProcess) {
+  RawSocket nameless(zmq::socket_type::dealer, test_.node().peer);
+  for (const peer::Body& body : {peer::Body(peer::Identity{}), peer::Body(some_ack())})
+    ASSERT_TRUE(nameless.send({peer::encode({kTwo, test_.topology->id, body})}));
+  EXPECT_TRUE(eventually([&] { return test_.logged("node 2 runs a release before 0.8.0"); }));
+  EXPECT_TRUE(eventually([&] { return test_.world.counters().peer_refused == 2; }));
+  EXPECT_TRUE(got_->now().empty());
+  expect_it_still_listens();
+}
+
 TEST_F(PeerPortInput, CountsMessagesForShardsThatAreNotHere) {
-  RawSocket other(zmq::socket_type::dealer, test_.node().peer);
+  FakePeer other(*test_.topology, kOne, kOne);
+  other.identify_as(kTwo);
   peer::ReplicaAck ack = some_ack();
   ack.shard = ShardId{99};
-  ASSERT_TRUE(other.send({peer::encode({kTwo, test_.topology->id, ack})}));
+  other.send_as(kTwo, ack);
   EXPECT_TRUE(eventually([&] { return test_.world.counters().undeliverable == 1; }));
   expect_it_still_listens();
 }

@@ -15,13 +15,12 @@ const Address kRegistrar{kPrimaryNode, Role::registrar, {}};
 /// The steward of node 1, and the test as register, nodes and operator.
 class Steward : public testing::Test {
  protected:
-  explicit Steward(UserPolicy users = {})
-      : now_(*one_shard()), steward_(kStewardAddress, 99, {}, std::move(users)), talk_(steward_) {
+  explicit Steward(std::optional<User> first_admin = {})
+      : now_(*one_shard()), steward_(kStewardAddress, 99, {}, std::move(first_admin)), talk_(steward_) {
     now_.name = "c";
     now_.change = 7;
     now_.keepers = {{kPrimaryNode, 11, 1}};
   }
-  /// The probes of the nodes' releases get no answer.
   void learn() {
     announce();
     talk_.forget();
@@ -75,7 +74,7 @@ class Steward : public testing::Test {
   Conversation talk_;
 };
 
-TEST_F(Steward, HasTheFirstChangeMadeOnlyOnceEveryNodeUnderstandsIt) {
+TEST_F(Steward, ProposesOnceEveryNodeHasAnswered) {
   learn();
   want_pune();
   answer(1);
@@ -132,40 +131,7 @@ TEST_F(Steward, RemovesAStandInOnlyAfterTheOtherCopiesHaveConfirmed) {
   EXPECT_TRUE(talk_.said<ProposeChange>().change.shards.at(0).next.replicas.empty());
 }
 
-TEST_F(Steward, NamesTheNodesThatDoNotUnderstand) {
-  learn();
-  want_pune();
-  answer(1);
-  talk_.pass(4s);
-  const auto report = talk_.said<ControlReport>();
-  EXPECT_EQ(report.code, Errc::unavailable);
-  EXPECT_NE(report.text.find("no answer from beta"), std::string::npos) << report.text;
-  EXPECT_FALSE(talk_.has_said<ProposeChange>());
-}
-
-TEST_F(Steward, EnablesTransactionsOnlyOnceEveryNodeReadsFormatSix) {
-  now_.layout = 6;
-  learn();
-  want(ControlAction::enable_transactions, "");
-  answer(2);  // they echo the question, as older releases do
-  talk_.pass(1s);
-  EXPECT_EQ(outcome(), Errc::unavailable);
-  talk_.forget();
-  want(ControlAction::enable_transactions, "");
-  answer(0);
-  for (const NodeId node : {kPrimaryNode, kReplicaNode}) {
-    EXPECT_FALSE(talk_.has_said<ProposeChange>());
-    const auto query = talk_.said<peer::NodeQuery>();
-    talk_.tell(peer::NodeState{query.process, query.request & ~compat::kAsksForTransactions, 1},
-               {node, Role::keeper, {}});
-  }
-  settle(ChangeOutcome::chosen);
-  EXPECT_EQ(outcome(), Errc::ok);
-  EXPECT_TRUE(now_.transactions);
-}
-
-TEST_F(Steward, UnderFormatSixNoChangeWaitsForTheReleaseOfANode) {
-  now_.transactions = true;
+TEST_F(Steward, NoChangeNeedsAnAnswerFromEveryNode) {
   learn();
   want(ControlAction::set_zone, "beta", {"west"});
   answer(0);
@@ -252,16 +218,6 @@ TEST_F(Steward, DoesNotSayDoneWithoutReadingTheRegister) {
   EXPECT_EQ(outcome(), Errc::unavailable);
 }
 
-TEST_F(Steward, MakesTheFirstChangeWithoutANodeThatIsKnownToSupportIt) {
-  announce();
-  nodes_answer(2);
-  want_pune();
-  answer(1);
-  talk_.pass(1s);
-  settle(ChangeOutcome::chosen);
-  EXPECT_EQ(outcome(), Errc::ok);
-}
-
 TEST_F(Steward, RemovesACopyOnlyAfterTheOthersAreConfirmed) {
   now_.nodes.push_back({NodeId{3}, "gamma", "g:1", "g:2", "g:3", "g:4", "g:5"});
   ShardInfo& shard = now_.shards[0];
@@ -296,15 +252,6 @@ TEST_F(Steward, ReportsProgressWhileTheOnlyRemainingCopyIsScrubbed) {
   EXPECT_EQ(compat::step_in_progress({report.code, report.text}),
             "checking the remaining copy of shard city on alpha");
   EXPECT_FALSE(talk_.has_said<ProposeChange>());
-}
-
-TEST_F(Steward, TellsAnOldNodeFromASilentOne) {
-  learn();
-  want(ControlAction::enable_resilience, "");
-  answer(1);  // alpha echoes the question
-  talk_.pass(1s);
-  const std::string text = talk_.said<ControlReport>().text;
-  EXPECT_NE(text.find("Upgrade alpha. There is no answer from beta:"), std::string::npos) << text;
 }
 
 TEST_F(Steward, FailsACommandThatWasReversedBetweenTwoRequests) {
@@ -356,7 +303,7 @@ TEST_F(Steward, RefusesUserCommandsOnAnOpenNode) {
 const User kFirstAdmin{"admin", UserRole::admin, {}, std::string(32, 'a'), std::string(40, 'a')};
 
 struct SecureSteward : Steward {
-  SecureSteward() : Steward({kFirstAdmin, false}) {}
+  SecureSteward() : Steward(kFirstAdmin) {}
 };
 
 TEST_F(SecureSteward, ChangesUsersWithoutWaitingForNodes) {
@@ -366,25 +313,6 @@ TEST_F(SecureSteward, ChangesUsersWithoutWaitingForNodes) {
   settle(ChangeOutcome::chosen);
   EXPECT_EQ(outcome(), Errc::ok);
   EXPECT_EQ(now_.users.size(), 2U);
-}
-
-struct StewardAmongOpenNodes : Steward {
-  StewardAmongOpenNodes() : Steward({kFirstAdmin, true}) {}
-};
-
-TEST_F(StewardAmongOpenNodes, AddsTheFirstUserOnlyOnceEveryNodeCanReadUsers) {
-  now_.layout = 6;
-  learn();
-  want_monitor();
-  answer(1);
-  EXPECT_EQ(peer::feature_of(talk_.said<peer::NodeQuery>()), 4U);
-  talk_.pass(4s);
-  EXPECT_EQ(outcome(), Errc::unavailable);
-  talk_.forget();
-  want_monitor();
-  answer(2);
-  settle(ChangeOutcome::chosen);
-  EXPECT_EQ(outcome(), Errc::ok);
 }
 
 }  // namespace

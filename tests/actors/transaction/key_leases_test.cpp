@@ -179,15 +179,10 @@ TEST_F(KeyLease, ALeaseWithoutAnOwnerBelongsToTheFirstUserWhoRenewsIt) {
   }
 }
 
-TEST_F(KeyLease, AnAdminRevokesItOnlyWithResilienceAndItsKeysStayUntilItsTtlEnds) {  // L7
+TEST_F(KeyLease, AnAdminRevokesItAndItsKeysStayUntilItsTtlEnds) {  // L7
   const LeaseId lease = grant("a");
   attach("b", lease);
   const lease_admin::Query revocation{lease_admin::Step::revoke, {lease}};
-  topology_.resilience = false;
-  announce();
-  EXPECT_EQ(code(send(kA, revocation)), Errc::bad_request);
-  topology_.resilience = true;
-  announce();
   EXPECT_EQ(code(send(kB, revocation)), Errc::unavailable);
   pass(500ms);
   for (int repeat = 0; repeat < 2; ++repeat) EXPECT_EQ(entries(kA, revocation).at(0).left_ms, 1500U);
@@ -201,8 +196,6 @@ TEST_F(KeyLease, AnAdminRevokesItOnlyWithResilienceAndItsKeysStayUntilItsTtlEnds
 }
 
 TEST_F(KeyLease, ItsHolderOrTheAdminCanEndARevokedLeaseEarly) {
-  topology_.resilience = true;
-  announce();
   const std::vector<LeaseId> leases{grant("a", 60'000), grant("a", 60'000)};
   attach("b", leases[0]);
   attach("c", leases[1]);

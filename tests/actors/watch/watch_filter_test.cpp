@@ -6,20 +6,11 @@ namespace {
 
 class FilteringWatcher : public Watcher {
  protected:
-  FilteringWatcher() {
-    auto topology = watched_shard();
-    topology->resilience = true;
-    world_.tell(TopologyChanged{std::move(topology)});
-  }
   void resume(std::uint64_t watch, const std::string& prefix, Position from) {
     open(watch, prefix, from);
     EXPECT_EQ(world_.said<WatchNews>().kind, WatchNews::Kind::opened);
   }
 };
-
-TEST_F(Watcher, NamesNoPrefixesToPrimariesThatMayBeOlder) {
-  EXPECT_EQ(begin(1, "a", at(3, 10)).prefixes, Keys{});
-}
 
 TEST_F(FilteringWatcher, PassesWhatThePrimaryHasLeftOut) {
   const auto question = begin(1, "a", at(3, 10));

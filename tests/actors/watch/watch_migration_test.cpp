@@ -55,7 +55,6 @@ class WatcherOfTwoShards : public Watcher {
   /// After that token, a migration has left `tag` in `owner`.
   void migrate(const std::string& tag, ShardId owner) {
     auto topology = two_shards();
-    topology->resilience = true;
     topology->version = 10;
     topology->shards[owner.value - 1].epoch = topology->shards[owner.value - 1].gained = Epoch{10};
     topology->slots[slot_of(tag).value] = owner;
@@ -94,16 +93,13 @@ class WatcherOfTwoShards : public Watcher {
 };
 
 TEST_F(WatcherOfTwoShards, ATaggedWatchAsksAnotherShardOnlyOnceThatGainsSlots) {
-  auto topology = two_shards();
-  topology->resilience = true;
-  learn(topology);
   open(1, "{t}");
   answer_for(kShard, at(3, 10));
   EXPECT_EQ(world_.said<WatchNews>().positions, tagged_token());
   asked_of(kShard);
   EXPECT_FALSE(questions_.contains(kTaker));
 
-  topology = std::make_shared<Topology>(*topology);
+  auto topology = two_shards();
   topology->version = 10;
   topology->shards[1].epoch = topology->shards[1].gained = Epoch{10};
   topology->slots[slot_of("{t}").value] = kTaker;
@@ -129,7 +125,6 @@ TEST_F(WatcherOfTwoShards, AShardThatATokenOmitsIsFollowedFromItsFirstEvent) {
 
 TEST_F(WatcherOfTwoShards, ATaggedWatchNeedsAnOmittedShardOnlyIfItsSlotMayHaveBeenThere) {
   auto topology = two_shards();
-  topology->resilience = true;
   topology->shards[0].gained = Epoch{3};
   topology->shards[1].since = 2;
   learn(topology);
@@ -451,10 +446,8 @@ TEST_F(WatcherOfTwoShards, AWatchFromABoundaryGetsExactlyTheLaterEpochs) {
   world_.tell(OpenWatch{1, {""}, {{kShard, at(3, 12)}, {kTaker, at(8, 0)}}});
   world_.said<WatchNews>();
   answer_for(kTaker, at(9, 4));
-  FramePacker earlier;
-  earlier.add({EventType::epoch_start, "", "4;7:2-5"});  // slots of a shard that is gone
-  earlier.add({EventType::put, "old", "v"});
-  answer_for(kTaker, at(9, 4), *earlier.finish(kTaker, Epoch{4}, {}, {}) + taken(at(4, 2)));
+  EXPECT_EQ(asked_of(kTaker).from, at(8, 0));
+  answer_for(kTaker, at(9, 4), taken(at(4, 2)));
   EXPECT_EQ(keys(1), Keys{"a"});
 }
 

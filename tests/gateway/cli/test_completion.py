@@ -36,7 +36,7 @@ class CompletionTest(unittest.TestCase):
 
     def test_joins_the_words_that_bash_has_split(self):
         for node in ("--node", "h", ":", "7001"), ("--node", "=", "h", ":", "7001"):
-            self.assertEqual(complete(*node, "enable", "t"), ["transactions"])
+            self.assertEqual(complete(*node, "shard", "w"), ["weigh"])
         self.assertEqual(complete("set", "--ack", "="), ["committed", "local"])
         self.assertEqual(complete("set", "--ack", "=", "l"), ["local"])
 

@@ -20,7 +20,7 @@ class OperatorTest(ScriptedTest):
         shown = json.loads(self.distrikv("status", "--json").stdout)
         self.assertEqual(shown["shards"], [{"name": "city", "served": True, "primary": "alpha", "epoch": 5,
                                             "in_sync": ["beta"], "weight": 1, "slot_count": 16384, "writable": True,
-                                            "can_lose": {"writes": 1, "data": 1},
+                                            "can_lose": {"writes": 0, "data": 1},
                                             "leases": {"count": 0, "attached_keys": 0, "expired": 0},
                                             "transactions": {"commits": 0, "restarts": 0, "pending": 0, "locked": []},
                                             "replicas": [{"node": "beta", "sync": "in_sync", "lag_events": 0},
@@ -130,8 +130,9 @@ class OperatorTest(ScriptedTest):
     def test_diverged_histories_are_ranked_by_epoch_and_not_by_length(self):
         self.cluster.in_sync, self.cluster.registered, self.cluster.leaderless = [], [], True
         self.cluster.said = {name: (False, "contradicted", "another copy has writes that this one lacks") for name in NAMES}
-        self.cluster.last_epoch = {"alpha": 2, "beta": 2, "gamma": 4}
-        self.expect(self.distrikv("status"), 3, "alpha and beta end at event 90 of epoch 2; gamma ends at event 70 of epoch 4",
+        self.cluster.version = self.cluster.epoch = 2_000_005  # after rebuilds; epochs that are close would mean a rollback
+        self.cluster.last_epoch = {"alpha": 2, "beta": 2, "gamma": 1_000_004}
+        self.expect(self.distrikv("status"), 3, "alpha and beta end at event 90 of epoch 2; gamma ends at event 70 of epoch 1000004",
                     "same history for every shard", "distrikv promote city --to gamma --force")
         finished = self.distrikv("promote", "city", "--to", "gamma")
         self.expect(finished, 2, "on alpha ends at event 90 (epoch 2)", "alpha and beta may have another history")

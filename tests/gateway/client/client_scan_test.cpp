@@ -10,7 +10,6 @@ namespace {
 /// A node's pages of `keys`, two records each. Something happens in its shard before each.
 FakeNode::Script pages_of(std::set<std::string> keys) {
   return [keys = std::move(keys), count = std::uint64_t{0}](const rpc::Request& request) mutable {
-    if (!request.scan) return std::vector{refuse_all(request, Errc::not_found)};  // gets of content types
     ++count;
     rpc::ScanReply page;
     const rpc::Scan& scan = *request.scan;
@@ -52,14 +51,9 @@ TEST(Client, PutsTheShardsPagesTogether) {
   }
 }
 
-TEST(Client, ShowsDirectChildrenThoughANodeKnowsOfNoGroups) {
+TEST(Client, MergesTheDirectChildrenOfAllShards) {
   TwoNodes cluster;
-  cluster.a.set_script([answer = pages_of({"d/", "d/a/1", "d/a/2", "d/a/3", "d/b", "d/c/1", "e"})](
-                           const rpc::Request& request) mutable {
-    if (!request.scan || request.scan->grouping.delimiter.empty()) return answer(request);
-    const Error refusal{Errc::bad_request, "the rpc request is malformed"};
-    return std::vector<std::string>{rpc::encode(rpc::Reply{request.request_id, refusal})};
-  });
+  cluster.a.set_script(pages_of({"d/", "d/a/1", "d/a/2", "d/a/3", "d/b", "d/c/1", "e"}));
   cluster.b.set_script(pages_of({"d//", "d/a/4", "d/c/2", "d/c/3", "d/c/4", "d/d"}));
   Client client(seeded(cluster.a));
   ScanOptions options;

@@ -240,20 +240,15 @@ TEST(Client, SendsAnAtomicBatchAsAWholeToThePrimary) {
   EXPECT_EQ(cluster.b.requests(), 0);
 }
 
-TEST(Client, AnOlderNodeReportsTheDetailsThatItHas) {
+TEST(Client, ARefusedStatusRequestMeansAnUnsupportedRelease) {
   OneNode cluster;
   cluster.node.set_script([](const rpc::Request& request) {
-    NodeStatus status;
-    if (request.whole) status.security.emplace();
-    if (request.with_disk) status.disk.emplace();
-    rpc::Reply reply{request.request_id, status};
-    if (request.with_problems) reply.body = Error{Errc::bad_request, "any words"};
-    return std::vector<std::string>{rpc::encode(reply)};
+    return std::vector{rpc::encode(rpc::Reply{request.request_id, Error{Errc::bad_request, "any words"}})};
   });
   const auto status = Client(seeded(cluster.node)).status_with_disk({&cluster.node.endpoint(), 1}).front();
-  ASSERT_TRUE(status) << status.error().message;
-  EXPECT_TRUE(status->disk);
-  EXPECT_EQ(cluster.node.requests(), 4);
+  ASSERT_FALSE(status);
+  EXPECT_EQ(status.error().message, cluster.node.endpoint() + " runs a release before 0.8.0; upgrade it");
+  EXPECT_EQ(cluster.node.requests(), 1);
 }
 
 TEST(Client, TellsTheTopologyAndTheStatusOfNodes) {

@@ -153,14 +153,5 @@ TEST(Login, ReportsARefusalAmongNodesAsUnavailable) {
   EXPECT_EQ(Client(options).put("k", "v").error().code, Errc::unavailable);
 }
 
-TEST(Login, AsksAnOlderNodeForItsPlainStatus) {
-  SecureFake fake;
-  fake.node.set_script([&](const rpc::Request& request) -> std::vector<std::string> {
-    return {request.whole ? error_reply(request, Errc::bad_request) : fake.node.answer(request)};
-  });
-  EXPECT_TRUE(Client(fake.options()).status(fake.node.endpoint()));
-  EXPECT_EQ(fake.node.requests(), 2);
-}
-
 }  // namespace
 }  // namespace dkv::test

@@ -105,7 +105,7 @@ TEST_F(ClientOnce, NeverReleasesACallersOwnKey) {  // R27
   EXPECT_EQ(write_and_release(one, options), std::vector<Release>{});
 }
 
-TEST_F(ClientOnce, WritesGoOnWhenAnOlderNodeRefusesReleases) {
+TEST_F(ClientOnce, WritesGoOnWhenANodeRefusesReleases) {
   node_.refuse_releases();
   Client one = client();
   EXPECT_EQ(write_and_release(one).size(), 1U);

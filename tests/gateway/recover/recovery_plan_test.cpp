@@ -79,7 +79,7 @@ class PlanRecovery : public ::testing::Test {
   bool runs(NodeId node) const { return dead_.find(topology_.find_node(node)->name) == std::string::npos; }
 
   NodeStatus status_of(const NodeInfo& node) const {
-    NodeStatus status{node.name, "0.6.0", topology_.version, 1, true, false, {}, {}};
+    NodeStatus status{node.name, "0.9.0", topology_.version, 1, true, false, {}, {}};
     for (const Keeper& keeper : topology_.keepers)
       status.keepers.push_back({view_.name_of(keeper.node), runs(keeper.node)});
     status.isolated =

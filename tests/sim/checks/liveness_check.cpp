@@ -115,8 +115,8 @@ LivenessCheck::Service LivenessCheck::required_of(const ShardInfo& shard) {
 bool LivenessCheck::can_heal_full_primary(const ShardInfo& shard) {
   const TopologyPtr topology = registered();
   const std::uint64_t delay_ms = topology->healing.after_ms;
-  if (!topology->format_9 || delay_ms == 0 || delay_ms > in_ms(kLongestHealDelay) ||
-      !topology->leaving.empty() || wanted_copies(shard) < 2 || is_stand_in(shard, shard.primary) ||
+  if (delay_ms == 0 || delay_ms > in_ms(kLongestHealDelay) || !topology->leaving.empty() ||
+      wanted_copies(shard) < 2 || is_stand_in(shard, shard.primary) ||
       world_.is_damaged(shard.primary, shard.id) ||
       std::ranges::count_if(absent_, [](const auto& one) { return one.second == Absence::full; }) > 1)
     return false;
@@ -148,8 +148,7 @@ const char* LivenessCheck::exception_for(const ShardInfo& shard) {
   const bool is_primary_full = absent_.contains(shard.primary) && absent_.at(shard.primary) == Absence::full;
   const auto present =
       std::ranges::count_if(members_of(shard), [&](NodeId node) { return !absent_.contains(node); });
-  const bool may_spare = (present >= 2 || can_heal_full_primary(shard)) && registered()->resilience &&
-                         shard.store != StoreKind::memory;
+  const bool may_spare = (present >= 2 || can_heal_full_primary(shard)) && shard.store != StoreKind::memory;
   if (is_primary_full && !may_spare && cluster_.leader(shard.id) == shard.primary)
     return "a full primary has no two sound copies to give way to, and healing can add none (G4)";
   // Either end may have lost the probes. No other copy answers a new one, so the primary cannot find out.

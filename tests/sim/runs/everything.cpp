@@ -22,7 +22,7 @@ class PlanDraw {
     plan_.expects_no_operator = true;
     plan_.rest = kEverythingRest;
     options_.length += 30s;
-    draw_format();
+    options_.upgraded |= pick("old data", 10);
     draw_forks();
     draw_faults();
     draw_workloads();
@@ -37,11 +37,6 @@ class PlanDraw {
     summary_ += (summary_.empty() ? "" : ", ") + std::string(name);
     plan_.faults.insert(plan_.faults.end(), faults);
     return true;
-  }
-
-  void draw_format() {
-    if (!options_.transactions && !options_.leases) options_.upgraded |= pick("old data", 8);
-    if (options_.upgraded) plan_.faults.push_back(Fault::upgrade);
   }
 
   void draw_forks() {
@@ -82,11 +77,9 @@ class PlanDraw {
     options_.repeats |= pick("repeats", 25);
     options_.types |= pick("types", 25);
     options_.slow_reads |= pick("slow reads", 15);
-    if (!options_.upgraded) {
-      options_.transactions |= pick("transactions", 25);
-      options_.leases |= pick("leases", 20);
-      plan_.has_quotas = pick("quotas", 20);
-    }
+    options_.transactions |= pick("transactions", 25);
+    options_.leases |= pick("leases", 20);
+    plan_.has_quotas = !options_.upgraded && pick("quotas", 20);
     options_.scans = !plan_.may_fork() && pick("scans", 50);
     options_.watches |= !plan_.may_fork() && pick("watches", 25);
     options_.backups |= !plan_.may_fork() && pick("backups", 20);

@@ -672,7 +672,6 @@ std::shared_ptr<Topology> simulated_nodes(std::uint64_t id, std::size_t nodes, s
   auto topology = std::make_shared<Topology>();
   topology->name = "simulated";
   topology->id = id;
-  topology->transactions = topology->resilience = topology->format_8 = topology->format_9 = true;
   for (std::size_t i = 1; i <= nodes; ++i) {
     NodeInfo node;
     node.id = NodeId{static_cast<std::uint32_t>(i)};

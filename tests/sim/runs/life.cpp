@@ -6,7 +6,6 @@
 #include "tests/sim/world/small_limits.hpp"
 #include "topology/codec.hpp"
 #include "topology/placement.hpp"
-#include "topology/formats.hpp"
 
 namespace dkv::sim {
 
@@ -48,9 +47,7 @@ NodeOptions node_options(const FailoverOptions& options) {
 TopologyPtr draw_topology(const FailoverOptions& options, Life::MakeTopology make, Random& random) {
   TopologyPtr topology = make(random);
   while (spans_shards(options) && topology->shards.size() == 1) topology = make(random);
-  auto changed = std::make_shared<Topology>(*topology);
-  if (options.upgraded) strip_to_format(*changed, 5);
-  return changed;
+  return topology;
 }
 
 }  // namespace
@@ -76,6 +73,7 @@ void Life::run(std::function<void(NodeId)> cause_fault) {
     world_.never_cut_checkpoints();
   }
   if (options_.slow_reads) world_.slow_reads(2ms);
+  if (options_.upgraded) world_.imitate_old_release();
   world_.start_all();
   const TimePoint until = end_ - kClientsRestBefore;
   if (options_.types) cluster_.give_types();

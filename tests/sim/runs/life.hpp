@@ -29,7 +29,7 @@ struct FailoverOptions {
   backup::Rules backup_rules{};
   bool slow_reads = false;    // the stores are mostly not cached
   bool transactions = false;  // with clients who run them, and faults that aim at their messages
-  bool upgraded = false;      // from an older release, so transactions are not enabled
+  bool upgraded = false;      // it begins with the data of an earlier release, until Fault::upgrade
   bool leases = false;        // with clients who use leases, locks and waits
   bool prints_log = false;
 };

@@ -44,10 +44,9 @@ class RandomRun {
       if (is_ordinary()) LivenessCheck(life_, plan_.options).run();
       life_.finish();
       if (quota_users_) quota_users_->expect_exact_counts();
-      if (is_ordinary() || has_kept_all_folders()) expect_no_leftovers(cluster_, !world_.topology().format_9);
+      if (is_ordinary() || has_kept_all_folders()) expect_no_leftovers(cluster_, plan_.options.upgraded);
     }
     cluster_.result().is_ordinary = is_ordinary();
-    cluster_.result().was_upgraded = cluster_.newest()->format_9 && !world_.topology().format_9;
     return cluster_.result();
   }
 
@@ -89,6 +88,14 @@ class RandomRun {
         return QuotaUsers::Batch{{key, 20 + random_.below(100), 1h}};
       });
     }
+  }
+
+  /// The full stop that an upgrade from an earlier release takes. The nodes start again at random times.
+  void stop_for_upgrade() {
+    if (std::exchange(cluster_.result().was_upgraded, true)) return;
+    life_.crash_all();
+    const bool has_transactions = plan_.options.transactions || plan_.options.leases;
+    world_.store_old_format(random_.between(std::uint64_t{has_transactions ? 6U : 5U}, std::uint64_t{8}));
   }
 
   void strike(NodeId node) {
@@ -156,7 +163,7 @@ class RandomRun {
       case healing_command:
         return layout_.any_healing_command();
       case upgrade:
-        return layout_.send({rpc::ControlAction::enable_all, "", ""});
+        return stop_for_upgrade();
       case wiped_primary:
         return layout_.when_calm([this] { layout_.wipe_primary(); });
       case dead_keeper:
@@ -207,6 +214,10 @@ class RandomRun {
 
 }  // namespace
 
-FailoverResult run_plan(const RunPlan& plan) { return RandomRun(plan).go(); }
+FailoverResult run_plan(RunPlan plan) {
+  if (plan.options.upgraded)
+    plan.faults.insert(plan.faults.end(), 1 + plan.faults.size() / 4, Fault::upgrade);
+  return RandomRun(plan).go();
+}
 
 }  // namespace dkv::sim

@@ -66,6 +66,6 @@ struct RunPlan {
   }
 };
 
-FailoverResult run_plan(const RunPlan& plan);
+FailoverResult run_plan(RunPlan plan);
 
 }  // namespace dkv::sim

@@ -26,7 +26,6 @@ TopologyPtr make_topology(std::uint64_t id, std::size_t nodes, std::size_t keepe
   auto topology = std::make_shared<Topology>();
   topology->name = "simulated";
   topology->id = id;
-  topology->transactions = topology->resilience = topology->format_8 = topology->format_9 = true;
   for (std::uint32_t n = 1; n <= nodes; ++n) topology->nodes.push_back(make_node(n));
   for (std::uint32_t n = 1; n <= keepers; ++n) topology->keepers.push_back({NodeId{n}});
   for (std::uint32_t s = 1; s <= shards; ++s) {

@@ -7,7 +7,6 @@
 #include "tests/sim/scenarios/scenario_steps.hpp"
 #include "tests/sim/world/small_limits.hpp"
 #include "topology/codec.hpp"
-#include "topology/formats.hpp"
 
 namespace dkv::sim {
 
@@ -527,7 +526,8 @@ std::vector<const Scenario*> all_scenarios() {
         &command_scenarios(), &outcome_scenarios(), &backup_scenarios(), &slow_read_scenarios(),
         &damage_scenarios(), &read_error_scenarios(), &transaction_scenarios(), &lease_scenarios(),
         &full_disk_scenarios(), &volume_scenarios(), &history_scenarios(), &quota_scenarios(),
-        &heal_scenarios(), &stop_scenarios(), &lost_migration_scenarios(), &unattended_scenarios()}) {
+        &heal_scenarios(), &stop_scenarios(), &lost_migration_scenarios(), &unattended_scenarios(),
+        &upgrade_scenarios()}) {
     for (const Scenario& one : *group) all.push_back(&one);
   }
   return all;
@@ -559,7 +559,6 @@ FailoverResult run_scenario(const Scenario& scenario, const std::function<void(N
       std::swap(shard.primary, shard.replicas[turn - 1]);
   }
   topology->slots.fill(kShard);
-  strip_to_format(*topology, scenario.format);
   if (scenario.spreads_slots) place_slots(*topology);
   NodeOptions options = small_limits(1);
   options.copy.has_readers = scenario.has_readers;

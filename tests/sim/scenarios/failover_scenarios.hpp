@@ -24,7 +24,6 @@ struct Scenario {
   std::uint64_t seed = 1;
   bool spreads_primaries = false;  // the shared nodes take turns
   void (*set_limits)(NodeOptions& options) = nullptr;
-  std::uint64_t format = 9;  // of the topology; lower only to test old data
   bool prints_log = false;
 };
 
@@ -38,6 +37,8 @@ const std::vector<Scenario>& history_scenarios();
 const std::vector<Scenario>& lost_migration_scenarios();
 /// Of ordinary faults that once needed an operator.
 const std::vector<Scenario>& unattended_scenarios();
+/// Of the first start on the data of an earlier release.
+const std::vector<Scenario>& upgrade_scenarios();
 /// Of slots that move.
 const std::vector<Scenario>& move_scenarios();
 /// Of operators' commands.

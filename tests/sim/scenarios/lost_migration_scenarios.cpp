@@ -245,6 +245,7 @@ void only_the_destination_is_rolled_back(FailoverCluster& cluster) {
 /// The slots leave while B leads without the last writes. Topology format 7 records neither cut nor
 /// migration.
 void second_forced_primary_saves_its_records(FailoverCluster& cluster) {
+  cluster.world().imitate_old_release();
   Fork fork(cluster);
   const auto force = [&](NodeId from, NodeId to) {
     cluster.crash(from);
@@ -258,6 +259,10 @@ void second_forced_primary_saves_its_records(FailoverCluster& cluster) {
   fork.write(10);
   force(kA, kB);
   fork.empty_first_shard();
+  stop_for_upgrade(cluster, 7);
+  for (const NodeInfo& node : fork.world.topology().nodes) {
+    if (node.id > kB) fork.world.start(node.id);
+  }
   force(kB, kA);
   fork.reunite();
 }
@@ -332,11 +337,7 @@ const std::vector<Scenario>& lost_migration_scenarios() {
                     replica_that_missed_the_migration_applies_it),
       on_two_shards("source-is-rolled-back-during-a-migration", source_is_rolled_back_during_a_migration),
       on_two_shards("only-the-destination-is-rolled-back", only_the_destination_is_rolled_back),
-      {.name = "second-forced-primary-saves-its-records",
-       .script = second_forced_primary_saves_its_records,
-       .keepers = 1,
-       .shards = 2,
-       .format = 7},
+      on_two_shards("second-forced-primary-saves-its-records", second_forced_primary_saves_its_records),
       on_two_shards("earlier-cut-keeps-no-removed-copy", earlier_cut_keeps_no_removed_copy),
       on_two_shards("rolled-back-copy-of-a-removed-shard-is-kept", destination_is_rolled_back<true>),
   };

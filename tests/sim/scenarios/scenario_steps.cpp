@@ -29,6 +29,11 @@ void run_command(FailoverCluster& cluster, NodeId node, rpc::Control command, Du
   cluster.run_for(time);
 }
 
+void stop_for_upgrade(FailoverCluster& cluster, std::uint64_t format) {
+  for (const NodeInfo& node : cluster.world().topology().nodes) cluster.crash(node.id);
+  cluster.world().store_old_format(format);
+}
+
 void allow_one_copy(FailoverCluster& cluster) {
   run_command(cluster, kA, {rpc::ControlAction::set_min_in_sync, "", "", {}, 1});
 }

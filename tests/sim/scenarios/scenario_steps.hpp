@@ -18,6 +18,8 @@ void wait_for_leader(FailoverCluster& cluster, NodeId node, Duration most = 6s);
 void run_command(FailoverCluster& cluster, NodeId node, rpc::Control command, Duration time = 2s);
 /// A and B are asked for the same, whoever leads.
 void ask_both(FailoverCluster& cluster, Duration time);
+/// Stops all nodes, and leaves them the data of a release with this topology format.
+void stop_for_upgrade(FailoverCluster& cluster, std::uint64_t format);
 /// `distrikv min-in-sync 1`: a primary goes on alone, also in a shard with three copies.
 void allow_one_copy(FailoverCluster& cluster);
 

@@ -148,25 +148,6 @@ void replica_misses_more_epochs_than_are_listed(FailoverCluster& cluster) {
   if (cluster.result().exceptions.empty()) cluster.violated("a copy was replaced without proof");
 }
 
-/// At the upgrade, the other shard has the higher epoch.
-void replica_misses_a_removal_after_an_upgrade(FailoverCluster& cluster) {
-  settle(cluster);
-  cluster.run_for(2s);
-  cluster.hand_over(ShardId{2}, kC, kFourth);
-  cluster.run_for(2s);
-  run_command(cluster, kA, {rpc::ControlAction::enable_all, "", ""});
-  if (!cluster.newest()->format_9) cluster.violated("the cluster was not upgraded");
-  cluster.crash(kB);
-  cluster.run_for(3s);
-  cluster.put(kA, "key-1", "second");
-  run_command(cluster, kC, {rpc::ControlAction::remove_shard, "shard-1", ""});
-  cluster.run_until("the shard is removed", 20s,
-                    [&] { return cluster.newest()->find_shard(kShard) == nullptr; });
-  cluster.world().start(kB);
-  cluster.run_for(10s);
-  if (!cluster.world().old_folders(kB, kShard).contents.empty()) cluster.violated("the removed copy stays");
-}
-
 }  // namespace
 
 const std::vector<Scenario>& unattended_scenarios() {
@@ -183,11 +164,6 @@ const std::vector<Scenario>& unattended_scenarios() {
       on_two_shards("epochs-of-lone-copies-are-raised-during-a-migration",
                     epochs_are_raised_during_a_migration, 1),
       {"replica-misses-more-epochs-than-are-listed", replica_misses_more_epochs_than_are_listed, 3},
-      {.name = "replica-misses-a-removal-after-an-upgrade",
-       .script = replica_misses_a_removal_after_an_upgrade,
-       .keepers = 1,
-       .shards = 2,
-       .format = 6},
   };
   return kAll;
 }

@@ -1,4 +1,5 @@
 // Volumes that vanish and return (R28), and writes that a shard abandons (R29).
+#include "actors/log/set_aside_file.hpp"
 #include "tests/sim/scenarios/failover_scenarios.hpp"
 #include "tests/sim/scenarios/scenario_steps.hpp"
 #include "tests/sim/world/volumes.hpp"
@@ -118,9 +119,11 @@ void patient_node_rebuilds_the_keepers(FailoverCluster& cluster) {
                     [&] { return has_register_restarted(*cluster.newest()); });
 }
 
-/// The old register wins, and still names C's folder. To its primary, C merely looks far behind.
+/// Before format 9, histories had no names. So the old register wins, and still names C's folder. To its
+/// primary, C merely looks far behind.
 void raised_volumes_overrule_a_rebuild(FailoverCluster& cluster) {
   constexpr const char* kRebuiltKey = "key-0";
+  cluster.world().imitate_old_release();
   leave_c_behind(cluster);
   run_command(cluster, kA, {rpc::ControlAction::raise_epochs, "", "", {}, kFirstRaisedVersion}, 4s);
   if (!is_raised(cluster.newest_of(kShard).epoch.value)) cluster.violated("the epochs were not raised");
@@ -135,7 +138,7 @@ void raised_volumes_overrule_a_rebuild(FailoverCluster& cluster) {
   wait_for_leader(cluster, kC);
   cluster.put(kC, kRebuiltKey, "since the rebuild");
   cluster.run_for(1s);
-  cluster.crash(kC);
+  stop_for_upgrade(cluster, 8);
   volumes.mount_all();
   cluster.run_until("A or B leads", 10s, [&] { return cluster.leader(kShard) != NodeId{}; });
   cluster.world().start(kC);
@@ -178,6 +181,23 @@ void overtaken_history_is_set_aside(FailoverCluster& cluster) {
   outgrow_the_log(cluster, kC);
   bring_back_a(cluster);
   expect_late_key_set_aside(cluster, kA);
+}
+
+/// The same, but A returns only after an upgrade. Before format 7, a forced promotion began no era, so the
+/// writes are kept only as a precaution.
+template <std::uint64_t Format>
+void unnamed_overtaken_history_is_set_aside(FailoverCluster& cluster) {
+  cluster.world().imitate_old_release();
+  if (Format < 7) cluster.world().start_options().member_rules.new_era = SafetyRule::disabled();
+  leave_c_behind(cluster);
+  force_c(cluster);
+  outgrow_the_log(cluster, kC);
+  stop_for_upgrade(cluster, Format);
+  bring_back_a(cluster);
+  expect_late_key_set_aside(cluster, kA);
+  for (const auto& [name, file] : files_set_aside(cluster.world(), kA, kShard).files) {
+    if (name.ends_with(kPrecautionSuffix) && Format >= 7) cluster.violated("a loss is called a precaution");
+  }
 }
 
 void failover_sets_nothing_aside(FailoverCluster& cluster) {
@@ -229,18 +249,12 @@ const std::vector<Scenario>& volume_scenarios() {
       {"empty-volumes-form-no-cluster", empty_volumes_form_no_cluster, 3, StoreKind::lmdb, 3, 1},
       {"late-volumes-keep-their-writes", late_volumes_keep_their_writes, 3, StoreKind::lmdb, 3, 1},
       {"patient-node-rebuilds-the-keepers", patient_node_rebuilds_the_keepers, 3, StoreKind::lmdb, 3, 1},
-      {.name = "raised-volumes-overrule-a-rebuild",
-       .script = raised_volumes_overrule_a_rebuild,
-       .members = 3,
-       .first_keeper = 1,
-       .format = 8},
+      {"raised-volumes-overrule-a-rebuild", raised_volumes_overrule_a_rebuild, 3, StoreKind::lmdb, 3, 1},
       {"forced-promotion-sets-the-tail-aside", forced_promotion_sets_the_tail_aside, 3},
       {"trimmed-history-is-set-aside", trimmed_history_is_set_aside, 3},
       {"overtaken-history-is-set-aside", overtaken_history_is_set_aside, 3},
-      {.name = "unnamed-overtaken-history-is-set-aside",
-       .script = overtaken_history_is_set_aside,
-       .members = 3,
-       .format = 8},
+      {"unnamed-overtaken-history-is-set-aside", unnamed_overtaken_history_is_set_aside<8>, 3},
+      {"overtaken-history-of-format-6-is-set-aside", unnamed_overtaken_history_is_set_aside<6>, 3},
       {"copy-from-before-a-promotion-is-kept", copy_from_before_a_cut_is_kept<false>, 3},
       {"copy-from-before-a-rebuild-is-kept", copy_from_before_a_cut_is_kept<true>, 3, StoreKind::lmdb, 3, 1},
       {"failover-sets-nothing-aside", failover_sets_nothing_aside, 3},

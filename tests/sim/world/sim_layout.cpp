@@ -59,7 +59,7 @@ void SimWorld::follow(NodeId id, const TopologyPtr& topology) {
   }
   // N7 also judges a copy whose process ended before it did.
   for (const auto& [shard, folder] : node.folders) {
-    if (topology->format_9 && folder.store && !places_copy(*topology, id, shard) &&
+    if (folder.store && !places_copy(*topology, id, shard) &&
         !node.actors.contains({id, Role::member, shard}))
       later({}, [this, id, unused = shard] { end_copy(id, unused); });
   }

@@ -114,6 +114,14 @@ class SimWorld {
   MachineImage snapshot(NodeId node);
   /// Requires a stopped node.
   void roll_back(NodeId node, const MachineImage& image);
+  /// Nodes that start from now on write their logs as releases before 0.5.0 did: epochs have no names, and a
+  /// restart skips none.
+  void imitate_old_release() {
+    options_.primary.names_epochs = options_.member_rules.skip_versions = SafetyRule::disabled();
+  }
+  /// Ends that. Every stored topology becomes what a release with this format would have left. Requires that
+  /// all nodes are stopped.
+  void store_old_format(std::uint64_t format);
   /// Of a stopped node's folder the files of the log go, or those of the store.
   void lose_log(NodeId node, ShardId shard);
   void lose_store(NodeId node, ShardId shard);

@@ -164,7 +164,7 @@ void EventPort::connect(Subscription& subscription) {
   subscription.end_frame();
   subscription.endpoint = endpoint;
   subscription.dialed_at = now;
-  subscription.process = kOlderRelease;
+  subscription.process = kNoProcess;
   SocketOptions options = kSubscriberSocket;
   options.receive_queue = static_cast<int>(shared_.options.received_messages);
   connection = endpoint.empty() ? nullptr : subscription.dialer.dial(options, endpoint, now);
@@ -241,7 +241,7 @@ void EventPort::take(Subscription& subscription, MessageParts parts, std::vector
                               std::to_string(subscription.node.value));
   } else if (bytes.starts_with(topic_of(kWelcomeShard))) {
     if (const auto welcome = decode_frame(bytes)) subscription.process = welcome->epoch.value;
-  } else if (admission_.admits_frames(subscription.node, subscription.process)) {
+  } else if (admission_.admits(subscription.node, subscription.process)) {
     FrameBytes frame =
         is_piece ? take_piece(subscription, parts) : std::make_shared<const std::string>(bytes);
     if (!frame) return;

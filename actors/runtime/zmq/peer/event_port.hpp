@@ -63,7 +63,7 @@ class EventPort {
     std::unique_ptr<OutgoingSocket> connection{};
     std::optional<MessageReader> reader{};  // of the connection
     TimePoint dialed_at{};
-    std::uint64_t process = kOlderRelease;  // of the publisher, from its welcome
+    std::uint64_t process = kNoProcess;  // of the publisher, from its welcome
     TimePoint frame_due_at = kNever;        // of the frame whose pieces are arriving
     std::optional<TimePoint> takes_pieces_until{};
     TimePoint refuses_pieces_until{};

@@ -18,7 +18,7 @@ constexpr Duration kKnownFor = 2min;
 bool Greeting::heard_through(std::uint64_t connection, std::uint64_t process) {
   if (connection == connection_) return false;
   connection_ = connection;
-  speaker_ = process == kOlderRelease ? connection : process;
+  speaker_ = process;
   pause_ = std::min(pause_, kShortestPause);
   return true;
 }

@@ -1,11 +1,9 @@
-// What one other node understands, and when to greet it. A node of an older release says nothing of itself;
-// it refuses a greeting with a line in its log, so it gets fewer and fewer of them.
+// What one other node understands, and when to greet it. A silent node gets fewer and fewer greetings.
 #pragma once
 
 #include <cstdint>
 
 #include "actors/runtime/time.hpp"
-#include "actors/runtime/zmq/peer/peer_admission.hpp"
 #include "messages/peer/peer.hpp"
 
 namespace dkv::runtime {
@@ -13,9 +11,8 @@ namespace dkv::runtime {
 class Greeting {
  public:
   /// It sent something. True when that came through another connection than before.
-  /// What it understands is known only while the process that speaks is the one that has greeted. An older
-  /// release has no process number, so each of its connections counts as another process.
-  bool heard_through(std::uint64_t connection, std::uint64_t process = kOlderRelease);
+  /// What it understands is known only while the process that speaks is the one that has greeted.
+  bool heard_through(std::uint64_t connection, std::uint64_t process);
   /// After heard_through().
   void got(const peer::Hello& hello, TimePoint now);
 

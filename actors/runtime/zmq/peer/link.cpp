@@ -39,7 +39,7 @@ constexpr Duration kLongestPause = 1s;
 constexpr Duration kClosesAfter = 10s;
 
 /// A link's routing id is this, the other node's id in decimal, a space, the process number, and the
-/// connection's number. Both numbers have 8 bytes, little-endian. Older releases omit the first.
+/// connection's number. Both numbers have 8 bytes, little-endian.
 constexpr std::string_view kAddresseePrefix = "dkv-to ";
 
 std::string new_routing_id(NodeId to, std::uint64_t process) {
@@ -61,9 +61,9 @@ bool is_misdirected(std::string_view routing_id, NodeId self) {
 }
 
 std::uint64_t process_in(std::string_view routing_id) {
-  if (!routing_id.starts_with(kAddresseePrefix)) return kOlderRelease;
+  if (!routing_id.starts_with(kAddresseePrefix)) return kNoProcess;
   const std::size_t numbers = routing_id.find(' ', kAddresseePrefix.size()) + 1;
-  if (numbers == 0 || routing_id.size() != numbers + 2 * sizeof(std::uint64_t)) return kOlderRelease;
+  if (numbers == 0 || routing_id.size() != numbers + 2 * sizeof(std::uint64_t)) return kNoProcess;
   return get_little_endian<std::uint64_t>(routing_id, numbers);
 }
 

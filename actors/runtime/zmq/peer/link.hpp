@@ -23,10 +23,10 @@
 namespace dkv::runtime {
 
 /// Whether the connection with this routing id was made for another node than `self`. That happens when nodes
-/// swap addresses and DNS lags behind. Older releases do not say whom they mean.
+/// swap addresses and DNS lags behind.
 bool is_misdirected(std::string_view routing_id, NodeId self);
 
-/// The number of the process that made the connection with this routing id, or kOlderRelease.
+/// The number of the process that made the connection with this routing id, or kNoProcess.
 std::uint64_t process_in(std::string_view routing_id);
 
 class Link {

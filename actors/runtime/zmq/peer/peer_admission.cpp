@@ -14,8 +14,6 @@ constexpr std::size_t kAdmittedPerNode = 4;
 constexpr std::size_t kMaxClaimedIds = 4 * kMaxNodes;
 /// A blank node repeats its identity until it is answered. After so many, the answers go to another machine.
 constexpr unsigned kBlankMessagesOfStranger = 15;
-/// Several lease heartbeats. A node that was downgraded is ignored for that long.
-constexpr Duration kProcessAliveFor = 1s;
 
 ClusterIdentity identity_in(const peer::Identity& message, std::uint64_t cluster) {
   ClusterIdentity identity{message.founders, {cluster, message.version}};
@@ -32,7 +30,6 @@ bool PeerAdmission::Claims::is_admitted(std::uint64_t process) const {
 }
 
 void PeerAdmission::Claims::admit(std::uint64_t process) {
-  is_older_release = false;
   if (is_admitted(process)) return;
   if (admitted.size() == kAdmittedPerNode) admitted.pop_front();
   admitted.push_back(process);
@@ -85,7 +82,6 @@ PeerAdmission::Verdict PeerAdmission::take_blank(Claims& claims, std::uint64_t p
 }
 
 std::optional<ClusterIdentity> PeerAdmission::identity_of(NodeId from, std::uint64_t process) const {
-  if (process == kOlderRelease) return ClusterIdentity{};
   const auto claims = claims_.find(from);
   if (claims == claims_.end()) return std::nullopt;
   if (claims->second.is_admitted(process)) return identity_;
@@ -93,24 +89,8 @@ std::optional<ClusterIdentity> PeerAdmission::identity_of(NodeId from, std::uint
   return std::nullopt;
 }
 
-bool PeerAdmission::admits_message(NodeId from, std::uint64_t process, TimePoint now) {
-  const auto found = claims_.find(from);
-  if (found == claims_.end()) return process == kOlderRelease;
-  Claims& claims = found->second;
-  if (process == kOlderRelease) {
-    if (now < claims.admitted_heard_at + kProcessAliveFor) return false;
-  } else if (claims.is_admitted(process)) {
-    claims.admitted_heard_at = now;
-  } else {
-    return false;
-  }
-  claims.is_older_release = process == kOlderRelease;
-  return true;
-}
-
-bool PeerAdmission::admits_frames(NodeId from, std::uint64_t process) const {
+bool PeerAdmission::admits(NodeId from, std::uint64_t process) const {
   const auto claims = claims_.find(from);
-  if (process == kOlderRelease) return claims == claims_.end() || claims->second.is_older_release;
   return claims != claims_.end() && claims->second.is_admitted(process);
 }
 

@@ -6,9 +6,6 @@
 // A blank node has no identity to show, and any cluster may call at its address. So it adopts an identity
 // only from a node that repeats its number, which it sends only to the addresses in its own topology. That
 // node in turn repeats the number only to the address in its topology.
-//
-// Limit: an older release sends no identity. It counts as a stranger only if it sends a foreign topology, or
-// while a newer process speaks for the same node.
 #pragma once
 
 #include <cstdint>
@@ -16,18 +13,17 @@
 #include <map>
 #include <optional>
 
-#include "actors/runtime/time.hpp"
 #include "messages/peer/peer.hpp"
 #include "topology/identity.hpp"
 
 namespace dkv::runtime {
 
-/// The process number of every node of an older release.
-inline constexpr std::uint64_t kOlderRelease = 0;
+/// Of a sender that has not named its process. It is never admitted.
+inline constexpr std::uint64_t kNoProcess = 0;
 
 class PeerAdmission {
  public:
-  /// `process` must not be kOlderRelease.
+  /// `process` must not be kNoProcess.
   PeerAdmission(ClusterIdentity identity, std::uint64_t process)
       : identity_(std::move(identity)), process_(process) {}
 
@@ -49,18 +45,14 @@ class PeerAdmission {
   /// What a process reported last, admitted or not. Nothing if that is no longer known.
   std::optional<ClusterIdentity> identity_of(NodeId from, std::uint64_t process) const;
 
-  /// For every other peer message. Notes that the node was heard.
-  bool admits_message(NodeId from, std::uint64_t process, TimePoint now);
-  /// For the frames of a publisher at that node's address.
-  bool admits_frames(NodeId from, std::uint64_t process) const;
+  /// For every other peer message, and for the frames of a publisher at that node's address.
+  bool admits(NodeId from, std::uint64_t process) const;
 
  private:
   /// The processes that claim one node id.
   struct Claims {
     std::deque<std::uint64_t> admitted;  // the newest last
-    TimePoint admitted_heard_at{};
-    bool is_older_release = true;  // the last one that was heard
-    std::uint64_t blank = 0;       // waits for its number to be repeated
+    std::uint64_t blank = 0;             // waits for its number to be repeated
     unsigned blank_messages = 0;
     std::uint64_t refused = 0;
     ClusterIdentity refused_identity;

@@ -28,8 +28,6 @@ constexpr std::size_t kFewNodes = 8;
 constexpr NodeId kFirstNode{1};
 /// Every node polls the keepers once a second.
 constexpr Duration kSilentPeerAfter = 2500ms;
-/// Each node of another cluster has one at a time.
-constexpr std::size_t kMaxForeignConnections = 64;
 constexpr const char* kForeignStranger = "it belongs to another cluster, which uses this node's address too";
 constexpr const char* kBlankStranger =
     "it has no data, and does not answer at the address that this cluster has for it";
@@ -45,20 +43,7 @@ std::string other_site_advice(const NodeInfo* sender, const std::string& address
 PeerAdmission first_admission(const ZmqWorldOptions& options) {
   std::random_device device;
   return {options.identity.is_blank() ? ClusterIdentity{{}, lineage_of(*options.topology)} : options.identity,
-          std::uniform_int_distribution<std::uint64_t>(kOlderRelease + 1)(device)};
-}
-
-/// Null unless the message has a valid one.
-TopologyPtr topology_in(const peer::Body& body) {
-  return std::visit(
-      [](const auto& one) -> TopologyPtr {
-        if constexpr (requires { one.topology; }) {
-          if (auto topology = decode_topology(one.topology))
-            return std::make_shared<const Topology>(std::move(*topology));
-        }
-        return nullptr;
-      },
-      body);
+          std::uniform_int_distribution<std::uint64_t>(kNoProcess + 1)(device)};
 }
 
 /// Moves the content of a Message into a peer::Body, or the reverse. Nothing if `To` has no such alternative.
@@ -143,10 +128,6 @@ Route route_of(const Kind& message) {
   } else {
     return {Role::member, Role::member, message.shard};
   }
-}
-
-bool is_known_to_be_older(const Link& link, TimePoint now) {
-  return link.greeting.understands(1, now) && !link.greeting.understands(peer::kIdentityFeature, now);
 }
 
 /// A watcher or steward is one for all shards.
@@ -266,7 +247,7 @@ void PeerPort::report_introduction(NodeId from, std::uint64_t process, const std
   auto topology = decode_topology(bytes, sender->lineage.site);
   if (!topology || topology->id != shared_.options.topology->id) return;
   // N11: for the registrar.
-  if (topology->format_9 && process != kOlderRelease && admission_.admits_message(from, process, boot_now()))
+  if (topology->format_9 && admission_.admits(from, process))
     deliver({from, topology->id, peer::RegisterChosen{{}, bytes}}, arrived);
   if (topology->layout != layout_)
     shared_.options.on_introduction({std::make_shared<const Topology>(std::move(*topology)), sender->founders});
@@ -306,18 +287,6 @@ void PeerPort::take_identity(NodeId from, std::uint64_t process, const peer::Ide
   publish_identity(before);
 }
 
-bool PeerPort::is_foreign_connection(std::size_t connection, const peer::Message& message) {
-  if (std::ranges::find(foreign_connections_, connection) == foreign_connections_.end()) {
-    const TopologyPtr topology = topology_in(message.body);
-    if (!ReportedTopology{topology}.is_foreign_to(admission_.identity())) return false;
-    if (foreign_connections_.size() == kMaxForeignConnections) foreign_connections_.pop_front();
-    foreign_connections_.push_back(connection);
-    const NodeInfo* sender = topology->find_node(message.from);
-    refuse_stranger(message.from, sender != nullptr ? sender->peer : "", kForeignStranger);
-  }
-  return true;
-}
-
 void PeerPort::refuse_stranger(NodeId from, const std::string& address, const std::string& why) {
   ++shared_.counters.peer_refused;
   const std::string where = parse_endpoint(address) ? " at " + address : "";
@@ -344,17 +313,17 @@ void PeerPort::take(std::string_view routing_id, std::string_view bytes, std::ve
   if (!message) return;
   const NodeId from = message->from;
   const std::uint64_t process = process_in(routing_id);
+  if (process == kNoProcess) return refuse("node " + std::to_string(from.value) + " runs a release before 0.8.0");
   if (const auto* identity = std::get_if<peer::Identity>(&message->body))
     return take_identity(from, process, *identity);
   const std::size_t connection = std::hash<std::string_view>{}(routing_id);
-  const bool is_foreign = process == kOlderRelease && is_foreign_connection(connection, *message);
   // An introduction corrects a node that has the wrong id, or is in a second cluster. The node checks it.
   const auto* chosen = std::get_if<peer::RegisterChosen>(&message->body);
   const bool is_from_unknown_node = chosen != nullptr && !outgoing_.contains(from);
   if (chosen != nullptr && (chosen->ballot == Ballot{} || (is_from_unknown_node && layout_ == 0)))
     return report_introduction(from, process, chosen->topology, arrived);
   const TimePoint now = boot_now();
-  if (is_foreign || !admission_.admits_message(from, process, now)) {
+  if (!admission_.admits(from, process)) {
     ++shared_.counters.peer_refused;
     return;
   }
@@ -371,11 +340,7 @@ void PeerPort::take(std::string_view routing_id, std::string_view bytes, std::ve
   if (const auto* hello = std::get_if<peer::Hello>(&message->body)) {
     link.greeting.got(*hello, now);
     // It asks again if it has refused this node's messages.
-    if (hello->asks && process != kOlderRelease) {
-      announce(from, link, now);
-    } else if (hello->asks) {
-      send_whole(link, peer::Hello{peer::kNewestFeature, false}, now);
-    }
+    if (hello->asks) announce(from, link, now);
   } else if (const auto* receipt = std::get_if<peer::PieceReceipt>(&message->body)) {
     link.pieces.got(*receipt, now);
     for (const Question& question : link.pieces.report_slow_answers(now)) {
@@ -489,7 +454,7 @@ void PeerPort::greet(NodeId node, Link& link, TimePoint now) {
   if (!link.is_open()) link.open(now);
   if (!link.greeting.is_due(now)) return;
   // The other node may have learned more since it last refused this one.
-  if (link.is_connected() && !is_known_to_be_older(link, now)) send_whole(link, identity_for(node), now);
+  if (link.is_connected()) send_whole(link, identity_for(node), now);
   if (send_whole(link, peer::Hello{peer::kNewestFeature, true}, now)) link.greeting.asked(now);
 }
 
@@ -506,7 +471,7 @@ void PeerPort::tidy() {
     link.tidy(now);
     if (!link.is_open()) continue;
     greet(node, link, now);
-    if (admission_.identity().is_blank() && link.is_connected() && !is_known_to_be_older(link, now))
+    if (admission_.identity().is_blank() && link.is_connected())
       send_whole(link, identity_for(node), now);
     send_pieces(link, now);
   }

@@ -57,8 +57,6 @@ class PeerPort {
   /// Reports the identity, and sends it to the other nodes if it has changed since `before`.
   void publish_identity(const ClusterIdentity& before);
   void take_identity(NodeId from, std::uint64_t process, const peer::Identity& message);
-  /// Whether this connection of an older release has sent a topology of another cluster, now or before.
-  bool is_foreign_connection(std::size_t connection, const peer::Message& message);
   void refuse_stranger(NodeId from, const std::string& address, const std::string& why);
   void report_introduction(NodeId from, std::uint64_t process, const std::string& bytes,
                            std::vector<Envelope>& arrived);
@@ -92,7 +90,6 @@ class PeerPort {
   PortGuard* guard_;  // null if the port is open
   MessageReader reader_{socket_, 2};
   PeerAdmission admission_;
-  std::deque<std::size_t> foreign_connections_;  // hashes of routing ids; the newest last
   std::uint64_t layout_ = 0;
   /// The topology, once commands have changed the layout. It lets a node with an empty or old folder find us.
   std::string introduction_;

@@ -44,11 +44,6 @@ inline std::optional<std::uint32_t> serial_of(std::string_view routing_id) {
   return serial;
 }
 
-/// The counter starts at a random value and wraps around.
-inline bool is_later(std::uint32_t serial, std::optional<std::uint32_t> other) {
-  return !other || static_cast<std::int32_t>(serial - *other) > 0;
-}
-
 inline std::string_view routing_id_of(std::string_view address) { return pop_address_part(address); }
 
 }  // namespace dkv::runtime

@@ -55,11 +55,10 @@ RpcDoor::RpcDoor(Shared& shared, std::size_t thread, RpcPort& port)
       backlog_(shared.backlogs.at(thread)),
       writes_(shared.senders, std::max(kWriteWindow / shared.options.threads, 2 * kOperationsPerTurn)),
       budget_(shared.options.budgets[MemoryUse::rpc_replies]) {
-  learn(*shared_.options.topology, std::nullopt);
+  learn(*shared_.options.topology);
 }
 
-void RpcDoor::learn(const Topology& topology, std::optional<std::uint32_t> newest_serial) {
-  scans_.learn(topology, newest_serial);
+void RpcDoor::learn(const Topology& topology) {
   shard_names_.clear();
   for (const ShardInfo& shard : topology.shards) shard_names_.emplace(shard.id, shard.name);
 }
@@ -126,8 +125,10 @@ void RpcDoor::take_request(Received& received, std::vector<Envelope>& arrived) {
     if (auto known = identify(routing_id_of(address), body, *request); !known)
       return refuse(std::move(address), request_id, known.error());
   }
-  if (auto refusal = scans_.check(routing_id_of(address), *request))
-    return refuse(std::move(address), request_id, std::move(*refusal));
+  if (request->scan && !request->scan->checks_coverage) {
+    return refuse(std::move(address), request_id,
+                  {Errc::bad_request, "this form of scan could miss keys that migrate; upgrade the client"});
+  }
   request->owner = std::move(owner);  // the operations are views into the bytes
   if (request->caller) clients_.note_user(routing_id_of(address), *request->caller);
   if (request->scan || request->maintenance) turn_cost_ += kOperationsPerScan;
@@ -202,8 +203,6 @@ void RpcDoor::reply(Call& call) {
   if (const auto counted = counted_writes_.extract(&call)) writes_.end(counted.mapped());
   auto* results = std::get_if<std::vector<OperationResult>>(&call.reply.body);
   if (results != nullptr) part_types(*results, call.origin.typed);
-  if (auto refusal = scans_.check(routing_id_of(call.origin.connection), call.reply, call.origin.came))
-    call.reply.body = std::move(*refusal);
   queue_reply(std::move(call.origin.connection), call.reply, call.origin.sender);
   results = std::get_if<std::vector<OperationResult>>(&call.reply.body);
   if (results != nullptr) recycle_values(*results);

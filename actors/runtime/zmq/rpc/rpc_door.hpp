@@ -19,7 +19,6 @@
 #include "actors/runtime/zmq/rpc/recent_clients.hpp"
 #include "actors/runtime/zmq/rpc/reply_budget.hpp"
 #include "actors/runtime/zmq/rpc/rpc_port.hpp"
-#include "actors/runtime/zmq/rpc/scan_guard.hpp"
 #include "actors/runtime/zmq/shared.hpp"
 
 namespace dkv::runtime {
@@ -39,8 +38,7 @@ class RpcDoor {
   RpcDoor(Shared& shared, std::size_t thread, RpcPort& port);
 
   // For the port:
-  /// `newest_serial`: see ScanGuard::learn().
-  void learn(const Topology& topology, std::optional<std::uint32_t> newest_serial);
+  void learn(const Topology& topology);
   void add(std::vector<RpcRequest>& requests, Reservation& held) {
     move_behind(new_requests_, requests);
     held_.add(held.amount());
@@ -102,7 +100,6 @@ class RpcDoor {
   std::size_t turn_cost_ = 0;  // of the requests that this turn has taken, in operations
   ReplyBudget budget_;
   std::vector<RpcReply> replies_;
-  ScanGuard scans_;
   Complaint dropped_;
   std::uint64_t owed_ = 0;
   bool is_stopping_ = false;

@@ -62,7 +62,7 @@ void RpcPort::tell(std::size_t thread, Work work) {
 
 void RpcPort::learn(const TopologyPtr& topology) {
   for (std::size_t thread = 0; thread < lanes_.size(); ++thread)
-    tell(thread, [topology, newest = newest_serial_](RpcDoor& door) { door.learn(*topology, newest); });
+    tell(thread, [topology](RpcDoor& door) { door.learn(*topology); });
 }
 
 void RpcPort::drain() {
@@ -83,8 +83,6 @@ void RpcPort::receive(MessageParts parts, TimePoint now) {
     return;
   }
   const std::string_view routing_id = parts.front().to_string_view();
-  if (const auto serial = serial_of(routing_id); serial && is_later(*serial, newest_serial_))
-    newest_serial_ = serial;
   Lane& lane = lanes_[thread_of(routing_id)];
   RpcRequest& request = lane.requests.emplace_back();
   append_address_part(request.address, routing_id);

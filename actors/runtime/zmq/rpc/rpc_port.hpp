@@ -76,7 +76,6 @@ class RpcPort {
   PortGuard* guard_;  // null if the port is open
   MessageReader reader_;
   std::vector<Lane> lanes_;
-  std::optional<std::uint32_t> newest_serial_;  // of the connections that have sent a request
   const BudgetPtr queued_ = shared_.options.budgets[MemoryUse::rpc_requests];
   Complaint dropped_;
 };
