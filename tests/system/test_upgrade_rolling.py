@@ -1,0 +1,146 @@
+"""The upgrade from the last release rolls, and rolls back, while its clients and its CLI work."""
+
+import json
+import pathlib
+import shutil
+import subprocess
+from collections.abc import Iterator
+from typing import Any
+
+from chart_machines import key_of_each
+from nodes import PATIENCE_S, PROGRAMS, Cluster, eventually
+from redundancy import newest_topology
+from released_data import RELOCATABLE, ReleasedDataTest, expected_records, records_of, stored_format
+from system_test import RELEASES
+
+THREE_COPIES = {"s1": "abc", "s2": "bca", "s3": "cab"}
+TYPESCRIPT_USER = """
+import assert from "node:assert/strict";
+import { Client } from "./package/dist/index.js";
+
+const [node, ...keys] = process.argv.slice(1);
+const client = new Client({ nodes: [node], timeoutMs: 60_000 });
+await client.withLock("lock", () => client.transact(async txn => {
+  for (const key of keys) txn.put(key, `${await txn.get(key)} ts`);
+}));
+assert.equal(await client.count("key"), keys.length);
+const entry = await client.getEntry(keys[0]);
+const changed = client.wait(keys[0], entry.version);
+await client.put(keys[0], entry.value);
+assert.notEqual((await changed).version, entry.version);
+"""
+
+
+class LastRelease(ReleasedDataTest):
+    """cluster.cli() runs the released program, except where a test changes cluster.programs."""
+
+    def setUp(self) -> None:
+        self.released: pathlib.Path = self.release(RELEASES[-1])
+
+    def start_released(self, cluster: Cluster) -> Cluster:
+        cluster.programs = self.released
+        cluster.start(*cluster.first_nodes)
+        cluster.wait_healthy()
+        return cluster
+
+    def roll_forth_and_back(self, cluster: Cluster) -> Iterator[str]:
+        """Yields a name for each step, once the cluster is healthy again."""
+        for way, programs in ("forth", PROGRAMS), ("back", self.released):
+            for node in cluster.first_nodes:
+                self.assertEqual(cluster.stop(node), 0)
+                cluster.programs = programs
+                cluster.start(node)
+                for cluster.programs in PROGRAMS, self.released:
+                    cluster.wait_healthy()
+                yield f"{way}-{node}"
+
+    def run_cli(self, cluster: Cluster, *arguments: str) -> str:
+        return str(self.succeeds(cluster.cli("--timeout=60", *arguments)))
+
+    def released_client(self, cluster: Cluster) -> Any:
+        package = self.released_package(RELEASES[-1])
+        return self.enterContext(package.Client(list(map(cluster.rpc, cluster.first_nodes)), timeout=PATIENCE_S))
+
+    def test_leases_locks_and_watches_last(self) -> None:
+        cluster = self.start_released(self.cluster(THREE_COPIES, start=False))
+        client, keys = self.released_client(cluster), key_of_each(newest_topology(cluster)["shards"], "leased")
+        lease = self.run_cli(cluster, "lease", "create", "1h").strip()
+        for key in keys:
+            self.run_cli(cluster, "set", key, "v", "--lease", lease)
+        events = client.watch("step")
+        self.assertEqual(next(events).kind, "open")
+        with client.lock("lock", ttl=30) as lock:
+            for step in self.roll_forth_and_back(cluster):
+                self.run_cli(cluster, "lease", "renew", lease)
+                client.execute_atomically([lock.check()])
+                client.put("step", step, once=step)
+                self.assertEqual(next(event for event in events if event.kind != "open").value, step.encode())
+                self.assertEqual([client.get(key) for key in keys], [b"v"] * 3)
+            self.assertTrue(lock.held())
+        self.run_cli(cluster, "lease", "revoke", lease)
+        eventually(lambda: not any(client.get(key) for key in keys), "the leased keys are deleted")
+
+    def test_the_first_new_node_raises_a_cluster_that_never_ran_enable(self) -> None:
+        cluster = self.start_released(self.unpacked(RELOCATABLE))
+        client = self.released_client(cluster)
+        self.assertEqual(stored_format(cluster, "node-1"), 2)
+        keys = key_of_each(newest_topology(cluster)["shards"], "new/")
+        for count, step in enumerate(self.roll_forth_and_back(cluster), 1):
+            eventually(lambda: all(stored_format(cluster, node) == 9 for node in cluster.first_nodes), "all store format 9")
+            client.transact(lambda txn: [txn.put(key, str(int(txn.get(key) or 0) + 1)) for key in keys])
+            self.assertEqual([int(client.get(key)) for key in keys], [count] * 3, step)
+        for key in keys:
+            client.delete(key)
+        self.assertEqual(records_of(cluster, "node-1"), expected_records(RELOCATABLE))
+        self.run_cli(cluster, "verify")
+
+    def test_credentials_users_and_keys_last(self) -> None:
+        cluster = self.cluster(start=False)
+        cluster.programs = self.released
+        cluster.secure()
+        self.start_released(cluster)
+        login = cluster.folder / "app.json"
+        self.run_cli(cluster, "user", "add", "app", "--write=app/", f"--out={login}")
+        self.succeeds(cluster.cli("import", text="".join(json.dumps({"key": f"app/{i}", "value": str(i)}) + "\n" for i in range(100))))
+        expected = records_of(cluster)
+        self.assertEqual(len(expected), 100)
+        for step in self.roll_forth_and_back(cluster):
+            for cluster.programs in PROGRAMS, self.released:
+                self.succeeds(cluster.cli("set", "app/7", "7", "--timeout=60", credentials=login))
+                self.assertIn("forbidden", cluster.cli("set", "other", "v", credentials=login).stderr)
+            self.assertEqual(records_of(cluster), expected, step)
+
+    def test_the_released_cli_manages_new_nodes(self) -> None:
+        cluster = self.cluster(THREE_COPIES)
+        cluster.programs = self.released
+        cluster.wait_healthy()
+        backup = str(cluster.folder / "backup")
+        self.run_cli(cluster, "set", "key", "1")
+        self.run_cli(cluster, "backup", backup)
+        self.assertEqual(self.run_cli(cluster, "incr", "key"), "2\n")
+        self.assertEqual(self.run_cli(cluster, "lock", "lock", "--", "echo", "held"), "held\n")
+        for command in "enable", "shard weigh s1 2", "failover s1 --to c":
+            self.run_cli(cluster, *command.split())
+        self.run_cli(cluster, "restore", backup, "--prefix=key", "--overwrite", "--yes")
+        self.assertEqual(self.run_cli(cluster, "scan", "key"), "key\t1\n")
+        self.run_cli(cluster, "verify")
+
+    def test_the_released_cli_learns_what_has_replaced_enable_resilience(self) -> None:
+        cluster = self.cluster({"s1": "a"}, "a")
+        cluster.programs = self.released
+        refused = cluster.cli("enable", "resilience")
+        self.assertNotEqual(refused.returncode, 0)
+        self.assertRegex(refused.stderr, "no longer exists.*distrikv min-in-sync default")
+
+    def test_the_released_typescript_client_uses_new_nodes(self) -> None:
+        if not shutil.which("node"):
+            self.skipTest("node is not installed")
+        cluster = self.cluster(THREE_COPIES)
+        cluster.wait_healthy()
+        client, keys = self.released_client(cluster), key_of_each(newest_topology(cluster)["shards"], "key")
+        for key in keys:
+            client.put(key, "python")
+        subprocess.run(["tar", "-xf", self.released / "distrikv-npm.tgz", "-C", cluster.folder], check=True)
+        self.succeeds(subprocess.run(["node", "--input-type=module", "--eval", TYPESCRIPT_USER, f"http://{cluster.hosts['a']}:8080", *keys],
+                                     cwd=cluster.folder, capture_output=True, text=True, timeout=2 * PATIENCE_S, check=False))
+        self.assertEqual([client.get(key) for key in keys], [b"python ts"] * 3)
