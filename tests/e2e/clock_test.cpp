@@ -146,14 +146,14 @@ TEST_P(WrongClock, ARecordEndsWhenItsTimeIsOver) {
   EXPECT_GE(Clock::now() - asked, kShort);
 }
 
-/// Of a release that kept no clock, and with the right time.
+/// Of the last release, and with the right time.
 class ReleasedClock : public WrongClock {
  protected:
   void SetUp() override {
-    const std::filesystem::path release = released_programs("b7c07b5");
+    const std::filesystem::path release = released_programs("7fdb8f0");
     if (!has_library()) GTEST_SKIP() << "libfaketime is missing";
     if (!std::filesystem::is_directory(release))
-      GTEST_SKIP() << "release b7c07b5 is not built: run scripts/build-releases";
+      GTEST_SKIP() << "release 7fdb8f0 is not built: run scripts/build-releases";
     set_clocks(0s);
     std::filesystem::copy_file(release / "distrikvd", cluster_.folder() / "released");
     cluster_.set_node_program(cluster_.folder() / "released");

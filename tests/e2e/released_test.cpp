@@ -1,5 +1,5 @@
-// What was released keeps working: today's nodes open the data folders of each release, serve its clients,
-// and run beside its nodes while these are replaced one after the other. The data is in tests/e2e/released.
+// What was released keeps working: today's nodes open the data folders of each release. They also serve the
+// clients of the last release, and run beside its nodes in a rolling upgrade. The data is in ./released.
 // Tests that need the released programs are skipped until scripts/build-releases has built them.
 #include <algorithm>
 #include <functional>
@@ -16,8 +16,7 @@ namespace {
 namespace fs = std::filesystem;
 
 const std::vector<std::string> kReleasedNodes = {"node-1", "node-2", "node-3"};
-const std::vector<std::string> kReleases = {"b7c07b5", "670e94f", "1bbb26c", "2bd0112", "04e6016",
-                                            "5e72d85", "5a38a0e", "52aa5cb", "7706ab1", "7fdb8f0"};
+const std::string kLastRelease = "7fdb8f0";
 // Their data.tar.xz records no addresses.
 const std::vector<std::string> kRelocatableReleases = {"b7c07b5", "670e94f"};
 const fs::path kReleasedData = test::source_folder() + "/tests/e2e/released";
@@ -31,14 +30,14 @@ class ReleasedCluster : public Cluster {
     const Finished unpacked = run({"tar", "-xf", kReleasedData / release / archive, "-C", folder()});
     if (unpacked.code != 0) throw std::runtime_error("cannot unpack the data folders: " + unpacked.err);
     for (const std::string& node : kReleasedNodes) endpoints_.push_back(rpc(node));
-    const fs::path programs = released_programs(release);
+    const fs::path programs = released_programs(kLastRelease);
     if (!fs::is_directory(programs)) return;
     fs::create_directories(released("python"));
     for (const std::string name : {"distrikvd", "distrikv"}) fs::copy_file(programs / name, released(name));
     fs::create_directory_symlink(programs / "python-distrikv", released("python/distrikv"));
   }
 
-  /// Of the programs and clients that were released.
+  /// Of the programs and clients of the last release.
   std::string released(const std::string& name) const { return folder() / "released" / name; }
   const std::vector<std::string>& endpoints() const { return endpoints_; }
 
@@ -49,7 +48,7 @@ class ReleasedCluster : public Cluster {
     return run(arguments);
   }
 
-  /// All records are there, at each copy, and the clients of the release and of today read and write.
+  /// All records are there, at each copy, and the last release's clients and today's read and write.
   void expect_all_served() const {
     if (fs::exists(released("distrikv"))) {
       use_python(released("python"), "the released Python client");
@@ -57,8 +56,7 @@ class ReleasedCluster : public Cluster {
     }
     use_python(test::source_folder() + "/gateway/python", "today's Python client");
     use_command_line(program("distrikv"), "today's distrikv");
-    EXPECT_EQ(distrikv(program("distrikv"), {"scan", "new/by", "--delimiter", "-"}).out, "new/by-\n")
-        << "though a node may know of no delimiters";
+    EXPECT_EQ(distrikv(program("distrikv"), {"scan", "new/by", "--delimiter", "-"}).out, "new/by-\n");
     EXPECT_EQ(distrikv(program("distrikv"), {"count", "new/by-hand"}).out, "1\n");
     for (int i = 1; has_types() && i <= 6; ++i) {
       const std::string target = kv_path("typed/" + std::to_string(i)) + "?forward=true";
@@ -82,8 +80,7 @@ class ReleasedCluster : public Cluster {
 
   bool has_types() const { return release_ != "b7c07b5"; }
 
-  /// Through one of today's nodes. A shard that an older one leads stores the values without their types.
-  void expect_types_through(const std::string& node, bool everywhere) const {
+  void expect_types_through(const std::string& node) const {
     for (int i = 0; i < 12; ++i) {
       const std::string target = kv_path("new/typed-" + std::to_string(i)) + "?forward=true";
       const HttpResponse put =
@@ -91,8 +88,7 @@ class ReleasedCluster : public Cluster {
       EXPECT_EQ(put.status / 100, 2) << put.status << put.body;
       const HttpResponse got = HttpClient().once(http(node), "GET", target);
       EXPECT_EQ(got.body, node);
-      const std::string type = got.headers.at("content-type");
-      EXPECT_TRUE(type == "text/css" || (!everywhere && type == "application/octet-stream")) << type;
+      EXPECT_EQ(got.headers.at("content-type"), "text/css");
     }
   }
 
@@ -119,16 +115,6 @@ class ReleasedCluster : public Cluster {
   std::string release_;
   std::string expected_;
   std::vector<std::string> endpoints_;
-};
-
-class Released : public testing::Test {
- protected:
-  void SetUp() override {
-    for (const std::string& release : kReleases) {
-      if (!fs::is_directory(released_programs(release)))
-        GTEST_SKIP() << "release " << release << " is not built: run scripts/build-releases";
-    }
-  }
 };
 
 /// The layout for folders that record their addresses. These are the addresses of a user's local cluster, so
@@ -196,36 +182,16 @@ TEST(ReleasedData, OpensWholeWithAQueue) {
   in_own_network([] { ReleasedCluster("7fdb8f0", "data.tar.xz", recorded_layout()).expect_opens_whole(); });
 }
 
-TEST_F(Released, TheLayoutChangesOnceEveryNodeKnowsHow) {
-  ReleasedCluster cluster("b7c07b5");  // the release without layout changes
-  cluster.set_node_program(cluster.released("distrikvd"));
-  cluster.start({"node-3"});
-  cluster.set_node_program(program("distrikvd"));
-  cluster.start({"node-1", "node-2"});
-  ASSERT_TRUE(cluster.wait_until_ready(kReleasedNodes));
-  const auto weigh = [&](const std::string& patience) {
-    return cluster.distrikv(program("distrikv"), {"shard", "weigh", "shard-1", "3", "--timeout", patience});
-  };
-  const Finished refused = weigh("1");
-  EXPECT_EQ(refused.code, 3) << refused.out << refused.err;
-  EXPECT_NE(refused.err.find("no answer from node-3"), std::string::npos) << refused.err;
-  cluster.join("node-4", "node-3");
-  EXPECT_EQ(cluster.process("node-4").wait(kReadyTimeout), 2);
-  EXPECT_NE(read_file(cluster.log("node-4")).find("an older release"), std::string::npos);
-  cluster.expect_all_served();
-
-  EXPECT_EQ(cluster.stop("node-3"), 0);
-  ASSERT_TRUE(cluster.start_and_wait({"node-3"}));
-  const Finished done = weigh("30");
-  EXPECT_EQ(done.code, 0) << done.out << done.err;
-  cluster.expect_all_served();
-}
-
 /// The parameter: which node is replaced first. The three together have old and new nodes side by side in
 /// every mix.
-class RollingUpgrade : public Released, public testing::WithParamInterface<std::size_t> {
+class RollingUpgrade : public testing::TestWithParam<std::size_t> {
  protected:
-  /// Puts today's program in the place of a released one, and has it lead its shard again.
+  void SetUp() override {
+    if (!fs::is_directory(released_programs(kLastRelease)))
+      GTEST_SKIP() << "release " << kLastRelease << " is not built: run scripts/build-releases";
+  }
+
+  /// Restarts the node with the cluster's node program, and has it lead its shard again.
   static void replace(ReleasedCluster& cluster, const std::string& node) {
     ASSERT_EQ(cluster.stop(node), 0);
     cluster.start({node});
@@ -246,7 +212,7 @@ class RollingUpgrade : public Released, public testing::WithParamInterface<std::
     EXPECT_TRUE(judgement.ok()) << judgement.text();
   }
 
-  static void upgrade(ReleasedCluster& cluster) {
+  static void upgrade_and_downgrade(ReleasedCluster& cluster) {
     std::string mix = "today's nodes:";
     cluster.set_node_program(cluster.released("distrikvd"));
     ASSERT_TRUE(cluster.start_and_wait(kReleasedNodes)) << mix << " none";
@@ -264,72 +230,27 @@ class RollingUpgrade : public Released, public testing::WithParamInterface<std::
       ASSERT_NO_FATAL_FAILURE(replace(cluster, node));
       ASSERT_TRUE(load.wait_for(300)) << "clients are not served";
       cluster.expect_all_served();
-      cluster.expect_types_through(node, cluster.has_types() || i + 1 == kReleasedNodes.size());
+      cluster.expect_types_through(node);
     }
     const Finished enabled = cluster.distrikv(program("distrikv"), {"enable", "--timeout", "30"});
     ASSERT_EQ(enabled.code, 0) << enabled.err;
-    ASSERT_TRUE(load.wait_for(300)) << "clients are not served after distrikv enable";
+    cluster.set_node_program(cluster.released("distrikvd"));
+    for (std::size_t i = 0; i < kReleasedNodes.size(); ++i) {
+      const std::string& node = kReleasedNodes[(GetParam() + i) % kReleasedNodes.size()];
+      SCOPED_TRACE("the way back: " + node);
+      ASSERT_NO_FATAL_FAILURE(replace(cluster, node));
+      ASSERT_TRUE(load.wait_for(300)) << "clients are not served";
+    }
     cluster.expect_all_served();
     load.stop();
     expect_possible(load.history());
   }
 };
 
-TEST_P(RollingUpgrade, LosesNothingAndEveryNodeComesToServe) {
-  for (const std::string& release : kRelocatableReleases) {
-    if (release != kReleases.front() && GetParam() != 0) continue;  // all orders only for the oldest release
-    SCOPED_TRACE("release " + release);
-    ReleasedCluster cluster(release);
-    ASSERT_NO_FATAL_FAILURE(upgrade(cluster));
-  }
-}
-
-TEST_P(RollingUpgrade, LosesNothingOfTheLastReleaseWithoutTransactions) {
-  in_own_network([] {
-    ReleasedCluster cluster("1bbb26c", "data.tar.xz", recorded_layout());
-    upgrade(cluster);
-  });
-}
-
-TEST_P(RollingUpgrade, LosesNothingOfTheLastReleaseWithoutResilience) {
-  in_own_network([] {
-    ReleasedCluster cluster("2bd0112", "data.tar.xz", recorded_layout());
-    upgrade(cluster);
-  });
-}
-
-TEST_P(RollingUpgrade, LosesNothingOfTheLastReleaseWithoutHealing) {
-  in_own_network([] {
-    ReleasedCluster cluster("04e6016", "data.tar.xz", recorded_layout());
-    upgrade(cluster);
-  });
-}
-
-TEST_P(RollingUpgrade, LosesNothingOfTheLastReleaseWithoutCompression) {
-  in_own_network([] {
-    ReleasedCluster cluster("5e72d85", "data.tar.xz", recorded_layout());
-    upgrade(cluster);
-  });
-}
-
-TEST_P(RollingUpgrade, LosesNothingOfTheLastReleaseWithoutTheUndoCommand) {
-  in_own_network([] {
-    ReleasedCluster cluster("5a38a0e", "data.tar.xz", recorded_layout());
-    upgrade(cluster);
-  });
-}
-
-TEST_P(RollingUpgrade, LosesNothingOfTheLastReleaseWithoutMarkedTokens) {
-  in_own_network([] {
-    ReleasedCluster cluster("52aa5cb", "data.tar.xz", recorded_layout());
-    upgrade(cluster);
-  });
-}
-
 TEST_P(RollingUpgrade, FromTheLatestRelease) {
   in_own_network([] {
-    ReleasedCluster cluster(kReleases.back(), "data.tar.xz", recorded_layout());
-    upgrade(cluster);
+    ReleasedCluster cluster(kLastRelease, "data.tar.xz", recorded_layout());
+    upgrade_and_downgrade(cluster);
   });
 }
 
