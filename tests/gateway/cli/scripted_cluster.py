@@ -163,7 +163,7 @@ class Cluster:
         if self.town and name == "gamma":
             members.append([2, "town", True, True, "serving", "", 2, 9, 9, 9, 9, self.town.left, 0, *self.town.copied,
                             False, True, 0, []])
-        status = [name, "0.5.0" if with_disk else "0.1.0", self.version_at(name), 1, True, isolated, keepers, members]
+        status = [name, "0.9.0", self.version_at(name), 1, True, isolated, keepers, members]
         if not with_disk:
             return status
         copies = [[self.damage.get(name, ""), self.scrubbed_ms.get(name, 0)]] * len(members)
