@@ -67,7 +67,7 @@ class ForgottenNodes(RollbackTest):
         for node in new:
             cluster.join(node, "a")
             cluster.wait_ready(node)
-        self.succeeds(cluster.cli("shard", "add", "t", *new, "--timeout", "1m"))
+        self.succeeds(cluster.cli("shard", "add", "t", *new, "--fewer-copies", "--timeout", "1m"))
         self.succeeds(cluster.cli("node", "keepers", *keepers, "--timeout", "1m"))
         return self.write_to_all_copies(cluster, "first/", 30)
 
