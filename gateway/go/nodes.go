@@ -147,6 +147,18 @@ func (s *nodeSet) hasOtherThan(n *node) bool {
 	return false
 }
 
+// areAllAmong reports whether the list has every node of the set.
+func (s *nodeSet) areAllAmong(list map[*node]bool) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, n := range s.all {
+		if !list[n] {
+			return false
+		}
+	}
+	return true
+}
+
 // avoid prefers the other nodes for a while, because this one has failed a request.
 func (s *nodeSet) avoid(n *node) {
 	s.mu.Lock()

@@ -136,9 +136,10 @@ func (q *Queue) send(ctx context.Context, r request, read func(*reply) error) er
 	return q.client.send(ctx, r, q.client.checkingRoute(read))
 }
 
-// checkingRoute reports a 404 that is not a node's ErrNotFound. It is final only if no queue has ever been served,
-// because some proxies answer so while they have no backend.
+// checkingRoute reports a 404 that is not a node's ErrNotFound. It is final only if all nodes answer so and no queue
+// has ever been served, because some proxies answer so while they have no backend.
 func (c *Client) checkingRoute(read func(*reply) error) func(*reply) error {
+	refusing := map[*node]bool{}
 	return func(answer *reply) error {
 		if answer.StatusCode < http.StatusMultipleChoices {
 			c.hasQueues.Store(true)
@@ -147,7 +148,7 @@ func (c *Client) checkingRoute(read func(*reply) error) func(*reply) error {
 			return read(answer)
 		}
 		code := ErrUnavailable
-		if !c.hasQueues.Load() {
+		if refusing[answer.node] = true; !c.hasQueues.Load() && c.nodes.areAllAmong(refusing) {
 			code = ErrBadRequest
 		}
 		return newError(code, "%v does not serve job queues: a proxy blocks their routes, or it runs a release before 0.8.0", answer.node.url)

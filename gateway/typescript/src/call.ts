@@ -4,6 +4,7 @@ import type { Query } from "./bytes.js";
 import { ConditionFailed, DistriKVError, InternalError, isTransient, LeaseEnded, NotACounter, Unavailable, UnknownOutcome } from "./errors.js";
 import { checkedTimeout, type HttpRequest, LONGEST_TIMEOUT_MS, type Nodes, type Reply } from "./nodes.js";
 import { Backoff, durationText, Stopwatch } from "./time.js";
+import type { Route } from "./transport.js";
 import type { Turn } from "./turns.js";
 import type { Session } from "./versions.js";
 
@@ -88,6 +89,11 @@ export class Call {
 
   constructor(private readonly nodes: Nodes, private readonly effect: Effect, private readonly options: CallOptions,
     private readonly wait?: Wait) {}
+
+  /** Of the latest attempt. */
+  get route(): Route | undefined {
+    return this.#open.route;
+  }
 
   /**
    * Returns what `read` makes of a reply. Tries the next node if there is none, or if `read` throws a transient error.

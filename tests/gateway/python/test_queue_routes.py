@@ -37,7 +37,7 @@ class MissingRoutes(FakeNodeTest):
         node.topology = msgpack.packb(topology)
         queue, job_id = self.client(node).queue("mail"), "0" * 24
         for step in queue.take, queue.counts, lambda: queue.revive(job_id), lambda: queue.delete_dead(job_id), lambda: queue.work(print):
-            self.assertRaisesRegex(distrikv.BadRequest, "does not serve job queues", step)
+            self.assertRaisesRegex(distrikv.WrongVersion, "does not serve job queues", step)
 
 
 if __name__ == "__main__":
