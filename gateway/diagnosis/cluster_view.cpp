@@ -351,7 +351,10 @@ Result<ClusterView> look_at_cluster(Observer& client, StatusDetail detail) {
       view.answers.push_back({&view.topology->nodes[i], std::move(statuses[i]),
                               endpoints[i] == nodes[i].rpc ? "" : endpoints[i]});
       Answer& answer = view.answers.back();
-      if (answer.status || answer.status.error().code != Errc::in_use) continue;
+      if (answer.status) continue;
+      // At an older format, a node that refuses the request may be serving. The view would show an outage.
+      if (answer.status.error().code == Errc::bad_request && !view.topology->format_9) return answer.status.error();
+      if (answer.status.error().code != Errc::in_use) continue;
       const auto other = client.any_topology_of(endpoints[i]);
       answer.is_split = other && is_split_at(answer.node->name, *view.topology, *other);
     }

@@ -29,7 +29,7 @@ def old_reply(request: list[Any], node: str, release: str) -> list[Any]:
 
 
 @contextlib.contextmanager
-def old_node(cluster: Cluster, node: str, release: str) -> Iterator[None]:
+def old_node(cluster: Cluster, node: str, release: str, name: str = "") -> Iterator[None]:
     """Answers status requests on the rpc port of a stopped node, as that release does."""
     stopping = threading.Event()
 
@@ -37,7 +37,7 @@ def old_node(cluster: Cluster, node: str, release: str) -> Iterator[None]:
         while not stopping.is_set():
             if port.poll(20):
                 sender, request = port.recv_multipart()
-                port.send_multipart([sender, msgpack.packb(old_reply(msgpack.unpackb(request), node, release))])
+                port.send_multipart([sender, msgpack.packb(old_reply(msgpack.unpackb(request), name or node, release))])
 
     with zmq.Context() as context, context.socket(zmq.ROUTER) as port:
         port.linger = 0
@@ -77,6 +77,12 @@ class Guard(ReleasedDataTest):
                 self.assertRaises(ConnectionRefusedError, cluster.http, node, "GET", "/healthz")
                 self.assert_logged_times(cluster, node, warning_about(cluster, "node-3"), 1)
         self.expect_upgrade(cluster)
+
+    def test_an_old_node_of_another_cluster_at_a_dead_nodes_address_delays_nothing(self) -> None:
+        cluster = self.unpacked(RELOCATABLE)
+        with old_node(cluster, "node-3", "0.4.0", name="stranger"):
+            cluster.start(*NODES[:2])
+            eventually(lambda: stored_format(cluster, "node-1") == 9, "the majority raises the format")
 
     def test_an_old_node_that_starts_before_the_new_ones_have_a_majority_delays_the_raise(self) -> None:
         cluster = self.unpacked(RELOCATABLE)

@@ -94,6 +94,21 @@ class LastRelease(ReleasedDataTest):
         self.assertEqual(records_of(cluster, "node-1"), expected_records(RELOCATABLE))
         self.run_cli(cluster, "verify")
 
+    def test_the_roll_passes_new_hosts_that_were_left_in_place_at_an_old_format(self) -> None:
+        cluster = self.unpacked(RELOCATABLE)
+        cluster.options = ["--new-hosts", ",".join(f"{node}={cluster.new_host(node)}" for node in cluster.first_nodes)]
+        self.start_released(cluster)
+        for step in self.roll_forth_and_back(cluster):
+            self.assertEqual(records_of(cluster, "node-1"), expected_records(RELOCATABLE), step)
+
+    def test_a_new_node_with_a_zone_joins_an_old_format_beside_a_dead_node(self) -> None:
+        cluster = self.start_released(self.unpacked(RELOCATABLE))
+        self.run_cli(cluster, "shard", "weigh", "shard-1", "2")  # the first change needs every node
+        cluster.kill("node-3")
+        cluster.programs, cluster.options = PROGRAMS, ["--zone", "west"]
+        cluster.join("new", "node-1", "node-2")
+        self.wait_for_line(cluster, "new", "this node is now in zone west")
+
     def test_credentials_users_and_keys_last(self) -> None:
         cluster = self.cluster(start=False)
         cluster.programs = self.released

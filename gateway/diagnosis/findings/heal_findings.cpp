@@ -31,6 +31,7 @@ std::uint64_t pause_left_ms(const ClusterView& view) {
 /// Null if the healer on the shard's primary is in charge.
 const char* why_unattended(const ClusterView& view, const ShardInfo& shard) {
   if (view.topology->change == 0) return "the cluster has not formed";
+  if (!view.topology->format_8) return "the upgrade is not complete";
   if (shard.store == StoreKind::memory) return "volatile shards are left out";
   return view.server_of(shard.id) == nullptr ? "there is no serving primary to copy from" : nullptr;
 }
@@ -118,6 +119,7 @@ std::string describe_heal_settings(const ClusterView& view) {
   const HealSettings& settings = view.topology->healing;
   if (!view.has_register_majority()) return "Healing needs a majority of the keepers.";
   if (view.topology->change == 0) return "Healing begins when the cluster has formed.";
+  if (!view.topology->format_8) return "Healing is off until the upgrade is complete.";
   if (settings.after_ms == 0) return "Healing is off. To turn it on, run: distrikv heal after 10m";
   if (settings.pause_ms != 0) {
     return "Healing is paused for another " + format_time_left(pause_left_ms(view)) +
@@ -210,7 +212,7 @@ nlohmann::ordered_json healing_json(const ClusterView& view) {
                      {"due_ms", task.due_ms},
                      {"reason", task.reason}});
   }
-  return {{"after_ms", view.topology->healing.after_ms},
+  return {{"after_ms", view.topology->format_8 ? view.topology->healing.after_ms : 0},
           {"pause_left_ms", pause_left_ms(view)},
           {"summary", healing_summary(view)},
           {"blocked_shards", blocked},

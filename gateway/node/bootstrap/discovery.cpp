@@ -77,7 +77,8 @@ Result<void> add_node_through(const NodeSecurity& security, const std::string& e
   if (membership_of(lineage_of(*known), cluster) == Membership::foreign)
     return Error{Errc::unavailable, endpoint + " belongs to another cluster"};
   rpc::Control command{rpc::ControlAction::add_node, "", node, std::move(names)};
-  compat::add_zone(command, zone);
+  // At an older format, 0.8.0 may need an answer from every node for it. announce_zone() waits for that.
+  if (known->format_9) compat::add_zone(command, zone);
   const auto added = client.control(endpoint, command);
   if (!added) return added.error();
   return {};

@@ -50,7 +50,8 @@ bool has_new_hosts(const Topology& topology, const NewHosts& hosts) {
 }
 
 std::uint64_t site_after(const NewHosts& hosts, const Topology& saved, std::uint64_t before) {
-  if (has_new_hosts(saved, hosts)) return before;
+  // Older formats did not save the new addresses, so the option may be left from an earlier move.
+  if (!saved.format_9 || has_new_hosts(saved, hosts)) return before;
   const bool moves_only_keeper = saved.nodes.size() > 1 && saved.keepers.size() == 1 && hosts.size() == 1 &&
                                  hosts.contains(saved.find_node(saved.keepers.front().node)->name);
   if (moves_only_keeper) return before;

@@ -45,7 +45,9 @@ std::optional<std::chrono::steady_clock::time_point> OldNodeGuard::check() {
     const auto statuses =
         Client(security_.client_options(endpoints, kOldNodeAnswersWithin)).status(endpoints);
     for (std::size_t i = 0; i < statuses.size(); ++i) {
-      if (!is_unsupported_release(statuses[i])) continue;
+      // Another cluster may have taken over the address of a dead node.
+      if (!is_unsupported_release(statuses[i]) || (statuses[i] && statuses[i]->node != others[i].name))
+        continue;
       const std::string release = statuses[i] ? " runs " + statuses[i]->version : "";
       join_to(old, ", ", "node " + others[i].name + " at " + endpoints[i] + release);
     }
