@@ -90,12 +90,12 @@ TEST(CommandLine, ScansExportsAndImports) {
             "imported 2501 records\n");
   EXPECT_EQ(ask({"get", "row/10009"}).out, "v10009");
   const Finished cut = ask({"import", "--format", "msgpack"}, packed.out.substr(0, packed.out.size() - 1));
-  EXPECT_EQ(cut.code, 4) << "some were stored";
+  EXPECT_EQ(cut.code, 2) << "the input is a regular file, which is checked first";
   EXPECT_NE(cut.err.find("record 2501"), std::string::npos) << cut.err;
   const Finished wrong = ask({"import"}, lines + "not json\n");
-  EXPECT_EQ(wrong.code, 4);
+  EXPECT_EQ(wrong.code, 2);
   EXPECT_NE(wrong.err.find("line 2501"), std::string::npos) << wrong.err;
-  EXPECT_NE(wrong.err.find("2000 records were stored"), std::string::npos) << wrong.err;
+  EXPECT_NE(wrong.err.find("nothing was stored"), std::string::npos) << wrong.err;
 }
 
 TEST(CommandLine, AsksForTheAcknowledgementThatItIsTold) {
