@@ -31,7 +31,8 @@ bool ShardTest::becomes_in_sync() {
 int ShardTest::put(const std::string& key, const std::string& value) {
   int status = 0;
   eventually(kHealTimeout, [&] {
-    status = HttpClient(20s).request(cluster().http(door_), "PUT", kv_path(key), value).status;
+    // A write that is forwarded to a silent primary has an unknown outcome.
+    status = HttpClient(20s).request(cluster().http(door_), "PUT", kv_path(key) + "?forward=false", value).status;
     return status != 503 && status != HttpResponse::kNotSent;
   });
   return status;
