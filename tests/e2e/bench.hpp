@@ -43,7 +43,7 @@ class Bench : public testing::Test {
   /// The same in its quick form, which must leave nothing but the JSON file.
   Finished quick(std::vector<std::string> command) const {
     command.insert(command.end(), {"--quick", "--run-dir", run_dir(), "--json", json_file()});
-    const Finished done = script(std::move(command));
+    Finished done = script(std::move(command));
     EXPECT_FALSE(std::filesystem::exists(run_dir()));
     return done;
   }
@@ -114,7 +114,7 @@ inline std::map<std::string, Json> checked_rows(const Json& report) {
       if (figures == "not installed") continue;
       const Json& fastest = figures.at("forms").at(figures.at("fastest").get<std::string>());
       for (const auto& [form, summary] : figures.at("forms").items()) {
-        SCOPED_TRACE(row.at("name").get<std::string>() + " " + system + " " + form);
+        SCOPED_TRACE(::testing::Message() << row.at("name") << ' ' << system << ' ' << form);
         expect_load_figures(summary);
         EXPECT_LE(summary.at("ops_per_second"), fastest.at("ops_per_second"));
         if (system != "ours") expect_ratio(summary.at("ratio"), ours, summary);

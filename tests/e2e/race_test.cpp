@@ -74,10 +74,11 @@ TEST_F(Bench, RaceGivesThreeStoresTheSameWork) {
     for (const auto& [system, figures] : row["systems"].items())
       bars += system == "ours" ? 2U : figures.is_object() ? 1U : 0U;
   }
-  const Finished drawn = run({"/usr/bin/python3", "-B", "-c",
-                              "import sys, xml.dom.minidom as xml\n"
-                              "print(len(xml.parse(sys.argv[1]).getElementsByTagName('rect')))",
-                              (folder_.path() / "tests/bench/race.svg").string()});
+  const std::string count_bars =
+      "import sys, xml.dom.minidom as xml\n"
+      "print(len(xml.parse(sys.argv[1]).getElementsByTagName('rect')))";
+  const Finished drawn =
+      run({"/usr/bin/python3", "-B", "-c", count_bars, (folder_.path() / "tests/bench/race.svg").string()});
   EXPECT_EQ(drawn.out, std::to_string(1 + bars) + "\n") << "the background and the bars: " << drawn.err;
 }
 

@@ -119,7 +119,9 @@ class LockCommand(unittest.TestCase):
 
     def test_a_permanent_key_is_never_a_quiet_conflict(self) -> None:
         cron = ("echo ran", "--wait", "0", "--quiet", "--conflict-exit-code", "0")
-        self.nodes.cli("set", self.key, "holder", "--lease", self.nodes.cli("lease", "create", "1h").stdout.strip())
+        lease = self.nodes.cli("lease", "create", "1h").stdout.strip()
+        self.addCleanup(self.nodes.cli, "lease", "revoke", lease)
+        self.nodes.cli("set", self.key, "holder", "--lease", lease)
         done = self.lock(*cron)
         self.assertEqual((done.returncode, done.stdout, done.stderr), (0, "", ""))
         self.nodes.cli("set", self.key, "data")

@@ -63,7 +63,7 @@ class NodeStart(SystemTest):
         eventually(lambda: f"start it with --join {cluster.rpc('b')}" in cluster.log("a"), "a says how to join")
         self.assertEqual(cluster.http("a", "GET", "/v1/kv/key").body, b"newer")
         self.wait_for_key(cluster, "b")
-        self.assertIn("a node of another cluster answers", cluster.cli("status", through=["b"]).stdout)
+        self.assertIn("has split: a answers for another cluster", cluster.cli("status", through=["b"]).stdout)
         cluster.stop("a")
         cluster.wipe("a")
         cluster.start("a", source=["--join", cluster.rpc("b")])
