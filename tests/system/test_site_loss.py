@@ -99,7 +99,7 @@ class SiteLoss(base.OffSiteTest):
         self.succeeds(self.shell("distrikv backup verify backups/shop"))
         self.succeeds(self.shell(self.step("credentials issue")))
         self.start_new_cluster()
-        self.assertRegex(self.succeeds(self.shell(self.step("distrikv restore").replace(" shop ", " backups/shop "))), r"(?m)^shop ")
+        self.assertRegex(self.succeeds(self.shell(self.step("distrikv restore").replace("restore shop", "restore backups/shop"))), r"(?m)^shop ")
         self.assert_in_service(safe)
         self.assertEqual(self.unused_commands(), ["distrikv credentials new", "distrikv credentials refresh", "mkdir -m 700"])
 
