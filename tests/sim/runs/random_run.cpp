@@ -44,7 +44,8 @@ class RandomRun {
       if (is_ordinary()) LivenessCheck(life_, plan_.options).run();
       life_.finish();
       if (quota_users_) quota_users_->expect_exact_counts();
-      if (is_ordinary() || has_kept_all_folders()) expect_no_leftovers(cluster_, plan_.options.upgraded);
+      if ((is_ordinary() || has_kept_all_folders()) && !has_unrecorded_moves())
+        expect_no_leftovers(cluster_, plan_.options.upgraded);
     }
     cluster_.result().is_ordinary = is_ordinary();
     return cluster_.result();
@@ -73,6 +74,11 @@ class RandomRun {
   bool has_kept_all_folders() const {
     const FailoverResult& result = cluster_.result();
     return !plan_.options.upgraded && result.wiped + result.set_back + result.damaged == 0;
+  }
+
+  /// Older formats record no migrations. Nodes then keep the records that they cannot prove to have arrived.
+  bool has_unrecorded_moves() const {
+    return plan_.options.upgraded && cluster_.result().moves + cluster_.result().shards_removed != 0;
   }
 
   void start_quota_users() {
