@@ -515,8 +515,12 @@ void shards_outgrow_their_disks(FailoverCluster& cluster) {
   }
   for (const NodeInfo& node : ample) healing.order(rpc::ControlAction::undrain_node, node.name);
   cluster.run_for(4 * kHealAfter);
-  for (const ShardInfo& shard : shards)
-    healing.await("puts resume", 2 * kHealAfter, [&] { return writer.write(shard.id) == Errc::ok; });
+  // A third stand-in fits only on the nearly full spare nodes, and refuses some puts until it is dropped.
+  for (const ShardInfo& shard : shards) {
+    bool has_resumed = false;
+    healing.await("puts resume", 2 * kHealAfter,
+                  [&] { return has_resumed = has_resumed || writer.write(shard.id) == Errc::ok; });
+  }
   healing.recover();
 }
 
