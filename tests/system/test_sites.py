@@ -145,7 +145,7 @@ class Sites(SystemTest):
             self.run_at(machine, "--join", nodes.rpc("a"), *self.new_hosts())
         self.await_health("xyz")
         self.assertEqual(self.topology("x")["nodes"][0]["zone"], "before")
-        self.assertIn("site", self.topology("x"))
+        self.assertNotIn("site", self.topology("x"))
         self.expect_only_the_copy_is_emptied()
 
     def test_a_copy_that_starts_while_its_original_is_stopped_stays_apart(self):
