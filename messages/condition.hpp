@@ -11,7 +11,7 @@ namespace dkv {
 /// A state that a node can see without asking another, and that begins and ends. The first three fields
 /// identify it.
 struct NodeCondition {
-  std::string code;       // a name from gateway/diagnosis/finding_codes.cpp. A later release may add others
+  std::string code;  // a name from gateway/common/diagnosis/finding_codes.cpp. A later release may add others
   std::string shard{};    // empty for the whole node
   std::string subject{};  // such as a file or a budget; may be empty
   std::string text{};     // for people. It may change while the condition lasts

@@ -5,7 +5,7 @@
 
 namespace dkv {
 
-/// Its value is JSON: see gateway/restore/restore_marker.hpp.
+/// Its value is JSON: see gateway/recovery/restore/restore_marker.hpp.
 inline constexpr std::string_view kRestoreMarkerKey = ".distrikv-restore";
 
 }  // namespace dkv

@@ -1,5 +1,5 @@
-// What a node counts for those who watch over it: gateway/http shows it at /metrics. One thread counts, any
-// thread reads, and neither waits.
+// What a node counts for those who watch over it: gateway/server/http shows it at /metrics. One thread
+// counts, any thread reads, and neither waits.
 #pragma once
 
 #include <array>

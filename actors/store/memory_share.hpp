@@ -1,5 +1,5 @@
 // What each copy of a shard may take of its node's memory budget. The node changes it when copies come and
-// go; gateway/node/memory/memory_budget.hpp derives it.
+// go; gateway/server/node/memory/memory_budget.hpp derives it.
 #pragma once
 
 #include <algorithm>

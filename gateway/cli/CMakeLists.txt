@@ -1,4 +1,4 @@
-set(libraries dkv_admin dkv_client dkv_coordinator dkv_diagnosis dkv_json dkv_folder dkv_salvage dkv_actors dkv_backup dkv_backup_folder
+set(libraries dkv_admin dkv_client dkv_diagnosis dkv_json dkv_folder dkv_salvage dkv_actors dkv_backup dkv_backup_folder
   dkv_recover dkv_restore dkv_text nlohmann_json::nlohmann_json CLI11::CLI11 ZLIB::ZLIB PkgConfig::openssl PkgConfig::xxhash)
 
 # The parser, and the commands that handle few records. They mostly wait for nodes, so they are optimized less.

@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/common/diagnosis/cluster_view.hpp"
 
 namespace dkv::cli {
 

@@ -2,8 +2,8 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/parser.hpp"
 #include "gateway/cli/wait.hpp"
-#include "gateway/program/first_process.hpp"
-#include "gateway/program/standard_streams.hpp"
+#include "gateway/common/program/first_process.hpp"
+#include "gateway/common/program/standard_streams.hpp"
 
 int main(int argc, char** argv) {
   using namespace dkv::cli;

@@ -1,6 +1,6 @@
 #include "gateway/cli/outcome_view.hpp"
 
-#include "gateway/admin/layout.hpp"
+#include "gateway/common/admin/layout.hpp"
 
 namespace dkv::cli {
 

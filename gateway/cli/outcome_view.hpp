@@ -3,8 +3,8 @@
 
 #include <string>
 
-#include "gateway/admin/outcome.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/common/admin/outcome.hpp"
 
 namespace dkv::cli {
 

@@ -8,7 +8,7 @@
 
 #include "gateway/cli/command_index.hpp"
 #include "gateway/cli/console.hpp"
-#include "gateway/program/help_formatter.hpp"
+#include "gateway/common/program/help_formatter.hpp"
 #include "topology/access/keys.hpp"
 
 namespace dkv::cli {

@@ -4,7 +4,7 @@
 #include <array>
 
 #include "gateway/cli/global_options.hpp"
-#include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/common/diagnosis/cluster_view.hpp"
 
 namespace dkv::cli {
 

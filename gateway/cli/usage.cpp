@@ -3,8 +3,8 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 
-#include "gateway/program/decimal_option.hpp"
-#include "gateway/program/help_formatter.hpp"
+#include "gateway/common/program/decimal_option.hpp"
+#include "gateway/common/program/help_formatter.hpp"
 
 namespace dkv::cli {
 

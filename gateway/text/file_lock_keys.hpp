@@ -1,4 +1,5 @@
-// The names of the records that hold the locks of /v1/files. gateway/http/files/file_lock.hpp explains them.
+// The names of the records that hold the locks of /v1/files. gateway/server/http/files/file_lock.hpp explains
+// them.
 #pragma once
 
 #include <string>

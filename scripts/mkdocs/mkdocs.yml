@@ -28,9 +28,9 @@ extra:
   # Pages outside the manual that the search covers. They rank below the manual's own.
   searched_sources:
     - sources/gateway/cli/json-output.html
-    - sources/gateway/http/files-protocol.html
-    - sources/gateway/http/special-cases.html
-    - sources/gateway/node/special-cases.html
+    - sources/gateway/server/http/files-protocol.html
+    - sources/gateway/server/http/special-cases.html
+    - sources/gateway/server/node/special-cases.html
   # A search for one of these terms finds its section first. List terms that the section's title lacks, without search.js's filler words.
   search_terms:
     http.html#time-to-live: [ttl, expire, expiration]

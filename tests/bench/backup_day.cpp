@@ -11,8 +11,8 @@
 #include <random>
 #include <unistd.h>
 
-#include "gateway/backup/folder/layout.hpp"
-#include "gateway/backup/folder/manifest.hpp"
+#include "gateway/recovery/backup/folder/layout.hpp"
+#include "gateway/recovery/backup/folder/manifest.hpp"
 #include "messages/frame.hpp"
 #include "messages/peer/records.hpp"
 #include "messages/reserved/keys.hpp"

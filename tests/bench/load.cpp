@@ -10,8 +10,8 @@
 #include <unistd.h>
 
 #include "gateway/client/client.hpp"
-#include "gateway/program/decimal_option.hpp"
-#include "gateway/program/first_process.hpp"
+#include "gateway/common/program/decimal_option.hpp"
+#include "gateway/common/program/first_process.hpp"
 #include "gateway/text/duration_text.hpp"
 #include "tests/bench/load_run.hpp"
 #include "topology/toml.hpp"

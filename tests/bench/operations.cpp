@@ -17,7 +17,7 @@
 #include "actors/router/router_actor.hpp"
 #include "actors/runtime/memory_disk.hpp"
 #include "actors/store/memory_store.hpp"
-#include "gateway/program/decimal_option.hpp"
+#include "gateway/common/program/decimal_option.hpp"
 #include "messages/limits.hpp"
 
 namespace dkv {

@@ -58,7 +58,7 @@ class ManualSite(unittest.TestCase):
     def test_a_search_also_finds_special_cases_outside_the_manual(self) -> None:
         self.visit("index.html")
         self.search("uri_too_long" + ENTER)
-        self.expect_location("sources/gateway/http/special-cases.html#errors")
+        self.expect_location("sources/gateway/server/http/special-cases.html#errors")
 
     def test_code_is_colored_and_a_copy_has_only_the_commands(self) -> None:
         self.visit("python.html")

@@ -9,8 +9,8 @@
 #include <iostream>
 
 #include "gateway/client/client.hpp"
-#include "gateway/json/batch.hpp"
-#include "gateway/json/scan_page.hpp"
+#include "gateway/common/json/batch.hpp"
+#include "gateway/common/json/scan_page.hpp"
 #include "gateway/text/json_bytes.hpp"
 #include "tests/conformance/coordination_driver.hpp"
 

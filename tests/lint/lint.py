@@ -5,7 +5,7 @@
     lint.py format        clang-format by .clang-format
     lint.py python        flake8; mypy where it is no test
     lint.py shell         shellcheck
-    lint.py javascript    tsc on gateway/ui and gateway/typescript: types, and unused or unreachable code
+    lint.py javascript    tsc on gateway/server/ui and gateway/typescript: types, and unused or unreachable code
 """
 
 import argparse
@@ -75,7 +75,7 @@ def parse_options() -> argparse.Namespace:
 def lint(options: argparse.Namespace) -> bool:
     changed = changed_since(options.changed) if options.changed else None
     if options.linter == "javascript":  # tsc checks whole projects
-        return all([passes("tsc", "--noEmit", "--project", project) for project in ("gateway/ui", "gateway/typescript")
+        return all([passes("tsc", "--noEmit", "--project", project) for project in ("gateway/server/ui", "gateway/typescript")
                     if changed is None or any(file.startswith(f"{project}/") for file in changed)])
     new_files = sources("cpp" if options.linter == "format" else options.linter)
     files = [file for file in new_files if changed is None or file in changed]

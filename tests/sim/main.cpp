@@ -8,7 +8,7 @@
 #include <tuple>
 #include <unistd.h>
 
-#include "gateway/program/decimal_option.hpp"
+#include "gateway/common/program/decimal_option.hpp"
 #include "tests/sim/clients/traffic.hpp"
 #include "tests/sim/mutations.hpp"
 #include "tests/sim/runs/everything.hpp"

@@ -91,7 +91,7 @@ class ClusterReport(SystemTest):
 
     def test_every_file_of_the_page_is_embedded(self):
         cluster = self.cluster({"s": ["a"]}, keepers="a")
-        page = ROOT / "gateway/ui/page"
+        page = ROOT / "gateway/server/ui/page"
         for path in filter(lambda path: path.is_file(), page.rglob("*")):
             self.assertEqual(cluster.http("a", "GET", f"/ui/{path.relative_to(page)}").body, path.read_bytes(), path)
         index = cluster.http("a", "GET", "/ui/")

@@ -82,7 +82,7 @@ class Package(SystemTest):
     def test_the_links_of_the_installed_manual_lead_to_installed_files(self) -> None:
         pages = (self.tree / "usr/share/doc/distrikv").rglob("*.md")
         self.assertEqual([f"{page.name}: {link}" for page in pages for link in Page(page).broken_links()], [])
-        self.assertIn("data folder (`gateway/node/README.md` in the sources)",
+        self.assertIn("data folder (`gateway/server/node/README.md` in the sources)",
                       self.read("usr/share/doc/distrikv/docs/configuration.md"))
 
     def test_the_package_and_the_portable_tarball_have_the_site(self) -> None:

@@ -1,4 +1,4 @@
-"""`distrikv recover` on real nodes. tests/gateway/recover/recovery_plan_test.cpp has the choices of its plan."""
+"""`distrikv recover` on real nodes. tests/gateway/recovery/recover/recovery_plan_test.cpp has the choices of its plan."""
 
 import json
 import shlex

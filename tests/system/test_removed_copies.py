@@ -237,7 +237,7 @@ class Sources(SystemTest):
         return set(re.findall(r"^\| `([\w/]+)\.cpp`", section, re.MULTILINE))
 
     def test_one_function_deletes_copies(self) -> None:
-        deleter = {"gateway/folder/delete_copy"}
+        deleter = {"gateway/common/folder/delete_copy"}
         self.assertEqual(self.files_with(r"\bdelete_copy\("), deleter | self.listed("Copies"))
         self.assertEqual(self.files_with(r"(fs|filesystem)::remove_all\b|\b(rmdir|nftw|fts_open)\(|AT_REMOVEDIR|using namespace std::filesystem"),
                          deleter | self.listed("Other folders"))

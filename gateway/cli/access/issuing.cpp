@@ -4,7 +4,7 @@
 #include <map>
 
 #include "gateway/cli/console.hpp"
-#include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/common/diagnosis/cluster_view.hpp"
 #include "topology/access/pem.hpp"
 #include "topology/check.hpp"
 #include "topology/endpoint.hpp"

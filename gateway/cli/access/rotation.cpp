@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/common/diagnosis/cluster_view.hpp"
 #include "topology/access/pem.hpp"
 
 namespace dkv::cli {

@@ -1,7 +1,6 @@
 // `distrikv user`: the users of a secure cluster and their grants.
 #include <algorithm>
 
-#include "gateway/admin/users.hpp"
 #include "gateway/cli/access/new_token.hpp"
 #include "gateway/cli/access/user_registry.hpp"
 #include "gateway/cli/cluster/table.hpp"
@@ -9,7 +8,8 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/outcome_view.hpp"
-#include "gateway/json/json.hpp"
+#include "gateway/common/admin/users.hpp"
+#include "gateway/common/json/json.hpp"
 #include "gateway/text/expiry_text.hpp"
 #include "topology/access/token_expiry.hpp"
 #include "topology/check.hpp"

@@ -6,7 +6,7 @@
 
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/wait.hpp"
-#include "gateway/coordinator/errors.hpp"
+#include "gateway/common/admin/errors.hpp"
 #include "messages/try.hpp"
 #include "topology/access/credentials.hpp"
 #include "topology/access/token_expiry.hpp"

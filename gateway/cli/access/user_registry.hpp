@@ -5,9 +5,9 @@
 #include <string>
 #include <vector>
 
-#include "gateway/admin/users.hpp"
 #include "gateway/cli/command_session.hpp"
 #include "gateway/cli/global_options.hpp"
+#include "gateway/common/admin/users.hpp"
 
 namespace dkv::cli {
 

@@ -4,11 +4,6 @@
 #include <fstream>
 #include <set>
 
-#include "gateway/backup/folder/copy_check.hpp"
-#include "gateway/backup/folder/folder_check.hpp"
-#include "gateway/backup/folder/layout.hpp"
-#include "gateway/backup/folder/manifest.hpp"
-#include "gateway/backup/folder/point_times.hpp"
 #include "gateway/cli/allocator.hpp"
 #include "gateway/cli/backup/backup_run.hpp"
 #include "gateway/cli/cluster/table.hpp"
@@ -16,7 +11,12 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/cli/wall_clock.hpp"
-#include "gateway/program/open_file_limit.hpp"
+#include "gateway/common/program/open_file_limit.hpp"
+#include "gateway/recovery/backup/folder/copy_check.hpp"
+#include "gateway/recovery/backup/folder/folder_check.hpp"
+#include "gateway/recovery/backup/folder/layout.hpp"
+#include "gateway/recovery/backup/folder/manifest.hpp"
+#include "gateway/recovery/backup/folder/point_times.hpp"
 #include "messages/list_text.hpp"
 
 namespace dkv::cli {

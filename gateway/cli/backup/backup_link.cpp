@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "gateway/cli/global_options.hpp"
-#include "gateway/restore/restore_marker.hpp"
+#include "gateway/recovery/restore/restore_marker.hpp"
 #include "messages/backup.hpp"
 #include "topology/lineage.hpp"
 

@@ -7,9 +7,9 @@
 #include <string>
 #include <vector>
 
-#include "gateway/backup/chain.hpp"
 #include "gateway/client/client.hpp"
-#include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/common/diagnosis/cluster_view.hpp"
+#include "gateway/recovery/backup/chain.hpp"
 
 namespace dkv::cli {
 

@@ -7,9 +7,9 @@
 #include <utility>
 
 #include "actors/runtime/inodes.hpp"
-#include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/wait.hpp"
+#include "gateway/recovery/backup/folder/layout.hpp"
 #include "messages/limits.hpp"
 #include "topology/lineage.hpp"
 

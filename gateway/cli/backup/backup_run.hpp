@@ -12,11 +12,11 @@
 #include <string>
 #include <vector>
 
-#include "gateway/backup/copier.hpp"
-#include "gateway/backup/folder/folder_writer.hpp"
 #include "gateway/cli/backup/backup_link.hpp"
 #include "gateway/cli/backup/stop_signals.hpp"
 #include "gateway/cli/long_task.hpp"
+#include "gateway/recovery/backup/copier.hpp"
+#include "gateway/recovery/backup/folder/folder_writer.hpp"
 
 namespace dkv::cli {
 

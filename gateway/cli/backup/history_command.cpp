@@ -4,8 +4,6 @@
 #include <unistd.h>
 #include <utility>
 
-#include "gateway/backup/folder/layout.hpp"
-#include "gateway/backup/folder/point_times.hpp"
 #include "gateway/cli/allocator.hpp"
 #include "gateway/cli/backup/history_format.hpp"
 #include "gateway/cli/backup/history_summary.hpp"
@@ -17,6 +15,8 @@
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/cli/shell_command.hpp"
 #include "gateway/cli/wall_clock.hpp"
+#include "gateway/recovery/backup/folder/layout.hpp"
+#include "gateway/recovery/backup/folder/point_times.hpp"
 
 namespace dkv::cli {
 

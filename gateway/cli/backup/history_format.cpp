@@ -1,8 +1,8 @@
 #include "gateway/cli/backup/history_format.hpp"
 
-#include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
+#include "gateway/recovery/backup/folder/layout.hpp"
 #include "gateway/text/escaping.hpp"
 #include "gateway/text/json_bytes.hpp"
 #include "messages/list_text.hpp"

@@ -5,7 +5,7 @@
 #include <string_view>
 #include <vector>
 
-#include "gateway/backup/folder/change_reader.hpp"
+#include "gateway/recovery/backup/folder/change_reader.hpp"
 
 namespace dkv::cli {
 

@@ -4,9 +4,9 @@
 #include <string>
 #include <utility>
 
-#include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
+#include "gateway/recovery/backup/folder/layout.hpp"
 #include "gateway/text/file_lock_keys.hpp"
 
 namespace dkv::cli {

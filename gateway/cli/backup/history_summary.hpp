@@ -7,10 +7,10 @@
 #include <string>
 #include <vector>
 
-#include "gateway/backup/delete_burst.hpp"
-#include "gateway/backup/folder/change_reader.hpp"
 #include "gateway/cli/backup/known_keys.hpp"
 #include "gateway/cli/console.hpp"
+#include "gateway/recovery/backup/delete_burst.hpp"
+#include "gateway/recovery/backup/folder/change_reader.hpp"
 
 namespace dkv::cli {
 

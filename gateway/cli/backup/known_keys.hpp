@@ -6,8 +6,8 @@
 #include <string_view>
 #include <unordered_set>
 
-#include "gateway/backup/folder/change_reader.hpp"
-#include "gateway/backup/folder/folder_reader.hpp"
+#include "gateway/recovery/backup/folder/change_reader.hpp"
+#include "gateway/recovery/backup/folder/folder_reader.hpp"
 
 namespace dkv::cli {
 

@@ -4,10 +4,10 @@
 #include <filesystem>
 #include <vector>
 
-#include "gateway/backup/folder/layout.hpp"
-#include "gateway/backup/folder/point_times.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/cli/wall_clock.hpp"
+#include "gateway/recovery/backup/folder/layout.hpp"
+#include "gateway/recovery/backup/folder/point_times.hpp"
 
 namespace dkv::cli {
 

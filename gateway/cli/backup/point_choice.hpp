@@ -7,9 +7,9 @@
 #include <span>
 #include <string>
 
-#include "gateway/backup/folder/folder_reader.hpp"
 #include "gateway/cli/restore/restore_time.hpp"
 #include "gateway/cli/usage.hpp"
+#include "gateway/recovery/backup/folder/folder_reader.hpp"
 
 namespace dkv::cli {
 

@@ -3,9 +3,9 @@
 #include <algorithm>
 #include <optional>
 
-#include "gateway/backup/replay.hpp"
 #include "gateway/cli/long_task.hpp"
-#include "gateway/restore/lmdb_scratch.hpp"
+#include "gateway/recovery/backup/replay.hpp"
+#include "gateway/recovery/restore/lmdb_scratch.hpp"
 #include "messages/operation.hpp"
 
 namespace dkv::cli {

@@ -8,8 +8,8 @@
 #include <string_view>
 #include <vector>
 
-#include "gateway/backup/folder/folder_reader.hpp"
-#include "gateway/backup/record_map.hpp"
+#include "gateway/recovery/backup/folder/folder_reader.hpp"
+#include "gateway/recovery/backup/record_map.hpp"
 
 namespace dkv::cli {
 

@@ -6,8 +6,8 @@
 
 #include "actors/runtime/posix_disk.hpp"
 #include "gateway/cli/backup/backup_run.hpp"
-#include "gateway/program/open_file_limit.hpp"
-#include "gateway/restore/lmdb_scratch.hpp"
+#include "gateway/common/program/open_file_limit.hpp"
+#include "gateway/recovery/restore/lmdb_scratch.hpp"
 
 namespace dkv::cli {
 

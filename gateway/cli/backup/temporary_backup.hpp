@@ -6,8 +6,8 @@
 #include <memory>
 #include <string>
 
-#include "gateway/backup/folder/folder_reader.hpp"
 #include "gateway/cli/global_options.hpp"
+#include "gateway/recovery/backup/folder/folder_reader.hpp"
 
 namespace dkv::cli {
 

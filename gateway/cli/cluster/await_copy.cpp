@@ -4,8 +4,8 @@
 
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/wait.hpp"
-#include "gateway/diagnosis/cluster_view.hpp"
-#include "gateway/diagnosis/measures/fill_progress.hpp"
+#include "gateway/common/diagnosis/cluster_view.hpp"
+#include "gateway/common/diagnosis/measures/fill_progress.hpp"
 #include "messages/compat.hpp"
 #include "topology/stand_ins.hpp"
 

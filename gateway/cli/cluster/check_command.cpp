@@ -7,7 +7,7 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/long_task.hpp"
-#include "gateway/folder/folder_files.hpp"
+#include "gateway/common/folder/folder_files.hpp"
 #include "messages/list_text.hpp"
 
 namespace dkv::cli {

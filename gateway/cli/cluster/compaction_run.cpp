@@ -7,7 +7,7 @@
 
 #include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/wait.hpp"
-#include "gateway/folder/data_folder.hpp"
+#include "gateway/common/folder/data_folder.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::cli {

@@ -9,7 +9,7 @@
 
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/long_task.hpp"
-#include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/common/diagnosis/cluster_view.hpp"
 #include "messages/compact.hpp"
 
 namespace dkv::cli {

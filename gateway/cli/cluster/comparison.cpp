@@ -4,7 +4,7 @@
 #include <map>
 #include <utility>
 
-#include "gateway/folder/data_folder.hpp"
+#include "gateway/common/folder/data_folder.hpp"
 #include "topology/members.hpp"
 
 namespace dkv::cli {

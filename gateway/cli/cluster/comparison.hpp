@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "gateway/cli/wait.hpp"
-#include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/common/diagnosis/cluster_view.hpp"
 #include "messages/verify.hpp"
 
 namespace dkv::cli {

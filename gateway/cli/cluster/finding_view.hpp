@@ -4,7 +4,7 @@
 #include <vector>
 
 #include "gateway/cli/global_options.hpp"
-#include "gateway/diagnosis/advice/folding.hpp"
+#include "gateway/common/diagnosis/advice/folding.hpp"
 
 namespace dkv::cli {
 

@@ -2,7 +2,7 @@
 #include "gateway/cli/cluster/prose.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
-#include "gateway/diagnosis/findings/heal_findings.hpp"
+#include "gateway/common/diagnosis/findings/heal_findings.hpp"
 #include "topology/stand_ins.hpp"
 
 namespace dkv::cli {

@@ -9,14 +9,14 @@
 #include <set>
 #include <tuple>
 
-#include "gateway/admin/layout.hpp"
 #include "gateway/cli/cluster/spread_primaries.hpp"
 #include "gateway/cli/command_session.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/outcome_view.hpp"
 #include "gateway/cli/wait.hpp"
-#include "gateway/diagnosis/measures/fill_progress.hpp"
-#include "gateway/diagnosis/measures/moves.hpp"
+#include "gateway/common/admin/layout.hpp"
+#include "gateway/common/diagnosis/measures/fill_progress.hpp"
+#include "gateway/common/diagnosis/measures/moves.hpp"
 #include "messages/compat.hpp"
 #include "messages/list_text.hpp"
 #include "messages/try.hpp"

@@ -1,8 +1,8 @@
 // Carries out a `node`, `shard` or `rebalance` command.
 #pragma once
 
-#include "gateway/admin/outcome.hpp"
 #include "gateway/cli/global_options.hpp"
+#include "gateway/common/admin/outcome.hpp"
 #include "messages/rpc.hpp"
 
 namespace dkv::cli {

@@ -1,13 +1,13 @@
 // `distrikv node`, `shard`, `rebalance`, `min-in-sync`, `enable` and the settings of `heal` and
 // `compression`. Each builds a control request for change_layout().
 
-#include "gateway/admin/layout.hpp"
 #include "gateway/cli/cluster/await_copy.hpp"
 #include "gateway/cli/cluster/compression_command.hpp"
 #include "gateway/cli/cluster/layout_change.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/outcome_view.hpp"
+#include "gateway/common/admin/layout.hpp"
 #include "gateway/text/heal_text.hpp"
 #include "messages/compat.hpp"
 #include "messages/operation.hpp"

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "gateway/cli/console.hpp"
-#include "gateway/salvage/shard_check.hpp"
+#include "gateway/recovery/salvage/shard_check.hpp"
 
 namespace dkv::cli {
 

@@ -9,8 +9,8 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/wait.hpp"
-#include "gateway/diagnosis/cluster_view.hpp"
-#include "gateway/diagnosis/findings/keeper_findings.hpp"
+#include "gateway/common/diagnosis/cluster_view.hpp"
+#include "gateway/common/diagnosis/findings/keeper_findings.hpp"
 #include "topology/members.hpp"
 #include "topology/min_in_sync.hpp"
 

@@ -2,7 +2,7 @@
 
 #include <algorithm>
 
-#include "gateway/diagnosis/measures/histories.hpp"
+#include "gateway/common/diagnosis/measures/histories.hpp"
 #include "messages/compat.hpp"
 #include "topology/members.hpp"
 

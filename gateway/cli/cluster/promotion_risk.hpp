@@ -3,7 +3,7 @@
 
 #include <string>
 
-#include "gateway/diagnosis/measures/write_risk.hpp"
+#include "gateway/common/diagnosis/measures/write_risk.hpp"
 
 namespace dkv::cli {
 

@@ -7,7 +7,7 @@
 #include "gateway/cli/cluster/layout_change.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/wait.hpp"
-#include "gateway/diagnosis/findings/quota_findings.hpp"
+#include "gateway/common/diagnosis/findings/quota_findings.hpp"
 #include "topology/plan/quota_plan.hpp"
 
 namespace dkv::cli {

@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "gateway/admin/quotas.hpp"
 #include "gateway/cli/global_options.hpp"
+#include "gateway/common/admin/quotas.hpp"
 
 namespace dkv::cli {
 

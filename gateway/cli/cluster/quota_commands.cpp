@@ -7,8 +7,8 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/outcome_view.hpp"
-#include "gateway/diagnosis/findings/quota_findings.hpp"
-#include "gateway/json/json.hpp"
+#include "gateway/common/diagnosis/findings/quota_findings.hpp"
+#include "gateway/common/json/json.hpp"
 #include "gateway/text/quota_text.hpp"
 
 namespace dkv::cli {

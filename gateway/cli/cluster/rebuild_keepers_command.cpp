@@ -8,7 +8,7 @@
 #include "gateway/cli/recover/plan_output.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
 #include "gateway/cli/wait.hpp"
-#include "gateway/diagnosis/findings/keeper_findings.hpp"
+#include "gateway/common/diagnosis/findings/keeper_findings.hpp"
 
 namespace dkv::cli {
 

@@ -8,8 +8,8 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/wall_clock.hpp"
-#include "gateway/diagnosis/findings/damage_findings.hpp"
-#include "gateway/diagnosis/findings/slow_findings.hpp"
+#include "gateway/common/diagnosis/findings/damage_findings.hpp"
+#include "gateway/common/diagnosis/findings/slow_findings.hpp"
 #include "messages/size_text.hpp"
 
 namespace dkv::cli {

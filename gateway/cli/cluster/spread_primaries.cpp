@@ -7,7 +7,7 @@
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/global_options.hpp"
 #include "gateway/cli/wait.hpp"
-#include "gateway/diagnosis/measures/primary_spread.hpp"
+#include "gateway/common/diagnosis/measures/primary_spread.hpp"
 #include "messages/compat.hpp"
 
 namespace dkv::cli {

@@ -8,7 +8,7 @@
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/long_task.hpp"
 #include "gateway/cli/wait.hpp"
-#include "gateway/diagnosis/traffic.hpp"
+#include "gateway/common/diagnosis/traffic.hpp"
 
 namespace dkv::cli {
 

@@ -8,7 +8,7 @@
 #include <string>
 
 #include "actors/store/disk_level.hpp"
-#include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/common/diagnosis/cluster_view.hpp"
 #include "messages/size_text.hpp"
 
 namespace dkv::cli {

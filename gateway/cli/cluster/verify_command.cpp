@@ -10,7 +10,7 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/long_task.hpp"
 #include "gateway/cli/wait.hpp"
-#include "gateway/diagnosis/findings/reported_conditions.hpp"
+#include "gateway/common/diagnosis/findings/reported_conditions.hpp"
 #include "messages/repair.hpp"
 #include "topology/members.hpp"
 

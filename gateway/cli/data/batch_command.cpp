@@ -5,7 +5,7 @@
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/data/call_settings.hpp"
-#include "gateway/json/batch.hpp"
+#include "gateway/common/json/batch.hpp"
 #include "gateway/text/escaping.hpp"
 #include "messages/limits.hpp"
 

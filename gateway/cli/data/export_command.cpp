@@ -17,7 +17,7 @@
 #include "gateway/cli/data/record_format.hpp"
 #include "gateway/cli/data/record_reader.hpp"
 #include "gateway/cli/long_task.hpp"
-#include "gateway/restore/restore_marker.hpp"
+#include "gateway/recovery/restore/restore_marker.hpp"
 #include "gateway/text/escaping.hpp"
 
 namespace dkv::cli {

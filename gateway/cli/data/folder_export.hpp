@@ -4,8 +4,8 @@
 #include <string>
 #include <vector>
 
-#include "gateway/backup/record_map.hpp"
 #include "gateway/client/client.hpp"
+#include "gateway/recovery/backup/record_map.hpp"
 
 namespace dkv::cli {
 

@@ -6,9 +6,9 @@
 #include <optional>
 #include <vector>
 
-#include "gateway/backup/record_map.hpp"
 #include "gateway/cli/data/key_group.hpp"
 #include "gateway/client/client.hpp"
+#include "gateway/recovery/backup/record_map.hpp"
 
 namespace dkv::cli {
 

@@ -9,7 +9,7 @@
 #include "gateway/cli/data/key_range.hpp"
 #include "gateway/cli/data/key_reads.hpp"
 #include "gateway/cli/long_task.hpp"
-#include "gateway/restore/lmdb_scratch.hpp"
+#include "gateway/recovery/restore/lmdb_scratch.hpp"
 #include "messages/try.hpp"
 
 namespace dkv::cli {

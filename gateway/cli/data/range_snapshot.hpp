@@ -1,5 +1,5 @@
 // Reads a range of keys as of one moment, with only a read grant and the shards that hold the range.
-// ../../backup/reading.md explains why the result is one moment.
+// ../../recovery/backup/reading.md explains why the result is one moment.
 #pragma once
 
 #include <chrono>
@@ -12,11 +12,11 @@
 #include <string_view>
 #include <vector>
 
-#include "gateway/backup/scratch.hpp"
 #include "gateway/cli/data/key_group.hpp"
 #include "gateway/cli/global_options.hpp"
 #include "gateway/client/client.hpp"
 #include "gateway/client/watch.hpp"
+#include "gateway/recovery/backup/scratch.hpp"
 
 namespace dkv::cli {
 

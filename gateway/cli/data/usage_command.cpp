@@ -7,7 +7,7 @@
 #include "gateway/cli/data/call_settings.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/long_task.hpp"
-#include "gateway/json/prefix_usage.hpp"
+#include "gateway/common/json/prefix_usage.hpp"
 #include "gateway/text/quota_text.hpp"
 
 namespace dkv::cli {

@@ -13,7 +13,7 @@
 #include "gateway/cli/child_command.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/global_options.hpp"
-#include "gateway/diagnosis/cluster_view.hpp"
+#include "gateway/common/diagnosis/cluster_view.hpp"
 #include "topology/generate.hpp"
 
 namespace dkv::cli {

@@ -7,7 +7,7 @@
 #include "gateway/cli/data/durations.hpp"
 #include "gateway/cli/lock/lease_report.hpp"
 #include "gateway/client/client.hpp"
-#include "gateway/json/leases.hpp"
+#include "gateway/common/json/leases.hpp"
 #include "gateway/text/lease_text.hpp"
 
 namespace dkv::cli {

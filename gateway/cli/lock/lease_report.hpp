@@ -3,7 +3,7 @@
 
 #include <vector>
 
-#include "gateway/coordinator/lease_operator.hpp"
+#include "gateway/common/admin/lease_operator.hpp"
 
 namespace dkv::cli {
 

@@ -8,7 +8,7 @@
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/long_task.hpp"
 #include "gateway/cli/queue/job_worker.hpp"
-#include "gateway/queue/job_names.hpp"
+#include "gateway/common/queue/job_names.hpp"
 #include "gateway/text/escaping.hpp"
 #include "gateway/text/json_bytes.hpp"
 #include "messages/content_type.hpp"

@@ -5,7 +5,7 @@
 
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/global_options.hpp"
-#include "gateway/recover/loss_account.hpp"
+#include "gateway/recovery/recover/loss_account.hpp"
 
 namespace dkv::cli {
 

@@ -6,7 +6,7 @@
 #include <set>
 
 #include "gateway/cli/global_options.hpp"
-#include "gateway/recover/recovery_plan.hpp"
+#include "gateway/recovery/recover/recovery_plan.hpp"
 
 namespace dkv::cli {
 

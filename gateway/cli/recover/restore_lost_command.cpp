@@ -10,10 +10,10 @@
 #include "gateway/cli/restore/live_restore.hpp"
 #include "gateway/cli/wait.hpp"
 #include "gateway/cli/wall_clock.hpp"
-#include "gateway/diagnosis/finding.hpp"
-#include "gateway/folder/saved_state.hpp"
-#include "gateway/recover/loss_account.hpp"
-#include "gateway/recover/lost_writes.hpp"
+#include "gateway/common/diagnosis/finding.hpp"
+#include "gateway/common/folder/saved_state.hpp"
+#include "gateway/recovery/recover/loss_account.hpp"
+#include "gateway/recovery/recover/lost_writes.hpp"
 #include "messages/try.hpp"
 
 namespace dkv::cli {

@@ -16,8 +16,8 @@
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/cli/shell_command.hpp"
 #include "gateway/cli/wait.hpp"
-#include "gateway/diagnosis/cluster_view.hpp"
-#include "gateway/restore/restore_marker.hpp"
+#include "gateway/common/diagnosis/cluster_view.hpp"
+#include "gateway/recovery/restore/restore_marker.hpp"
 #include "messages/try.hpp"
 
 namespace dkv::cli {

@@ -3,10 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include "gateway/backup/folder/point_times.hpp"
 #include "gateway/cli/data/key_reads.hpp"
 #include "gateway/cli/restore/undo_format.hpp"
 #include "gateway/cli/wall_clock.hpp"
+#include "gateway/recovery/backup/folder/point_times.hpp"
 #include "gateway/text/file_lock_keys.hpp"
 
 namespace dkv::cli {

@@ -5,7 +5,7 @@
 #include <functional>
 
 #include "gateway/cli/restore/restore_job.hpp"
-#include "gateway/restore/record_stream.hpp"
+#include "gateway/recovery/restore/record_stream.hpp"
 
 namespace dkv::cli {
 

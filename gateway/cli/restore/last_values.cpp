@@ -8,11 +8,11 @@
 #include <string_view>
 #include <utility>
 
-#include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/backup/point_reads.hpp"
 #include "gateway/cli/wall_clock.hpp"
-#include "gateway/restore/lmdb_scratch.hpp"
-#include "gateway/restore/scratch_record.hpp"
+#include "gateway/recovery/backup/folder/layout.hpp"
+#include "gateway/recovery/restore/lmdb_scratch.hpp"
+#include "gateway/recovery/restore/scratch_record.hpp"
 #include "messages/codec/little_endian.hpp"
 #include "messages/try.hpp"
 

@@ -1,5 +1,6 @@
 // The records of `restore --deleted`: each key that a restore point has, or that was put in the window after
-// it, with its last value. They are sorted in temporary files. ../../backup/reading.md has the rules.
+// it, with its last value. They are sorted in temporary files. ../../recovery/backup/reading.md has the
+// rules.
 #pragma once
 
 #include <cstddef>
@@ -9,11 +10,11 @@
 #include <string>
 #include <vector>
 
-#include "gateway/backup/folder/change_reader.hpp"
-#include "gateway/backup/scratch.hpp"
 #include "gateway/cli/restore/restore_check.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
-#include "gateway/restore/record_stream.hpp"
+#include "gateway/recovery/backup/folder/change_reader.hpp"
+#include "gateway/recovery/backup/scratch.hpp"
+#include "gateway/recovery/restore/record_stream.hpp"
 
 namespace dkv::cli {
 

@@ -4,7 +4,7 @@
 #include <cstdio>
 #include <utility>
 
-#include "gateway/backup/folder/point_times.hpp"
+#include "gateway/recovery/backup/folder/point_times.hpp"
 #include "messages/try.hpp"
 
 namespace dkv::cli {

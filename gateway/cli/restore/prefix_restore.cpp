@@ -4,13 +4,13 @@
 #include <optional>
 #include <utility>
 
-#include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/backup/point_reads.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/restore/last_values.hpp"
 #include "gateway/cli/restore/live_restore.hpp"
 #include "gateway/cli/restore/new_epochs.hpp"
-#include "gateway/restore/restore_marker.hpp"
+#include "gateway/recovery/backup/folder/layout.hpp"
+#include "gateway/recovery/restore/restore_marker.hpp"
 #include "messages/try.hpp"
 #include "topology/raise.hpp"
 

@@ -1,5 +1,5 @@
 // Recognizes the keys of job queues, which a restore of some keys leaves alone: a finished job that returns
-// runs again. gateway/queue/README.md has their format.
+// runs again. gateway/common/queue/README.md has their format.
 #pragma once
 
 #include <algorithm>

@@ -2,10 +2,10 @@
 
 #include <vector>
 
-#include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/cluster/usable_space.hpp"
 #include "gateway/cli/restore/setting_differences.hpp"
 #include "gateway/cli/shell_command.hpp"
+#include "gateway/recovery/backup/folder/layout.hpp"
 
 namespace dkv::cli {
 

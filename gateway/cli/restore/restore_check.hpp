@@ -8,8 +8,8 @@
 #include "gateway/cli/data/key_group.hpp"
 #include "gateway/cli/restore/queue_keys.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
-#include "gateway/diagnosis/cluster_view.hpp"
-#include "gateway/restore/space_forecast.hpp"
+#include "gateway/common/diagnosis/cluster_view.hpp"
+#include "gateway/recovery/restore/space_forecast.hpp"
 
 namespace dkv::cli {
 

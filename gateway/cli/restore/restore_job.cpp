@@ -3,12 +3,12 @@
 #include <algorithm>
 #include <utility>
 
-#include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/allocator.hpp"
 #include "gateway/cli/cluster/layout_change.hpp"
 #include "gateway/cli/restore/queue_keys.hpp"
 #include "gateway/cli/wall_clock.hpp"
-#include "gateway/restore/lmdb_scratch.hpp"
+#include "gateway/recovery/backup/folder/layout.hpp"
+#include "gateway/recovery/restore/lmdb_scratch.hpp"
 #include "messages/retry.hpp"
 #include "messages/try.hpp"
 #include "topology/lineage.hpp"

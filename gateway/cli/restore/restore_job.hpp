@@ -7,13 +7,13 @@
 #include <optional>
 #include <string>
 
-#include "gateway/backup/folder/folder_reader.hpp"
 #include "gateway/cli/backup/point_choice.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/global_options.hpp"
 #include "gateway/cli/long_task.hpp"
 #include "gateway/client/client.hpp"
-#include "gateway/restore/restore_marker.hpp"
+#include "gateway/recovery/backup/folder/folder_reader.hpp"
+#include "gateway/recovery/restore/restore_marker.hpp"
 #include "topology/lineage.hpp"
 
 namespace dkv::cli {

@@ -6,7 +6,7 @@
 #include "gateway/cli/data/key_reads.hpp"
 #include "gateway/cli/data/leased_keys.hpp"
 #include "gateway/cli/wait.hpp"
-#include "gateway/restore/lmdb_scratch.hpp"
+#include "gateway/recovery/restore/lmdb_scratch.hpp"
 #include "gateway/text/file_lock_keys.hpp"
 #include "messages/try.hpp"
 

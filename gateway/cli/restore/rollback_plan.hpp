@@ -7,12 +7,12 @@
 #include <string_view>
 #include <vector>
 
-#include "gateway/backup/scratch.hpp"
 #include "gateway/cli/data/key_group.hpp"
 #include "gateway/cli/restore/queue_keys.hpp"
 #include "gateway/cli/restore/restore_job.hpp"
 #include "gateway/cli/restore/undo_file.hpp"
-#include "gateway/restore/space_forecast.hpp"
+#include "gateway/recovery/backup/scratch.hpp"
+#include "gateway/recovery/restore/space_forecast.hpp"
 
 namespace dkv::cli {
 

@@ -5,11 +5,11 @@
 #include <utility>
 
 #include "actors/runtime/posix_disk.hpp"
-#include "gateway/backup/folder/layout.hpp"
 #include "gateway/cli/access/private_file.hpp"
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/shell_command.hpp"
 #include "gateway/cli/wall_clock.hpp"
+#include "gateway/recovery/backup/folder/layout.hpp"
 #include "messages/try.hpp"
 
 namespace dkv::cli {

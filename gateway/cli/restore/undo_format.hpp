@@ -14,7 +14,7 @@
 #include <string>
 #include <string_view>
 
-#include "gateway/restore/record_stream.hpp"
+#include "gateway/recovery/restore/record_stream.hpp"
 #include "messages/rpc.hpp"
 #include "topology/lineage.hpp"
 

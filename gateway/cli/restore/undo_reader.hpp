@@ -11,7 +11,7 @@
 
 #include "gateway/cli/data/text_input.hpp"
 #include "gateway/cli/restore/undo_format.hpp"
-#include "gateway/restore/record_stream.hpp"
+#include "gateway/recovery/restore/record_stream.hpp"
 
 namespace dkv::cli {
 

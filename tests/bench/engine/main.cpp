@@ -5,7 +5,7 @@
 #include <fstream>
 #include <nlohmann/json.hpp>
 
-#include "gateway/program/decimal_option.hpp"
+#include "gateway/common/program/decimal_option.hpp"
 #include "tests/bench/engine/append_floor.hpp"
 #include "tests/bench/engine/coordination.hpp"
 #include "tests/bench/engine/etcd.hpp"

@@ -10,7 +10,7 @@
 #include <string>
 #include <vector>
 
-#include "gateway/backup/copier.hpp"
+#include "gateway/recovery/backup/copier.hpp"
 #include "messages/backup.hpp"
 #include "tests/sim/runs/failover_cluster.hpp"
 #include "tests/sim/world/backup_store.hpp"

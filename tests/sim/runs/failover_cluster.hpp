@@ -11,7 +11,7 @@
 #include <string>
 #include <vector>
 
-#include "gateway/backup/rules.hpp"
+#include "gateway/recovery/backup/rules.hpp"
 #include "tests/linearizability/history.hpp"
 #include "tests/sim/checks/heal_check.hpp"
 #include "tests/sim/checks/kept_copies.hpp"

@@ -7,8 +7,8 @@
 #include <utility>
 #include <vector>
 
-#include "gateway/backup/chain.hpp"
-#include "gateway/backup/replay.hpp"
+#include "gateway/recovery/backup/chain.hpp"
+#include "gateway/recovery/backup/replay.hpp"
 
 namespace dkv::sim {
 

@@ -1,4 +1,4 @@
-// I/O errors in a SimWorld, and what gateway/node/repair/disk_recovery.cpp does about them.
+// I/O errors in a SimWorld, and what gateway/server/node/repair/disk_recovery.cpp does about them.
 #include <algorithm>
 
 #include "tests/sim/world/sim_world.hpp"

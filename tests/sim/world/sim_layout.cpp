@@ -1,4 +1,4 @@
-// What gateway/node does when commands add and remove nodes and copies.
+// What gateway/server/node does when commands add and remove nodes and copies.
 #include "actors/log/log_history.hpp"
 #include "actors/log/set_aside_file.hpp"
 #include "actors/member/member_actor.hpp"
@@ -8,7 +8,8 @@
 namespace dkv::sim {
 
 namespace {
-// As in gateway/node: the shard's primary has heard by then that it is not to wait for the copy any longer.
+// As in gateway/server/node: the shard's primary has heard by then that it is not to wait for the copy any
+// longer.
 constexpr Duration kSimCopyEndsAfter = 3s;
 
 bool places_copy(const Topology& topology, NodeId node, ShardId id) {

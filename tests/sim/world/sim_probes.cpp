@@ -1,4 +1,4 @@
-// What the threads of gateway/node/probes do. On healthy nodes it draws no random numbers.
+// What the threads of gateway/server/node/probes do. On healthy nodes it draws no random numbers.
 #include <utility>
 
 #include "actors/member/link_probe.hpp"

@@ -1,4 +1,4 @@
-// Damage in a SimWorld, and what gateway/node/repair/repairs.cpp does about it.
+// Damage in a SimWorld, and what gateway/server/node/repair/repairs.cpp does about it.
 #include <algorithm>
 
 #include "actors/member/old_files.hpp"

@@ -184,7 +184,7 @@ OpenStorage SimWorld::storage_of(NodeId id) {
   };
 }
 
-/// One of which a part is missing is of no use, and begins as a new one: gateway/node sees to that in the
+/// One of which a part is missing is of no use, and begins as a new one: gateway/server/node sees to that in the
 /// same way. A log has no file before its first event.
 MemberStorage SimWorld::open_folder(Folder& folder) {
   if (!folder.store || (folder.platter.files.empty() && folder.store->reached() != Position{})) {

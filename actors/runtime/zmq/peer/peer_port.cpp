@@ -32,7 +32,7 @@ constexpr const char* kForeignStranger = "it belongs to another cluster, which u
 constexpr const char* kBlankStranger =
     "it has no data, and does not answer at the address that this cluster has for it";
 
-/// A node with this option adopts the site of the sender: see gateway/node/bootstrap/new_hosts.hpp.
+/// A node with this option adopts the site of the sender: see gateway/server/node/bootstrap/new_hosts.hpp.
 std::string other_site_advice(const NodeInfo* sender, const std::string& address) {
   const auto endpoint = parse_endpoint(address);
   return "it is a copy of this cluster, or one of the two nodes has missed a change of addresses. Only if "

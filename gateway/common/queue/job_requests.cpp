@@ -1,0 +1,181 @@
+#include "gateway/common/queue/job_requests.hpp"
+
+#include <algorithm>
+
+#include "messages/once.hpp"
+
+namespace dkv::jobs {
+
+namespace {
+
+/// Longer than a primary keeps the outcome of an idempotent write.
+constexpr Ttl kStoredNameTtl{Ttl::Kind::limited, std::uint64_t{15} * 60 * 1000};
+constexpr Condition kIfMissing{Condition::Kind::missing};
+
+Condition if_unchanged(Position version) {
+  return version == Position{} ? kIfMissing : Condition{Condition::Kind::version, version};
+}
+
+Ttl ttl_of_hold(std::chrono::milliseconds hold) {
+  return {Ttl::Kind::limited, static_cast<std::uint64_t>(hold.count())};
+}
+
+void put_job(RequestBuilder& batch, std::string key, OperationResult read) {
+  const std::string_view type = read.content_type ? batch.keep(*read.content_type) : std::string_view();
+  batch.put(std::move(key), std::move(read.value)).content_type = type;
+}
+
+}  // namespace
+
+RequestBuilder::RequestBuilder(bool is_atomic) {
+  request.atomic = is_atomic;
+  request.owner = bytes_;
+}
+
+Operation& RequestBuilder::add(OpCode code, std::string key, Condition condition) {
+  return request.operations.emplace_back(Operation{code, keep(std::move(key)), {}, false, condition});
+}
+
+Operation& RequestBuilder::put(std::string key, std::string value, Condition condition) {
+  Operation& operation = add(OpCode::put, std::move(key), condition);
+  operation.value = keep(std::move(value));
+  operation.uses_quota_reserve = true;
+  return operation;
+}
+
+Tries Tries::of(const OperationResult& read) {
+  if (read.code != Errc::ok) return {};
+  const std::int64_t count = parse_counter(read.value).value_or(0);
+  return {static_cast<std::uint64_t>(std::max<std::int64_t>(count, 0)), read.version};
+}
+
+rpc::Request claim_request(const Queue& queue, const JobPath& job, const Tries& tries,
+                           std::chrono::milliseconds hold) {
+  RequestBuilder batch;
+  batch.add(OpCode::get, queue.key(job)).tells_type = true;
+  batch.add(OpCode::check, queue.key(job), {Condition::Kind::exists});
+  batch.put(queue.key(Folder::holds, job.name), "", kIfMissing).ttl = ttl_of_hold(hold);
+  batch.put(queue.key(Folder::tries, job.name), std::to_string(tries.count + 1), if_unchanged(tries.version));
+  return std::move(batch.request);
+}
+
+rpc::Request release_request(const Receipt& receipt, std::uint64_t earlier_tries) {
+  RequestBuilder batch;
+  const Condition is_newest{Condition::Kind::version, receipt.tries_version};
+  const std::string tries_key = receipt.queue.key(Folder::tries, receipt.job.name);
+  if (earlier_tries == 0) {
+    batch.add(OpCode::remove, tries_key, is_newest);
+  } else {
+    batch.put(tries_key, std::to_string(earlier_tries), is_newest);
+  }
+  batch.add(OpCode::remove, receipt.queue.key(Folder::holds, receipt.job.name));
+  return std::move(batch.request);
+}
+
+rpc::Request read_request(const Queue& queue, const JobPath& job, std::uint32_t max_value_bytes) {
+  RequestBuilder batch;
+  Operation& get = batch.add(OpCode::get, queue.key(job));
+  get.tells_type = true;
+  get.max_value_bytes = max_value_bytes;
+  batch.add(OpCode::get, queue.key(Folder::tries, job.name));
+  return std::move(batch.request);
+}
+
+rpc::Request set_aside_request(const Queue& queue, const JobPath& job, OperationResult read,
+                               const Tries& tries) {
+  RequestBuilder batch;
+  batch.add(OpCode::check, queue.key(Folder::holds, job.name), kIfMissing);
+  batch.add(OpCode::remove, queue.key(Folder::tries, job.name), if_unchanged(tries.version));
+  batch.add(OpCode::remove, queue.key(job), if_unchanged(read.version));
+  put_job(batch, queue.key(Folder::dead, job.name), std::move(read));
+  return std::move(batch.request);
+}
+
+rpc::Request give_back_request(const Receipt& receipt, OperationResult read, const Tries& tries,
+                               std::chrono::milliseconds delay) {
+  const std::uint64_t due_us = rising_now_us() + static_cast<std::uint64_t>(delay.count()) * 1000;
+  const std::string name = job_name(due_us, id_of(receipt.job.name));
+  RequestBuilder batch;
+  add_finish(batch, receipt);
+  put_job(batch, receipt.queue.key(delay.count() == 0 ? Folder::ready : Folder::later, name),
+          std::move(read));
+  batch.put(receipt.queue.key(Folder::tries, name), std::to_string(tries.count));
+  return std::move(batch.request);
+}
+
+rpc::Request extend_request(const Receipt& receipt, std::chrono::milliseconds hold) {
+  RequestBuilder batch;
+  batch.add(OpCode::check, receipt.queue.key(Folder::tries, receipt.job.name),
+            {Condition::Kind::version, receipt.tries_version});
+  batch.put(receipt.queue.key(Folder::holds, receipt.job.name), "").ttl = ttl_of_hold(hold);
+  return std::move(batch.request);
+}
+
+void add_finish(RequestBuilder& batch, const Receipt& receipt) {
+  batch.add(OpCode::remove, receipt.queue.key(Folder::tries, receipt.job.name),
+            {Condition::Kind::version, receipt.tries_version});
+  batch.add(OpCode::remove, receipt.queue.key(Folder::holds, receipt.job.name));
+  batch.add(OpCode::remove, receipt.queue.key(receipt.job));
+}
+
+void add_drop(RequestBuilder& batch, const rpc::ScanItem& dead) {
+  batch.add(OpCode::remove, dead.key, if_unchanged(dead.version));
+}
+
+void add_revival(RequestBuilder& batch, const Queue& queue, rpc::ScanItem dead) {
+  add_drop(batch, dead);
+  const std::string name = job_name(rising_now_us(), id_of(dead.key.substr(queue.key(Folder::dead).size())));
+  const std::string_view type = batch.keep(std::move(dead.content_type));
+  batch.put(queue.key(Folder::ready, name), std::move(dead.value)).content_type = type;
+}
+
+void add_naming(RequestBuilder& batch, std::string id_key, const JobPath& job) {
+  Operation& put = batch.add(OpCode::put, id_key, kIfMissing);
+  put.value = batch.keep(job.text());
+  put.ttl = kStoredNameTtl;
+  batch.add(OpCode::get, std::move(id_key));
+  std::vector<Operation>& all = batch.request.operations;
+  if (batch.request.client_id == 0) {
+    const OnceId once = OnceId::of(job.name);
+    batch.request.client_id = once.client_id;
+    all.front().number = once.number;
+  }
+  for (std::size_t i = all.size() - kNamingOperations; i < all.size(); ++i)
+    all[i].number = all.front().number + i;
+}
+
+Result<JobPath> stored_name(std::span<const OperationResult> results, const JobPath& proposed) {
+  const OperationResult& put = results[0];
+  const OperationResult& get = results[1];
+  if (put.code == Errc::ok) return proposed;
+  if (get.code == Errc::ok) {
+    if (auto job = JobPath::parse(get.value); job && job->is_queued()) return std::move(*job);
+    return Error{Errc::reused,
+                 "the queue's record of this Idempotency-Key is not a job's name; use another key"};
+  }
+  if (put.code != Errc::condition_failed && put.code != Errc::unknown_outcome)
+    return Error{put.code, put.message};
+  return Error{Errc::unavailable, "the queue's shard did not answer; retry with the same Idempotency-Key"};
+}
+
+const OperationResult* failure_in(std::span<const OperationResult> results) {
+  for (const OperationResult& result : results) {
+    if (!is_answer(result.code) && result.code != Errc::aborted) return &result;
+  }
+  return nullptr;
+}
+
+Error receipt_has_ended() {
+  return {Errc::condition_failed,
+          "the receipt has ended: the job was finished, given back, set aside or taken again"};
+}
+
+Error queue_error(const OperationResult& failure) {
+  // The router names the operations that it refuses, which the caller has never seen.
+  const std::size_t reason = failure.message.find(" until transactions are enabled");
+  if (failure.code != Errc::bad_request || reason == std::string::npos)
+    return {failure.code, failure.message};
+  return {failure.code, "job queues are refused" + failure.message.substr(reason)};
+}
+
+}  // namespace dkv::jobs

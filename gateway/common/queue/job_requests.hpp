@@ -1,0 +1,82 @@
+// The steps in a job's life, each as one request. README.md lists what they require and do.
+#pragma once
+
+#include <chrono>
+#include <deque>
+#include <memory>
+#include <span>
+#include <string>
+#include <vector>
+
+#include "gateway/common/queue/job_names.hpp"
+#include "messages/rpc.hpp"
+
+namespace dkv::jobs {
+
+/// A request that owns the bytes of its operations. Its copies share them.
+class RequestBuilder {
+ public:
+  explicit RequestBuilder(bool is_atomic = true);
+
+  /// The result is valid until the next call.
+  Operation& add(OpCode code, std::string key, Condition condition = {});
+  /// A put that may exceed a full quota, because it belongs to a job that the quota has admitted.
+  Operation& put(std::string key, std::string value, Condition condition = {});
+  /// The view lives as long as the request.
+  std::string_view keep(std::string bytes) { return bytes_->emplace_back(std::move(bytes)); }
+
+  rpc::Request request;
+
+ private:
+  std::shared_ptr<std::deque<std::string>> bytes_ = std::make_shared<std::deque<std::string>>();
+};
+
+/// The record tries/NAME.
+struct Tries {
+  /// From the result of its get.
+  static Tries of(const OperationResult& read);
+
+  std::uint64_t count = 0;
+  Position version{};  // zero: it is missing
+};
+
+/// The places of results, in the replies to claim_request() and read_request().
+inline constexpr std::size_t kJobResult = 0;
+inline constexpr std::size_t kTriesResult = 1;
+inline constexpr std::size_t kClaimedTriesResult = 3;
+
+/// Holds the job, counts a try and reads the job.
+rpc::Request claim_request(const Queue& queue, const JobPath& job, const Tries& tries,
+                           std::chrono::milliseconds hold);
+/// Undoes a claim whose taker has gone. `earlier_tries`: the count before it.
+rpc::Request release_request(const Receipt& receipt, std::uint64_t earlier_tries);
+/// Reads the job and its tries. See Operation::max_value_bytes.
+rpc::Request read_request(const Queue& queue, const JobPath& job, std::uint32_t max_value_bytes = UINT32_MAX);
+/// `read`: the job, as read_request() has found it.
+rpc::Request set_aside_request(const Queue& queue, const JobPath& job, OperationResult read,
+                               const Tries& tries);
+rpc::Request give_back_request(const Receipt& receipt, OperationResult read, const Tries& tries,
+                               std::chrono::milliseconds delay);
+rpc::Request extend_request(const Receipt& receipt, std::chrono::milliseconds hold);
+
+/// The first of them fails if the receipt has ended.
+inline constexpr std::size_t kFinishOperations = 3;
+void add_finish(RequestBuilder& batch, const Receipt& receipt);
+/// `dead`: a record in the queue's folder of dead jobs.
+void add_drop(RequestBuilder& batch, const rpc::ScanItem& dead);
+void add_revival(RequestBuilder& batch, const Queue& queue, rpc::ScanItem dead);
+
+/// Stores `job` at Queue::id_key() unless a name is there, and reads it. The request must not be atomic,
+/// and has nothing else. It is idempotent, so that the node repeats it after a failover.
+inline constexpr std::size_t kNamingOperations = 2;
+void add_naming(RequestBuilder& batch, std::string id_key, const JobPath& job);
+/// The name that the idempotent add must use. After an error, the add has had no effect.
+Result<JobPath> stored_name(std::span<const OperationResult> results, const JobPath& proposed);
+
+/// The result that has aborted an atomic batch, or null.
+const OperationResult* failure_in(std::span<const OperationResult> results);
+Error receipt_has_ended();
+/// A step's error, in the terms of queues.
+Error queue_error(const OperationResult& failure);
+
+}  // namespace dkv::jobs

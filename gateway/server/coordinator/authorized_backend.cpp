@@ -1,0 +1,196 @@
+#include "gateway/server/coordinator/authorized_backend.hpp"
+
+#include <future>
+#include <utility>
+
+#include "actors/runtime/traffic_sampler.hpp"
+#include "gateway/client/requests/remove_all.hpp"
+#include "gateway/server/coordinator/shard_outages.hpp"
+#include "messages/authorizer.hpp"
+#include "messages/no_reply.hpp"
+#include "messages/own_bytes.hpp"
+
+namespace dkv {
+
+namespace {
+
+/// The range without the cursor, which can only narrow it. So every page gets the same decision.
+template <class Options>
+KeyRange whole_range(const Options& options) {
+  ScanOptions whole;
+  whole.prefix = options.prefix;
+  whole.start = options.start;
+  whole.end = options.end;
+  return range_of(whole);
+}
+
+/// Executes a batch on the owners of its keys, and waits.
+rpc::Reply execute_batch(Backend& backend, rpc::Request batch, std::chrono::milliseconds timeout,
+                         std::uint64_t sender) {
+  // The batch has a reply by its deadline, unless the router has it.
+  constexpr std::chrono::milliseconds kReplySlack{500};
+  const rpc::Reply none{0, rpc::no_reply(rpc::has_writes(batch))};
+  const auto promise = std::make_shared<std::promise<rpc::Reply>>();
+  std::future<rpc::Reply> future = promise->get_future();
+  std::vector<ClusterRequest> requests;
+  requests.push_back(
+      {make_call(std::move(batch), [promise](CallPtr call) { promise->set_value(std::move(call->reply)); }),
+       std::chrono::steady_clock::now() + timeout});
+  requests.front().call->origin.sender = sender;
+  backend.submit_to_cluster(std::move(requests));
+  return future.wait_for(timeout + kReplySlack) == std::future_status::ready ? future.get() : none;
+}
+
+}  // namespace
+
+Result<void> AuthorizedBackend::admit(UserRole role) const { return audited(authorize(caller_, role)); }
+
+Result<void> AuthorizedBackend::admit(const Operation& operation, OnceId& once) const {
+  if (caller_ == nullptr) return {};
+  once.client_id = scoped_client_id(caller_, once.client_id);
+  return audited(authorize(caller_, operation));
+}
+
+Result<void> AuthorizedBackend::admit(rpc::Request& batch) const {
+  batch.client_id = scoped_client_id(caller_, batch.client_id);
+  for (Operation& operation : batch.operations) scope_lease(caller_, operation);
+  return audited(authorize(caller_, batch));
+}
+
+Result<void> AuthorizedBackend::admit_again(const Operation& operation) const {
+  if (caller_ == nullptr) return {};
+  const auto present = access_->refresh(caller_);
+  return audited(present ? authorize(*present, operation) : present.error());
+}
+
+Result<void> AuthorizedBackend::admit_watch(std::string_view prefix) const {
+  return audited(authorize_watch(caller_, prefix));
+}
+
+rpc::Reply AuthorizedBackend::call(rpc::Request request, std::chrono::milliseconds timeout,
+                                   Scope scope) const {
+  DKV_ASSERT(request.type != rpc::Type::operations);
+  if (const auto allowed = audited(authorize(caller_, request)); !allowed)
+    return {request.request_id, allowed.error()};
+  if (access_ != nullptr && request.control) access_->log_command(caller_, address_, *request.control);
+  rpc::Reply reply = backend_.call(std::move(request), timeout, scope);
+  if (auto* status = std::get_if<NodeStatus>(&reply.body))
+    status->security = access_ != nullptr ? access_->status() : open_node_status();
+  return reply;
+}
+
+Result<RemovedKeys> AuthorizedBackend::delete_range(const RemoveOptions& range, AckMode ack,
+                                                    const std::shared_ptr<Session>& session,
+                                                    std::chrono::milliseconds timeout,
+                                                    std::uint64_t sender) const {
+  if (const auto allowed = audited(authorize(caller_, whole_range(range), Access::write)); !allowed)
+    return allowed.error();
+  ShardOutages* const outages = backend_.outages();
+  bool is_first = true;
+  return remove_all(
+      range, std::chrono::steady_clock::now() + timeout / 2,
+      [&](ScanOptions page) {
+        page.sender = sender;
+        page.fails_fast = std::exchange(is_first, false);
+        auto found = backend_.scan(page);
+        if (found && outages != nullptr) {
+          if (const auto writable = outages->erase_unwritable(found->items, ack); !writable) {
+            found->cursor = page.cursor;  // the page is not done
+            if (found->items.empty()) found = writable.error();
+          }
+        }
+        // An attempt that is repeated has deleted nothing, and would fill the audit log.
+        if (access_ != nullptr && page.fails_fast && (found || found.error().code != Errc::repeat))
+          access_->log_range_delete(caller_, address_, whole_range(range));
+        return found;
+      },
+      [&](const std::vector<Operation>& deletes) {
+        rpc::Request batch;
+        batch.ack = ack;
+        batch.operations = deletes;
+        const auto keys = std::make_shared<std::string>();
+        own_bytes(batch.operations, *keys);
+        batch.owner = keys;
+        batch.session = session;
+        rpc::Reply reply = execute_batch(backend_, std::move(batch), timeout, sender);
+        if (TrafficSampler* sampler = backend_.sampler(); sampler != nullptr && sampler->is_on())
+          SampledRequest(*sampler, caller_, address_, deletes).finish(reply);
+        if (session && reply.session) session->take(*reply.session);
+        auto results = results_of(std::move(reply.body), deletes.size());
+        if (outages != nullptr) outages->note_writes(deletes, results, ack);
+        return results;
+      });
+}
+
+std::vector<OperationResult> AuthorizedBackend::execute(rpc::Request batch, std::chrono::milliseconds timeout,
+                                                        std::uint64_t sender) const {
+  const std::size_t count = batch.operations.size();
+  if (const auto allowed = admit(batch); !allowed) return results_of(allowed.error(), count);
+  return results_of(execute_batch(backend_, std::move(batch), timeout, sender).body, count);
+}
+
+Result<ScanResult> AuthorizedBackend::scan(const ScanOptions& options) const {
+  if (const auto allowed = audited(authorize(caller_, whole_range(options), Access::read)); !allowed)
+    return allowed.error();
+  return backend_.scan(options);
+}
+
+Result<LeasePage> AuthorizedBackend::list_leases(const LeaseListing& listing) const {
+  if (const auto allowed = admit(UserRole::admin); !allowed) return allowed.error();
+  return backend_.list_leases(listing);
+}
+
+Result<lease_admin::Entry> AuthorizedBackend::revoke_lease(const LeaseId& lease, bool ends_now) const {
+  if (const auto allowed = admit(UserRole::admin); !allowed) return allowed.error();
+  if (access_ != nullptr) {
+    const lease_admin::Query query{ends_now ? lease_admin::Step::revoke_now : lease_admin::Step::revoke,
+                                   {lease}};
+    access_->log_maintenance(caller_, address_, {ShardId{}, rpc::Service::leases, encode(query)}, {});
+  }
+  return backend_.revoke_lease(lease, ends_now);
+}
+
+Result<std::string> AuthorizedBackend::metrics() const {
+  if (const auto allowed = admit(UserRole::monitor); !allowed) return allowed.error();
+  return backend_.metrics();
+}
+
+Result<ClusterReport> AuthorizedBackend::cluster_report() const {
+  if (const auto allowed = admit(UserRole::monitor); !allowed) return allowed.error();
+  return backend_.cluster_report();
+}
+
+Result<std::string> AuthorizedBackend::slow_requests() const {
+  if (const auto allowed = admit(UserRole::monitor); !allowed) return allowed.error();
+  return backend_.slow_requests(authorize(caller_, UserRole::admin).has_value());
+}
+
+Result<std::string> AuthorizedBackend::top(std::size_t limit) const {
+  if (const auto allowed = admit(UserRole::monitor); !allowed) return allowed.error();
+  return backend_.top(limit, authorize(caller_, UserRole::admin).has_value());
+}
+
+Result<std::vector<User>> AuthorizedBackend::users() const {
+  if (const auto allowed = admit(UserRole::admin); !allowed) return allowed.error();
+  if (access_ == nullptr)
+    return Error{Errc::bad_request, "this node is open and has no users: start it with --credentials"};
+  return access_->users();
+}
+
+bool AuthorizedBackend::is_ready(std::chrono::milliseconds timeout) const {
+  rpc::Request request;
+  request.type = rpc::Type::status;
+  const rpc::Reply reply = backend_.call(std::move(request), timeout, Scope::node);
+  const auto* status = std::get_if<NodeStatus>(&reply.body);
+  return status != nullptr && status->ready;
+}
+
+Result<void> AuthorizedBackend::audited(Result<void> decision) const {
+  if (decision || access_ == nullptr) return decision;
+  const std::string& why = decision.error().message;
+  access_->log_refusal("http", address_, why);
+  if (access_->is_current()) return decision;
+  return Error{Errc::unavailable, why + ", but this node has not reached the cluster's keepers yet"};
+}
+
+}  // namespace dkv

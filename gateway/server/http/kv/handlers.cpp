@@ -1,0 +1,57 @@
+#include "gateway/server/http/kv/handlers.hpp"
+
+#include "gateway/common/json/json.hpp"
+#include "gateway/common/json/scan_page.hpp"
+#include "gateway/server/http/kv/scan.hpp"
+#include "gateway/server/http/kv/watch.hpp"
+#include "gateway/server/http/protocol/conditions.hpp"
+
+namespace dkv::http {
+
+Answer handle_scan(const Context& context, const Request& request, const Target& target) {
+  if (!request.body.empty()) return answer_to(no_body_expected());
+  auto options = read_scan(target);
+  if (!options) return answer_to(options.error());
+  auto session = session_of(request.fields);
+  if (!session) return answer_to(session.error());
+  options->session = *session;
+  options->sender = request.sender;
+  options->fails_fast = true;
+  const auto page = context.backend.scan(*options);
+  if (!page) return answer_to_failed_scan(page.error());
+  return with_session(
+      json_answer(options->count_only ? count_json(*page)
+                                      : page_json(*page, options->keys_only, options->with_sizes)),
+      *session);
+}
+
+Answer handle_delete_range(const Context& context, const Request& request, const Target& target) {
+  if (!request.body.empty()) return answer_to(no_body_expected());
+  const auto asked = read_remove(target);
+  if (!asked) return answer_to(asked.error());
+  if (request.fields.idempotency_key)
+    return answer_to(Error{Errc::bad_request, "a range delete does not accept Idempotency-Key"});
+  const auto session = session_of(request.fields);
+  if (!session) return answer_to(session.error());
+  const auto removed =
+      context.backend.delete_range(asked->options, asked->ack, *session, context.options.call_timeout, request.sender);
+  if (!removed) return answer_to_failed_scan(removed.error());
+  return with_session(json_answer(removed_json(*removed)), *session);
+}
+
+Answer handle_watch(const Context& context, const Request& request, const Target& target) {
+  if (!request.body.empty()) return answer_to(no_body_expected());
+  auto asked = read_watch(target, request.fields);
+  if (!asked) return answer_to(asked.error());
+  for (const std::string& prefix : asked->prefixes) {
+    if (const auto allowed = context.backend.admit_watch(prefix); !allowed) return answer_to(allowed.error());
+  }
+  asked->caller = request.caller;
+  asked->sender = request.sender;
+  Answer answer{200, kStreamType, "", {}};
+  if (request.method == "HEAD") return answer;
+  answer.watch = std::make_shared<WatchAsked>(std::move(*asked));
+  return answer;
+}
+
+}  // namespace dkv::http

@@ -1,0 +1,62 @@
+#include "gateway/server/node/bootstrap/exposure.hpp"
+
+#include <algorithm>
+#include <cctype>
+#include <string_view>
+#include <unistd.h>
+
+#include "gateway/common/folder/data_folder.hpp"
+#include "gateway/common/folder/small_file.hpp"
+#include "gateway/text/edit_distance.hpp"
+
+namespace dkv {
+
+namespace {
+
+constexpr const char* kExposureFile = "/exposure";
+constexpr const char* kNeverExposed = "closed\n";
+constexpr const char* kExposed = "open\n";
+constexpr const char* kNodeCredentialsVariable = "DISTRIKVD_CREDENTIALS";
+
+bool lacks_security_choice(const DaemonOptions& options) {
+  return options.credentials.empty() && !options.insecure;
+}
+
+/// Up to two typing errors, or more of them after the right prefix. The DISTRIKV_ variables belong to the
+/// clients.
+bool resembles_credentials_variable(std::string name) {
+  std::ranges::transform(name, name.begin(),
+                         [](unsigned char c) { return static_cast<char>(std::toupper(c)); });
+  return name.starts_with("DISTRIKVD_CRED") ||
+         (!name.starts_with("DISTRIKV_") && edit_distance(name, kNodeCredentialsVariable) <= 2);
+}
+
+}  // namespace
+
+bool is_confined_to_loopback(const DaemonOptions& options) {
+  return lacks_security_choice(options) && (!DataFolder::is_taken(options.data) ||
+                                            text_or_empty(options.data + kExposureFile) == kNeverExposed);
+}
+
+Result<void> record_exposure(const std::string& data, bool is_open) {
+  const std::string recorded = text_or_empty(data + kExposureFile);
+  if (recorded == kExposed || (!is_open && !recorded.empty())) return {};
+  return write_small_file(data + kExposureFile, is_open ? kExposed : kNeverExposed);
+}
+
+Result<void> check_credentials_variable(const DaemonOptions& options) {
+  if (!lacks_security_choice(options) || DataFolder::is_taken(options.data)) return {};
+  for (char** entry = environ; *entry != nullptr; ++entry) {
+    const std::string_view text = *entry;
+    const std::string name(text.substr(0, text.find('=')));
+    if (!resembles_credentials_variable(name)) continue;
+    return Error{Errc::bad_request,
+                 "the environment variable " + name +
+                     (name == kNodeCredentialsVariable ? " is empty" : " gives no credentials") +
+                     ", so this new node would be open. Set " + kNodeCredentialsVariable +
+                     " to the node's credentials folder. To run without credentials, add --insecure"};
+  }
+  return {};
+}
+
+}  // namespace dkv

@@ -1,0 +1,339 @@
+#include "gateway/server/coordinator/request_loop.hpp"
+
+#include <condition_variable>
+#include <gtest/gtest.h>
+#include <map>
+
+#include "messages/forwarding.hpp"
+#include "tests/gateway/client/fake_node.hpp"
+#include "topology/codec.hpp"
+#include "topology/members.hpp"
+
+namespace dkv {
+namespace {
+
+using namespace std::chrono_literals;
+using test::FakeNode;
+
+/// Two shards. The first is on the loop's own node, whose router finds a value for every key.
+class RequestLoopTest : public ::testing::Test {
+ protected:
+  RequestLoopTest() {
+    other_.set_topology(topology_);
+    options_.client.seeds = {own_.endpoint()};
+    options_.router.endpoint = own_.endpoint();
+    options_.router.submit = [this](CallPtr call) {
+      call->answer(route(call->request));
+      return_call(std::move(call));
+    };
+  }
+
+  rpc::Reply route(const rpc::Request& request) const {
+    if (request.type == rpc::Type::topology)
+      return {request.request_id, rpc::TopologyReply{topology_.version, encode(topology_)}};
+    OperationResult found;
+    found.value = "local";
+    return {request.request_id, std::vector(request.operations.size(), found)};
+  }
+
+  void silence_other_node() {
+    other_.set_script([](const rpc::Request&) { return std::vector<std::string>(); });
+  }
+
+  void submit(std::uint64_t id, std::vector<Operation> operations, std::chrono::milliseconds timeout = 10min,
+              std::function<bool(std::size_t)> reserve_value = nullptr) {
+    if (!loop_) loop_.emplace(options_);
+    rpc::Request request;
+    request.request_id = id;
+    request.operations = std::move(operations);
+    submit(std::move(request), timeout, std::move(reserve_value));
+  }
+
+  void submit(rpc::Request request, std::chrono::milliseconds timeout = 10min,
+              std::function<bool(std::size_t)> reserve_value = nullptr) {
+    const auto keep_reply = [this](CallPtr call) {
+      const std::lock_guard lock(mutex_);
+      replies_.emplace(call->reply.request_id, std::move(call->reply));
+      came_.notify_all();
+    };
+    std::vector<ClusterRequest> requests;
+    requests.push_back({make_call(std::move(request), keep_reply), std::chrono::steady_clock::now() + timeout,
+                        std::move(reserve_value)});
+    requests.back().call->origin.sender = sender_;
+    requests.back().call->origin.abandoned = abandoned_;
+    loop_->submit(std::move(requests));
+  }
+
+  std::vector<OperationResult> results(std::uint64_t id) {
+    std::unique_lock lock(mutex_);
+    EXPECT_TRUE(came_.wait_for(lock, 60s, [&] { return replies_.contains(id); }));
+    return results_of(replies_[id].body, 1);
+  }
+
+  bool has_ended(std::uint64_t id) {
+    const std::lock_guard lock(mutex_);
+    return replies_.contains(id);
+  }
+
+  const std::string local_key_ = test::key_of_shard(0, 2);
+  const std::string remote_key_ = test::key_of_shard(1, 2);
+  const Operation local_get_{OpCode::get, local_key_, ""};
+  const Operation remote_get_{OpCode::get, remote_key_, ""};
+  const Operation remote_put_{OpCode::put, remote_key_, "v"};
+  std::uint64_t sender_ = 0;
+  std::shared_ptr<std::atomic<bool>> abandoned_;
+  std::mutex mutex_;
+  std::condition_variable came_;
+  std::map<std::uint64_t, rpc::Reply> replies_;
+  FakeNode own_;
+  FakeNode other_;
+  Topology topology_ = test::topology_of({&own_, &other_});
+  RequestLoop::Options options_;
+  std::optional<RequestLoop> loop_;
+};
+
+TEST_F(RequestLoopTest, SendsLocalKeysToTheRouterAndOthersToTheirOwner) {
+  submit(1, {local_get_, remote_put_});
+  const auto batch = results(1);
+  EXPECT_EQ(batch.at(0).value, "local");
+  EXPECT_EQ(batch.at(1).code, Errc::ok);
+  EXPECT_EQ(own_.requests(), 0);
+  EXPECT_EQ(other_.requests(), 1);
+}
+
+TEST_F(RequestLoopTest, SendsNoWriteToAPrimaryThatTheNodeKnowsToBeReplaced) {
+  submit(1, {remote_put_});
+  ASSERT_EQ(results(1).at(0).code, Errc::ok);
+  silence_other_node();
+  Topology later = topology_;
+  ++later.version;
+  later.shards[1].replicas = {later.shards[1].primary};
+  later.shards[1].primary = later.shards[0].primary;
+  loop_->learn(later, later.shards[0].primary);
+  rpc::Request idempotent;  // a plain one would bypass the client
+  idempotent.request_id = 2;
+  idempotent.client_id = 7;
+  idempotent.operations = {remote_put_};
+  submit(idempotent);
+  EXPECT_EQ(results(2).at(0).code, Errc::ok);
+  EXPECT_EQ(other_.requests(), 1);
+}
+
+TEST_F(RequestLoopTest, EndsEachRequestAtItsOwnDeadline) {
+  silence_other_node();
+  submit(1, {remote_put_});
+  while (other_.requests() == 0) std::this_thread::sleep_for(1ms);
+  submit(2, {remote_get_}, 20ms);
+  EXPECT_EQ(results(2).at(0).code, Errc::unavailable);
+  EXPECT_FALSE(has_ended(1));
+  loop_->stop();
+  EXPECT_EQ(results(1).at(0).code, Errc::unknown_outcome);
+}
+
+TEST_F(RequestLoopTest, AWriteThatNeverLeftEndsAsUnavailable) {
+  other_.stop();
+  submit(1, {remote_put_}, 50ms);
+  EXPECT_EQ(results(1).at(0).code, Errc::unavailable);
+}
+
+TEST_F(RequestLoopTest, EndsAReadAtOnceIfItsValuesGetNoMemory) {
+  silence_other_node();
+  submit(1, {local_get_, remote_get_}, 10min, [](std::size_t) { return false; });
+  EXPECT_EQ(results(1).at(0).code, Errc::overloaded);
+}
+
+TEST_F(RequestLoopTest, RefusesRequestsBeyondItsMemoryAndAfterItsEnd) {
+  silence_other_node();
+  options_.budget->set_limit(1);
+  submit(1, {remote_get_});
+  submit(2, {local_get_});
+  EXPECT_EQ(results(2).at(0).code, Errc::overloaded);
+  loop_->stop();
+  submit(3, {local_get_});
+  EXPECT_EQ(results(3).at(0).code, Errc::overloaded);
+}
+
+TEST_F(RequestLoopTest, ServesOthersWhileOneSendersWritesToADeadShardFillItsMemory) {
+  silence_other_node();
+  sender_ = 1;
+  for (std::uint64_t id = 1; id <= 3; ++id) submit(id, {remote_put_});
+  options_.budget->set_limit(options_.budget->used());
+  submit(4, {local_get_});
+  EXPECT_EQ(results(4).at(0).code, Errc::overloaded);
+  sender_ = 2;
+  submit(5, {local_get_});
+  EXPECT_EQ(results(5).at(0).code, Errc::ok);
+  EXPECT_FALSE(has_ended(3));
+  loop_->stop();
+  EXPECT_EQ(options_.budget->used(), 0U);
+}
+
+TEST_F(RequestLoopTest, EndsTheLargestHoldersNewestWaitForAnotherSender) {
+  silence_other_node();
+  loop_.emplace(options_);
+  rpc::Request request;
+  request.operations = {remote_get_};
+  request.wait = std::make_shared<rpc::Wait>(rpc::Wait{.wait_ms = 600'000});
+  sender_ = 1;
+  for (request.request_id = 1; request.request_id <= 3; ++request.request_id) submit(request);
+  options_.wait_budget->set_limit(options_.wait_budget->used());
+  sender_ = 2;
+  submit(request);
+  EXPECT_EQ(results(3).at(0).code, Errc::unavailable);
+  EXPECT_FALSE(has_ended(1) || has_ended(2) || has_ended(4));
+}
+
+TEST_F(RequestLoopTest, AsksForOrderOnlyAmongThePartsOfOneBatch) {
+  std::vector<bool> needs_order;
+  other_.set_script([&](const rpc::Request& request) {
+    const std::lock_guard lock(mutex_);
+    needs_order.push_back(!rpc::needs_no_order(request.request_id));
+    return std::vector{
+        rpc::encode(rpc::Reply{request.request_id, std::vector<OperationResult>(request.operations.size())})};
+  });
+  options_.client.is_among_nodes = true;
+  for (NodeInfo& node : topology_.nodes)
+    node.peer = "127.0.0.1:" + std::to_string(node.id.value);  // for its host
+  for (const std::size_t count : {std::size_t{1}, kMaxOperations + 1, std::size_t{2}}) {
+    submit(count, std::vector(count, remote_put_));
+    EXPECT_EQ(results(count).back().code, Errc::ok);
+  }
+  EXPECT_EQ(needs_order, (std::vector{false, true, true, false}));
+}
+
+TEST_F(RequestLoopTest, StopsRetryingAnAbandonedRequest) {
+  other_.set_script([](const rpc::Request& request) {
+    return std::vector{rpc::encode(rpc::Reply{request.request_id, Error{Errc::overloaded, "later"}})};
+  });
+  abandoned_ = std::make_shared<std::atomic<bool>>(false);
+  submit(1, {remote_get_});
+  while (other_.requests() < 2) std::this_thread::sleep_for(1ms);
+  *abandoned_ = true;
+  EXPECT_NE(results(1).at(0).code, Errc::ok);
+}
+
+TEST_F(RequestLoopTest, ServesAllRequestsOfSendersThatTakeTurns) {
+  for (std::uint64_t id = 1; id <= 20; ++id) {
+    sender_ = id % 10 == 1 ? 1 : 2;
+    submit(id, std::vector(2048, local_get_));
+  }
+  for (std::uint64_t id = 1; id <= 20; ++id) EXPECT_EQ(results(id).back().value, "local");
+}
+
+/// The loop believes that every key is local. The test answers for the router what is sent directly.
+class DirectBatch : public RequestLoopTest {
+ protected:
+  DirectBatch() {
+    options_.router.submit = [this, test_thread = std::this_thread::get_id(),
+                              for_client = options_.router.submit](CallPtr call) {
+      if (std::this_thread::get_id() != test_thread) return for_client(std::move(call));
+      direct_.push_back(std::move(call));
+    };
+  }
+
+  void start() { loop_.emplace(options_).learn(test::topology_of({&own_}), topology_.shards[0].primary); }
+
+  void answer(const std::vector<Errc>& codes) {
+    std::vector<OperationResult> results;
+    for (const Errc code : codes) {
+      OperationResult& result = results.emplace_back(OperationResult::failed(code, ""));
+      if (code == Errc::ok && !writes(direct_.back()->request.operations.at(results.size() - 1)))
+        result.value = "direct";
+    }
+    return_call(std::move(direct_.back()), {0, std::move(results)});
+  }
+
+  const Operation local_put_{OpCode::put, local_key_, "v"};
+  std::vector<CallPtr> direct_;
+};
+
+TEST_F(DirectBatch, IsAnsweredOnTheRoutersThread) {
+  start();
+  submit(1, {local_put_, local_get_, local_get_});
+  ASSERT_EQ(direct_.size(), 1U);
+  EXPECT_NE(direct_[0]->request.read_charge, nullptr);
+  answer({Errc::ok, Errc::ok, Errc::not_found});
+  ASSERT_TRUE(has_ended(1));
+  EXPECT_EQ(results(1).at(1).value, "direct");
+  EXPECT_EQ(results(1).at(2).code, Errc::not_found);
+}
+
+TEST_F(DirectBatch, IsOnlyAPlainBatchOfLocalKeys) {
+  start();
+  loop_->learn(topology_, topology_.shards[0].primary);
+  submit(1, {local_get_, remote_get_});
+  submit(2, std::vector(1025, local_get_));
+  std::vector<rpc::Request> requests(4);
+  for (rpc::Request& request : requests) request.operations = {local_get_};
+  requests[0].atomic = true;
+  requests[1].client_id = 7;
+  requests[2].session = std::make_shared<Session>();
+  requests[3].read = ReadMode::replica;
+  for (const rpc::Request& request : requests) submit(request);
+  EXPECT_TRUE(direct_.empty());
+  submit(3, {local_get_});
+  EXPECT_EQ(direct_.size(), 1U);
+}
+
+TEST_F(DirectBatch, LeavesTheClientOnlyWhatWasNotExecutedInItsOrder) {
+  std::vector<std::string> forwarded;
+  other_.set_script([&](const rpc::Request& request) {
+    const std::lock_guard lock(mutex_);
+    for (const Operation& operation : request.operations) forwarded.emplace_back(operation.value);
+    return std::vector{rpc::encode(rpc::Reply{request.request_id, std::vector<OperationResult>(2)})};
+  });
+  start();
+  const auto put = [&](std::string_view value) { return Operation{OpCode::put, remote_key_, value}; };
+  submit(1, {put("unknown"), put("first"), local_get_, put("second"), local_get_, put("done")});
+  answer({Errc::unknown_outcome, Errc::unavailable, Errc::ok, Errc::unavailable, Errc::overloaded, Errc::ok});
+  const auto batch = results(1);
+  ASSERT_EQ(batch.size(), 6U);
+  EXPECT_EQ(batch[0].code, Errc::unknown_outcome);
+  for (std::size_t i = 1; i < batch.size(); ++i) EXPECT_EQ(batch[i].code, Errc::ok) << i;
+  EXPECT_EQ(batch[2].value, "direct");
+  EXPECT_EQ(batch[4].value, "local");
+  EXPECT_EQ(forwarded, (std::vector<std::string>{"first", "second"}));
+}
+
+TEST_F(DirectBatch, FollowsARedirectBeforeItsClientHasATopology) {
+  start();
+  submit(1, {remote_put_});
+  OperationResult moved = OperationResult::failed(Errc::moved, "");
+  moved.moved = std::make_shared<const Moved>(to_primary(topology_, topology_.shards[1]));
+  return_call(std::move(direct_.back()), {0, std::vector{moved}});
+  EXPECT_EQ(results(1).at(0).code, Errc::ok);
+  EXPECT_EQ(other_.requests(), 1);
+}
+
+TEST_F(DirectBatch, GivesBackItsMemoryIfTheRouterLosesIt) {
+  options_.budget->set_limit(1);
+  start();
+  submit(1, {local_put_});
+  direct_.clear();
+  submit(2, {local_put_});
+  ASSERT_EQ(direct_.size(), 1U);
+  loop_->stop();
+  answer({Errc::unavailable});
+  EXPECT_EQ(results(2).at(0).code, Errc::unknown_outcome);
+}
+
+TEST_F(DirectBatch, KeepsTheMemoryLimits) {
+  options_.budget->set_limit(1);
+  start();
+  std::size_t asked = 0;
+  submit(1, {local_get_, local_get_}, 10min, [&](std::size_t bytes) {
+    asked = bytes;
+    return false;
+  });
+  submit(2, {local_get_});
+  EXPECT_EQ(results(2).at(0).code, Errc::overloaded);
+  answer({Errc::ok, Errc::ok});
+  EXPECT_EQ(asked, 12U);
+  EXPECT_EQ(results(1).at(1).code, Errc::overloaded);
+  submit(3, {local_get_});
+  answer({Errc::ok});
+  EXPECT_EQ(results(3).at(0).value, "direct");
+}
+
+}  // namespace
+}  // namespace dkv
