@@ -45,7 +45,7 @@ Errc SteadyWriter::remove_one(ShardId shard) {
     return cluster_.world().topology().owner_of(key) == shard;
   });
   if (found == acknowledged_.end()) return Errc::not_found;
-  const std::string key = *found;
+  const std::string key = *found;  // NOLINT(performance-unnecessary-copy-initialization): it is erased
   acknowledged_.erase(found);
   return ask(OpCode::remove, key, AckMode::committed);
 }
