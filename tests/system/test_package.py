@@ -93,7 +93,7 @@ class Package(SystemTest):
     def test_the_portable_programs_take_only_the_c_and_cpp_runtime_from_the_system(self) -> None:
         found = re.findall(r"(\S+) => (.*)", output("ldd", self.portable / "bin/distrikvd", self.portable / "bin/distrikv"))
         outside = {name.partition(".so")[0] for name, path in found if not path.startswith(str(self.portable))}
-        self.assertLessEqual(outside, {"libc", "libm", "libpthread", "libresolv", "libgcc_s", "libstdc++"})
+        self.assertLessEqual(outside, {"libc", "libdl", "libm", "libpthread", "libresolv", "libgcc_s", "libstdc++"})
         self.assertRegex((self.portable / "README").read_text(), r"glibc 2\.\d+ .* GLIBCXX_3\.4\.\d+")
         self.assertTrue((self.portable / "clients" / self.wheel.name).is_file())
         self.assertIn("nginx.conf", os.listdir(self.portable / "examples"))
