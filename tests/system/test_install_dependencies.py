@@ -83,7 +83,7 @@ class InstallDependencies(SimulatedSystem):
         self.assertEqual(self.install("--tests", "--bench").returncode, 0)
         sudo = ["sudo"] if os.geteuid() else []
         self.assertEqual(self.calls(), [*sudo, "update", *sudo, "install"])
-        self.assertLessEqual({"g++", "libgtest-dev", "python3", "wrk"}, set(self.installed()))
+        self.assertLessEqual({"libzmq3-dev", "libgtest-dev", "python3", "wrk"}, set(self.installed()))
         self.assertCountEqual(self.installed(), set(self.installed()))
         again = self.install("--tests", "--bench")
         self.assertEqual((again.returncode, again.stdout, again.stderr, self.calls()), (0, "", "", []))
