@@ -64,7 +64,8 @@ class OutageReport(SystemTest):
         eventually(lambda: cluster.cli("set", "k", "latest").returncode == 0, "the write is acknowledged")
         cluster.kill("b", "c", "d")
         cluster.start("a", "b")
-        advice = eventually(lambda: re.search(r"distrikv (recover .*)\n[^)]*copies\s+are\s+on\s+b\)",
+        # Node a restarts once it has b's topology, and does not answer for that moment.
+        advice = eventually(lambda: re.search(r"distrikv (recover (?!--lost a,).*)\n[^)]*copies\s+are\s+on\s+b\)",
                                               on_terminal(cluster.command("status", "--timeout=1"))), "status names b")
         self.assertEqual(advice[1], f"recover --lost c,d --node {cluster.rpc('a')} --node {cluster.rpc('b')}")
         done = subprocess.run([cluster.programs / "distrikv", *shlex.split(advice[1]), "--yes"], capture_output=True, text=True,
