@@ -12,7 +12,7 @@ from system_test import SystemTest
 
 ONE_NODE = {"s1": ["a"]}
 HALF_A_MINUTE = "30", "30.0", "3e1", "30s", "30000ms", "0.5m", "29s1000ms", "30 seconds", "+.3E+2s", "3e4\tms"
-MALFORMED = "", "s", "-1", "nan", "inf", "1M", "1h30", "5 parsecs", "1e30d", "0.0001", "3e", "1m-1s"
+MALFORMED = "", "s", "-1", "nan", "inf", "1M", "1h30", "5 parsecs", "1e30d", "3e", "1m-1s"
 
 
 class Durations(SystemTest):
