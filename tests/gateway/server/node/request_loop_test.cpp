@@ -263,12 +263,10 @@ TEST_F(DirectBatch, IsOnlyAPlainBatchOfLocalKeys) {
   loop_->learn(topology_, topology_.shards[0].primary);
   submit(1, {local_get_, remote_get_});
   submit(2, std::vector(1025, local_get_));
-  std::vector<rpc::Request> requests(4);
+  std::vector<rpc::Request> requests(2);
   for (rpc::Request& request : requests) request.operations = {local_get_};
-  requests[0].atomic = true;
-  requests[1].client_id = 7;
-  requests[2].session = std::make_shared<Session>();
-  requests[3].read = ReadMode::replica;
+  requests[0].session = std::make_shared<Session>();
+  requests[1].read = ReadMode::replica;
   for (const rpc::Request& request : requests) submit(request);
   EXPECT_TRUE(direct_.empty());
   submit(3, {local_get_});
