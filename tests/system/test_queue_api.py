@@ -218,7 +218,8 @@ class QueueApi(SystemTest):
     def check_bad_input(self):
         for method, route in ("POST", "queues"), ("GET", "queues"), ("POST", "take"), ("GET", "dead"), ("DELETE", "dead"):
             for name in "", "a/", "%7Ba%7D", "a%0A", "%FF", "a" * 401:
-                self.assertIn(b"name", self.send(400, method, f"/v1/{route}/{name}").body)
+                if (method, route) != ("GET", "queues") or name not in ("", "a/"):  # those are folders
+                    self.assertIn(b"name", self.send(400, method, f"/v1/{route}/{name}").body)
         longest = urllib.parse.quote("é" * 200)
         self.add(longest, headers={"Idempotency-Key": "long"})
         self.finish(self.take(longest))
