@@ -93,7 +93,7 @@ class OpenApi : public SecureServerTest {
     if (path.ends_with("/touch")) asked.target += "?ttl=30s";  // it needs this or a lease
     if (path == "/v1/batch")
       asked.body = R"({"operations":[{"op":"put","key":")" + of_key + R"(","value":"v"}],"atomic":true})";
-    if (asked.method == "PUT" && !is_of_the_layout(path)) asked.body = "Ada";
+    if (asked.method == "PUT" && !is_of_the_layout(path) && !is_of_a_queue(path)) asked.body = "Ada";
     return asked;
   }
 
