@@ -334,7 +334,7 @@ describe("queues", { concurrency: true }, () => {
       await queue.add(job, { idempotencyKey: randomUUID() });
       assert.ok((await queue.take()).value === job);
     }
-    await queue.add("job", { delayMs: 36_500 * 24 * HOUR_MS });
+    await queue.add("job", { delayMs: 18_262 * 24 * HOUR_MS });
     assert.equal((await queue.status()).delayed, 1);
   });
 });
