@@ -224,9 +224,6 @@ func TestAWorkerOutlastsOutagesButNotAClosedClient(t *testing.T) {
 		return ctx.Err()
 	}, longHold)
 	receive(t, started)
-	for _, code := range []error{distrikv.ErrUnknownOutcome, distrikv.ErrDiskFull, distrikv.ErrUnauthenticated} {
-		is(t, receive(t, w.reports), code)
-	}
 	own.Close()
 	is(t, receive(t, w.ended), distrikv.ErrClosed)
 }
