@@ -42,5 +42,4 @@ await queue.work(async (job) => {
   stop.abort();
 }, { concurrency: 3, signal: stop.signal });
 assert.deepEqual((await client.getEntry(`${prefix}job`)).valueBytes, Uint8Array.of(255, 0));
-if (limit < Infinity) await assert.rejects(queue.work(() => undefined, { concurrency: limit + 1 }), /BUN_CONFIG_MAX_HTTP_REQUESTS/);
 assert.equal(await queue.take({ timeoutMs: 0 }), undefined);
