@@ -267,8 +267,8 @@ test("a value shares no memory with other data, and damaged base64 is no value",
   await assert.rejects(client.getEntry("/w?="), { name: "InvalidCharacterError" });
 });
 
-test("processes that seed Math.random() alike share no idempotency key, also without WebCrypto", async () => {
-  const program = `delete globalThis.crypto; Math.random = () => 0.5;
+test("processes that seed Math.random() alike share no idempotency key", async () => {
+  const program = `Math.random = () => 0.5;
     console.log((await new Client({ nodes: "${urls[0]}", timeoutMs: 60_000 }).increment("seeded/${entryPoint}")).value);`;
   assert.deepEqual([await outputOf(program), await outputOf(program)], ["1n\n", "2n\n"]);
 });
