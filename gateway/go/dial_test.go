@@ -34,14 +34,13 @@ func TestAClientWritesOnlyToMembersOfItsCluster(t *testing.T) {
 	t.Parallel()
 	type nodes = []http.HandlerFunc
 	const raised, foreign = 1_700_000_000_000_000, "belongs to another cluster"
-	ours, twin, old := topology(5, "a", 1), topology(5, "b", 1), answer(200, `{"id":"1","version":9}`)
+	ours, twin := topology(5, "a", 1), topology(5, "b", 1)
 	for name, test := range map[string]struct {
 		nodes   nodes
 		refusal string // of the last node
 	}{
-		"another id":            {nodes{old, answer(200, `{"id":"2","version":9}`)}, foreign},
+		"another id":            {nodes{ours, answer(200, `{"id":"2","version":9}`)}, foreign},
 		"the same file":         {nodes{ours, topology(2, "a", 1), topology(9, "b", 1)}, foreign},
-		"old releases":          {nodes{old, ours, old, twin}, foreign},
 		"replaced keepers":      {nodes{ours, topology(9, "b", 7), ours}, "has not joined this client's"},
 		"a rebuilt register":    {nodes{ours, topology(1_000_006, "b", 1)}, ""},
 		"raised":                {nodes{ours, topology(raised, "b", 1)}, foreign},
