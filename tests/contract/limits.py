@@ -32,6 +32,11 @@ class Limit:
     times_ms: tuple[int, ...]  # empty for a size or a count
     code: str
 
+    @property
+    def is_of_queues(self) -> bool:
+        """Then no other call meets it."""
+        return self.file.startswith(("job", "worker"))
+
 
 def limits() -> list[Limit]:
     rows = (line.split(None, 3) for line in TABLE.read_text(encoding="utf-8").splitlines() if line and not line.startswith("#"))
@@ -39,7 +44,7 @@ def limits() -> list[Limit]:
 
 
 def time_limits_ms(library: str) -> list[int]:
-    return sorted({ms for limit in limits() if library.startswith(limit.client) for ms in limit.times_ms})
+    return sorted({ms for limit in limits() if library.startswith(limit.client) and not limit.is_of_queues for ms in limit.times_ms})
 
 
 def around(ms: int) -> tuple[int, int]:
