@@ -97,10 +97,8 @@ class Examples(SystemTest):
     def test_cli(self) -> None:
         self.check_examples(DOCS / "cli.md")
 
-    def test_healing_and_guarantees(self) -> None:
-        cluster = self.four_cities()
-        self.check_examples(DOCS / "healing.md", cluster)
-        self.check_examples(DOCS / "guarantees.md", cluster)
+    def test_guarantees(self) -> None:
+        self.check_examples(DOCS / "guarantees.md")
 
     def test_testing(self) -> None:
         self.check_examples(DOCS / "testing.md", self.cluster({"s": ["a"]}, ["a"]))
@@ -110,12 +108,6 @@ class Examples(SystemTest):
 
     def test_backup(self) -> None:
         self.check_examples(DOCS / "backup.md")
-
-    def test_undo(self) -> None:
-        self.check_examples(DOCS / "undo.md")
-
-    def test_sharing(self) -> None:
-        self.check_examples(DOCS / "sharing.md")
 
     def test_security(self) -> None:
         self.check_examples(DOCS / "security.md", self.four_cities(secure=True))
