@@ -124,15 +124,6 @@ class Examples(SystemTest):
         self.assertIn("--data", offered)
         self.assertEqual(offered - set(option.findall(Page(DOCS / "configuration.md").text)), set())
 
-    def test_every_command_is_listed(self) -> None:
-        def commands(*group: str) -> list[str]:
-            text = subprocess.check_output([PROGRAMS / "distrikv", *group, "--help"], text=True)
-            return re.findall(r"(?m)^  ([a-z-]+)  ", "\n".join(re.findall(r"(?s)commands:\n(.*?)\n\n", text)))
-
-        offered = {f"{group} {command}".strip() for group in commands() for command in commands(group) or [""]} | {"backup", "compression", "heal"}
-        table = Page(DOCS / "cli.md").text.partition("\n## Commands\n")[2].partition("\n## ")[0]
-        self.assertEqual(offered, set(re.findall(r"`([^`]+)`", " ".join(re.findall(r"(?m)^\|[^|]+", table)))))
-
     def test_help_groups_the_commands_like_the_manual(self) -> None:
         sections = re.findall(r"(?s)commands:\n(.*?)\n\n", subprocess.check_output([PROGRAMS / "distrikv", "--help"], text=True))
         tables = Page(DOCS / "cli.md").text.partition("\n## Commands\n")[2].partition("\n## ")[0].strip().split("\n\n")
