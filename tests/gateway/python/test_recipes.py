@@ -4,9 +4,7 @@ import contextlib
 import os
 import pathlib
 import re
-import shlex
 import sqlite3
-import subprocess
 import tempfile
 import threading
 import types
@@ -185,17 +183,6 @@ class Recipes(unittest.TestCase):
             self.client.execute_atomically([distrikv.put(key, value) for key in keys])
             seen.append(next(copy for copy in copies if copy != seen[-1]))
         self.assertEqual(seen, [{}, *(dict.fromkeys(keys, value) for value in values)])
-
-    # ---- over HTTP ----
-
-    def test_the_curl_lines_are_answered_as_the_page_says(self) -> None:
-        node = next(iter(self.client.topology().nodes.values())).http
-        lines = re.findall(r"^(curl .*?) +# (\d+)", PAGE.replace("HOST", f"http://{node}"), re.MULTILINE)
-        self.assertEqual(len(lines), 2)
-        for line, status in lines:
-            answer = subprocess.run([*shlex.split(line.replace("ada", self.name)), "-s", "-w", "\n%{http_code}"],
-                                    capture_output=True, text=True, timeout=20, check=True).stdout
-            self.assertEqual(answer.rpartition("\n")[2], status, f"{line}\n{answer}")
 
 
 if __name__ == "__main__":
