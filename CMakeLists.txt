@@ -1,8 +1,12 @@
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(distrikv VERSION 0.9.0 LANGUAGES CXX
         DESCRIPTION "A distributed key-value store: actors over ZeroMQ, LMDB on disk, HTTP at the door")
 
-set(CMAKE_CXX_STANDARD 20)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_LESS 16)
+  message(FATAL_ERROR "distri-kv needs GCC 16 or newer, but ${CMAKE_CXX_COMPILER} is GCC ${CMAKE_CXX_COMPILER_VERSION}.")
+endif()
+
+set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_CXX_SCAN_FOR_MODULES OFF) # there are none, and the scan would preprocess every source twice
@@ -70,6 +74,7 @@ if(DKV_PROGRAMS)
   dkv_find(lmdb lmdb HEADER lmdb.h)
   pkg_check_modules(zstd REQUIRED IMPORTED_TARGET GLOBAL libzstd)
   dkv_find(spdlog spdlog PACKAGE spdlog)
+  dkv_find(fmt fmt PACKAGE fmt) # comes with spdlog
   find_package(ZLIB REQUIRED)
   dkv_find(httplib cpp-httplib PACKAGE httplib)
   if(NOT httplib_FOUND)
@@ -112,7 +117,7 @@ if(DKV_SANITIZE OR (PROJECT_IS_TOP_LEVEL AND NOT DKV_STRICT))
   target_compile_options(dkv_options INTERFACE -w -fno-omit-frame-pointer)
 elseif(PROJECT_IS_TOP_LEVEL)
   target_compile_options(dkv_options INTERFACE -Wall -Wextra -Wshadow -Wconversion -Werror -fno-omit-frame-pointer
-    # GCC 12 reports strings inside std::variant and Result as maybe uninitialized where they are not.
+    # GCC reports strings inside std::variant and Result as maybe uninitialized where they are not.
     $<$<CXX_COMPILER_ID:GNU>:-Wno-maybe-uninitialized>)
 else()
   # That project's warnings, and its -Werror, are for its own sources.
@@ -150,7 +155,7 @@ function(dkv_library NAME)
     add_library(${NAME} STATIC ${ARG_SOURCES})
   endif()
   target_include_directories(${NAME} PUBLIC ${PROJECT_SOURCE_DIR})
-  target_compile_features(${NAME} PUBLIC cxx_std_20)
+  target_compile_features(${NAME} PUBLIC cxx_std_23)
   target_link_libraries(${NAME} PUBLIC ${ARG_LINKS} PRIVATE dkv_options ${ARG_USES})
   if(NOT PROJECT_IS_TOP_LEVEL)
     set_target_properties(${NAME} PROPERTIES SYSTEM ON)

@@ -1,4 +1,4 @@
-// Result<T>: a value or an Error, with the names of std::expected (which C++20 on GCC 12 lacks).
+// Result<T>: a value or an Error. Unlike std::expected, it converts from an Error, and * and -> are checked.
 // Also DKV_ASSERT: an always-on check of an invariant. Never used on input: input gets an Error.
 #pragma once
 

@@ -26,7 +26,7 @@ install_conda_environment() (
   logged "$log" "$program" env create --quiet "${yes[@]}" --prefix "$conda_environment" --file "$file" ||
     fail "${program##*/} could not install scripts/environment.yml." "See its messages above."
   use_conda_environment
-  logged "$log" npm install --global --prefix "$conda_environment" --ignore-scripts chart.js@4.6.4 diff@5.2.1 ||
+  logged "$log" npm install --global --prefix "$conda_environment" --ignore-scripts chart.js@4.6.5 diff@10.0.1 ||
     fail "npm could not fetch the dashboard's libraries." "See its messages above."
   cp -- "$file" "$conda_environment/installed.yml"
 )

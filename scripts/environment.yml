@@ -3,9 +3,9 @@ channels:
   - conda-forge
   - nodefaults
 dependencies:
-  - gxx
+  - gxx >=16
   - binutils
-  - cmake >=3.25
+  - cmake >=4.4
   - ninja
   - pkg-config
   - zeromq
@@ -25,6 +25,6 @@ dependencies:
   - zstd
   - zlib
   - curl
-  - nodejs # fetches the dashboard's two libraries, which conda-forge lacks
+  - nodejs >=26 # fetches the dashboard's two libraries, which conda-forge lacks
   - gtest
   - rapidcheck

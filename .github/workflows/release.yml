@@ -10,8 +10,10 @@ permissions:
 
 jobs:
   package:
-    runs-on: ubuntu-latest
-    container: debian:12 # the oldest supported system, so that the portable tarball needs no newer glibc
+    runs-on: ubuntu-24.04
+    container:
+      image: debian:12 # the oldest supported system, so that the portable tarball needs no newer glibc
+      volumes: ['/usr/share/miniconda:/usr/share/miniconda'] # the runner's conda
     timeout-minutes: 90
     steps:
       - name: Install git
@@ -19,11 +21,15 @@ jobs:
           apt-get update
           apt-get install --yes --no-install-recommends ca-certificates git
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - name: Check that the tag matches the version in CMakeLists.txt
         run: grep --fixed-strings "project(distrikv VERSION ${GITHUB_REF_NAME#v} " CMakeLists.txt
+      - name: Install GCC, CMake and Node.js
+        run: |
+          CONDA_EXE=/usr/share/miniconda/bin/conda scripts/install-toolchain /opt/toolchain
+          echo /opt/toolchain/bin >>"$GITHUB_PATH"
       - name: Build the packages
         run: |
           version=${GITHUB_REF_NAME#v}
@@ -31,7 +37,7 @@ jobs:
           git archive --prefix=distrikv-go/ --add-file=LICENSE --output="build/package/distrikv-go-$version.tar.gz" HEAD:gateway/go
           cd build/package
           sha256sum distrikv* >SHA256SUMS
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         with:
           name: packages
           path: build/package
@@ -44,7 +50,7 @@ jobs:
     permissions:
       contents: write
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/download-artifact@v8
         with:
           name: packages
       - name: Create the draft release

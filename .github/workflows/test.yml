@@ -14,10 +14,11 @@ permissions:
 
 jobs:
   test:
-    runs-on: ubuntu-latest
+    runs-on: ubuntu-24.04
     container:
       image: debian:12
       options: --privileged --init # the tests make network namespaces and mount disks
+      volumes: ['/usr/share/miniconda:/usr/share/miniconda'] # the runner's conda
     timeout-minutes: 150 # with empty caches
     strategy:
       fail-fast: false
@@ -29,11 +30,15 @@ jobs:
           apt-get update
           apt-get install --yes --no-install-recommends ca-certificates git zstd
           git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # the upgrade tests build the releases
           persist-credentials: false
-      - uses: actions/cache@v4
+      - name: Install GCC, CMake and Node.js
+        run: |
+          CONDA_EXE=/usr/share/miniconda/bin/conda scripts/install-toolchain /opt/toolchain
+          echo /opt/toolchain/bin >>"$GITHUB_PATH"
+      - uses: actions/cache@v6
         with:
           path: |
             ~/.cache/ccache
@@ -47,7 +52,7 @@ jobs:
         run: .ci/run
       - if: matrix.tier != 'gate'
         run: scripts/build-releases && .ci/run --tier ${{ matrix.tier }}
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: always() # a run that passes can have the log of a rare failure
         with:
           name: logs-${{ matrix.tier }}

@@ -53,7 +53,7 @@ void ShardClock::lead() {
 std::optional<KeptTime> ShardClock::to_keep(const std::optional<KeptTime>& last,
                                             const MachineTime& now) const {
   if (!known_) return std::nullopt;
-  const KeptTime next{now, at(now.steady)};
+  KeptTime next{now, at(now.steady)};
   const bool is_as_good =
       last && is_same_boot(last->machine, now) && now.steady - last->machine.steady < kKeepInterval &&
       is_close(by_steady(*last, now), next.shard) && is_close(by_system(*last, now), next.shard);

@@ -234,7 +234,7 @@ std::uint64_t abbreviation(std::string_view key, std::size_t skip) {
   } else {
     std::memcpy(&bytes, key.data() + skip, key.size() - skip);
   }
-  if constexpr (std::endian::native == std::endian::little) bytes = __builtin_bswap64(bytes);
+  if constexpr (std::endian::native == std::endian::little) bytes = std::byteswap(bytes);
   return bytes;
 }
 

@@ -1,7 +1,15 @@
 # From the repository's root: docker build --file scripts/docker/Dockerfile --tag distrikv .
+FROM condaforge/miniforge3 AS conda
+
 FROM debian:12-slim AS build
+# Debian 12 has no GCC 16. A change of the sources does not repeat this step.
+COPY scripts/install-toolchain scripts/terminal.sh scripts/conda.sh scripts/toolchain.sh /source/scripts/
+RUN --mount=from=conda,source=/opt/conda,target=/opt/conda,rw \
+    apt-get update && \
+    apt-get install --yes --no-install-recommends ca-certificates && \
+    CONDA_EXE=/opt/conda/bin/conda /source/scripts/install-toolchain /opt/toolchain
 COPY . /source
-RUN /source/scripts/package --fast --out /package
+RUN PATH=/opt/toolchain/bin:$PATH /source/scripts/package --fast --out /package
 
 FROM debian:12-slim
 # A fixed id keeps volumes readable when the image is rebuilt.

@@ -16,8 +16,7 @@ const agents = new Map();
 /** Node does not export the class of fetch's connection pool, which takes a CA. */
 function secureFetch(url, init) {
   const { ca } = credentials();
-  const pool = (version) => globalThis[Symbol.for(`undici.globalDispatcher.${version}`)];
-  const Pool = (pool(2) ?? pool(1)).constructor; // in Node 26, version 1 is only a wrapper
+  const Pool = globalThis[Symbol.for("undici.globalDispatcher.2")].constructor;
   if (!agents.has(ca)) agents.set(ca, new Pool({ connect: { ca } }));
   return fetch(url, { ...init, dispatcher: agents.get(ca) });
 }

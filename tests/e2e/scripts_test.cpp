@@ -193,8 +193,8 @@ TEST_F(Scripts, ProgramsThatDistrikvBinNamesAreNotBuilt) {
 
 TEST_F(Scripts, EveryScriptExplainsItselfAndRefusesUnknownOptions) {
   for (const std::string name :
-       {"add-shard", "build", "build-releases", "install-dependencies", "load-test", "namespaces", "package",
-        "remove-all", "remove-shard", "run-multi", "soak", "stop", "test"}) {
+       {"add-shard", "build", "build-releases", "install-dependencies", "install-toolchain", "load-test",
+        "namespaces", "package", "remove-all", "remove-shard", "run-multi", "soak", "stop", "test"}) {
     const std::string path = test::source_folder() + "/scripts/" + name;
     const Finished help = run({path, "--help"});
     EXPECT_EQ(help.code, 0) << name;

@@ -12,6 +12,7 @@ from fingerprints import Fingerprints
 from passed_files import PassedFiles
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
+PROGRAM = "clang-tidy-22"  # Debian's default cannot parse the standard library of GCC 16
 
 
 def compile_flags(build: pathlib.Path) -> list[str]:
@@ -21,7 +22,9 @@ def compile_flags(build: pathlib.Path) -> list[str]:
         arguments = shlex.split(entry["command"])
         flags.update(dict.fromkeys(flag for flag in arguments if re.match("-D|-I|-std=", flag)))
         flags.update((f"-isystem{folder}", None) for flag, folder in zip(arguments, arguments[1:]) if flag == "-isystem")
-    return list(flags)
+    # Otherwise clang takes the headers of the system's GCC, which may not be the build's.
+    runtime = subprocess.check_output([arguments[0], "-print-libgcc-file-name"], text=True)
+    return [*flags, f"--gcc-install-dir={pathlib.Path(runtime.strip()).resolve().parent}"]
 
 
 def idle_checks(flags: list[str]) -> list[str]:
@@ -74,7 +77,7 @@ class ClangTidy:
 
     def _describe_settings(self, build: pathlib.Path) -> str:
         """Everything but the sources that can change a result. This file counts, because it has clang-tidy's options."""
-        version = re.findall(".*version.*", subprocess.check_output(["clang-tidy", "--version"], text=True))
+        version = re.findall(".*version.*", subprocess.check_output([PROGRAM, "--version"], text=True))
         flags = [flag.replace(str(build), "BUILD").replace(str(ROOT), "ROOT") for flag in self._flags]
         return repr([version, flags, (ROOT / ".clang-tidy").read_bytes(), pathlib.Path(__file__).read_bytes()])
 
@@ -86,7 +89,7 @@ class ClangTidy:
             # The filter matches the ends of paths. Whole paths could exceed the 128 KiB that Linux allows for one argument.
             lines = json.dumps([{"name": f"{ROOT.name}/{file}"} for file in self._reported], separators=(",", ":"))
             checks = ",".join(f"-{check}" for check in idle_checks(self._flags))
-            return subprocess.run(["clang-tidy", "--quiet", f"--config-file={ROOT}/.clang-tidy", f"--checks={checks}", f"--line-filter={lines}",
+            return subprocess.run([PROGRAM, "--quiet", f"--config-file={ROOT}/.clang-tidy", f"--checks={checks}", f"--line-filter={lines}",
                                    joined.name, "--", *self._flags, *flags, "-ferror-limit=0"],
                                   stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, check=False)
 

@@ -9,9 +9,9 @@ import subprocess
 import tempfile
 import unittest
 
-from clang_tidy import ROOT
+from clang_tidy import PROGRAM, ROOT
 
-CLANG_TIDY = shutil.which("clang-tidy")
+CLANG_TIDY = shutil.which(PROGRAM)
 FINDING = "double half(int number) { return 1.0 * (number / 2); }\n"
 SOURCES = {
     "inner.hpp": "#pragma once\n#include <library.h>\n",
@@ -21,7 +21,7 @@ SOURCES = {
 }
 
 
-@unittest.skipUnless(CLANG_TIDY, "needs clang-tidy")
+@unittest.skipUnless(CLANG_TIDY, f"needs {PROGRAM}")
 class Lint(unittest.TestCase):
     def setUp(self) -> None:
         self.folder = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory())).resolve()
@@ -39,7 +39,7 @@ class Lint(unittest.TestCase):
     def configure(self, flags: str = "") -> None:
         build = self.checkout / "build/release"
         build.mkdir(parents=True, exist_ok=True)
-        command = f"c++ -std=c++20 -I{self.checkout} -isystem {self.folder} -DFOLDER={build} {flags}"
+        command = f"c++ -std=c++23 -I{self.checkout} -isystem {self.folder} -DFOLDER={build} {flags}"
         (build / "compile_commands.json").write_text(json.dumps([{"command": command}]))
 
     def append(self, file: str, text: str) -> None:
@@ -47,7 +47,7 @@ class Lint(unittest.TestCase):
             output.write(text)
 
     def wrap_clang_tidy(self, afterwards: str) -> None:
-        wrapper = self.folder / "clang-tidy"
+        wrapper = self.folder / PROGRAM
         wrapper.write_text(f'#!/bin/bash\n{CLANG_TIDY} "$@"\ncode=$?\n{afterwards}\nexit $code\n')
         wrapper.chmod(0o755)
 

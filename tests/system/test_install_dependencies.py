@@ -13,6 +13,8 @@ import unittest
 
 SCRIPTS = pathlib.Path(__file__).resolve().parents[2] / "scripts"
 STAND_INS = {
+    "c++": 'echo "__clang__ ${GCC:-16}"',
+    "cmake": 'echo "cmake version ${CMAKE:-4.4.0}"',
     "dpkg-query": 'cat "$SYSTEM/installed"',
     "apt-cache": '[[ $UNAVAILABLE =~ $3 ]] || echo "a package"',
     "sudo": '[[ $1 == --prompt ]] || exit 1; echo sudo >>"$SYSTEM/calls"; exec "${@:3}"',
@@ -63,8 +65,11 @@ class SimulatedSystem(unittest.TestCase):
         (self.system / name).chmod(0o755)
 
     def install(self, *options: str, **environment: str) -> subprocess.CompletedProcess[str]:
+        return self.run_script("install-dependencies", *options, **environment)
+
+    def run_script(self, name: str, *options: str, **environment: str) -> subprocess.CompletedProcess[str]:
         (self.system / "calls").write_text("")
-        return subprocess.run([self.scripts / "install-dependencies", *options], capture_output=True, text=True, check=False,
+        return subprocess.run([self.scripts / name, *options], capture_output=True, text=True, check=False,
                               env={"PATH": str(self.system), "SYSTEM": str(self.system), "TMPDIR": str(self.system), **environment})
 
     def calls(self) -> list[str]:
@@ -90,8 +95,8 @@ class InstallDependencies(SimulatedSystem):
 
     def test_a_removed_package_is_installed_again(self) -> None:
         self.install()
-        self.replace_entry("cmake", "config-files cmake \ninstalled cmake-data ")
-        self.assertIn(": cmake\n", self.install().stdout)
+        self.replace_entry("curl", "config-files curl \ninstalled curl-data ")
+        self.assertIn(": curl\n", self.install().stdout)
 
     def test_a_package_that_another_provides_is_not_missing(self) -> None:
         self.install()
@@ -99,7 +104,7 @@ class InstallDependencies(SimulatedSystem):
         self.assertEqual((self.install().returncode, self.calls()), (0, []))
 
     def test_an_unavailable_package_is_named_and_can_be_skipped(self) -> None:
-        for package in ("g++", "cppzmq-dev"):
+        for package in ("libjs-chart.js", "cppzmq-dev"):
             self.database.write_text("")
             refused = self.install(UNAVAILABLE=package)
             self.assertEqual(refused.returncode, 1)
@@ -108,7 +113,7 @@ class InstallDependencies(SimulatedSystem):
                           refused.stderr.splitlines()[0])
             self.assertIn(f"DISTRIKV_SKIP_PACKAGES='{package}'", refused.stderr)
             self.assertEqual(self.install(UNAVAILABLE=package, DISTRIKV_SKIP_PACKAGES=package).returncode, 0)
-            self.assertIn("cmake", self.installed())
+            self.assertIn("curl", self.installed())
 
     def test_the_output_of_apt_goes_to_a_log_unless_it_fails(self) -> None:
         failed = self.install(FAILING="install")
@@ -153,10 +158,10 @@ class InstallDependencies(SimulatedSystem):
 
     def test_old_package_lists_are_used_if_the_update_fails(self) -> None:
         self.assertEqual(self.install(FAILING="update").returncode, 0)
-        self.assertIn("cmake", self.installed())
+        self.assertIn("curl", self.installed())
 
     def test_other_failures_do_not_blame_the_sources(self) -> None:
-        for environment in ({"FAILING": "install"}, {"FAILING": "update install", "UNAVAILABLE": "cmake"}):
+        for environment in ({"FAILING": "install"}, {"FAILING": "update install", "UNAVAILABLE": "curl"}):
             failed = self.install(**environment)
             self.assertEqual(failed.returncode, 1)
             self.assertIn("apt-get could not install", failed.stderr)
@@ -166,7 +171,7 @@ class InstallDependencies(SimulatedSystem):
         (self.system / "sudo").unlink()
         refused = self.install()
         self.assertEqual((refused.returncode, self.calls()), (1, []))
-        self.assertIn("apt-get install --no-install-recommends g++", refused.stderr)
+        self.assertIn("apt-get install --no-install-recommends libc6-dev", refused.stderr)
 
     @unittest.skipIf(os.geteuid() == 0, "needs a user other than root")
     def test_a_user_with_conda_is_not_asked_for_a_password(self) -> None:
@@ -175,7 +180,7 @@ class InstallDependencies(SimulatedSystem):
 
     def test_without_apt_the_packages_are_listed_and_the_tools_checked(self) -> None:
         (self.system / "apt-get").unlink()
-        for tool in ("clang++", "cmake", "pkg-config", "curl"):
+        for tool in ("clang++", "pkg-config", "curl"):
             self.add_program(tool)
         refused = self.install(CXX="clang++")
         self.assertEqual(refused.returncode, 1)
@@ -185,6 +190,93 @@ class InstallDependencies(SimulatedSystem):
         self.assertEqual(accepted.returncode, 0)
         self.assertIn("no apt", accepted.stderr)
         self.assertIn("liblmdb-dev", accepted.stderr)
+
+
+class Toolchain(SimulatedSystem):
+    def assert_refused(self, problem: str, **environment: str) -> None:
+        refused = self.install("--tests", "--clients", **environment)
+        self.assertEqual((refused.returncode, refused.stdout, self.calls()), (1, "", []))
+        self.assertEqual(refused.stderr.splitlines()[0], f"error: distri-kv needs GCC 16 and CMake 4.4, or newer, but {problem}.")
+        self.assertIn("micromamba, mamba or conda", refused.stderr)
+
+    def test_older_tools_are_refused_before_anything_is_installed(self) -> None:
+        self.assert_refused("c++ is GCC 15", GCC="15")
+        self.assert_refused("cmake is version 4.3.9", CMAKE="4.3.9")
+        self.assert_refused("c++ is GCC 9 and cmake is version 3.25.1", GCC="9", CMAKE="3.25.1")
+
+    def test_missing_and_broken_tools_are_refused(self) -> None:
+        self.add_program("c++", "exit 1")
+        self.assert_refused("c++ does not work")
+        (self.system / "cmake").unlink()
+        self.assert_refused("g++-16 is missing and cmake is missing", CXX="g++-16")
+
+    def test_newer_tools_clang_and_a_compiler_with_options_are_accepted(self) -> None:
+        self.add_program("clang++", "echo 1 4")
+        for environment in {"GCC": "17", "CMAKE": "4.10.0"}, {"CMAKE": "5.0.0-rc1"}, {"CXX": "clang++"}, {"CXX": "c++ -m64"}:
+            self.assertEqual(self.install(**environment).returncode, 0, environment)
+
+    def test_conda_replaces_older_tools_and_apt_installs_the_rest_in_the_same_run(self) -> None:
+        self.add_conda()
+        done = self.install("--tests", GCC="12")
+        self.assertEqual((done.returncode, self.calls()[0]), (0, "micromamba"))
+        self.assertIn("because c++ is GCC 12", done.stdout)
+        self.assertIn("clang-tidy-22", self.installed())
+        self.assertNotIn("libzmq3-dev", self.installed())
+        again = self.install("--tests", GCC="12")
+        self.assertEqual((again.returncode, again.stdout, again.stderr, self.calls()), (0, "", "", []))
+
+    def test_older_tools_in_path_do_not_matter_to_a_configured_folder_or_to_packaging_alone(self) -> None:
+        self.add_conda()
+        self.assertEqual(self.install("--package", GCC="12").returncode, 0)
+        record = self.scripts.parent / "build/release/CMakeFiles/4.4.0/CMakeCXXCompiler.cmake"
+        record.parent.mkdir(parents=True)
+        (record.parents[2] / "build.ninja").touch()
+        for version, turns_to_conda in ("16.1.0", False), ("12.2.0", True):
+            record.write_text(f'set(CMAKE_CXX_COMPILER_ID "GNU")\nset(CMAKE_CXX_COMPILER_VERSION "{version}")\n')
+            self.assertEqual(self.install(GCC="12").returncode, 0)
+            self.assertEqual((self.scripts.parent / "build/use-conda").exists(), turns_to_conda)
+
+    def test_a_build_folder_is_deleted_only_if_an_older_gcc_made_it(self) -> None:
+        for tool in "grep", "nproc", "touch":
+            (self.system / tool).symlink_to(shutil.which(tool))
+        self.add_program("cmake", "mkdir -p build/release; echo cmake version 4.4.0")
+        record = self.scripts.parent / "build/release/CMakeFiles/3.25.1/CMakeCXXCompiler.cmake"
+        for compiler, version, is_kept in ("GNU", "16.1.0", True), ("Clang", "14.0.6", True), ("GNU", "12.2.0", False):
+            record.parent.mkdir(parents=True, exist_ok=True)
+            record.write_text(f'set(CMAKE_CXX_COMPILER_ID "{compiler}")\nset(CMAKE_CXX_COMPILER_VERSION "{version}")\n')
+            built = self.run_script("build")
+            self.assertEqual((built.returncode, record.exists()), (0, is_kept), built.stderr)
+            self.assertEqual("Deleting build/release, because it was made with a GCC before 16" in built.stdout, not is_kept)
+
+    def test_package_refuses_older_tools_instead_of_using_the_libraries_of_conda(self) -> None:
+        self.add_conda()
+        self.add_program("date", "echo 0")
+        refused = self.run_script("package", GCC="12")
+        self.assertEqual((refused.returncode, self.calls()), (1, []))
+        self.assertRegex(refused.stderr, r"(?s)but c\+\+ is GCC 12.*install-toolchain DIR")
+
+    def test_install_toolchain_wraps_the_compiler_and_takes_only_an_empty_folder_or_its_own(self) -> None:
+        for tool in "chmod", "ln", "ls":
+            (self.system / tool).symlink_to(shutil.which(tool))
+        self.add_program("uname", "echo aarch64")
+        folder = self.system / "toolchain"
+        self.assertIn("micromamba, mamba or conda is needed", self.run_script("install-toolchain", str(folder)).stderr)
+        self.add_conda()
+        for arguments in [], ["one", "two"], [f"{folder} 2"]:
+            self.assertEqual(self.run_script("install-toolchain", *arguments).returncode, 2, arguments)
+        self.assertIn("is not empty", self.run_script("install-toolchain", str(self.scripts)).stderr)
+        self.assertIn("output of conda", self.run_script("install-toolchain", str(folder), FAILING="conda").stderr)
+        for _ in range(2):
+            self.assertEqual(self.run_script("install-toolchain", str(folder)).returncode, 0)
+        (folder / "gcc/bin").mkdir()
+        self.add_program("toolchain/gcc/bin/aarch64-conda-linux-gnu-g++", 'echo "$@"')
+        self.assertEqual(subprocess.check_output([folder / "bin/c++", "a.cpp"], text=True),
+                         "--sysroot=/ -idirafter /usr/include/aarch64-linux-gnu -B/usr/lib/aarch64-linux-gnu a.cpp\n")
+
+    def test_the_scripts_require_the_versions_that_cmake_does(self) -> None:
+        [(gcc, cmake)] = re.findall(r"gcc_version=(\S+) cmake_version=(\S+)", (SCRIPTS / "toolchain.sh").read_text())
+        self.assertRegex((SCRIPTS / "environment.yml").read_text(), rf"(?s)gxx >={gcc}\n.*cmake >={cmake}\n")
+        self.assertRegex((SCRIPTS.parent / "CMakeLists.txt").read_text(), rf"(?s)required\(VERSION {cmake}\).*VERSION_LESS {gcc}\)")
 
 
 @unittest.skipUnless(shutil.which("apt-get"), "needs apt")

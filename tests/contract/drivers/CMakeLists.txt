@@ -1,5 +1,5 @@
 # The C++ driver with the client of another commit, whose sources are in CHECKOUT. libraries.py builds it.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(contract_driver CXX)
 set(CMAKE_UNITY_BUILD ON)
 set(CMAKE_UNITY_BUILD_BATCH_SIZE 0)

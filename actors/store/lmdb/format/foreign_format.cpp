@@ -1,5 +1,6 @@
 #include "actors/store/lmdb/format/foreign_format.hpp"
 
+#include <bit>
 #include <optional>
 #include <string>
 
@@ -17,7 +18,7 @@ constexpr std::uint64_t kMaxForeignPageBytes = std::uint64_t{64} << 10;
 std::optional<std::size_t> find_lmdb_signature(std::string_view head) {
   for (std::size_t at = 0; at + kSignatureBytes <= head.size(); at += sizeof(std::uint32_t)) {
     const std::uint32_t magic = lmdb_layout::u32(head, at);
-    if (magic == lmdb_layout::kMagic || __builtin_bswap32(magic) == lmdb_layout::kMagic) return at;
+    if (magic == lmdb_layout::kMagic || std::byteswap(magic) == lmdb_layout::kMagic) return at;
   }
   return std::nullopt;
 }

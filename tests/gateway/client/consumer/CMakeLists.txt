@@ -1,6 +1,6 @@
 # A program of somebody else's, with distri-kv installed or, where REPOSITORY names one, fetched from there: built by
 # e2e/install_test.cpp.
-cmake_minimum_required(VERSION 3.25)
+cmake_minimum_required(VERSION 4.4)
 project(consumer LANGUAGES CXX)
 set(CMAKE_CXX_STANDARD 17)  # the client needs a newer one, and sees to that
 add_compile_options(-Weffc++ -Werror)  # the client's sources and headers are none of its business

@@ -24,10 +24,10 @@ constexpr std::uint64_t kFirstPointMs = 1'800'003'590'000;  // ten seconds befor
 constexpr std::uint64_t kYearMs = 31'536'000'000;
 constexpr std::uint64_t kMinuteMs = 60'000;
 
-class BackupFolder : public testing::Test {
+class BackupFolder : public ::testing::Test {
  protected:
   void SetUp() override {
-    std::string name = testing::TempDir() + "backup-XXXXXX";
+    std::string name = ::testing::TempDir() + "backup-XXXXXX";
     ASSERT_NE(::mkdtemp(name.data()), nullptr);
     folder_ = name;
     topology_ = std::make_shared<const Topology>(
@@ -165,7 +165,7 @@ TEST_F(BackupFolder, KeepsTheOrderOfLogBlocksWhoeverCompressesThem) {
 }
 
 TEST(IdleCompressor, GathersEachStreamIntoLargeBlocks) {
-  const std::filesystem::path folder = testing::TempDir();
+  const std::filesystem::path folder = ::testing::TempDir();
   const std::string name = "blocks-" + std::to_string(::getpid());
   // With 40 streams, the limit on memory closes blocks before they are full.
   for (const auto& [streams, expected_blocks] : {std::pair{2U, 32U}, {40U, 80U}}) {

@@ -49,7 +49,7 @@ class Conditions : public ::testing::Test {
   std::vector<std::string> pass(std::chrono::seconds time) {
     for (const TimePoint end = now_ + time; now_ < end; now_ += 1s) {
       std::vector<NodeCondition> present = find_conditions(
-          status_, {NodeId{1}, topology_, security_, measures_, in_ms(now_.time_since_epoch())});
+          status_, {NodeId{1}, topology_, security_, measures_, dkv::in_ms(now_.time_since_epoch())});
       present.insert(present.end(), status_.conditions->begin(), status_.conditions->end());
       log_.update(present, now_);
     }
@@ -181,9 +181,9 @@ TEST_F(Conditions, ACertificateIsLoggedAgainWhenItExpires) {
 
 TEST_F(Conditions, OnlyAFollowedBackupCanStall) {
   ShardMeasures& shard = *measures_.of("s1");
-  shard.backed_up_ms.set(in_ms(now_.time_since_epoch()));
+  shard.backed_up_ms.set(dkv::in_ms(now_.time_since_epoch()));
   EXPECT_TRUE(pass(1h).empty());
-  shard.backed_up_ms.set(in_ms(now_.time_since_epoch()));
+  shard.backed_up_ms.set(dkv::in_ms(now_.time_since_epoch()));
   shard.followed_ms.set(shard.backed_up_ms.value());
   EXPECT_TRUE(pass(2min).empty());
   EXPECT_TRUE(has_line(pass(2min), "warning backup_stalled began for shard s1"));
