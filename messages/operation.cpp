@@ -2,58 +2,16 @@
 
 #include <algorithm>
 #include <charconv>
-#include <iterator>
 #include <utility>
 
 #include "messages/content_type.hpp"
+#include "messages/duration_text.hpp"
 #include "messages/limits.hpp"
 #include "messages/reserved/keys.hpp"
 
 namespace dkv {
 
 namespace {
-constexpr std::uint64_t kNsPerMs = 1'000'000;
-
-/// Removes the leading characters of `text` that are digits or points, or those that are not.
-std::string_view take_duration_part(std::string_view& text, bool is_number) {
-  const auto belongs = [&](char c) { return ((c >= '0' && c <= '9') || c == '.') == is_number; };
-  const std::string_view part(text.begin(), std::ranges::find_if_not(text, belongs));
-  text.remove_prefix(part.size());
-  return part;
-}
-
-/// `number` has digits and points. Nothing if it is malformed, or if its whole part is too much for a TTL.
-std::optional<std::uint64_t> scaled_to_ns(std::string_view number, std::uint64_t unit_ns) {
-  std::uint64_t count = 0;
-  const auto [at, error] = std::from_chars(number.data(), number.data() + number.size(), count);
-  const std::string_view fraction(at, number.data() + number.size());
-  if (error != std::errc() || count > kMaxTtlMs * kNsPerMs / unit_ns || fraction == ".") return std::nullopt;
-  std::uint64_t ns = count * unit_ns;
-  for (std::size_t i = 1; i < fraction.size(); ++i) {
-    if (fraction[i] == '.') return std::nullopt;
-    unit_ns /= 10;
-    ns += static_cast<std::uint64_t>(fraction[i] - '0') * unit_ns;
-  }
-  return ns;
-}
-
-/// Numbers with descending units, as Go prints a duration: "1h30m0s" or "1.5s". Rounds up.
-[[gnu::flatten]] std::optional<std::uint64_t> duration_in_ms(std::string_view text) {
-  constexpr std::uint64_t kSecond = 1000 * kNsPerMs;
-  static constexpr std::pair<std::string_view, std::uint64_t> kUnits[] = {
-      {"d", 86'400 * kSecond}, {"h", 3600 * kSecond}, {"m", 60 * kSecond}, {"s", kSecond}, {"ms", kNsPerMs}};
-  std::uint64_t ns = 0;
-  for (const auto* unit = std::begin(kUnits); !text.empty(); ++unit) {
-    const std::string_view number = take_duration_part(text, true);
-    const std::string_view name = take_duration_part(text, false);
-    unit = std::find_if(unit, std::end(kUnits), [&](const auto& one) { return one.first == name; });
-    const auto part = unit == std::end(kUnits) ? std::nullopt : scaled_to_ns(number, unit->second);
-    if (!part) return std::nullopt;
-    ns += *part;  // five parts of 100 years fit
-  }
-  return (ns + kNsPerMs - 1) / kNsPerMs;
-}
-
 Error malformed_lease() { return {Errc::bad_request, "the lease id is malformed"}; }
 
 bool is_lease_ttl(const Ttl& ttl) { return ttl.ms >= kMinLeaseMs && ttl.ms <= kMaxLeaseMs; }
@@ -137,7 +95,8 @@ OperationResult too_large_for_one_reply() {
 Result<Ttl> parse_ttl(std::string_view text) {
   if (text == "forever") return Ttl{};
   if (text == "keep") return Ttl{Ttl::Kind::keep};
-  if (const auto ms = duration_in_ms(text); ms && *ms > 0 && *ms <= kMaxTtlMs) return Ttl{Ttl::Kind::limited, *ms};
+  const auto ms = static_cast<std::uint64_t>(parse_duration(text).value_or(std::chrono::milliseconds()).count());
+  if (ms > 0 && ms <= kMaxTtlMs) return Ttl{Ttl::Kind::limited, ms};
   return Error{Errc::bad_request,
                "the TTL must be 'forever', 'keep', or a duration with ms, s, m, h or d, such as 30s or 1h30m, of "
                "at most 100 years"};

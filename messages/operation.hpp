@@ -293,7 +293,7 @@ OperationResult aborted();
 /// What a get is told whose value does not fit into the reply beside the others': ask for it again, alone.
 OperationResult too_large_for_one_reply();
 
-/// "30s": a whole number and ms, s, m, h or d; or "forever" or "keep". Errors: bad_request for any other
+/// A duration with a unit (duration_text.hpp), "forever" or "keep". Errors: bad_request for any other
 /// text, and for what is out of range.
 Result<Ttl> parse_ttl(std::string_view text);
 

@@ -117,7 +117,7 @@ enum class ControlAction : std::uint8_t {
   rebuild_keepers = 27,      ///< rebuilds the register, although most keepers have lost their folders
   set_quota = 28,            ///< adds `quota`, or replaces the one on its prefix
   remove_quota = 29,         ///< removes the quota on the prefix of `quota`, if there is one
-  enable_all = 30,           ///< raises the topology to the newest format
+  enable_all = 30,           ///< does nothing until there is a format above 9
   set_healing = 31,          ///< healing starts after `amount` ms, or never if that is 0; ends a pause
   pause_healing = 32,        ///< for `amount` ms from now; 0 ends the pause
   drain_node = 33,           ///< `node` gives up its primaries, and gets no new ones and no new copies

@@ -4,6 +4,7 @@
 
 #include <cstddef>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -40,6 +41,8 @@ struct ScanOptions {
   /// Fails with Errc::repeat if a shard is unavailable at the start, so that the caller can wait without a
   /// thread.
   bool fails_fast = false;
+  /// Reads only the shard that owns this slot, so the result lacks the keys of all others.
+  std::optional<SlotId> only_shard_of{};
 };
 
 struct ScanResult {

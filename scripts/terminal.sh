@@ -77,7 +77,7 @@ script() { display_path "$here/$1"; }
 # required_value OPTION ARGUMENTS-LEFT: an option that takes a value must have one.
 required_value() { (($2 >= 2)) || usage_error "$1 needs a value."; }
 
-# seconds_of OPTION DURATION: prints it in seconds, rounded up. The forms are those of gateway/text/duration_text.hpp.
+# seconds_of OPTION DURATION: prints it in seconds, rounded up. The forms are those of messages/duration_text.hpp.
 seconds_of() {
   LC_ALL=C awk 'BEGIN {
     split("second 1 minute 60 hour 3600 hr 3600 day 86400 week 604800", units)
@@ -95,8 +95,8 @@ seconds_of() {
       if (!unit_ms) exit 1
       ms += count * unit_ms
     }
-    if (text !~ /^[ \t]*$/ || !(ms >= 0.5 && ms <= 9e18)) exit 1
-    printf "%.0f\n", int((ms + 999.5) / 1000)
+    if (text !~ /^[ \t]*$/ || !(ms > 0 && ms <= 9e18)) exit 1
+    printf "%.0f\n", ms < 1 ? 1 : int((ms + 999.5) / 1000)
   }' "$2" || usage_error "$1 must be a positive number of seconds, or a duration such as 90s or 2m, not $2."
 }
 

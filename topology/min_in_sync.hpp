@@ -23,10 +23,14 @@ inline bool has_spare_copy(const ShardInfo& shard) {
   return shard.store != StoreKind::memory && wanted_copies(shard) >= 3;
 }
 
+inline bool has_default_min_in_sync(const Topology& topology) {
+  return topology.min_in_sync == 1 && !topology.allows_one_copy;
+}
+
 /// G1: unless min_in_sync is set, such a shard needs two copies for a write.
 inline std::size_t copies_for_write(const Topology& topology, const ShardInfo& shard) {
-  const bool is_default = topology.min_in_sync == 1 && !topology.allows_one_copy;
-  return is_default && has_spare_copy(shard) && !shard.writes_alone ? 2 : topology.min_in_sync;
+  const bool needs_two = has_default_min_in_sync(topology) && has_spare_copy(shard) && !shard.writes_alone;
+  return needs_two ? 2 : topology.min_in_sync;
 }
 
 inline bool has_too_few_in_sync(const Topology& topology, const ShardInfo& shard) {

@@ -5,6 +5,7 @@
 
 #include "actors/snapshot/chunk.hpp"
 #include "messages/limits.hpp"
+#include "messages/release_number.hpp"
 
 namespace dkv {
 
@@ -30,7 +31,10 @@ void BackupSource::on_query(CallPtr asker, Position committed, TimePoint now, Ef
   call.query = std::move(*decoded);
   // It would store a topology that lets an old restore run, which ignores intents.
   if (is_from_old_tool(call.query))
-    return refuse(call, {Errc::forbidden, "a backup needs distrikv 0.8.0 or later; upgrade it"}, out);
+    return refuse(call,
+                  {Errc::forbidden,
+                   "a backup needs distrikv " + to_string(kOldestSupportedRelease) + " or later; upgrade it"},
+                  out);
   if (!admit(call.query.run, now))
     return refuse(call, {Errc::overloaded, "too many backups are running; retry shortly"}, out);
   const auto& step = call.query.step;

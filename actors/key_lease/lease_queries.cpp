@@ -15,7 +15,7 @@ Response LeaseQueries::answer(const rpc::Request& request, Effects& out) {
   auto entries = query ? run(*query, out) : query.error();
   if (!entries) return Response({request.request_id, entries.error()});
   lease_admin::Answer answer{.entries = std::move(*entries)};
-  for (SlotId slot; slot.value < state_.topology->slots.size(); ++slot.value) {
+  for (SlotId slot; slot.value < std::uint16_t{kSlotCount}; ++slot.value) {
     if (owns(slot)) answer.coverage += lease_admin::coverage_of(slot);
   }
   std::string encoded = encode(answer);

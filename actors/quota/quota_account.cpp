@@ -144,7 +144,9 @@ std::uint64_t QuotaAccount::window() const {
 
 QuotaAccount::Verdict QuotaAccount::judge(std::uint64_t growth, bool uses_reserve) const {
   const Totals known = totals();
-  const std::uint64_t limit = quota_.max_bytes + (uses_reserve ? kQuotaReserveBytes : 0);
+  // A quota may be set far below what its prefix holds, and a queue needs the reserve to drain.
+  const std::uint64_t limit =
+      uses_reserve ? std::max(quota_.max_bytes, lowest_bytes(known)) + kQuotaReserveBytes : quota_.max_bytes;
   if ((quota_.evicts ? known.fixed_bytes : known.bytes) + growth > limit) return Verdict::refuse;
   if (!uses_reserve && (known.is_counting ? waits_for_count(growth) : waits_for_eviction(known.bytes)))
     return Verdict::wait;

@@ -14,7 +14,8 @@ add_library(dkv_cli_control OBJECT command_index.cpp command_session.cpp console
   access/new_token.cpp access/private_file.cpp access/rotation.cpp access/token_copies.cpp access/user_commands.cpp
   access/user_registry.cpp
   recover/plan_output.cpp recover/recover_command.cpp recover/recovery_run.cpp recover/restore_lost_command.cpp
-  queue/job_process.cpp queue/job_worker.cpp queue/queue_commands.cpp queue/queue_nodes.cpp
+  queue/job_guard.cpp queue/job_process.cpp queue/job_verdict.cpp queue/job_worker.cpp queue/queue_commands.cpp
+  queue/queue_nodes.cpp queue/queue_view.cpp queue/stderr_relay.cpp
   dev/dev_command.cpp dev/temporary_node.cpp
   child_command.cpp lock/descendants.cpp lock/guard.cpp lock/lease_commands.cpp lock/lock_command.cpp)
 target_link_libraries(dkv_cli_control PRIVATE dkv_options ${libraries})
@@ -35,7 +36,7 @@ dkv_program(distrikv
     backup/backup_commands.cpp backup/backup_link.cpp backup/backup_run.cpp
     backup/history_command.cpp backup/history_format.cpp backup/point_choice.cpp backup/point_reads.cpp backup/temporary_backup.cpp
     backup/history_summary.cpp backup/known_keys.cpp
-  USES dkv_cli_control ${libraries}
+  USES dkv_cli_control ${libraries} PkgConfig::fmt
   HOT dkv_restore dkv_messages dkv_topology dkv_client dkv_backup_parts dkv_store)
 install(TARGETS distrikv)
 install(FILES distrikv.bash DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME distrikv)

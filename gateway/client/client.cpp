@@ -243,6 +243,8 @@ Result<ScanResult> Client::scan(const ScanOptions& options) {
   }
   if (options.delimiter.size() > kMaxKeyBytes)
     return Error{Errc::bad_request, "the delimiter of a scan is longer than any key"};
+  if (options.only_shard_of && options.only_shard_of->value >= kWireSlots)
+    return Error{Errc::bad_request, "the slot of a scan must be below " + std::to_string(kWireSlots)};
   const Time until = Clock::now() + deadline_;
   KeyRange range = range_of(options);
   ScanResult result;
@@ -254,8 +256,9 @@ Result<ScanResult> Client::scan(const ScanOptions& options) {
     if (const auto known = topology(); !known) return known.error();
     const bool is_first = !options.count_only && options.cursor.empty() && result.place.empty();
     const bool asks_all = is_first && options.session && options.session_is_place;
-    client::ScanRound round(dispatcher(), options, range, wanted, until,
-                            asks_all ? std::nullopt : slot_of_prefix(options.prefix));
+    std::optional<SlotId> slot = options.only_shard_of;
+    if (!slot && !asks_all) slot = slot_of_prefix(options.prefix);
+    client::ScanRound round(dispatcher(), options, range, wanted, until, slot);
     auto pages = round.run(*session);
     // What there is already is a page, if a shorter one.
     if (!pages && (!result.items.empty() || result.count > 0)) break;

@@ -96,4 +96,13 @@ std::string escape_json_controls(std::string_view json) {
   return escaped;
 }
 
+std::string escaped_label(const std::string& name, const std::string& value) {
+  std::string label = name + "=\"";
+  for (const char c : escape_controls(value)) {
+    if (c == '\\' || c == '"') label += '\\';
+    label += c;
+  }
+  return label + '"';
+}
+
 }  // namespace dkv

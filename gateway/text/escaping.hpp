@@ -21,4 +21,8 @@ std::string quoted_for_shell(std::string_view word);
 /// REQUIRES: `json` is UTF-8.
 std::string escape_json_controls(std::string_view json);
 
+/// A label of Prometheus's text format. `value` may be any text: one malformed label would fail the whole
+/// scrape.
+std::string escaped_label(const std::string& name, const std::string& value);
+
 }  // namespace dkv

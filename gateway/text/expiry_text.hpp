@@ -24,7 +24,7 @@ inline Result<std::uint64_t> read_expiry(const std::string& text, std::uint64_t 
   std::optional<std::int64_t> time;
   if (*time_ms) time = **time_ms / 1000;
   // A number without a unit may mean days, or a year.
-  if (const auto duration = parse_duration(text, std::chrono::milliseconds(0)))
+  if (const auto duration = parse_duration(text))
     time = present + std::chrono::ceil<std::chrono::seconds>(*duration).count();
   if (!time) return refuse("is not an expiry such as 90d, 12h, 2030-03-01, 2030-03-01T09:00:00Z or never");
   if (*time <= present) return refuse("is not in the future");

@@ -424,8 +424,6 @@ struct Identity {
   std::uint64_t site = 0;  // encoded unless it is 0, which it is before topology format 9
   bool operator==(const Identity&) const = default;
 };
-/// With which a node reads an Identity. It is sent before the greeting, so older nodes get one too.
-inline constexpr std::uint64_t kIdentityFeature = 6;
 
 /// The bytes of one piece, at most.
 inline constexpr std::size_t kMaxPieceBytes = std::size_t{256} << 10;

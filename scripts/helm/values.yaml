@@ -91,6 +91,8 @@ restore:
 monitoring:
   # Create a ServiceMonitor.
   scrape: false
+  # It also scrapes the job queues below these folders, such as [shop/]. "" searches all keys, and [] nothing.
+  queueFolders: [""]
   # Create a PrometheusRule. Its rules cover all clusters, so one release for each Prometheus is enough.
   alerts: false
   # The Secret whose key `token` holds the token of a monitor user. Default: RELEASE-monitor.

@@ -1,4 +1,5 @@
 # Prometheus alert rules. Scrape every node, with one job per cluster. Job names must start with "distrikv".
+# A second job, with "queues-" before that name, scrapes the job queues: see prometheus.yml.
 # Each `runbook` is a section of the manual. A rule that ends with `unless ... ALERTS` is silent while the alert of its cause fires.
 groups:
   - name: distrikv
@@ -206,6 +207,75 @@ groups:
         annotations:
           summary: "The quota on '{{ $labels.prefix }}' refuses writes. Run distrikv quota list."
           runbook: findings.md#distrikvquotarefuseswrites
+
+      # A held job may rightly take long, so only the ready ones count.
+      - alert: DistrikvQueueBehind
+        expr: |
+          max by (job, queue) (distrikv_queue_oldest_ready_age_seconds) > 600
+          unless on (job, queue) distrikv_queue_paused == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A job of queue '{{ $labels.queue }}' has waited for {{ $value | humanizeDuration }}. Run distrikv queue show."
+          runbook: findings.md#distrikvqueuebehind
+
+      # A few bad jobs are normal. The median ignores the moments in which the jobs run again.
+      - alert: DistrikvJobsKeepFailing
+        expr: max by (job, queue) (quantile_over_time(0.5, distrikv_queue_retrying_jobs[5m])) >= 5
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} jobs of queue '{{ $labels.queue }}' have failed, and wait for another try. See the workers' logs."
+          runbook: findings.md#distrikvjobskeepfailing
+
+      # The age includes the wait for a worker. Other alerts report a long wait.
+      - alert: DistrikvJobHeldLong
+        expr: |
+          max by (job, queue) (distrikv_queue_oldest_age_seconds unless distrikv_queue_oldest_ready_age_seconds > 600) > 3600
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "A job of queue '{{ $labels.queue }}' is still held, {{ $value | humanizeDuration }} after it became due. Run distrikv queue show."
+          runbook: findings.md#distrikvjobheldlong
+
+      - alert: DistrikvQueueStaysPaused
+        expr: max by (job, queue) (distrikv_queue_ready_jobs and distrikv_queue_paused == 1) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Queue '{{ $labels.queue }}' is paused, and its jobs have waited for over an hour. Run distrikv queue resume."
+          runbook: findings.md#distrikvqueuestayspaused
+
+      # The count would miss a death while other jobs are revived, or beyond its limit. So a death is new if none as late was known an hour ago.
+      - alert: DistrikvNewDeadJobs
+        expr: |
+          max by (job, queue) (distrikv_queue_dead_jobs) > 0 unless
+          max by (job, queue) (distrikv_queue_last_death_timestamp_seconds)
+          <= max by (job, queue) (max_over_time(distrikv_queue_last_death_timestamp_seconds[6h] offset 1h))
+        labels: {severity: warning}
+        annotations:
+          summary: "Queue '{{ $labels.queue }}' has new dead jobs, and {{ $value }} in all. Run distrikv queue show."
+          runbook: findings.md#distrikvnewdeadjobs
+
+      - alert: DistrikvQueueListIncomplete
+        expr: |
+          min by (job) (distrikv_queue_list_incomplete) == 1
+          unless on (job) ALERTS{alertname="DistrikvNoPrimary", alertstate="firing"}
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Some queues may be missing from the metrics, and would fire no alert. Run distrikv queue list."
+          runbook: findings.md#distrikvqueuelistincomplete
+
+      - alert: DistrikvQueuesNotScraped
+        expr: |
+          label_replace(max by (job) (up{job=~"queues-distrikv.*"}) == 0, "job", "$1", "job", "queues-(.*)")
+          unless on (job) ALERTS{alertname=~"Distrikv(NoNodeScraped|CertificateExpired)", alertstate="firing"}
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The queues cannot be scraped, so they fire no alert. See the error on Prometheus's page of targets."
+          runbook: findings.md#distrikvqueuesnotscraped
 
       # An automatic repair normally ends the damage sooner.
       - alert: DistrikvCopyDamaged

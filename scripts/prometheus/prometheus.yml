@@ -22,6 +22,27 @@ scrape_configs:
           - b.kv.example:8080
           - c.kv.example:8080
 
+  # The cluster's job queues. Delete this job if it has none. Its name is "queues-" and that of the job above.
+  - job_name: queues-distrikv
+    metrics_path: /metrics/queues
+    # Without folders, each scrape searches all keys. Name them if the cluster has more than a million.
+    # params: {folder: [shop/, billing/]}
+    scrape_interval: 30s
+    scrape_timeout: 20s
+    scheme: https
+    tls_config:
+      ca_file: distrikv-ca.pem
+    authorization:
+      credentials_file: distrikv.token
+    static_configs:
+      # Each node reports all queues, so two are enough.
+      - targets:
+          - a.kv.example:8080
+          - b.kv.example:8080
+    # The alert rules and the dashboard find the queues under the cluster's job.
+    metric_relabel_configs:
+      - {source_labels: [job], regex: queues-(.*), target_label: job}
+
 # alerting:
 #   alertmanagers:
 #     - static_configs:

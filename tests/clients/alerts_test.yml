@@ -543,6 +543,134 @@ tests:
           - {labels: '{alertname="DistrikvBackupStalled"}', value: 1}
           - {labels: '{alertname="DistrikvWritesSetAside"}', value: 1}
 
+  - name: a queue is behind if a ready job waits, and a paused one only after an hour
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_queue_oldest_ready_age_seconds{job="distrikv", instance="a", queue="stuck"}', values: 0+60x12 stale}
+      - {series: 'distrikv_queue_oldest_ready_age_seconds{job="distrikv", instance="b", queue="stuck"}', values: 0+60x70}
+      - {series: 'distrikv_queue_paused{job="distrikv", instance="b", queue="stuck"}', values: 0x70}
+      - {series: 'distrikv_queue_ready_jobs{job="distrikv", instance="b", queue="stuck"}', values: 5x70}
+      - {series: 'distrikv_queue_oldest_age_seconds{job="distrikv", instance="a", queue="long-job"}', values: 0+60x70}
+      - {series: 'distrikv_queue_oldest_ready_age_seconds{job="distrikv", instance="a", queue="long-job"}', values: 1x70}
+      - {series: 'distrikv_queue_oldest_ready_age_seconds{job="distrikv", instance="a", queue="paused"}', values: 0+60x70}
+      - {series: 'distrikv_queue_paused{job="distrikv", instance="a", queue="paused"}', values: 1x70}
+      - {series: 'distrikv_queue_ready_jobs{job="distrikv", instance="a", queue="paused"}', values: 5x70}
+      - {series: 'distrikv_queue_paused{job="distrikv", instance="a", queue="paused-and-empty"}', values: 1x70}
+      - {series: 'distrikv_queue_ready_jobs{job="distrikv", instance="a", queue="paused-and-empty"}', values: 0x70}
+    alert_rule_test:
+      - {alertname: DistrikvQueueBehind, eval_time: 15m, exp_alerts: []}
+      - alertname: DistrikvQueueBehind
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {job: distrikv, queue: stuck, severity: warning}
+            exp_annotations: {summary: "A job of queue 'stuck' has waited for 16m 0s. Run distrikv queue show.", runbook: findings.md#distrikvqueuebehind}
+      - {alertname: DistrikvQueueStaysPaused, eval_time: 59m, exp_alerts: []}
+      - alertname: DistrikvQueueStaysPaused
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {job: distrikv, queue: paused, severity: warning}
+            exp_annotations:
+              summary: "Queue 'paused' is paused, and its jobs have waited for over an hour. Run distrikv queue resume."
+              runbook: findings.md#distrikvqueuestayspaused
+
+  - name: retries are an alert if they persist or grow, but not those of one bad job, a burst or a short outage
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_queue_retrying_jobs{job="distrikv", instance="a", queue="persists"}', values: 5x6 0 5x6 0 5x6 0x20}
+      - {series: 'distrikv_queue_retrying_jobs{job="distrikv", instance="a", queue="grows"}', values: 0+1x40}
+      - {series: 'distrikv_queue_retrying_jobs{job="distrikv", instance="b", queue="grows"}', values: 0+1x40}
+      - {series: 'distrikv_queue_retrying_jobs{job="distrikv", instance="a", queue="bad-job"}', values: 1x40}
+      - {series: 'distrikv_queue_retrying_jobs{job="distrikv", instance="a", queue="bursts"}', values: 9 0 2 1 9 0 2 1 9 0 2 1 9 0 2 1 9 0 2 1 9}
+      - {series: 'distrikv_queue_retrying_jobs{job="distrikv", instance="a", queue="short-outage"}', values: 500x5 0x35}
+    promql_expr_test:
+      - expr: count by (queue) (count_over_time(ALERTS{alertstate="firing"}[1h]))
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{queue="persists"}', value: 1}
+          - {labels: '{queue="grows"}', value: 1}
+    alert_rule_test:
+      - {alertname: DistrikvJobsKeepFailing, eval_time: 9m, exp_alerts: []}
+      - alertname: DistrikvJobsKeepFailing
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: distrikv, queue: persists, severity: warning}
+            exp_annotations:
+              summary: "5 jobs of queue 'persists' have failed, and wait for another try. See the workers' logs."
+              runbook: findings.md#distrikvjobskeepfailing
+
+  - name: a job is held long after 70 minutes, unless it has only waited in a queue that is behind
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_queue_oldest_age_seconds{job="distrikv", instance="a", queue="hung"}', values: 0+60x80}
+      - {series: 'distrikv_queue_oldest_ready_age_seconds{job="distrikv", instance="a", queue="hung"}', values: 0x80}
+      - {series: 'distrikv_queue_oldest_age_seconds{job="distrikv", instance="a", queue="slow"}', values: 0+60x50 0+60x30}
+      - {series: 'distrikv_queue_oldest_ready_age_seconds{job="distrikv", instance="a", queue="slow"}', values: 0x80}
+      - {series: 'distrikv_queue_oldest_age_seconds{job="distrikv", instance="a", queue="catches-up"}', values: 7200x80}
+      - {series: 'distrikv_queue_oldest_ready_age_seconds{job="distrikv", instance="a", queue="catches-up"}', values: 7190x65 0x15}
+    alert_rule_test:
+      - {alertname: DistrikvJobHeldLong, eval_time: 70m, exp_alerts: []}
+      - alertname: DistrikvJobHeldLong
+        eval_time: 71m
+        exp_alerts:
+          - exp_labels: {job: distrikv, queue: hung, severity: warning}
+            exp_annotations:
+              summary: "A job of queue 'hung' is still held, 1h 11m 0s after it became due. Run distrikv queue show."
+              runbook: findings.md#distrikvjobheldlong
+
+  - name: a death is new while others are revived and in a new queue, but not after a revival or a gap in the scrapes
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_queue_dead_jobs{job="distrikv", instance="a", queue="fewer"}', values: 9x69 2x70}
+      - {series: 'distrikv_queue_last_death_timestamp_seconds{job="distrikv", instance="a", queue="fewer"}', values: 10x69 4200x70}
+      - {series: 'distrikv_queue_dead_jobs{job="distrikv", instance="a", queue="new"}', values: _x70 3x70}
+      - {series: 'distrikv_queue_last_death_timestamp_seconds{job="distrikv", instance="a", queue="new"}', values: _x70 4200x70}
+      - {series: 'distrikv_queue_dead_jobs{job="distrikv", instance="a", queue="revived"}', values: 9x69 8x70}
+      - {series: 'distrikv_queue_last_death_timestamp_seconds{job="distrikv", instance="a", queue="revived"}', values: 10x69 5x70}
+      - {series: 'distrikv_queue_dead_jobs{job="distrikv", instance="a", queue="handled"}', values: 0x64 1x2 0x70}
+      - {series: 'distrikv_queue_last_death_timestamp_seconds{job="distrikv", instance="a", queue="handled"}', values: _x65 3900x2 stale}
+      - {series: 'distrikv_queue_dead_jobs{job="distrikv", instance="a", queue="gap"}', values: 9x2 stale}
+      - {series: 'distrikv_queue_last_death_timestamp_seconds{job="distrikv", instance="a", queue="gap"}', values: 10x2 stale}
+      - {series: 'distrikv_queue_dead_jobs{job="distrikv", instance="b", queue="gap"}', values: _x70 9x70}
+      - {series: 'distrikv_queue_last_death_timestamp_seconds{job="distrikv", instance="b", queue="gap"}', values: _x70 10x70}
+    alert_rule_test:
+      - alertname: DistrikvNewDeadJobs
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {job: distrikv, queue: fewer, severity: warning}
+            exp_annotations: {summary: "Queue 'fewer' has new dead jobs, and 2 in all. Run distrikv queue show.", runbook: findings.md#distrikvnewdeadjobs}
+          - exp_labels: {job: distrikv, queue: new, severity: warning}
+            exp_annotations: {summary: "Queue 'new' has new dead jobs, and 3 in all. Run distrikv queue show.", runbook: findings.md#distrikvnewdeadjobs}
+      - {alertname: DistrikvNewDeadJobs, eval_time: 131m, exp_alerts: []}
+
+  - name: queues that no node reports are an alert, unless its cause is one
+    interval: 1m
+    input_series:
+      - {series: 'distrikv_queue_list_incomplete{job="distrikv-large", instance="a"}', values: 1x12}
+      - {series: 'distrikv_queue_list_incomplete{job="distrikv-well", instance="a"}', values: 1x12}
+      - {series: 'distrikv_queue_list_incomplete{job="distrikv-well", instance="b"}', values: 0x12}
+      - {series: 'up{job="queues-distrikv-well", instance="b"}', values: 1x12}
+      - {series: 'up{job="queues-distrikv-well", instance="c"}', values: 0x12}
+      - {series: 'up{job="distrikv", instance="a"}', values: 1x12}
+      - {series: 'up{job="queues-distrikv", instance="a"}', values: 0x12}
+      - {series: 'up{job="distrikv-down", instance="a"}', values: 0x12}
+      - {series: 'up{job="queues-distrikv-down", instance="a"}', values: 0x12}
+    alert_rule_test:
+      - {alertname: DistrikvNodeDown, eval_time: 10m, exp_alerts: []}
+      - alertname: DistrikvQueueListIncomplete
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {job: distrikv-large, severity: warning}
+            exp_annotations:
+              summary: "Some queues may be missing from the metrics, and would fire no alert. Run distrikv queue list."
+              runbook: findings.md#distrikvqueuelistincomplete
+      - alertname: DistrikvQueuesNotScraped
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {job: distrikv, severity: warning}
+            exp_annotations:
+              summary: "The queues cannot be scraped, so they fire no alert. See the error on Prometheus's page of targets."
+              runbook: findings.md#distrikvqueuesnotscraped
+
   - name: a rolling restart fires nothing
     interval: 1m
     input_series:

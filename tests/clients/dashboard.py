@@ -1,25 +1,17 @@
-"""The dashboard in Chromium. It reaches the open cluster only through a default nginx, under a path prefix, over plain HTTP."""
+"""The dashboard in Chromium: its cluster, keys and leases."""
 
-import contextlib
 import json
-import tempfile
-import unittest
-from pathlib import Path
 from typing import Any
-from urllib.parse import quote
 
 import nodes
-from dashboard_page import DOWN, ENTER, ESCAPE, TAB, DashboardPage, patiently
-from proxy import Proxy
+from dashboard_case import KEYS, OVERFLOW, DashboardCase
+from dashboard_page import DOWN, ENTER, ESCAPE, TAB, patiently
 
-NETWORK, PROXY = "127.1.2.", "10.117.0.9:8004/kv"  # as in nginx.conf
-KEYS = ".entries .mono"
 SAME_ORIGIN_PUT = """
 const done = arguments[0];
 fetch("../v1/kv/by-fetch?forward=true", {method: "PUT", body: "v"}).then(response => done(response.status));
 """
 BARS = "arguments[1]([...document.querySelectorAll(`${arguments[0]} progress`)].map(bar => bar.position));"
-OVERFLOW = "const page = document.documentElement; arguments[0]([page.scrollWidth > page.clientWidth, page.scrollHeight > page.clientHeight]);"
 FAKE_WATCH = """
 const [heartbeatMs, done] = arguments;
 window.plainFetch ??= fetch;
@@ -40,49 +32,7 @@ Promise.all([import("./cluster/tables.js"), fetch("../v1/cluster").then(response
 """
 
 
-class Dashboard(unittest.TestCase):
-    cluster: nodes.Cluster
-    page: DashboardPage
-    folder: Path
-
-    @classmethod
-    def setUpClass(cls) -> None:
-        cls.folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
-        cls.cluster = cls.enterClassContext(contextlib.closing(
-            nodes.Cluster(cls.folder, {"s1": ["a", "b"], "s2": ["b", "c"]}, "abc", network=NETWORK)))
-        cls.cluster.start(*"abc")
-        cls.page = cls.enterClassContext(DashboardPage())
-        cls.addClassCleanup(cls.page.open, "about:blank")
-        cls.cluster.wait_healthy()
-        configuration = str(Path(__file__).resolve().with_name("nginx.conf"))
-        cls.enterClassContext(Proxy(cls.folder / "nginx", PROXY, "nginx", "-p", ".", "-c", configuration))
-        cls.page.open(f"http://{PROXY}/ui")
-
-    def tearDown(self) -> None:
-        self.assertEqual(self.page.script_errors(), [])
-
-    def own_cluster(self, shards: dict[str, list[str]], keepers: str, secure: bool = False) -> nodes.Cluster:
-        """Not started yet. The browser leaves it before it stops."""
-        folder = Path(tempfile.mkdtemp(dir=self.folder))
-        cluster = self.enterContext(contextlib.closing(nodes.Cluster(folder, shards, keepers, secure=secure)))
-        self.addCleanup(self.page.open, "about:blank")
-        return cluster
-
-    def visit(self, route: str) -> None:
-        self.page.open(f"http://{PROXY}/ui/#/{route}")
-
-    def ask(self, method: str, key: bytes, body: bytes | None = None, query: str = "", **headers: str) -> nodes.Response:
-        def attempt() -> nodes.Response:
-            response = self.cluster.http("a", method, f"/v1/kv/{quote(key)}?forward=true&{query}", body,
-                                         {name.replace("_", "-"): value for name, value in headers.items()})
-            self.assertIn(response.status, (200, 201, 204, 404), response.body)
-            return response
-        return patiently(attempt)
-
-    def put_many(self, records: dict[str, str]) -> None:
-        batch = json.dumps({"operations": [{"op": "put", "key": key, "value": value} for key, value in records.items()]})
-        nodes.eventually(lambda: self.cluster.http("a", "POST", "/v1/batch", batch.encode()).json().get("done"), "they are stored")
-
+class Dashboard(DashboardCase):
     def shard(self, name: str) -> Any:
         return next(shard for shard in self.cluster.http("a", "GET", "/v1/topology").json()["shards"] if shard["name"] == name)
 
@@ -110,12 +60,6 @@ class Dashboard(unittest.TestCase):
         self.assertEqual(stored["Content-Type"], "application/json")
         self.assertLess(int(stored["X-TTL-Ms"]), 3_600_000)
 
-    def edit(self, key: bytes, value: bytes, query: str = "", **headers: str) -> None:
-        etag = self.ask("PUT", key, value, query, **headers).headers["ETag"]
-        self.visit(f"keys?key={quote(key)}")
-        self.page.see_exactly([key.decode()], ".editor h2")
-        self.page.see(etag.strip('"'), ".facts")
-
     def test_an_edit_changes_no_other_byte(self) -> None:
         for number, value in enumerate((b'{"a":"old","n":[12345678901234567890,1.0,{}]}\n', b'{"a": "old", "b": ", :"}',
                                         b'{\r\n\t"a" : "old"\r\n}', b'{"a":"old", "b" :1}', b'\xef\xbb\xbf{"a":"old"}',
@@ -134,6 +78,7 @@ class Dashboard(unittest.TestCase):
                  (b"a\n", b"a\r\n", ["a\\x0d\n"]), (b"a\n" * 20_000, b"b\n" * 20_000, None))
         for number, (opened, theirs, added) in enumerate(cases):
             self.edit(b"diff/%d" % number, opened)
+            self.page.fill("ttl", "1h")  # without an edit, the page would show their value
             self.ask("PUT", b"diff/%d" % number, theirs)
             self.page.press("Save")
             if added:
@@ -317,8 +262,7 @@ class Dashboard(unittest.TestCase):
         cluster = self.own_cluster({"s1": ["a", "b"], "s2": ["b", "c"], "s3": ["a"]}, "abc")
         cluster.start(*"abc")
         cluster.wait_healthy()
-        self.addCleanup(self.page.devtools, "Emulation.clearDeviceMetricsOverride")
-        self.page.resize(1280, 720)
+        self.resize(1280, 720)
         for route in ("", "cluster", "cluster/unknown"):
             self.page.open(f"http://{cluster.hosts['a']}:8080/ui/#/{route}")
             self.page.see_exactly(["Overview"], ".tabs [aria-current]")
@@ -327,9 +271,8 @@ class Dashboard(unittest.TestCase):
             patiently(lambda: self.assertEqual(self.page.run(OVERFLOW), [False, False]))
 
     def test_no_tab_is_wider_than_a_phone(self) -> None:
-        self.addCleanup(self.page.devtools, "Emulation.clearDeviceMetricsOverride")
         self.visit("cluster")
-        self.page.resize(360, 640)
+        self.resize(360, 640)
         for tab, text in ("Nodes", "keepers reachable"), ("Shards", "Slot ring"), ("Traffic", "Busiest keys"), ("Quotas", "no quotas"):
             self.page.press(tab)
             self.page.see(text, "main")
@@ -527,9 +470,7 @@ class Dashboard(unittest.TestCase):
         self.page.see("Critical", "#health")
 
     def test_login_on_a_secure_cluster(self) -> None:
-        cluster = self.own_cluster({"s": ["a"]}, "a", secure=True)
-        cluster.start("a")
-        cluster.wait_ready("a")
+        cluster = self.secure_node()
         token = nodes.eventually(lambda: (added := cluster.http("a", "POST", "/v1/users/shop?write=cart/")).status == 201
                                  and added.json()["token"], "the user is added")
         self.page.open(f"https://{cluster.hosts['a']}:8080/ui/")
@@ -548,4 +489,4 @@ class Dashboard(unittest.TestCase):
         cluster.http("a", "PUT", "/v1/kv/cart/1", b"tea")
         self.page.see("cart/1", ".live")
         nodes.eventually(lambda: cluster.http("a", "DELETE", "/v1/users/shop").status in (200, 404), "the user is removed")
-        self.page.see("Sign in", "h1")
+        self.page.see("You were signed out. The token is wrong, or was rotated or removed.", ".login")

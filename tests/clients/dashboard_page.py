@@ -15,13 +15,16 @@ done([...document.querySelectorAll(selector)].map(element => element.matches("in
 HOLD_REPLY = """
 const [path, done] = arguments, plainFetch = fetch;
 window.releaseReply = undefined;
-window.fetch = async (url, options) => {
+const holding = async (url, options) => {
   if (!url.pathname.endsWith(path)) return plainFetch(url, options);
   window.fetch = plainFetch;
   const response = await plainFetch(url, options), body = await response.arrayBuffer();
   await new Promise(resolve => window.releaseReply = resolve);
   return Object.assign(response, {arrayBuffer: async () => body});
 };
+// Not before the user acts, or it could catch one of the page's regular refreshes.
+const armed = new AbortController(), arm = () => (window.fetch = holding, armed.abort());
+for (const event of ["click", "popstate"]) addEventListener(event, arm, {capture: true, signal: armed.signal});
 done();
 """
 

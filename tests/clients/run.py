@@ -29,6 +29,8 @@ sys.path += [str(HERE.parent / "system"), str(HERE.parent / "bench"), str(HERE.p
 import nodes  # noqa: E402
 from browser import COOKIE, EVENTS, FETCH, FORM, IMAGE, NEW_LINES, TEXT, Browser  # noqa: E402
 from dashboard import Dashboard  # noqa: E402
+from dashboard_outages import DashboardOutages  # noqa: E402
+from dashboard_queues import DashboardQueues  # noqa: E402
 from manual_site import ManualSite  # noqa: E402
 from own_network import LAN, enter_own_network  # noqa: E402
 from proxy import Proxy  # noqa: E402
@@ -458,7 +460,8 @@ class Secure(unittest.TestCase):
 
 def load_tests(loader: unittest.TestLoader, *_: object) -> unittest.TestSuite:
     """Not OnACluster itself."""
-    return unittest.TestSuite(map(loader.loadTestsFromTestCase, (Forwarding, Redirecting, Secure, Dashboard, ManualSite, TypeScriptPage)))
+    cases = Forwarding, Redirecting, Secure, Dashboard, DashboardOutages, DashboardQueues, ManualSite, TypeScriptPage
+    return unittest.TestSuite(map(loader.loadTestsFromTestCase, cases))
 
 
 if __name__ == "__main__":

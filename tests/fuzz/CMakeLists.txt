@@ -37,7 +37,7 @@ decoders(keeper ${actors}/keeper/keeper_file.cpp)
 decoders(targets target.cpp messages.cpp http.cpp disk.cpp)
 
 dkv_library(dkv_fuzz_targets SOURCES ${decoders}
-  USES PkgConfig::zstd PkgConfig::unistring PkgConfig::openssl PkgConfig::simdjson PkgConfig::zmq PkgConfig::xxhash PkgConfig::tomlplusplus nlohmann_json::nlohmann_json)
+  USES PkgConfig::fmt PkgConfig::zstd PkgConfig::unistring PkgConfig::openssl PkgConfig::simdjson PkgConfig::zmq PkgConfig::xxhash PkgConfig::tomlplusplus nlohmann_json::nlohmann_json)
 set_target_properties(dkv_fuzz_targets PROPERTIES UNITY_BUILD_MODE GROUP)
 # Input that nobody looks at after it was refused is what all of this is about.
 target_compile_options(dkv_fuzz_targets PRIVATE -fsanitize-coverage=trace-pc,trace-cmp -Wno-unused-result)

@@ -1,10 +1,10 @@
 // What comes over ZeroMQ.
 #include <algorithm>
 
-#include "gateway/text/duration_text.hpp"
 #include "messages/backup.hpp"
 #include "messages/codec/base64.hpp"
 #include "messages/codec/little_endian.hpp"
+#include "messages/duration_text.hpp"
 #include "messages/frame.hpp"
 #include "messages/lease_admin.hpp"
 #include "messages/once.hpp"
@@ -137,7 +137,7 @@ void words(std::string_view bytes) {
   if (const auto counter = parse_counter(bytes))
     require(std::to_string(*counter) == bytes, "a counter is the same once more");
   parse_ttl(bytes);
-  if (const auto time = parse_duration(std::string(bytes))) require(time->count() >= 0, "no duration is negative");
+  if (const auto time = parse_duration(bytes)) require(time->count() >= 0, "no duration is negative");
   if (const auto session = parse_session(bytes)) {
     const auto again = parse_session(to_string(*session));
     require(again.has_value() && *again == *session, "a session is the same once more");

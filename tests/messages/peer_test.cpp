@@ -133,7 +133,7 @@ TEST(PeerMessage, HasAVectorAndItsReleasedFeature) {
     if (last_of_feature != released.end()) {
       EXPECT_EQ(feature, last_of_feature->second) << type;
     } else {
-      EXPECT_TRUE(feature >= peer::kIdentityFeature && feature <= peer::kNewestFeature) << type;
+      EXPECT_TRUE(feature >= 6 && feature <= peer::kNewestFeature) << type;
     }
   }
 }

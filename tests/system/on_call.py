@@ -223,7 +223,7 @@ class Advice:
         """A shell that knows nothing of the cluster."""
         assert self.command, f"this advice has no command: {self.match.string}"
         line = PLACEHOLDER.sub(lambda name: str(values[name[0]]), self.command)
-        return ["env", "-i", f"PATH={self.site.cluster.programs}:{os.defpath}", "bash", "-c", line]
+        return ["env", "-i", f"PATH={self.site.cluster.programs}:{os.defpath}", f"HOME={self.site.cluster.folder}", "bash", "-c", line]
 
     def attempt(self, **placeholders: object) -> subprocess.CompletedProcess[str]:
         """Types the cluster's name if the command asks for confirmation."""

@@ -76,7 +76,7 @@ class Prometheus:
 
     def scraped(self) -> set[str]:
         """The nodes whose last scrape succeeded."""
-        instances = {labels["instance"] for labels, _ in self.query("up == 1")}
+        instances = {labels["instance"] for labels, _ in self.query(f'up{{job="{JOB}"}} == 1')}
         return {node for node, host in self.cluster.hosts.items() if f"{host}:8080" in instances}
 
     def alerts(self) -> list[dict[str, Any]]:
@@ -98,8 +98,10 @@ class Prometheus:
     def _write_configuration(self, names: Sequence[str]) -> None:
         configuration = yaml.safe_load((SHIPPED / "prometheus.yml").read_text(encoding="utf-8"))
         configuration["global"].update(scrape_interval=INTERVAL, evaluation_interval=INTERVAL)
-        [job] = configuration["scrape_configs"]
-        job["static_configs"] = [{"targets": [f"{self.cluster.hosts[node]}:8080" for node in names]}]
+        nodes, queues = configuration["scrape_configs"]
+        queues.update(scrape_interval=INTERVAL, scrape_timeout=INTERVAL)
+        for job, scraped in (nodes, names), (queues, names[:2]):
+            job["static_configs"] = [{"targets": [f"{self.cluster.hosts[node]}:8080" for node in scraped]}]
         (self.folder / "prometheus.yml").write_text(yaml.safe_dump(configuration), encoding="utf-8")
 
     def _request(self, method: str, target: str) -> Response:

@@ -6,6 +6,7 @@ import pathlib
 import signal
 import subprocess
 import tempfile
+import urllib.parse
 
 from nodes import PATIENCE_S, ROOT
 from system_test import SystemTest
@@ -31,6 +32,22 @@ class Durations(SystemTest):
         for form in MALFORMED:
             for words in ["get", "k", f"--timeout={form}"], ["get", "k", f"--wait={form}"], ["set", "k", "1", f"--ttl={form}"]:
                 self.assertEqual(cluster.cli(*words).returncode, 2, words)
+
+    def test_the_routes_take_them_too_but_need_a_unit(self) -> None:
+        cluster = self.cluster(ONE_NODE, ["a"])
+
+        def status(target: str, form: str) -> int:
+            return cluster.http("a", "POST", f"/v1/{target}={urllib.parse.quote(form)}").status
+
+        for form in HALF_A_MINUTE[3:]:
+            self.assertEqual(cluster.http("a", "POST", f"/v1/leases?ttl={urllib.parse.quote(form)}").headers["X-TTL-Ms"], "30000", form)
+            self.assertEqual((status("queues/later?delay", form), status("take/empty?hold", form)), (201, 204), form)
+        self.assertEqual(cluster.http("a", "POST", "/v1/leases?ttl=2.007s").headers["X-TTL-Ms"], "2007")  # a double has a little more
+        for form in *HALF_A_MINUTE[:3], *MALFORMED:
+            self.assertEqual([status(target, form) for target in ("leases?ttl", "queues/later?delay", "take/empty?wait")], [400] * 3, form)
+        for zero in "0", "0.0", "0d", "0m0s", "0 weeks":
+            self.assertEqual([status(target, zero) for target in ("queues/now?delay", "take/now?wait", "take/now?wait", "kv/k/touch?ttl")], [201, 200, 204, 400], zero)
+            self.assertEqual(cluster.cli("get", "k", "--wait", zero).returncode, 1, zero)
 
     def test_the_scripts_take_them_too(self) -> None:
         folder = self.enterContext(tempfile.TemporaryDirectory())

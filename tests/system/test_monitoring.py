@@ -22,6 +22,9 @@ class FirstDay(SystemTest):
         cluster = self.cluster(THREE_NODES, secure=True)
         prometheus = Prometheus(self, cluster)
         self.succeeds(cluster.cli("backup", str(cluster.folder / "backup")))
+        jobs = json.dumps({"atomic": True, "operations": [{"op": "add_job", "queue": "mail", "value": ""}] * 2500}).encode()
+        self.assertEqual([cluster.http("a", "POST", "/v1/batch", jobs).status for _ in range(4)], [200] * 4)  # a capped count
+        self.assertEqual(cluster.http("a", "PUT", "/v1/paused/empty").status, 204)
         dashboard = json.loads((SHIPPED / "grafana-dashboard.json").read_text())
         queries = [target["expr"] for panel in dashboard["panels"] for target in panel.get("targets", [])]
         self.assertGreater(len(queries), 20)

@@ -11,7 +11,7 @@ from nodes import PATIENCE_S, Response, connect, eventually
 from system_test import SystemTest
 
 PLACES = {"key": "k", "shard": "s", "node": "ghost", "user": "ghost", "file": "index.html", "id": "1-1-1-15000",
-          "prefix": "k", "queue": "q", "receipt": f"cQ.r.1790000000000000-{'0' * 24}.1-1"}
+          "prefix": "k", "queue": "q", "folder": "shop", "receipt": f"cQ.r.1790000000000000-{'0' * 24}.1-1"}
 TOO_LARGE = {"Content-Length": str(1 << 30)}
 
 
@@ -23,13 +23,13 @@ class OpenApiTest(SystemTest):
         jsonschema.Draft4Validator(schema, resolver=self.resolver).validate(value)  # the draft nearest to OpenAPI 3.0
 
     def operation(self, method, target):
-        """The description of the longest path that matches."""
+        """The description of the most specific path that matches."""
         path = urllib.parse.urlsplit(target).path
         known = [one for one, methods in self.description["paths"].items()
                  if method.lower() in methods and re.fullmatch(re.sub(r"{\w+}", ".*", one), path)]
         if not known:
             return {"responses": {"default": {"$ref": "#/components/responses/Refused"}}}
-        return self.description["paths"][max(known, key=len)][method.lower()]
+        return self.description["paths"][max(known, key=lambda one: (len(re.sub(r"{\w+}", "", one)), -len(one)))][method.lower()]
 
     def connect(self, node, plain=False):
         return connect(f"{self.nodes.hosts[node]}:8080", PATIENCE_S, None if plain else self.nodes.credentials)
@@ -165,7 +165,11 @@ class OpenApiTest(SystemTest):
         self.expect(201, "POST", "/v1/queues/shop/mail", b"\xff", {"Content-Type": "image/png"})
         self.expect(413, "POST", "/v1/queues/shop/mail", bytes(2 << 20))
         self.expect(200, "GET", "/v1/queues/shop/mail")
+        for status, method, target in ((204, "PUT", "paused/shop/mail"), (200, "GET", "queues/shop/"), (200, "GET", "queues/shop/mail"),
+                                       (204, "DELETE", "paused/shop/mail"), (200, "GET", "jobs/shop/mail")):
+            self.expect(status, method, f"/v1/{target}")
         receipt = take()
+        self.expect(200, "GET", "/v1/jobs/shop/mail?state=held")
         for status, method, query in (204, "POST", "hold=1m"), (204, "POST", "delay=0s"), (412, "POST", "hold=1m"), (412, "DELETE", ""):
             self.expect(status, method, f"/v1/receipts/{receipt}?{query}")
         self.expect(204, "POST", "/v1/take/shop/mail?tries=1")
@@ -220,6 +224,7 @@ class OpenApiTest(SystemTest):
         requests = [("GET", "/readyz"), ("GET", "/v1/kv/k"), ("PUT", "/v1/kv/k", b"1"), ("GET", "/v1/kv"), ("GET", "/v1/cluster"),
                     ("GET", "/v1/status"), ("GET", "/v1/slow"), ("DELETE", "/v1/kv?prefix=k"), ("POST", "/v1/users/late"), ("POST", "/v1/rebalance"),
                     ("GET", "/v1/top"), ("POST", "/v1/queues/q"), ("POST", "/v1/take/q"), ("GET", "/v1/queues/q"),
+                    ("GET", "/v1/queues/"), ("GET", "/v1/jobs/q"), ("PUT", "/v1/paused/q"),
                     *(("POST", "/v1/batch", json.dumps({"operations": [get], "atomic": atomic})) for atomic in (False, True))]
         with concurrent.futures.ThreadPoolExecutor(len(requests)) as pool:  # some wait for the request timeout
             replies = list(pool.map(lambda request: self.send(*request, node="c"), requests))

@@ -15,6 +15,7 @@ from nodes import PATIENCE_S, PROGRAMS, ROOT, eventually
 from system_test import SystemTest
 
 NOBODY = 65534
+RUNTIME = ("libstdc++.so.6", "libgcc_s.so.1")
 
 
 def output(*command: str | pathlib.Path) -> str:
@@ -90,11 +91,36 @@ class Package(SystemTest):
             self.assertIn("<html", (site / "index.html").read_text())
             self.assertEqual(list(site.rglob("*.gz")), [])
 
-    def test_the_portable_programs_take_only_the_c_and_cpp_runtime_from_the_system(self) -> None:
+    def test_the_programs_load_the_compilers_runtime_from_their_own_package(self) -> None:
+        for programs, libraries in (self.tree / "usr/bin", self.tree / "usr/lib/distrikv"), (self.portable / "bin", self.portable / "lib"):
+            for program in programs / "distrikvd", programs / "distrikv":
+                listing = output("ldd", "--function-relocs", program)
+                self.assertNotRegex(listing, "not found|undefined symbol")
+                found = dict(re.findall(r"(\S+) => (.*) \(0x", listing))
+                for name in RUNTIME:
+                    self.assertEqual(pathlib.Path(found[name]).resolve(), libraries.resolve() / name)
+        self.assertNotRegex(self.read("DEBIAN/control"), r"libstdc\+\+|libgcc")
+        self.assertEqual({"shlibs", "triggers"} & set(os.listdir(self.tree / "DEBIAN")), set(), "the runtime is private")
+        for notice in self.read("usr/share/doc/distrikv/copyright"), (self.portable / "licenses/gcc-runtime").read_text():
+            self.assertRegex(notice, r"(?s)runtime libraries of GCC \d+\.\d.*GCC RUNTIME LIBRARY EXCEPTION")
+        self.assertTrue((self.portable / "licenses/common-licenses/GPL-3").is_file())
+
+    def test_the_programs_and_the_runtime_have_no_path_of_the_build_machine(self) -> None:
+        [runtime] = re.findall(r"libstdc\+\+\S+ => (\S+)", output("ldd", PROGRAMS / "distrikvd"))
+        paths = [f"{ROOT}/", f"{PROGRAMS}/", f"{pathlib.Path(runtime).resolve().parents[1]}/lib/gcc", f"{pathlib.Path(runtime).parent}\0"]
+        files = [file for name in ("distrikvd", "distrikv", *RUNTIME) for top in (self.tree / "usr", self.portable)
+                 for folder in ("bin", "lib", "lib/distrikv") if (file := top / folder / name).is_file()]
+        self.assertEqual(len(files), 8)
+        for file in files:
+            self.assertRegex(output("patchelf", "--print-rpath", file), r"^\$ORIGIN[^:]*$", file)
+            content = file.read_bytes()
+            self.assertEqual([path for path in paths if path.encode() in content], [], file)
+
+    def test_the_portable_programs_take_only_glibc_from_the_system(self) -> None:
         found = re.findall(r"(\S+) => (.*)", output("ldd", self.portable / "bin/distrikvd", self.portable / "bin/distrikv"))
         outside = {name.partition(".so")[0] for name, path in found if not path.startswith(str(self.portable))}
-        self.assertLessEqual(outside, {"libc", "libdl", "libm", "libpthread", "libresolv", "libgcc_s", "libstdc++"})
-        self.assertRegex((self.portable / "README").read_text(), r"glibc 2\.\d+ .* GLIBCXX_3\.4\.\d+")
+        self.assertLessEqual(outside, {"libc", "libdl", "libm", "libpthread", "libresolv"})
+        self.assertRegex((self.portable / "README").read_text(), r"glibc 2\.\d+ or newer")
         self.assertTrue((self.portable / "clients" / self.wheel.name).is_file())
         self.assertIn("nginx.conf", os.listdir(self.portable / "examples"))
         self.assertLessEqual({"libzmq5", "liblmdb0", "cppzmq-dev", "libjs-chart.js", "liburing-dev"},
@@ -214,7 +240,9 @@ class AlertRules(SystemTest):
         cluster = self.cluster({"s": ["a"]}, ["a"], secure=True)
         eventually(lambda: cluster.http("a", "PUT", "/v1/quotas/cache/?size=1GiB").status == 200, "the quota is in force")
         self.succeeds(cluster.cli("user", "add", "guest", "--expires", "1d", "--out", str(cluster.folder / "guest.json")))
-        metrics = cluster.http("a", "GET", "/metrics").body.decode()
+        self.succeeds(cluster.cli("queue", "add", "mail", "job"))
+        cluster.cli("queue", "work", "mail", "--tries", "1", "--until-empty", "--", "false")  # leaves a dead job
+        metrics = "".join(cluster.http("a", "GET", path).body.decode() for path in ("/metrics", "/metrics/queues"))
         used = set(re.findall(r"\bdistrikv_\w+", (ROOT / "scripts/prometheus/alerts.yml").read_text()))
         # These need a backup, a lock, or a replica.
         without_samples = {"distrikv_backup_age_seconds", "distrikv_locked_keys", "distrikv_replica_wait_duration_seconds_bucket"}

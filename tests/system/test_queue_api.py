@@ -5,6 +5,7 @@ import concurrent.futures
 import hashlib
 import json
 import urllib.parse
+from unittest import mock
 
 from nodes import PATIENCE_S, connect, eventually
 from system_test import SystemTest
@@ -105,8 +106,9 @@ class QueueApi(SystemTest):
         self.take("dead", "tries=1", 204)
         self.assertEqual(self.counts("dead"), [0, 0, 0, 4])
         page = self.send(200, "GET", "/v1/dead/dead?limit=2").json()
-        self.assertEqual(page["items"], [{"id": ids[0], "value": "0", "content_type": "a/b"},
-                                         {"id": ids[1], "value_b64": "/w==", "content_type": "a/b"}])
+        death = {"size": 1, "tries": 1, "error": mock.ANY, "died_at_ms": mock.ANY}
+        self.assertEqual(page["items"], [{"id": ids[0], "value": "0", "content_type": "a/b", **death},
+                                         {"id": ids[1], "value_b64": "/w==", "content_type": "a/b", **death}])
         self.assertEqual([item["id"] for item in self.send(200, "GET", f"/v1/dead/dead?cursor={page['cursor']}").json()["items"]], ids[2:])
         self.assertEqual(self.send(200, "POST", f"/v1/dead/dead?id={ids[2]}").json(), {"revived": 1})
         self.send(404, "POST", f"/v1/dead/dead?id={ids[2]}")

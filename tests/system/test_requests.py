@@ -154,7 +154,8 @@ class RequestsTest(SystemTest):
                 status, body = self.raw(f"GET {target}", fields, host="shop.example:8080")
                 self.assertEqual(status, 403, (target, fields))
                 self.assertIn(b"--allow-origin http://shop.example:8080", body)
-        for host in "localhost:8080", "app.localhost", "127.0.0.1:8080", "[::1]", "upstream", "allowed.example:8080", "localhost.", "h.internal":
+        for host in ("localhost:8080", "app.localhost", "127.0.0.1:8080", "0.0.0.0:8080", "[::1]", "upstream", "allowed.example:8080",
+                     "localhost.", "h.internal"):
             self.assertEqual(self.raw("GET /v1/kv/k", browser, host=host), (200, b"1"), host)
         self.assertEqual(self.raw("GET /healthz", browser, host="shop.example")[0], 200)
         for fields in "User-Agent: curl/7.88.1\r\n", browser + "Via: 1.1 proxy\r\n", browser + "Sec-Fetch-Site: none\r\n":

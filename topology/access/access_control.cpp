@@ -130,6 +130,7 @@ void AccessControl::set_credentials(NodeCredentials credentials) {
 void AccessControl::set_users(const std::vector<User>& users, bool is_current) {
   const std::lock_guard lock(mutex_);
   if (users == users_ && is_current == is_current_) return;
+  if (!is_current_) early_callers_ = by_public_key_;
   users_ = users;
   is_current_ = is_current;
   index_callers();
@@ -140,9 +141,10 @@ std::vector<User> AccessControl::users() const {
   return users_.empty() ? std::vector<User>{credentials_->first_admin} : users_;
 }
 
-bool AccessControl::is_current() const {
+bool AccessControl::is_current(const Caller& caller) const {
   const std::lock_guard lock(mutex_);
-  return is_current_;
+  const auto early = caller != nullptr ? early_callers_.find(caller->public_key) : early_callers_.end();
+  return is_current_ && (early == early_callers_.end() || early->second != caller);
 }
 
 void AccessControl::index_callers() {

@@ -53,8 +53,9 @@ class AccessControl {
   void set_users(const std::vector<User>& users, bool is_current);
   /// Ordered by name.
   std::vector<User> users() const;
-  /// Whether the last set_users() was current. If not, a refusal should be sent as `unavailable`.
-  bool is_current() const;
+  /// Whether the users are current, and were when `caller` was looked up. If not, a refusal should be sent as
+  /// `unavailable`.
+  bool is_current(const Caller& caller) const;
 
   /// Changes with the users and the credentials, and when a token expires. Long-lived callers must then be
   /// checked again.
@@ -122,6 +123,7 @@ class AccessControl {
   bool is_current_ = false;
   Callers by_token_hash_;
   Callers by_public_key_;
+  Callers early_callers_;  // from before the users were current; requests may still hold them
   LogBudget refusal_budget_;
   std::deque<std::pair<std::uint64_t, std::string>> logged_runs_;  // with their lines, the newest last
 };

@@ -143,8 +143,7 @@ Planned set_compression(const Topology& topology, bool is_on) {
 Planned set_min_in_sync(const Topology& topology, const rpc::Control& command) {
   const std::uint64_t wanted = compat::min_in_sync(command);
   if (wanted > kMaxMinInSync) return refusal("min_in_sync must be 1 to " + std::to_string(kMaxMinInSync));
-  const bool is_default = topology.min_in_sync == 1 && !topology.allows_one_copy;
-  if (wanted == (is_default ? kDefaultMinInSync : topology.min_in_sync)) return Step{};
+  if (wanted == (has_default_min_in_sync(topology) ? kDefaultMinInSync : topology.min_in_sync)) return Step{};
   std::string awaits;
   for (const ShardInfo& shard : topology.shards) {
     if (wanted <= topology.min_in_sync) break;

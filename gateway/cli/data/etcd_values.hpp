@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <fmt/core.h>
 #include <string>
 #include <utility>
 
@@ -28,10 +29,10 @@ class EtcdValues {
   Result<void> finish() {
     has_values_ = false;
     if (sink_.held() == 0) return {};
-    return Error{
-        Errc::bad_request,
-        "the etcd export has no values in its first " + std::to_string(sink_.held()) +
-            " records: export it without --keys-only. To store empty values, add --allow-empty-values"};
+    return Error{Errc::bad_request,
+                 fmt::format("the etcd export has no values in its first {} records: export it without "
+                             "--keys-only. To store empty values, add --allow-empty-values",
+                             sink_.held())};
   }
 
  private:

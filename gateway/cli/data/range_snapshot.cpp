@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <fmt/core.h>
 #include <future>
 #include <utility>
 
@@ -31,7 +32,7 @@ constexpr std::size_t kSnapshotBatch = 32;
 Error range_keeps_changing() { return {Errc::aborted, "the keys keep changing"}; }
 
 Error lacks_changes(const std::string& why) {
-  return {Errc::aborted, "the cluster has changed meanwhile, and a watch has failed (" + why + ')'};
+  return {Errc::aborted, fmt::format("the cluster has changed meanwhile, and a watch has failed ({})", why)};
 }
 
 }  // namespace
@@ -302,8 +303,9 @@ Result<void> RangeSnapshot::encode(const Entries& entries, const backup::Scratch
 
 Result<void> RangeSnapshot::store(const Entries& entries) {
   const auto failed = [](const Error& error) {
-    return Error{Errc::disk_full, "the keys keep changing, and cannot be held in a temporary file: " +
-                                      error.message + ". Choose another folder with --scratch"};
+    return Error{Errc::disk_full, fmt::format("the keys keep changing, and cannot be held in a temporary "
+                                              "file: {}. Choose another folder with --scratch",
+                                              error.message)};
   };
   const auto put = [&](std::string_view key, std::string_view stored) -> Result<void> {
     stored_bytes_ += key.size() + stored.size();

@@ -52,6 +52,22 @@ std::vector<pid_t> descendants(const std::vector<pid_t>& spared) {
   return found;
 }
 
+bool reap_children(pid_t watched, const std::function<void(int)>& on_end) {
+  int status = 0;
+  pid_t pid = 0;
+  while ((pid = ::waitpid(-1, &status, WNOHANG)) > 0) {
+    if (pid == watched) on_end(status);
+  }
+  return pid == 0;
+}
+
+void terminate_descendants() {
+  for (const pid_t pid : descendants()) {
+    ::kill(pid, SIGTERM);
+    ::kill(pid, SIGCONT);
+  }
+}
+
 void kill_descendants(const std::vector<pid_t>& spared) {
   // A process may fork between the search and the signal, so search again.
   for (auto left = descendants(spared); !left.empty(); left = descendants(spared)) {

@@ -14,6 +14,7 @@
 #include "gateway/cli/child_command.hpp"
 #include "gateway/cli/console.hpp"
 #include "gateway/cli/lock/descendants.hpp"
+#include "gateway/cli/lock/guard_socket.hpp"
 #include "gateway/client/leases/renewer.hpp"
 
 namespace dkv::cli {
@@ -37,20 +38,6 @@ struct GuardOrder {
 
 /// A message from the guard. Nothing: it has begun to wait for processes that outlive the command.
 using GuardReport = std::optional<GuardOutcome>;
-
-template <class Message>
-void send_over(const Descriptor& socket, const Message& message) {
-  ::send(socket.get(), &message, sizeof message, MSG_DONTWAIT | MSG_NOSIGNAL);
-}
-
-/// False at the end of the stream.
-template <class Message>
-bool receive_from(const Descriptor& socket, Message& message) {
-  ssize_t size = ::recv(socket.get(), &message, sizeof message, 0);
-  // The peer has closed with input unread. What it sent before follows the error.
-  if (size < 0 && errno == ECONNRESET) size = ::recv(socket.get(), &message, sizeof message, 0);
-  return size == sizeof message;
-}
 
 Error guard_error() {
   return {Errc::io_error, std::string("cannot start the command's guard process: ") + std::strerror(errno)};
@@ -104,29 +91,20 @@ class GuardProcess {
     end_by(GuardCause::not_renewed, terminate_at_);
     outcome_.left_processes = reap();
     const nanoseconds kill_at = terminate_at_ + options_.grace;
-    if (boot_time() < kill_at) {  // not so after the machine was suspended
-      for (const pid_t pid : descendants()) {
-        ::kill(pid, SIGTERM);
-        ::kill(pid, SIGCONT);
-      }
-    }
+    if (boot_time() < kill_at) terminate_descendants();  // not so after the machine was suspended
     while (reap() && boot_time() < kill_at) wait_until(kill_at);
     kill_descendants();
   }
 
   /// Returns whether any descendant is left.
   bool reap() {
-    int status = 0;
-    pid_t pid = 0;
-    while ((pid = ::waitpid(-1, &status, WNOHANG)) > 0) {
-      if (pid != command_) continue;
+    return reap_children(command_, [&](int status) {
       command_ = 0;
       outcome_.wait_status = status;
       is_interrupted_ = is_interrupted_ || WIFSIGNALED(status);
       check_at_ = boot_time() + kLeftoverPause;
       if (options_.linger) linger_until_ = boot_time() + *options_.linger;
-    }
-    return pid == 0;
+    });
   }
 
   /// The lock stays held for a process such as the `sort` of `tee >(sort >out)`, as under flock(1). A daemon

@@ -1,74 +1,73 @@
 #include "gateway/cli/queue/job_process.hpp"
 
+#include <array>
 #include <cerrno>
-#include <cstdlib>
 #include <cstring>
+#include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/prctl.h>
-#include <sys/wait.h>
 
-#include "actors/runtime/descriptor.hpp"
-#include "gateway/cli/child_command.hpp"
 #include "gateway/cli/lock/descendants.hpp"
-#include "gateway/cli/wait.hpp"
+#include "gateway/cli/lock/guard_socket.hpp"
 
 namespace dkv::cli {
 
 namespace {
-/// From SIGTERM to SIGKILL.
-constexpr std::chrono::seconds kJobGrace{5};
-constexpr std::chrono::milliseconds kJobEndInterval{25};
+
+/// The worker opens far fewer descriptors, so no other gets this number.
+constexpr int kLeastStopFileNumber = 100;
+
 }  // namespace
 
-Result<void> JobProcess::start(const std::vector<std::string>& command, std::string_view input,
-                               const std::map<std::string, std::string>& environment,
-                               const sigset_t& signal_mask) {
-  earlier_ = reap() ? descendants() : std::vector<pid_t>();
+Result<void> JobProcess::start(const JobCommand& command, std::string_view input) {
+  earlier_ = reap_children() ? descendants() : std::vector<pid_t>();
   // Unlike a pipe, a file cannot block the worker, or give the command only a part of the job.
   const Descriptor file(::memfd_create("job", MFD_CLOEXEC));
+  std::array<int, 2> ends{-1, -1};
   const bool is_ready = file.get() >= 0 && ::prctl(PR_SET_CHILD_SUBREAPER, 1) == 0 &&
-                        ::pwrite(file.get(), input.data(), input.size(), 0) == std::ssize(input);
-  const pid_t worker = ::getpid();
-  const pid_t child = is_ready ? ::fork() : -1;
-  if (child < 0)
+                        ::pwrite(file.get(), input.data(), input.size(), 0) == std::ssize(input) &&
+                        ::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends.data()) == 0;
+  Descriptor workers_end(ends[0]);
+  Descriptor guards_end(ends[1]);
+  const pid_t guard = is_ready ? ::fork() : -1;
+  if (guard < 0)
     return Error{Errc::io_error, std::string("cannot start the command: ") + std::strerror(errno)};
-  pid_ = child;
-  if (child > 0) return {};
-  ::setsid();
-  ::dup2(file.get(), STDIN_FILENO);
-  for (const auto& [name, value] : environment) ::setenv(name.c_str(), value.c_str(), 1);
-  become_command(command, worker, signal_mask);
-}
-
-bool JobProcess::reap() {
-  int status = 0;
-  pid_t pid = 0;
-  while ((pid = ::waitpid(-1, &status, WNOHANG)) > 0) {
-    if (pid != pid_) continue;
-    pid_ = 0;
-    wait_status_ = status;
+  if (guard > 0) {
+    socket_ = std::move(workers_end);
+    return {};
   }
-  return pid == 0;
+  workers_end.close();
+  ::dup2(file.get(), STDIN_FILENO);
+  become_job_guard(command, std::move(guards_end));
 }
 
 bool JobProcess::is_running() {
-  reap();
-  return pid_ != 0;
+  reap_children();
+  if (pollfd report{socket_.get(), POLLIN, 0}; ::poll(&report, 1, 0) > 0) {
+    if (!receive_from(socket_, outcome_)) {
+      outcome_ = {};
+      kill_descendants(earlier_);
+    }
+    socket_.close();
+  }
+  return socket_.get() >= 0;
 }
 
 void JobProcess::forward(int signal) const {
-  if (pid_ != 0) ::kill(pid_, signal);
+  if (socket_.get() >= 0) send_over(socket_, signal);
 }
 
-void JobProcess::end() {
-  for (const pid_t pid : descendants(earlier_)) {
-    ::kill(pid, SIGTERM);
-    ::kill(pid, SIGCONT);
-  }
-  const Wait grace(Wait::kSilent, kJobGrace);
-  while (grace.has_time() && reap() && !descendants(earlier_).empty()) grace.pause(kJobEndInterval);
-  kill_descendants(earlier_);
-  pid_ = 0;
+StopFile::StopFile() : number_(kLeastStopFileNumber) {
+  while (::fcntl(number_, F_GETFD) >= 0) ++number_;
+}
+
+std::string StopFile::path() const {
+  return "/proc/" + std::to_string(::getpid()) + "/fd/" + std::to_string(number_);
+}
+
+void StopFile::create() const {
+  const Descriptor file(::memfd_create("stop", MFD_CLOEXEC));
+  ::dup3(file.get(), number_, O_CLOEXEC);
 }
 
 }  // namespace dkv::cli

@@ -1,39 +1,47 @@
-// One run of the command of `distrikv queue work`. It has a session of its own, so Ctrl-C reaches only the
-// worker, which lets the job end.
+// One run of the command of `distrikv queue work`, as the worker sees it. The command runs below a guard, and
+// in a session of its own, so Ctrl-C reaches only the worker, which lets the job end.
 #pragma once
 
-#include <csignal>
-#include <map>
 #include <string>
 #include <string_view>
 #include <sys/types.h>
 #include <vector>
 
+#include "gateway/cli/queue/job_guard.hpp"
 #include "messages/result.hpp"
 
 namespace dkv::cli {
 
 class JobProcess {
  public:
-  /// Requires that no earlier command runs. Errors: io_error.
-  Result<void> start(const std::vector<std::string>& command, std::string_view input,
-                     const std::map<std::string, std::string>& environment, const sigset_t& signal_mask);
+  /// Requires that no earlier command runs. Its end raises SIGCHLD. Errors: io_error.
+  Result<void> start(const JobCommand& command, std::string_view input);
   /// Also reaps what earlier commands have left behind.
   bool is_running();
-  /// From waitpid(), once the command has ended by itself.
-  int wait_status() const { return wait_status_; }
+  /// Once is_running() has returned false.
+  const JobOutcome& outcome() const { return outcome_; }
   /// To the command's first process, if that runs.
   void forward(int signal) const;
-  /// Sends SIGTERM to all its processes, and SIGKILL after a grace period. Returns when none is left.
-  void end();
+  /// Has all its processes get SIGTERM, and SIGKILL 5 s later. It does not wait, and may be repeated.
+  void end() const { forward(SIGTERM); }
 
  private:
-  /// Returns whether any child process is left.
-  bool reap();
-
-  pid_t pid_ = 0;  // 0 once it is reaped
-  int wait_status_ = 0;
+  Descriptor socket_;  // to the guard, until that has reported
+  JobOutcome outcome_;
   std::vector<pid_t> earlier_;  // processes that are not this command's
+};
+
+/// A file that appears when the worker is stopping. It is one of the worker's descriptors in /proc, so it
+/// needs no writable folder, and is never left behind.
+class StopFile {
+ public:
+  StopFile();
+
+  std::string path() const;
+  void create() const;
+
+ private:
+  int number_;
 };
 
 }  // namespace dkv::cli

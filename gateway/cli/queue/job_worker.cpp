@@ -1,15 +1,16 @@
 #include "gateway/cli/queue/job_worker.hpp"
 
 #include <algorithm>
+#include <array>
+#include <climits>
 #include <cstdlib>
-#include <poll.h>
-#include <sys/wait.h>
 #include <unistd.h>
 #include <utility>
 
 #include "gateway/cli/lock/descendants.hpp"
 #include "gateway/cli/long_task.hpp"
 #include "gateway/client/leases/lease_state.hpp"
+#include "gateway/text/escaping.hpp"
 #include "messages/try.hpp"
 
 namespace dkv::cli {
@@ -17,14 +18,15 @@ namespace dkv::cli {
 namespace {
 
 /// Of one take. A frozen node delays a job by this and kQueuePatience.
-constexpr std::chrono::milliseconds kTakeSlice{5'000};
+constexpr std::chrono::milliseconds kTakeSlice{3'000};
+/// A request that has failed or is overdue for this long means an outage. A failover takes less.
+constexpr std::chrono::seconds kQuietOutageTime{3};
 /// How often --until-empty counts the jobs that are held or delayed.
 constexpr std::chrono::milliseconds kEmptyCheckInterval{1'000};
 /// A younger take may be claiming a job, which would lose a try. So a stop does not withdraw it.
 constexpr std::chrono::seconds kTakeClaimTime{1};
 constexpr int kExtendsPerHold = 3;
 constexpr std::chrono::milliseconds kLeastReceiptPatience{1'000};
-constexpr std::chrono::milliseconds kLongestJobPause = std::chrono::minutes(10);
 constexpr std::chrono::milliseconds kFirstOutagePause{50};
 constexpr std::chrono::milliseconds kLongestOutagePause{1'000};
 /// `timeout`, for one, sends each signal twice.
@@ -32,15 +34,22 @@ constexpr std::chrono::milliseconds kSignalEchoTime{250};
 
 bool is_queue_outage(const Error& error) { return exit_code_of(error.code) == kUnavailable; }
 
-/// As after `| head`. A command that prints would then fail every job.
-bool has_lost_stdout_reader() {
-  pollfd output{STDOUT_FILENO, 0, 0};
-  return ::poll(&output, 1, 0) > 0;
+/// Names the holder of a job as HOST:PID.
+std::string make_worker_header() {
+  std::array<char, HOST_NAME_MAX + 1> host{};
+  ::gethostname(host.data(), host.size() - 1);
+  std::string name = host.data();
+  std::ranges::replace_if(
+      name, [](char c) { return c < ' ' || c > '~'; }, '?');
+  return "X-Worker: " + name + ':' + std::to_string(::getpid()) + "\r\n";
 }
 
 std::string in_ms(std::chrono::milliseconds time) { return std::to_string(time.count()) + "ms"; }
 
 }  // namespace
+
+JobWorker::JobWorker(WorkSettings settings)
+    : settings_(std::move(settings)), worker_header_(make_worker_header()) {}
 
 Result<int> JobWorker::run(const GlobalOptions& options) {
   if (!can_find_descendants())
@@ -60,14 +69,14 @@ Result<int> JobWorker::run(const GlobalOptions& options) {
 Result<void> JobWorker::connect(const GlobalOptions& options) {
   DKV_TRY(const ClientOptions client, client_options(options));
   timeout_ = client.deadline;
-  for (bool has_warned = false; !attend(has_warned ? kLongestOutagePause : std::chrono::milliseconds());) {
+  while (!attend(is_in_outage_ ? kLongestOutagePause : std::chrono::milliseconds())) {
     auto found = QueueNodes::find(client, settings_.queue);
     if (found) {
       nodes_.emplace(*std::move(found));
       break;
     }
     if (!is_queue_outage(found.error()) || options.timeout || settings_.longest_wait) return found.error();
-    if (!std::exchange(has_warned, true)) warn("waiting for the cluster: " + found.error().message);
+    report_outage(found.error().message);
   }
   return {};
 }
@@ -76,27 +85,39 @@ Result<std::optional<client::HttpReply>> JobWorker::next_job() {
   const auto never = std::chrono::nanoseconds::max() - timeout_;
   const auto ends_at = settings_.longest_wait ? client::boot_time() + *settings_.longest_wait : never;
   auto slice = settings_.ends_when_empty ? std::chrono::milliseconds() : kTakeSlice;
-  do {
+  while (true) {
     const auto left = std::chrono::duration_cast<std::chrono::milliseconds>(ends_at - client::boot_time());
     auto reply = take(std::clamp(left, {}, slice), ends_at + timeout_);
     if (reply && reply->status == 200) return std::optional(*std::move(reply));
     if (attend()) break;
     if (!reply) return reply.error();
-    if (!settings_.ends_when_empty) continue;
+    const bool has_waited = client::boot_time() >= ends_at;
+    if (!settings_.ends_when_empty && !has_waited) continue;
     slice = kEmptyCheckInterval;
-    // After an error, the next take waits for the outage or reports the cause.
-    auto counts = object_in(nodes_->attempt({"GET", nodes_->target("queues")}));
-    if (counts && (*counts)["ready"] == 0 && (*counts)["held"] == 0 && (*counts)["delayed"] == 0) break;
-  } while (client::boot_time() < ends_at);
+    if (is_queue_empty() || has_waited) break;
+  }
   return std::optional<client::HttpReply>();
 }
 
+/// Warns if a pause keeps its jobs back. After an error, the next take waits for the outage or reports the
+/// cause.
+bool JobWorker::is_queue_empty() {
+  auto counts = object_in(nodes_->attempt({"GET", nodes_->target("queues")}));
+  if (!counts) return false;
+  if ((*counts)["ready"] == 0 && (*counts)["held"] == 0 && (*counts)["delayed"] == 0) return true;
+  const bool is_paused = (*counts)["paused"] == true;
+  if (!std::exchange(was_paused_, is_paused) && is_paused)
+    warn("the queue is paused; to resume it: distrikv queue resume " + quoted_for_shell(settings_.queue));
+  return false;
+}
+
 JobWorker::Reply JobWorker::take(std::chrono::milliseconds wait, std::chrono::nanoseconds give_up_at) {
-  const std::string query =
-      "?wait=" + in_ms(wait) + "&hold=" + in_ms(settings_.hold) + "&tries=" + std::to_string(settings_.tries);
+  const std::string query = "?wait=" + in_ms(wait) + "&hold=" + in_ms(settings_.hold) +
+                            "&tries=" + std::to_string(settings_.take_tries);
   return persist(
       {.method = "POST",
        .target = nodes_->target("take") + query,
+       .headers = worker_header_,
        .wait = wait,
        .is_cancelled = [&] { return attend() && client::boot_time() > sent_at_ + kTakeClaimTime; }},
       [&] { return attend() || client::boot_time() >= give_up_at; });
@@ -108,44 +129,46 @@ Result<int> JobWorker::run_job(const client::HttpReply& taken) {
   // A take that has waited does not tell when its hold began.
   if (const auto extended = extend(job, [&] { return attend(); }); !extended) return extended.error();
   if (job.hold != Hold::held) return 0;
-  Result<void> done = process_.start(settings_.command, taken.body,
-                                     {{"DISTRIKV_JOB_QUEUE", settings_.queue},
-                                      {"DISTRIKV_JOB_ID", job.id},
-                                      {"DISTRIKV_JOB_TRY", header("X-Try")},
-                                      {"DISTRIKV_JOB_CONTENT_TYPE", header("Content-Type")},
-                                      {"DISTRIKV_JOB_RECEIPT", job.receipt}},
-                                     signals_.original_mask());
-  if (done) done = supervise(job);
-  if (process_.is_running()) {
-    process_.end();
-  } else if (done) {
-    return report_exit(job, process_.wait_status());
+  if (client::boot_time() >= end_of_grace()) return carry_out(job, {JobStep::snooze});
+  const JobCommand command{settings_.command,
+                           {{"DISTRIKV_JOB_QUEUE", settings_.queue},
+                            {"DISTRIKV_JOB_ID", job.id},
+                            {"DISTRIKV_JOB_TRY", header("X-Try")},
+                            {"DISTRIKV_JOB_CONTENT_TYPE", header("Content-Type")},
+                            {"DISTRIKV_JOB_RECEIPT", job.receipt},
+                            {"DISTRIKV_JOB_STOP_FILE", stop_file_.path()}},
+                           stop_file_.path(),
+                           settings_.time_limit,
+                           signals_.original_mask()};
+  if (const auto started = process_.start(command, taken.body); !started) {
+    std::ignore = carry_out(job, {JobStep::snooze});
+    return started.error();
   }
-  const auto settled = settle(job, std::chrono::milliseconds());
-  if (done) done = settled;
-  return done ? Result<int>(0) : done.error();
+  const auto supervised = supervise(job);
+  auto code = carry_out(job, judge_job(settings_, process_.outcome(), job.try_number, attend()));
+  return supervised ? code : supervised.error();
 }
 
-/// Returns when the command has ended, or must be ended.
+/// Returns when the command has ended. It is ended if the job is lost, or a node refuses the worker.
 Result<void> JobWorker::supervise(Job& job) {
-  const auto is_over = [&] {
+  const auto has_ended = [&] {
     attend();
-    return !process_.is_running() || stop_ == Stop::now || job.hold == Hold::lost;
+    return !process_.is_running();
   };
-  while (!is_over()) {
-    const auto due_at = job.held_from + settings_.hold / kExtendsPerHold;
-    attend(job.hold == Hold::held ? due_at - client::boot_time() : settings_.hold);
-    if (is_over()) break;
-    if (auto extended = extend(job, is_over); !extended) return extended;
+  Result<void> extended;
+  while (!has_ended()) {
+    if (!extended || job.hold == Hold::lost) process_.end();
+    const bool extends = extended && job.hold == Hold::held;
+    attend(extends ? job.held_from + settings_.hold / kExtendsPerHold - client::boot_time() : settings_.hold);
+    if (extends && !has_ended()) extended = extend(job, has_ended);
   }
-  return {};
+  return extended;
 }
 
 /// Does nothing before that is due.
 Result<void> JobWorker::extend(Job& job, const std::function<bool()>& gives_up) {
-  if (job.hold != Hold::held || client::boot_time() < job.held_from + settings_.hold / kExtendsPerHold)
-    return {};
-  const Reply reply = use_receipt(job, "POST", "?hold=" + in_ms(settings_.hold), gives_up);
+  if (!needs_extension(job)) return {};
+  const Reply reply = persist(extension_of(job), gives_up);
   if (reply) {
     job.held_from = sent_at_;
   } else if (reply.error().code == Errc::condition_failed) {
@@ -156,15 +179,30 @@ Result<void> JobWorker::extend(Job& job, const std::function<bool()>& gives_up) 
   return {};
 }
 
+bool JobWorker::needs_extension(const Job& job) const {
+  return job.hold == Hold::held && client::boot_time() >= job.held_from + settings_.hold / kExtendsPerHold;
+}
+
+QueueRequest JobWorker::extension_of(const Job& job) const {
+  return receipt_request(job, "POST", "?hold=" + in_ms(settings_.hold));
+}
+
+QueueRequest JobWorker::settlement_of(const Job& job, const JobVerdict& verdict) const {
+  if (verdict.step == JobStep::finish) return receipt_request(job, "DELETE", "");
+  if (verdict.step == JobStep::give_back)
+    return receipt_request(job, "POST", "?delay=" + in_ms(verdict.delay));
+  if (verdict.step == JobStep::snooze) return receipt_request(job, "POST", "?snooze=" + in_ms(verdict.delay));
+  QueueRequest request = receipt_request(job, "POST", "?dead=true");
+  request.body = verdict.error;
+  return request;
+}
+
 /// It leaves a silent node soon enough to try another within the hold.
-JobWorker::Reply JobWorker::use_receipt(const Job& job, const char* method, const std::string& query,
-                                        const std::function<bool()>& gives_up) {
-  const auto patience = std::clamp(settings_.hold / kExtendsPerHold, kLeastReceiptPatience, kQueuePatience);
-  return persist({.method = method,
-                  .target = "/v1/receipts/" + job.receipt + query,
-                  .patience = patience,
-                  .is_cancelled = gives_up},
-                 gives_up);
+QueueRequest JobWorker::receipt_request(const Job& job, const char* method, const std::string& query) const {
+  return {.method = method,
+          .target = "/v1/receipts/" + job.receipt + query,
+          .headers = worker_header_,
+          .patience = std::clamp(settings_.hold / kExtendsPerHold, kLeastReceiptPatience, kQueuePatience)};
 }
 
 /// Nobody can take a job during its hold. So if the receipt ends by then, the command has used it.
@@ -173,70 +211,91 @@ void JobWorker::note_ended_receipt(Job& job) const {
   if (job.hold == Hold::lost) warn("job " + job.id + " was lost: its hold was not extended in time");
 }
 
-Result<int> JobWorker::report_exit(Job& job, int wait_status) {
-  const int code = WIFEXITED(wait_status) ? WEXITSTATUS(wait_status) : 0;
-  const bool cannot_start = code == kCannotExecute || code == kNoSuchCommand;
-  const bool cannot_print = wait_status != 0 && has_lost_stdout_reader();
-  const bool is_last = job.try_number >= settings_.tries;  // the next take sets the job aside
-  const auto pause =
-      cannot_start || cannot_print || is_last ? std::chrono::milliseconds() : pause_after(job.try_number);
-  if (const auto settled = settle(job, wait_status == 0 ? std::nullopt : std::optional(pause)); !settled)
-    return settled.error();
-  if (wait_status == 0) return 0;
-  std::string text =
-      "job " + job.id + " failed on try " + std::to_string(job.try_number) + " of " +
-      std::to_string(settings_.tries) + " with " +
-      (code != 0 ? "exit code " + std::to_string(code) : "signal " + std::to_string(WTERMSIG(wait_status)));
-  if (cannot_start) {
-    text += "; stopping, because that means that a program cannot be started";
-  } else if (cannot_print) {
-    text += "; stopping, because stdout is closed";
-  } else if (job.hold == Hold::held) {
-    text += is_last ? "; it will be set aside" : "; next try in " + format_duration(pause);
+Result<int> JobWorker::carry_out(Job& job, JobVerdict verdict) {
+  if (const auto settled = settle(job, verdict); !settled) return settled.error();
+  if (!verdict.failure.empty()) {
+    std::string text = "job " + job.id + " failed on try " + std::to_string(job.try_number) + " of " +
+                       std::to_string(std::max(settings_.tries, job.try_number)) + " with " + verdict.failure;
+    if (job.hold == Hold::held && verdict.step == JobStep::set_aside) text += "; it was set aside";
+    if (job.hold == Hold::held && verdict.step == JobStep::snooze)
+      text += "; after a stop, that costs no try";
+    if (job.hold == Hold::held && verdict.step == JobStep::give_back && job.try_number < settings_.tries)
+      text += "; next try in " + format_duration(verdict.delay);
+    warn(verdict.exit_code == 0 ? text : text + "; stopping, because " + verdict.exit_reason);
+  } else if (verdict.exit_code != 0) {
+    warn(std::string("stopping, because ") + verdict.exit_reason);
+  } else if (verdict.step == JobStep::snooze && job.hold == Hold::held &&
+             client::boot_time() >= end_of_grace()) {
+    warn("job " + job.id + " was interrupted and given back; that costs no try");
   }
-  warn(text);
-  if (cannot_start) return code;
-  return cannot_print ? kUnavailable : kOk;
+  return verdict.exit_code;
 }
 
-Result<void> JobWorker::settle(Job& job, std::optional<std::chrono::milliseconds> delay) {
+Result<void> JobWorker::settle(Job& job, JobVerdict& verdict) {
   if (job.hold != Hold::held) return {};
   const auto began_at = client::boot_time();
   const auto gives_up = [&] {
     return attend() && client::boot_time() >= std::max(began_at, stopping_since_) + timeout_;
   };
-  const Reply reply = delay ? use_receipt(job, "POST", "?delay=" + in_ms(*delay), gives_up)
-                            : use_receipt(job, "DELETE", "", gives_up);
+  // If the extension fails, the resend finds out why.
+  const Reply reply = persist(settlement_of(job, verdict), gives_up, [&] {
+    const auto now = client::boot_time();
+    QueueRequest extension = extension_of(job);
+    extension.is_cancelled = gives_up;
+    if (needs_extension(job) && nodes_->attempt(extension)) job.held_from = now;
+  });
   if (reply) return {};
+  if (reply.error().code == Errc::bad_request &&
+      (verdict.step == JobStep::snooze || verdict.step == JobStep::set_aside)) {
+    verdict.step = JobStep::give_back;
+    auto given_back = settle(job, verdict);
+    warn("job " + job.id + " uses a try: a node before 0.9.0 cannot snooze it or set it aside at once");
+    return given_back;
+  }
   if (reply.error().code != Errc::condition_failed)
     return Error{reply.error().code, "job " + job.id + " may run again: " + reply.error().message};
   note_ended_receipt(job);
   return {};
 }
 
-/// Up to a quarter is left out at random, so that jobs that fail together do not return together.
-std::chrono::milliseconds JobWorker::pause_after(std::int64_t try_number) {
-  auto pause = settings_.first_pause;
-  for (; try_number > 1 && pause.count() > 0 && pause < kLongestJobPause; --try_number)
-    pause = std::min(2 * pause, kLongestJobPause);
-  return pause - std::chrono::milliseconds(
-                     std::uniform_int_distribution<std::int64_t>(0, pause.count() / 4)(random_));
-}
-
-JobWorker::Reply JobWorker::persist(const QueueRequest& request, const std::function<bool()>& gives_up) {
-  bool has_warned = false;
+JobWorker::Reply JobWorker::persist(QueueRequest request, const std::function<bool()>& gives_up,
+                                    const std::function<void()>& before_resend) {
+  auto report_at = client::boot_time() + request.wait + kQuietOutageTime;
+  std::string cause = "a node does not answer";
+  request.is_cancelled = [&, is_cancelled = request.is_cancelled ? request.is_cancelled : gives_up] {
+    if (client::boot_time() >= report_at) report_outage(cause);
+    return is_cancelled();
+  };
   for (auto pause = kFirstOutagePause;; pause = std::min(2 * pause, kLongestOutagePause)) {
     sent_at_ = client::boot_time();
     Reply reply = nodes_->attempt(request);
+    if (reply || reply.error().code == Errc::condition_failed) report_outage_end();
     if (reply || !is_queue_outage(reply.error()) || gives_up()) return reply;
-    if (pause == kLongestOutagePause && !std::exchange(has_warned, true))
-      warn("waiting for the cluster: " + reply.error().message);
+    cause = reply.error().message;
+    report_at = std::min(report_at, client::boot_time() + kQuietOutageTime);
+    if (client::boot_time() >= report_at) report_outage(cause);
     attend(pause);
     if (gives_up()) return reply;
+    before_resend();
   }
 }
 
+void JobWorker::report_outage(const std::string& cause) {
+  if (!std::exchange(is_in_outage_, true)) warn("waiting for the cluster: " + cause);
+}
+
+void JobWorker::report_outage_end() {
+  if (std::exchange(is_in_outage_, false)) print_escaped("distrikv: the cluster answers again", stderr);
+}
+
+std::chrono::nanoseconds JobWorker::end_of_grace() const {
+  if (stop_ == Stop::now) return stopping_since_;
+  return stop_ == Stop::after_job && settings_.grace_period ? stopping_since_ + *settings_.grace_period
+                                                            : std::chrono::nanoseconds::max();
+}
+
 bool JobWorker::attend(std::chrono::nanoseconds time) {
+  if (const auto left = end_of_grace() - client::boot_time(); left.count() > 0) time = std::min(time, left);
   const int signal = signals_.wait(time).si_signo;
   const bool is_running = process_.is_running();
   if (signal == SIGUSR1 || signal == SIGUSR2) {
@@ -244,11 +303,13 @@ bool JobWorker::attend(std::chrono::nanoseconds time) {
   } else if (signal != 0 && stop_ == Stop::no) {
     stop_ = Stop::after_job;
     stopping_since_ = client::boot_time();
+    stop_file_.create();
     if (is_running) warn("stopping after this job; a second signal ends its command");
   } else if (signal != 0 && client::boot_time() > stopping_since_ + kSignalEchoTime) {
     stop_ = Stop::now;
     last_signal_ = signal;
   }
+  if (client::boot_time() >= end_of_grace()) process_.end();
   return stop_ != Stop::no;
 }
 

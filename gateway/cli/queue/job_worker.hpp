@@ -5,31 +5,20 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
-#include <random>
 #include <string>
-#include <vector>
 
 #include "gateway/cli/child_command.hpp"
 #include "gateway/cli/global_options.hpp"
 #include "gateway/cli/queue/job_process.hpp"
+#include "gateway/cli/queue/job_verdict.hpp"
 #include "gateway/cli/queue/queue_nodes.hpp"
 
 namespace dkv::cli {
 
-struct WorkSettings {
-  std::string queue;
-  std::vector<std::string> command;
-  std::chrono::milliseconds hold = std::chrono::seconds(30);
-  std::int64_t tries = 5;
-  std::chrono::milliseconds first_pause = std::chrono::seconds(1);
-  std::optional<std::chrono::milliseconds> longest_wait;  // for a job
-  bool ends_when_empty = false;
-};
-
 /// Construct it before any thread starts.
 class JobWorker {
  public:
-  explicit JobWorker(WorkSettings settings) : settings_(std::move(settings)) {}
+  explicit JobWorker(WorkSettings settings);
 
   /// Returns the exit code.
   Result<int> run(const GlobalOptions& options);
@@ -50,26 +39,39 @@ class JobWorker {
   Result<void> connect(const GlobalOptions& options);
   /// Nothing: the worker is done.
   Result<std::optional<client::HttpReply>> next_job();
+  bool is_queue_empty();
   Reply take(std::chrono::milliseconds wait, std::chrono::nanoseconds give_up_at);
   /// Returns the worker's exit code if it cannot go on, and otherwise 0.
   Result<int> run_job(const client::HttpReply& taken);
   Result<void> supervise(Job& job);
   Result<void> extend(Job& job, const std::function<bool()>& gives_up);
-  Result<int> report_exit(Job& job, int wait_status);
-  /// Finishes the job, or gives it back with a delay.
-  Result<void> settle(Job& job, std::optional<std::chrono::milliseconds> delay);
-  Reply use_receipt(const Job& job, const char* method, const std::string& query,
-                    const std::function<bool()>& gives_up);
+  /// Returns as run_job() does.
+  Result<int> carry_out(Job& job, JobVerdict verdict);
+  /// A node before 0.9.0 can neither snooze a job nor set it aside. The step then becomes a give-back.
+  Result<void> settle(Job& job, JobVerdict& verdict);
+  bool needs_extension(const Job& job) const;
+  QueueRequest extension_of(const Job& job) const;
+  QueueRequest settlement_of(const Job& job, const JobVerdict& verdict) const;
+  QueueRequest receipt_request(const Job& job, const char* method, const std::string& query) const;
   void note_ended_receipt(Job& job) const;
-  std::chrono::milliseconds pause_after(std::int64_t try_number);
 
-  /// Repeats the request through outages, until `gives_up`.
-  Reply persist(const QueueRequest& request, const std::function<bool()>& gives_up);
+  /// Repeats the request through outages, until `gives_up`. That also cancels an attempt, unless the request
+  /// has its own rule.
+  Reply persist(
+      QueueRequest request, const std::function<bool()>& gives_up,
+      const std::function<void()>& before_resend = [] {});
+  /// Each prints one line for an outage, however often it is called.
+  void report_outage(const std::string& cause);
+  void report_outage_end();
+  /// The boot_time() at which a stop ends the command.
+  std::chrono::nanoseconds end_of_grace() const;
   /// Waits at most `time` for a signal or the command's end. Returns whether the worker is stopping.
   bool attend(std::chrono::nanoseconds time = {});
 
   const WorkSettings settings_;
   const CommandSignals signals_;
+  const StopFile stop_file_;
+  const std::string worker_header_;
   std::optional<QueueNodes> nodes_;
   JobProcess process_;
   std::chrono::milliseconds timeout_{};
@@ -77,7 +79,8 @@ class JobWorker {
   Stop stop_ = Stop::no;
   std::chrono::nanoseconds stopping_since_{};
   int last_signal_ = 0;
-  std::minstd_rand random_{std::random_device()()};
+  bool is_in_outage_ = false;
+  bool was_paused_ = false;  // the queue, at the last count
 };
 
 }  // namespace dkv::cli

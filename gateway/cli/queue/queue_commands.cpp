@@ -1,16 +1,14 @@
-// `distrikv queue add`, `show`, `revive` and `work`. They use the HTTP API of the nodes.
+// The commands of `distrikv queue`. They use the HTTP API of the nodes.
+#include <algorithm>
 #include <random>
 
-#include "gateway/cli/cluster/table.hpp"
 #include "gateway/cli/commands.hpp"
 #include "gateway/cli/data/call_settings.hpp"
 #include "gateway/cli/data/durations.hpp"
-#include "gateway/cli/data/printable.hpp"
-#include "gateway/cli/long_task.hpp"
 #include "gateway/cli/queue/job_worker.hpp"
+#include "gateway/cli/queue/queue_view.hpp"
 #include "gateway/common/queue/job_names.hpp"
 #include "gateway/text/escaping.hpp"
-#include "gateway/text/json_bytes.hpp"
 #include "messages/content_type.hpp"
 #include "messages/try.hpp"
 
@@ -18,11 +16,21 @@ namespace dkv::cli {
 
 namespace {
 
-constexpr CommandGroup kQueueGroup{"queue", "Add jobs to a queue, or run a command for each"};
+constexpr CommandGroup kQueueGroup{"queue", "Add, run, inspect and manage the jobs of queues"};
 constexpr const char* kQueueExitCodes =
     "0 success, 2 usage error, access denied or nodes before 0.8.0, 3 cluster unavailable";
+constexpr const char* kDeadJobExitCodes =
+    "0 success, 1 no such job was set aside, 2 usage error, access denied or nodes before 0.8.0, 3 cluster "
+    "unavailable or outcome unknown";
 
 constexpr DurationRange kJobHoldRange{jobs::kMinJobHold, jobs::kMaxJobHold, "from 100ms to 24h"};
+constexpr DurationRange kJobDelayRange{kWaitRange.min, jobs::kMaxJobDelay,
+                                       "from 0 to 50 years (a timestamp is not a duration)", true};
+constexpr DurationRange kJobTimeLimitRange{kWaitRange.min, kWaitRange.max, "from 1ms to 100 years"};
+/// With more, one bad job would hold --until-empty for hours.
+constexpr std::int64_t kTriesUntilEmpty = 5;
+constexpr std::int64_t kMostJobsShown = 500;
+constexpr std::chrono::seconds kQueueListTimeout{30};
 /// An add is safe to resend, so it leaves a node that waits for a frozen primary within the default timeout.
 constexpr std::chrono::milliseconds kAddPatience{2'000};
 /// A large job also gets the time that it needs on a link of 16 kB/s.
@@ -41,11 +49,14 @@ Result<QueueNodes> find_queue_nodes(const GlobalOptions& options, const std::str
   return QueueNodes::find(client, queue);
 }
 
+std::string with_queue_parameter(const std::string& target, const std::string& parameter) {
+  return target + (target.find('?') != std::string::npos ? '&' : '?') + parameter;
+}
+
 /// Repeats a request for as long as its response has a cursor.
 Result<void> for_each_queue_page(QueueNodes& nodes, QueueRequest request,
                                  const std::function<Result<void>(Json&)>& visit) {
-  const std::string next =
-      request.target + (request.target.find('?') != std::string::npos ? "&cursor=" : "?cursor=");
+  const std::string next = with_queue_parameter(request.target, "cursor=");
   while (true) {
     DKV_TRY(Json page, object_in(nodes.send(request)));
     if (auto visited = visit(page); !visited || !page["cursor"].is_string()) return visited;
@@ -73,7 +84,7 @@ class QueueAddCommand final : public Command {
   void declare(Usage& usage) override {
     declare_queue(usage, queue_);
     usage.argument("JOB", job_, "Up to 1 MiB; - reads the job from stdin");
-    usage.duration("--delay", delay_, kWaitRange, "Start the job no sooner than this (default: at once)");
+    usage.duration("--delay", delay_, kJobDelayRange, "Start the job no sooner than this (default: at once)");
     usage.option("--content-type", "TYPE", content_type_, "Media type of the job, such as application/json");
     settings_.declare_once(usage);
   }
@@ -114,61 +125,191 @@ class QueueAddCommand final : public Command {
   CallSettings settings_;
 };
 
+class QueueListCommand final : public Command {
+  Help help() const override {
+    return {.group = &kQueueGroup,
+            .name = "list",
+            .summary = "List the queues with their counts",
+            .details =
+                "It shows the queues that your grants cover, and a monitor all. OLDEST is the age of the "
+                "oldest job that is ready or held. The default of --timeout is 30s.",
+            .examples =
+                "distrikv queue list\n"
+                "distrikv queue list shop/\n",
+            .exit_codes =
+                "0 success, 1 the list is incomplete, 2 usage error, access denied or nodes before 0.9.0, 3 "
+                "cluster unavailable"};
+  }
+
+  void declare(Usage& usage) override {
+    usage.argument("FOLDER", folder_, "Only the queues in this folder and below it, such as shop/")
+        .optional();
+  }
+
+  Result<int> run(const GlobalOptions& options) override {
+    const bool may_be_queue = jobs::Queue::named(folder_).has_value();
+    if (folder_.ends_with('/')) folder_.pop_back();
+    DKV_TRY(ClientOptions client, client_options(options));
+    if (!options.timeout) client.deadline = kQueueListTimeout;
+    DKV_TRY(auto nodes, QueueNodes::find(client, folder_));
+    const std::string target = nodes.target("queues") + (folder_.empty() ? "" : "/");
+    const auto reply = nodes.send({.method = "GET", .target = target, .patience = client.deadline});
+    if (!reply && reply.error().code == Errc::bad_request)
+      return Error{Errc::bad_request,
+                   "check the folder, and that all nodes have 0.9.0 or later: " + reply.error().message};
+    DKV_TRY(const Json list, object_in(reply));
+    options.json ? print(list) : print_queue_counts(list.value("queues", Json::array()), true);
+    if (list.contains("incomplete")) {
+      warn("the list is incomplete: " + list.value("incomplete", ""));
+      return kProblems;
+    }
+    if (list.value("queues", Json::array()).empty())
+      warn("no queue " + (folder_.empty() ? "" : "in the folder " + folder_ + "/ ") +
+           "has jobs, as far as your grants reach" +
+           (may_be_queue ? "; if that is a queue, run: distrikv queue show " + quoted_for_shell(folder_)
+                         : ""));
+    return kOk;
+  }
+
+  std::string folder_;
+};
+
 class QueueShowCommand final : public Command {
   Help help() const override {
     return {.group = &kQueueGroup,
             .name = "show",
-            .summary = "Count the jobs of a queue, or list those that were set aside",
+            .summary = "Count the jobs of a queue, and show them without taking them",
             .details =
-                "A job is ready if it is due, held while a worker has it, and dead once it has used its "
-                "tries. OLDEST is the age of the oldest job that is ready or held.",
+                "A job is ready if it is due, held while a worker has it, and dead once it was set aside. "
+                "OLDEST is the age of the oldest job that is ready or held. The first jobs of each state "
+                "follow the counts, except with --json.",
             .examples =
                 "distrikv queue show shop/mail\n"
-                "distrikv queue show shop/mail --dead\n",
+                "distrikv queue show shop/mail --errors\n"
+                "distrikv queue show shop/mail --held --json\n",
             .exit_codes = kQueueExitCodes};
   }
 
   void declare(Usage& usage) override {
     declare_queue(usage, queue_);
-    usage.flag("--dead", lists_dead_, "Print the id and the value of each job that was set aside");
+    const auto state_flag = [&](const char* name, const char* help) {
+      return usage.flag(
+          name, [this, name] { state_ = std::string(name).substr(2); }, help);
+    };
+    Option::exclusive(
+        {usage.option("--limit", "N", limit_, "Show this many jobs of each state (default: 10)")
+             .range(0, kMostJobsShown),
+         state_flag("--ready", "Print only the id and the value of each ready job"),
+         state_flag("--held", "The same for the held jobs"),
+         state_flag("--delayed", "The same for the delayed jobs"),
+         state_flag("--dead", "The same for the dead jobs"),
+         usage.flag("--errors", with_errors_, "As --dead, with the whole error below each job")});
   }
 
   Result<int> run(const GlobalOptions& options) override {
     DKV_TRY(auto nodes, find_queue_nodes(options, queue_));
-    if (lists_dead_) {
-      const auto listed = for_each_queue_page(nodes, {"GET", nodes.target("dead")},
-                                              [&](Json& page) { return print_jobs(page, options.json); });
+    if (with_errors_) state_ = "dead";
+    if (!state_.empty()) {
+      const auto listed = for_each_queue_page(nodes, {"GET", jobs_target(nodes, state_)}, [&](Json& page) {
+        return print_job_lines(page["items"], options.json, with_errors_);
+      });
       return listed ? Result<int>(kOk) : listed.error();
     }
     DKV_TRY(Json counts, object_in(nodes.send({"GET", nodes.target("queues")})));
-    options.json ? print(counts) : print_counts(counts);
+    if (options.json) return print_answer(true, counts, "");
+    print_queue_counts(Json::array({counts}), false);
+    if (counts["paused"] == true)
+      print_escaped("\nThe queue is paused. To resume it: distrikv queue resume " + quoted_for_shell(queue_));
+    for (const char* state : kJobStates) {
+      const auto shown = limit_ == 0 || counts[state] == 0 ? Result<void>() : show_first_jobs(nodes, state);
+      if (shown) continue;
+      if (exit_code_of(shown.error().code) == kUnavailable) return shown.error();
+      // A node before 0.9.0 has only the counts.
+      warn("the jobs cannot be shown: " + shown.error().message);
+      break;
+    }
     return kOk;
   }
 
-  static Result<void> print_jobs(Json& page, bool json) {
-    for (Json& job : page["items"]) {
-      std::string line = json ? escape_json_controls(job.dump()) : printable(job.value("id", "")) + '\t';
-      DKV_TRY(const auto value, take_bytes(job, "value"));
-      if (!json) line += printable(value.value_or(""));
-      if (auto written = write_stdout(line + '\n'); !written) return written;
-    }
-    return {};
+  static std::string jobs_target(const QueueNodes& nodes, const std::string& state) {
+    return state == "dead" ? nodes.target("dead") : nodes.target("jobs") + "?state=" + state;
   }
 
-  static void print_counts(Json& counts) {
-    std::vector<Cell> row;
-    for (const char* state : {"ready", "held", "delayed", "dead"}) row.push_back({counts[state].dump()});
-    if (const Json& age = counts["oldest_age_ms"]; age.is_number())
-      row.push_back({format_duration(std::chrono::milliseconds(age.get<std::int64_t>()))});
-    Table table({"READY", "HELD", "DELAYED", "DEAD", "OLDEST"});
-    table.add(std::move(row));
-    table.print();
-    if (counts["capped"] == true) warn("counting stopped at its limit, so the queue may have more jobs");
+  /// It asks for one more than it shows, to learn whether there are more.
+  Result<void> show_first_jobs(QueueNodes& nodes, const std::string& state) const {
+    const std::string target =
+        with_queue_parameter(jobs_target(nodes, state), "limit=" + std::to_string(limit_ + 1) +
+                                                            "&preview=" + std::to_string(kJobPreviewBytes));
+    Json first = Json::array();
+    bool has_more = false;
+    auto listed = for_each_queue_page(nodes, {"GET", target}, [&](Json& page) {
+      for (Json& job : page["items"]) {
+        has_more = std::ssize(first) == limit_;
+        if (!has_more) first.push_back(std::move(job));
+      }
+      if (has_more) page.erase("cursor");
+      return Result<void>();
+    });
+    if (!listed || first.empty()) return listed;
+    print_escaped("\nJobs that are " + state + ':');
+    listed = print_job_table(state, first);
+    if (has_more) print_escaped("There are more: raise --limit, or list all with --" + state + '.');
+    return listed;
   }
 
   std::string queue_;
-  bool lists_dead_ = false;
+  std::string state_;  // empty: the counts, and the first jobs of each
+  std::int64_t limit_ = 10;
+  bool with_errors_ = false;
 };
+
+template <bool kPauses>
+class QueuePauseCommand final : public Command {
+  Help help() const override {
+    return {.group = &kQueueGroup,
+            .name = kPauses ? "pause" : "resume",
+            .summary = kPauses ? "Stop giving a queue's jobs to workers" : "End the pause of a queue",
+            .details =
+                "While a queue is paused, jobs can be added, and workers finish those that they hold. A node "
+                "before 0.9.0 ignores the pause.",
+            .examples = kPauses ? "distrikv queue pause shop/mail\n" : "distrikv queue resume shop/mail\n",
+            .exit_codes =
+                "0 success, 2 usage error, access denied or nodes before 0.9.0, 3 cluster unavailable or "
+                "outcome unknown"};
+  }
+
+  void declare(Usage& usage) override { declare_queue(usage, queue_); }
+
+  Result<int> run(const GlobalOptions& options) override {
+    DKV_TRY(auto nodes, find_queue_nodes(options, queue_));
+    if (const auto done = nodes.send({kPauses ? "PUT" : "DELETE", nodes.target("paused")}); !done)
+      return done.error();
+    // Any name is a queue, so this is the only sign of a mistyped one.
+    auto counts = object_in(nodes.attempt({"GET", nodes.target("queues")}));
+    const auto has_none = [&](const char* state) { return (*counts)[state] == 0; };
+    if (counts && std::ranges::all_of(kJobStates, has_none))
+      warn("the queue " + queue_ + " has no jobs; check its name with: distrikv queue list");
+    return print_answer(options.json, {{"paused", kPauses}}, (kPauses ? "paused " : "resumed ") + queue_);
+  }
+
+  std::string queue_;
+};
+
+/// Revives or drops the dead job with this id, or all if it is empty.
+Result<int> change_dead_jobs(const GlobalOptions& options, const std::string& queue, const std::string& id,
+                             bool revives) {
+  DKV_TRY(auto nodes, find_queue_nodes(options, queue));
+  const std::string target = nodes.target("dead") + (id.empty() ? "" : "?id=" + client::percent_encoded(id));
+  std::uint64_t count = 0;
+  const auto done = for_each_queue_page(nodes, {revives ? "POST" : "DELETE", target}, [&](Json& page) {
+    count += page.value(revives ? "revived" : "deleted", std::uint64_t{0});
+    return Result<void>();
+  });
+  if (!done) return done.error();
+  const std::string verb = revives ? "revived" : "dropped";
+  return print_answer(options.json, {{verb, count}},
+                      verb + ' ' + std::to_string(count) + (count == 1 ? " job" : " jobs"));
+}
 
 class QueueReviveCommand final : public Command {
   Help help() const override {
@@ -179,9 +320,7 @@ class QueueReviveCommand final : public Command {
             .examples =
                 "distrikv queue revive shop/mail\n"
                 "distrikv queue revive shop/mail 5f0c1e7a9b3d4c2e8a6f1b07\n",
-            .exit_codes =
-                "0 success, 1 no such job was set aside, 2 usage error, access denied or nodes before 0.8.0, "
-                "3 cluster unavailable or outcome unknown"};
+            .exit_codes = kDeadJobExitCodes};
   }
 
   void declare(Usage& usage) override {
@@ -190,21 +329,40 @@ class QueueReviveCommand final : public Command {
   }
 
   Result<int> run(const GlobalOptions& options) override {
-    DKV_TRY(auto nodes, find_queue_nodes(options, queue_));
-    const std::string target =
-        nodes.target("dead") + (id_.empty() ? "" : "?id=" + client::percent_encoded(id_));
-    std::uint64_t revived = 0;
-    const auto done = for_each_queue_page(nodes, {.method = "POST", .target = target}, [&](Json& page) {
-      revived += page.value("revived", std::uint64_t{0});
-      return Result<void>();
-    });
-    if (!done) return done.error();
-    return print_answer(options.json, {{"revived", revived}},
-                        "revived " + std::to_string(revived) + (revived == 1 ? " job" : " jobs"));
+    return change_dead_jobs(options, queue_, id_, true);
   }
 
   std::string queue_;
   std::string id_;
+};
+
+class QueueDropCommand final : public Command {
+  Help help() const override {
+    return {.group = &kQueueGroup,
+            .name = "drop",
+            .summary = "Delete a job that was set aside, or all such jobs",
+            .details = "Jobs that are ready, held or delayed stay.",
+            .examples =
+                "distrikv queue drop shop/mail 5f0c1e7a9b3d4c2e8a6f1b07\n"
+                "distrikv queue drop shop/mail --all\n",
+            .exit_codes = kDeadJobExitCodes};
+  }
+
+  void declare(Usage& usage) override {
+    declare_queue(usage, queue_);
+    usage.argument("ID", id_, "The dead job").optional().not_empty();
+    usage.flag("--all", drops_all_, "Delete all dead jobs of the queue");
+  }
+
+  Result<int> run(const GlobalOptions& options) override {
+    if (id_.empty() != drops_all_)
+      return Error{Errc::bad_request, "give either the id of a dead job, or --all"};
+    return change_dead_jobs(options, queue_, id_, false);
+  }
+
+  std::string queue_;
+  std::string id_;
+  bool drops_all_ = false;
 };
 
 class QueueWorkCommand final : public Command {
@@ -214,16 +372,19 @@ class QueueWorkCommand final : public Command {
             .summary = "Run a command for each job of a queue",
             .details =
                 "Runs COMMAND for one job at a time, with the job on stdin. Exit code 0 finishes the job. "
-                "Any other gives it back for a later try. The command is ended if another worker has taken "
-                "its job.\n\nIts environment has DISTRIKV_JOB_ID, DISTRIKV_JOB_TRY, DISTRIKV_JOB_QUEUE, "
-                "DISTRIKV_JOB_CONTENT_TYPE and DISTRIKV_JOB_RECEIPT.\n\nSIGINT or SIGTERM stops the worker "
-                "after the current job. A second signal ends the command, and gives the job back.",
+                "Any other gives it back for a later try, or after the last try sets it aside with the end "
+                "of its stderr. The command is ended if another worker has taken its job.\n\nIts environment "
+                "has DISTRIKV_JOB_ID, DISTRIKV_JOB_TRY, DISTRIKV_JOB_QUEUE, DISTRIKV_JOB_CONTENT_TYPE, "
+                "DISTRIKV_JOB_RECEIPT and DISTRIKV_JOB_STOP_FILE.\n\nSIGINT or SIGTERM stops the worker "
+                "after the current job, and creates that file. A second signal ends the command, and gives "
+                "the job back. A stop costs no try.",
             .examples =
                 "distrikv queue work shop/mail -- ./send-mail.sh\n"
                 "distrikv queue work shop/mail --tries 10 --until-empty -- sendmail -t\n",
             .exit_codes =
                 "0 stopped or done, 2 usage error, access denied or nodes before 0.8.0, 3 cluster "
-                "unavailable or stdout closed, 126 the command cannot be executed, 127 it does not exist"};
+                "unavailable, stdout closed or command stuck, 126 the command cannot be executed, 127 it "
+                "does not exist"};
   }
 
   void declare(Usage& usage) override {
@@ -231,10 +392,24 @@ class QueueWorkCommand final : public Command {
     usage.trailing("COMMAND", misplaced_, "The command and its arguments");
     usage.duration("--hold", settings_.hold, kJobHoldRange,
                    "How long a job stays with a worker that has crashed: 100ms to 24h (default: 30s)");
-    usage.option("--tries", "N", settings_.tries, "Set a job aside after this many tries (default: 5)")
+    usage
+        .option("--tries", "N", tries_,
+                "Set a job aside after this many tries (default: 25; 5 with --until-empty)")
         .range(1, jobs::kMaxJobTries);
-    usage.duration("--pause", settings_.first_pause, kWaitRange,
+    usage.duration("--pause", settings_.first_pause, kJobDelayRange,
                    "Time before a failed job's second try; it then doubles, up to 10m (default: 1s)");
+    usage.duration("--time-limit", settings_.time_limit, kJobTimeLimitRange,
+                   "End a command that runs for this long; its try has failed (default: no limit)");
+    usage.duration("--grace-period", settings_.grace_period, kWaitRange,
+                   "End the command this long after a stop, and give its job back (default: no limit)");
+    usage
+        .option("--permanent-exit", "CODE", settings_.permanent_exit,
+                "This exit code sets the job aside at once")
+        .range(1, UINT8_MAX);
+    usage
+        .option("--snooze-exit", "CODE", settings_.snooze_exit,
+                "This exit code gives the job back for --pause, and costs no try")
+        .range(1, UINT8_MAX);
     usage.flag("--until-empty", settings_.ends_when_empty, "Exit when no job is ready, held or delayed");
     usage.duration("--wait", settings_.longest_wait, kWaitRange,
                    "Exit when no job comes for this long; 0 runs only what is due (default: no limit)");
@@ -246,17 +421,24 @@ class QueueWorkCommand final : public Command {
     if (settings_.command.empty() || !misplaced_.empty())
       return Error{Errc::bad_request,
                    "put the command after --, as in: distrikv queue work QUEUE -- COMMAND"};
+    if (settings_.snooze_exit != 0 && settings_.snooze_exit == settings_.permanent_exit)
+      return Error{Errc::bad_request, "--snooze-exit and --permanent-exit must differ"};
+    // It still runs a job that has had more tries under other workers.
+    if (settings_.ends_when_empty) settings_.tries = kTriesUntilEmpty;
+    if (tries_ != 0) settings_.tries = settings_.take_tries = tries_;
     return JobWorker(settings_).run(options);
   }
 
   WorkSettings settings_;
+  std::int64_t tries_ = 0;              // 0: not given
   std::vector<std::string> misplaced_;  // words between QUEUE and --
 };
 
 }  // namespace
 
 void add_queue_commands(Commands& commands) {
-  add<QueueAddCommand, QueueShowCommand, QueueReviveCommand, QueueWorkCommand>(commands);
+  add<QueueAddCommand, QueueWorkCommand, QueueListCommand, QueueShowCommand, QueuePauseCommand<true>,
+      QueuePauseCommand<false>, QueueReviveCommand, QueueDropCommand>(commands);
 }
 
 }  // namespace dkv::cli

@@ -31,6 +31,8 @@ Error error_in_reply(const client::HttpReply& reply, const std::string& node) {
   if (body.contains("error") && body["error"].contains("message") && body["error"]["message"].is_string()) {
     Json& error = body["error"];
     if (error["code"] == "https_required") return {Errc::unauthenticated, {}};
+    if (error["code"] == "unknown_path")
+      return {Errc::bad_request, node + " does not know this request; upgrade all nodes to 0.9.0 or later"};
     for (auto number = static_cast<int>(kLastErrc); number > 0; --number) {
       const auto code = static_cast<Errc>(number);
       if (error["code"] == std::string(name_of(code))) return {code, error["message"].get<std::string>()};
@@ -74,7 +76,7 @@ Result<void> QueueNodes::choose_node(std::chrono::milliseconds patience) {
   return reply.status == 200 ? nodes_.learn(node_, reply.body) : Result<void>();
 }
 
-Result<client::HttpReply> QueueNodes::exchange(const QueueRequest& request) {
+Result<client::HttpReply> QueueNodes::exchange(const QueueRequest& request, bool is_node_alive) {
   const auto soon = [&] { return QueueClock::now() + request.patience; };
   auto until = soon() + request.wait;
   DKV_TRY(const auto connection,
@@ -90,14 +92,19 @@ Result<client::HttpReply> QueueNodes::exchange(const QueueRequest& request) {
     }
   }
   const bool is_read = std::string_view(request.method) == "GET";
-  return Error{is_read ? Errc::unavailable : Errc::unknown_outcome, node_ + " does not answer"};
+  const bool is_waiting = is_node_alive && request.wait.count() == 0 && QueueClock::now() >= until;
+  return Error{is_read ? Errc::unavailable : Errc::unknown_outcome,
+               is_waiting
+                   ? "a shard seems to be unavailable, although " + node_ + " runs; run distrikv status"
+                   : node_ + " does not answer"};
 }
 
 Result<client::HttpReply> QueueNodes::ask_node(const QueueRequest& request) {
-  if (node_.empty()) {
+  const bool needs_node = node_.empty();
+  if (needs_node) {
     if (const auto chosen = choose_node(request.patience); !chosen) return chosen.error();
   }
-  DKV_TRY(auto reply, exchange(request));
+  DKV_TRY(auto reply, exchange(request, needs_node));
   if (reply.status != 401 && reply.status != 403) refused_since_.reset();
   if (reply.status / 100 == 2) return reply;
   const Error error = error_in_reply(reply, node_);

@@ -43,7 +43,8 @@ class QueueNodes {
   QueueNodes(const ClientOptions& options, const TopologyPtr& topology, const std::string& queue);
 
   Result<void> choose_node(std::chrono::milliseconds patience);
-  Result<client::HttpReply> exchange(const QueueRequest& request);
+  /// `is_node_alive`: it has just answered another request.
+  Result<client::HttpReply> exchange(const QueueRequest& request, bool is_node_alive = false);
   Result<client::HttpReply> ask_node(const QueueRequest& request);
   Error after_failure(Error error);
 

@@ -9,17 +9,17 @@
 #include <vector>
 
 #include "gateway/cli/data/key_group.hpp"
+#include "gateway/common/queue/job_names.hpp"
 
 namespace dkv::cli {
 
 /// The prefix of all keys of the key's queue, such as "shop/{mail}.queue/". Empty for any other key.
 inline std::string_view queue_base_of(std::string_view key) {
-  constexpr std::string_view kEnd = "}.queue/";
-  const std::size_t open = key.find_first_of("{}");
-  if (open == std::string_view::npos || key[open] != '{' || (open != 0 && key[open - 1] != '/')) return {};
-  const std::size_t close = key.find_first_of("{}/", open + 1);
-  if (close == std::string_view::npos || close == open + 1 || !key.substr(close).starts_with(kEnd)) return {};
-  return key.substr(0, close + kEnd.size());
+  constexpr std::string_view kEnd = jobs::Queue::kBaseEnd;
+  const std::size_t end = key.find(kEnd);
+  if (end == std::string_view::npos) return {};
+  const std::string_view base = key.substr(0, end + kEnd.size());
+  return jobs::Queue::with_base(base) ? base : std::string_view();
 }
 
 /// Counts keys of queues, and remembers the first few queues.

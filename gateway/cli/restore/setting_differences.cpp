@@ -7,6 +7,7 @@
 
 #include "gateway/cli/data/printable.hpp"
 #include "gateway/cli/shell_command.hpp"
+#include "topology/min_in_sync.hpp"
 
 namespace dkv::cli {
 
@@ -29,7 +30,7 @@ std::string duration_argument(std::uint64_t ms) {
 }
 
 SettingValue min_in_sync_setting(const Topology& topology) {
-  if (topology.min_in_sync == 1 && !topology.allows_one_copy) return {"the default", "min-in-sync default"};
+  if (has_default_min_in_sync(topology)) return {"the default", "min-in-sync default"};
   const std::string copies = std::to_string(topology.min_in_sync);
   return {copies, "min-in-sync " + copies};
 }

@@ -1,6 +1,7 @@
 #include "gateway/client/requests/dispatcher.hpp"
 
 #include <algorithm>
+#include <numeric>
 #include <set>
 
 #include "gateway/client/connections/awaiting.hpp"
@@ -45,19 +46,26 @@ bool Dispatcher::must_wait(std::span<const Operation> operations) {
   return std::ranges::any_of(targets, [this](const Target& target) { return flights_.has_any(target); });
 }
 
-Ticket Dispatcher::resume(std::span<const Operation> operations, CallOptions how,
-                          std::vector<OperationResult> results) {
-  auto reserve_value = std::exchange(how.reserve_value, nullptr);
-  Batch& batch = batches_.open(operations, std::move(how), false, PendingBatches::Storage::copied);
-  const Ticket ticket = batch.ticket;
-  Flight flight{.peer = Transport::kLocalPeer};
-  flight.shares.push_back({ticket, 0, static_cast<std::uint32_t>(batch.order.size()), {}});
-  std::vector<OperationResult> of_valid;
-  for (const std::uint32_t place : batch.order) of_valid.push_back(std::move(results[place]));
-  rpc::Reply reply{0, std::move(of_valid)};
-  replies_.on_reply(flight, reply);
-  if (Batch* const unfinished = batches_.find(ticket)) unfinished->reserve_value = std::move(reserve_value);
-  return ticket;
+std::pair<Ticket, std::uint64_t> Dispatcher::adopt(std::span<const Operation> operations, CallOptions how,
+                                                   bool atomic) {
+  Batch& batch = batches_.open(operations, std::move(how), atomic, PendingBatches::Storage::copied);
+  DKV_ASSERT(batch.guard_of.empty());
+  const std::pair adopted(batch.ticket, cluster_.next_request_id());
+  if (batch.order.empty()) {
+    batches_.complete_if_done(batch);
+    return adopted;
+  }
+  Flight flight{rpc::Type::operations, Transport::kLocalPeer,
+                std::ranges::any_of(operations, is_unsafe_to_repeat), static_cast<bool>(batch.once)};
+  // The reply also has results for the operations that open() has refused.
+  std::vector<std::uint32_t> places(operations.size());
+  std::iota(places.begin(), places.end(), 0U);
+  flight.shares.push_back(batch.share_of(places));
+  for (const Operation& operation : operations) flight.codes.push_back(operation.code);
+  batch.flights.push_back(adopted.second);
+  batch.last_peer = flight.peer;
+  flights_.add(adopted.second, std::move(flight));
+  return adopted;
 }
 
 std::vector<OperationResult> Dispatcher::execute(std::span<const Operation> operations, CallOptions how,

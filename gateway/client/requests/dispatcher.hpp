@@ -39,9 +39,10 @@ class Dispatcher {
   /// Starts a batch; keys and values are copied. It leaves with the next flush() or turn(), or earlier.
   /// Waits while too many flights are on their way, unless the batch is a wait or concerns a lease.
   Ticket submit(std::span<const Operation> operations, CallOptions how, bool atomic = false);
-  /// Like submit(), for a plain batch to which the local node has given `results`. It retries what they ask
-  /// for. Their values have been reserved already.
-  Ticket resume(std::span<const Operation> operations, CallOptions how, std::vector<OperationResult> results);
+  /// Like submit(), for a batch without order guards whose first attempt the caller has sent to the local
+  /// node. Returns the request id that the reply must have. Without a reply, that attempt counts as lost.
+  std::pair<Ticket, std::uint64_t> adopt(std::span<const Operation> operations, CallOptions how, bool atomic);
+  void on_local_reply(rpc::Reply reply) { on_message(Transport::kLocalPeer, Received(reply)); }
   /// Starts a batch and waits for its results. Encodes directly from the caller's keys and values.
   std::vector<OperationResult> execute(std::span<const Operation> operations, CallOptions how, bool atomic);
   /// Sends what has gathered.

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <random>
 
+#include "gateway/client/requests/request_options.hpp"
+#include "messages/check_beside_write.hpp"
 #include "messages/limits.hpp"
 #include "messages/order_guard.hpp"
 #include "messages/own_bytes.hpp"
@@ -23,12 +25,6 @@ constexpr std::chrono::milliseconds kWithdrawalTime{500};
 void copy_into_storage(Batch& batch) {
   const auto operation_at = [&](std::size_t i) -> Operation& { return batch.operations[batch.order[i]]; };
   own_bytes(batch.order.size(), operation_at, batch.storage);
-}
-
-bool has_check_and_write(std::span<const Operation> operations) {
-  return operations.size() > 1 &&
-         std::ranges::find(operations, OpCode::check, &Operation::code) != operations.end() &&
-         std::ranges::any_of(operations, [](const Operation& operation) { return writes(operation); });
 }
 
 /// Two clients draw the same id with a chance of 1 in 2^63.
@@ -104,8 +100,7 @@ void PendingBatches::number_writes(Batch& batch, const CallOptions& how) {
     next_once_.number += batch.operations.size();
   }
   batch.unanswered.assign(batch.once ? batch.operations.size() : 0, false);
-  for (std::size_t i = 0; i < batch.first_guard(); ++i)
-    batch.operations[i].number = batch.once && !batch.atomic ? batch.once.number + i : 0;
+  number_operations(std::span(batch.operations).first(batch.first_guard()), batch.once, batch.atomic);
 }
 
 void PendingBatches::begin_wait(Batch& batch, const CallOptions& how) {

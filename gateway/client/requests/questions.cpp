@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "messages/release_number.hpp"
+
 namespace dkv::client {
 
 namespace {
@@ -103,8 +105,8 @@ void Questions::on_reply(Peer peer, std::uint64_t id, Result<rpc::Reply> reply) 
   const rpc::Type type = asked->question.request.type;
   if (error != nullptr && error->code == Errc::bad_request &&
       (type == rpc::Type::status || type == rpc::Type::topology)) {
-    asked->answer =
-        Error{Errc::bad_request, asked->question.endpoint + " runs a release before 0.8.0; upgrade it"};
+    asked->answer = Error{Errc::bad_request, asked->question.endpoint + " runs a release before " +
+                                                 to_string(kOldestSupportedRelease) + "; upgrade it"};
     return;
   }
   asked->answer = error != nullptr ? cluster_.on_error(peer, *error) : std::move(reply);

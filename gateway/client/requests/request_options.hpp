@@ -1,10 +1,19 @@
 // How a client executes an rpc::Request that came from elsewhere, such as an HTTP batch.
 #pragma once
 
+#include <span>
+
 #include "gateway/client/options.hpp"
 #include "messages/rpc.hpp"
 
 namespace dkv::client {
+
+/// Gives each write the identity by which a shard recognizes its repetition. An atomic batch has only its
+/// own.
+inline void number_operations(std::span<Operation> operations, OnceId once, bool is_atomic) {
+  for (std::size_t i = 0; i < operations.size(); ++i)
+    operations[i].number = once && !is_atomic ? once.number + i : 0;
+}
 
 /// The request's modes and idempotency id, without its session.
 inline CallOptions call_options_of(const rpc::Request& request) {

@@ -17,7 +17,7 @@ namespace dkv::client {
 class ScanRound {
  public:
   /// Reads about `wanted` items from the start of `range`. Requires a dispatcher that has a topology.
-  /// With `slot`, in which all of the range must lie, it asks only that slot's shard.
+  /// With `slot`, it asks only that slot's shard.
   ScanRound(Dispatcher& dispatcher, const ScanOptions& options, const KeyRange& range, std::size_t wanted,
             Time until, std::optional<SlotId> slot)
       : dispatcher_(dispatcher),

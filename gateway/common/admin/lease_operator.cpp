@@ -20,9 +20,10 @@ constexpr std::chrono::milliseconds kLeaseRetryPause{100};
 constexpr std::size_t kKeysPerListedLease = 5;
 constexpr std::size_t kKeysOfOneLease = 1'000;
 
-std::uint64_t full_coverage(const Topology& topology) {
+std::uint64_t full_coverage() {
   std::uint64_t sum = 0;
-  for (SlotId slot; slot.value < topology.slots.size(); ++slot.value) sum += lease_admin::coverage_of(slot);
+  for (SlotId slot; slot.value < std::uint16_t{kSlotCount}; ++slot.value)
+    sum += lease_admin::coverage_of(slot);
   return sum;
 }
 
@@ -206,8 +207,7 @@ Result<LeaseOperator::Answers> LeaseOperator::ask_all(const lease_admin::Query& 
       if (!answer) silent.push_back(topology_->find_shard(shard)->name);
       if (answer) coverage += answer->coverage;
     }
-    if (silent.empty() && (coverage == full_coverage(*topology_) || !page.unavailable_shards.empty()))
-      return answers;
+    if (silent.empty() && (coverage == full_coverage() || !page.unavailable_shards.empty())) return answers;
   } while (may_retry());
   if (silent.empty()) return Error{Errc::unavailable, "slots are moving between shards; retry"};
   page.unavailable_shards.insert(page.unavailable_shards.end(), silent.begin(), silent.end());

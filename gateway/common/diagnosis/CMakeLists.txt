@@ -5,4 +5,4 @@ dkv_library(dkv_diagnosis
           findings/reported_conditions.cpp findings/disk_findings.cpp measures/port_probe.cpp measures/write_risk.cpp
           advice/advised_command.cpp advice/down_nodes.cpp advice/folding.cpp advice/node_choice.cpp advice/outage_summary.cpp
   LINKS dkv_client
-  USES dkv_planners dkv_json dkv_text nlohmann_json::nlohmann_json)
+  USES dkv_planners dkv_json dkv_text nlohmann_json::nlohmann_json PkgConfig::fmt)

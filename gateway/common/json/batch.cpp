@@ -10,6 +10,7 @@
 #include "gateway/common/json/value_writer.hpp"
 #include "gateway/text/lease_text.hpp"
 #include "gateway/text/operation_text.hpp"
+#include "messages/check_beside_write.hpp"
 #include "messages/limits.hpp"
 #include "messages/try.hpp"
 
@@ -58,7 +59,6 @@ class Reader {
   }
 
   std::shared_ptr<const void> owner() const { return kept_; }
-  bool has_check() const { return has_check_; }
 
  private:
   static std::optional<OpCode> code_of(std::string_view name) {
@@ -171,7 +171,6 @@ class Reader {
     if (!if_value) return if_value.error();
     const int given = (*if_match ? 1 : 0) + (*if_none_match ? 1 : 0) + (*if_value ? 1 : 0);
     if (given == 0 && operation.code != OpCode::check) return {};
-    has_check_ = has_check_ || operation.code == OpCode::check;
     if (given > 1) return bad("give only one of 'if_match', 'if_none_match' and 'if_value'");
     // A JSON string needs no further quotes, and the command line prints versions without them.
     const auto version = *if_match ? parse_position(**if_match) : std::nullopt;
@@ -200,7 +199,6 @@ class Reader {
 
   std::shared_ptr<BatchJobs>* const jobs_;
   JsonFields fields_;
-  bool has_check_ = false;
   std::shared_ptr<std::string> kept_ = std::make_shared<std::string>();
 };
 
@@ -255,8 +253,7 @@ Result<rpc::Request> read_batch_with(simdjson::dom::parser& parser, std::string_
     if (!read) return in_operation(index, read.error());
     ++index;
   }
-  const auto is_write = [](const Operation& operation) { return writes(operation); };
-  if (reader.has_check() && !request.atomic && std::ranges::any_of(request.operations, is_write)) {
+  if (!request.atomic && has_check_and_write(request.operations)) {
     return bad(
         "a check stops the writes beside it only in an atomic batch; set 'atomic' to true, or send the check "
         "separately");

@@ -29,6 +29,11 @@ class JsonWriter {
   void open_array(std::string_view name);
   void close_array() { append("]"); }
 
+  /// An element of the open array.
+  void number(std::uint64_t value) {
+    separate();
+    append_number(value);
+  }
   void boolean(std::string_view name, bool value);
   void number(std::string_view name, std::uint64_t value);
   /// Requires ASCII that needs no escapes.

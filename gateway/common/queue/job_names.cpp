@@ -8,6 +8,7 @@
 
 #include "gateway/text/utf8.hpp"
 #include "messages/codec/base64.hpp"
+#include "messages/duration_text.hpp"
 #include "messages/operation.hpp"
 #include "topology/access/keys.hpp"
 
@@ -16,8 +17,8 @@ namespace dkv::jobs {
 namespace {
 
 /// In the order of Folder.
-constexpr std::array<std::string_view, 6> kFolderNames = {"ready/", "later/", "holds/",
-                                                          "tries/", "dead/",  "ids/"};
+constexpr std::array<std::string_view, 7> kFolderNames = {"ready/", "later/", "holds/", "tries/",
+                                                          "dead/",  "ids/",   "errors/"};
 constexpr std::size_t kTimeDigits = 16;
 constexpr std::size_t kIdDigits = 24;
 constexpr std::size_t kHashBytes = 16;
@@ -52,9 +53,9 @@ std::optional<std::string> from_base64url(std::string_view encoded) {
   return from_base64(text.append((4 - text.size() % 4) % 4, '='));
 }
 
-/// Removes and returns what precedes the next dot.
-std::string_view take_receipt_part(std::string_view& text) {
-  const std::string_view part = text.substr(0, text.find('.'));
+/// Removes and returns what precedes the next separator.
+std::string_view take_part(std::string_view& text, char separator = '.') {
+  const std::string_view part = text.substr(0, text.find(separator));
   text.remove_prefix(std::min(part.size() + 1, text.size()));
   return part;
 }
@@ -81,20 +82,40 @@ std::optional<JobPath> JobPath::parse(std::string_view text) {
   return std::nullopt;
 }
 
-JobPath JobPath::make(std::chrono::milliseconds delay) {
-  if (delay.count() == 0) return {Folder::ready, job_name(rising_now_us(), new_job_id())};
-  return {Folder::later, job_name(now_us() + static_cast<std::uint64_t>(delay.count()) * 1000, new_job_id())};
+JobPath JobPath::make(std::chrono::milliseconds delay) { return make(delay, new_job_id()); }
+
+JobPath JobPath::make(std::chrono::milliseconds delay, std::string_view id) {
+  if (delay.count() == 0) return {Folder::ready, job_name(rising_now_us(), id)};
+  return {Folder::later, job_name(now_us() + static_cast<std::uint64_t>(delay.count()) * 1000, id)};
 }
 
 std::string JobPath::text() const { return std::string(folder_name(folder)).append(name); }
+
+std::optional<Death> Death::parse(std::string_view text) {
+  const std::int64_t time_us = parse_counter(take_part(text, ' ')).value_or(-1);
+  const std::int64_t tries = parse_counter(take_part(text, ' ')).value_or(-1);
+  if (time_us < 0 || tries < 0) return std::nullopt;
+  return Death{static_cast<std::uint64_t>(time_us), static_cast<std::uint64_t>(tries), std::string(text)};
+}
+
+std::string Death::text() const {
+  return std::to_string(time_us) + ' ' + std::to_string(tries) + ' ' + error;
+}
 
 Result<Queue> Queue::named(std::string_view name) {
   if (const char* problem = problem_of_queue_name(name))
     return Error{Errc::bad_request, std::string("the queue's name ") + problem};
   const std::size_t last = name.rfind('/') + 1;  // 0 without a slash
   std::string base(name.substr(0, last));
-  base.append("{").append(name.substr(last)).append("}.queue/");
+  base.append("{").append(name.substr(last)).append(kBaseEnd);
   return Queue(std::string(name), std::move(base));
+}
+
+std::optional<Queue> Queue::with_base(std::string_view key) {
+  const std::size_t brace = key.find('{');
+  if (brace == std::string_view::npos || !key.ends_with(kBaseEnd)) return std::nullopt;
+  auto queue = named(std::string(key.substr(0, key.size() - kBaseEnd.size())).erase(brace, 1));
+  return queue && queue->base() == key ? std::optional(std::move(*queue)) : std::nullopt;
 }
 
 std::string Queue::key(Folder folder, std::string_view name) const {
@@ -112,9 +133,9 @@ std::string Queue::id_key(std::string_view idempotency_key, std::size_t ordinal,
 
 Result<Receipt> Receipt::parse(std::string_view text) {
   std::string_view rest = text;
-  const auto queue = Queue::named(from_base64url(take_receipt_part(rest)).value_or(""));
-  const Folder folder = take_receipt_part(rest) == "r" ? Folder::ready : Folder::later;
-  const std::string_view name = take_receipt_part(rest);
+  const auto queue = Queue::named(from_base64url(take_part(rest)).value_or(""));
+  const Folder folder = take_part(rest) == "r" ? Folder::ready : Folder::later;
+  const std::string_view name = take_part(rest);
   const auto version = parse_position(rest);
   if (queue && is_job_name(name) && version) {
     Receipt receipt{*queue, {folder, std::string(name)}, *version};
@@ -169,19 +190,14 @@ bool is_job_id(std::string_view text) {
   return text.size() == kIdDigits && std::all_of(text.begin(), text.end(), is_hex_digit);
 }
 
-std::optional<std::chrono::milliseconds> parse_time_span(std::string_view text) {
-  for (const std::string_view zero : {"0", "0ms", "0s", "0m", "0h", "0d"}) {
-    if (text == zero) return std::chrono::milliseconds(0);
-  }
-  const auto ttl = parse_ttl(text);
-  if (!ttl || ttl->kind != Ttl::Kind::limited) return std::nullopt;
-  return std::chrono::milliseconds(ttl->ms);
-}
-
-Result<std::chrono::milliseconds> read_delay(std::string_view text) {
-  if (const auto delay = parse_time_span(text)) return *delay;
-  return Error{Errc::bad_request,
-               "'delay' must be a duration with ms, s, m, h or d, such as 0s or 5m, of at most 100 years"};
+Result<std::chrono::milliseconds> read_delay(std::string_view text, std::string_view name) {
+  const auto delay = parse_duration(text);
+  if (delay && *delay <= kMaxJobDelay) return *delay;
+  return Error{
+      Errc::bad_request,
+      "'" + std::string(name) +
+          (delay ? "' is longer than 50 years. Is it a timestamp? Give the time from now"
+                 : "' must be a duration with ms, s, m, h or d, such as 0s or 5m, of at most 50 years")};
 }
 
 Result<void> check_job_size(std::size_t bytes) {

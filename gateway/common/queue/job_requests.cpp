@@ -25,6 +25,14 @@ void put_job(RequestBuilder& batch, std::string key, OperationResult read) {
   batch.put(std::move(key), std::move(read.value)).content_type = type;
 }
 
+void put_dead_job(RequestBuilder& batch, const Queue& queue, const JobPath& job, OperationResult read,
+                  const Tries& tries, std::string error) {
+  put_job(batch, queue.key(Folder::dead, job.name), std::move(read));
+  const bool is_short = error.size() <= kShortJobErrorBytes;
+  const Death death{now_us(), tries.count, std::move(error)};
+  batch.put(queue.key(Folder::errors, job.name), death.text()).uses_quota_reserve = is_short;
+}
+
 }  // namespace
 
 RequestBuilder::RequestBuilder(bool is_atomic) {
@@ -49,18 +57,15 @@ Tries Tries::of(const OperationResult& read) {
   return {static_cast<std::uint64_t>(std::max<std::int64_t>(count, 0)), read.version};
 }
 
-rpc::Request claim_request(const Queue& queue, const JobPath& job, const Tries& tries,
-                           std::chrono::milliseconds hold) {
-  RequestBuilder batch;
+void add_claim_of(RequestBuilder& batch, const Queue& queue, const JobPath& job, const Tries& tries,
+                  std::chrono::milliseconds hold, std::string_view worker) {
   batch.add(OpCode::get, queue.key(job)).tells_type = true;
   batch.add(OpCode::check, queue.key(job), {Condition::Kind::exists});
-  batch.put(queue.key(Folder::holds, job.name), "", kIfMissing).ttl = ttl_of_hold(hold);
+  batch.put(queue.key(Folder::holds, job.name), std::string(worker), kIfMissing).ttl = ttl_of_hold(hold);
   batch.put(queue.key(Folder::tries, job.name), std::to_string(tries.count + 1), if_unchanged(tries.version));
-  return std::move(batch.request);
 }
 
-rpc::Request release_request(const Receipt& receipt, std::uint64_t earlier_tries) {
-  RequestBuilder batch;
+void add_release(RequestBuilder& batch, const Receipt& receipt, std::uint64_t earlier_tries) {
   const Condition is_newest{Condition::Kind::version, receipt.tries_version};
   const std::string tries_key = receipt.queue.key(Folder::tries, receipt.job.name);
   if (earlier_tries == 0) {
@@ -69,46 +74,39 @@ rpc::Request release_request(const Receipt& receipt, std::uint64_t earlier_tries
     batch.put(tries_key, std::to_string(earlier_tries), is_newest);
   }
   batch.add(OpCode::remove, receipt.queue.key(Folder::holds, receipt.job.name));
-  return std::move(batch.request);
 }
 
-rpc::Request read_request(const Queue& queue, const JobPath& job, std::uint32_t max_value_bytes) {
-  RequestBuilder batch;
-  Operation& get = batch.add(OpCode::get, queue.key(job));
-  get.tells_type = true;
-  get.max_value_bytes = max_value_bytes;
+void add_read(RequestBuilder& batch, const Queue& queue, const JobPath& job) {
+  batch.add(OpCode::get, queue.key(job)).tells_type = true;
   batch.add(OpCode::get, queue.key(Folder::tries, job.name));
-  return std::move(batch.request);
 }
 
-rpc::Request set_aside_request(const Queue& queue, const JobPath& job, OperationResult read,
-                               const Tries& tries) {
-  RequestBuilder batch;
+void add_set_aside(RequestBuilder& batch, const Queue& queue, const JobPath& job, OperationResult read,
+                   const Tries& tries, std::string error) {
   batch.add(OpCode::check, queue.key(Folder::holds, job.name), kIfMissing);
   batch.add(OpCode::remove, queue.key(Folder::tries, job.name), if_unchanged(tries.version));
   batch.add(OpCode::remove, queue.key(job), if_unchanged(read.version));
-  put_job(batch, queue.key(Folder::dead, job.name), std::move(read));
-  return std::move(batch.request);
+  put_dead_job(batch, queue, job, std::move(read), tries, std::move(error));
 }
 
-rpc::Request give_back_request(const Receipt& receipt, OperationResult read, const Tries& tries,
-                               std::chrono::milliseconds delay) {
-  const std::uint64_t due_us = rising_now_us() + static_cast<std::uint64_t>(delay.count()) * 1000;
-  const std::string name = job_name(due_us, id_of(receipt.job.name));
-  RequestBuilder batch;
+void add_give_back(RequestBuilder& batch, const Receipt& receipt, OperationResult read, const Tries& tries,
+                   const GivingBack& how) {
+  const Queue& queue = receipt.queue;
   add_finish(batch, receipt);
-  put_job(batch, receipt.queue.key(delay.count() == 0 ? Folder::ready : Folder::later, name),
-          std::move(read));
-  batch.put(receipt.queue.key(Folder::tries, name), std::to_string(tries.count));
-  return std::move(batch.request);
+  if (how.kind == GivingBack::Kind::set_aside)
+    return put_dead_job(batch, queue, receipt.job, std::move(read), tries, how.error);
+  const JobPath job = JobPath::make(how.delay, id_of(receipt.job.name));
+  put_job(batch, queue.key(job), std::move(read));
+  const std::uint64_t uncounted = how.kind == GivingBack::Kind::snooze ? 1 : 0;
+  if (tries.count > uncounted)
+    batch.put(queue.key(Folder::tries, job.name), std::to_string(tries.count - uncounted));
 }
 
-rpc::Request extend_request(const Receipt& receipt, std::chrono::milliseconds hold) {
-  RequestBuilder batch;
+void add_extension(RequestBuilder& batch, const Receipt& receipt, std::chrono::milliseconds hold,
+                   std::string_view worker) {
   batch.add(OpCode::check, receipt.queue.key(Folder::tries, receipt.job.name),
             {Condition::Kind::version, receipt.tries_version});
-  batch.put(receipt.queue.key(Folder::holds, receipt.job.name), "").ttl = ttl_of_hold(hold);
-  return std::move(batch.request);
+  batch.put(receipt.queue.key(Folder::holds, receipt.job.name), std::string(worker)).ttl = ttl_of_hold(hold);
 }
 
 void add_finish(RequestBuilder& batch, const Receipt& receipt) {
@@ -118,12 +116,13 @@ void add_finish(RequestBuilder& batch, const Receipt& receipt) {
   batch.add(OpCode::remove, receipt.queue.key(receipt.job));
 }
 
-void add_drop(RequestBuilder& batch, const rpc::ScanItem& dead) {
+void add_drop(RequestBuilder& batch, const Queue& queue, const rpc::ScanItem& dead) {
   batch.add(OpCode::remove, dead.key, if_unchanged(dead.version));
+  batch.add(OpCode::remove, queue.key(Folder::errors, dead.key.substr(queue.key(Folder::dead).size())));
 }
 
 void add_revival(RequestBuilder& batch, const Queue& queue, rpc::ScanItem dead) {
-  add_drop(batch, dead);
+  add_drop(batch, queue, dead);
   const std::string name = job_name(rising_now_us(), id_of(dead.key.substr(queue.key(Folder::dead).size())));
   const std::string_view type = batch.keep(std::move(dead.content_type));
   batch.put(queue.key(Folder::ready, name), std::move(dead.value)).content_type = type;
@@ -170,12 +169,6 @@ Error receipt_has_ended() {
           "the receipt has ended: the job was finished, given back, set aside or taken again"};
 }
 
-Error queue_error(const OperationResult& failure) {
-  // The router names the operations that it refuses, which the caller has never seen.
-  const std::size_t reason = failure.message.find(" until transactions are enabled");
-  if (failure.code != Errc::bad_request || reason == std::string::npos)
-    return {failure.code, failure.message};
-  return {failure.code, "job queues are refused" + failure.message.substr(reason)};
-}
+Error queue_error(const OperationResult& failure) { return {failure.code, failure.message}; }
 
 }  // namespace dkv::jobs

@@ -40,30 +40,45 @@ struct Tries {
   Position version{};  // zero: it is missing
 };
 
-/// The places of results, in the replies to claim_request() and read_request().
+/// The places of results, among those of add_claim_of() and add_read().
 inline constexpr std::size_t kJobResult = 0;
 inline constexpr std::size_t kTriesResult = 1;
 inline constexpr std::size_t kClaimedTriesResult = 3;
 
 /// Holds the job, counts a try and reads the job.
-rpc::Request claim_request(const Queue& queue, const JobPath& job, const Tries& tries,
-                           std::chrono::milliseconds hold);
+inline constexpr std::size_t kClaimOperations = 4;
+void add_claim_of(RequestBuilder& batch, const Queue& queue, const JobPath& job, const Tries& tries,
+                  std::chrono::milliseconds hold, std::string_view worker);
 /// Undoes a claim whose taker has gone. `earlier_tries`: the count before it.
-rpc::Request release_request(const Receipt& receipt, std::uint64_t earlier_tries);
-/// Reads the job and its tries. See Operation::max_value_bytes.
-rpc::Request read_request(const Queue& queue, const JobPath& job, std::uint32_t max_value_bytes = UINT32_MAX);
-/// `read`: the job, as read_request() has found it.
-rpc::Request set_aside_request(const Queue& queue, const JobPath& job, OperationResult read,
-                               const Tries& tries);
-rpc::Request give_back_request(const Receipt& receipt, OperationResult read, const Tries& tries,
-                               std::chrono::milliseconds delay);
-rpc::Request extend_request(const Receipt& receipt, std::chrono::milliseconds hold);
+void add_release(RequestBuilder& batch, const Receipt& receipt, std::uint64_t earlier_tries);
+/// Reads the job and its tries.
+inline constexpr std::size_t kReadOperations = 2;
+void add_read(RequestBuilder& batch, const Queue& queue, const JobPath& job);
+/// For a job that nobody holds. `read`: the job, as add_read() has found it.
+void add_set_aside(RequestBuilder& batch, const Queue& queue, const JobPath& job, OperationResult read,
+                   const Tries& tries, std::string error);
+
+/// Only an error of up to this size may exceed a full quota. Longer ones would use up the reserve that takes
+/// need.
+inline constexpr std::size_t kShortJobErrorBytes = 100;
+
+/// How a worker ends a try without finishing the job.
+struct GivingBack {
+  enum class Kind : std::uint8_t { retry, snooze, set_aside };
+  Kind kind = Kind::retry;
+  std::chrono::milliseconds delay{};  // unless it sets the job aside
+  std::string error{};                // if it does
+};
+void add_give_back(RequestBuilder& batch, const Receipt& receipt, OperationResult read, const Tries& tries,
+                   const GivingBack& how);
+void add_extension(RequestBuilder& batch, const Receipt& receipt, std::chrono::milliseconds hold,
+                   std::string_view worker);
 
 /// The first of them fails if the receipt has ended.
 inline constexpr std::size_t kFinishOperations = 3;
 void add_finish(RequestBuilder& batch, const Receipt& receipt);
 /// `dead`: a record in the queue's folder of dead jobs.
-void add_drop(RequestBuilder& batch, const rpc::ScanItem& dead);
+void add_drop(RequestBuilder& batch, const Queue& queue, const rpc::ScanItem& dead);
 void add_revival(RequestBuilder& batch, const Queue& queue, rpc::ScanItem dead);
 
 /// Stores `job` at Queue::id_key() unless a name is there, and reads it. The request must not be atomic,
@@ -76,7 +91,6 @@ Result<JobPath> stored_name(std::span<const OperationResult> results, const JobP
 /// The result that has aborted an atomic batch, or null.
 const OperationResult* failure_in(std::span<const OperationResult> results);
 Error receipt_has_ended();
-/// A step's error, in the terms of queues.
 Error queue_error(const OperationResult& failure);
 
 }  // namespace dkv::jobs

@@ -17,6 +17,9 @@ inline constexpr std::uint64_t kCountCap = 10'000;
 
 using Scanner = std::function<Result<ScanResult>(ScanOptions)>;
 
+/// A scan of the folder's keys, without their values. `from`: what follows the folder in the first key.
+ScanOptions keys_in(const Queue& queue, Folder folder, std::string_view from, std::size_t limit);
+
 struct PageAsked {
   Folder folder = Folder::ready;  // or later
   std::string from;               // what follows the folder in the first key
@@ -42,11 +45,16 @@ struct QueueCounts {
   std::uint64_t ready = 0;  // due and not held
   std::uint64_t held = 0;
   std::uint64_t delayed = 0;
+  std::uint64_t retrying = 0;  // those of the delayed that have used a try
   std::uint64_t dead = 0;
   std::optional<std::uint64_t> oldest_age_ms;  // since a job that is ready or held became due
+  std::optional<std::uint64_t> oldest_ready_age_ms;
+  std::optional<std::uint64_t> last_death_us;  // of the dead jobs that remain
   bool is_capped = false;                      // some counts may be too low
+  bool is_paused = false;
 };
 
-Result<QueueCounts> count_jobs(const Scanner& scan, const Queue& queue, std::uint64_t now_us);
+/// A queue whose keys fit into one page costs one scan, and another if it has dead jobs.
+Result<QueueCounts> count_jobs(const Scanner& scan_store, const Queue& queue, std::uint64_t now_us);
 
 }  // namespace dkv::jobs

@@ -11,10 +11,9 @@ constexpr std::chrono::microseconds kLongestTimer = std::chrono::seconds(5);
 /// While the watch reports nothing, claims are remembered up to this number.
 constexpr std::size_t kMaxRememberedClaims = 4096;
 
-std::optional<JobPath> job_path_in(std::string_view key) {
-  constexpr std::string_view kBaseEnd = "}.queue/";  // a queue's name has no braces
-  const std::size_t at = key.find(kBaseEnd);
-  return at == std::string_view::npos ? std::nullopt : JobPath::parse(key.substr(at + kBaseEnd.size()));
+std::string_view below_base(std::string_view key) {
+  const std::size_t at = key.find(Queue::kBaseEnd);
+  return at == std::string_view::npos ? std::string_view() : key.substr(at + Queue::kBaseEnd.size());
 }
 
 }  // namespace
@@ -23,9 +22,11 @@ std::vector<JobChange> job_changes_in(const std::vector<WatchedEvent>& events) {
   using Kind = JobChange::Kind;
   std::vector<JobChange> changes;
   for (const WatchedEvent& event : events) {
-    auto job = job_path_in(event.key);
-    if (!job || (!job->is_queued() && job->folder != Folder::holds)) continue;
+    const std::string_view path = below_base(event.key);
     const bool is_put = event.type == EventType::put;
+    if (!is_put && path == Queue::kPauseName) changes.push_back({Kind::resumed});
+    auto job = JobPath::parse(path);
+    if (!job || (!job->is_queued() && job->folder != Folder::holds)) continue;
     const Kind kind =
         job->is_queued() ? (is_put ? Kind::added : Kind::taken) : (is_put ? Kind::taken : Kind::freed);
     // A finish deletes the hold, and then the job.
@@ -74,12 +75,20 @@ void JobWindow::forget(bool has_gap) {
   std::erase_if(claims_, [&](const auto& claim) { return has_gap || claim.second == Claim::ended; });
 }
 
+bool JobWindow::is_short(const Lane& lane, std::size_t spread, const Moment& now) const {
+  if (!lane.mark || lane.jobs.size() >= std::min(spread, page_of(lane))) return false;
+  const bool knows_all_due = lane.folder == Folder::later && !lane.jobs.empty() &&
+                             time_of(lane.jobs.rbegin()->first) > now.system_us;
+  return !knows_all_due;
+}
+
+bool JobWindow::needs_scan(std::size_t spread, const Moment& now) const {
+  return scan_ || std::ranges::any_of(lanes_, [&](const Lane& lane) { return is_short(lane, spread, now); });
+}
+
 std::optional<PageAsked> JobWindow::begin_scan(std::size_t spread, std::uint64_t stamp, const Moment& now) {
   for (Lane& lane : lanes_) {
-    if (!lane.mark || lane.jobs.size() >= std::min(spread, page_of(lane))) continue;
-    const bool knows_all_due = lane.folder == Folder::later && !lane.jobs.empty() &&
-                               time_of(lane.jobs.rbegin()->first) > now.system_us;
-    if (knows_all_due) continue;
+    if (!is_short(lane, spread, now)) continue;
     scan_ = Scan{{lane.folder, *std::exchange(lane.mark, std::nullopt), page_of(lane), now.system_us}, stamp};
     return scan_->asked;
   }
@@ -112,6 +121,7 @@ std::optional<JobWindow::Candidate> JobWindow::pick(const Choice& choice, const 
   auto job = oldest->jobs.begin();
   std::advance(job, choice.random % std::min(choice.spread, oldest->jobs.size()));
   if (!is_available(*oldest, job)) job = oldest->jobs.begin();
+  if (job->second.bytes > choice.max_bytes) return std::nullopt;
   const bool is_new = oldest->available_at(*job, 2 * kMaxPatience, now) > now.steady;
   auto entry = oldest->jobs.extract(job);
   claims_[entry.key()] = Claim::running;

@@ -29,11 +29,12 @@ struct Moment {
 struct JobChange {
   enum class Kind : std::uint8_t {
     added,
-    taken,  ///< it has got a hold, or was deleted
-    freed,  ///< its hold has ended
+    taken,    ///< it has got a hold, or was deleted
+    freed,    ///< its hold has ended
+    resumed,  ///< the queue's pause has ended; there is no job
   };
   Kind kind = Kind::added;
-  JobPath job;
+  JobPath job{};
   std::size_t bytes = 0;  // of an added one
 };
 
@@ -57,15 +58,19 @@ class JobWindow {
     std::size_t spread = 1;                // it takes any of so many first jobs
     std::chrono::microseconds patience{};  // but none that is newer than this
     std::uint64_t random = 0;
+    std::size_t max_bytes = SIZE_MAX;  // it gets nothing if that job is larger
   };
 
   /// Each folder lists up to two pages.
   void limit_pages(std::size_t max_keys) { max_page_ = max_keys; }
+  /// Requires a change of a job.
   void apply(const JobChange& change, Time now);
   /// Starts again at the head. `has_gap`: the watch may have left changes out.
   void forget(bool has_gap);
 
-  /// The scan that must come before the next pick(), if any. Requires that none is running.
+  /// Whether a scan must end before the next pick().
+  bool needs_scan(std::size_t spread, const Moment& now) const;
+  /// That scan, if any. Requires that none is running.
   std::optional<PageAsked> begin_scan(std::size_t spread, std::uint64_t stamp, const Moment& now);
   /// Null: it has failed.
   void end_scan(const JobPage* page);
@@ -107,6 +112,7 @@ class JobWindow {
 
   Lane& lane_of(Folder folder) { return lanes_[folder == Folder::ready ? 0 : 1]; }
   std::size_t page_of(const Lane& lane) const { return std::min(lane.page, max_page_); }
+  bool is_short(const Lane& lane, std::size_t spread, const Moment& now) const;
   void list(Lane& lane, const std::string& name, const Listed& job);
 
   std::array<Lane, 2> lanes_{Lane{Folder::ready}, Lane{Folder::later}};

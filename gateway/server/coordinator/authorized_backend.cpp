@@ -60,7 +60,7 @@ Result<void> AuthorizedBackend::admit(rpc::Request& batch) const {
 Result<void> AuthorizedBackend::admit_again(const Operation& operation) const {
   if (caller_ == nullptr) return {};
   const auto present = access_->refresh(caller_);
-  return audited(present ? authorize(*present, operation) : present.error());
+  return present ? audited(authorize(*present, operation), *present) : audited(present.error(), nullptr);
 }
 
 Result<void> AuthorizedBackend::admit_watch(std::string_view prefix) const {
@@ -135,6 +135,17 @@ Result<ScanResult> AuthorizedBackend::scan(const ScanOptions& options) const {
   return backend_.scan(options);
 }
 
+Result<void> AuthorizedBackend::admit_queue_counts() const {
+  if (caller_ != nullptr && !access_->is_current(caller_))
+    return Error{Errc::unavailable, "this node has not reached the cluster's keepers yet"};
+  return admit(UserRole::monitor);
+}
+
+Result<ScanResult> AuthorizedBackend::scan_for_queue_counts(const ScanOptions& options) const {
+  if (const auto allowed = admit_queue_counts(); !allowed) return allowed.error();
+  return backend_.scan(options);
+}
+
 Result<LeasePage> AuthorizedBackend::list_leases(const LeaseListing& listing) const {
   if (const auto allowed = admit(UserRole::admin); !allowed) return allowed.error();
   return backend_.list_leases(listing);
@@ -185,11 +196,11 @@ bool AuthorizedBackend::is_ready(std::chrono::milliseconds timeout) const {
   return status != nullptr && status->ready;
 }
 
-Result<void> AuthorizedBackend::audited(Result<void> decision) const {
+Result<void> AuthorizedBackend::audited(Result<void> decision, const Caller& caller) const {
   if (decision || access_ == nullptr) return decision;
   const std::string& why = decision.error().message;
   access_->log_refusal("http", address_, why);
-  if (access_->is_current()) return decision;
+  if (access_->is_current(caller)) return decision;
   return Error{Errc::unavailable, why + ", but this node has not reached the cluster's keepers yet"};
 }
 

@@ -32,6 +32,8 @@ class AuthorizedBackend {
   Result<void> admit_again(const Operation& operation) const;
   /// For a watch that the server will open. It must be admitted again when the users change.
   Result<void> admit_watch(std::string_view prefix) const;
+  /// For a monitor, once the users are current: a first admin whose token was replaced is one until then.
+  Result<void> admit_queue_counts() const;
 
   /// Sends a status, topology or control request, and waits.
   rpc::Reply call(rpc::Request request, std::chrono::milliseconds timeout, Scope scope = Scope::node) const;
@@ -44,6 +46,8 @@ class AuthorizedBackend {
   std::vector<OperationResult> execute(rpc::Request batch, std::chrono::milliseconds timeout,
                                        std::uint64_t sender) const;
   Result<ScanResult> scan(const ScanOptions& options) const;
+  /// For monitors, whatever their grants. The handler may reveal only the names of queues, and figures.
+  Result<ScanResult> scan_for_queue_counts(const ScanOptions& options) const;
   /// Both are for admins. A revocation is logged.
   Result<LeasePage> list_leases(const LeaseListing& listing) const;
   Result<lease_admin::Entry> revoke_lease(const LeaseId& lease, bool ends_now) const;
@@ -60,7 +64,8 @@ class AuthorizedBackend {
   bool has_hung_thread() const { return backend_.has_hung_thread(); }
 
  private:
-  Result<void> audited(Result<void> decision) const;
+  Result<void> audited(Result<void> decision) const { return audited(std::move(decision), caller_); }
+  Result<void> audited(Result<void> decision, const Caller& caller) const;
 
   Backend& backend_;
   AccessControl* const access_;

@@ -29,9 +29,30 @@ constexpr std::size_t kMaxLocalPayloadBytes = std::size_t{1} << 20;
 constexpr std::size_t kWorkPerRequest = 16;
 /// The client's longest pause between retries.
 constexpr std::chrono::milliseconds kCallSweepInterval{100};
+/// The client adopts a direct attempt after this time. The thread wakes about as often while they are sent.
+constexpr std::chrono::milliseconds kDirectPatience{100};
 
 bool may_meet_quota(const Operation& operation) {
   return operation.code == OpCode::put || operation.code == OpCode::increment;
+}
+
+bool is_plain_batch(const rpc::Request& request) { return !request.atomic && request.client_id == 0; }
+
+/// Whether the client might do more with the results of a direct attempt than to pass them on.
+bool needs_client(const rpc::Request& request, std::span<const OperationResult> results) {
+  const auto is_open = [&](const OperationResult& result) {
+    return judge(result.code, Repeatable::yes) == Verdict::send_again ||
+           (result.code == Errc::too_large &&
+            !is_plain_batch(request));  // other values may have crowded it out
+  };
+  return std::ranges::any_of(results, is_open) || compat::without_types(request, results);
+}
+
+/// Gives the writes the identities that the client gives them in a retry.
+void number_as_client(rpc::Request& request) {
+  const OnceId once = client::call_options_of(request).once;
+  if (!once) request.client_id = 0;
+  client::number_operations(request.operations, once, request.atomic);
 }
 
 Error not_started() { return {Errc::overloaded, "the request waited too long for its turn; retry later"}; }
@@ -55,10 +76,13 @@ void RequestLoop::submit(std::vector<ClusterRequest> requests) {
       return_call(std::move(pending.call), {0, too_many_requests()});
       continue;
     }
-    // cancel() finds only what the client has.
-    !pending.is_for_waits&& is_plain_and_local(pending.call->request, price.payload)
-        ? send_to_router(std::move(pending))
-        : others.push_back(std::move(pending));
+    if (!goes_directly(pending)) {
+      others.push_back(std::move(pending));
+    } else if (is_plain_batch(pending.call->request)) {
+      send_plain(std::move(pending));
+    } else {
+      send_watched(std::move(pending));
+    }
   }
   if (others.empty()) return;
   if (const std::lock_guard lock(mutex_); !is_stopped_) {
@@ -95,9 +119,14 @@ bool RequestLoop::reserve(Pending& pending) {
 }
 
 /// Requires mutex_, and that the loop is not stopped.
-void RequestLoop::add_incoming(Pending pending) {
+void RequestLoop::wake_thread() {
   if (!thread_.joinable()) thread_ = std::thread([this] { run(); });
-  if (incoming_.empty()) router_->wake();
+  router_->wake();
+}
+
+/// Requires the same.
+void RequestLoop::add_incoming(Pending pending) {
+  if (incoming_.empty()) wake_thread();
   incoming_.push_back(std::move(pending));
 }
 
@@ -110,8 +139,10 @@ void RequestLoop::learn(const Topology& topology, NodeId self) {
   has_quotas_ = !topology.quotas.empty();
   bool is_all_local = true;
   for (std::size_t slot = 0; slot < kSlotCount; ++slot) {
-    const bool is_local = std::ranges::binary_search(shards, topology.slots[slot]);
-    is_local_slot_[slot].store(is_local, std::memory_order_relaxed);
+    const auto found = std::ranges::lower_bound(shards, topology.slots[slot]);
+    const bool is_local = found != shards.end() && *found == topology.slots[slot];
+    local_shards_[slot].store(is_local ? static_cast<std::uint32_t>(found - shards.begin()) + 1 : 0,
+                              std::memory_order_relaxed);
     is_all_local = is_all_local && is_local;
   }
   is_all_local_ = is_all_local;
@@ -120,61 +151,112 @@ void RequestLoop::learn(const Topology& topology, NodeId self) {
   incoming_topology_ = std::move(news);
 }
 
-/// The client keeps what needs its state across attempts: transactions, idempotent writes, sessions and
-/// waits. It also spreads replica reads, and asks several nodes at once.
-bool RequestLoop::is_plain_and_local(const rpc::Request& request, std::size_t payload) const {
-  if (request.atomic || request.client_id != 0 || request.session || request.wait ||
+/// The client keeps what needs its state from the start: order guards, sessions and waits, and whatever
+/// cancel() must find. It also spreads replica reads, and asks several nodes at once.
+bool RequestLoop::goes_directly(const Pending& pending) const {
+  const rpc::Request& request = pending.call->request;
+  const bool is_resent_in_parts = request.client_id != 0 && !request.atomic && request.operations.size() > 1;
+  const bool needs_guards = is_resent_in_parts && !pending.fixed_order;
+  if (needs_guards || pending.is_for_waits || request.session || request.wait ||
       request.read != ReadMode::linearizable || request.operations.size() > kMaxLocalOperations ||
-      payload > kMaxLocalPayloadBytes)
+      pending.price.payload > kMaxLocalPayloadBytes)
     return false;
+  const auto all = [&](const auto& holds) {
+    return std::ranges::all_of(request.operations, [&](const Operation& operation) {
+      return !is_on_lease(operation.code) && holds(operation);
+    });
+  };
+  const auto shard_of = [this](const Operation& one) { return local_shards_[slot_of(one.key).value].load(); };
+  // The router answers when its slowest shard has. A resend would repeat the reads of the others, after their
+  // writes.
+  if (is_resent_in_parts) {
+    const std::uint32_t first = shard_of(request.operations.front());
+    return first != 0 && all([&](const Operation& one) { return shard_of(one) == first; });
+  }
   const bool is_all_local = is_all_local_;
-  return std::ranges::all_of(request.operations, [&](const Operation& operation) {
-    return !is_on_lease(operation.code) && (is_all_local || is_local_slot_[slot_of(operation.key).value]);
-  });
+  return all([&](const Operation& one) { return is_all_local || shard_of(one) != 0; });
 }
 
 std::size_t RequestLoop::window_cost_of(const Pending& pending) {
   return 1 + pending.price.work / kWorkPerRequest;
 }
 
-void RequestLoop::send_to_router(Pending pending) {
+/// The router gets the caller's own call, which needs no lock and no copy.
+void RequestLoop::send_plain(Pending pending) {
   CallPtr call = std::move(pending.call);
-  options_.router.charge(*call);
-  call->origin.connection = RouterLink::new_connection();
   call->on_reply = [this, sender = std::move(call->on_reply),
                     rest = std::make_shared<Pending>(std::move(pending))](CallPtr answered) {
     answered->on_reply = sender;
+    DirectReply direct{0, std::move(answered->reply), std::move(answered->request.read_charge)};
     rest->call = std::move(answered);
-    on_router_reply(std::move(*rest));
+    on_direct_reply(std::move(*rest), std::move(direct));
   };
+  send_to_router(std::move(call));
+}
+
+/// The router gets a copy, so that the client can go on if a shard loses the call or hangs.
+void RequestLoop::send_watched(Pending pending) {
+  CallPtr call = RouterLink::independent_call(pending.call->request, {});
+  number_as_client(call->request);
+  call->origin.sender = pending.call->origin.sender;
+  call->origin.abandoned = pending.call->origin.abandoned;
+  const auto late_at = std::chrono::steady_clock::now() + kDirectPatience;
+  std::unique_lock lock(mutex_);
+  if (is_stopped_) {
+    lock.unlock();
+    return return_call(std::move(pending.call), {0, too_many_requests()});
+  }
+  if (!watch_at_) {
+    wake_thread();
+    watch_at_ = late_at;
+  }
+  const std::uint64_t attempt = pending.attempt = ++last_attempt_;
+  watched_.emplace_hint(watched_.end(), attempt, Watched{std::move(pending), late_at});
+  lock.unlock();
+  call->on_reply = [this, attempt](CallPtr answered) {
+    on_watched_reply({attempt, std::move(answered->reply), std::move(answered->request.read_charge)});
+  };
+  send_to_router(std::move(call));
+}
+
+void RequestLoop::send_to_router(CallPtr call) const {
+  options_.router.charge(*call);
+  call->origin.connection = RouterLink::new_connection();
   options_.router.submit(std::move(call));
 }
 
-void RequestLoop::on_router_reply(Pending pending) {
-  Call& call = *pending.call;
-  const auto read_charge = std::move(call.request.read_charge);  // it lasts until the values are reserved
-  const std::vector<Operation>& operations = call.request.operations;
-  auto results = results_of(std::move(call.reply.body), operations.size());
-  bool is_final = true;
-  std::size_t value_bytes = 0;
-  for (std::size_t i = 0; i < operations.size(); ++i) {
-    const Repeatable repeatable = writes(operations[i]) ? Repeatable::no : Repeatable::yes;
-    is_final = is_final && judge(results[i].code, repeatable) != Verdict::send_again;
-    value_bytes += results[i].value.size();
+void RequestLoop::on_watched_reply(DirectReply direct) {
+  std::unique_lock lock(mutex_);
+  if (auto watched = watched_.extract(direct.attempt)) {
+    lock.unlock();
+    return on_direct_reply(std::move(watched.mapped().pending), std::move(direct));
   }
-  if (pending.reserve_value && value_bytes > 0 && !pending.reserve_value(value_bytes)) {
-    results = results_of(Error{Errc::overloaded, "no memory for the value; retry later"}, results.size());
-    is_final = true;
+  if (is_stopped_) return;
+  incoming_replies_.push_back(std::move(direct));
+  wake_thread();
+}
+
+void RequestLoop::on_direct_reply(Pending pending, DirectReply direct) {
+  const rpc::Request& request = pending.call->request;
+  auto results = results_of(std::move(direct.reply.body), request.operations.size());
+  if (needs_client(request, results)) {
+    if (const std::lock_guard lock(mutex_); !is_stopped_) {
+      direct.attempt = pending.attempt = ++last_attempt_;
+      direct.reply.body = std::move(results);
+      add_incoming(std::move(pending));
+      return incoming_replies_.push_back(std::move(direct));
+    }
+    direct.reply.body = rpc::no_reply(rpc::has_writes(request));
+  } else {
+    std::size_t value_bytes = 0;
+    for (const OperationResult& result : results) value_bytes += result.value.size();
+    if (pending.reserve_value && value_bytes > 0 && !pending.reserve_value(value_bytes))
+      results = results_of(Error{Errc::overloaded, "no memory for the value; retry later"}, results.size());
+    direct.reply.body = std::move(results);
   }
-  call.reply.body = std::move(results);
-  if (!is_final) {
-    pending.was_tried = true;
-    const std::lock_guard lock(mutex_);
-    if (!is_stopped_) return add_incoming(std::move(pending));
-    call.reply.body = rpc::no_reply(rpc::has_writes(call.request));
-  }
+  direct.read_charge.reset();
   pending.memory.release();
-  return_call(std::move(pending.call));
+  return_call(std::move(pending.call), std::move(direct.reply));
 }
 
 void RequestLoop::cancel(const std::vector<std::uint64_t>& request_ids) {
@@ -215,6 +297,8 @@ void RequestLoop::run() {
 
 void RequestLoop::fail_all() {
   unstarted_.clear();
+  unadopted_.clear();
+  direct_replies_.clear();
   by_ticket_.clear();
   to_cancel_.clear();
   router_->reset();
@@ -230,14 +314,17 @@ bool RequestLoop::take_incoming() {
   std::vector<Pending> incoming = std::exchange(incoming_, {});
   cancelled_waits_ = std::exchange(incoming_cancels_, {});
   new_topology_ = std::exchange(incoming_topology_, {});
+  direct_replies_ = std::exchange(incoming_replies_, {});
   const bool is_running = !is_stopped_;
+  // A new topology may have another primary for them.
+  take_late(incoming, !is_running || new_topology_);
   lock.unlock();
   const auto now = std::chrono::steady_clock::now();
   for (const Pending& pending : incoming) senders_.note(pending.call->origin.sender, now.time_since_epoch());
   windows_.advance(now);
   for (Pending& pending : incoming) {
     // A request that waits is no load, and one that has been tried may have written.
-    const bool takes_turns = !pending.call->request.wait && !pending.is_for_waits && !pending.was_tried;
+    const bool takes_turns = !pending.call->request.wait && !pending.is_for_waits && pending.attempt == 0;
     const std::uint64_t sender = pending.call->origin.sender;
     if (takes_turns && sender != 0) {
       if (!windows_.may_start(sender) || queued_.size_of(sender) != 0) {
@@ -252,13 +339,28 @@ bool RequestLoop::take_incoming() {
   return is_running;
 }
 
+/// Requires mutex_. watch_at_ outlasts the attempts, so that a stream of them does not wake the thread for
+/// each.
+void RequestLoop::take_late(std::vector<Pending>& incoming, bool takes_all) {
+  const auto now = std::chrono::steady_clock::now();
+  while (!watched_.empty() && (takes_all || watched_.begin()->second.late_at <= now))
+    incoming.push_back(std::move(watched_.extract(watched_.begin()).mapped().pending));
+  if (!watched_.empty()) {
+    watch_at_ = watched_.begin()->second.late_at;
+  } else if (watch_at_ && *watch_at_ <= now) {
+    watch_at_.reset();
+  }
+  next_watch_ = watch_at_;
+}
+
 void RequestLoop::admit(Pending pending) {
   // Its cancellation may have arrived first.
   if (pending.claim && pending.claim->is_revoked())
     cancelled_waits_.push_back(pending.call->request.request_id);
   router_->begin_call(*pending.call);
   const auto deadline = pending.deadline;
-  unstarted_.push_back(pending_.emplace_hint(pending_.end(), deadline, std::move(pending)));
+  auto& next = pending.attempt != 0 ? unadopted_ : unstarted_;
+  next.push_back(pending_.emplace_hint(pending_.end(), deadline, std::move(pending)));
 }
 
 void RequestLoop::admit_queued() {
@@ -277,6 +379,22 @@ void RequestLoop::admit_queued() {
 void RequestLoop::cancel_abandoned(client::Dispatcher& client) {
   for (const auto& [deadline, pending] : pending_) {
     if (pending.call->origin.is_abandoned()) client.cancel(pending.ticket);
+  }
+}
+
+void RequestLoop::adopt_all(client::Dispatcher& client) {
+  for (const auto pending : std::exchange(unadopted_, {})) {
+    Pending& entry = pending->second;
+    const rpc::Request& request = entry.call->request;
+    std::tie(entry.ticket, adopted_[entry.attempt]) =
+        client.adopt(request.operations, options_for(entry), request.atomic);
+    by_ticket_.emplace(entry.ticket.value, pending);
+  }
+  for (DirectReply& direct : std::exchange(direct_replies_, {})) {
+    const auto adopted = adopted_.find(direct.attempt);
+    if (adopted == adopted_.end()) continue;  // the request has ended
+    direct.reply.request_id = adopted->second;
+    client.on_local_reply(std::move(direct.reply));
   }
 }
 
@@ -303,6 +421,7 @@ void RequestLoop::start_all(client::Dispatcher& client) {
 
 void RequestLoop::turn(client::Dispatcher& client) {
   using Clock = std::chrono::steady_clock;
+  adopt_all(client);  // first, so that a new topology reroutes them
   // An idle client would send a write to a silent former primary, and its outcome would be unknown.
   if (new_topology_ && client.topology()) {
     new_topology_->site = client.topology()->site;
@@ -314,6 +433,7 @@ void RequestLoop::turn(client::Dispatcher& client) {
   }
   auto wake_at = pending_.empty() ? Clock::time_point::max() : pending_.begin()->first;
   if (!queued_.empty()) wake_at = std::min(wake_at, windows_.window_ends());
+  if (next_watch_) wake_at = std::min(wake_at, *next_watch_);
   for (Completion& completion : client.poll(wake_at)) {
     const auto pending = by_ticket_.extract(completion.ticket.value).mapped();
     rpc::Request& request = pending->second.call->request;
@@ -345,9 +465,8 @@ void RequestLoop::expire(client::Dispatcher& client, PendingMap::iterator pendin
   by_ticket_.at(ticket.value) = pending_.insert(std::move(entry));
 }
 
-void RequestLoop::start(client::Dispatcher& client, PendingMap::iterator pending) {
-  Pending& entry = pending->second;
-  rpc::Request& request = entry.call->request;
+CallOptions RequestLoop::options_for(Pending& entry) {
+  const rpc::Request& request = entry.call->request;
   CallOptions options = client::call_options_of(request);
   options.fixed_order = entry.fixed_order;
   options.most_value_bytes = kMaxReplyValueBytes;
@@ -361,12 +480,14 @@ void RequestLoop::start(client::Dispatcher& client, PendingMap::iterator pending
       return false;
     };
   }
+  return options;
+}
+
+void RequestLoop::start(client::Dispatcher& client, PendingMap::iterator pending) {
+  Pending& entry = pending->second;
+  const rpc::Request& request = entry.call->request;
   const auto submit = [&] {
-    entry.ticket =
-        std::exchange(entry.was_tried, false)
-            ? client.resume(request.operations, std::move(options),
-                            std::get<std::vector<OperationResult>>(std::move(entry.call->reply.body)))
-            : client.submit(request.operations, std::move(options), request.atomic);
+    entry.ticket = client.submit(request.operations, options_for(entry), request.atomic);
   };
   request.operations.size() > 1 ? send_apart(client, entry.call->origin.sender, std::cref(submit)) : submit();
   by_ticket_.emplace(entry.ticket.value, pending);
@@ -394,6 +515,7 @@ void RequestLoop::finish(PendingMap::iterator pending, rpc::Reply reply) {
   CallPtr call = std::move(pending->second.call);
   router_->end_call(*call);
   windows_.end(pending->second.work);
+  adopted_.erase(pending->second.attempt);
   pending_.erase(pending);
   if (!waits_.empty()) waits_.erase(call->request.request_id);
   return_call(std::move(call), std::move(reply));

@@ -1,7 +1,8 @@
 // Executes operations on the shards that own their keys, each request until its own deadline. One thread and
 // one client serve all requests, so a request that waits costs only memory. The client routes and retries.
-// A plain batch of local keys goes to the router first, from the thread that submits it, as a single key
-// does. The client gets it only if its reply asks for a retry.
+// A batch of local keys goes to the router first, from the thread that submits it, as a single key does. The
+// client adopts that *direct attempt* if its reply asks for a retry. It also adopts a late attempt of an
+// atomic or idempotent batch.
 // Senders take turns to start requests. One that is abandoned does not start, and is not retried.
 #pragma once
 
@@ -70,29 +71,46 @@ class RequestLoop {
     Price price{};
     Reservation memory{};
     RevocableBudget::ClaimPtr claim{};  // of a wait, in place of `memory`
-    bool was_tried = false;             // call->reply has the router's results
+    std::uint64_t attempt = 0;          // the number of its direct attempt, if it is to be adopted
     std::shared_ptr<Session> session{};
     Ticket ticket{};
     Windows::Work work{};
   };
   using PendingMap = std::multimap<std::chrono::steady_clock::time_point, Pending>;  // by deadline
+  /// A request whose direct attempt is at the router.
+  struct Watched {
+    Pending pending;
+    std::chrono::steady_clock::time_point late_at;
+  };
+  struct DirectReply {
+    std::uint64_t attempt = 0;
+    rpc::Reply reply;
+    std::shared_ptr<ReadCharge> read_charge;  // it lasts until the values are reserved
+  };
 
   bool reserve(Pending& pending);
-  bool is_plain_and_local(const rpc::Request& request, std::size_t payload) const;
+  bool goes_directly(const Pending& pending) const;
   static std::size_t window_cost_of(const Pending& pending);
-  void send_to_router(Pending pending);
-  void on_router_reply(Pending pending);
+  void send_plain(Pending pending);
+  void send_watched(Pending pending);
+  void send_to_router(CallPtr call) const;
+  void on_watched_reply(DirectReply direct);
+  void on_direct_reply(Pending pending, DirectReply direct);
+  void wake_thread();
   void add_incoming(Pending pending);
 
   void run();
   void fail_all();
   bool take_incoming();
+  void take_late(std::vector<Pending>& incoming, bool takes_all);
   void admit(Pending pending);
   void admit_queued();
   void cancel_abandoned(client::Dispatcher& client);
   void expire(client::Dispatcher& client, PendingMap::iterator pending);
+  void adopt_all(client::Dispatcher& client);
   void start_all(client::Dispatcher& client);
   void turn(client::Dispatcher& client);
+  CallOptions options_for(Pending& entry);
   void start(client::Dispatcher& client, PendingMap::iterator pending);
   void send_apart(client::Dispatcher& client, SenderId sender, const std::function<void()>& send);
   void finish(PendingMap::iterator pending, rpc::Reply reply);
@@ -105,9 +123,14 @@ class RequestLoop {
   std::vector<Pending> incoming_;
   std::vector<std::uint64_t> incoming_cancels_;
   std::optional<rpc::TopologyReply> incoming_topology_;
+  std::vector<DirectReply> incoming_replies_;  // for the client
+  std::map<std::uint64_t, Watched> watched_;   // by attempt, so the first is the oldest
+  std::uint64_t last_attempt_ = 0;
+  std::optional<std::chrono::steady_clock::time_point> watch_at_;  // none of them is late before this
   // Every request thread submits, so a local batch reads these without the mutex.
-  std::atomic<bool> is_stopped_ = false;                       // changes under the mutex
-  std::array<std::atomic<bool>, kSlotCount> is_local_slot_{};  // its primary is this node
+  std::atomic<bool> is_stopped_ = false;  // changes under the mutex
+  /// By slot: the place of its shard among those whose primary is this node, from 1. Otherwise 0.
+  std::array<std::atomic<std::uint32_t>, kSlotCount> local_shards_{};
   std::atomic<bool> is_all_local_ = false;
   std::atomic<bool> has_quotas_ = false;
 
@@ -118,6 +141,10 @@ class RequestLoop {
   std::chrono::steady_clock::time_point next_sweep_;
   PendingMap pending_;
   std::vector<PendingMap::iterator> unstarted_;
+  std::vector<PendingMap::iterator> unadopted_;
+  std::unordered_map<std::uint64_t, std::uint64_t> adopted_;  // the client's request id, by attempt
+  std::vector<DirectReply> direct_replies_;
+  std::optional<std::chrono::steady_clock::time_point> next_watch_;  // a copy of watch_at_
   std::unordered_map<std::uint64_t, PendingMap::iterator> by_ticket_;
   std::unordered_map<std::uint64_t, Ticket> waits_;  // by request id
   std::vector<std::uint64_t> cancelled_waits_;

@@ -29,18 +29,22 @@ std::string RouterLink::new_connection() {
   return connection;
 }
 
+CallPtr RouterLink::independent_call(const rpc::Request& request, std::function<void(CallPtr)> on_reply) {
+  CallPtr call = make_call(request, std::move(on_reply));
+  const auto bytes = std::make_shared<std::string>();
+  own_bytes(call->request.operations, *bytes);
+  call->request.owner = bytes;
+  return call;
+}
+
 void RouterLink::send(const rpc::Request& request) {
-  CallPtr call = make_call(request, [replies = replies_, resets = replies_->resets](CallPtr answered) {
+  CallPtr call = independent_call(request, [replies = replies_, resets = replies_->resets](CallPtr answered) {
     answered->request.owner.reset();
     const std::lock_guard lock(replies->mutex);
     if (resets != replies->resets) return;
     replies->answered.push_back(std::move(answered));
     replies->update_event();
   });
-  // The client frees its bytes at its deadline, when a shard may still have the call.
-  const auto bytes = std::make_shared<std::string>();
-  own_bytes(call->request.operations, *bytes);
-  call->request.owner = bytes;
   const auto named = sender_by_client_.find(request.client_id);
   call->origin.sender = named != sender_by_client_.end() ? named->second : sender_;
   options_.charge(*call);

@@ -39,6 +39,8 @@ class RouterLink final : public client::LocalNode {
 
   /// An Origin::connection that no other call has had.
   static std::string new_connection();
+  /// A call with its own copy of the keys and values, so that a shard may keep it after its sender has ended.
+  static CallPtr independent_call(const rpc::Request& request, std::function<void(CallPtr)> on_reply);
 
   const std::string& endpoint() const override { return options_.endpoint; }
   int max_queued_replies() const override { return options_.max_queued_replies; }

@@ -15,6 +15,7 @@ dkv_library(dkv_http
     protocol/answer.cpp protocol/checksums.cpp protocol/chunked_body.cpp protocol/conditions.cpp protocol/head.cpp protocol/headers.cpp
     protocol/pages.cpp protocol/target.cpp
     queues/job_api.cpp queues/job_steps.cpp queues/queue_handlers.cpp
+    queues/dead_jobs.cpp queues/job_list.cpp queues/queue_list.cpp queues/queue_metrics.cpp queues/queue_request.cpp
     server/answer_writer.cpp server/call_queue.cpp server/compression.cpp server/connection.cpp server/connection_table.cpp server/event_loop.cpp
     server/exchange.cpp server/httplib_server.cpp server/input_buffer.cpp server/listener.cpp server/mailbox.cpp server/peer.cpp
     server/prefix_waits.cpp server/pressure.cpp server/queue_takes.cpp server/request_reader.cpp server/responder.cpp server/scan_threads.cpp
@@ -22,7 +23,7 @@ dkv_library(dkv_http
     server/socket_batch.cpp server/stream_output.cpp server/streams.cpp server/tls_context.cpp server/transport.cpp server/upload.cpp server/waits.cpp server/workers.cpp
     ${CMAKE_CURRENT_BINARY_DIR}/openapi.cpp admin/dashboard.cpp
   LINKS dkv_json dkv_queue dkv_messages dkv_topology dkv_runtime
-  USES dkv_admin dkv_planners dkv_coordinator dkv_ui dkv_text PkgConfig::httplib PkgConfig::openssl PkgConfig::simdjson nlohmann_json::nlohmann_json)
+  USES dkv_admin dkv_planners dkv_coordinator dkv_ui dkv_text PkgConfig::fmt PkgConfig::httplib PkgConfig::openssl PkgConfig::simdjson nlohmann_json::nlohmann_json)
 
 if(TARGET PkgConfig::uring)
   target_link_libraries(dkv_http PRIVATE PkgConfig::uring)

@@ -11,7 +11,11 @@ namespace {
 
 Answer answer_without_route(std::string_view method, std::string_view path) {
   const std::string allowed = allowed_methods(path);
-  if (allowed.empty()) return error_answer(404, "unknown_path", "unknown path; GET / lists the endpoints");
+  if (allowed.empty()) {
+    const std::string folder = std::string(path) + '/';
+    const std::string hint = allowed_methods(folder).empty() ? "" : "did you mean " + folder + "? Otherwise, ";
+    return error_answer(404, "unknown_path", "unknown path; " + hint + "GET / lists the endpoints");
+  }
   Answer answer = method == "OPTIONS"
                       ? Answer{204, "", "", {}}
                       : error_answer(405, "method_not_allowed", "method not allowed; use one of " + allowed);
@@ -177,7 +181,7 @@ Answer Api::dispatch(const Route* route, const Request& request) const {
   if (route == nullptr) return answer_without_route(request.method, target->path);
   if (auto refusal = refusal_for(request, *target)) return std::move(*refusal);
   auto name = percent_decode(target->path.substr(route->path.size()), false);
-  return route->handler({options_, backend_for(request), answers_, std::move(name)}, request, *target);
+  return route->handler({options_, backend_for(request), answers_, std::move(name), &queue_metrics_}, request, *target);
 }
 
 bool Api::is_sampling() const { return sampler_ != nullptr && sampler_->is_on(); }

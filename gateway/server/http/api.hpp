@@ -6,6 +6,7 @@
 #include "gateway/server/http/kv/batch_request.hpp"
 #include "gateway/server/http/kv/key_api.hpp"
 #include "gateway/server/http/protocol/pages.hpp"
+#include "gateway/server/http/queues/queue_metrics.hpp"
 #include "gateway/server/http/routes.hpp"
 
 namespace dkv::http {
@@ -59,6 +60,7 @@ class Api {
   Gate& answers_;
   const Pages pages_;
   KeyApi keys_;
+  mutable QueueMetricsCache queue_metrics_;
 };
 
 }  // namespace dkv::http

@@ -14,6 +14,8 @@
 
 namespace dkv::http {
 
+class QueueMetricsCache;
+
 /// See HttpServerOptions.
 struct ApiOptions {
   std::string node_name;
@@ -34,6 +36,7 @@ struct Context {
   Gate& answers;  // for large answers, until they are sent
   /// The decoded path after a route's prefix. Errors: bad_request for bad percent-encoding.
   Result<std::string> name = std::string();
+  QueueMetricsCache* queue_metrics = nullptr;  // set for a Handler
 };
 
 /// Runs on many threads at once.

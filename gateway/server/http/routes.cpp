@@ -13,8 +13,11 @@
 #include "gateway/server/http/files/terraform.hpp"
 #include "gateway/server/http/kv/handlers.hpp"
 #include "gateway/server/http/kv/key_request.hpp"
+#include "gateway/server/http/queues/dead_jobs.hpp"
 #include "gateway/server/http/queues/job_api.hpp"
+#include "gateway/server/http/queues/job_list.hpp"
 #include "gateway/server/http/queues/queue_handlers.hpp"
+#include "gateway/server/http/queues/queue_metrics.hpp"
 
 namespace dkv::http {
 
@@ -77,6 +80,8 @@ Route job_route(std::string_view path, std::vector<std::string_view> methods) {
       job_route(kTakePrefix, {"POST"}),
       job_route(kReceiptPrefix, {"POST", "DELETE"}),
       {kQueuePrefix, {"GET", "HEAD"}, kUsers, handle_queue_counts, ThreadKind::worker, Route::Kind::scan},
+      {kJobsPrefix, {"GET", "HEAD"}, kUsers, handle_list_jobs, ThreadKind::worker, Route::Kind::scan},
+      {kPausedPrefix, {"PUT", "DELETE"}, kUsers, handle_pause_queue},
       {kDeadJobsPrefix,
        {"GET", "HEAD"},
        kUsers,
@@ -92,6 +97,12 @@ Route job_route(std::string_view path, std::vector<std::string_view> methods) {
       {"/healthz", {"GET", "HEAD"}, kAnyone, handle_health, ThreadKind::event_loop},
       {"/readyz", {"GET", "HEAD"}, kAnyone, handle_readiness, ThreadKind::monitor},
       {"/metrics", {"GET", "HEAD"}, kMonitors, handle_metrics, ThreadKind::monitor},
+      {"/metrics/queues",
+       {"GET", "HEAD"},
+       kMonitors,
+       handle_queue_metrics,
+       ThreadKind::worker,
+       Route::Kind::scan},
       {"/v1/status", {"GET", "HEAD"}, kMonitors, handle_status, ThreadKind::monitor},
       {"/v1/cluster", {"GET", "HEAD"}, kMonitors, handle_cluster_report},
       {"/v1/slow", {"GET", "HEAD"}, kMonitors, handle_slow_requests},

@@ -7,7 +7,7 @@ dkv_library(dkv_node
           memory/cgroups.cpp threads/machine_cores.cpp threads/thread_advisor.cpp threads/thread_count.cpp memory/budget_monitor.cpp
           conditions/condition_log.cpp conditions/own_conditions.cpp conditions/split_watch.cpp
   LINKS dkv_diagnosis dkv_folder dkv_topology dkv_runtime dkv_clock
-  USES dkv_actors dkv_client dkv_coordinator dkv_http dkv_text nlohmann_json::nlohmann_json PkgConfig::xxhash)
+  USES dkv_actors dkv_client dkv_coordinator dkv_http dkv_text nlohmann_json::nlohmann_json PkgConfig::fmt PkgConfig::xxhash)
 
 add_library(dkv_node_main STATIC main.cpp logging.cpp options.cpp settings.cpp)
 target_link_libraries(dkv_node_main PRIVATE dkv_options

@@ -36,6 +36,7 @@
 #include "gateway/server/node/node.hpp"
 #include "gateway/server/node/options.hpp"
 #include "gateway/server/node/repair/unreadable_page.hpp"
+#include "gateway/text/utf8_prefix.hpp"
 
 namespace dkv {
 namespace {
@@ -79,9 +80,7 @@ int exit_code(const Node::Failure& failure) {
 std::string systemd_status(const std::string& text) {
   constexpr std::size_t kMaxStatusBytes = 512;
   if (text.size() <= kMaxStatusBytes) return single_line(text);
-  std::size_t size = kMaxStatusBytes;
-  while (size > 0 && (static_cast<unsigned char>(text[size]) & 0xC0) == 0x80) --size;  // inside a character
-  return single_line(text.substr(0, size)) + "...";
+  return single_line(utf8_prefix(text, kMaxStatusBytes)) + "...";
 }
 
 /// Sends assignments and a status line in the protocol of sd_notify(3). Does nothing outside systemd.

@@ -20,6 +20,7 @@
 #include "gateway/server/http/protocol/target.hpp"
 #include "gateway/server/node/threads/thread_advisor.hpp"
 #include "gateway/text/escaping.hpp"
+#include "gateway/text/metrics_text.hpp"
 #include "messages/compat.hpp"
 
 namespace dkv {
@@ -50,7 +51,7 @@ class Page {
   /// Its samples follow.
   void family(std::string name, const char* type, const char* help) {
     name_ = std::move(name);
-    text_ += "# HELP " + name_ + " " + help + "\n# TYPE " + name_ + " " + type + "\n";
+    text_ += metric_header(name_, type, help);
   }
   /// `labels`: "a=\"b\",c=\"d\"", or none.
   void sample(const std::string& labels, std::uint64_t value) { line("", labels, std::to_string(value)); }
@@ -114,16 +115,6 @@ void add_requests(const ThreadMeasures& measures, Page& page) {
               "Time from receiving a request to sending its reply.");
   for_requests(measures,
                [&](const std::string& labels, const RequestMeasures& one) { page.sample(labels, one.took); });
-}
-
-/// `value` may be any text, such as a folder's name. One malformed label would fail the whole scrape.
-std::string escaped_label(const std::string& name, const std::string& value) {
-  std::string label = name + "=\"";
-  for (const char c : escape_controls(value)) {
-    if (c == '\\' || c == '"') label += '\\';
-    label += c;
-  }
-  return label + '"';
 }
 
 std::string shard_label(const std::string& shard) { return escaped_label("shard", shard); }

@@ -183,6 +183,7 @@ interface TopReport {
 
 interface Topology {
   version: number;
+  nodes: { name: string; http: string; rpc: string }[];
   shards: { name: string; slot_count: number; slots: [number, number][] }[];
 }
 
@@ -203,6 +204,37 @@ interface ListedLease {
 interface LeasePage {
   leases: ListedLease[];
   unavailable_shards: string[];
+  cursor?: string;
+}
+
+type JobState = "ready" | "held" | "delayed" | "dead";
+
+interface QueueCounts extends Record<JobState, number> {
+  oldest_age_ms?: number;
+  capped?: boolean;
+  paused?: boolean;
+}
+
+interface QueueList {
+  queues: (QueueCounts & { name: string })[];
+  incomplete?: string;
+}
+
+interface ListedJob {
+  id: string;
+  size: number;
+  value?: string;
+  value_b64?: string;
+  tries?: number;
+  due_at_ms?: number;
+  worker?: string;
+  hold_left_ms?: number;
+  error?: string;
+  died_at_ms?: number;
+}
+
+interface JobPage {
+  items: ListedJob[];
   cursor?: string;
 }
 

@@ -1,3 +1,16 @@
+{{- define "distrikv.scrapeSecurity" }}
+      {{- if .Values.security.enabled }}
+      scheme: https
+      tlsConfig:
+        serverName: {{ include "distrikv.service" . }}
+        ca:
+          secret: {name: {{ include "distrikv.secretName" . | quote }}, key: ca.pem}
+      authorization:
+        credentials:
+          name: {{ .Values.monitoring.tokenSecretName | default (printf "%s-monitor" .Release.Name) | quote }}
+          key: token
+      {{- end }}
+{{- end }}
 {{- if .Values.monitoring.scrape }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
@@ -14,21 +27,27 @@ spec:
   endpoints:
     - port: http
       path: /metrics
-      {{- if .Values.security.enabled }}
-      scheme: https
-      tlsConfig:
-        serverName: {{ include "distrikv.service" . }}
-        ca:
-          secret: {name: {{ include "distrikv.secretName" . | quote }}, key: ca.pem}
-      authorization:
-        credentials:
-          name: {{ .Values.monitoring.tokenSecretName | default (printf "%s-monitor" .Release.Name) | quote }}
-          key: token
-      {{- end }}
+      {{- include "distrikv.scrapeSecurity" . }}
       # The alert rules need one job for each cluster, and an instance that outlasts a pod's address.
       relabelings:
         - {action: replace, targetLabel: job, replacement: distrikv/{{ .Release.Namespace }}/{{ .Release.Name }}}
         - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+    {{- if .Values.monitoring.queueFolders }}
+    - port: http
+      path: /metrics/queues
+      params:
+        folder: {{ toJson .Values.monitoring.queueFolders }}
+      interval: 30s
+      scrapeTimeout: 20s
+      {{- include "distrikv.scrapeSecurity" . }}
+      # Each node reports all queues, so two are enough. Only `up` keeps this job's name.
+      relabelings:
+        - {action: keep, sourceLabels: [__meta_kubernetes_pod_name], regex: ".*-[01]"}
+        - {action: replace, targetLabel: job, replacement: queues-distrikv/{{ .Release.Namespace }}/{{ .Release.Name }}}
+        - {action: replace, targetLabel: instance, sourceLabels: [__meta_kubernetes_pod_name]}
+      metricRelabelings:
+        - {action: replace, targetLabel: job, replacement: distrikv/{{ .Release.Namespace }}/{{ .Release.Name }}}
+    {{- end }}
 {{- end }}
 {{- if .Values.monitoring.alerts }}
 ---

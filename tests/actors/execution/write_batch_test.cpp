@@ -24,6 +24,7 @@ TEST(WriteBatch, FindsTheLastEventOfAKeyAtEverySizeAndAfterReuse) {
 TEST(WriteBatch, CopiesStayValidWhileMoreAreAdded) {
   WriteBatch batch;
   std::vector<std::string_view> copies;
+  copies.reserve(300);
   for (std::size_t size = 0; size < 300; ++size)
     copies.push_back(batch.copy(std::string(size, static_cast<char>(size))));
   for (std::size_t size = 0; size < copies.size(); ++size)

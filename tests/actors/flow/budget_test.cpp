@@ -37,6 +37,7 @@ TEST(Budget, TheLargestHolderGivesWayOnlyToASmallerOne) {
 TEST(Budget, KeepsItsLimitAndReturnsToZeroOnSeveralThreads) {
   const BudgetPtr budget = make_budget(10);
   std::vector<std::thread> threads;
+  threads.reserve(4);
   for (SenderId sender = 0; sender < 4; ++sender) {
     threads.emplace_back([&budget, sender] {
       for (std::uint64_t round = 0; round < 2000; ++round) {

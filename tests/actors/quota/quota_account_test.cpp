@@ -24,5 +24,62 @@ TEST(QuotaAccount, AnOuterQuotaLeavesTheLastOfItsExcessUntilTheInnerOneHasEvicte
   EXPECT_EQ(excess_at(12'010, 1010), 1500U) << "a busy inner quota must not stop the outer one";
 }
 
+/// A quota of 1 MiB on one shard.
+class QuotaReserve : public ::testing::Test {
+ protected:
+  static constexpr ShardId kOnly{1};
+  static constexpr std::uint64_t kMib = std::uint64_t{1} << 20;
+
+  QuotaReserve() {
+    context_.sources[kOnly] = {.node = NodeId{1}, .counted_slots = 1, .owned_slots = 1, .silent_at = kNever};
+  }
+
+  void report(std::uint64_t mib, bool is_counted = true) {
+    account_.set_reported(kOnly, {.is_counted = is_counted, .bytes = mib * kMib});
+    account_.review();
+  }
+
+  void expect_reserve(std::uint64_t mib) const {
+    EXPECT_EQ(account_.judge(mib * kMib, true), QuotaAccount::Verdict::pass);
+    EXPECT_EQ(account_.judge(mib * kMib + 1, true), QuotaAccount::Verdict::refuse);
+  }
+
+  void fail_over() { ++context_.sources[kOnly].epoch.value; }
+
+  QuotaContext context_;
+  QuotaAccount account_{{"q/", kMib}, false, context_};
+};
+
+TEST_F(QuotaReserve, CountsFromTheLowestTotalAboveTheLimit) {
+  report(200);
+  EXPECT_EQ(account_.judge(1, false), QuotaAccount::Verdict::refuse);
+  expect_reserve(64);
+  report(260);
+  expect_reserve(4);
+  report(100);
+  report(110);
+  expect_reserve(54);
+}
+
+TEST_F(QuotaReserve, IsThereDuringAndAfterACountThatFindsMore) {
+  report(100, false);  // after a restart
+  expect_reserve(64);
+  report(200);
+  expect_reserve(64);
+  fail_over();
+  report(300);
+  expect_reserve(64);
+}
+
+TEST_F(QuotaReserve, CountsFromTheLimitOnceThePrefixHasFitted) {
+  report(200);
+  report(0);
+  expect_reserve(65);
+  report(60);
+  fail_over();
+  report(60);
+  expect_reserve(5);
+}
+
 }  // namespace
 }  // namespace dkv

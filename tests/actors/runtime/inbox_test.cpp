@@ -19,6 +19,7 @@ TEST(Inbox, WakesWhoWaitsForEachMessage) {
   constexpr std::uint64_t kEach = 20'000;
   Inbox inbox;
   std::vector<std::thread> posters;
+  posters.reserve(kPosters);
   for (std::uint32_t poster = 0; poster < kPosters; ++poster) {
     posters.emplace_back([&, poster] {
       for (std::uint64_t value = 1; value <= kEach; ++value) inbox.post(number(poster, value));

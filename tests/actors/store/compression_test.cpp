@@ -220,6 +220,7 @@ TEST_F(Compression, ACompactionFollowsWritesAndAChangedSetting) {
 TEST_F(Compression, ASnapshotIsCompressedAndReplacesTheSaving) {
   std::vector<RecordView> chunk;
   for (int i = 0; i < 2000; ++i) model_["key-" + std::to_string(i)] = text(600);
+  chunk.reserve(model_.size());
   for (const auto& [key, value] : model_) chunk.push_back({key, applied_, value, 0});
   for (int round = 0; round < 2; ++round) {
     ASSERT_TRUE(store_->begin_import(applied_));

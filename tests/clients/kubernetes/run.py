@@ -70,8 +70,15 @@ class Chart(ShellTest):
     def test_the_alert_rules_are_those_of_prometheus_and_match_the_job(self):
         objects = self.render("--set monitoring.scrape=true,monitoring.alerts=true")
         self.assertEqual(objects["PrometheusRule"]["spec"], yaml.safe_load((nodes.ROOT / "scripts/prometheus/alerts.yml").read_text()))
-        [endpoint] = objects["ServiceMonitor"]["spec"]["endpoints"]
-        self.assertRegex(next(rule["replacement"] for rule in endpoint["relabelings"] if rule["targetLabel"] == "job"), "^distrikv")
+        endpoint, queues = objects["ServiceMonitor"]["spec"]["endpoints"]
+
+        def job(rules):
+            return next(rule["replacement"] for rule in rules if rule.get("targetLabel") == "job")
+
+        cluster = job(endpoint["relabelings"])
+        self.assertRegex(cluster, "^distrikv")
+        self.assertEqual((job(queues["relabelings"]), job(queues["metricRelabelings"])), (f"queues-{cluster}", cluster))
+        self.assertEqual((queues["params"], queues["authorization"]), ({"folder": [""]}, endpoint["authorization"]))
 
     def test_the_api_server_accepts_all_objects_and_admits_their_pods_as_restricted(self):
         self.shell(manual("Install")[0])
@@ -324,7 +331,7 @@ class Operations(ReleaseTest):
         monitor = self.render("--set monitoring.scrape=true")["ServiceMonitor"]["spec"]
         selector = ",".join(map("=".join, monitor["selector"]["matchLabels"].items()))
         [service] = self.api.items(f"/api/v1/namespaces/{self.namespace}/services?labelSelector={selector}")
-        [scrape] = monitor["endpoints"]
+        scrape, _ = monitor["endpoints"]
         [port] = [port["port"] for port in service["spec"]["ports"] if port["name"] == scrape["port"]]
         (self.home / "scrape.pem").write_text(secret(scrape["tlsConfig"]["ca"]["secret"]))
         server = f"{scrape['tlsConfig']['serverName']}:{port}"

@@ -9,6 +9,7 @@
 #include "actors/runtime/zmq/socket/authenticator.hpp"
 #include "messages/limits.hpp"
 #include "messages/peer/peer.hpp"
+#include "messages/release_number.hpp"
 #include "topology/access/access_control.hpp"
 #include "topology/codec.hpp"
 #include "topology/endpoint.hpp"
@@ -313,7 +314,9 @@ void PeerPort::take(std::string_view routing_id, std::string_view bytes, std::ve
   if (!message) return;
   const NodeId from = message->from;
   const std::uint64_t process = process_in(routing_id);
-  if (process == kNoProcess) return refuse("node " + std::to_string(from.value) + " runs a release before 0.8.0");
+  if (process == kNoProcess)
+    return refuse("node " + std::to_string(from.value) + " runs a release before " +
+                  to_string(kOldestSupportedRelease));
   if (const auto* identity = std::get_if<peer::Identity>(&message->body))
     return take_identity(from, process, *identity);
   const std::size_t connection = std::hash<std::string_view>{}(routing_id);

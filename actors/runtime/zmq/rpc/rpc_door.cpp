@@ -178,7 +178,7 @@ Result<void> RpcDoor::identify(std::string_view routing_id, const zmq::message_t
     const std::string command = request.control ? ": " + command_line_of(*request.control) : "";
     if (!is_monitors_look_at_marker(request) && !is_look_at_whole_topology(request))
       access.log_refusal("rpc", peer_address_of(body), allowed.error().message + command);
-    if (!access.is_current())
+    if (!access.is_current(request.caller))
       return Error{Errc::unavailable, allowed.error().message + ", but this node's users may be out of date"};
   } else if (request.type == rpc::Type::control) {
     access.log_command(request.caller, peer_address_of(body), *request.control);

@@ -129,6 +129,7 @@ void PortGuard::disconnect_dropped_keys() {
   });
   if (stamp == 0) return;
   std::vector<ConnectionId> suspects;
+  suspects.reserve(open_.size());
   for (const auto& one : open_) suspects.push_back({stamp, one.first});
   for (const ConnectionId connection : suspects) shut_down(connection);
 }

@@ -1,6 +1,7 @@
 #include "gateway/common/diagnosis/findings/release_findings.hpp"
 
 #include <algorithm>
+#include <fmt/core.h>
 #include <map>
 #include <optional>
 #include <string>
@@ -23,9 +24,9 @@ std::optional<Finding> mixed_releases_notice(const ClusterView& view) {
   if (nodes.size() < 2) return {};
   std::string releases;
   for (const auto& [release, names] : nodes)
-    join_to(releases, "; ", to_string(release) + " on " + list(names));
+    join_to(releases, "; ", fmt::format("{} on {}", to_string(release), list(names)));
   return Finding{.code = FindingCode::mixed_releases,
-                 .what = "The nodes run different releases: " + releases + ".",
+                 .what = fmt::format("The nodes run different releases: {}.", releases),
                  .actions = {{"Finish the upgrade, one node at a time."}}};
 }
 
@@ -44,9 +45,9 @@ Finding outdated_node_problem(const Answer& answer) {
   const std::string oldest = to_string(kOldestSupportedRelease);
   return {.code = FindingCode::release_outdated,
           .subject = {node},
-          .what = "node " + node + " runs an unsupported release: " +
-                  (answer.status ? answer.status->version : "one before " + oldest) + ".",
-          .impact = {"Only nodes of " + oldest + " or later may run beside this release."},
+          .what = fmt::format("node {} runs an unsupported release: {}.", node,
+                              answer.status ? answer.status->version : "one before " + oldest),
+          .impact = {fmt::format("Only nodes of {} or later may run beside this release.", oldest)},
           .actions = {{"Stop it, and start it with the newest release."},
                       {.text = "To do without it, run:",
                        .command = AdvisedCommand::for_cluster({"node", "remove", node}),

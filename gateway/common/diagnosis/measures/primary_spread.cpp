@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
 
 #include "gateway/common/diagnosis/findings/heal_findings.hpp"
 #include "topology/stand_ins.hpp"
@@ -45,8 +46,7 @@ class PrimaryAssignment {
   /// Takes one shard from the busiest node that can lose one. Each success lowers the sum of the squares of
   /// the counts, so repeated calls end.
   bool improve() {
-    std::vector<NodeId> nodes;
-    for (const auto& [node, count] : counts_) nodes.push_back(node);
+    auto nodes = std::ranges::to<std::vector>(std::views::keys(counts_));
     std::ranges::stable_sort(nodes, std::greater(), [&](NodeId node) { return counts_[node]; });
     return std::ranges::any_of(nodes, [&](NodeId node) { return relieve(node); });
   }

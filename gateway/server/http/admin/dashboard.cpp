@@ -57,7 +57,7 @@ Answer handle_slow_requests(const Context& context, const Request&, const Target
 Answer handle_top(const Context& context, const Request&, const Target& target) {
   Parameters parameters;
   if (const auto added = parameters.add(target.query, {"limit"}); !added) return answer_to(added.error());
-  const auto limit = read_positive(parameters, "limit", kMaxTopRows, kDefaultTopRows);
+  const auto limit = read_whole_number(parameters, "limit", kMaxTopRows, kDefaultTopRows);
   if (!limit) return answer_to(limit.error());
   auto top = context.backend.top(*limit);
   return top ? json_answer(std::move(*top)) : answer_to(top.error());

@@ -59,6 +59,9 @@ Job queues
   curl -X DELETE HOST/v1/receipts/RECEIPT                finish it
   curl -X POST 'HOST/v1/receipts/RECEIPT?hold=30s'       extend its hold; ?delay=1m gives it back
   curl HOST/v1/queues/mail                               count the jobs
+  curl HOST/v1/queues/                                   list all queues; /v1/queues/shop/ lists a folder's
+  curl 'HOST/v1/jobs/mail?state=held'                    list the ready, held or delayed jobs
+  curl -X PUT HOST/v1/paused/mail                        pause the queue; -X DELETE resumes it
   curl HOST/v1/dead/mail                                 list those set aside; -X POST revives, -X DELETE drops them
 
 Usage and quotas
@@ -97,7 +100,7 @@ This node
   curl HOST/v1/openapi.json                              OpenAPI description
   curl HOST/readyz                                       readiness check
   curl HOST/healthz                                      liveness check
-  curl HOST/metrics                                      Prometheus metrics
+  curl HOST/metrics                                      Prometheus metrics; /metrics/queues has those of all queues
 )";
 
 constexpr std::string_view kReadyButIsolated =
@@ -139,7 +142,7 @@ Answer handle_metrics(const Context& context, const Request&, const Target& targ
   if (const auto none = expect_no_parameters(target); !none) return answer_to(none.error());
   auto metrics = context.backend.metrics();
   if (!metrics) return answer_to(metrics.error());
-  return {200, "text/plain; version=0.0.4; charset=utf-8", std::move(*metrics), {}};
+  return {200, kMetricsType, std::move(*metrics), {}};
 }
 
 Answer handle_readiness(const Context& context, const Request& request, const Target& target) {

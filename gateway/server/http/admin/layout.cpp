@@ -23,7 +23,7 @@ Result<std::vector<std::string>> addresses_of(const Parameters& parameters) {
     return Error{Errc::bad_request, "the parameter 'host' is missing; give the node's address"};
   ServicePorts ports{};
   for (std::size_t i = 0; i < kServices.size(); ++i) {
-    const auto port = read_positive(parameters, kServices[i], UINT16_MAX);
+    const auto port = read_whole_number(parameters, kServices[i], UINT16_MAX);
     if (!port) return port.error();
     ports[i] = static_cast<std::uint16_t>(*port);
   }
@@ -112,7 +112,7 @@ Result<rpc::Control> read_copy(const Request& request, const Target& target, con
   if (!added) return added.error();
   if (removes) {
     command.action = rpc::ControlAction::remove_copy;
-    const auto copies = read_positive(parameters, "copies", UINT32_MAX);
+    const auto copies = read_whole_number(parameters, "copies", UINT32_MAX);
     if (!copies) return copies.error();
     compat::set_min_copies(command, *copies);
   }
@@ -130,7 +130,7 @@ Result<rpc::Control> read_shard(const Request& request, const Target& target, co
               : parameters.add(target.query, {"nodes", "auto", "weight", "store", "fewer-copies", "dry-run"});
   if (!added) return added.error();
   if (removes) return command;
-  const auto weight = read_positive(parameters, "weight", kMaxWeight);
+  const auto weight = read_whole_number(parameters, "weight", kMaxWeight);
   if (!weight) return weight.error();
   compat::set_weight(command, *weight);
   const std::string* nodes = parameters.find("nodes");
@@ -166,7 +166,7 @@ Result<rpc::Control> read_rebalance(const Request&, const Target& target, const 
     *flag = *is_set;
     if (*is_set) ++chosen;
   }
-  const auto mib = read_positive(parameters, "limit", UINT32_MAX);
+  const auto mib = read_whole_number(parameters, "limit", UINT32_MAX);
   if (!mib) return mib.error();
   options.limit_mib = *mib;
   if (*mib > 0) ++chosen;
@@ -191,7 +191,7 @@ Result<rpc::Control> read_min_in_sync(const Request& request, const Target& targ
                                       Parameters& parameters) {
   if (request.method == "DELETE") return read_action(rpc::ControlAction::set_min_in_sync, target, parameters);
   if (auto added = parameters.add(target.query, {"copies", "dry-run"}); !added) return added.error();
-  const auto copies = read_positive(parameters, "copies", UINT32_MAX);
+  const auto copies = read_whole_number(parameters, "copies", UINT32_MAX);
   if (!copies) return copies.error();
   if (*copies == 0)
     return Error{Errc::bad_request, "the parameter 'copies' is missing; give the number that a write needs"};

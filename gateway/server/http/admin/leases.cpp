@@ -3,6 +3,7 @@
 #include <nlohmann/json.hpp>
 
 #include "gateway/common/json/leases.hpp"
+#include "gateway/server/http/kv/scan.hpp"
 #include "gateway/text/lease_text.hpp"
 
 namespace dkv::http {
@@ -13,13 +14,9 @@ Result<LeaseListing> read_lease_listing(const Target& target) {
   Parameters parameters;
   if (const auto added = parameters.add(target.query, {"limit", "cursor"}); !added) return added.error();
   LeaseListing listing;
-  if (const std::string* limit = parameters.find("limit")) {
-    listing.limit = static_cast<std::size_t>(parse_counter(*limit).value_or(0));
-    if (listing.limit == 0 || listing.limit > lease_admin::kMaxLeases) {
-      return Error{Errc::bad_request,
-                   "the parameter 'limit' must be from 1 to " + std::to_string(lease_admin::kMaxLeases)};
-    }
-  }
+  const auto limit = read_whole_number(parameters, "limit", lease_admin::kMaxLeases, listing.limit);
+  if (!limit) return limit.error();
+  listing.limit = *limit;
   if (const std::string* cursor = parameters.find("cursor")) {
     const auto after = parse_lease(*cursor);
     if (!after) return Error{Errc::bad_request, "the cursor is malformed; pass it on as it was returned"};

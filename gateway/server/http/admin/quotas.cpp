@@ -59,10 +59,10 @@ Result<UsageQuery> read_usage_query(const Parameters& parameters) {
     return Error{Errc::bad_request, "the parameter 'prefix' exceeds the maximum key length"};
   if (query.delimiters.size() > kMaxUsageDelimiters || std::ranges::count(query.delimiters, "") != 0)
     return Error{Errc::bad_request, "the parameter 'delimiter' must not be empty, or appear over 8 times"};
-  const auto depth = read_positive(parameters, "depth", kMaxUsageDepth, query.depth);
+  const auto depth = read_whole_number(parameters, "depth", kMaxUsageDepth, query.depth);
   if (!depth) return depth.error();
   query.depth = *depth;
-  const auto limit = read_positive(parameters, "limit", kMaxUsageEntries, query.limit);
+  const auto limit = read_whole_number(parameters, "limit", kMaxUsageEntries, query.limit);
   if (!limit) return limit.error();
   query.limit = *limit;
   const std::string* sort = parameters.find("sort");
@@ -79,7 +79,7 @@ Result<PrefixUsage> measure_usage(const Context& context, const Request& request
       parameters.add(target.query, {"prefix", "delimiter", "depth", "limit", "sort", "max_keys", "cursor"});
   const auto query = added ? read_usage_query(parameters) : added.error();
   if (!query) return query.error();
-  const auto max_keys = read_positive(parameters, "max_keys", INT64_MAX, INT64_MAX);
+  const auto max_keys = read_whole_number(parameters, "max_keys", INT64_MAX, INT64_MAX);
   if (!max_keys) return max_keys.error();
   PrefixUsage usage(*query);
   if (const std::string* cursor = parameters.find("cursor")) {

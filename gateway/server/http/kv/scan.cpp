@@ -1,6 +1,7 @@
 #include "gateway/server/http/kv/scan.hpp"
 
 #include <charconv>
+#include <fmt/core.h>
 
 #include "gateway/text/empty_bound.hpp"
 #include "gateway/text/operation_text.hpp"
@@ -67,16 +68,16 @@ Result<bool> read_confirmation(const Parameters& parameters, const char* name) {
                std::string("the parameter '") + name + "' is empty: it must be true or false"};
 }
 
-Result<std::uint64_t> read_positive(const Parameters& parameters, const char* name, std::uint64_t max,
-                                    std::uint64_t if_absent) {
+Result<std::uint64_t> read_whole_number(const Parameters& parameters, const char* name, std::uint64_t max,
+                                    std::uint64_t if_absent, std::uint64_t min) {
   const std::string* text = parameters.find(name);
   if (text == nullptr) return if_absent;
   std::uint64_t number = 0;
   const char* end = text->data() + text->size();
   const auto [at, error] = std::from_chars(text->data(), end, number);
-  if (error == std::errc() && at == end && number > 0 && number <= max) return number;
+  if (error == std::errc() && at == end && number >= min && number <= max) return number;
   return Error{Errc::bad_request,
-               std::string("the parameter '") + name + "' must be from 1 to " + std::to_string(max)};
+               fmt::format("the parameter '{}' must be from {} to {}", name, min, max)};
 }
 
 Result<ScanOptions> read_scan(const Target& target) {
@@ -99,7 +100,7 @@ Result<ScanOptions> read_scan(const Target& target) {
   options.count_only = *count;
   if (options.count_only && parameters.find("limit") != nullptr)
     return Error{Errc::bad_request, "'count' and 'limit' cannot be combined"};
-  const auto limit = read_positive(parameters, "limit", kMaxScanItems, options.limit);
+  const auto limit = read_whole_number(parameters, "limit", kMaxScanItems, options.limit);
   if (!limit) return limit.error();
   options.limit = *limit;
   const auto reverse = read_flag(parameters, "reverse");

@@ -15,9 +15,9 @@ Result<bool> read_flag(const Parameters& parameters, const char* name);
 Result<void> expect_false(const Parameters& parameters, std::initializer_list<const char*> names, const char* problem);
 /// The same for a flag that deletes data or changes the cluster: "name=" is an error too.
 Result<bool> read_confirmation(const Parameters& parameters, const char* name);
-/// A whole number from 1 to `max`, or `if_absent`. Errors: bad_request.
-Result<std::uint64_t> read_positive(const Parameters& parameters, const char* name, std::uint64_t max,
-                                    std::uint64_t if_absent = 0);
+/// A whole number from `min` to `max`, or `if_absent`. Errors: bad_request.
+Result<std::uint64_t> read_whole_number(const Parameters& parameters, const char* name, std::uint64_t max,
+                                    std::uint64_t if_absent = 0, std::uint64_t min = 1);
 
 /// From the query. Errors: bad_request.
 Result<ScanOptions> read_scan(const Target& target);

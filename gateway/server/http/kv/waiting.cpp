@@ -5,6 +5,7 @@
 #include <random>
 
 #include "gateway/text/operation_text.hpp"
+#include "messages/duration_text.hpp"
 
 namespace dkv::http {
 
@@ -13,11 +14,10 @@ namespace {
 /// In milliseconds; 0 if it is absent.
 Result<std::uint64_t> read_wait_time(const Parameters& parameters, const std::string& name) {
   const std::string* text = parameters.find(name);
-  for (const char* zero : {"0", "0ms", "0s", "0m", "0h"}) {
-    if (text == nullptr || *text == zero) return 0;
-  }
-  const auto time = parse_ttl(*text);
-  if (time && time->kind == Ttl::Kind::limited && time->ms <= rpc::kMaxWaitMs) return time->ms;
+  if (text == nullptr) return 0;
+  const auto time = parse_duration(*text);
+  if (time && *time <= std::chrono::milliseconds(rpc::kMaxWaitMs))
+    return static_cast<std::uint64_t>(time->count());
   return Error{Errc::bad_request, "the parameter '" + name +
                                       "' must be a duration with ms, s, m or h, such as 30s, of at most 1h"};
 }

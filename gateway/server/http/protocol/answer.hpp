@@ -18,6 +18,7 @@ namespace dkv::http {
 struct WatchAsked;
 
 inline constexpr std::string_view kStreamType = "text/event-stream";
+inline constexpr std::string_view kMetricsType = "text/plain; version=0.0.4; charset=utf-8";
 
 struct Answer {
   int status = 200;

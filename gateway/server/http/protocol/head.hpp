@@ -46,6 +46,7 @@ struct Fields {
   bool is_stream = false;  // the body came in chunks: the client may not be able to send it again
   std::string_view accept_encoding;
   std::string_view content_md5;
+  std::string_view worker;  // X-Worker
   /// The head's lines from the first that has a checksum, and the lines that follow a chunked body.
   std::string_view checksum_lines;
   std::string_view trailer_lines;

@@ -60,8 +60,9 @@ bool has_browser_agent(const Fields& fields) {
 /// Monitors often pose as browsers, and these paths show no data.
 bool is_probe(const Target& target) { return target.path == "/healthz" || target.path == "/readyz"; }
 
-/// Not without a dot, as an upstream of nginx, and not below a reserved top-level name.
+/// Not an address, not without a dot, as an upstream of nginx, and not below a reserved top-level name.
 bool could_site_own(std::string_view name) {
+  if (parse_address(name) || name == "0.0.0.0") return false;
   if (name.ends_with('.')) name.remove_suffix(1);
   const std::size_t dot = name.rfind('.');
   if (dot == std::string_view::npos) return false;
@@ -121,7 +122,7 @@ std::string_view Pages::reader(const Fields& fields) const {
   // Sec-Fetch-Site with a foreign name has come through a proxy for HTTPS.
   if (fields.is_proxied || fields.has_lowercase_host || fields.fetch_site) return false;
   const std::string_view name = name_in(fields.host.value_or(""));
-  if (!could_site_own(name) || parse_address(name) || same_name(name, own_)) return false;
+  if (!could_site_own(name) || same_name(name, own_)) return false;
   return std::ranges::none_of(allowed_, [&](const std::string& origin) {
     return origin == "*" || same_name(name_in(without_scheme(origin)), name);
   });
@@ -148,7 +149,7 @@ bool Pages::is_allowed(std::string_view origin) const {
     answer.headers.add("Access-Control-Allow-Headers",
                        "Authorization, Content-Digest, Content-MD5, Content-Type, Digest, If-Match, "
                        "If-None-Match, If-Range, "
-                       "Idempotency-Key, Last-Event-ID, Range, Repr-Digest, X-Session");
+                       "Idempotency-Key, Last-Event-ID, Range, Repr-Digest, X-Session, X-Worker");
     answer.headers.add("Access-Control-Max-Age", "600");
   }
   answer.headers.add("Access-Control-Allow-Origin", origin);

@@ -1,8 +1,12 @@
 #include "gateway/server/http/queues/job_api.hpp"
 
+#include <fmt/core.h>
+
 #include "gateway/server/http/kv/scan.hpp"
 #include "gateway/server/http/queues/job_steps.hpp"
 #include "gateway/server/http/queues/take.hpp"
+#include "gateway/text/utf8.hpp"
+#include "messages/duration_text.hpp"
 #include "messages/try.hpp"
 
 namespace dkv::http {
@@ -12,11 +16,10 @@ namespace {
 using JobRequestResult = Result<std::unique_ptr<KeyRequest>>;
 
 constexpr std::chrono::milliseconds kDefaultJobHold = std::chrono::seconds(30);
-constexpr std::uint64_t kDefaultJobTries = 5;
 
 Result<std::chrono::milliseconds> read_job_hold(const Parameters& parameters) {
   const std::string* text = parameters.find("hold");
-  const auto hold = text != nullptr ? jobs::parse_time_span(*text) : kDefaultJobHold;
+  const auto hold = text != nullptr ? parse_duration(*text) : kDefaultJobHold;
   if (hold && *hold >= jobs::kMinJobHold && *hold <= jobs::kMaxJobHold) return *hold;
   return Error{Errc::bad_request, "'hold' must be a duration with a unit, from 100ms to 24h, such as 30s"};
 }
@@ -43,24 +46,89 @@ JobRequestResult read_add_request(const AuthorizedBackend& backend, const Reques
                  idempotency_key_of(request.fields));
 }
 
+Error no_body_for_job() {
+  return {Errc::bad_request, no_body_expected().message + "; put its parameters into the URL"};
+}
+
+Result<std::string> read_worker_name(const Fields& fields) {
+  if (fields.worker.size() <= jobs::kMaxWorkerNameBytes && is_utf8(fields.worker))
+    return std::string(fields.worker);
+  return Error{Errc::bad_request, "X-Worker must have at most 200 bytes of UTF-8"};
+}
+
+/// They are separated by white space.
+Result<std::vector<jobs::Receipt>> read_receipts(std::string_view body, const jobs::Queue& queue) {
+  constexpr std::string_view kSpace = " \t\r\n";
+  std::vector<jobs::Receipt> receipts;
+  for (std::size_t at = 0; (at = body.find_first_not_of(kSpace, at)) != body.npos;) {
+    const std::string_view text = body.substr(at, body.find_first_of(kSpace, at) - at);
+    at += text.size();
+    auto receipt = jobs::Receipt::parse(text);
+    if (receipts.size() == jobs::kMaxTakeCount)
+      return Error{Errc::bad_request, "a take can finish at most 256 jobs"};
+    if (!receipt || receipt->queue.name() != queue.name()) {
+      return Error{Errc::bad_request,
+                   fmt::format("receipt {} of the body is {}", receipts.size() + 1,
+                               receipt ? "of another queue" : "malformed; send one on each line, unchanged")};
+    }
+    receipts.push_back(std::move(*receipt));
+  }
+  return receipts;
+}
+
+/// Fills in the receipts and the count of a take that has the parameter.
+Result<void> read_counted_take(const Parameters& parameters, const Request& request, Take& take) {
+  take.has_count = true;
+  DKV_TRY(take.taker.receipts, read_receipts(request.body, take.queue));
+  take.has_receipts = !take.taker.receipts.empty();
+  if (take.has_receipts && parameters.find("wait") != nullptr)
+    return Error{Errc::bad_request, "a take that finishes jobs does not wait; leave 'wait' out"};
+  DKV_TRY(take.taker.count,
+          read_whole_number(parameters, "count", jobs::kMaxTakeCount, 1, take.has_receipts ? 0 : 1));
+  return {};
+}
+
 JobRequestResult read_take_request(const AuthorizedBackend& backend, const Request& request,
                                    const Target& target) {
   DKV_TRY(jobs::Queue queue, queue_after(kTakePrefix, target));
   Parameters parameters;
-  if (const auto added = parameters.add(target.query, {"wait", "hold", "tries"}); !added)
+  if (const auto added = parameters.add(target.query, {"wait", "hold", "tries", "count", "raw"}); !added)
     return added.error();
   if (request.fields.idempotency_key)
     return Error{Errc::bad_request, "a take cannot be repeated, so it does not accept Idempotency-Key"};
-  DKV_TRY(const auto hold, read_job_hold(parameters));
-  DKV_TRY(const std::uint64_t tries,
-          read_positive(parameters, "tries", jobs::kMaxJobTries, kDefaultJobTries));
+  auto take = std::make_shared<Take>(Take{std::move(queue), {}});
+  DKV_TRY(take->taker.hold, read_job_hold(parameters));
+  DKV_TRY(take->taker.max_tries,
+          read_whole_number(parameters, "tries", jobs::kMaxJobTries, jobs::kDefaultJobTries));
+  DKV_TRY(take->taker.worker, read_worker_name(request.fields));
+  DKV_TRY(take->is_raw, read_flag(parameters, "raw"));
+  if (parameters.find("count") != nullptr) {
+    if (const auto read = read_counted_take(parameters, request, *take); !read) return read.error();
+  } else if (!request.body.empty()) {
+    return Error{Errc::bad_request, no_body_for_job().message + ". Receipts to finish need 'count'"};
+  }
   DKV_TRY(auto waiting, read_waiting(parameters, request));
   OnceId none;
-  if (const auto allowed = admit_to_queue(backend, queue, none); !allowed) return allowed.error();
+  if (const auto allowed = admit_to_queue(backend, take->queue, none); !allowed) return allowed.error();
   if (!waiting)
     waiting = std::make_shared<Waiting>(Waiting{std::chrono::steady_clock::now(), request.caller});
-  waiting->take = std::make_shared<Take>(Take{std::move(queue), {0, hold, tries}});
+  waiting->take = std::move(take);
   return take_job(std::move(waiting));
+}
+
+/// `name`: the request's only parameter, which is not `hold`.
+Result<jobs::GivingBack> read_giving_back(std::string_view name, const std::string& value,
+                                          std::string_view body) {
+  using Kind = jobs::GivingBack::Kind;
+  if (name != "dead") {
+    DKV_TRY(const auto delay, jobs::read_delay(value, name));
+    return jobs::GivingBack{name == "snooze" ? Kind::snooze : Kind::retry, delay};
+  }
+  if (value != "true") return Error{Errc::bad_request, "the parameter 'dead' must be true"};
+  if (body.size() > jobs::kMaxJobErrorBytes)
+    return Error{Errc::too_large, "a job's error may have at most 4,096 bytes"};
+  if (!is_utf8(body)) return Error{Errc::bad_request, "a job's error must be UTF-8"};
+  return jobs::GivingBack{Kind::set_aside, {}, std::string(body)};
 }
 
 JobRequestResult read_receipt_request(const AuthorizedBackend& backend, const Request& request,
@@ -70,23 +138,29 @@ JobRequestResult read_receipt_request(const AuthorizedBackend& backend, const Re
   OnceId once = OnceId::of("finish " + text);
   if (const auto allowed = admit_to_queue(backend, receipt.queue, once); !allowed) return allowed.error();
   if (request.method == "DELETE") {
+    if (!request.body.empty()) return no_body_for_job();
     if (const auto none = expect_no_parameters(target); !none) return none.error();
     return finish_job(receipt, once);
   }
   Parameters parameters;
-  if (const auto added = parameters.add(target.query, {"hold", "delay"}); !added) return added.error();
-  const std::string* delay_text = parameters.find("delay");
-  if ((delay_text == nullptr) == (parameters.find("hold") == nullptr)) {
-    return Error{
-        Errc::bad_request,
-        "give either 'hold' to extend the hold, or 'delay' to give the job back; DELETE finishes it"};
+  if (const auto added = parameters.add(target.query, {"hold", "delay", "snooze", "dead"}); !added)
+    return added.error();
+  std::vector<std::string> given = {"hold", "delay", "snooze", "dead"};
+  std::erase_if(given, [&](const std::string& name) { return parameters.find(name) == nullptr; });
+  if (given != std::vector<std::string>{"dead"} && !request.body.empty()) return no_body_for_job();
+  if (given.size() != 1) {
+    return Error{Errc::bad_request,
+                 "give either 'hold' to extend the hold, 'delay' or 'snooze' to give the job back, or 'dead' "
+                 "to set it aside; DELETE finishes it"};
   }
-  if (delay_text == nullptr) {
+  if (given.front() == "hold") {
     DKV_TRY(const auto hold, read_job_hold(parameters));
-    return extend_hold(receipt, hold);
+    DKV_TRY(const std::string worker, read_worker_name(request.fields));
+    return extend_hold(receipt, hold, worker);
   }
-  DKV_TRY(const auto delay, jobs::read_delay(*delay_text));
-  return give_job_back(std::move(receipt), delay);
+  DKV_TRY(jobs::GivingBack how,
+          read_giving_back(given.front(), *parameters.find(given.front()), request.body));
+  return give_job_back(std::move(receipt), std::move(how));
 }
 
 }  // namespace
@@ -101,8 +175,6 @@ Result<void> admit_to_queue(const AuthorizedBackend& backend, const jobs::Queue&
 JobRequestResult read_job_request(const AuthorizedBackend& backend, const Request& request,
                                   const Target& target) {
   if (target.path.starts_with(kQueuePrefix)) return read_add_request(backend, request, target);
-  if (!request.body.empty())
-    return Error{Errc::bad_request, no_body_expected().message + "; put its parameters into the URL"};
   if (target.path.starts_with(kTakePrefix)) return read_take_request(backend, request, target);
   return read_receipt_request(backend, request, target);
 }

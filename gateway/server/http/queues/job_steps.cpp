@@ -2,8 +2,9 @@
 
 #include <optional>
 
-#include "gateway/common/queue/job_requests.hpp"
+#include "gateway/common/json/value_writer.hpp"
 #include "gateway/server/http/kv/key_api.hpp"
+#include "gateway/server/http/queues/queue_request.hpp"
 #include "gateway/server/http/queues/take.hpp"
 
 namespace dkv::http {
@@ -71,30 +72,62 @@ class AddJob final : public KeyRequest {
   std::string id_key_;  // until the name is stored
 };
 
+Answer answer_with_job(jobs::TakenJob& job) {
+  Answer answer{200, "", std::move(job.record.value), {}};
+  answer.headers.add("X-Receipt", job.receipt.text());
+  answer.headers.add("X-Job-Id", jobs::id_of(job.receipt.job.name));
+  answer.headers.add("X-Try", std::to_string(job.try_number));
+  describe_value(job.record, answer);
+  return answer;
+}
+
+Answer answer_with_jobs(const jobs::TakerGroup::Outcome& outcome, bool is_raw) {
+  constexpr std::size_t kUsualBytesBesideJob = 200;
+  std::size_t bytes = kUsualBytesBesideJob + 4 * outcome.finished.size();
+  for (const jobs::TakenJob& job : outcome.jobs) bytes += job.record.value.size() + kUsualBytesBesideJob;
+  JsonWriter json(bytes);
+  ValueWriter values;
+  json.open_array("finished");
+  for (const bool is_finished : outcome.finished) json.number(is_finished ? 204 : 412);
+  json.close_array();
+  json.open_array("jobs");
+  for (const jobs::TakenJob& job : outcome.jobs) {
+    json.open_object();
+    json.plain_text("id", jobs::id_of(job.receipt.job.name));
+    json.plain_text("receipt", job.receipt.text());
+    json.number("try", job.try_number);
+    is_raw ? json.number("size", job.record.value.size()) : values.write(json, job.record.value);
+    if (job.record.content_type) json.text("content_type", *job.record.content_type);
+    json.close_object();
+  }
+  json.close_array();
+  Answer answer = json_answer(std::move(json).finish());
+  if (!is_raw) return answer;
+  answer.content_type = kUntypedValue;
+  for (const jobs::TakenJob& job : outcome.jobs) answer.body += job.record.value;
+  return answer;
+}
+
 class TakeJob final : public KeyRequest {
  public:
   Answer finish(KeyApi&, rpc::Reply& reply) const override {
-    auto& outcome = waiting->take->outcome;
+    Take& take = *waiting->take;
+    if (take.outcome && !take.outcome->error) {
+      if (take.has_count) return answer_with_jobs(*take.outcome, take.is_raw);
+      return take.outcome->jobs.empty() ? Answer{204, "", "", {}}
+                                        : answer_with_job(take.outcome->jobs.front());
+    }
     if (const auto* error = std::get_if<Error>(&reply.body);
-        !outcome && error != nullptr && error->code == Errc::unknown_outcome)
+        !take.has_receipts && error != nullptr && error->code == Errc::unknown_outcome)
       return answer_to(Error{Errc::unavailable,
                              "the queue's shard is slow or refuses writes; retry, or see 'distrikv status'"});
-    if (!outcome || !outcome->job) return answer_to_step(reply);
-    jobs::TakenJob& job = *outcome->job;
-    Answer answer{200, "", std::move(job.record.value), {}};
-    answer.headers.add("X-Receipt", job.receipt.text());
-    answer.headers.add("X-Job-Id", jobs::id_of(job.receipt.job.name));
-    answer.headers.add("X-Try", std::to_string(job.try_number));
-    describe_value(job.record, answer);
-    return answer;
+    return answer_to_step(reply);
   }
 };
 
 /// One atomic batch.
 class JobStep : public KeyRequest {
  public:
-  explicit JobStep(rpc::Request step) { set_step(std::move(step)); }
-
   void fill(rpc::Request& request) const override {
     fill_with_step(request, step_);
     request.client_id = once.client_id;
@@ -102,10 +135,9 @@ class JobStep : public KeyRequest {
   }
   Answer finish(KeyApi&, rpc::Reply& reply) const override { return answer_to_step(reply); }
 
- protected:
   /// The last operation stands for it, as in the log of slow requests.
-  void set_step(rpc::Request step) {
-    step_ = std::move(step);
+  void set_step(jobs::RequestBuilder step) {
+    step_ = std::move(step.request);
     code = step_.operations.back().code;
     owned->key = step_.operations.back().key;
     forward = true;
@@ -118,10 +150,9 @@ class JobStep : public KeyRequest {
 /// A large job is read again with room, as in the GET of a key.
 class GiveBack final : public JobStep {
  public:
-  GiveBack(jobs::Receipt receipt, std::chrono::milliseconds delay)
-      : JobStep(jobs::read_request(receipt.queue, receipt.job)),
-        receipt_(std::move(receipt)),
-        delay_(delay) {}
+  GiveBack(jobs::Receipt receipt, jobs::GivingBack how) : receipt_(std::move(receipt)), how_(std::move(how)) {
+    begin_with_read();
+  }
 
   void fill(rpc::Request& request) const override {
     JobStep::fill(request);
@@ -129,23 +160,46 @@ class GiveBack final : public JobStep {
   }
 
   bool prepare_next_attempt(rpc::Reply& reply) override {
-    if (code != OpCode::get || error_of_step(reply)) return false;
+    if (const auto error = error_of_step(reply)) {
+      if (error->code != Errc::disk_full || how_.error.size() <= jobs::kShortJobErrorBytes) return false;
+      how_.error.resize(preview_of(how_.error, jobs::kShortJobErrorBytes).size());
+      begin_with_read();
+      return true;
+    }
+    if (code != OpCode::get) return false;
     auto& results = std::get<std::vector<OperationResult>>(reply.body);
     OperationResult& job = results[jobs::kJobResult];
     const jobs::Tries tries = jobs::Tries::of(results[jobs::kTriesResult]);
-    if (job.code != Errc::ok || tries.version != receipt_.tries_version) {
+    if (tries.version != receipt_.tries_version) {
       reply.body = jobs::receipt_has_ended();
       return false;
     }
     if (job.omitted_bytes != 0) return false;
-    set_step(jobs::give_back_request(receipt_, std::move(job), tries, delay_));
+    was_deleted_ = job.code != Errc::ok;
+    jobs::RequestBuilder batch;
+    was_deleted_ ? jobs::add_finish(batch, receipt_)
+                 : jobs::add_give_back(batch, receipt_, std::move(job), tries, how_);
+    set_step(std::move(batch));
     once = new_once_id();  // so that the node repeats it after a failover
     return true;
   }
 
+  Answer finish(KeyApi&, rpc::Reply& reply) const override {
+    return was_deleted_ && !error_of_step(reply) ? answer_to(jobs::receipt_has_ended())
+                                                 : answer_to_step(reply);
+  }
+
  private:
+  void begin_with_read() {
+    jobs::RequestBuilder batch;
+    jobs::add_read(batch, receipt_.queue, receipt_.job);
+    set_step(std::move(batch));
+    once = {};
+  }
+
   const jobs::Receipt receipt_;
-  const std::chrono::milliseconds delay_;
+  jobs::GivingBack how_;
+  bool was_deleted_ = false;  // the job's key, so only its tries and its hold are left to delete
 };
 
 }  // namespace
@@ -160,6 +214,7 @@ std::unique_ptr<KeyRequest> take_job(std::shared_ptr<Waiting> waiting) {
   // The write grant that it needs while it waits.
   take->code = OpCode::put;
   take->owned->key = waiting->take->queue.base();
+  take->outlives_client = waiting->take->has_receipts;
   take->waiting = std::move(waiting);
   return take;
 }
@@ -167,20 +222,25 @@ std::unique_ptr<KeyRequest> take_job(std::shared_ptr<Waiting> waiting) {
 std::unique_ptr<KeyRequest> finish_job(const jobs::Receipt& receipt, OnceId once) {
   jobs::RequestBuilder batch;
   jobs::add_finish(batch, receipt);
-  std::unique_ptr<KeyRequest> finish = std::make_unique<JobStep>(std::move(batch.request));
+  auto finish = std::make_unique<JobStep>();
+  finish->set_step(std::move(batch));
   finish->once = once;
   finish->outlives_client = true;  // otherwise the job would run again
   return finish;
 }
 
-std::unique_ptr<KeyRequest> extend_hold(const jobs::Receipt& receipt, std::chrono::milliseconds hold) {
-  std::unique_ptr<KeyRequest> extend = std::make_unique<JobStep>(jobs::extend_request(receipt, hold));
+std::unique_ptr<KeyRequest> extend_hold(const jobs::Receipt& receipt, std::chrono::milliseconds hold,
+                                        std::string_view worker) {
+  jobs::RequestBuilder batch;
+  jobs::add_extension(batch, receipt, hold, worker);
+  auto extend = std::make_unique<JobStep>();
+  extend->set_step(std::move(batch));
   extend->once = new_once_id();  // so that the node repeats it after a failover
   return extend;
 }
 
-std::unique_ptr<KeyRequest> give_job_back(jobs::Receipt receipt, std::chrono::milliseconds delay) {
-  return std::make_unique<GiveBack>(std::move(receipt), delay);
+std::unique_ptr<KeyRequest> give_job_back(jobs::Receipt receipt, jobs::GivingBack how) {
+  return std::make_unique<GiveBack>(std::move(receipt), std::move(how));
 }
 
 }  // namespace dkv::http

@@ -1,4 +1,4 @@
-// The routes that scan a queue: its counts, and the jobs that were set aside.
+// The routes for whole queues: their counts, and the pause.
 #pragma once
 
 #include <string_view>
@@ -7,11 +7,11 @@
 
 namespace dkv::http {
 
-inline constexpr std::string_view kDeadJobsPrefix = "/v1/dead/";
+inline constexpr std::string_view kPausedPrefix = "/v1/paused/";
 
+/// Of one queue, or of all below a folder.
 Answer handle_queue_counts(const Context& context, const Request& request, const Target& target);
-Answer handle_list_dead_jobs(const Context& context, const Request& request, const Target& target);
-/// POST revives them, and DELETE drops them.
-Answer handle_change_dead_jobs(const Context& context, const Request& request, const Target& target);
+/// PUT pauses the queue, and DELETE resumes it.
+Answer handle_pause_queue(const Context& context, const Request& request, const Target& target);
 
 }  // namespace dkv::http

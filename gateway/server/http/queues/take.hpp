@@ -9,7 +9,10 @@ namespace dkv::http {
 
 struct Take {
   jobs::Queue queue;
-  jobs::Taker taker;
+  jobs::Taker taker;                                   // until QueueTakes has it
+  bool has_count = false;                              // it is answered with JSON
+  bool is_raw = false;                                 // the jobs follow that JSON
+  bool has_receipts = false;                           // so it does not wait
   std::optional<jobs::TakerGroup::Outcome> outcome{};  // its reply is on its way
 };
 

@@ -11,7 +11,7 @@ namespace {
 
 /// A group outlasts its last taker, so that a worker's next take needs no scan.
 constexpr std::chrono::seconds kQueueLinger{5};
-/// Each group has a watch. With more groups than these, none lingers.
+/// Each group has a watch. With more idle groups than these, the one that has been idle longest ends.
 constexpr std::size_t kMaxLingeringQueues = 1'000;
 /// The groups of a node share this for their page sizes. A listed job takes about 150 bytes.
 constexpr std::size_t kQueuePageKeys = 16'000;
@@ -46,8 +46,8 @@ QueueTakes::Group& QueueTakes::group_of(const jobs::Queue& queue) {
   const auto reserve = [&gate = shared_.answers](Reservation& memory, SenderId sender, std::size_t bytes) {
     return bytes <= kSmallBytes || gate.reserve(memory, sender, bytes);
   };
-  Group made{next_id(), {queue, reserve, shared_.queue_totals, jobs::now_us()}};
-  Group& group = groups_.emplace(queue.name(), std::move(made)).first->second;
+  Group& group =
+      groups_.try_emplace(queue.name(), next_id(), queue, reserve, shared_.queue_totals).first->second;
   groups_by_id_.emplace(group.id, &group);
   backend_.tell_watcher(OpenWatch{group.id, {queue.base()}, {}});
   return group;
@@ -56,9 +56,9 @@ QueueTakes::Group& QueueTakes::group_of(const jobs::Queue& queue) {
 void QueueTakes::add(std::uint64_t request, Take& take) {
   Group& group = group_of(take.queue);
   members_.emplace(request, Member{&group, &take});
-  group.takers.add(request, take.taker, Clock::now());
   group.sender = take.taker.sender;
-  group.ends_at = {};
+  group.takers.add(request, std::move(take.taker), Clock::now());
+  lingering_.erase({std::exchange(group.ends_at, {}), &group});
   schedule(group, {});
 }
 
@@ -140,9 +140,17 @@ void QueueTakes::tend_group(Group& group, const jobs::Moment& now) {
 }
 
 void QueueTakes::linger(Group& group, Clock::time_point now) {
-  if (group.ends_at == Clock::time_point{}) group.ends_at = now + kQueueLinger;
-  if (now < group.ends_at && groups_.size() * options_.loops <= kMaxLingeringQueues)
-    return schedule(group, group.ends_at);
+  if (group.ends_at == Clock::time_point{}) {
+    group.ends_at = now + kQueueLinger;
+    lingering_.emplace(group.ends_at, &group);
+  }
+  now < group.ends_at ? schedule(group, group.ends_at) : close(group);
+  if (lingering_.size() * options_.loops > kMaxLingeringQueues) close(*lingering_.begin()->second);
+}
+
+/// Requires that it is idle.
+void QueueTakes::close(Group& group) {
+  lingering_.erase({group.ends_at, &group});
   schedule(group, Clock::time_point::max());
   backend_.tell_watcher(CloseWatch{group.id});
   groups_by_id_.erase(group.id);

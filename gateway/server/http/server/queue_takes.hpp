@@ -56,6 +56,10 @@ class QueueTakes {
   static constexpr std::uint64_t kOwnIds = std::uint64_t{3} << 62;
 
   struct Group {
+    Group(std::uint64_t own_id, const jobs::Queue& queue, jobs::TakerGroup::Reserve reserve,
+          jobs::QueueTotals& totals)
+        : id(own_id), takers(queue, std::move(reserve), totals, jobs::now_us()) {}
+
     std::uint64_t id;  // also of its watch
     jobs::TakerGroup takers;
     SenderId sender = 0;          // of its newest taker
@@ -81,6 +85,7 @@ class QueueTakes {
   void schedule(Group& group, Clock::time_point at);
   void tend_group(Group& group, const jobs::Moment& now);
   void linger(Group& group, Clock::time_point now);
+  void close(Group& group);
   void begin_scan(const Group& group, jobs::PageAsked asked);
   void begin_step(Group& group, jobs::TakerGroup::Step step, Clock::time_point now);
   void end_step(Steps::iterator step, decltype(rpc::Reply::body) body, const jobs::Moment& now);
@@ -96,6 +101,7 @@ class QueueTakes {
   std::unordered_map<std::uint64_t, Member> members_;  // by request, until it has its outcome
   Steps steps_;
   std::set<std::pair<Clock::time_point, Group*>> agenda_;
+  std::set<std::pair<Clock::time_point, Group*>> lingering_;  // by their ends
   Clock::time_point wake_at_ = Clock::time_point::max();
   std::uint64_t last_id_;
 };

@@ -175,7 +175,7 @@ void Streams::end_if_forbidden(Map::iterator stream) {
   }
   if (allowed) return;
   Error error = allowed.error();
-  if (!shared_.access->is_current()) error.code = Errc::unavailable;
+  if (caller && !shared_.access->is_current(*caller)) error.code = Errc::unavailable;
   shared_.access->log_refusal("http", connection.address(),
                               "ended a watch of user " + asked.caller->name + ": " + error.message);
   end_with(stream, error);

@@ -31,6 +31,9 @@ void probe_client(int fd) {
   set(SOL_SOCKET, SO_KEEPALIVE, 1);
 }
 
+/// Finishes do not wait, and must work at the limit on waits.
+bool needs_slot(const Waiting& waiting) { return !waiting.take || !waiting.take->has_receipts; }
+
 }  // namespace
 
 Waits::Waits(ConnectionTable& connections, CallQueue& calls, Shared& shared, Backend& backend,
@@ -49,10 +52,12 @@ Waits::Waits(ConnectionTable& connections, CallQueue& calls, Shared& shared, Bac
 [[gnu::noinline]] void Waits::begin(Held& held) {
   held.waiting = held.exchange().waiting();
   ++count_;
-  held.waiting->slot =
-      shared_.wait_slots.claim_wait(held.exchange().sender, [&mailbox = mailbox_, fd = held.fd] {
-        mailbox.post([fd](Mailbox::Mail& mail) { mail.revoked_waits.push_back(fd); });
-      });
+  if (needs_slot(*held.waiting)) {
+    held.waiting->slot =
+        shared_.wait_slots.claim_wait(held.exchange().sender, [&mailbox = mailbox_, fd = held.fd] {
+          mailbox.post([fd](Mailbox::Mail& mail) { mail.revoked_waits.push_back(fd); });
+        });
+  }
   held.waiting->ended = why_end(held);
   if (held.waiting->ended) return calls_.hold(held, Clock::now());
   if (!std::exchange(held.is_probed, true)) probe_client(held.fd);
@@ -146,7 +151,7 @@ std::optional<Error> Waits::why_end(const Held& held) const {
   if (connection.has_ended()) return Error{Errc::unavailable, "the client has closed its connection"};
   if (connection.must_give_way())
     return Error{Errc::overloaded, "too many large puts are waiting; retry later"};
-  if (!held.waiting->slot || held.waiting->slot->is_revoked())
+  if (needs_slot(*held.waiting) && (!held.waiting->slot || held.waiting->slot->is_revoked()))
     return Error{Errc::overloaded, "too many requests are waiting on this node; retry later"};
   const AuthorizedBackend backend(backend_, shared_.access, held.waiting->caller, connection.address());
   const auto allowed = backend.admit_again(held.exchange().awaited());

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <cctype>
+#include <fmt/core.h>
 #include <string_view>
 #include <unistd.h>
 
@@ -51,10 +52,10 @@ Result<void> check_credentials_variable(const DaemonOptions& options) {
     const std::string name(text.substr(0, text.find('=')));
     if (!resembles_credentials_variable(name)) continue;
     return Error{Errc::bad_request,
-                 "the environment variable " + name +
-                     (name == kNodeCredentialsVariable ? " is empty" : " gives no credentials") +
-                     ", so this new node would be open. Set " + kNodeCredentialsVariable +
-                     " to the node's credentials folder. To run without credentials, add --insecure"};
+                 fmt::format("the environment variable {} {}, so this new node would be open. Set {} to the "
+                             "node's credentials folder. To run without credentials, add --insecure",
+                             name, name == kNodeCredentialsVariable ? "is empty" : "gives no credentials",
+                             kNodeCredentialsVariable)};
   }
   return {};
 }

@@ -1,6 +1,7 @@
 #include "gateway/server/node/bootstrap/founding.hpp"
 
 #include <filesystem>
+#include <fmt/core.h>
 
 #include "gateway/common/folder/data_folder.hpp"
 #include "gateway/common/folder/founding_mark.hpp"
@@ -30,13 +31,14 @@ Result<std::string> allow_founding(const DaemonOptions& options) {
   DKV_TRY(const bool has_belonged, has_belonged_to_cluster(data));
   if (has_belonged) return data + " already belongs to a cluster; nothing was changed";
   if (DataFolder::has_seen_cluster(data)) {
-    return Error{Errc::in_use, "the node of " + data +
-                                   " has seen a running cluster, and never forms another. If that cluster is "
-                                   "gone for good, stop the node and empty the folder first"};
+    return Error{Errc::in_use,
+                 fmt::format("the node of {} has seen a running cluster, and never forms another. If that "
+                             "cluster is gone for good, stop the node and empty the folder first",
+                             data)};
   }
   if (auto written = write_founding_mark(data); !written) return written.error();
-  return data + " may now form a new cluster" +
-         (options.limits.expects_cluster ? ", once its node runs without --existing-cluster" : "");
+  return fmt::format("{} may now form a new cluster{}", data,
+                     options.limits.expects_cluster ? ", once its node runs without --existing-cluster" : "");
 }
 
 bool needs_init(const DaemonOptions& options) {
@@ -49,7 +51,7 @@ bool needs_init(const DaemonOptions& options) {
 std::string init_command(const DaemonOptions& options) {
   std::error_code code;
   const auto folder = std::filesystem::absolute(options.data, code);
-  return "distrikvd --data " + quoted_for_shell(code ? options.data : folder.string()) + " --init";
+  return fmt::format("distrikvd --data {} --init", quoted_for_shell(code ? options.data : folder.string()));
 }
 
 }  // namespace dkv

@@ -31,6 +31,7 @@ bool has_new_hosts(const Topology& topology, const NewHosts& hosts);
 
 /// The site of a folder with the topology `saved` and the site `before`, once it starts with `hosts`: a hash
 /// of the list, so that nodes agree without talking. It stays the same
+/// - below topology format 9, which did not save the new addresses;
 /// - if the list changes nothing, as when the option was left in place;
 /// - if the list names just the only keeper, which then moves while the other nodes run.
 std::uint64_t site_after(const NewHosts& hosts, const Topology& saved, std::uint64_t before);

@@ -1,6 +1,7 @@
 #include "gateway/server/node/bootstrap/old_node_guard.hpp"
 
 #include <cstddef>
+#include <fmt/core.h>
 #include <thread>
 #include <vector>
 
@@ -49,12 +50,14 @@ std::optional<std::chrono::steady_clock::time_point> OldNodeGuard::check() {
       if (!is_unsupported_release(statuses[i]) || (statuses[i] && statuses[i]->node != others[i].name))
         continue;
       const std::string release = statuses[i] ? " runs " + statuses[i]->version : "";
-      join_to(old, ", ", "node " + others[i].name + " at " + endpoints[i] + release);
+      join_to(old, ", ", fmt::format("node {} at {}{}", others[i].name, endpoints[i], release));
     }
   }
   if (std::exchange(named_, old) != old && !old.empty()) {
-    warn_("waiting for the nodes of releases before " + to_string(kOldestSupportedRelease) + " to stop: " +
-          old + ". Stop all of them, and start them with this release. The cluster's data is then upgraded");
+    warn_(
+        fmt::format("waiting for the nodes of releases before {} to stop: {}. Stop all of them, and start "
+                    "them with this release. The cluster's data is then upgraded",
+                    to_string(kOldestSupportedRelease), old));
   }
   if (!old.empty()) return std::nullopt;
   return std::chrono::steady_clock::now();

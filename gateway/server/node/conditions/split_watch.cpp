@@ -1,6 +1,7 @@
 #include "gateway/server/node/conditions/split_watch.hpp"
 
 #include <exception>
+#include <fmt/core.h>
 #include <utility>
 
 #include "gateway/common/diagnosis/finding_codes.hpp"
@@ -62,12 +63,12 @@ std::optional<NodeCondition> SplitWatch::problem() const {
   if (witness_.empty()) return std::nullopt;
   return NodeCondition{
       .code = std::string(name_of(FindingCode::cluster_split)),
-      .text =
-          "the cluster has split: another cluster, at " + witness_ +
-          ", expects this node too. Each lacks the keys of the other. If this cluster has formed on empty "
-          "data folders by accident, export the keys that you need, and stop all its nodes. Start them with "
-          "their earlier folders, or with empty ones and --join " +
-          witness_ + ". If this is the cluster to keep, stop the nodes of the other one."};
+      .text = fmt::format(
+          "the cluster has split: another cluster, at {0}, expects this node too. Each lacks the keys of the "
+          "other. If this cluster has formed on empty data folders by accident, export the keys that you "
+          "need, and stop all its nodes. Start them with their earlier folders, or with empty ones and "
+          "--join {0}. If this is the cluster to keep, stop the nodes of the other one.",
+          witness_)};
 }
 
 }  // namespace dkv

@@ -6,6 +6,23 @@ const BASE = new URL("..", location.href);
 const TOKEN_ITEM = `distrikv token ${BASE.pathname}`;
 /** Longer than any wait on the node. Covers the response's head only, so streams and large values may take longer. */
 const TIMEOUT_MS = 30_000;
+/** A request's body adds to its timeout at this rate, 256 kbit/s. */
+const SLOWEST_UPLOAD_BYTES_PER_MS = 32;
+
+/** What heartbeat.js has learned about the cluster, for messages. */
+export const site = {
+  /** @type {Topology["nodes"]} */
+  nodes: [],
+  /** @type {string | undefined} The node that serves the page. */
+  nodeName: undefined,
+  silence: () => `${site.nodeName ? `Node ${site.nodeName}` : `The node at ${location.host}`} does not answer.`,
+};
+
+/** @type {Set<AbortController>} */
+const unanswered = new Set();
+
+/** Makes all requests fail that wait for a response. */
+export const abortRequests = () => unanswered.forEach((request) => request.abort());
 
 export class ApiError extends Error {
   /** @param {number} status 0 if there was no response. @param {string} message */
@@ -28,15 +45,33 @@ export function setToken(token) {
   else sessionStorage.setItem(TOKEN_ITEM, token);
 }
 
-/** @param {Response} response */
-async function errorOf(response) {
+export const hasToken = () => sessionStorage.getItem(TOKEN_ITEM) !== null;
+
+/** @param {string} method */
+const noAnswer = (method) => new ApiError(0, site.silence() + (method === "GET" ? "" : " The change may or may not have been made."));
+
+/**
+ * A node knows its peers by their addresses, and a user by their names.
+ * @param {string} message
+ */
+export const withNodeNames = (message) => site.nodes.reduce((text, { name, rpc }) => text.replace(` ${rpc}`, () => ` node ${name} at ${rpc}`), message);
+
+/** @param {string} method @param {Response} response */
+async function errorOf(method, response) {
+  const { status, headers } = response;
   const body = await response.json().catch(() => undefined); // a proxy's errors are not JSON
-  const message = body?.error?.message ?? `HTTP ${response.status} ${response.statusText}`.trim();
-  return new ApiError(response.status, message, response.headers.has('X-In-Progress'));
+  if (!body?.error && [502, 503, 504].includes(status)) return noAnswer(method);
+  let message = body?.error?.message ?? `HTTP ${status} ${response.statusText}`.trim();
+  if (status === 503 || status === 504) {
+    message = withNodeNames(message);
+    if (headers.has("X-Shard")) message = `Shard ${headers.get("X-Shard")} is unavailable: ${message}`;
+    if (headers.has("X-Shard") && status === 503 && method !== "GET") message += ". Nothing was changed";
+  }
+  return new ApiError(status, message, headers.has("X-In-Progress"));
 }
 
 /**
- * Throws ApiError unless the status is 2xx.
+ * Throws ApiError unless the status is 2xx or 304.
  * @param {string} method
  * @param {string} path Without a leading slash.
  * @param {Query} query
@@ -49,7 +84,8 @@ export async function request(method, path, query = {}, { headers = {}, body, si
   const token = sessionStorage.getItem(TOKEN_ITEM);
   const cancel = new AbortController();
   signal?.addEventListener("abort", () => cancel.abort(), { once: true });
-  const timer = body ? undefined : setTimeout(() => cancel.abort(), TIMEOUT_MS);
+  unanswered.add(cancel);
+  const timer = setTimeout(() => cancel.abort(), TIMEOUT_MS + (body?.length ?? 0) / SLOWEST_UPLOAD_BYTES_PER_MS);
   const response = await fetch(url, {
     method,
     headers: { "X-Same-Origin": "1", ...(token && { Authorization: `Bearer ${token}` }), ...headers },
@@ -58,18 +94,35 @@ export async function request(method, path, query = {}, { headers = {}, body, si
     signal: cancel.signal,
   }).catch(() => undefined);
   clearTimeout(timer);
+  unanswered.delete(cancel);
   signal?.throwIfAborted();
-  if (!response) {
-    throw new ApiError(0, `The node does not answer.${method === "GET" ? "" : " The change may or may not have been made."}`);
-  }
+  if (!response) throw noAnswer(method);
   if (response.status === 401) session.dispatchEvent(new Event("unauthenticated"));
-  if (!response.ok) throw await errorOf(response);
+  if (!response.ok && response.status !== 304) throw await errorOf(method, response);
   return response;
 }
 
 /** @param {string} path @param {Query} query @param {AbortSignal} [signal] */
 export async function getJson(path, query = {}, signal) {
   return (await request("GET", path, query, { signal })).json();
+}
+
+/**
+ * Repeats a request as long as it returns a cursor, and sums one field of the answers.
+ * @param {string} method @param {string} path @param {Query} query @param {string} field
+ * @param {AbortSignal} signal @param {(soFar: number) => void} onProgress
+ */
+export async function sweep(method, path, query, field, signal, onProgress) {
+  let sum = 0;
+  /** @type {string | undefined} */
+  let cursor;
+  do {
+    const part = await (await request(method, path, { ...query, cursor }, { signal })).json();
+    sum += part[field];
+    cursor = part.cursor;
+    onProgress(sum);
+  } while (cursor);
+  return sum;
 }
 
 /** @param {unknown} error */

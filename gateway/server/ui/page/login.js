@@ -1,6 +1,6 @@
 // Finds out who the user is. On a secure node, asks for a token.
 
-import { getJson, messageOf, setToken, sleep, statusOf } from "./api.js";
+import { getJson, hasToken, messageOf, setToken, sleep, statusOf } from "./api.js";
 import { banner, field, h, input, patch } from "./dom.js";
 
 /**
@@ -13,10 +13,11 @@ function tokenIn(pasted) {
   return token;
 }
 
-/** @param {HTMLElement} main @returns {Promise<Account>} */
-function askForToken(main) {
+/** @param {HTMLElement} main @param {string | false} reason Why the last token has ended. @returns {Promise<Account>} */
+function askForToken(main, reason) {
+  setToken(null);
   const token = input({ type: "password", name: "token", autocomplete: "current-password", required: true });
-  const problem = h("div");
+  const problem = h("div", {}, reason && banner("warning", h("b", {}, "You were signed out. "), reason));
   const form = h("form", { class: "card login" },
     h("h1", {}, "Sign in"),
     h("p", { class: "muted" }, "This cluster is secure. Paste your token, such as the contents of ", h("code", {}, "admin.token"), "."),
@@ -32,7 +33,7 @@ function askForToken(main) {
         resolve(await getJson("v1/whoami"));
       } catch (error) {
         setToken(null);
-        patch(problem, banner("bad", statusOf(error) === 401 ? "The token is wrong, has expired, or has been revoked." : messageOf(error)));
+        patch(problem, banner("bad", messageOf(error)));
         token.select();
       }
     };
@@ -49,7 +50,7 @@ export async function logIn(main) {
     try {
       return await getJson("v1/whoami");
     } catch (error) {
-      if (statusOf(error) === 401) return askForToken(main);
+      if (statusOf(error) === 401) return askForToken(main, hasToken() && messageOf(error));
       patch(main, banner("bad", `${messageOf(error)} Retrying…`));
       await sleep(1000);
     }

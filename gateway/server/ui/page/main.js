@@ -4,9 +4,11 @@ import { session, setToken } from "./api.js";
 import { ClusterView } from "./cluster/view.js";
 import { confirmAction } from "./dialog.js";
 import { find, h } from "./dom.js";
+import { startHeartbeat } from "./heartbeat.js";
 import { KeysView } from "./keys/view.js";
 import { LeasesView } from "./leases/view.js";
 import { logIn } from "./login.js";
+import { QueuesView } from "./queues/view.js";
 import { parseRoute } from "./route.js";
 import { startTheme } from "./theme.js";
 
@@ -33,7 +35,7 @@ function confirmDiscard() {
 }
 
 /**
- * The first view is the default.
+ * The first view is the default. Returns a function that shows the current view again.
  * @param {HTMLElement} main
  * @param {Map<string, View>} views
  */
@@ -60,20 +62,22 @@ function followUrl(main, views) {
   addEventListener("hashchange", navigate);
   addEventListener("beforeunload", (event) => shown?.wouldDiscard() && event.preventDefault());
   navigate();
+  return () => shown?.show(parseRoute(shownHash));
 }
 
 async function start() {
   startTheme();
   const main = find("main");
   const account = await logIn(main);
-  session.addEventListener("unauthenticated", signOut, { once: true });
+  session.addEventListener("unauthenticated", () => location.reload(), { once: true }); // logIn() then gets the reason
   showAccount(account);
   /** @type {Map<string, View>} */
   const views = new Map();
   if (account.role !== "user") views.set("cluster", new ClusterView(account));
   views.set("keys", new KeysView(account));
+  views.set("queues", new QueuesView(account));
   if (account.role === "admin") views.set("leases", new LeasesView());
-  followUrl(main, views);
+  startHeartbeat(account, followUrl(main, views));
 }
 
 start();

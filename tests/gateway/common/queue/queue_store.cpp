@@ -1,5 +1,7 @@
 #include "tests/gateway/common/queue/queue_store.hpp"
 
+#include <set>
+
 namespace dkv::testing {
 
 namespace {
@@ -12,16 +14,18 @@ bool is_condition_met(const Condition& condition, Position present) {
 
 }  // namespace
 
-/// No batch of a queue has a condition on a key that it has written, so all can be checked first.
 std::vector<OperationResult> QueueStore::execute(const rpc::Request& batch) {
   std::vector<OperationResult> results(batch.operations.size(), aborted());
+  std::set<std::string_view> removed;  // no batch of a queue has a condition on a key that it has put
   for (std::size_t i = 0; i < results.size(); ++i) {
-    const auto found = records_.find(batch.operations[i].key);
-    if (is_condition_met(batch.operations[i].condition,
-                         found != records_.end() ? found->second.version : Position{}))
-      continue;
-    results[i] = OperationResult::failed(Errc::condition_failed, "");
-    return results;
+    const Operation& operation = batch.operations[i];
+    const auto found = removed.contains(operation.key) ? records_.end() : records_.find(operation.key);
+    if (!is_condition_met(operation.condition,
+                          found != records_.end() ? found->second.version : Position{})) {
+      results[i] = OperationResult::failed(Errc::condition_failed, "");
+      return results;
+    }
+    if (operation.code == OpCode::remove) removed.insert(operation.key);
   }
   std::vector<WatchedEvent> events;
   for (std::size_t i = 0; i < results.size(); ++i) {

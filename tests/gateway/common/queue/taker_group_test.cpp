@@ -20,6 +20,9 @@ class Takers : public ::testing::Test {
   using Outcome = TakerGroup::Outcome;
   using OnOutcome = std::function<void(const Outcome&)>;
   struct Node {
+    Node(const Queue& queue, TakerGroup::Reserve reserve, QueueTotals& totals, std::uint64_t seed)
+        : group(queue, std::move(reserve), totals, seed) {}
+
     TakerGroup group;
     std::size_t watched = 0;  // entries of the store's log
     bool is_watch_paused = false;
@@ -28,7 +31,7 @@ class Takers : public ::testing::Test {
   Takers() {
     const auto reserve = [this](Reservation&, SenderId, std::size_t bytes) { return bytes <= free_memory; };
     for (std::size_t i = 0; i < kNodes; ++i)
-      nodes.emplace_back(Node{{queue, reserve, totals, i + 1}}).group.on_watch_start();
+      nodes.emplace_back(queue, reserve, totals, i + 1).group.on_watch_start();
   }
 
   Moment moment() const { return {now, static_cast<std::uint64_t>(now.time_since_epoch() / 1us)}; }
@@ -41,10 +44,11 @@ class Takers : public ::testing::Test {
     return name;
   }
 
-  TakerGroup::TakerId begin_take(std::size_t node, std::chrono::milliseconds wait, OnOutcome then) {
+  TakerGroup::TakerId begin_take(std::size_t node, std::chrono::milliseconds wait, OnOutcome then,
+                                 std::size_t count = 1, std::vector<Receipt> receipts = {}) {
     const TakerGroup::TakerId id = ++last_taker;
     open.emplace(id, std::move(then));
-    nodes[node].group.add(id, {0, 30s, kMaxTries}, now);
+    nodes[node].group.add(id, {0, 30s, kMaxTries, "worker", count, std::move(receipts)}, now);
     events.emplace(now + wait, [this, node, id] { nodes[node].group.time_out(id, now, now + 4s); });
     return id;
   }
@@ -53,19 +57,54 @@ class Takers : public ::testing::Test {
   std::string take(std::size_t node, std::chrono::milliseconds wait = {}) {
     std::string result;
     begin_take(node, wait, [&](const Outcome& outcome) {
-      result = outcome.job     ? outcome.job->receipt.job.name
-               : outcome.error ? name_of(outcome.error->code)
-                               : "none";
+      result = !outcome.jobs.empty() ? outcome.jobs.front().receipt.job.name
+               : outcome.error       ? name_of(outcome.error->code)
+                                     : "none";
     });
     run_until([&] { return !result.empty(); });
     return result;
   }
 
+  static std::vector<Receipt> receipts_of(const Outcome& outcome) {
+    std::vector<Receipt> receipts;
+    receipts.reserve(outcome.jobs.size());
+    for (const TakenJob& job : outcome.jobs) receipts.push_back(job.receipt);
+    return receipts;
+  }
+
+  struct Taken {
+    std::vector<bool> finished;
+    std::vector<Receipt> receipts;
+    std::optional<Error> error;
+  };
+  Taken finish_and_take(std::vector<Receipt> receipts, std::size_t count, std::size_t node = 0) {
+    std::optional<Taken> taken;
+    const auto keep = [&](const Outcome& outcome) {
+      taken = {outcome.finished, receipts_of(outcome), outcome.error};
+    };
+    begin_take(node, 0s, keep, count, std::move(receipts));
+    run_until([&] { return taken.has_value(); });
+    return taken.value();
+  }
+
+  /// A library's worker with so many slots. It resends its finishes after an error.
+  void work_in_batches(std::size_t node, std::size_t slots, bool crashes,
+                       const std::vector<Receipt>& done = {}) {
+    const auto go_on = [=, this](const Outcome& outcome) {
+      finished += static_cast<std::size_t>(std::ranges::count(outcome.finished, true));
+      EXPECT_LE(outcome.jobs.size(), slots);
+      std::vector<Receipt> next = outcome.error ? done : receipts_of(outcome);
+      if (crashes && random() % 4 == 0) next.clear();
+      soon([=, this] { work_in_batches(node, slots, crashes, next); });
+    };
+    begin_take(node, done.empty() ? 60s : 0s, go_on, slots, done);
+  }
+
   /// Takes and finishes jobs for ever. With `crashes`, some holds expire instead.
   void work(std::size_t node, bool crashes = false) {
     begin_take(node, crashes && random() % 2 == 0 ? 0s : 60s, [=, this](const Outcome& outcome) {
-      soon([=, this, receipt = outcome.job ? std::optional(outcome.job->receipt) : std::nullopt] {
-        if (receipt && (!crashes || random() % 4 != 0)) finish(*receipt);
+      soon([=, this, receipts = receipts_of(outcome)] {
+        if (!receipts.empty() && (!crashes || random() % 4 != 0)) finish(receipts.front());
         work(node, crashes);
       });
     });
@@ -118,6 +157,7 @@ class Takers : public ::testing::Test {
   std::size_t steps = 0;
   std::size_t free_memory = SIZE_MAX;
   std::optional<Error> refusal;  // of all steps and scans
+  bool is_disk_full = false;
 
  private:
   void tend(Node& node) {
@@ -141,9 +181,11 @@ class Takers : public ::testing::Test {
 
   void execute(Node& node, const TakerGroup::Step& step) {
     ++steps;
-    const auto results =
-        refusal ? std::vector(step.request.operations.size(), OperationResult::failed(refusal->code, ""))
-                : store.execute(step.request);
+    const std::vector<Operation>& operations = step.request.operations;
+    const bool has_put = std::ranges::count(operations, OpCode::put, &Operation::code) != 0;
+    const Errc code = refusal ? refusal->code : is_disk_full && has_put ? Errc::disk_full : Errc::ok;
+    const auto results = code != Errc::ok ? std::vector(operations.size(), OperationResult::failed(code, ""))
+                                          : store.execute(step.request);
     soon([this, &node, id = step.taker, results] { node.group.on_results(id, results, now); });
   }
 };
@@ -151,7 +193,7 @@ class Takers : public ::testing::Test {
 TEST_F(Takers, GetJobsInTheOrderOfTheirArrivalWithoutAScan) {
   std::vector<std::string> got(3);
   for (std::string& name : got)
-    begin_take(0, 60s, [&](const Outcome& outcome) { name = outcome.job.value().receipt.job.name; });
+    begin_take(0, 60s, [&](const Outcome& outcome) { name = outcome.jobs.at(0).receipt.job.name; });
   run(100ms);
   const std::uint64_t scans = totals.scans;
   run(10s);
@@ -232,7 +274,8 @@ TEST_F(Takers, AJobIsSetAsideAfterItsTries) {
   }
   EXPECT_EQ(take(0), "none");
   EXPECT_EQ(store.count(queue.key(Folder::dead, name)), 1U);
-  EXPECT_EQ(store.count(queue.base()), 1U);
+  EXPECT_EQ(store.count(queue.key(Folder::errors, name)), 1U);
+  EXPECT_EQ(store.count(queue.base()), 2U);
 }
 
 TEST_F(Takers, NoClaimBeginsForOneThatHasGoneAndOneInFlightIsUndone) {
@@ -252,7 +295,7 @@ TEST_F(Takers, NoClaimBeginsForOneThatHasGoneAndOneInFlightIsUndone) {
 TEST_F(Takers, AStoppingNodeDeliversTheJobOfAClaimInFlight) {
   add();
   bool has_job = false;
-  const auto id = begin_take(0, 1h, [&](const Outcome& outcome) { has_job = outcome.job.has_value(); });
+  const auto id = begin_take(0, 1h, [&](const Outcome& outcome) { has_job = !outcome.jobs.empty(); });
   EXPECT_FALSE(nodes[0].group.finish_step(id));
   run_until([&] { return steps == 1; });
   EXPECT_TRUE(nodes[0].group.finish_step(id));
@@ -282,10 +325,126 @@ TEST_F(Takers, ARefusedJobStaysFirst) {
   EXPECT_EQ(take(0), name);
 }
 
-class RivalTakers : public Takers, public ::testing::WithParamInterface<std::size_t> {
+TEST_F(Takers, FinishAndTakeInOneCommit) {
+  std::vector<std::string> names(12);
+  for (std::string& name : names) name = add();
+  const Taken first = finish_and_take({}, 5);
+  const std::size_t commits = store.log.size();
+  const Taken second = finish_and_take(first.receipts, 5);
+  EXPECT_EQ(second.finished, std::vector(5, true));
+  ASSERT_EQ(second.receipts.size(), 5U);
+  for (std::size_t i = 0; i < 5; ++i) EXPECT_EQ(second.receipts[i].job.name, names[5 + i]);
+  EXPECT_EQ(store.log.size(), commits + 1);
+  EXPECT_EQ(steps, 2U);
+  EXPECT_EQ(store.count(queue.key(Folder::ready)), 7U);
+}
+
+TEST_F(Takers, AStaleOrRepeatedReceiptAndALostClaimFailNoOtherFinish) {
+  std::vector<std::string> names(8);
+  for (std::string& name : names) name = add();
+  std::vector<Receipt> receipts = finish_and_take({}, 4).receipts;
+  finish(receipts[0]);
+  finish(receipts[2]);
+  receipts.push_back(receipts[1]);
+  nodes[0].is_watch_paused = true;
+  store.put(queue.key(Folder::holds, names[5]));
+  EXPECT_EQ(finish_and_take(receipts, 4).finished, (std::vector{false, true, false, true, false}));
+  EXPECT_EQ(store.count(queue.key(Folder::ready)), 4U);
+}
+
+TEST_F(Takers, AJobWhoseHoldHasEndedIsNotTakenBesideItsFinish) {
+  add();
+  const Taken first = finish_and_take({}, 1);
+  expire_holds();
+  const std::string next = add();
+  run(100ms);
+  nodes[0].is_watch_paused = true;
+  const Taken other = finish_and_take({}, 1);  // fills the window, and takes the first job again
+  expire_holds();
+  const Taken last = finish_and_take({first.receipts.at(0), other.receipts.at(0)}, 2);
+  EXPECT_EQ(last.finished, (std::vector{false, true}));
+  EXPECT_EQ(last.receipts.at(0).job.name, next);
+}
+
+TEST_F(Takers, FinishesNeedNoFreeSpaceMemoryOrScan) {
+  for (int i = 0; i < 8; ++i) add();
+  const std::vector<Receipt> receipts = finish_and_take({}, 4).receipts;
+  const auto finishes_alone = [&](const Receipt& receipt, std::size_t node) {
+    const Taken taken = finish_and_take({receipt}, 1, node);
+    return taken.finished == std::vector{true} && taken.receipts.empty();
+  };
+  const std::uint64_t scans = totals.scans;
+  EXPECT_TRUE(finishes_alone(receipts[0], 1));
+  EXPECT_EQ(totals.scans, scans);
+  is_disk_full = true;
+  EXPECT_TRUE(finishes_alone(receipts[1], 0));
+  is_disk_full = false;
+  take(0);
+  free_memory = 0;
+  EXPECT_TRUE(finishes_alone(receipts[2], 0));
+  refusal = Error{Errc::unknown_outcome, ""};
+  EXPECT_EQ(finish_and_take({receipts[3]}, 1).error.value().code, Errc::unknown_outcome);
+}
+
+TEST_F(Takers, OneThatHangsUpKeepsItsFinishesAndReleasesItsClaims) {
+  for (int i = 0; i < 6; ++i) add();
+  const auto id = begin_take(
+      0, 0s, [](const Outcome&) { ADD_FAILURE(); }, 3, finish_and_take({}, 3).receipts);
+  run_until([&] { return steps == 2; });
+  nodes[0].group.remove(id);
+  run_until([&] { return nodes[0].group.is_idle(); });
+  EXPECT_EQ(totals.claims_won, 6U);
+  EXPECT_EQ(store.count(queue.key(Folder::ready)), 3U);
+  EXPECT_EQ(store.count(queue.base()), 3U);
+}
+
+TEST_F(Takers, JobsThatHaveHadTriesCostOneReadTogether) {
+  for (int i = 0; i < 10; ++i) store.put(queue.key(Folder::tries, add()), i < 4 ? "3" : "1");
+  EXPECT_EQ(finish_and_take({}, 10).receipts.size(), 6U);
+  EXPECT_EQ(totals.set_aside, 4U);
+  EXPECT_EQ(steps, 3U);
+}
+
+TEST_F(Takers, APausedQueueGivesNoJobCostsNothingAndWakesItsTakers) {
+  for (int i = 0; i < 3; ++i) add();
+  const Taken held = finish_and_take({}, 1);
+  store.put(queue.pause_key());
+  const Taken paused = finish_and_take(held.receipts, 1);
+  EXPECT_EQ(paused.finished, std::vector{true});
+  EXPECT_TRUE(paused.receipts.empty());
+  EXPECT_EQ(take(1), "none");
+  bool has_job = false;
+  begin_take(2, 1h, [&](const Outcome& outcome) { has_job = !outcome.jobs.empty(); });
+  run(100ms);
+  const auto work_done = std::pair(steps, totals.scans.load());
+  add();
+  run(20s);
+  EXPECT_EQ(std::pair(steps, totals.scans.load()), work_done);
+  nodes[1].is_watch_paused = true;
+  store.remove(queue.pause_key());
+  run_until([&] { return has_job; });
+  EXPECT_NE(take(1), "none");
+}
+
+TEST_F(Takers, MissNoEndOfAPause) {
+  work_in_batches(0, 2, false);
+  for (int round = 0; round < 300; ++round) {
+    store.put(queue.pause_key());
+    add();
+    run(kTick * (random() % 24));
+    store.remove(queue.pause_key());
+    run(200ms);
+    ASSERT_EQ(finished, added);
+  }
+}
+
+/// Workers, and the slots of each. Without slots, a worker takes and finishes by separate requests.
+class RivalTakers : public Takers, public ::testing::WithParamInterface<std::pair<std::size_t, std::size_t>> {
  protected:
   void start_workers(bool crashes = false) {
-    for (std::size_t i = 0; i < GetParam(); ++i) work(i % kNodes, crashes);
+    const auto [workers, slots] = GetParam();
+    for (std::size_t i = 0; i < workers; ++i)
+      slots == 0 ? work(i % kNodes, crashes) : work_in_batches(i % kNodes, slots, crashes);
   }
 };
 
@@ -330,10 +489,14 @@ TEST_P(RivalTakers, MissNoJobThroughCrashesOutagesAndGaps) {
     expire_holds();
   }
   EXPECT_EQ(finished + totals.set_aside, added);
-  EXPECT_EQ(store.count(queue.base()), totals.set_aside);
+  EXPECT_EQ(store.count(queue.key(Folder::dead)), totals.set_aside);
+  EXPECT_EQ(store.count(queue.key(Folder::errors)), totals.set_aside);
+  EXPECT_EQ(store.count(queue.base()), 2 * totals.set_aside);
 }
 
-INSTANTIATE_TEST_SUITE_P(Workers, RivalTakers, ::testing::Values(3, 21, 201));
+INSTANTIATE_TEST_SUITE_P(Workers, RivalTakers,
+                         ::testing::Values(std::pair(3, 0), std::pair(21, 0), std::pair(201, 0),
+                                           std::pair(3, 1), std::pair(4, 20)));
 
 }  // namespace
 }  // namespace dkv::jobs

@@ -1,4 +1,5 @@
 // Who may do what on a secure node.
+#include "gateway/server/coordinator/authorized_backend.hpp"
 #include "gateway/server/http/access/watch_cookie.hpp"
 #include "gateway/server/http/routes.hpp"
 #include "tests/gateway/server/http/secure_fixture.hpp"
@@ -52,7 +53,8 @@ class HttpAccess : public SecureServerTest {
     if (path == "/v1/leases/") return {{path + "1-1-1-15000", "writer", "reader"}};
     if (path == "/v1/kv" || path == "/v1/watch") return {on_keys(method == "DELETE", path + "?prefix=app/")};
     if (path == "/v1/usage") return {on_keys(false, path + "?prefix=app/")};
-    if (path == "/v1/queues/" || path == "/v1/take/" || path == "/v1/dead/")
+    if (path == "/v1/queues/" || path == "/v1/take/" || path == "/v1/dead/" || path == "/v1/jobs/" ||
+        path == "/v1/paused/")
       return {on_keys(method != "GET" && method != "HEAD", path + "app/mail")};
     if (path == "/v1/receipts/") {
       const std::string receipt =
@@ -63,7 +65,7 @@ class HttpAccess : public SecureServerTest {
       return {{path + (method == "PUT" ? "app/?size=1k" : "app/"), "admin", "operator"}};
     if (path == "/healthz" || path == "/readyz" || path.starts_with("/ui")) return {{path}};
     if (path == "/metrics" || path == "/v1/status" || path == "/v1/cluster" || path == "/v1/slow" ||
-        path == "/v1/top")
+        path == "/v1/top" || path == "/metrics/queues")
       return {{path, "monitor", "owner"}};
     for (const char* shared :
          {"/", "/v1/topology", "/v1/openapi.json", "/v1/watch/cookie", "/v1/whoami", "/v1/quotas"}) {
@@ -250,6 +252,51 @@ TEST_F(HttpAccess, ANodeThatHasJustStartedRefusesAsUnavailable) {
   EXPECT_EQ(https("GET", remote, bearer("wrong")).status, 503);
   EXPECT_EQ(https("GET", remote, bearer("nobody")).status, 503);
   EXPECT_EQ(https("GET", remote, bearer("reader")).status, 404);
+}
+
+TEST_F(HttpAccess, AFirstAdminWhoMayHaveBeenReplacedListsNoQueues) {
+  AccessControl& access = *options.access;
+  access.set_users(users, false);
+  for (const char* path : {"/v1/queues/", "/metrics/queues"})
+    EXPECT_EQ(https("GET", path, bearer("monitor")).status, 503) << path;
+  access.set_users(users, true);
+  for (const char* path : {"/v1/queues/", "/metrics/queues"})
+    EXPECT_EQ(https("GET", path, bearer("monitor")).status, 200) << path;
+
+  access.set_users({}, false);
+  const Caller replaced = *access.by_key(access.credentials()->first_admin.public_key);
+  access.set_users(users, true);
+  const auto page = AuthorizedBackend(backend, &access, replaced, "127.0.0.1").scan_for_queue_counts({});
+  ASSERT_FALSE(page);
+  EXPECT_EQ(page.error().code, Errc::unavailable);
+}
+
+TEST_F(HttpAccess, TheFirstAdminIsNotRefusedForGoodAsTheUsersBecomeCurrent) {
+  AccessControl& access = *options.access;
+  const std::string public_key = access.credentials()->first_admin.public_key;
+  const auto list_users_as = [&](const Caller& caller) {
+    return AuthorizedBackend(backend, &access, caller, "127.0.0.1").users();
+  };
+  access.set_users({}, false);
+  const Caller early = *access.by_key(public_key);
+  access.set_users({}, true);
+  const auto refused = list_users_as(early);
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().code, Errc::unavailable);
+  EXPECT_TRUE(list_users_as(*access.by_key(public_key)));
+}
+
+TEST_F(HttpAccess, AWaitFromBeforeTheUsersWereCurrentIsJudgedByThePresentOnes) {
+  options.access->set_users(users, false);
+  const Caller early = *options.access->by_token(token_of("reader"));
+  const AuthorizedBackend waiting(backend, options.access.get(), early, "127.0.0.1");
+  Operation get{};
+  get.code = OpCode::get;
+  get.key = key;
+  set_user({"reader"});
+  EXPECT_EQ(waiting.admit_again(get).error().code, Errc::forbidden);
+  remove_user("reader");
+  EXPECT_EQ(waiting.admit_again(get).error().code, Errc::unauthenticated);
 }
 
 TEST_F(HttpAccess, ReadinessNamesNothingExceptToAMonitor) {

@@ -1,6 +1,7 @@
 #include "tests/gateway/server/http/fake_backend.hpp"
 
 #include <algorithm>
+#include <gtest/gtest.h>
 #include <stdexcept>
 
 #include "messages/own_bytes.hpp"
@@ -173,6 +174,7 @@ Result<ScanResult> FakeBackend::scan(const ScanOptions& options) {
     const auto& [value, version, type] = one->second;
     found.items.push_back({one->first, version, options.with_sizes ? std::to_string(value.size()) : value, 0, type});
   }
+  if (options.reverse) std::reverse(found.items.begin(), found.items.end());
   return found;
 }
 
@@ -258,7 +260,9 @@ void FakeBackend::lose_held_calls() {
 
 void FakeBackend::await_held(int count) {
   std::unique_lock lock(mutex_);
-  changed_.wait(lock, [&] { return waiting_ >= count; });
+  // Without a limit, a lost request would hang the whole run.
+  if (!changed_.wait_for(lock, std::chrono::minutes(1), [&] { return waiting_ >= count; }))
+    ADD_FAILURE() << "the backend holds " << waiting_ << " calls instead of " << count;
 }
 
 std::ptrdiff_t FakeBackend::abandoned_calls() const {

@@ -77,7 +77,7 @@ class OpenApi : public SecureServerTest {
     const std::pair<std::string, std::string> names[] = {{"{key}", of_key},       {"{shard}", "delhi"},
                                                          {"{node}", "pune"},      {"{user}", "admin"},
                                                          {"{id}", "1-1-1-15000"}, {"{file}", "index.html"},
-                                                         {"{prefix}", "ccache/"}};
+                                                         {"{prefix}", "ccache/"}, {"{folder}", "shop"}};
     for (const auto& [place, name] : names) {
       const auto at = asked.target.find(place);
       if (at != std::string::npos) asked.target.replace(at, place.size(), name);
@@ -418,7 +418,8 @@ TEST_F(OpenApi, EveryDescribedParameterIsTaken) {
       if (name == "ID") ServerTest::ask("LOCK", "/v1/files/" + key, R"({"ID":"lock-1"})");
       auto asked = question(path, method, key);
       if (name == "lease" || name == "ttl") asked.target = asked.target.substr(0, asked.target.find("?ttl="));
-      if (name == "hold" || name == "delay") asked.target = asked.target.substr(0, asked.target.find('?'));
+      if (name == "hold" || name == "delay" || name == "snooze" || name == "dead")
+        asked.target = asked.target.substr(0, asked.target.find('?'));
       if (name.starts_with("wait")) add_wait(asked, name == "waited" ? "1h" : "");
       if (name == "slice") add_wait(asked, "0s");
       if (!is_needed_with_others(name))

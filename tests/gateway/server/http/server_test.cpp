@@ -4,7 +4,10 @@
 #include <atomic>
 #include <future>
 #include <gtest/gtest.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
 #include <thread>
+#include <unistd.h>
 
 #include "tests/gateway/server/http/fixture.hpp"
 
@@ -210,12 +213,16 @@ TEST_F(Server, StopsDespiteIdleHalfSentAndUnreadConnections) {
   EXPECT_THROW(connect(), std::runtime_error) << "it must not listen any more";
 }
 
-/// stop() has begun once nobody can connect.
+/// stop() has begun once the port is free. Connecting would not do: the kernel drops a SYN that meets a closing
+/// listener, and repeats it after a second. By then the server has closed its silent connections.
 void await_not_listening(std::uint16_t port) {
-  try {
-    while (true) RawClient{port};
-  } catch (const std::runtime_error&) {
-  }
+  const int probe = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+  const int on = 1;
+  ::setsockopt(probe, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+  const sockaddr_in address{AF_INET, htons(port), {htonl(INADDR_LOOPBACK)}, {}};
+  while (::bind(probe, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0)
+    std::this_thread::sleep_for(1ms);
+  ::close(probe);
 }
 
 TEST_F(Server, AnswersWhatIsInProgressBeforeItStops) {
@@ -227,6 +234,7 @@ TEST_F(Server, AnswersWhatIsInProgressBeforeItStops) {
   backend.await_held(1);
   auto stopped = std::async(std::launch::async, [&] { server().stop(); });
   await_not_listening(port);
+  EXPECT_THROW(RawClient{port}, std::runtime_error);
   backend.release();
   const auto response = client.receive();
   EXPECT_EQ(response.status, 201);

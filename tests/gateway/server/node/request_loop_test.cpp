@@ -59,6 +59,7 @@ class RequestLoopTest : public ::testing::Test {
     std::vector<ClusterRequest> requests;
     requests.push_back({make_call(std::move(request), keep_reply), std::chrono::steady_clock::now() + timeout,
                         std::move(reserve_value)});
+    requests.back().fixed_order = fixed_order_;
     requests.back().call->origin.sender = sender_;
     requests.back().call->origin.abandoned = abandoned_;
     loop_->submit(std::move(requests));
@@ -81,6 +82,7 @@ class RequestLoopTest : public ::testing::Test {
   const Operation remote_get_{OpCode::get, remote_key_, ""};
   const Operation remote_put_{OpCode::put, remote_key_, "v"};
   std::uint64_t sender_ = 0;
+  bool fixed_order_ = true;
   std::shared_ptr<std::atomic<bool>> abandoned_;
   std::mutex mutex_;
   std::condition_variable came_;
@@ -110,11 +112,11 @@ TEST_F(RequestLoopTest, SendsNoWriteToAPrimaryThatTheNodeKnowsToBeReplaced) {
   later.shards[1].replicas = {later.shards[1].primary};
   later.shards[1].primary = later.shards[0].primary;
   loop_->learn(later, later.shards[0].primary);
-  rpc::Request idempotent;  // a plain one would bypass the client
-  idempotent.request_id = 2;
-  idempotent.client_id = 7;
-  idempotent.operations = {remote_put_};
-  submit(idempotent);
+  rpc::Request request;
+  request.request_id = 2;
+  request.session = std::make_shared<Session>();  // or it would bypass the client
+  request.operations = {remote_put_};
+  submit(request);
   EXPECT_EQ(results(2).at(0).code, Errc::ok);
   EXPECT_EQ(other_.requests(), 1);
 }
@@ -226,9 +228,44 @@ class DirectBatch : public RequestLoopTest {
   DirectBatch() {
     options_.router.submit = [this, test_thread = std::this_thread::get_id(),
                               for_client = options_.router.submit](CallPtr call) {
-      if (std::this_thread::get_id() != test_thread) return for_client(std::move(call));
-      direct_.push_back(std::move(call));
+      if (std::this_thread::get_id() == test_thread) return direct_.push_back(std::move(call));
+      if (call->request.type == rpc::Type::operations) {
+        std::unique_lock lock(mutex_);
+        retries_.push_back(call->request);
+        retry_senders_.push_back(call->origin.sender);
+        came_.notify_all();
+        if (!answers_retries_) return;
+        if (const auto code = retry_code_) {
+          lock.unlock();
+          return return_call(std::move(call), {0, Error{*code, ""}});
+        }
+      }
+      for_client(std::move(call));
     };
+  }
+  ~DirectBatch() override { loop_.reset(); }
+
+  /// Two puts. Only the first has its number, from which the client counts.
+  rpc::Request puts(std::uint64_t id, bool atomic, std::uint64_t client_id) const {
+    rpc::Request request;
+    request.request_id = id;
+    request.atomic = atomic;
+    request.client_id = client_id;
+    request.operations = {local_put_, local_put_};
+    if (client_id != 0) (atomic ? request.number : request.operations.front().number) = 40;
+    return request;
+  }
+
+  std::vector<Errc> codes(std::uint64_t id) {
+    std::vector<Errc> all;
+    for (const OperationResult& result : results(id)) all.push_back(result.code);
+    return all;
+  }
+
+  std::vector<rpc::Request> retries(std::size_t at_least = 0) {
+    std::unique_lock lock(mutex_);
+    EXPECT_TRUE(came_.wait_for(lock, 60s, [&] { return retries_.size() >= at_least; }));
+    return retries_;
   }
 
   void start() { loop_.emplace(options_).learn(test::topology_of({&own_}), topology_.shards[0].primary); }
@@ -244,7 +281,13 @@ class DirectBatch : public RequestLoopTest {
   }
 
   const Operation local_put_{OpCode::put, local_key_, "v"};
+  const std::vector<Errc> both_ok_{Errc::ok, Errc::ok};
+  const std::vector<Errc> both_unknown_{Errc::unknown_outcome, Errc::unknown_outcome};
   std::vector<CallPtr> direct_;
+  std::vector<rpc::Request> retries_;  // what the client has sent to the router
+  std::vector<std::uint64_t> retry_senders_;
+  bool answers_retries_ = true;
+  std::optional<Errc> retry_code_;
 };
 
 TEST_F(DirectBatch, IsAnsweredOnTheRoutersThread) {
@@ -258,7 +301,7 @@ TEST_F(DirectBatch, IsAnsweredOnTheRoutersThread) {
   EXPECT_EQ(results(1).at(2).code, Errc::not_found);
 }
 
-TEST_F(DirectBatch, IsOnlyAPlainBatchOfLocalKeys) {
+TEST_F(DirectBatch, IsOnlyABatchOfLocalKeysThatNeedsNoStateOfTheClient) {
   start();
   loop_->learn(topology_, topology_.shards[0].primary);
   submit(1, {local_get_, remote_get_});
@@ -301,6 +344,159 @@ TEST_F(DirectBatch, FollowsARedirectBeforeItsClientHasATopology) {
   return_call(std::move(direct_.back()), {0, std::vector{moved}});
   EXPECT_EQ(results(1).at(0).code, Errc::ok);
   EXPECT_EQ(other_.requests(), 1);
+}
+
+TEST_F(DirectBatch, MayBeAtomicOrIdempotent) {
+  start();
+  sender_ = 9;
+  std::uint64_t id = 0;
+  for (const auto& [atomic, client_id] : {std::pair(true, 0U), std::pair(true, 7U), std::pair(false, 7U)}) {
+    submit(puts(++id, atomic, client_id));
+    ASSERT_EQ(direct_.size(), id);
+    EXPECT_EQ(direct_.back()->request.atomic, atomic);
+    EXPECT_EQ(direct_.back()->request.client_id, client_id);
+    EXPECT_EQ(direct_.back()->origin.sender, 9U);
+    answer(both_ok_);
+    EXPECT_EQ(codes(id), both_ok_);
+  }
+  EXPECT_TRUE(retries().empty());
+  EXPECT_EQ(options_.budget->used(), 0U);
+}
+
+TEST_F(DirectBatch, IsNotOneThatMayComeAgainInAnotherOrder) {
+  start();
+  fixed_order_ = false;
+  submit(puts(1, false, 7));
+  EXPECT_TRUE(direct_.empty());
+  EXPECT_EQ(codes(1), both_ok_);
+  EXPECT_EQ(retries().at(0).operations.at(0).code, OpCode::remove) << "the guard";
+  submit(puts(2, true, 7));
+  EXPECT_EQ(direct_.size(), 1U);
+}
+
+TEST_F(DirectBatch, IsNotAnIdempotentOneWhoseShardsAnswerApart) {
+  topology_.shards[1].primary = topology_.shards[0].primary;
+  loop_.emplace(options_).learn(topology_, topology_.shards[0].primary);
+  const auto submit_to_both_shards = [&](rpc::Request request) {
+    request.operations.back() = remote_put_;
+    submit(std::move(request));
+  };
+  submit_to_both_shards(puts(1, false, 7));
+  ASSERT_TRUE(direct_.empty());
+  EXPECT_EQ(codes(1), both_ok_);
+  submit_to_both_shards(puts(2, true, 7));
+  submit_to_both_shards(puts(3, false, 0));
+  submit(puts(4, false, 7));
+  EXPECT_EQ(direct_.size(), 3U);
+}
+
+TEST_F(DirectBatch, RepeatsOnlyTheUnknownWriteUnderItsIdentity) {
+  start();
+  sender_ = 9;
+  submit(puts(1, false, 7));
+  EXPECT_EQ(direct_.at(0)->request.operations.at(1).number, 41U);
+  answer({Errc::ok, Errc::unknown_outcome});
+  EXPECT_EQ(codes(1), both_ok_);
+  const rpc::Request retry = retries().at(0);
+  EXPECT_EQ(retry.client_id, 7U);
+  ASSERT_EQ(retry.operations.size(), 1U);
+  EXPECT_EQ(retry.operations[0].number, 41U);
+  EXPECT_EQ(retry_senders_.at(0), 9U);
+}
+
+TEST_F(DirectBatch, RepeatsAnAtomicOneAfterAnUnknownOutcomeOnlyIfItIsIdempotent) {
+  start();
+  submit(puts(1, true, 0));
+  answer(both_unknown_);
+  EXPECT_EQ(codes(1), both_unknown_);
+  EXPECT_TRUE(retries().empty());
+  submit(puts(2, true, 7));
+  answer(both_unknown_);
+  EXPECT_EQ(codes(2), both_ok_);
+  const rpc::Request retry = retries().at(0);
+  EXPECT_TRUE(retry.atomic);
+  EXPECT_EQ((OnceId{retry.client_id, retry.number}), (OnceId{7, 40}));
+}
+
+TEST_F(DirectBatch, RepeatsARefusedAtomicOneAsAWhole) {
+  start();
+  submit(puts(1, true, 0));
+  answer({Errc::aborted, Errc::unavailable});
+  EXPECT_EQ(codes(1), both_ok_);
+  EXPECT_TRUE(retries().at(0).atomic);
+  EXPECT_EQ(retries().at(0).operations.size(), 2U);
+}
+
+TEST_F(DirectBatch, TakesAFullQuotaAsTheResultUnlessAnEarlierAttemptMayHaveRun) {
+  retry_code_ = Errc::disk_full;
+  start();
+  submit(puts(1, true, 7));
+  answer({Errc::aborted, Errc::disk_full});
+  EXPECT_EQ(codes(1), (std::vector{Errc::aborted, Errc::disk_full}));
+  submit(puts(2, true, 7));
+  answer(both_unknown_);
+  EXPECT_EQ(codes(2), both_unknown_);
+}
+
+TEST_F(DirectBatch, AsksAgainWithoutContentTypesThatMayHaveMadeItTooLarge) {
+  start();
+  rpc::Request request = puts(1, true, 0);
+  request.operations[0] = local_get_;
+  request.operations[0].tells_type = true;
+  submit(request);
+  answer({Errc::bad_request, Errc::bad_request});
+  EXPECT_EQ(codes(1), both_ok_);
+  EXPECT_FALSE(retries().at(0).operations.at(0).tells_type);
+}
+
+TEST_F(DirectBatch, IsRepeatedAfterItsLossOnlyIfItIsIdempotent) {
+  start();
+  submit(puts(1, true, 0), 1500ms);
+  submit(puts(2, true, 7));
+  direct_.clear();
+  EXPECT_EQ(codes(1), both_unknown_);
+  EXPECT_EQ(codes(2), both_ok_);
+  ASSERT_EQ(retries().size(), 1U);
+  EXPECT_EQ(retries()[0].client_id, 7U);
+}
+
+TEST_F(DirectBatch, TakesItsLateReply) {
+  answers_retries_ = false;
+  start();
+  submit(puts(1, true, 0));
+  submit(puts(2, true, 7));
+  retries(1);
+  for (; !direct_.empty(); direct_.pop_back()) answer(both_ok_);
+  EXPECT_EQ(codes(1), both_ok_);
+  EXPECT_EQ(codes(2), both_ok_);
+}
+
+TEST_F(DirectBatch, FollowsTheShardIfItsOwnPrimaryHangs) {
+  answers_retries_ = false;
+  start();
+  submit(puts(1, true, 7));
+  retries(1);
+  Topology later = topology_;
+  ++later.version;
+  later.shards[0].primary = later.shards[1].primary;
+  loop_->learn(later, topology_.shards[0].primary);
+  EXPECT_EQ(codes(1), both_ok_);
+  EXPECT_EQ(other_.requests(), 1);
+  answer(both_unknown_);  // nobody awaits it
+}
+
+TEST_F(DirectBatch, EndsIfItsCallerLeavesOrTheLoopStops) {
+  start();
+  abandoned_ = std::make_shared<std::atomic<bool>>(false);
+  submit(puts(1, true, 0));
+  *std::exchange(abandoned_, nullptr) = true;
+  EXPECT_TRUE(direct_.at(0)->origin.is_abandoned());
+  EXPECT_EQ(codes(1), both_unknown_);
+  submit(puts(2, true, 0));
+  loop_->stop();
+  EXPECT_EQ(codes(2).at(0), Errc::unknown_outcome);
+  answer(both_ok_);
+  EXPECT_EQ(options_.budget->used(), 0U);
 }
 
 TEST_F(DirectBatch, GivesBackItsMemoryIfTheRouterLosesIt) {

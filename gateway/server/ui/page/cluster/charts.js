@@ -3,8 +3,9 @@
 import { card, h, patch } from "../dom.js";
 import { clock, compact } from "../format.js";
 
-/** @typedef {import("./rates.js").Sample} Sample */
-/** @typedef {{field: keyof Sample, label: string, color: string}} Series The color is a CSS variable and class. */
+/** @typedef {{timeMs: number, [field: string]: number | null}} Sample */
+/** @typedef {{field: string, label: string, color: string}} Series The color is a CSS variable and class. */
+/** @typedef {{gapMs?: number, precision?: number}} ChartStyle `precision`: the most decimals on the vertical axis. */
 
 const SHORTEST_MS = 30_000;
 const LONGEST_MS = 300_000;
@@ -14,15 +15,15 @@ const GAP_MS = 10_000;
 /** @param {string} name */
 const themeColor = (name) => getComputedStyle(document.documentElement).getPropertyValue(`--${name}`).trim();
 
-/** @param {string} unit */
-function chartOptions(unit) {
+/** @param {string} unit @param {ChartStyle} style */
+function chartOptions(unit, { gapMs = GAP_MS, precision }) {
   const font = { size: 11, family: getComputedStyle(document.body).fontFamily };
   const ticks = { color: () => themeColor("muted"), maxRotation: 0, maxTicksLimit: 5, font };
   const frame = { border: { display: false } }; // Chart.js 4; version 3 has grid.drawBorder
   return {
     animation: false,
     maintainAspectRatio: false,
-    spanGaps: GAP_MS,
+    spanGaps: gapMs,
     interaction: { mode: "index", intersect: false },
     elements: { point: { radius: 0 }, line: { borderWidth: 1.75 } },
     scales: {
@@ -37,7 +38,7 @@ function chartOptions(unit) {
         min: 0,
         suggestedMax: 1,
         grid: { color: () => themeColor("line"), drawBorder: false, drawTicks: false },
-        ticks: { ...ticks, padding: 6, callback: compact },
+        ticks: { ...ticks, padding: 6, callback: compact, precision },
       },
     },
     plugins: {
@@ -53,15 +54,18 @@ function chartOptions(unit) {
   };
 }
 
-class LiveChart {
+export class LiveChart {
+  /** @type {Sample[]} */
+  #samples = [];
   #legend = h("div", { class: "legend" });
   #series;
   #chart;
 
-  /** @param {string} title @param {string} unit @param {Series[]} series */
-  constructor(title, unit, series) {
+  /** @param {string} title @param {string} unit @param {Series[]} series @param {ChartStyle} style */
+  constructor(title, unit, series, style = {}) {
     const canvas = h("canvas", { role: "img", "aria-label": `${title} over time` });
     this.element = card(title, h("span", { class: "muted" }, unit), this.#legend, h("div", { class: "plot" }, canvas));
+    this.element.dataset.id = title; // so patch() never takes it for another card
     this.#series = series;
     const datasets = series.map(({ label, color }, index) => ({
       label,
@@ -70,19 +74,24 @@ class LiveChart {
       borderColor: () => themeColor(color),
       backgroundColor: () => `${themeColor(color)}1f`,
     }));
-    this.#chart = new Chart(canvas, { type: "line", data: { datasets }, options: chartOptions(unit) });
+    this.#chart = new Chart(canvas, { type: "line", data: { datasets }, options: chartOptions(unit, style) });
   }
 
-  /** @param {Sample[]} samples At least one. */
-  draw(samples) {
-    const last = samples[samples.length - 1];
+  clear() {
+    this.#samples = [];
+  }
+
+  /** @param {Sample} last @param {boolean} isLowerBound */
+  add(last, isLowerBound = false) {
+    const recent = this.#samples.filter(({ timeMs }) => timeMs < last.timeMs && timeMs >= last.timeMs - LONGEST_MS);
+    const samples = (this.#samples = [...recent, last]);
     this.#series.forEach(({ field }, index) => {
       this.#chart.data.datasets[index].data = samples.map((sample) => ({ x: sample.timeMs, y: sample[field] }));
     });
     this.#chart.options.scales.x.min = Math.min(samples[0].timeMs, last.timeMs - SHORTEST_MS);
     this.#chart.options.scales.x.max = last.timeMs;
     this.#chart.update();
-    patch(this.#legend, ...this.#series.map(({ field, label, color }) => {
+    patch(this.#legend, isLowerBound && h("span", {}, "At least:"), ...this.#series.map(({ field, label, color }) => {
       const value = last[field];
       return h("span", {}, h("i", { class: `swatch ${color}` }), `${label} `, h("b", {}, value === null ? "–" : compact(value)));
     }));
@@ -90,8 +99,6 @@ class LiveChart {
 }
 
 export class Charts {
-  /** @type {Sample[]} */
-  #samples = [];
   #charts = [
     new LiveChart("Throughput", "operations/s", [
       { field: "reads", label: "Reads", color: "c0" },
@@ -108,8 +115,6 @@ export class Charts {
 
   /** @param {Sample} sample */
   add(sample) {
-    const recent = this.#samples.filter(({ timeMs }) => timeMs < sample.timeMs && timeMs >= sample.timeMs - LONGEST_MS);
-    this.#samples = [...recent, sample];
-    for (const chart of this.#charts) chart.draw(this.#samples);
+    for (const chart of this.#charts) chart.add(sample);
   }
 }

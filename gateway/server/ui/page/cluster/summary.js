@@ -1,6 +1,6 @@
 // The overview of the cluster: health and totals.
 
-import { badge, banner, h } from "../dom.js";
+import { badge, h } from "../dom.js";
 import { compact, counted, duration, number, size } from "../format.js";
 import { isInSync, isUnconfirmed } from "./tables.js";
 
@@ -19,7 +19,7 @@ export function heading(report) {
 }
 
 /** @param {string} label @param {string} value @param {string} note @param {import("../dom.js").Tone} tone */
-function tile(label, value, note, tone = "plain") {
+export function tile(label, value, note, tone = "plain") {
   return h("div", { class: "card tile" }, h("dt", {}, label), h("dd", { class: tone }, value), h("dd", { class: "muted" }, note));
 }
 
@@ -57,9 +57,4 @@ export function tiles(report) {
     tile("Data", size(total("bytes")), note),
     backupTile(report),
   ];
-}
-
-/** @param {string} message @param {boolean} hasOldReport */
-export function outage(message, hasOldReport) {
-  return banner("bad", h("b", {}, "No current data. "), message, hasOldReport && " The figures below are out of date.", " Retrying…");
 }

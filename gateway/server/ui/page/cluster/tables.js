@@ -10,7 +10,7 @@ import { colorOf } from "./ring.js";
 
 export const NEARLY_FULL = 0.9;
 const NUMERIC = new Set(["Can lose", "Slots", "Keys", "Size", "Uptime", "Took", "Reads/s", "Writes/s", "Read/s", "Written/s", "Largest value", "Refused writes", "Evicted keys",
-  "Requests/s", "Queued", "Shards", "Primaries"]);
+  "Requests/s", "Queued", "Shards", "Primaries", "Ready", "Held", "Delayed", "Dead", "Oldest job", "Hold left", "Try", "Tries"]);
 
 /**
  * On a phone, each row becomes a block whose cells show `data-label`.
@@ -27,6 +27,18 @@ export function table(rows, ids) {
 
 /** @param {Child[]} items */
 export const chips = (items) => (items.length > 0 ? h("span", { class: "chips" }, ...items) : h("span", { class: "muted" }, "None"));
+
+/**
+ * @param {string[]} cursors Those that lead to the shown page.
+ * @param {string | undefined} next
+ * @param {(cursors: string[]) => void} turnTo
+ */
+export function pager(cursors, next, turnTo) {
+  return chips([
+    button("Previous", () => turnTo(cursors.slice(0, -1)), { class: "small", disabled: cursors.length === 0 }),
+    button("Next", () => next && turnTo([...cursors, next]), { class: "small", disabled: !next }),
+  ]);
+}
 
 /** @param {number} share From 0 to 1. @param {string} text */
 export function gauge(share, text, isFull = share > NEARLY_FULL) {
@@ -118,12 +130,12 @@ export function shardsCard(report, isAdmin) {
 export function quotasCard({ quotas }) {
   const prefixes = quotas.map((quota) => showKey(keyOfJson(quota.prefix, quota.prefix_b64)));
   const rows = quotas.map((quota, index) => {
-    const isFull = quota.bytes - quota.evictable_bytes > NEARLY_FULL * quota.max_bytes;
+    const share = (quota.bytes - quota.evictable_bytes) / quota.max_bytes;
     return {
       Prefix: prefixes[index] ? h("span", { class: "mono" }, prefixes[index]) : "All keys",
-      State: quota.refusing ? badge("bad", "Refusing writes") : isFull ? badge("warning", "Nearly full")
+      State: share >= 1 ? badge("bad", "Full") : quota.refusing ? badge("bad", "Refusing writes") : share > NEARLY_FULL ? badge("warning", "Nearly full")
         : quota.counted ? badge("good", "In force") : badge("info", "Counting"),
-      Used: gauge(quota.bytes / quota.max_bytes, `${size(quota.bytes)} of ${size(quota.max_bytes)}`, isFull),
+      Used: gauge(quota.bytes / quota.max_bytes, `${size(quota.bytes)} of ${size(quota.max_bytes)}`, share > NEARLY_FULL),
       Keys: number(quota.keys),
       "When full": quota.evicts ? "Evict" : "Refuse",
       "Refused writes": number(quota.refused_writes),

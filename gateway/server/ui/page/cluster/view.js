@@ -1,7 +1,8 @@
 // The cluster view and its tabs. Polls /v1/cluster while it is visible.
 
-import { getJson, messageOf, sleep, statusOf } from "../api.js";
+import { getJson, statusOf } from "../api.js";
 import { h, patch, placeholder } from "../dom.js";
+import { outage, poll } from "../poll.js";
 import { failoversCard, movesCard } from "./activity.js";
 import { Charts } from "./charts.js";
 import { diagnosis } from "./findings.js";
@@ -9,7 +10,7 @@ import { nodeCards } from "./nodes.js";
 import { sampleOf } from "./rates.js";
 import { BusiestKeys, SlowRequests } from "./requests.js";
 import { ringCard } from "./ring.js";
-import { heading, outage, tiles } from "./summary.js";
+import { heading, tiles } from "./summary.js";
 import { quotasCard, shardsCard } from "./tables.js";
 
 const POLL_MS = 1000;
@@ -61,26 +62,17 @@ export class ClusterView {
       this.#draw(this.#report);
       this.#refreshTraffic(this.#report);
     }
-    if (this.#polling) return;
-    this.#polling = new AbortController();
-    this.#poll(this.#polling.signal);
+    this.#polling ??= poll(POLL_MS, () => this.#refresh(), (error) => this.#markStale(error));
   }
 
   hide() {
     this.#polling?.abort();
     this.#polling = undefined;
+    this.#isStale = true;
   }
 
   wouldDiscard() {
     return false;
-  }
-
-  /** @param {AbortSignal} stopped */
-  async #poll(stopped) {
-    while (!stopped.aborted) {
-      if (!document.hidden) await this.#refresh().catch((error) => this.#showFailure(error));
-      await sleep(POLL_MS);
-    }
   }
 
   async #refresh() {
@@ -105,9 +97,9 @@ export class ClusterView {
   }
 
   /** @param {unknown} error */
-  #showFailure(error) {
+  #markStale(error) {
     if (statusOf(error) === 429 && !this.#report) return; // the node is preparing its first report
-    patch(this.#status, outage(messageOf(error), this.#report !== undefined));
+    if (error) patch(this.#status, outage(error, this.#report !== undefined));
     this.#isStale = true;
     if (this.#report) this.#draw(this.#report);
   }

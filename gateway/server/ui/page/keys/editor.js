@@ -5,9 +5,11 @@ import { isSameBytes, parseKey, showKey } from "../bytes.js";
 import { confirmAction, toast } from "../dialog.js";
 import { banner, button, field, h, input, patch, placeholder } from "../dom.js";
 import { duration, size } from "../format.js";
-import { keysLink } from "../route.js";
+import { outage } from "../poll.js";
+import { keysLink, queueLink } from "../route.js";
 import { conflictBanner } from "./conflict.js";
 import { lockBanner, lockedKeyOf, lockOf } from "./file_lock.js";
+import { queueOf } from "./queue_keys.js";
 import { MAX_KEY_BYTES, deleteRecord, readRecord, writeRecord } from "./store.js";
 import { ValueField } from "./value_field.js";
 
@@ -30,11 +32,21 @@ function confirmDetach(lease) {
   });
 }
 
+/** @param {Key} key */
+function queueBanner(key) {
+  const queue = queueOf(key);
+  return queue && banner("info", "The keys of the queue ", h("a", { href: queueLink(queue.name) }, showKey(queue.name)),
+    " are read-only here, because a change could lose or repeat a job.");
+}
+
 export class Editor {
   element = h("section", { class: "card editor", "aria-label": "Key", tabindex: -1 }, placeholder("Loading…"));
   #header = h("header");
   #facts = h("dl", { class: "facts" });
   #lock = h("div", { class: "lock", hidden: true });
+  /** How the stored key differs from the shown one. */
+  #news = h("div");
+  /** The outcome of a save. */
   #notice = h("div");
   #actions = h("div", { class: "bar" });
   #name = input({ name: "key", class: "mono", required: true });
@@ -48,10 +60,15 @@ export class Editor {
    * @type {StoredRecord | undefined}
    */
   #record;
+  /**
+   * The newest version that was read.
+   * @type {StoredRecord | undefined}
+   */
+  #latest;
+  #openReads = 0;
   #isSaving = false;
   /** Counts reads and writes. The reply to a read is dropped if another request has begun since. */
   #requests = 0;
-  #isWritable;
   #onChange;
 
   /**
@@ -63,7 +80,7 @@ export class Editor {
   constructor(key, prefix, isWritable, onChange) {
     this.key = key;
     this.prefix = prefix;
-    this.#isWritable = isWritable;
+    this.isWritable = isWritable;
     this.#onChange = onChange;
     this.#name.value = showKey(prefix);
     this.#name.oninput = () => patch(this.#notice); // a conflict concerns the old name
@@ -84,22 +101,39 @@ export class Editor {
     (this.key ? this.element : this.#name).focus();
   }
 
+  /** As refresh(), but also leaves the value alone while the cursor is in a field, or the outcome of a save is shown. */
+  poll() {
+    if (this.#openReads === 0) this.refresh(() => this.#notice.hasChildNodes() || !!this.element.querySelector(":is(input, textarea):focus"));
+  }
+
   /** Shows the stored record. An edit in progress is left alone. */
-  async refresh() {
-    if (this.#isSaving || this.isEdited()) return;
+  async refresh(isInUse = () => false) {
+    if (this.#isSaving || !this.key) return;
     const request = ++this.#requests;
+    this.#openReads++;
     try {
-      const [record, lock] = await Promise.all([readRecord(this.key), this.#readLock()]);
-      if (request === this.#requests) {
-        this.#lock.hidden = !lock;
-        patch(this.#lock, lock && lockBanner(this.key, this.prefix, lock.value));
-      }
-      if (request === this.#requests && !this.isEdited() && (!this.#value || record?.etag !== this.#record?.etag)) this.#fill(record);
+      const [record, lock] = await Promise.all([readRecord(this.key, this.#latest), this.#readLock()]);
+      if (request !== this.#requests) return;
+      this.#lock.hidden = !lock;
+      patch(this.#lock, lock && lockBanner(this.key, this.prefix, lock.value));
+      this.#latest = record;
+      if (!this.#value || (record?.etag !== this.#record?.etag && !this.isEdited() && !isInUse())) this.#fill(record);
+      else this.#draw();
     } catch (error) {
-      if (request !== this.#requests || this.#value) return;
+      if (request !== this.#requests) return;
       this.#draw();
-      this.element.replaceChildren(this.#header, banner("bad", `${messageOf(error)} `, button("Retry", () => this.refresh(), { class: "small" })));
+      this.#facts.classList.add("stale");
+      if (this.#value) patch(this.#news, outage(error, true));
+      else this.element.replaceChildren(this.#header, banner("bad", `${messageOf(error)} `, button("Retry", () => this.refresh(), { class: "small" })));
+    } finally {
+      this.#openReads--;
     }
+  }
+
+  #newsBanner() {
+    if (this.#latest?.etag === this.#record?.etag) return this.key && !this.#latest && banner("info", "This key does not exist.");
+    return banner("warning", this.#latest ? "This key has changed since you opened it. " : "This key does not exist any more. ",
+      !this.isEdited() && button("Reload", () => this.refresh(), { class: "small" }));
   }
 
   /** The key's lock, or the key itself if it is one. A failure must not hide the value. */
@@ -118,26 +152,28 @@ export class Editor {
     patch(this.#header, this.key ? h("h2", { class: "mono" }, showKey(this.key)) : h("h2", {}, "New key"),
       h("a", { class: "button small", href: keysLink(this.prefix) }, "Close"));
     this.#nameField.hidden = this.#name.disabled = !!this.key;
-    patch(this.#facts, ...(record ? facts(record) : []));
+    patch(this.#news, this.#newsBanner());
+    patch(this.#facts, ...(this.#latest ? facts(this.#latest) : []));
+    this.#facts.classList.remove("stale");
     this.#ttl.placeholder = record?.lease ? "Keeps its lease" : record?.ttlMs ? "Unchanged; or 30m, forever" : "None; or 30s, 12h";
     patch(this.#actions,
-      this.#isWritable && h("button", { class: "primary" }, record ? "Save" : "Create"),
-      this.#isWritable && record && button("Delete", () => this.#delete(record), { class: "danger quiet" }));
+      this.isWritable && h("button", { class: "primary" }, this.#isSaving ? "Saving…" : record ? "Save" : "Create"),
+      this.isWritable && record && button("Delete", () => this.#delete(record), { class: "danger quiet" }));
   }
 
   /** @param {StoredRecord | undefined} record */
   #fill(record) {
     const hadFocus = this.element.contains(document.activeElement);
-    this.#record = record;
-    this.#value = new ValueField(record?.value ?? new Uint8Array(), this.#isWritable, () => this.#fileName());
+    this.#record = this.#latest = record;
+    this.#value = new ValueField(record?.value ?? new Uint8Array(), this.isWritable, () => this.#fileName());
     this.#type.value = record?.type ?? "";
     this.#ttl.value = "";
-    this.#type.readOnly = this.#ttl.readOnly = !this.#isWritable;
-    patch(this.#notice, this.key && !record && banner("info", "This key does not exist."));
+    this.#type.readOnly = this.#ttl.readOnly = !this.isWritable;
+    patch(this.#notice);
     this.#draw();
     const onsubmit = (/** @type {Event} */ event) => (event.preventDefault(), this.#save(this.#record));
     this.element.replaceChildren(this.#header, h("form", { class: "stack", onsubmit },
-      this.#nameField, this.#lock, this.#facts, this.#value.element,
+      queueBanner(this.key || this.prefix), this.#nameField, this.#news, this.#lock, this.#facts, this.#value.element,
       h("div", { class: "pair" }, field("Content type", this.#type), field("Time to live", this.#ttl)),
       this.#notice, this.#actions));
     if (hadFocus) this.element.focus({ preventScroll: true });
@@ -167,6 +203,7 @@ export class Editor {
     this.#isSaving = this.#name.readOnly = true;
     this.#requests++;
     patch(this.#notice);
+    this.#draw();
     try {
       if (key.length > MAX_KEY_BYTES) throw new Error(`The key has ${key.length} bytes. The limit is ${MAX_KEY_BYTES}.`);
       const value = mine.value();
@@ -176,6 +213,7 @@ export class Editor {
       else toast(`Saving ${showKey(key)} failed. ${messageOf(error)}`);
     }
     this.#isSaving = this.#name.readOnly = false;
+    this.#draw();
   }
 
   /**
@@ -191,6 +229,7 @@ export class Editor {
     const stored = await readRecord(key).catch(() => null);
     // Unless the read finds this write, the old version stays the condition, so the next save shows a conflict.
     this.#record = stored && isSameBytes(stored.value, write.value) ? stored : replaced && { ...replaced, value: write.value, type: write.type };
+    this.#latest = this.#record;
     mine.stored = sent.value;
     const hasTyped = mine.isEdited() || this.#type.value !== sent.type || this.#ttl.value !== sent.ttl;
     if (this.#type.value === sent.type) this.#type.value = this.#record?.type ?? write.type;
@@ -226,8 +265,12 @@ export class Editor {
 
   /** @param {StoredRecord} record */
   async #delete(record) {
-    const explain = (/** @type {unknown} */ error) =>
-      Promise.reject(statusOf(error) === 412 ? new Error("The key has changed since you opened it, and was not deleted.") : error);
+    let wasGone = false;
+    const explain = async (/** @type {unknown} */ error) => {
+      if (statusOf(error) !== 412) throw error;
+      wasGone = !(await readRecord(this.key));
+      if (!wasGone) throw new Error("The key has changed since you opened it, and was not deleted.");
+    };
     const isDone = await confirmAction({
       title: "Delete this key?",
       body: [h("pre", {}, showKey(this.key)), h("p", {}, "This cannot be undone.")],
@@ -236,7 +279,7 @@ export class Editor {
       run: () => deleteRecord(this.key, record.etag).catch(explain),
     });
     if (!isDone) return this.refresh();
-    toast(`Deleted ${showKey(this.key)}`);
+    toast(`${wasGone ? "Already deleted:" : "Deleted"} ${showKey(this.key)}`);
     this.#onChange();
     this.#leave();
   }

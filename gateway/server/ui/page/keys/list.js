@@ -1,13 +1,13 @@
 // One page of the keys with a prefix, or its largest folders. Only that page is in memory, however many keys there are.
 
-import { messageOf } from "../api.js";
+import { messageOf, sweep } from "../api.js";
 import { showKey } from "../bytes.js";
 import { NEARLY_FULL } from "../cluster/tables.js";
 import { banner, button, h, icon, patch, placeholder } from "../dom.js";
-import { counted, duration, number, size } from "../format.js";
+import { clock, counted, duration, number, size } from "../format.js";
 import { keysLink } from "../route.js";
 import { lockedKeyOf, lockOf } from "./file_lock.js";
-import { listKeys, sweepPrefix } from "./store.js";
+import { grantedPrefixes, isGranted, listKeys } from "./store.js";
 import { measureUsage } from "./usage.js";
 
 /** @typedef {import("./store.js").Entry} Entry */
@@ -58,7 +58,9 @@ export class KeyList {
       h("label", { class: "check" }, this.#byFolder, "Folders"), h("label", { class: "check" }, this.#bySize, "Usage"))),
     this.#body, this.#footer);
 
-  #readable;
+  #account;
+  /** @type {Account["grants"] | undefined} Those that the list was loaded with. */
+  #grants;
   /** @type {Key} */
   #prefix = "";
   /** @type {Key | undefined} */
@@ -70,22 +72,28 @@ export class KeyList {
   #cursors = [];
   /** Those of the page that is being loaded, if any; else the same. */
   #wantedCursors = this.#cursors;
-  /** @type {{entries: Entry[], next?: ListPosition} | import("./usage.js").Usage} */
-  #page = { entries: [] };
+  /**
+   * Undefined before the first answer, and after an error.
+   * @type {{entries: Entry[], next?: ListPosition} | import("./usage.js").Usage | undefined}
+   */
+  #page;
+  #loadedAtMs = 0;
+  #isLoading = false;
   #total = "";
   #loading = new AbortController();
   #counting = new AbortController();
 
-  /** @param {Key[]} readable The prefixes that the user may read. */
-  constructor(readable) {
-    this.#readable = readable;
+  /** @param {Account} account */
+  constructor(account) {
+    this.#account = account;
     this.#body.onkeydown = moveFocus;
   }
 
   /** @param {Key} prefix @param {Key | undefined} selected */
   show(prefix, selected) {
     this.#selected = selected;
-    if (prefix === this.#prefix && this.#cursors.length > 0) return this.#draw();
+    if (prefix === this.#prefix && this.#cursors.length > 0 && this.#grants === this.#account.grants) return this.#draw();
+    this.#grants = this.#account.grants;
     this.#prefix = prefix;
     patch(this.#crumbs, ...breadcrumbs(prefix));
     this.#restart();
@@ -111,12 +119,17 @@ export class KeyList {
     return this.#turnTo(this.#wantedCursors);
   }
 
+  /** As reload(), but does not disturb a request, and repeats neither a count nor a measurement. */
+  poll() {
+    if (!this.#isLoading && !this.#bySize.checked) this.#turnTo(this.#wantedCursors);
+  }
+
   #restart() {
     this.#counting.abort();
     this.#total = "";
     this.#byFolder.disabled = this.#bySize.checked;
     this.#cursors = [undefined];
-    this.#page = { entries: [] };
+    this.#page = undefined;
     if (this.#body.contains(document.activeElement)) this.element.focus({ preventScroll: true });
     patch(this.#body, placeholder("Loading…"));
     patch(this.#footer);
@@ -124,7 +137,7 @@ export class KeyList {
   }
 
   #isReadable() {
-    return this.#readable.some((granted) => this.#prefix.startsWith(granted));
+    return isGranted(this.#account, "read", this.#prefix);
   }
 
   /** @param {(ListPosition | undefined)[]} cursors */
@@ -133,28 +146,29 @@ export class KeyList {
     this.#wantedCursors = cursors;
     const { signal } = (this.#loading = new AbortController());
     const wanted = { prefix: this.#prefix, limit: PAGE_SIZE, byFolder: this.#byFolder.checked, from: cursors.at(-1) };
+    this.#isLoading = true;
     try {
-      const grants = this.#readable.filter((key) => key.startsWith(this.#prefix)).map((key) => ({ key, isFolder: true }));
+      const grants = grantedPrefixes(this.#account, "read").filter((key) => key.startsWith(this.#prefix)).map((key) => ({ key, isFolder: true }));
       this.#page = !this.#isReadable() ? { entries: grants }
         : await (this.#bySize.checked ? this.#measure(signal) : listKeys(wanted, signal));
       if (cursors !== this.#cursors) this.#body.scrollTop = 0;
       this.#cursors = cursors;
+      this.#loadedAtMs = Date.now();
       this.#draw();
     } catch (error) {
-      if (!signal.aborted) patch(this.#body, banner("bad", `${messageOf(error)} `, button("Retry", () => this.#turnTo(cursors), { class: "small" })));
+      if (signal.aborted) return;
+      this.#page = undefined;
+      patch(this.#body, banner("bad", `${messageOf(error)} `, button("Retry", () => this.#turnTo(cursors), { class: "small" })));
+      patch(this.#footer);
     }
+    this.#isLoading = false;
   }
 
   /** @param {AbortSignal} signal */
-  async #measure(signal) {
+  #measure(signal) {
     const show = (/** @type {string} */ text) => patch(this.#footer, h("span", { class: "muted", role: "status" }, text));
     show("Measuring…");
-    try {
-      return await measureUsage(this.#prefix, PAGE_SIZE, signal, (keys, bytes) => show(`Measuring: ${counted(keys, "key")}, ${size(bytes)}…`));
-    } catch (error) {
-      if (!signal.aborted) patch(this.#footer);
-      throw error;
-    }
+    return measureUsage(this.#prefix, PAGE_SIZE, signal, (keys, bytes) => show(`Measuring: ${counted(keys, "key")}, ${size(bytes)}…`));
   }
 
   async #count() {
@@ -162,7 +176,8 @@ export class KeyList {
     const show = (/** @type {string} */ total) => ((this.#total = total), this.#drawFooter());
     show("Counting…");
     try {
-      show(`${counted(await sweepPrefix("count", this.#prefix, signal, (soFar) => show(`${number(soFar)}…`)), "key")} in all`);
+      const count = await sweep("GET", "v1/kv", { prefix: this.#prefix, count: "true" }, "count", signal, (soFar) => show(`${number(soFar)}…`));
+      show(`${counted(count, "key")} in all at ${clock(Date.now())}`);
     } catch (error) {
       if (!signal.aborted) show(messageOf(error));
     }
@@ -174,15 +189,16 @@ export class KeyList {
     const link = { href: isFolder ? keysLink(key) : keysLink(this.#prefix, key), "aria-current": String(!isFolder && key === this.#selected) };
     return h("li", {}, h("a", link, icon(isFolder ? "folder" : "key"), h("span", { class: "mono" }, showKey(name)),
       !isFolder && !!lockedKeyOf(key) && h("span", { class: "tag" }, "Lock"),
-      !isFolder && this.#page.entries.some((other) => other.key === lockOf(key)) && h("span", { class: "tag" }, "Locked"),
+      !isFolder && this.#page?.entries.some((other) => other.key === lockOf(key)) && h("span", { class: "tag" }, "Locked"),
       !!ttlMs && h("span", { class: "tag" }, `TTL ${duration(ttlMs)}`),
       quotaTag(quota),
       keys !== undefined && h("span", { class: "size" }, counted(keys, "key")),
       bytes !== undefined && h("span", { class: "size" }, size(bytes)),
-      "bytes" in this.#page && usageBar(bytes ?? 0, this.#page.bytes, quota)));
+      this.#page && "bytes" in this.#page && usageBar(bytes ?? 0, this.#page.bytes, quota)));
   }
 
   #draw() {
+    if (!this.#page) return;
     const { entries } = this.#page;
     const none = !this.#isReadable() ? "You have no grant for these keys."
       : this.#cursors.length > 1 ? "No more keys."
@@ -192,10 +208,11 @@ export class KeyList {
   }
 
   #drawFooter() {
+    if (!this.#page) return undefined;
     if ("bytes" in this.#page) {
       const { entries, entryCount, keys, bytes, quota } = this.#page;
       return patch(this.#footer,
-        h("span", { class: "muted", role: "status" }, `${counted(keys, "key")}, ${size(bytes)} in all`,
+        h("span", { class: "muted", role: "status" }, `${counted(keys, "key")}, ${size(bytes)} in all at ${clock(this.#loadedAtMs)}`,
           entryCount > entries.length && ` · the largest ${entries.length} of ${number(entryCount)}`),
         quotaTag(quota));
     }

@@ -1,13 +1,16 @@
 // The key API. Keys always travel in the query: browsers and proxies rewrite "..", "//" and %2F in a path.
 
-import { getJson, request, statusOf } from "../api.js";
-import { keyOfJson } from "../bytes.js";
+import { getJson, request, statusOf, withNodeNames } from "../api.js";
+import { encodeUtf8, keyOfJson, showKey } from "../bytes.js";
 import { lockedKeyOf, lockOf } from "./file_lock.js";
+import { queueOf } from "./queue_keys.js";
 
 export const MAX_KEY_BYTES = 480;
 export const MAX_VALUE_BYTES = 16 * 1024 * 1024;
 const UNTYPED = "application/octet-stream";
 const SEPARATOR = /[/:]/;
+/** The most that a scan returns. */
+const KEYS_PER_REQUEST = 1000;
 
 /** @typedef {{value: Uint8Array, etag: string, type: string, ttlMs: number, lease: string, shard: string}} StoredRecord No type or lease: "". No TTL: 0. */
 /** @typedef {{key: Key, isFolder: boolean, ttlMs?: number, bytes?: number, keys?: number, quota?: Quota}} Entry */
@@ -25,14 +28,22 @@ export function grantedPrefixes({ role, grants }, access) {
 }
 
 /**
+ * Whether a grant covers the key, or all keys with this prefix.
+ * @param {Account} account @param {"read" | "write"} access @param {Key} key
+ */
+export const isGranted = (account, access, key) => grantedPrefixes(account, access).some((granted) => key.startsWith(granted));
+
+/**
  * Undefined if the key does not exist.
  * @param {Key} key
+ * @param {StoredRecord} [known] Its value is not transferred again.
  * @returns {Promise<StoredRecord | undefined>}
  */
-export async function readRecord(key) {
+export async function readRecord(key, known) {
   try {
-    const response = await request("GET", "get", { key, forward: "true" });
+    const response = await request("GET", "get", { key, forward: "true" }, { headers: known && { "If-None-Match": known.etag } });
     const header = (/** @type {string} */ name) => response.headers.get(name) ?? "";
+    if (known && response.status === 304) return { ...known, ttlMs: Number(header("X-TTL-Ms")), shard: header("X-Shard") };
     return {
       value: new Uint8Array(await response.arrayBuffer()),
       etag: header("ETag").replace(/^W\//, ""), // a proxy that compresses makes the tag weak
@@ -52,6 +63,8 @@ export async function readRecord(key) {
  * @param {Key} key @param {{value: Uint8Array, type: string, ttl: string, etag?: string}} write
  */
 export async function writeRecord(key, { value, type, ttl, etag }) {
+  const queue = queueOf(key);
+  if (queue) throw new Error(`This key would belong to the queue ${showKey(queue.name)}, whose keys are read-only here.`);
   if (/^\s*(application\/x-www-form-urlencoded|multipart\/form-data)/i.test(type)) {
     throw new Error("The node reads this content type as a form. Choose another one.");
   }
@@ -81,6 +94,12 @@ function folderOf(key, prefix) {
 }
 
 /**
+ * The first key after all those in a folder.
+ * @param {Key} folder
+ */
+const behind = (folder) => folder.slice(0, -1) + String.fromCharCode(folder.charCodeAt(folder.length - 1) + 1);
+
+/**
  * Up to `limit` entries. There are more only if the result has `next`.
  *
  * A scan groups keys by one separator, so the other one is applied here. If a page ends inside such a folder,
@@ -108,26 +127,36 @@ export async function listKeys({ prefix, limit, byFolder, from }, signal) {
     }
     if (!page.cursor) next = undefined;
     else if (!folder || folder.at(-1) === next.delimiter) next = { ...next, cursor: page.cursor };
-    else next = { delimiter: folder.at(-1), start: folder.slice(0, -1) + String.fromCharCode(folder.charCodeAt(folder.length - 1) + 1) };
+    else next = { delimiter: folder.at(-1), start: behind(folder) };
   }
   return { entries, next };
 }
 
 /**
- * Counts or deletes all keys with a prefix, in as many requests as that takes. Returns their number.
- * @param {"count" | "deleted"} total @param {Key} prefix @param {AbortSignal} signal @param {(soFar: number) => void} onProgress
+ * Yields all keys with a prefix, a page at a time. In place of a queue's keys, it has the queue's name.
+ * @param {Key} prefix @param {AbortSignal} signal
  */
-export async function sweepPrefix(total, prefix, signal, onProgress) {
-  const isCount = total === "count";
-  let sum = 0;
-  /** @type {string | undefined} */
-  let cursor;
-  do {
-    const response = await request(isCount ? "GET" : "DELETE", "v1/kv", { prefix, cursor, count: isCount ? "true" : undefined }, { signal });
-    const part = await response.json();
-    sum += part[total];
-    cursor = part.cursor;
-    onProgress(sum);
-  } while (cursor);
-  return sum;
+export async function* keysBesideQueues(prefix, signal) {
+  /** @type {ListPosition | undefined} */
+  let next = {};
+  while (next) {
+    /** @type {{items: {key?: string, key_b64?: string}[], cursor?: string}} */
+    const { items, cursor } = await getJson("v1/kv", { prefix, ...next, keys_only: "true", limit: String(KEYS_PER_REQUEST) }, signal);
+    const all = items.map((item) => keyOfJson(item.key, item.key_b64));
+    yield { keys: all.filter((key) => !queueOf(key)), queues: all.flatMap((key) => queueOf(key)?.name ?? []) };
+    const last = queueOf(all.at(-1) ?? "");
+    next = !cursor ? undefined : last ? { start: behind(last.base) } : { ...next, cursor };
+  }
+}
+
+/**
+ * Not atomic. Returns how many it has deleted, and the first failure.
+ * @param {Key[]} keys One page of them. @param {AbortSignal} signal
+ */
+export async function deleteKeys(keys, signal) {
+  const body = encodeUtf8(JSON.stringify({ operations: keys.map((key) => ({ op: "delete", key_b64: btoa(key) })) }));
+  /** @type {{status: number, error: {message: string}}[]} */
+  const results = keys.length === 0 ? [] : (await (await request("POST", "v1/batch", {}, { body, signal })).json()).results;
+  const failed = results.find(({ status }) => status !== 200 && status !== 404);
+  return { count: results.filter(({ status }) => status === 200).length, failure: failed && new Error(withNodeNames(failed.error.message)) };
 }

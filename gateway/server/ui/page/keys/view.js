@@ -2,14 +2,18 @@
 
 import { parseKey, showKey } from "../bytes.js";
 import { button, h, input, placeholder } from "../dom.js";
+import { poll } from "../poll.js";
 import { keysLink } from "../route.js";
 import { deletePrefix } from "./delete_prefix.js";
 import { Editor } from "./editor.js";
 import { KeyList } from "./list.js";
 import { LiveFeed } from "./live.js";
-import { grantedPrefixes } from "./store.js";
+import { queueOf } from "./queue_keys.js";
+import { isGranted } from "./store.js";
 
 /** @typedef {import("../route.js").Route} Route */
+
+const POLL_MS = 2000;
 
 /** @implements {View} */
 export class KeysView {
@@ -21,18 +25,22 @@ export class KeysView {
   #detail = h("div", { class: "detail" });
   #panes = h("div", { class: "browser" }, this.#detail);
   #list;
-  #writable;
+  #account;
   /** @type {Key} */
   #prefix = "";
   /** @type {Editor | undefined} */
   #editor;
   /** @type {LiveFeed | undefined} */
   #feed;
+  /** @type {AbortController | undefined} */
+  #polling;
 
   /** @param {Account} account */
   constructor(account) {
-    this.#writable = grantedPrefixes(account, "write");
-    this.#list = new KeyList(grantedPrefixes(account, "read"));
+    this.#account = account;
+    this.#list = new KeyList(account);
+    // A click on the open key changes no URL.
+    this.#list.element.onclick = ({ target }) => target instanceof Element && target.closest("a[aria-current=true]") && this.#editor?.refresh();
     const onsubmit = (/** @type {Event} */ event) => (event.preventDefault(), this.#browse(parseKey(this.#search.value)));
     this.element = h("div", { class: "stack keys" },
       h("div", { class: "heading" }, h("h1", {}, "Keys"),
@@ -56,9 +64,12 @@ export class KeysView {
     this.#list.show(prefix, key);
     if (this.#feed && this.#feed.prefix !== prefix) this.#setWatching(true);
     if (this.#feed) this.#feed.openKey = key;
+    this.#polling ??= poll(POLL_MS, () => (this.#list.poll(), this.#editor?.poll()));
   }
 
   hide() {
+    this.#polling?.abort();
+    this.#polling = undefined;
     this.#setWatching(false);
     this.#list.hide();
     this.#editor = undefined;
@@ -72,7 +83,7 @@ export class KeysView {
 
   /** @param {Key} key */
   #mayWrite(key) {
-    return this.#writable.some((granted) => key.startsWith(granted));
+    return isGranted(this.#account, "write", key) && !queueOf(key);
   }
 
   /**
@@ -86,8 +97,9 @@ export class KeysView {
 
   /** @param {Key | undefined} key */
   #open(key) {
-    if (this.#editor && this.#editor.key === key && this.#editor.prefix === this.#prefix) return;
     const isWritable = this.#mayWrite(key || this.#prefix);
+    const open = this.#editor;
+    if (open && open.key === key && open.prefix === this.#prefix && (open.isWritable === isWritable || open.isEdited())) return;
     this.#editor = key === undefined ? undefined : new Editor(key, this.#prefix, isWritable, () => this.#list.reload());
     this.#detail.replaceChildren(this.#editor?.element ?? this.#hint);
     this.element.classList.toggle("editing", this.#editor !== undefined);

@@ -1,11 +1,12 @@
 // The leases view, for admins. Shows one page of /v1/leases, and refreshes it while it is visible.
 
-import { getJson, messageOf, request, sleep } from "../api.js";
+import { getJson, request } from "../api.js";
 import { keyOfJson, showKey } from "../bytes.js";
-import { table } from "../cluster/tables.js";
+import { pager, table } from "../cluster/tables.js";
 import { confirmAction, toast } from "../dialog.js";
-import { badge, banner, button, card, h, patch, placeholder } from "../dom.js";
+import { badge, banner, button, card, h, placeholder } from "../dom.js";
 import { counted, duration, number } from "../format.js";
+import { Polled } from "../poll.js";
 import { keysLink } from "../route.js";
 
 const POLL_MS = 2000;
@@ -32,47 +33,30 @@ function stateCell({ revoked, waits_for, waits_for_b64 }) {
 
 /** @implements {View} */
 export class LeasesView {
-  #problem = h("div", { class: "stack" });
-  #list = h("div", {}, placeholder("Asking the shards…"));
-  element = h("div", { class: "stack" }, this.#problem, this.#list);
+  #list = new Polled();
+  element = this.#list.element;
 
   /** @type {string[]} The cursors that lead to the shown page. */
   #cursors = [];
-  /** @type {AbortController | undefined} */
-  #polling;
 
-  /** Starts over, so that no late reply replaces a newer one. */
+  constructor() {
+    this.#list.clear("Asking the shards…");
+  }
+
   show() {
-    this.hide();
-    this.#polling = new AbortController();
-    this.#poll(this.#polling.signal);
+    this.#list.start(POLL_MS, async (stopped) => this.#cards(await getJson("v1/leases", { limit: PAGE_SIZE, cursor: this.#cursors.at(-1) }, stopped)));
   }
 
   hide() {
-    this.#polling?.abort();
+    this.#list.stop();
   }
 
   wouldDiscard() {
     return false;
   }
 
-  /** @param {AbortSignal} stopped */
-  async #poll(stopped) {
-    while (!stopped.aborted) {
-      try {
-        const page = document.hidden ? undefined : await getJson("v1/leases", { limit: PAGE_SIZE, cursor: this.#cursors.at(-1) }, stopped);
-        if (page && !stopped.aborted) this.#draw(page);
-      } catch (error) {
-        if (stopped.aborted) return;
-        patch(this.#problem, banner("bad", messageOf(error)));
-        this.#list.classList.add("stale");
-      }
-      await sleep(POLL_MS);
-    }
-  }
-
   /** @param {LeasePage} page */
-  #draw({ leases, cursor, unavailable_shards: silent }) {
+  #cards({ leases, cursor, unavailable_shards: silent }) {
     const rows = leases.map((lease) => ({
       Lease: h("span", { class: "mono" }, lease.lease),
       Owner: lease.owner ?? h("span", { class: "muted" }, "None"),
@@ -82,14 +66,12 @@ export class LeasesView {
       Waiters: number(lease.waiters),
       Action: button("Revoke", () => this.#revoke(lease), { class: "small", disabled: lease.revoked, "aria-label": `Revoke ${lease.lease}` }),
     }));
-    const before = this.#cursors;
-    const pager = h("span", { class: "chips" },
-      button("Previous", () => this.#turnTo(before.slice(0, -1)), { class: "small", disabled: before.length === 0 }),
-      button("Next", () => cursor && this.#turnTo([...before, cursor]), { class: "small", disabled: !cursor }));
-    const empty = placeholder(before.length > 0 ? "There are no more leases." : "There are no leases.");
-    patch(this.#problem, ...silent.map((shard) => banner("bad", `Shard ${shard} does not answer, so its leases and keys are missing.`)));
-    patch(this.#list, card("Leases", pager, rows.length > 0 ? table(rows, leases.map(({ lease }) => lease)) : empty));
-    this.#list.classList.remove("stale");
+    const empty = silent.length > 0 ? "The other shards have no leases." : this.#cursors.length > 0 ? "There are no more leases." : "There are no leases.";
+    return [
+      ...silent.map((shard) => banner("bad", `Shard ${shard} does not answer, so its leases and keys are missing.`)),
+      card("Leases", pager(this.#cursors, cursor, (cursors) => this.#turnTo(cursors)),
+        rows.length > 0 ? table(rows, leases.map(({ lease }) => lease)) : placeholder(empty)),
+    ];
   }
 
   /** @param {string[]} cursors */

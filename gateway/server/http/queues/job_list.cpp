@@ -1,0 +1,194 @@
+#include "gateway/server/http/queues/job_list.hpp"
+
+#include <algorithm>
+
+#include "gateway/common/json/value_writer.hpp"
+#include "gateway/common/queue/job_requests.hpp"
+#include "gateway/server/http/kv/scan.hpp"
+#include "gateway/server/http/queues/queue_request.hpp"
+#include "messages/try.hpp"
+
+namespace dkv::http {
+
+namespace {
+
+constexpr std::size_t kDefaultJobsListed = 100;
+constexpr std::size_t kUsualJobListBytes = 4096;
+
+enum class JobState : std::uint8_t { ready, held, delayed, dead };
+
+Result<JobState> read_job_state(const std::string* text) {
+  if (text == nullptr || *text == "ready") return JobState::ready;
+  if (*text == "held") return JobState::held;
+  if (*text == "delayed") return JobState::delayed;
+  return Error{Errc::bad_request,
+               "the parameter 'state' must be ready, held or delayed; /v1/dead lists the dead jobs"};
+}
+
+/// Scans find the names, and a batch then reads each job with its records. The page ends at its limit, at
+/// about kScanPageBytes, or after half of the call timeout.
+class JobList {
+ public:
+  struct Asked {
+    JobState state = JobState::ready;
+    std::size_t limit = 0;
+    std::size_t preview_bytes = 0;
+    std::string from{};
+  };
+
+  /// The first three must outlive it.
+  JobList(const Context& context, const Request& request, const jobs::Queue& queue, Asked asked)
+      : context_(context), request_(request), queue_(queue), asked_(std::move(asked)), next_(asked_.from) {}
+
+  Result<Answer> run() && {
+    const auto until = std::chrono::steady_clock::now() + context_.options.call_timeout / 2;
+    json_.open_array("items");
+    do {
+      DKV_TRY(const std::vector<Found> found, find_jobs());
+      if (const auto written = write_jobs(found); !written) return written.error();
+    } while (next_ && listed_ < asked_.limit && bytes_ < kScanPageBytes &&
+             std::chrono::steady_clock::now() < until);
+    json_.close_array();
+    if (next_) json_.plain_text("cursor", JobCursor{*next_}.text());
+    return json_answer(std::move(json_).finish());
+  }
+
+ private:
+  struct Found {
+    jobs::JobPath job;
+    std::size_t bytes = 0;
+  };
+
+  /// Returns as many as one batch may read, in the order of their names, and moves next_ behind them.
+  Result<std::vector<Found>> find_jobs() {
+    std::vector<Found> found;
+    DKV_TRY(const auto from, first_possible_name(*std::exchange(next_, std::nullopt)));
+    if (!from) return found;
+    const JobState state = asked_.state;
+    for (const jobs::Folder folder : {jobs::Folder::ready, jobs::Folder::later, jobs::Folder::dead}) {
+      if ((folder == jobs::Folder::dead) != (state == JobState::dead)) continue;
+      if (folder == jobs::Folder::ready && state == JobState::delayed) continue;
+      if (const auto added = add_page(folder, *from, found); !added) return added.error();
+    }
+    std::ranges::sort(found, {}, [](const Found& one) -> const std::string& { return one.job.name; });
+    std::size_t count = 0;
+    for (std::size_t bytes = 0; count < found.size() && (!next_ || found[count].job.name < *next_); ++count) {
+      if (listed_ + count == asked_.limit || bytes >= kScanPageBytes) {
+        next_ = found[count].job.name;
+        break;
+      }
+      bytes += found[count].bytes + (state == JobState::dead ? jobs::kMaxJobErrorBytes : 0);
+    }
+    found.resize(count);
+    return found;
+  }
+
+  /// Passes over the due jobs before the delayed ones, and the ready jobs between held ones. Nothing: none is
+  /// left.
+  Result<std::optional<std::string>> first_possible_name(std::string from) const {
+    if (asked_.state == JobState::delayed) from = std::max(from, jobs::job_name(now_us_ + 1, ""));
+    if (asked_.state != JobState::held) return std::optional(std::move(from));
+    const ScanOptions holds = jobs::keys_in(queue_, jobs::Folder::holds, from, 1);
+    DKV_TRY(const ScanResult page, scan_(holds));
+    const std::string& key = page.items.empty() ? page.cursor : page.items.front().key;
+    return key.empty() ? std::nullopt : std::optional(key.substr(holds.prefix.size()));
+  }
+
+  /// Lowers next_ to where the folder's page ends.
+  Result<void> add_page(jobs::Folder folder, const std::string& from, std::vector<Found>& found) {
+    const bool wants_due = asked_.state == JobState::ready || asked_.state == JobState::held;
+    DKV_TRY(jobs::JobPage page,
+            jobs::read_job_page(scan_, queue_, {folder, from, kMaxScanItems, wants_due ? now_us_ : 0}));
+    for (jobs::JobPage::Job& job : page.jobs) {
+      if (wants_due && !job.is_due) return {};
+      if (job.is_held == (asked_.state == JobState::held))
+        found.push_back({{folder, std::move(job.name)}, job.bytes});
+    }
+    if (page.next && (!next_ || *page.next < *next_)) next_ = std::move(page.next);
+    return {};
+  }
+
+  Result<void> write_jobs(const std::vector<Found>& found) {
+    if (found.empty()) return {};
+    const bool is_dead = asked_.state == JobState::dead;
+    jobs::RequestBuilder batch;
+    for (const Found& one : found) {
+      Operation& job = batch.add(OpCode::get, queue_.key(one.job));
+      job.tells_type = true;
+      if (asked_.preview_bytes == 0) job.max_value_bytes = 0;
+      batch.add(OpCode::get, queue_.key(is_dead ? jobs::Folder::errors : jobs::Folder::tries, one.job.name));
+      if (!is_dead) batch.add(OpCode::get, queue_.key(jobs::Folder::holds, one.job.name));
+    }
+    DKV_TRY(const auto results, execute_in_queue(context_, request_, std::move(batch)));
+    const std::size_t each = results.size() / found.size();
+    for (std::size_t i = 0; i < found.size(); ++i)
+      write_job(found[i].job.name, std::span(results).subspan(i * each, each));
+    return {};
+  }
+
+  /// Skips a job that has changed its state since the scan.
+  void write_job(std::string_view name, std::span<const OperationResult> read) {
+    const OperationResult& job = read[0];
+    const bool is_held = asked_.state != JobState::dead && read[2].code == Errc::ok;
+    if (job.code != Errc::ok || is_held != (asked_.state == JobState::held)) return;
+    const std::string_view value = preview_of(job.value, asked_.preview_bytes);
+    json_.open_object();
+    json_.plain_text("id", jobs::id_of(name));
+    values_.write(json_, value);
+    if (job.content_type && !job.content_type->empty()) json_.text("content_type", *job.content_type);
+    json_.number("size", job.value.size() + job.omitted_bytes);
+    if (asked_.state != JobState::dead) {
+      json_.number("due_at_ms", jobs::time_of(name) / 1000);
+      json_.number("tries", jobs::Tries::of(read[1]).count);
+    } else if (const auto death = jobs::Death::parse(read[1].value)) {
+      json_.text("error", std::string_view(death->error).substr(0, jobs::kMaxJobErrorBytes));
+      json_.number("tries", death->tries);
+      json_.number("died_at_ms", death->time_us / 1000);
+    }
+    if (is_held && !read[2].value.empty())
+      json_.text("worker", std::string_view(read[2].value).substr(0, jobs::kMaxWorkerNameBytes));
+    if (is_held) json_.number("hold_left_ms", read[2].ttl_ms);
+    json_.close_object();
+    ++listed_;
+    bytes_ += value.size() + read[1].value.size();
+  }
+
+  const Context& context_;
+  const Request& request_;
+  const jobs::Queue& queue_;
+  const Asked asked_;
+  const jobs::Scanner scan_ = queue_scanner(context_, request_);
+  const std::uint64_t now_us_ = jobs::now_us();
+  std::optional<std::string> next_;  // the first name that has not been looked at; nothing: all have
+  JsonWriter json_{kUsualJobListBytes};
+  ValueWriter values_;
+  std::size_t listed_ = 0;
+  std::size_t bytes_ = 0;
+};
+
+Result<Answer> list_jobs(const Context& context, const Request& request, const Target& target, bool is_dead) {
+  Parameters parameters;
+  const auto added = is_dead ? parameters.add(target.query, {"limit", "cursor", "preview"})
+                             : parameters.add(target.query, {"state", "limit", "cursor", "preview"});
+  if (!added) return added.error();
+  DKV_TRY(const jobs::Queue queue, admitted_queue(context, request, OpCode::get));
+  JobList::Asked asked;
+  DKV_TRY(asked.state, is_dead ? JobState::dead : read_job_state(parameters.find("state")));
+  DKV_TRY(asked.limit, read_whole_number(parameters, "limit", kMaxScanItems, kDefaultJobsListed));
+  DKV_TRY(asked.preview_bytes, read_whole_number(parameters, "preview", kMaxValueBytes, kMaxValueBytes, 0));
+  DKV_TRY(JobCursor cursor, JobCursor::read(parameters));
+  asked.from = std::move(cursor.from);
+  return JobList(context, request, queue, std::move(asked)).run();
+}
+
+}  // namespace
+
+Answer handle_list_jobs(const Context& context, const Request& request, const Target& target) {
+  return answer_of_queue_scan(list_jobs(context, request, target, false));
+}
+
+Answer handle_list_dead_jobs(const Context& context, const Request& request, const Target& target) {
+  return answer_of_queue_scan(list_jobs(context, request, target, true));
+}
+
+}  // namespace dkv::http

@@ -1,0 +1,48 @@
+// The table of a queue's jobs.
+
+import { keyOfJson, showBytes } from "../bytes.js";
+import { table } from "../cluster/tables.js";
+import { h } from "../dom.js";
+import { duration, number, size } from "../format.js";
+
+const SUMMARY_CHARACTERS = 80;
+
+/**
+ * A long text is folded to its beginning.
+ * @param {string} bytes One character per byte. @param {number} wholeSize If it is larger, the node has cut the text.
+ */
+function excerpt(bytes, wholeSize = bytes.length) {
+  const text = showBytes(bytes);
+  const summary = [...text.split("\n", 1)[0]].slice(0, SUMMARY_CHARACTERS).join("");
+  if (!text) return h("span", { class: "muted" }, "Empty");
+  if (summary === text.trimEnd() && wholeSize === bytes.length) return h("span", { class: "mono" }, summary);
+  return h("details", {}, h("summary", { class: "mono" }, `${summary}…`), h("pre", {}, text),
+    wholeSize > bytes.length && h("span", { class: "muted" }, `The first ${size(bytes.length)} of ${size(wholeSize)}`));
+}
+
+/** @param {number | undefined} unixMs */
+const timeText = (unixMs) => (unixMs === undefined ? "–" : new Date(unixMs).toLocaleString());
+
+/**
+ * A node of 0.8.0 records neither a job's worker nor its death.
+ * @param {ListedJob} job @param {JobState} state
+ * @returns {Record<string, import("../dom.js").Child>}
+ */
+function stateCells({ tries, worker, error, due_at_ms, died_at_ms, hold_left_ms }, state) {
+  const triesText = tries === undefined ? "–" : number(tries);
+  const text = (/** @type {string | undefined} */ known) => (known === undefined ? h("span", { class: "muted" }, "Unknown") : excerpt(keyOfJson(known, undefined)));
+  if (state === "dead") return { Error: text(error), Died: timeText(died_at_ms), Tries: triesText };
+  if (state === "held") return { Worker: text(worker), "Hold left": hold_left_ms === undefined ? "–" : duration(hold_left_ms), Try: triesText };
+  return { Due: timeText(due_at_ms), Tries: triesText };
+}
+
+/** @param {ListedJob[]} jobs @param {JobState} state @param {false | ((job: ListedJob) => HTMLElement)} actions */
+export function jobsTable(jobs, state, actions) {
+  const rows = jobs.map((job) => ({
+    ID: h("code", {}, job.id),
+    Job: excerpt(keyOfJson(job.value, job.value_b64), job.size),
+    ...stateCells(job, state),
+    ...(actions && { Action: actions(job) }),
+  }));
+  return table(rows, jobs.map(({ id }) => id));
+}

@@ -1,0 +1,68 @@
+// Findings on their own: their advised commands, their codes, and those that nodes report.
+#include <fstream>
+#include <gtest/gtest.h>
+#include <map>
+#include <tuple>
+
+#include "gateway/common/diagnosis/diagnosis.hpp"
+#include "gateway/common/diagnosis/findings/reported_conditions.hpp"
+#include "tests/paths.hpp"
+
+namespace dkv {
+namespace {
+
+TEST(AdvisedCommands, QuoteTheirArgumentsAndTakeOptionsInEachStep) {
+  const auto command = AdvisedCommand::for_cluster({"usage", "--", "-a b;"}).then({"status"});
+  EXPECT_EQ(command.text(), "distrikv usage -- '-a b;' && distrikv status");
+  EXPECT_EQ(command.text({"--node", "h:1"}),
+            "distrikv usage --node h:1 -- '-a b;' && distrikv status --node h:1");
+  EXPECT_EQ(AdvisedCommand::local({"distrikvd", "--node", "a"}).text({"--node", "h:1"}),
+            "distrikvd --node a");
+}
+
+TEST(ReportedProblems, TheSafeAdviceOfANodeIsAStepBeforeItsCommand) {
+  const Finding finding =
+      finding_from(NodeCondition{.code = kKeepersLostCode,
+                                 .text = "most keepers have started with empty or other data folders (b, c). "
+                                         "The copies may be stale. Check the "
+                                         "volumes. Only if they are lost, run: distrikv rebuild-keepers"});
+  EXPECT_EQ(finding.impact, std::vector<std::string>{"The copies may be stale."});
+  ASSERT_EQ(finding.actions.size(), 2U);
+  EXPECT_EQ(finding.actions[0], Remedy{"Check the volumes."});
+  EXPECT_EQ(finding.actions[1].risk, Risk::data_loss);
+}
+
+TEST(ReportedProblems, KeepTheirCodesAndTheirWords) {
+  const std::tuple<std::string, FindingCode, std::string> cases[] = {
+      {"old files are kept in /d/kept-1. They may hold records. To read it, run on that node: ",
+       FindingCode::old_files_kept, "distrikv export --data /d/kept-1"},
+      {"a shard continued without writes. Delete it later. To read it, run on that node: ",
+       FindingCode::writes_set_aside, "distrikv export-set-aside /d/s.writes"},
+      {"most keepers have started with empty or other data folders (a, b). Start all nodes and run: ",
+       FindingCode::keepers_lost, "distrikv rebuild-keepers"},
+      {"requests are being refused. Raise --memory.", FindingCode::node_problem, ""}};
+  for (const auto& [text, code, command] : cases) {
+    const Finding finding =
+        finding_from(NodeCondition{.code = std::string(name_of(code)), .text = text + command});
+    EXPECT_EQ(finding.code, code) << text;
+    EXPECT_EQ(finding.actions.empty() ? "" : finding.actions.back().command.text(), command);
+    EXPECT_EQ(one_line(finding), text + command);
+  }
+}
+
+TEST(FindingCodes, TheManualListsEachUnderItsSeverity) {
+  std::ifstream page(test::source_folder() + "/gateway/docs/findings.md");
+  std::string line;
+  std::multimap<std::string, std::string> listed;
+  for (std::string severity; std::getline(page, line);) {
+    if (line.starts_with("## ")) severity = static_cast<char>(line.at(3) - 'A' + 'a') + line.substr(4);
+    if (line.starts_with("| `")) listed.emplace(line.substr(3, line.find('`', 3) - 3), severity);
+  }
+  std::multimap<std::string, std::string> known;
+  for (const FindingKind& kind : finding_kinds()) known.emplace(kind.name, name_of(kind.severity));
+  EXPECT_EQ(listed, known);
+  EXPECT_EQ(known.size(), static_cast<std::size_t>(FindingCode::one_copy_writes) + 1) << "a code has no name";
+}
+
+}  // namespace
+}  // namespace dkv
