@@ -228,7 +228,7 @@ class ImportCommand final : public Command {
                   {"msgpack", Format::msgpack}},
                  "Input format (default: detected)");
     usage.option("--encoding", "NAME", source_.encoding,
-                 "Text encoding, such as windows-1252 (default: UTF-8, UTF-16 or UTF-32)");
+                 "Encoding of text without a byte-order mark, such as windows-1252 (default: UTF-8)");
     usage.flag("--if-missing", source_.only_missing,
                "Skip keys that exist; of a repeated key, store the first record");
     Allowances& allows = source_.allows;

@@ -1,5 +1,6 @@
 #include "gateway/cli/data/record_reader.hpp"
 
+#include <fmt/core.h>
 #include <new>
 #include <string_view>
 #include <sys/stat.h>
@@ -34,8 +35,11 @@ Result<void> read_text_records(TextInput& text, Format format, RecordSink& sink)
   if (first == TextInput::traits_type::eof()) return {};
   const bool is_table = format == Format::csv || format == Format::tsv || format == Format::escaped_tsv ||
                         (format == Format::detect && first != '{' && first != '[');
-  if (format == Format::escaped_tsv) text.refuse_false_backslashes("");
-  if (!is_table) text.refuse_false_backslashes("0123456789");  // a price: JSON has no such escape
+  if (!text.false_backslash().empty() && (!is_table || format == Format::escaped_tsv))
+    return sink.error(
+        fmt::format("this format has escapes, but the encoding reads a backslash as {}. Choose one that has "
+                    "backslashes, such as --encoding CP932 for Shift JIS, or convert the input with iconv",
+                    text.false_backslash()));
   return is_table ? read_table_records(text, format, sink) : read_json_records(text, format, sink);
 }
 
@@ -56,6 +60,10 @@ Result<void> read_source(const Source& source, const TakeRecord& take, RecordSin
   } catch (const std::bad_alloc&) {
     return sink.error("there is not enough memory for this record");
   }
+  // A wrong encoding may yield valid characters, which only the format refuses.
+  if (!done && done.error().code == Errc::bad_request && !text.other_encoding().empty())
+    done = Error{Errc::bad_request,
+                 fmt::format("{} (read as {}; see --encoding)", done.error().message, text.other_encoding())};
   // What the format then says about the end of the text is misleading.
   if (text.problem()) done = sink.error(text.problem()->message);
   // Only now, since a valid record may contain another format's signature.

@@ -45,7 +45,7 @@ struct Allowances {
 struct Source {
   std::FILE* file = nullptr;
   Format format = Format::detect;
-  std::string encoding;       // of text, as iconv calls it; empty: by the first bytes
+  std::string encoding;       // of text, as iconv calls it; empty: UTF-8. A byte-order mark overrides it
   bool only_missing = false;  // existing keys are skipped, so the first record of a key counts
   Allowances allows;
 };

@@ -4,6 +4,7 @@
 #include <array>
 #include <cerrno>
 #include <cstring>
+#include <fmt/core.h>
 #include <utility>
 
 namespace dkv::cli {
@@ -12,59 +13,30 @@ namespace {
 
 constexpr std::size_t kChunkBytes = 65536;
 
-/// How far a byte-order mark is checked against the text after it.
-constexpr std::size_t kMarkContextBytes = 1024;
-
-struct UnicodeForm {
+struct Mark {
+  std::string_view bytes;
   const char* encoding;
-  std::string_view mark;
-  std::string_view newline;
 };
 /// The widest first: the mark of UTF-32LE begins with that of UTF-16LE.
-constexpr UnicodeForm kUnicodeForms[] = {{"UTF-32LE", {"\xFF\xFE\0\0", 4}, {"\n\0\0\0", 4}},
-                                         {"UTF-32BE", {"\0\0\xFE\xFF", 4}, {"\0\0\0\n", 4}},
-                                         {"UTF-16LE", "\xFF\xFE", {"\n\0", 2}},
-                                         {"UTF-16BE", "\xFE\xFF", {"\0\n", 2}},
-                                         {"UTF-8", kByteOrderMark, "\n"}};
+constexpr Mark kMarks[] = {{{"\xFF\xFE\0\0", 4}, "UTF-32LE"},
+                           {{"\0\0\xFE\xFF", 4}, "UTF-32BE"},
+                           {"\xFF\xFE", "UTF-16LE"},
+                           {"\xFE\xFF", "UTF-16BE"},
+                           {kByteOrderMark, "UTF-8"}};
 
-/// The form whose mark begins `bytes`, or null.
-const UnicodeForm* marked_form(std::string_view bytes) {
-  for (const UnicodeForm& form : kUnicodeForms) {
-    if (bytes.starts_with(form.mark)) return &form;
-  }
-  return nullptr;
-}
+/// U+FFFE, which is how UTF-16 reads the mark of the other byte order.
+constexpr std::string_view kReversedMark = "\xEF\xBF\xBE";
 
-/// Text that begins with an ASCII character has its zero bytes where a newline has them.
-const UnicodeForm& guessed_form(std::string_view bytes) {
-  const auto is_alike = [](char a, char b) { return (a == '\0') == (b == '\0'); };
-  for (const UnicodeForm& form : kUnicodeForms) {
-    if (std::ranges::equal(form.newline, bytes.substr(0, form.newline.size()), is_alike)) return form;
-  }
-  return *marked_form(kByteOrderMark);
-}
-
-/// The form of a joined file that begins `bytes`, or null. In some code pages, the marks of UTF-16 are two
-/// ordinary letters; but their line has no zero byte.
-const UnicodeForm* joined_form(std::string_view bytes) {
-  const UnicodeForm* form = marked_form(bytes);
-  if (form == nullptr || form->mark == kByteOrderMark || bytes == form->mark) return form;
-  const std::string_view context = bytes.substr(0, kMarkContextBytes);
-  const std::size_t line_bytes = std::min(context.find('\n'), context.size()) + 2;
-  return context.substr(0, line_bytes).find('\0') == std::string_view::npos ? nullptr : form;
-}
-
-/// What the byte 5C stands for, unless that is ASCII. Resets the converter.
-std::string false_backslash_of(iconv_t converter) {
-  char byte = '\\';
-  char* from = &byte;
-  std::size_t left = 1;
-  std::array<char, 16> text{};
+/// What the bytes of one character stand for. Resets the converter.
+std::string decoded_character(iconv_t converter, std::string bytes) {
+  char* from = bytes.data();
+  std::size_t left = bytes.size();
+  std::array<char, 32> text{};
   char* to = text.data();
   std::size_t room = text.size();
   (void)iconv(converter, &from, &left, &to, &room);
   (void)iconv(converter, nullptr, nullptr, &to, &room);
-  return to - text.data() > 1 ? std::string(text.data(), to) : std::string();
+  return {text.data(), to};
 }
 
 }  // namespace
@@ -85,45 +57,20 @@ TextInput::~TextInput() {
 }
 
 Result<void> TextInput::decode(const std::string& encoding) {
-  const UnicodeForm* marked = marked_form(raw_);
-  const UnicodeForm& form = marked != nullptr ? *marked : guessed_form(raw_);
-  newline_ = form.newline;
-  return open_converter(marked != nullptr || encoding.empty() ? form.encoding : encoding);
-}
-
-Result<void> TextInput::open_converter(const std::string& encoding) {
-  encoding_ = encoding;
+  const auto* mark = std::ranges::find_if(kMarks, [&](const Mark& m) { return raw_.starts_with(m.bytes); });
+  is_marked_ = mark != std::end(kMarks);
+  encoding_ = is_marked_ ? mark->encoding : encoding;
+  if (encoding_.empty()) encoding_ = "UTF-8";
   const iconv_t opened = iconv_open("UTF-8", encoding_.c_str());
   // iconv_open() has no other way to say it.
   if (opened == reinterpret_cast<iconv_t>(-1))  // NOLINT(performance-no-int-to-ptr)
     return Error{Errc::bad_request,
                  "--encoding: \"" + encoding_ + "\" is not a supported encoding; see `iconv --list`"};
-  if (converter_ != nullptr) iconv_close(converter_);
   converter_ = opened;
-  next_false_backslash_ = false_backslash_of(opened);
+  is_utf8_ = decoded_character(opened, std::string(kByteOrderMark)) == kByteOrderMark;  // it has many names
+  allows_nul_ = is_utf8_ && !encoding.empty();
+  if (auto sign = decoded_character(opened, "\\"); sign.size() > 1) false_backslash_ = std::move(sign);
   return {};
-}
-
-void TextInput::refuse_false_backslashes(std::string plain_before) {
-  plain_before_ = std::move(plain_before);
-  stop_at_false_backslash();
-}
-
-void TextInput::stop_at_false_backslash() {
-  if (!plain_before_ || false_backslash_.empty()) return;
-  const std::string_view text(gptr(), egptr());
-  for (std::size_t at = text.find(false_backslash_); at != text.npos;
-       at = text.find(false_backslash_, at + 1)) {
-    const std::size_t next = at + false_backslash_.size();
-    if (next < text.size() && plain_before_->find(text[next]) != std::string::npos) continue;
-    setg(eback(), gptr(), gptr() + at);
-    problem_ahead_ =
-        Error{Errc::bad_request,
-              "this encoding reads the byte of a backslash as " + false_backslash_ +
-                  ". If it begins an escape, choose an encoding that has backslashes, such as "
-                  "--encoding CP932 for Shift JIS. Otherwise convert the input to UTF-8 with iconv"};
-    return;
-  }
 }
 
 std::string_view TextInput::ahead() {
@@ -192,22 +139,29 @@ void TextInput::read_into(std::string& buffer) {
     problem_ = Error{Errc::bad_request, std::string("cannot read the input: ") + std::strerror(errno)};
 }
 
-/// Decodes the start of raw_ into text_, up to a joined file in another encoding. Returns the text's size.
+/// Where in raw_ a line begins with the mark of UTF-8, which other encodings would read as letters.
+std::size_t TextInput::find_joined_utf8() const {
+  if (is_utf8_) return raw_.npos;
+  constexpr std::string_view kLineEnds("\n\r\0", 3);  // the last byte of one, also in UTF-16LE
+  std::size_t at = raw_.find(kByteOrderMark);
+  while (at != raw_.npos && kLineEnds.find(at == 0 ? before_raw_ : raw_[at - 1]) == kLineEnds.npos)
+    at = raw_.find(kByteOrderMark, at + 1);
+  return at;
+}
+
+Error TextInput::wrong_encoding(std::string_view sign) const {
+  return {Errc::bad_request,
+          fmt::format("the input is not {} text{}; {}. Import files that differ in encoding separately",
+                      encoding_, sign,
+                      is_marked_ ? "its first bytes are a byte-order mark, which overrides --encoding"
+                                 : "specify its --encoding, such as windows-1252 or UTF-16LE")};
+}
+
+/// Decodes the start of raw_ into text_. Returns the text's size.
 std::size_t TextInput::convert() {
-  const std::string_view raw = raw_;
-  // The end of a full chunk waits for the next one, so that every mark is seen with its context.
-  std::size_t size = raw.size() < kChunkBytes ? raw.size() : raw.size() - kMarkContextBytes;
-  const UnicodeForm* joined = nullptr;
-  // Most chunks need no search. The marks of UTF-16 and UTF-32 all have the byte FE.
-  const bool may_have_mark = raw.find('\xFE') != std::string_view::npos ||
-                             (encoding_ != "UTF-8" && raw.find(kByteOrderMark) != std::string_view::npos);
-  for (std::size_t at = raw.find(newline_); may_have_mark && at < size; at = raw.find(newline_, at + 1)) {
-    const UnicodeForm* form = joined_form(raw.substr(at + newline_.size()));
-    if (form == nullptr || form->encoding == encoding_ || at % newline_.size() != 0) continue;
-    joined = form;
-    size = at + newline_.size();
-    break;
-  }
+  // The end of a full chunk waits for the next one, so that no mark is split.
+  const std::size_t size =
+      std::min(find_joined_utf8(), raw_.size() - (raw_.size() < kChunkBytes ? 0 : kByteOrderMark.size()));
   char* from = raw_.data();
   std::size_t left = size;
   char* to = text_.data();
@@ -215,42 +169,38 @@ std::size_t TextInput::convert() {
   // It may stop at a mistake or within a character, which the next round begins with. Without input it
   // releases the last letter, which some encodings hold back for an accent.
   (void)iconv(converter_, size == 0 ? nullptr : &from, &left, &to, &room);
-  const bool is_stuck = size > 0 && left == size && room == text_.size();
-  if (is_stuck && errno == EINVAL && size == raw.size() && allows_cut_character_) {
+  if (!raw_.empty() && left == size && room == text_.size()) {
+    const bool is_cut = size == raw_.size() && errno == EINVAL;
+    if (!is_cut || !allows_cut_character_) problem_ = wrong_encoding(is_cut ? ", or is truncated" : "");
     left = 0;
-  } else if (is_stuck) {
-    const bool is_binary = encoding_ == "UTF-8" && raw.find('\0') != std::string_view::npos;
-    problem_ = Error{Errc::bad_request, is_binary ? "the input is binary data in an unknown format"
-                                                  : "the input is not " + encoding_ +
-                                                        (size < 4 ? ", or is truncated" : "") +
-                                                        "; specify its --encoding, such as windows-1252"};
   }
+  if (size > left) before_raw_ = raw_[size - left - 1];
   raw_.erase(0, size - left);
-  if (joined != nullptr && left == 0) {
-    newline_ = joined->newline;
-    if (const auto opened = open_converter(joined->encoding); !opened) problem_ = opened.error();
-  }
   return text_.size() - room;
 }
 
 TextInput::int_type TextInput::underflow() {
   (void)line();
-  if (problem_ahead_) problem_ = problem_ahead_;
-  std::size_t size = 0;
-  while (size == 0) {
+  while (decoded_.empty()) {
     fill();
     if (problem_) return traits_type::eof();
     const bool is_at_end = raw_.empty();
-    false_backslash_ = next_false_backslash_;
-    size = converter_ != nullptr ? convert() : std::exchange(raw_, {}).copy(text_.data(), text_.size());
-    if (size == 0 && is_at_end) return traits_type::eof();
+    decoded_ = {text_.data(),
+                converter_ != nullptr ? convert() : std::exchange(raw_, {}).copy(text_.data(), text_.size())};
+    if (decoded_.empty() && is_at_end) return traits_type::eof();
   }
-  setg(text_.data(), text_.data(), text_.data() + size);
+  // UTF-16 is valid in most other encodings. Only these characters give it away.
+  const std::string_view text(decoded_.data(), decoded_.size());
+  const std::size_t size = std::min({text.size(), allows_nul_ ? text.npos : text.find('\0'),
+                                     is_utf8_ ? text.npos : text.find(kReversedMark)});
+  if (size == 0) {
+    problem_ = wrong_encoding(text[0] == '\0' ? ", or has a NUL, which only --encoding UTF-8 accepts" : "");
+    return traits_type::eof();
+  }
+  setg(decoded_.data(), decoded_.data(), decoded_.data() + size);
+  decoded_ = decoded_.subspan(size);
   counted_ = gptr();
-  stop_at_false_backslash();
-  if (gptr() != egptr()) return traits_type::to_int_type(*gptr());
-  problem_ = problem_ahead_;
-  return traits_type::eof();
+  return traits_type::to_int_type(*gptr());
 }
 
 }  // namespace dkv::cli

@@ -1,10 +1,11 @@
-// A file or stdin as UTF-8, whatever encoding it was saved in, and decompressed if it is gzip.
+// A file or stdin as UTF-8, converted from one encoding, and decompressed if it is gzip.
 #pragma once
 
 #include <cstdint>
 #include <cstdio>
 #include <iconv.h>
 #include <optional>
+#include <span>
 #include <streambuf>
 #include <string>
 #include <string_view>
@@ -28,15 +29,16 @@ class TextInput : public std::streambuf {
   /// The first bytes, decompressed but not decoded.
   std::string_view beginning() const { return raw_; }
   /// Before anything is taken; without it the bytes come as they are. `encoding`: as iconv calls it; empty:
-  /// UTF-8, or UTF-16 or UTF-32 where the first bytes show that. A byte-order mark overrides it, also at the
-  /// start of a later line, where a joined file begins. Marks stay in the text. Errors: bad_request.
+  /// UTF-8. A byte-order mark in the first bytes overrides it, and stays in the text. A later mark of another
+  /// encoding is a mistake, and so is NUL, unless `encoding` names UTF-8. Errors: bad_request.
   Result<void> decode(const std::string& encoding);
+  /// The encoding that decode() chose, unless it is UTF-8.
+  std::string_view other_encoding() const { return is_utf8_ ? std::string_view() : encoding_; }
   /// What the byte of a backslash was decoded to, such as the yen sign in Shift JIS. Empty in most encodings.
   const std::string& false_backslash() const { return false_backslash_; }
-  /// For a format with escapes: makes that character a mistake, unless one of `plain_before` follows it.
-  void refuse_false_backslashes(std::string plain_before);
-  /// For a file that may be cut anywhere: drops an incomplete character at its end.
-  void allow_cut_character() { allows_cut_character_ = true; }
+  /// For a file that a crash may have cut anywhere, or padded with NULs: drops an incomplete character at its
+  /// end, and accepts NUL.
+  void allow_cut_character() { allows_cut_character_ = allows_nul_ = true; }
   /// What is there without reading on: something, unless all was taken.
   std::string_view ahead();
   /// Skips one byte-order mark. False if none is next.
@@ -55,26 +57,27 @@ class TextInput : public std::streambuf {
   void fill();
   void read_into(std::string& buffer);
   void decompress();
-  Result<void> open_converter(const std::string& encoding);
+  std::size_t find_joined_utf8() const;
+  Error wrong_encoding(std::string_view sign) const;
   std::size_t convert();
-  void stop_at_false_backslash();
 
   std::FILE* file_;
   std::optional<z_stream> gzip_;
-  std::string compressed_;  // read, and not decompressed yet
-  std::string raw_;         // read, and not decoded yet
-  std::string text_;        // decoded: what the streambuf's pointers lead into
+  std::string compressed_;   // read, and not decompressed yet
+  std::string raw_;          // read, and not decoded yet
+  std::string text_;         // decoded: what the streambuf's pointers lead into
+  std::span<char> decoded_;  // the part of text_ after egptr()
   iconv_t converter_ = nullptr;
   std::string encoding_;
-  std::string_view newline_;       // in that encoding
+  std::string false_backslash_;
   const char* counted_ = nullptr;  // into text_: lines_ has what is before it
   std::uint64_t lines_ = 1;
+  char before_raw_ = ' ';  // the last byte that was decoded
+  bool is_marked_ = false;
+  bool is_utf8_ = true;  // these two are also true without decode(), so that all bytes pass
+  bool allows_nul_ = true;
   bool allows_cut_character_ = false;
-  bool is_after_cr_ = false;                 // of counted_
-  std::string false_backslash_;              // in text_
-  std::string next_false_backslash_;         // of converter_, which may already be that of a joined file
-  std::optional<std::string> plain_before_;  // set if false backslashes are refused
-  std::optional<Error> problem_ahead_;       // at the end of the text that is left
+  bool is_after_cr_ = false;  // of counted_
   std::optional<Error> problem_;
 };
 

@@ -63,11 +63,34 @@ class ImportTest(OneNodeTest):
     def test_takes_each_form_in_each_encoding(self):
         for form in FORMS:
             text = (SAMPLES / form).read_text(encoding="utf-8")
-            for encoding in ("utf-8", "utf-8-sig", "utf-16"):
+            for encoding in ("utf-8", "utf-8-sig", "utf-16", "utf-32"):
                 with self.subTest(form=form, encoding=encoding):
                     self.assertEqual(self.taken(text.encode(encoding)), RECORDS)
             with self.subTest(form=form, encoding="big-endian with a mark"):
                 self.assertEqual(self.taken(("\ufeff" + text).encode("utf-16-be")), RECORDS)
+
+    def test_utf_16_without_a_mark_must_be_named(self):
+        for form, encoding in itertools.product(("lines.jsonl", "table.csv"), ("UTF-16LE", "UTF-16BE", "UTF-32LE")):
+            with self.subTest(form=form, encoding=encoding):
+                text = (SAMPLES / form).read_text(encoding="utf-8").encode(encoding)
+                self.assertRegex(self.refused(text), "line 1: .*--encoding.*UTF-16LE")
+                self.assertEqual(self.taken(text, "--encoding", encoding), RECORDS)
+        self.assertIn("read as UTF-16LE; see --encoding", self.refused(b"key,value\na,1\n", "--encoding", "UTF-16LE"))
+
+    def test_nul_is_data_only_if_utf_8_is_named(self):
+        """Otherwise it may be UTF-16 that was appended, as by PowerShell's >>."""
+        text = b"key,value\na,1\n" + "b,2".encode("utf-16-le")
+        for content in text, gzip.compress(text):
+            self.assertRegex(self.refused(content), "line 3: .*NUL.*--encoding UTF-8")
+        self.assertEqual(self.taken(text, "--encoding", "utf8"), {"a": "1", "b\0": "\x002\0"})
+        self.assertIn("incomplete", self.warned(b'{"distrikv_undo":1}\n{"key":"a","value":"1"}\n{"k\0\0', {"a": "1"}))
+
+    def test_a_mark_overrides_the_option(self):
+        text = "key,value\na,é\n"
+        for encoding in "utf-8-sig", "utf-16":
+            self.assertEqual(self.taken(text.encode(encoding), "--encoding", "windows-1252"), {"a": "é"})
+        self.assertIn("overrides --encoding", self.refused(b"\xef\xbb\xbf" + text.encode("windows-1252"), "--encoding", "windows-1252"))
+        self.assertRegex(self.refused(text.encode("utf-16")[:-1]), "truncated.*--encoding")
 
     def test_takes_lines_that_end_as_on_windows(self):
         for form in FORMS:
@@ -155,6 +178,22 @@ class ImportTest(OneNodeTest):
         for row in ("a,1", 'a,"1"'):
             self.assertIn("joined", self.refused(f"key,value\n{row}\ufeffkey,value\n".encode()))
 
+    def test_joined_files_must_have_one_encoding(self):
+        forms = ("utf-8", "utf-16-le", "utf-16-be", "utf-32-le", "utf-32-be")
+        files = {form: "\ufeffkey,value\r\nяю,я\r\n".encode(form) for form in forms}
+        for first, second in itertools.product(forms, repeat=2):
+            with self.subTest(first=first, second=second):
+                joined = files[first] + files[second] * 2 + files[first]
+                if first == second:
+                    self.assertEqual(self.taken(joined), {"яю": "я"})
+                else:
+                    self.assertRegex(self.refused(joined), "line 3: .*--encoding.*separately")
+        # In this code page, the mark of UTF-16LE is "яю". The larger sizes end around the reader's first chunk.
+        table, option = "key,value\nяю,яп»ї".encode("windows-1251"), ("--encoding", "windows-1251")
+        self.assertEqual(self.taken(table, *option), {"яю": "яп»ї"})
+        for size, form in itertools.product((20, 65_533, 65_534, 65_536), forms[:2]):
+            self.assertRegex(self.refused(table.ljust(size, b"\n") + files[form], *option), "--encoding.*separately")
+
     def test_tsv_escapes_are_decoded_or_refused(self):
         text = b"key\tvalue\tttl\na\tx\\ny\\t\\\\N\\101\\x42\\0\\\n\\\t\\q\t\\N\n\\.\n"
         self.assertEqual(self.taken(text, "--format", "escaped-tsv"), {"a": "x\ny\t\\NAB\0\n\tq"})
@@ -181,8 +220,9 @@ class ImportTest(OneNodeTest):
         table = "key\tvalue\na\t表\\n\n".encode("cp932")
         lines = '\n{"key": "a", "value": "表\\n"}\n'.encode("cp932")
         for text, options in (table, ["--format", "escaped-tsv"]), (lines, []):
-            self.assertRegex(self.refused(text, *options, "--encoding", "shift_jis"), "--encoding CP932")
+            self.assertRegex(self.refused(text, *options, "--encoding", "shift_jis"), "¥.*--encoding CP932")
             self.assertEqual(self.taken(text, *options, "--encoding", "CP932"), {"a": "表\n"})
+        self.assertIn("--encoding CP932", self.refused(lines.replace(b"\\n", b"\\100"), "--encoding", "shift_jis"))
         self.assertIn("escaped-tsv", self.refused(table, "--encoding", "shift_jis"))
         self.assertEqual(self.taken(table, "--encoding", "shift_jis", "--format", "tsv"), {"a": "表¥n"})
 
